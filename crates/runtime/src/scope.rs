@@ -17,6 +17,8 @@ use tokio::task::AbortHandle;
 use tokio_util::sync::CancellationToken;
 use tracing::error;
 
+use crate::pause::Pause;
+
 /// A group of tasks. Cheap to clone; all clones are the same scope.
 #[derive(Debug, Clone)]
 pub struct Scope {
@@ -25,6 +27,7 @@ pub struct Scope {
     failure: Arc<watch::Sender<Option<Failure>>>,
     /// Set by [`Scope::ask_for_end`].
     end: Arc<watch::Sender<bool>>,
+    pause: Option<Pause>,
 }
 
 /// The panic or fatal error of a task.
@@ -61,17 +64,24 @@ impl Default for Scope {
             tasks: Arc::new(Tasks { running: Mutex::default(), count: watch::Sender::new(0) }),
             failure: Arc::new(watch::Sender::new(None)),
             end: Arc::new(watch::Sender::new(false)),
+            pause: None,
         }
     }
 }
 
 impl Scope {
+    /// Creates a scope whose tasks, and those of its children, can be suspended.
+    pub fn with_pause(pause: Pause) -> Self {
+        Self { pause: Some(pause), ..Self::default() }
+    }
+
     /// Creates a scope that stops when this one stops. If it fails, this one fails too.
     pub fn child(&self) -> Self {
         Self {
             token: self.token.child_token(),
             failure: Arc::clone(&self.failure),
             end: Arc::clone(&self.end),
+            pause: self.pause.clone(),
             ..Self::default()
         }
     }
@@ -90,6 +100,10 @@ impl Scope {
                 error!(task = name, error = %failed.message, "task panicked");
                 failure.send_if_modified(|first| first.is_none().then(|| *first = Some(failed)).is_some());
             }
+        };
+        let task = match self.pause.clone() {
+            None => task.boxed(),
+            Some(pause) => pause.run(task.boxed()).boxed(),
         };
         let handle = tokio::spawn(task);
         self.tasks.remember(id, handle.abort_handle());
