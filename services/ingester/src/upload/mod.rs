@@ -138,13 +138,15 @@ pub(crate) async fn upload_queued(uploader: Arc<Uploader>, scope: Scope) {
             let Some(task) = queue.take(shared.env.clock.monotonic()) else { break };
             running.push(try_upload(&uploader, task));
         }
+        // Without a free place, a retry that is due would wake this loop again and again.
+        let has_room = running.len() < settings.parallel;
         let ended = pin!(async {
             if running.next().await.is_none() {
                 pending::<()>().await;
             }
         });
         let timer = pin!(async {
-            match queue.next_due() {
+            match queue.next_due().filter(|_| has_room) {
                 Some(due) => shared.env.sleep(due.since(shared.env.clock.monotonic())).await,
                 None => pending().await,
             }
