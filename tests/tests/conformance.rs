@@ -21,7 +21,7 @@ const SETTINGS: &str = "
 auth_enabled: true
 common: {path_prefix: ./conformance-data, replication_factor: 1}
 # However full the disk of the test is.
-ingester: {keep_handed_over: 1s, wal: {disk_full_threshold: 0}}
+ingester: {keep_handed_over: 1s, sealing: {cpu_share: 0}, wal: {disk_full_threshold: 0}}
 querier: {multi_tenant_queries_enabled: true}
 limits_config:
   reject_old_samples: false
@@ -43,6 +43,39 @@ limits_config:
   split_instant_metric_queries_by_interval: 5m
   split_metadata_queries_by_interval: 30m
 ";
+
+/// Queries between the pushes leave many sealed parts, and repeated pushes put rows into two of them.
+#[test]
+fn recorded_answers_come_back_from_sealed_rows() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let mut command = with_config(binary("larch"), folder.path(), SETTINGS);
+    command.args(["-ingester.sealing.min-size=1B", "-ingester.sealing.cpu-share=1"]);
+    let larch = ServerProcess::start(command);
+    larch.get_until("/ready", |answer| answer.status == 200);
+    let (rows, mut random) = (recorded_rows(), StdRng::seed_from_u64(1));
+    for number in 0..rows.len() {
+        push_batches(&mut larch.client(), rows[number..=number].iter());
+        if random.random_bool(0.5) {
+            for tenant in TENANTS {
+                assert_eq!(
+                    larch.request("GET", "/loki/api/v1/labels", &[("x-scope-orgid", tenant)], "").status,
+                    200
+                );
+            }
+        }
+        if random.random_bool(0.2) {
+            push_batches(&mut larch.client(), std::iter::once(&rows[random.random_range(0..=number)]));
+        }
+    }
+    larch.get_until("/metrics", |answer| {
+        answer
+            .body
+            .lines()
+            .any(|line| line.starts_with("larch_ingester_seals_total ") && !line.ends_with(" 0"))
+    });
+    RecordedQueries::read().check("with sealed rows", &mut [larch.client()]);
+    larch.stop();
+}
 
 #[test]
 fn recorded_answers_come_back_wherever_the_rows_are() {

@@ -65,8 +65,8 @@ pub(crate) struct UniqueSample {
     pub(crate) value: f64,
     /// `KnownStream::place` of the stream.
     pub(crate) stream: u32,
-    /// [`crate::ChunkRows::order`]. It orders rows with the same stream and time.
-    pub(crate) chunk: u32,
+    /// [`crate::ChunkRows::place`]. It orders rows with the same stream and time.
+    pub(crate) place: u32,
 }
 
 /// A sample of a row that may have copies, with the data to find them and to put them in order.
@@ -88,7 +88,7 @@ impl MetricAccumulator {
 
     /// Samples of all ranges. A row counts once for each range that it is in.
     pub fn sample_count(&self) -> u64 {
-        self.ranges.iter().map(|range| range.samples).sum()
+        self.ranges.iter().map(|range| range.samples + range.forms.counted_samples()).sum()
     }
 
     /// Rows that were evaluated by their form, without decoding the line.
@@ -147,10 +147,7 @@ impl RangeAccumulator {
     /// Like `add_rows` for one row, but batched in `pending`.
     pub(crate) fn add_row(&mut self, series: u32, steps: Option<(u32, u32)>) {
         let Some(steps) = steps else { return };
-        if self.pending.steps != steps {
-            self.flush_pending();
-            self.pending.steps = steps;
-        }
+        self.set_steps(steps);
         self.samples += 1;
         let count = entry(&mut self.pending.counts, series);
         if *count == 0 {
@@ -159,8 +156,19 @@ impl RangeAccumulator {
         *count += 1;
     }
 
+    /// Sets the steps of the rows that are batched from now on, here and in [`FormCache::count_known`].
+    pub(crate) fn set_steps(&mut self, steps: (u32, u32)) {
+        if self.pending.steps != steps {
+            self.flush_pending();
+            self.pending.steps = steps;
+        }
+    }
+
     /// Must run before `rows` is read.
     pub(crate) fn flush_pending(&mut self) {
+        while let Some((series, rows)) = self.forms.take_count() {
+            self.add_rows(series, Some(self.pending.steps), rows);
+        }
         let mut counted = std::mem::take(&mut self.pending.counted);
         for series in counted.drain(..) {
             let rows = std::mem::take(&mut self.pending.counts[series as usize]);
@@ -201,7 +209,7 @@ impl RangeAccumulator {
         steps: Option<(u32, u32)>,
         value: f64,
     ) {
-        self.add_rows(series, steps, 1);
+        self.add_row(series, steps);
         if accumulation == Accumulation::LineBytes {
             // The value is the length of the line, a whole number.
             self.add_bytes(series, steps, value as u64);

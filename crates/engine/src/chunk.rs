@@ -116,7 +116,7 @@ impl<'a> ChunkReader<'a> {
         let counts_streams = plan.accumulation == Accumulation::Rows
             && !plan.reads_line
             && self.uses == MetadataUse::default()
-            && !self.has_contested_rows(spans);
+            && !spans.iter().any(|span| self.is_contested(span));
         if counts_streams && plan.filters.is_empty() {
             for span in spans {
                 self.count_span(span, out)?;
@@ -137,22 +137,25 @@ impl<'a> ChunkReader<'a> {
             }
             return Ok(());
         }
-        let identities = self.read_identities(spans, &rows)?;
-        let rows = self.remove_copies(rows, &identities)?;
-        let identities = if plan.accumulation.keeps_samples() { identities } else { Vec::new() };
-        let rows = if identities.is_empty() { self.read_by_form(spans, rows, out)? } else { rows };
+        let mut identities = self.read_identities(spans, &rows)?;
+        let mut rows = self.remove_copies(rows, &identities)?;
+        if plan.accumulation.keeps_samples() && !identities.is_empty() {
+            // Only these rows need their stamps and identities. The others can be evaluated by their forms.
+            let contested: Vec<u32> = identities.iter().map(|row| rows[row.index]).collect();
+            identities.iter_mut().enumerate().for_each(|(index, row)| row.index = index);
+            self.sample_rows(spans, &contested, identities, out)?;
+            rows.retain(|row| contested.binary_search(row).is_err());
+        }
+        let rows = self.read_by_form(spans, rows, out)?;
         if rows.is_empty() {
             return Ok(());
         }
-        self.sample_rows(spans, &rows, identities, out)
+        self.sample_rows(spans, &rows, Vec::new(), out)
     }
 
-    fn has_contested_rows(&self, spans: &[RowSpan]) -> bool {
-        spans.iter().any(|span| {
-            let contested = &self.rows.streams[span.stream].contested;
-            let (first, last) = (span.rows.start as usize, span.rows.end as usize - 1);
-            !contested.is_empty() && contested.touches(self.times[first], self.times[last])
-        })
+    fn is_contested(&self, span: &RowSpan) -> bool {
+        let (first, last) = (span.rows.start as usize, span.rows.end as usize - 1);
+        self.rows.streams[span.stream].contested.touches(self.times[first], self.times[last])
     }
 
     /// Counts all rows of a span. They have the same outcome.
@@ -221,7 +224,7 @@ impl<'a> ChunkReader<'a> {
         let mut contested_rows: Vec<(usize, usize)> = Vec::new();
         for SpanRows { span, indexes, .. } in split_by_span(spans, rows) {
             let contested = &self.rows.streams[span.stream].contested;
-            if contested.is_empty() {
+            if !self.is_contested(span) {
                 continue;
             }
             let is_contested = |index: &usize| contested.holds(self.times[rows[*index] as usize]);
@@ -392,7 +395,12 @@ impl<'a> ChunkReader<'a> {
         }
         let stream = self.rows.streams[row.stream].stream.place;
         let Ok(place) = decoded.identities.binary_search_by_key(&row.index, |row| row.index) else {
-            let sample = UniqueSample { time: row.time, value, stream, chunk: self.rows.order };
+            let sample = UniqueSample {
+                time: row.time,
+                value,
+                stream,
+                place: self.rows.place(decoded.rows[row.index]),
+            };
             out.add_sample(accumulation, series, row.steps, sample);
             return Ok(true);
         };

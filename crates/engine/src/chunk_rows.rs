@@ -19,6 +19,13 @@ pub struct ChunkRows {
     pub end: Timestamp,
 }
 
+impl ChunkRows {
+    /// The position of a row in its segment. Chunks have at most 2^16 rows, and segments have far fewer chunks.
+    pub(crate) const fn place(&self, row: u32) -> u32 {
+        self.order << 16 | row
+    }
+}
+
 /// The rows of one stream in a chunk. They are adjacent and sorted by time.
 #[derive(Debug, Clone)]
 pub struct StreamRows {

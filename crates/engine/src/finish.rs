@@ -101,7 +101,7 @@ impl RangeResult {
             };
             results.push(SeriesResult { labels: Arc::new(labels), samples });
         }
-        results.sort_by(|left, right| left.labels.cmp(&right.labels));
+        results.sort_by_cached_key(|series| (sort_prefix(&series.labels), Arc::clone(&series.labels)));
         Self { series: results }
     }
 
@@ -126,6 +126,17 @@ impl RangeResult {
         }
         Ok(out)
     }
+}
+
+/// The first bytes of the first label, as numbers that sort like the labels. They decide most comparisons without
+/// following a pointer.
+fn sort_prefix(labels: &LabelSet) -> [u64; 4] {
+    let mut prefix = [[0; 8]; 4];
+    if let Some(label) = labels.iter().next() {
+        let text = label.name.bytes().chain([0]).chain(label.value.bytes());
+        prefix.as_flattened_mut().iter_mut().zip(text).for_each(|(to, byte)| *to = byte);
+    }
+    prefix.map(u64::from_be_bytes)
 }
 
 /// The result of the range function for one series and step.
@@ -225,7 +236,7 @@ fn deduplicate(mut contested: Vec<ContestedSample>, ranks: &[u32], series: usize
     });
     for sample in contested {
         let ContestedSample { series, stream, time, value, .. } = sample;
-        out[series as usize].push(UniqueSample { time: time.nanos(), value, stream, chunk: 0 });
+        out[series as usize].push(UniqueSample { time: time.nanos(), value, stream, place: 0 });
     }
     out
 }
@@ -240,7 +251,7 @@ fn sort_points(
     ranks: &[u32],
 ) -> Vec<Point> {
     samples.append(&mut contested);
-    samples.sort_by_key(|sample| (sample.time, ranks[sample.stream as usize], sample.chunk));
+    samples.sort_by_key(|sample| (sample.time, ranks[sample.stream as usize], sample.place));
     let point =
         |sample: &UniqueSample| Point { time: Timestamp::from_nanos(sample.time), value: sample.value };
     samples.iter().map(point).collect()

@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, Hash, Hasher};
 use std::sync::Arc;
 
-use larch_logql::{FormReader, FormReading, LineForm, SlotBytes};
+use larch_logql::{FormReader, FormReading, LabelSet, LineForm, SlotBytes};
 use larch_segment::{SlotKind, Templates};
 use larch_types::Labels;
 use xxhash_rust::xxh3::xxh3_128;
@@ -23,13 +23,15 @@ const MAX_FORMS: usize = 1 << 12;
 /// A full cache is cleared. It then takes about 8 MB.
 const MAX_OUTCOMES: usize = 1 << 17;
 
-/// Forms with fewer rows in a page are not analyzed, because that costs as much as evaluating several rows.
-const MIN_ROWS: u32 = 6;
+/// A form is analyzed once it had this many rows, because that costs as much as evaluating several rows.
+const MIN_ROWS: usize = 4;
 
 #[derive(Debug, Default)]
 pub(crate) struct FormCache {
     /// By the hash of the form. `None` if rows of the form must be evaluated one by one.
     readings: HashMap<FormKey, Option<Arc<FormReading>>, BuildHasherDefault<PrehashedHasher>>,
+    /// Rows of the forms that are not analyzed yet.
+    rare: HashMap<FormKey, usize, BuildHasherDefault<PrehashedHasher>>,
     /// Scratch buffer.
     text: Vec<u8>,
     groups: Interner,
@@ -40,22 +42,30 @@ pub(crate) struct FormCache {
     /// A faster lookup for forms with a single slot that is a small number, such as an HTTP status.
     tables: Vec<SmallTable>,
     /// Indexes into `tables` by group and class.
-    table_of: HashMap<(u32, u32), usize, BuildHasherDefault<PrehashedHasher>>,
+    table_of: HashMap<u64, usize, BuildHasherDefault<PrehashedHasher>>,
+    /// Rows that [`FormCache::count_known`] has counted, by encoded outcome.
+    counts: Vec<u64>,
+    /// The encoded outcomes with a count above 0.
+    counted: Vec<u32>,
 }
 
 /// Outcomes by the number in the slot. An outcome is encoded as `UNKNOWN`, `DROPPED`, `PER_ROW`, or
 /// `FIRST_SERIES` plus the series number.
 #[derive(Debug, Default)]
-struct SmallTable(Vec<u32>);
+struct SmallTable {
+    outcomes: Vec<u32>,
+    /// The labels of the table's series, with a marker for the slot. The inner `None` means that there are no such labels.
+    pattern: Option<Option<Arc<LabelSet>>>,
+}
 
 /// Tables hold numbers below this.
-const MAX_SMALL: u64 = 1 << 16;
+pub(crate) const MAX_SMALL: u64 = 1 << 16;
 /// All tables together take at most 8 MB.
 const MAX_TABLES: usize = 32;
 
 const UNKNOWN: u32 = 0;
-const DROPPED: u32 = 1;
-const PER_ROW: u32 = 2;
+const PER_ROW: u32 = 1;
+const DROPPED: u32 = 2;
 const FIRST_SERIES: u32 = 3;
 
 /// The outcome of all rows with a [`FormKey`].
@@ -113,13 +123,16 @@ impl FormCache {
         reader: &FormReader,
         templates: Templates<'_>,
         template: usize,
-        rows: u32,
+        rows: usize,
     ) -> Option<Arc<FormReading>> {
         let key = FormKey(templates.key(template));
         if let Some(known) = self.readings.get(&key) {
             return known.clone();
         }
-        if rows < MIN_ROWS {
+        if self.rare.len() >= MAX_FORMS {
+            self.rare.clear();
+        }
+        if *self.rare.entry(key).and_modify(|before| *before += rows).or_insert(rows) < MIN_ROWS {
             return None;
         }
         let pieces: Vec<&[u8]> = templates.pieces(template).collect();
@@ -173,20 +186,21 @@ impl FormCache {
 impl FormCache {
     /// The index of the table for a group and class. `None` if there are too many tables.
     pub(crate) fn table(&mut self, group: u32, class: u32) -> Option<usize> {
-        if let Some(known) = self.table_of.get(&(group, class)) {
+        let key = u64::from(group) << 32 | u64::from(class);
+        if let Some(known) = self.table_of.get(&key) {
             return Some(*known);
         }
         if self.tables.len() >= MAX_TABLES {
             return None;
         }
         self.tables.push(SmallTable::default());
-        self.table_of.insert((group, class), self.tables.len() - 1);
+        self.table_of.insert(key, self.tables.len() - 1);
         Some(self.tables.len() - 1)
     }
 
     /// Tables do not store sample values: the value of the result is always 0.
     pub(crate) fn small_outcome(&self, table: usize, number: u64) -> Option<FormOutcome> {
-        match self.tables[table].0.get(usize::try_from(number).ok()?)? {
+        match self.tables[table].outcomes.get(usize::try_from(number).ok()?)? {
             &UNKNOWN => None,
             &DROPPED => Some(FormOutcome::Dropped),
             &PER_ROW => Some(FormOutcome::PerRow),
@@ -198,7 +212,7 @@ impl FormCache {
         if number >= MAX_SMALL {
             return;
         }
-        let outcomes = &mut self.tables[table].0;
+        let outcomes = &mut self.tables[table].outcomes;
         let place = number as usize;
         if outcomes.len() <= place {
             outcomes.resize((place + 1).next_power_of_two(), UNKNOWN);
@@ -209,6 +223,56 @@ impl FormCache {
             // Memory runs out long before 2^32 series.
             FormOutcome::Sample { series, .. } => series + FIRST_SERIES,
         };
+        let len = self.counts.len().max(outcomes[place] as usize + 1);
+        self.counts.resize(len, 0);
+    }
+
+    /// Counts rows up to the first one whose outcome is not in its table, and returns their number. `key_of` returns the
+    /// table of a row and the number in its slot.
+    #[inline]
+    pub(crate) fn count_known(
+        &mut self,
+        rows: &[u32],
+        key_of: impl Fn(usize) -> (Option<usize>, u64),
+    ) -> usize {
+        let (tables, counts) = (self.tables.as_slice(), self.counts.as_mut_slice());
+        for (done, row) in rows.iter().enumerate() {
+            let (table, number) = key_of(*row as usize);
+            let outcome = table.and_then(|table| tables[table].outcomes.get(usize::try_from(number).ok()?));
+            // Dropped rows are counted too, because a branch for them would be mispredicted.
+            let Some(&outcome @ DROPPED..) = outcome else { return done };
+            let count = &mut counts[outcome as usize];
+            if *count == 0 {
+                self.counted.push(outcome);
+            }
+            *count += 1;
+        }
+        rows.len()
+    }
+
+    /// Sum of the counts that were not taken yet.
+    pub(crate) fn counted_samples(&self) -> u64 {
+        self.counts.iter().skip(FIRST_SERIES as usize).sum()
+    }
+
+    /// Takes the next series that [`FormCache::count_known`] has counted, with its number of rows.
+    pub(crate) fn take_count(&mut self) -> Option<(u32, u64)> {
+        loop {
+            let outcome = self.counted.pop()?;
+            let rows = std::mem::take(&mut self.counts[outcome as usize]);
+            if outcome != DROPPED {
+                return Some((outcome - FIRST_SERIES, rows));
+            }
+        }
+    }
+
+    /// The labels of a table's series with a marker for the slot. `find` runs once for each table.
+    pub(crate) fn pattern(
+        &mut self,
+        table: usize,
+        find: impl FnOnce() -> Option<LabelSet>,
+    ) -> Option<Arc<LabelSet>> {
+        self.tables[table].pattern.get_or_insert_with(|| find().map(Arc::new)).clone()
     }
 }
 

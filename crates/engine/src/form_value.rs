@@ -1,7 +1,7 @@
 //! Computes the sample of a row from the number slots in its line, without decoding the line.
 
 use larch_logql::{FormPart, FormReader};
-use larch_segment::{NumberFormat, SlotValues};
+use larch_segment::{NumberFormat, SlotValues, Templates};
 
 /// A column of slot values, read from front to back.
 #[derive(Debug)]
@@ -11,13 +11,17 @@ pub(crate) struct ReadColumn<'c> {
     pub(crate) values: SlotValues<'c>,
     /// The values, if the column stores numbers.
     pub(crate) numbers: Option<(NumberFormat, &'c [u64])>,
+    /// Whether every row of the page has a value.
+    pub(crate) is_dense: bool,
     /// Index of the next value.
     pub(crate) next: usize,
 }
 
 impl<'c> ReadColumn<'c> {
-    pub(crate) fn new(column: usize, values: SlotValues<'c>) -> Self {
-        Self { column, values, numbers: values.numbers(), next: 0 }
+    pub(crate) fn new(column: usize, templates: Templates<'c>) -> Self {
+        let values = templates.values(column);
+        let is_dense = values.count() == templates.of_rows().len();
+        Self { column, values, is_dense, numbers: values.numbers(), next: 0 }
     }
 
     /// The next value, if the column stores numbers.

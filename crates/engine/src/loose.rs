@@ -89,7 +89,7 @@ fn read_row<'r>(
         let identity = row.identity();
         out.add_contested(ContestedSample { series, stream, time, value, stamp, index, identity });
     } else {
-        let sample = UniqueSample { time: time.nanos(), value, stream, chunk: 0 };
+        let sample = UniqueSample { time: time.nanos(), value, stream, place: 0 };
         out.add_sample(plan.accumulation, series, steps, sample);
     }
     Ok(())

@@ -1,19 +1,28 @@
 //! Numbers series by their labels.
 
 use std::collections::HashMap;
-use std::hash::{BuildHasher, RandomState};
+use std::hash::{BuildHasher, BuildHasherDefault, RandomState};
 
 use larch_logql::{LabelSet, SeriesLabels};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use crate::outcome_cache::PrehashedHasher;
 
 /// Approximate memory of a series in addition to its labels.
 const SERIES_BYTES: usize = 160;
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct SeriesTable {
-    /// Series numbers by the hash of the labels.
-    numbers: HashMap<u64, Vec<u32>>,
-    hasher: RandomState,
+    /// Series numbers by the hash of the labels. If a hash is taken, the series uses the next free one.
+    numbers: HashMap<u64, u32, BuildHasherDefault<PrehashedHasher>>,
+    seed: u64,
     series: Vec<LabelSet>,
+}
+
+impl Default for SeriesTable {
+    fn default() -> Self {
+        Self { numbers: HashMap::default(), seed: RandomState::new().hash_one(0), series: Vec::new() }
+    }
 }
 
 /// The result of a lookup.
@@ -39,19 +48,20 @@ impl SeriesTable {
                     .zip(labels)
                     .all(|(known, (name, value))| *known.name == **name && *known.value == **value)
         };
-        if let Some(number) = self.find(hash, is_equal) {
-            return SeriesEntry { number, new_bytes: 0 };
+        match self.find(hash, is_equal) {
+            Ok(number) => SeriesEntry { number, new_bytes: 0 },
+            Err(free) => {
+                self.insert(free, LabelSet::from_pairs(labels.iter().map(|(name, value)| (*name, &**value))))
+            }
         }
-        let set = LabelSet::from_pairs(labels.iter().map(|(name, value)| (*name, &**value)));
-        self.insert(hash, set)
     }
 
     /// Like `find_or_add`, for an existing label set.
     pub(crate) fn find_or_add_set(&mut self, labels: LabelSet) -> SeriesEntry {
         let hash = self.hash(labels.iter().map(|label| (&*label.name, &*label.value)));
         match self.find(hash, |set| *set == labels) {
-            Some(number) => SeriesEntry { number, new_bytes: 0 },
-            None => self.insert(hash, labels),
+            Ok(number) => SeriesEntry { number, new_bytes: 0 },
+            Err(free) => self.insert(free, labels),
         }
     }
 
@@ -60,17 +70,19 @@ impl SeriesTable {
     }
 
     fn hash<'l>(&self, labels: impl Iterator<Item = (&'l str, &'l str)>) -> u64 {
-        use std::hash::{Hash, Hasher};
-        let mut hasher = self.hasher.build_hasher();
-        for label in labels {
-            label.hash(&mut hasher);
-        }
-        hasher.finish()
+        let add = |hash, text: &str| xxh3_64_with_seed(text.as_bytes(), hash);
+        labels.fold(self.seed, |hash, (name, value)| add(add(hash, name), value))
     }
 
-    fn find(&self, hash: u64, is_equal: impl Fn(&LabelSet) -> bool) -> Option<u32> {
-        let numbers = self.numbers.get(&hash)?;
-        numbers.iter().copied().find(|number| is_equal(&self.series[*number as usize]))
+    /// Returns the series, or else the free hash for it.
+    fn find(&self, mut hash: u64, is_equal: impl Fn(&LabelSet) -> bool) -> Result<u32, u64> {
+        while let Some(number) = self.numbers.get(&hash) {
+            if is_equal(&self.series[*number as usize]) {
+                return Ok(*number);
+            }
+            hash = hash.wrapping_add(1);
+        }
+        Err(hash)
     }
 
     fn insert(&mut self, hash: u64, labels: LabelSet) -> SeriesEntry {
@@ -78,7 +90,7 @@ impl SeriesTable {
         // Memory runs out long before 2^32 series.
         let number = self.series.len() as u32;
         self.series.push(labels);
-        self.numbers.entry(hash).or_default().push(number);
+        self.numbers.insert(hash, number);
         SeriesEntry { number, new_bytes }
     }
 }

@@ -45,7 +45,9 @@ pub(crate) fn count_rows(spans: &[RowSpan]) -> u64 {
 
 /// Lists all rows of the spans.
 pub(crate) fn list_rows(spans: &[RowSpan]) -> Vec<u32> {
-    spans.iter().flat_map(|span| span.rows.clone()).collect()
+    let mut rows = Vec::with_capacity(count_rows(spans) as usize);
+    spans.iter().for_each(|span| rows.extend(span.rows.clone()));
+    rows
 }
 
 /// The selected rows of one span.

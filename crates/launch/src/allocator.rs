@@ -7,19 +7,29 @@ use libmimalloc_sys::{mi_option_set_default, mi_option_t};
 /// How long mimalloc keeps freed memory before it returns it to the system. A busy ingester fills and flushes
 /// a tenant's arena in about a second. With mimalloc's default of one second, it would hold the memory of two
 /// arenas. Measured in bench/RESULTS.md.
-const PURGE_DELAY_MILLIS: c_long = 10;
+const PURGE_DELAY_MILLIS: c_long = 2;
 
 /// `mi_option_purge_delay` in mimalloc.h. The bindings have no constant for it.
 const PURGE_DELAY: mi_option_t = 15;
 
-/// The environment variable `MIMALLOC_PURGE_DELAY` takes precedence.
+/// After this many slow allocations, a thread takes back the memory that other threads have freed. A push is allocated
+/// by one thread and freed by another, so the default of 10,000 leaves 15 MiB unused.
+const COLLECT_AFTER: c_long = 200;
+
+/// `mi_option_generic_collect` in mimalloc.h.
+const GENERIC_COLLECT: mi_option_t = 34;
+
+/// The environment variables `MIMALLOC_PURGE_DELAY` and `MIMALLOC_GENERIC_COLLECT` take precedence.
 #[expect(
     unsafe_code,
-    reason = "the allocator is configured through C functions; this setting saves 60 MB per node"
+    reason = "the allocator is configured through C functions; these settings save 75 MB per node"
 )]
-pub(crate) fn shorten_purge_delay() {
+pub(crate) fn release_memory_sooner() {
     // SAFETY: the function checks the option number and stores an integer. No other thread runs yet.
-    unsafe { mi_option_set_default(PURGE_DELAY, PURGE_DELAY_MILLIS) }
+    unsafe {
+        mi_option_set_default(PURGE_DELAY, PURGE_DELAY_MILLIS);
+        mi_option_set_default(GENERIC_COLLECT, COLLECT_AFTER);
+    }
 }
 
 /// Memory of the heap and stacks, in bytes.
@@ -45,11 +55,12 @@ mod tests {
     /// mimalloc may renumber its options. The default value shows that the number is still right.
     #[test]
     fn option_number_is_right() {
-        let all: Vec<c_long> = (0..30).map(get).collect();
+        let all: Vec<c_long> = (0..40).map(get).collect();
         assert_eq!(get(PURGE_DELAY), 1000, "the default of mimalloc 3; all are {all:?}");
-        shorten_purge_delay();
+        assert_eq!(get(GENERIC_COLLECT), 10_000);
+        release_memory_sooner();
         assert_eq!(get(PURGE_DELAY), PURGE_DELAY_MILLIS);
-        let changed = (0..30).filter(|option| get(*option) != all[*option as usize]);
-        assert_eq!(changed.collect::<Vec<_>>(), [PURGE_DELAY]);
+        let changed = (0..40).filter(|option| get(*option) != all[*option as usize]);
+        assert_eq!(changed.collect::<Vec<_>>(), [PURGE_DELAY, GENERIC_COLLECT]);
     }
 }

@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use larch_config::{Arguments, Environment, Schema, to_yaml};
 
-use crate::allocator::shorten_purge_delay;
+use crate::allocator::release_memory_sooner;
 use crate::arguments;
 use crate::assemble::choose_store;
 use crate::build_facts::version_text;
@@ -24,7 +24,7 @@ const USAGE_ERROR: u8 = 2;
 
 /// The `main` function of a server binary.
 pub fn main(mut program: Program) -> ExitCode {
-    shorten_purge_delay();
+    release_memory_sooner();
     let schema = schema(&mut program.roles);
     let arguments: Vec<String> =
         std::env::args_os().skip(1).map(|a| a.to_string_lossy().into_owned()).collect();

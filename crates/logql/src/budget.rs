@@ -100,6 +100,10 @@ impl QueryBudget {
         Arc::new(Self { used: AtomicU64::new(0), limit, pool: None, stop: StopFlag::default() })
     }
 
+    pub const fn limit(&self) -> ByteSize {
+        self.limit
+    }
+
     pub fn of_pool(limit: ByteSize, pool: &Arc<MemoryPool>, stop: StopFlag) -> Arc<Self> {
         Arc::new(Self { used: AtomicU64::new(0), limit, pool: Some(Arc::clone(pool)), stop })
     }

@@ -1,5 +1,6 @@
 //! Shared validation: errors that name the field, ids, lists and indexes.
 
+use std::num::NonZeroU32;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -161,6 +162,10 @@ pub(crate) fn to_span(span: Span) -> u64 {
 /// Durations that do not fit become the maximum.
 pub(crate) fn to_nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
+}
+
+pub(crate) fn minutes_per_cell(minutes: u32) -> Result<NonZeroU32, InvalidMessage> {
+    NonZeroU32::new(minutes).ok_or_else(|| InvalidMessage::new("minutes_per_cell", "must not be 0"))
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use crate::{
     AppendRequest, AppendResponse, Assignment, Attempt, EstimateRequest, FlushRequest, HistogramBatch,
     HistogramRequest, InstantRequest, InstantResponse, LabelsRequest, Member, NodeStatus, Part, PatternBatch,
     PatternsRequest, PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest, PlanRequest,
-    PlannedSegment, PullRequest, ReadHead, ReadRequest, ReplicateResponse, ReportPart, RowBatch,
+    PlannedSegment, PullRequest, ReadBatch, ReadHead, ReadRequest, ReplicateResponse, ReportPart,
     SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart, TextBatch, wire,
 };
 
@@ -26,7 +26,7 @@ const CHECKS: [fn(Bytes) -> bool; 30] = [
     check::<wire::ingest::AppendRequest, AppendRequest>,
     check::<wire::ingest::AppendResponse, AppendResponse>,
     check::<wire::ingest::ReadRequest, ReadRequest>,
-    check::<wire::ingest::ReadPart, Part<ReadHead, RowBatch>>,
+    check::<wire::ingest::ReadPart, Part<ReadHead, ReadBatch>>,
     check::<wire::ingest::LabelsRequest, LabelsRequest>,
     check::<wire::ingest::LabelsPart, Part<ReadHead, TextBatch>>,
     check::<wire::ingest::HistogramRequest, HistogramRequest>,

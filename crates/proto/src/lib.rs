@@ -56,7 +56,10 @@ pub use plan::{
     ChunkStream, PageRange, PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest,
     PlanRequest, PlanScope, PlanTarget, PlannedChunk, PlannedSegment,
 };
-pub use read::{EstimateRequest, HistogramRequest, LabelsRequest, ReadHead, ReadRequest};
+pub use read::{
+    ChunkBatch, ChunkOffer, EstimateRequest, HistogramRequest, LabelsRequest, ReadBatch, ReadHead,
+    ReadRequest,
+};
 pub use replica::{
     AdoptRequest, Attempt, AttemptId, AttemptSet, MemberFile, NodeReport, NodeStatus, Receipt,
     ReplicateResponse, SettleRequest, Settlement, pack_rows, unpack_rows,

@@ -6,9 +6,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use larch_types::{Timestamp, TombstoneId};
 
-use crate::check::{list, missing, place, required, to_list, to_nanos, to_tombstone_ids, tombstone_ids};
+use crate::check::{
+    list, minutes_per_cell, missing, place, required, to_list, to_nanos, to_tombstone_ids, tombstone_ids,
+};
 use crate::matching::{direction, to_direction};
-use crate::read::minutes_per_cell;
 use crate::{
     CountedLabels, Direction, HistogramBatch, InvalidMessage, LabelsQuery, NeedleGroup, Part, SegmentEntry,
     Selection, TextBatch, Tombstone, wire,
@@ -90,6 +91,9 @@ pub struct ChunkStream {
     pub stream: u32,
     pub first_row: u32,
     pub rows: u32,
+    /// No row is outside of these times. Both are inclusive.
+    pub first: Timestamp,
+    pub last: Timestamp,
 }
 
 /// Byte range of a page within its segment.
@@ -123,6 +127,13 @@ pub struct PlannedSegment {
     /// Canonical label texts of the selected streams.
     pub streams: Vec<String>,
     pub chunks: Vec<PlannedChunk>,
+}
+
+impl PlannedSegment {
+    /// The pages of all chunks.
+    pub fn pages(&self) -> impl Iterator<Item = &PageRange> {
+        self.chunks.iter().flat_map(|chunk| &chunk.pages)
+    }
 }
 
 // === conversions ===
@@ -267,6 +278,8 @@ fn to_chunk(chunk: PlannedChunk) -> wire::plan::PlannedChunk {
         stream: rows.stream,
         first_row: rows.first_row,
         rows: rows.rows,
+        first_ns: Some(rows.first.nanos()),
+        last_ns: Some(rows.last.nanos()),
     };
     let to_page = |page: PageRange| wire::plan::PageRange {
         column: page.column,
@@ -309,7 +322,9 @@ fn chunk(
         if rows.first_row.checked_add(rows.rows).is_none_or(|end| end > checked.rows) {
             return Err(InvalidMessage::new(&field, "rows exceed the chunk"));
         }
-        checked.streams.push(ChunkStream { stream, first_row: rows.first_row, rows: rows.rows });
+        let first = rows.first_ns.map_or(checked.first, Timestamp::from_nanos);
+        let last = rows.last_ns.map_or(checked.last, Timestamp::from_nanos);
+        checked.streams.push(ChunkStream { stream, first_row: rows.first_row, rows: rows.rows, first, last });
     }
     for (index, page) in chunk.pages.into_iter().enumerate() {
         if page.offset.checked_add(page.bytes.into()).is_none_or(|end| end > object_bytes) {

@@ -2,13 +2,16 @@
 
 use std::num::NonZeroU32;
 
+use bytes::Bytes;
 use larch_types::{NodeId, TombstoneId};
 
-use crate::check::{list, missing, node_id, required, to_id, to_list, to_tombstone_ids, tombstone_ids};
+use crate::check::{
+    list, minutes_per_cell, missing, node_id, required, to_id, to_list, to_tombstone_ids, tombstone_ids,
+};
 use crate::matching::{direction, to_direction};
 use crate::{
-    CountedLabels, Direction, HistogramBatch, InvalidMessage, LabelsQuery, NeedleGroup, Part, RingDigest,
-    RowBatch, SegmentEntry, Selection, TextBatch, WalPosition, wire,
+    CountedLabels, Direction, HistogramBatch, InvalidMessage, LabelsQuery, NeedleGroup, Part, PlannedSegment,
+    RingDigest, RowBatch, SegmentEntry, Selection, TextBatch, WalPosition, wire,
 };
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,6 +24,41 @@ pub struct ReadRequest {
     /// limit.
     pub limit: u64,
     pub tombstones_known: Vec<TombstoneId>,
+    /// Lets the node send encoded chunks instead of their rows. Use it only without a limit.
+    pub chunks: Option<ChunkOffer>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ChunkOffer {
+    /// The newest segment format that the caller reads.
+    pub format_version: u32,
+    /// Limit on the pages of the whole response.
+    pub max_bytes: u64,
+}
+
+/// A part of the response to a read. All chunks come before the first rows.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ReadBatch {
+    Rows(RowBatch),
+    Chunks(Box<ChunkBatch>),
+}
+
+impl ReadBatch {
+    /// For callers that did not offer to read chunks, or have taken them already.
+    pub fn into_rows(self) -> Result<RowBatch, InvalidMessage> {
+        match self {
+            Self::Rows(rows) => Ok(rows),
+            Self::Chunks(_) => Err(InvalidMessage::new("chunks", "expected rows")),
+        }
+    }
+}
+
+/// Chunks of a segment that is not in the object store. The caller must still apply the time range and the needles.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ChunkBatch {
+    pub plan: PlannedSegment,
+    /// The contents of [`PlannedSegment::pages`].
+    pub pages: Vec<Bytes>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -68,6 +106,10 @@ impl From<ReadRequest> for wire::ingest::ReadRequest {
             direction: to_direction(request.direction),
             limit: request.limit,
             tombstones_known: to_tombstone_ids(&request.tombstones_known),
+            chunks: request.chunks.map(|offer| wire::ingest::ChunkOffer {
+                format_version: offer.format_version,
+                max_bytes: offer.max_bytes,
+            }),
         }
     }
 }
@@ -82,6 +124,9 @@ impl TryFrom<wire::ingest::ReadRequest> for ReadRequest {
             direction: direction("direction", request.direction)?,
             limit: request.limit,
             tombstones_known: tombstone_ids("tombstones_known", &request.tombstones_known)?,
+            chunks: request
+                .chunks
+                .map(|offer| ChunkOffer { format_version: offer.format_version, max_bytes: offer.max_bytes }),
         })
     }
 }
@@ -101,10 +146,6 @@ impl TryFrom<wire::ingest::LabelsRequest> for LabelsRequest {
             query: required("query", request.query)?,
         })
     }
-}
-
-pub(crate) fn minutes_per_cell(minutes: u32) -> Result<NonZeroU32, InvalidMessage> {
-    NonZeroU32::new(minutes).ok_or_else(|| InvalidMessage::new("minutes_per_cell", "must not be 0"))
 }
 
 impl From<HistogramRequest> for wire::ingest::HistogramRequest {
@@ -173,25 +214,35 @@ impl TryFrom<wire::ingest::ReadHead> for ReadHead {
     }
 }
 
-impl From<Part<ReadHead, RowBatch>> for wire::ingest::ReadPart {
-    fn from(part: Part<ReadHead, RowBatch>) -> Self {
+impl From<Part<ReadHead, ReadBatch>> for wire::ingest::ReadPart {
+    fn from(part: Part<ReadHead, ReadBatch>) -> Self {
         use wire::ingest::read_part::Part as Wire;
         let part = match part {
             Part::Head(head) => Wire::Head(head.into()),
-            Part::Body(batch) => Wire::Batch(batch.into()),
+            Part::Body(ReadBatch::Rows(batch)) => Wire::Batch(batch.into()),
+            Part::Body(ReadBatch::Chunks(batch)) => {
+                Wire::Chunks(wire::ingest::ChunkBatch { plan: Some(batch.plan.into()), pages: batch.pages })
+            }
         };
         Self { part: Some(part) }
     }
 }
 
-impl TryFrom<wire::ingest::ReadPart> for Part<ReadHead, RowBatch> {
+impl TryFrom<wire::ingest::ReadPart> for Part<ReadHead, ReadBatch> {
     type Error = InvalidMessage;
 
     fn try_from(part: wire::ingest::ReadPart) -> Result<Self, InvalidMessage> {
         use wire::ingest::read_part::Part as Wire;
         match part.part.ok_or_else(|| missing("part"))? {
             Wire::Head(head) => required("head", Some(head)).map(Part::Head),
-            Wire::Batch(batch) => required("batch", Some(batch)).map(Part::Body),
+            Wire::Batch(batch) => required("batch", Some(batch)).map(ReadBatch::Rows).map(Part::Body),
+            Wire::Chunks(wire::ingest::ChunkBatch { plan, pages }) => {
+                let plan: PlannedSegment = required("chunks.plan", plan)?;
+                if plan.pages().count() != pages.len() {
+                    return Err(InvalidMessage::new("chunks.pages", "their number differs from the plan"));
+                }
+                Ok(Part::Body(ReadBatch::Chunks(Box::new(ChunkBatch { plan, pages }))))
+            }
         }
     }
 }

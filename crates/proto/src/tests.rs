@@ -35,7 +35,7 @@ proptest! {
         round_trip::<wire::ingest::AppendRequest, _>(samples::append_request(dice));
         round_trip::<wire::ingest::AppendResponse, _>(samples::append_response(dice));
         round_trip::<wire::ingest::ReadRequest, _>(samples::read_request(dice));
-        round_trip::<wire::ingest::ReadPart, _>(samples::part(dice, samples::read_head, samples::row_batch));
+        round_trip::<wire::ingest::ReadPart, _>(samples::part(dice, samples::read_head, samples::read_batch));
         round_trip::<wire::ingest::LabelsRequest, _>(samples::labels_request(dice));
         round_trip::<wire::ingest::LabelsPart, _>(
             samples::part(dice, samples::read_head, samples::text_batch),
@@ -183,6 +183,6 @@ fn rare_parts_round_trip() {
     let done = ReportPart::Result(ResultPart::Done(Box::<ResultSummary>::default()));
     round_trip::<wire::query::ReportPart, _>(done);
     round_trip::<wire::query::Assignment, _>(Assignment::Cancel(crate::PieceId(u64::MAX)));
-    let head: Part<_, crate::RowBatch> = Part::Head(samples::read_head(&mut Dice::new(&[])));
+    let head: Part<_, crate::ReadBatch> = Part::Head(samples::read_head(&mut Dice::new(&[])));
     round_trip::<wire::ingest::ReadPart, _>(head);
 }

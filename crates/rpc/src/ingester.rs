@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use larch_proto::{
     AppendRequest, AppendResponse, Estimate, EstimateRequest, FlushRequest, FlushResponse, HistogramBatch,
-    HistogramRequest, LabelsRequest, PatternBatch, PatternsRequest, ReadHead, ReadRequest, RowBatch,
+    HistogramRequest, LabelsRequest, PatternBatch, PatternsRequest, ReadBatch, ReadHead, ReadRequest,
     StateResponse, TextBatch,
 };
 
@@ -28,7 +28,7 @@ pub trait Ingester: Send + Sync {
         &self,
         context: TenantContext,
         request: ReadRequest,
-    ) -> Result<StreamResponse<ReadHead, RowBatch>, CallError>;
+    ) -> Result<StreamResponse<ReadHead, ReadBatch>, CallError>;
 
     /// Returns labels of streams with rows on this node.
     async fn labels(

@@ -8,9 +8,9 @@ use larch_proto::{
     AdoptRequest, AppendRequest, AppendResponse, Assignment, Attempt, Estimate, EstimateRequest,
     FlushRequest, FlushResponse, GroupsResponse, HistogramBatch, HistogramRequest, InstantRequest,
     InstantResponse, LabelsRequest, NodeStatus, PatternBatch, PatternsRequest, PlanEstimateRequest, PlanHead,
-    PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlannedSegment, PullRequest, PushRequest, ReadHead,
-    ReadRequest, Receipt, ReplicateResponse, ReportHead, ReportResponse, ResultPart, RowBatch, SettleRequest,
-    StateResponse, SubscribeRequest, TailEvent, TailStart, TextBatch,
+    PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlannedSegment, PullRequest, PushRequest,
+    ReadBatch, ReadHead, ReadRequest, Receipt, ReplicateResponse, ReportHead, ReportResponse, ResultPart,
+    SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart, TextBatch,
 };
 use larch_ring::Roster;
 use larch_types::{Address, ErrorKind};
@@ -177,7 +177,7 @@ impl Ingester for Local {
         &self,
         context: TenantContext,
         request: ReadRequest,
-    ) -> Result<StreamResponse<ReadHead, RowBatch>, CallError> {
+    ) -> Result<StreamResponse<ReadHead, ReadBatch>, CallError> {
         let (service, deadline) = (self.find_ingester()?, context.call.deadline);
         Ok(end_at_deadline(deadline, within(deadline, service.read(context, request)).await?))
     }

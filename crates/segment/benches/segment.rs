@@ -11,11 +11,12 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::ops::Range;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use larch_segment::{
     Arena, ArenaLimits, BuiltSegment, Columns, Decoder, Effort, FrozenArena, LabelTest, Lines, Provenance,
-    PushPart, Row, RowStamp, Segment, SegmentBuilder, Selector, WriteError, inspect,
+    PushPart, Row, RowPart, RowParts, RowStamp, Segment, SegmentBuilder, Selector, WriteError, inspect,
 };
 use larch_types::{Labels, NodeId, PushStamp, SegmentId, StreamId, Timestamp};
 use memchr::memmem;
@@ -159,7 +160,7 @@ fn varint(bytes: &[u8], at: &mut usize) -> u64 {
 
 // === Measurements
 
-fn fill(pushes: &[Push], raw: usize, rounds: usize) -> Vec<FrozenArena> {
+fn fill(pushes: &[Push], raw: usize, rounds: usize) -> Vec<Arc<FrozenArena>> {
     let parts: Vec<(StreamId, Vec<Row<'_>>)> = pushes
         .iter()
         .flat_map(|push| push.streams.iter().map(move |stream| (push, stream)))
@@ -172,7 +173,7 @@ fn fill(pushes: &[Push], raw: usize, rounds: usize) -> Vec<FrozenArena> {
     flushes
 }
 
-fn fill_once(pushes: &[Push], parts: &[(StreamId, Vec<Row<'_>>)]) -> (Vec<FrozenArena>, usize) {
+fn fill_once(pushes: &[Push], parts: &[(StreamId, Vec<Row<'_>>)]) -> (Vec<Arc<FrozenArena>>, usize) {
     let arena = Arena::new(ArenaLimits { row_bytes: 4 * FLUSH_BYTES, stream_bytes: FLUSH_BYTES });
     let (mut flushes, mut memory) = (Vec::new(), 0);
     let mut parts = parts.iter();
@@ -186,7 +187,7 @@ fn fill_once(pushes: &[Push], parts: &[(StreamId, Vec<Row<'_>>)]) -> (Vec<Frozen
         }
         if arena.usage().raw_bytes >= FLUSH_BYTES || number + 1 == pushes.len() {
             memory += arena.usage().memory_bytes;
-            flushes.extend(arena.freeze());
+            flushes.extend(arena.freeze().map(Arc::new));
         }
     }
     (flushes, memory)
@@ -232,16 +233,16 @@ fn stamps_of_small_pushes(pushes: &[Push]) {
     }
 }
 
-fn write_fresh(flushes: &[FrozenArena], raw: usize, rounds: usize) -> Vec<Bytes> {
+fn write_fresh(flushes: &[Arc<FrozenArena>], raw: usize, rounds: usize) -> Vec<Bytes> {
     let objects = best("fresh: sort, encode, index, filter", raw, rounds, || {
-        let write = |(number, flush): (usize, &FrozenArena)| write(flush, provenance(number));
+        let write = |(number, flush): (usize, &Arc<FrozenArena>)| write(flush, provenance(number));
         flushes.iter().enumerate().map(write).collect::<Vec<BuiltSegment>>()
     });
     objects.into_iter().map(sizes_of(flushes.len())).collect()
 }
 
 /// Writes all rows to one segment, as a merge does.
-fn write_merged(flushes: &[FrozenArena], raw: usize, rounds: usize) -> Bytes {
+fn write_merged(flushes: &[Arc<FrozenArena>], raw: usize, rounds: usize) -> Bytes {
     let mut built = None;
     let mut fastest = f64::INFINITY;
     for _ in 0..rounds {
@@ -254,7 +255,7 @@ fn write_merged(flushes: &[FrozenArena], raw: usize, rounds: usize) -> Bytes {
     sizes_of(1)(built.unwrap())
 }
 
-fn collect(flushes: &[FrozenArena]) -> SegmentBuilder {
+fn collect(flushes: &[Arc<FrozenArena>]) -> SegmentBuilder {
     let mut builder = SegmentBuilder::new();
     let mut decoder = Decoder::new();
     for flush in flushes {
@@ -424,24 +425,19 @@ fn for_each_selector(each: impl Fn(&str, Selector<'_>)) {
     each("a predicate over all pods", Selector { name: "pod", test: LabelTest::Passes(&contains) });
 }
 
-fn write(flush: &FrozenArena, provenance: Provenance) -> BuiltSegment {
+fn write(flush: &Arc<FrozenArena>, provenance: Provenance) -> BuiltSegment {
     let mut bytes = Vec::new();
     let put = |piece: &[u8]| {
         bytes.extend_from_slice(piece);
         Ok::<(), WriteError>(())
     };
-    let totals = flush.write(|_| true, provenance, Effort::Fresh, put).unwrap();
+    let parts = RowParts(vec![RowPart::Plain(Arc::clone(flush))]);
+    let totals = parts.write(|_| true, provenance, Effort::Fresh, put).unwrap();
     BuiltSegment { bytes, totals }
 }
 
 fn provenance(number: usize) -> Provenance {
-    Provenance {
-        id: SegmentId::from_u128(number as u128 + 1),
-        uploader: NodeId::from_u128(1),
-        inputs: Vec::new(),
-        siblings: Vec::new(),
-        tombstones: Vec::new(),
-    }
+    Provenance::fresh(SegmentId::from_u128(number as u128 + 1), NodeId::from_u128(1))
 }
 
 // === Time

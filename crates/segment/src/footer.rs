@@ -20,6 +20,13 @@ pub struct Provenance {
     pub tombstones: Vec<TombstoneId>,
 }
 
+impl Provenance {
+    /// For a segment that an ingester writes.
+    pub const fn fresh(id: SegmentId, uploader: NodeId) -> Self {
+        Self { id, uploader, inputs: Vec::new(), siblings: Vec::new(), tombstones: Vec::new() }
+    }
+}
+
 /// Row, stream and chunk counts of a segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Totals {

@@ -19,28 +19,18 @@ impl HashIndex {
         self.slots.capacity() * size_of::<(u32, u32)>()
     }
 
-    pub(crate) fn slots(&self) -> usize {
-        self.slots.len()
-    }
-
-    /// Removes all entries and keeps the allocation.
-    pub(crate) fn clear(&mut self) {
-        self.slots.fill((0, 0));
-        self.filled = 0;
-    }
-
     /// Whether the next insertion makes the table grow.
-    pub(crate) fn is_full(&self) -> bool {
+    fn is_full(&self) -> bool {
         // At most three quarters full, which keeps probe sequences short.
         (self.filled + 1) * 4 > self.slots.len() * 3
     }
 
-    /// Moves all entries to `larger`, which must be empty, and returns the old table.
-    pub(crate) fn move_to(&mut self, larger: Self) -> Self {
-        let before = std::mem::replace(self, larger);
-        self.put_all(&before.slots);
-        self.filled = before.filled;
-        before
+    /// Loads the slots of these hashes into the CPU cache. The CPU overlaps the cache misses of this loop, which it
+    /// cannot do between lookups.
+    pub(crate) fn prefetch(&self, hashes: impl Iterator<Item = u64>) {
+        if !self.slots.is_empty() {
+            std::hint::black_box(hashes.fold(0, |tags, hash| tags ^ self.slots[self.home(hash as u32)].0));
+        }
     }
 
     /// Returns the first number whose stored hash matches and for which `is_same` holds.

@@ -24,13 +24,16 @@ const NANOS_PER_MINUTE: i64 = 60_000_000_000;
 /// timestamp 2 bytes, so with fewer rows reading the timestamps is just as cheap.
 const MIN_ROWS_PER_MINUTE: u64 = 64;
 
-/// Streams with fewer but long rows get one too, if it takes at most 1/500 of their size: their timestamps
-/// are spread over so many chunks that the requests cost more than the bytes.
+/// Other streams get one too, while their histograms take at most 1/500 of the raw bytes so far. A query that only
+/// counts would otherwise read chunks for a few quiet streams.
 const RAW_BYTES_PER_BYTE: u64 = 500;
 
 /// Maximum number of levels per minute. A stream with more has arbitrary values in its level, which nobody
 /// counts by, and gets no histogram.
 const MAX_LEVELS: usize = 32;
+
+/// Larch detects seven levels and `unknown`.
+const USUAL_LEVELS: usize = 8;
 
 /// Rows and bytes of one level within a minute.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -101,6 +104,7 @@ pub(crate) struct HistogramBuilder {
     levels: Vec<Box<str>>,
     cells: Vec<Cell>,
     rows: u64,
+    /// Raw bytes that have not paid for a histogram yet.
     raw_bytes: u64,
     has_too_many_levels: bool,
     /// Keeps streams that a writer would leave out.
@@ -111,7 +115,7 @@ pub(crate) struct HistogramBuilder {
 }
 
 impl HistogramBuilder {
-    /// Keeps the histogram of every stream. Verification compares them with the stored ones.
+    /// Keeps the histogram of every stream.
     pub(crate) fn keeping_all() -> Self {
         Self { keeps_all: true, ..Self::default() }
     }
@@ -146,6 +150,10 @@ impl HistogramBuilder {
     }
 
     fn place_of(&mut self, level: &str) -> u32 {
+        // Comparing the few usual levels is faster than hashing.
+        if let Some(place) = self.levels.iter().take(USUAL_LEVELS).position(|known| **known == *level) {
+            return place as u32;
+        }
         if let Some(place) = self.level_places.get(level) {
             return *place;
         }
@@ -164,12 +172,13 @@ impl HistogramBuilder {
         if self.rows > 0 && !self.has_too_many_levels && pays {
             put_varint(&mut self.out, u64::from(stream - self.next_stream));
             put_bytes(&mut self.out, &cells);
+            self.raw_bytes = self.raw_bytes.saturating_sub(RAW_BYTES_PER_BYTE * cells.len() as u64);
             self.streams += 1;
             self.next_stream = stream + 1;
         }
         self.cells.clear();
         self.rows = 0;
-        self.raw_bytes = 0;
+
         self.has_too_many_levels = false;
     }
 

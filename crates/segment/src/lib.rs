@@ -21,6 +21,7 @@ mod pack;
 mod page;
 mod reader;
 mod row;
+mod scan;
 mod set;
 mod streams;
 mod tally;
@@ -40,7 +41,8 @@ pub use histogram::{Histograms, LevelCount, MinuteCount, StreamCounts};
 pub use index::{Index, LabelTest, Selector, SeriesSpan, StreamInfo, StreamWalk};
 pub use memory::arena::{ApplyOutcome, Arena, ArenaUsage, FrozenArena, PushPart};
 pub use memory::budget::{ArenaBudget, ArenaLimits, PushError, ROW_OVERHEAD};
-pub use memory::column_pool::ColumnPool;
+
+pub use memory::parts::{RowPart, RowParts, SealedRows};
 pub use memory::snapshot::Snapshot;
 pub use metadata_names::MetadataNames;
 pub use page::lines::{Lines, PickedLines};

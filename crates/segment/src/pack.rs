@@ -2,6 +2,8 @@
 //!
 //! With width 3, the values 1, 2, 3 become the bits `011 010 001`, read from right to left.
 
+use crate::scan;
+
 /// Number of bits needed to represent the value.
 pub(crate) const fn width_of(value: u64) -> u32 {
     64 - value.leading_zeros()
@@ -14,16 +16,15 @@ pub(crate) const fn packed_len(count: usize, width: u32) -> usize {
 
 /// Appends the packed values. Each must fit into `width` bits; `width` is at most 64.
 pub(crate) fn pack(values: impl IntoIterator<Item = u64>, width: u32, out: &mut Vec<u8>) {
-    let mut pending = 0_u128;
-    let mut bits = 0;
+    let (mut pending, mut bits) = (0_u64, 0);
     for value in values {
         debug_assert!(width_of(value) <= width);
-        pending |= u128::from(value) << bits;
+        pending |= value << bits;
         bits += width;
         if bits >= 64 {
-            out.extend_from_slice(&(pending as u64).to_le_bytes());
-            pending >>= 64;
+            out.extend_from_slice(&pending.to_le_bytes());
             bits -= 64;
+            pending = value.unbounded_shr(width - bits);
         }
     }
     let left = (bits as usize).div_ceil(8);
@@ -42,6 +43,26 @@ pub(crate) fn unpack(bytes: &[u8], width: u32, count: usize, mut each: impl FnMu
     let mask = u64::MAX >> (64 - width);
     for index in 0..count {
         each(read_at(bytes, index * width as usize, width) & mask);
+    }
+}
+
+/// Like [`unpack`], but faster for many values.
+pub(crate) fn unpack_into(bytes: &[u8], width: u32, values: &mut [u64]) {
+    let mask = u64::MAX.unbounded_shr(64 - width);
+    let (mut done, step) = (0, width as usize);
+    // Eight values end at a byte boundary, so all groups of eight have the same offsets and shifts.
+    if width <= 32 {
+        for (number, group) in values.as_chunks_mut::<8>().0.iter_mut().enumerate() {
+            let Some(window) = bytes.get(number * step..).and_then(<[u8]>::first_chunk::<40>) else { break };
+            for (place, value) in group.iter_mut().enumerate() {
+                let bit = place * step;
+                *value = scan::load(window, bit / 8 % 32) >> (bit % 8) & mask;
+            }
+            done += 8;
+        }
+    }
+    for (index, value) in values.iter_mut().enumerate().skip(done) {
+        *value = if width == 0 { 0 } else { read_at(bytes, index * step, width) & mask };
     }
 }
 

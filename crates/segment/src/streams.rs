@@ -26,6 +26,10 @@ impl StreamRank {
         let service = SERVICE_LABELS.iter().find_map(|name| labels.get(name)).unwrap_or_default();
         Self { service: service.into(), id }
     }
+
+    pub(crate) fn has_same_service(&self, other: &Self) -> bool {
+        self.service == other.service
+    }
 }
 
 /// Streams by id and by ordinal. Label texts are interned: an idle stream then costs little memory, and a
@@ -205,11 +209,11 @@ impl StreamTable {
         }
     }
 
-    /// Ordinals for which `is_wanted` holds, in segment order.
-    pub(crate) fn ranked(&self, is_wanted: impl Fn(u32) -> bool) -> Vec<u32> {
+    /// All ordinals in segment order.
+    pub(crate) fn ranked(&self) -> Vec<u32> {
         let names = SERVICE_LABELS.map(|name| self.symbols.find(name));
         let mut ranks: Vec<(&str, StreamId, u32)> = Vec::new();
-        for place in (0..self.len() as u32).filter(|place| is_wanted(*place)) {
+        for place in 0..self.len() as u32 {
             let labels = self.symbols_of(place);
             let value = |name: &u32| labels.iter().find(|label| label.0 == *name).map(|label| label.1);
             let service = names.iter().flatten().find_map(value);
@@ -284,11 +288,11 @@ mod tests {
             assert_eq!(table.canonical(place), labels.canonical());
             assert_eq!((table.id(place), table.labels(place)), (id, labels));
         }
-        let ranked = table.ranked(|place| place != 2);
+        let ranked = table.ranked();
         let ranks: Vec<StreamRank> =
             ranked.iter().map(|place| StreamRank::of(&table.labels(*place), table.id(*place))).collect();
         assert!(ranks.is_sorted());
-        assert_eq!(ranked.len(), 4);
+        assert_eq!(ranked.len(), 5);
         assert_eq!(ranked[0], 4, "the stream without a service comes first");
     }
 

@@ -5,6 +5,7 @@
 
 mod backend;
 mod backing;
+mod cache_call;
 mod cache_watch;
 mod care;
 mod catalog;
@@ -22,6 +23,7 @@ mod store;
 
 pub use backend::{Backend, OpenError, S3Access, Variables};
 pub use backing::{Backing, Kind, Sse};
+pub use cache_call::cache_call;
 pub use cache_watch::CacheWatch;
 pub use care::{
     CLOCK_PROBE, CareError, CheckTotals, CopyPart, CopyRoute, CopyTotals, Finding, MAX_PIN, Problem,
@@ -44,7 +46,7 @@ pub use key::{
 pub use nodes::{NodeFact, NodeRegistry, RegistryError, RegistryView};
 pub use segments::{
     CacheBound, CompileError, FetchedPages, Needles, Overlap, SegmentCounter, SegmentError, Segments,
-    StreamIndex, StreamSelection, entry_of, partition_of,
+    StreamIndex, StreamSelection, entry_of, estimate_rows, partition_of, plain_entry_of, possible_chunks,
 };
 pub use settings::{
     AzureBucketSettings, AzureEnvironment, AzureSettings, BackgroundSettings, BucketLookup, CacheSettings,

@@ -87,7 +87,7 @@ const SMALL_BODY_BYTES: usize = 32 << 10;
 const SMALL_WRAPPED_BYTES: usize = 4 << 10;
 
 /// Memory kept for reuse between pushes: a few typical bodies of about a megabyte.
-const IDLE_BUFFER_BYTES: usize = 8 << 20;
+const IDLE_BUFFER_BYTES: usize = 4 << 20;
 
 /// Maximum number of logged failures per second. A broken backend fails every push.
 const FAILURES_LOGGED_A_SECOND: u32 = 5;

@@ -25,6 +25,7 @@ use crate::metrics::Metrics;
 use crate::node::Node;
 use crate::read::Reader;
 use crate::replay::ReplayResult;
+use crate::seal::Sealer;
 use crate::segment_file::SegmentFiles;
 use crate::settings::IngesterSettings;
 use crate::shared::Shared;
@@ -78,7 +79,14 @@ impl Ingester {
         let disk = DiskUsage::new(settings.wal.disk_budget.as_u64(), settings.wal.disk_full_threshold);
         let capacity = Capacity::new(Arc::clone(&tenants), Arc::clone(&log), disk, max_memory_bytes);
         let files = Arc::new(SegmentFiles::new(dir, max_memory_bytes / FOOTER_SHARE));
-        let shared = Arc::new(Shared { env, node, tenants, log, files, capacity });
+        let sealer = Sealer::new(
+            env.clone(),
+            node.log_id,
+            Arc::clone(&tenants),
+            settings.sealing,
+            metrics.seal.clone(),
+        );
+        let shared = Arc::new(Shared { env, node, tenants, log, files, capacity, sealer });
 
         let write_settings = WriteSettings { max_named_rows: settings.max_returned_stream_errors };
         let hidden = HiddenRules { env: shared.env.clone(), limits: limits.clone(), deletes };
@@ -140,10 +148,14 @@ impl Ingester {
         flush_everything(&self.flusher).await;
     }
 
-    /// Starts the flush loop.
+    /// Starts the loops that flush and seal rows.
     pub(crate) fn start_flushes(&self) {
         let flushes = flush_when_due(Arc::clone(&self.flusher), self.scope.clone());
         self.scope.spawn("ingester-flush-loop", flushes);
+        let (shared, scope) = (Arc::clone(&self.shared), self.scope.clone());
+        self.scope.spawn("ingester-seal", async move {
+            scope.until_cancelled(shared.sealer.run()).await;
+        });
     }
 
     /// Starts the uploads and the removal of uploaded files.

@@ -2,7 +2,7 @@
 //!
 //! It has five parts. `write` takes pushes, `flush` moves rows from memory into segment files, `upload` moves the files
 //! into the object store, `read` answers queries, and `replay` restores the state after a restart. The parts share the
-//! state in `shared`; `ingester` connects them.
+//! state in `shared`; `ingester` connects them. `seal` compresses rows while they wait for their flush.
 //!
 //! In a cluster, `backup` keeps copies for other ingesters, and `cluster` coordinates with them.
 
@@ -24,6 +24,7 @@ mod read;
 mod record;
 mod replay;
 mod role;
+mod seal;
 mod segment_file;
 mod selection;
 mod service;
@@ -39,8 +40,9 @@ mod testing;
 mod upload;
 mod write;
 
-pub use role::{Config, role};
+pub use role::{Config, role, with_config};
 pub use settings::{
     AggregationSettings, FlushBackoffSettings, IngesterSettings, LifecyclerRingSettings, LifecyclerSettings,
-    PatternIngesterSettings, PatternPersistenceSettings, PushAuthSettings, TeeSettings, WalSettings, WalSync,
+    PatternIngesterSettings, PatternPersistenceSettings, PushAuthSettings, SealingSettings, TeeSettings,
+    WalSettings, WalSync,
 };

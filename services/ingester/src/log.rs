@@ -16,7 +16,7 @@ use crate::record::{self, PushOrigin};
 use crate::tenants::{PushOutcome, Tenant, Tenants};
 
 /// Buffers that are kept between records: enough for some pushes of the usual megabyte.
-const IDLE_BUFFER_BYTES: usize = 8 << 20;
+const IDLE_BUFFER_BYTES: usize = 4 << 20;
 
 pub(crate) struct IngesterLog {
     log: Log<Waiter>,

@@ -6,6 +6,7 @@ use larch_types::TenantId;
 use crate::cluster::ClusterMetrics;
 use crate::flush::FlushMetrics;
 use crate::replay::ReplayMetrics;
+use crate::seal::SealMetrics;
 use crate::state_metrics::StateMetrics;
 use crate::upload::UploadMetrics;
 use crate::write::WriteMetrics;
@@ -14,6 +15,7 @@ use crate::write::WriteMetrics;
 pub(crate) struct Metrics {
     pub(crate) write: WriteMetrics,
     pub(crate) flush: FlushMetrics,
+    pub(crate) seal: SealMetrics,
     pub(crate) upload: UploadMetrics,
     pub(crate) replay: ReplayMetrics,
     pub(crate) state: StateMetrics,
@@ -26,6 +28,7 @@ impl Metrics {
         Self {
             write: WriteMetrics::new(registry, replay.unreadable_records.clone()),
             flush: FlushMetrics::new(registry),
+            seal: SealMetrics::new(registry),
             upload: UploadMetrics::new(registry),
             replay,
             state: StateMetrics::new(registry),

@@ -27,10 +27,15 @@ pub struct Config {
 
 /// The role before it is configured.
 pub fn role() -> Box<dyn Role> {
-    Box::new(IngesterRole::default())
+    with_config(Config::default())
 }
 
-#[derive(Debug, Default)]
+/// The role with the given configuration.
+pub fn with_config(config: Config) -> Box<dyn Role> {
+    Box::new(IngesterRole { config })
+}
+
+#[derive(Debug)]
 struct IngesterRole {
     config: Config,
 }

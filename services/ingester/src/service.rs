@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use larch_proto::{
     AdoptRequest, AppendRequest, AppendResponse, Attempt, Estimate, EstimateRequest, FlushRequest,
     FlushResponse, HistogramBatch, HistogramRequest, LabelsRequest, Load, Member, MemberState, NodeStatus,
-    PatternBatch, PatternsRequest, ReadHead, ReadRequest, Receipt, ReplicateResponse, Role, RowBatch,
+    PatternBatch, PatternsRequest, ReadBatch, ReadHead, ReadRequest, Receipt, ReplicateResponse, Role,
     SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart, TextBatch,
 };
 use larch_ring::Roster;
@@ -86,7 +86,7 @@ impl IngesterRpc for IngesterService {
         &self,
         context: TenantContext,
         request: ReadRequest,
-    ) -> Result<StreamResponse<ReadHead, RowBatch>, CallError> {
+    ) -> Result<StreamResponse<ReadHead, ReadBatch>, CallError> {
         self.ingester()?.reader.rows(&context.tenant, request).await
     }
 

@@ -2,6 +2,7 @@
 
 mod lifecycler;
 mod patterns;
+mod sealing;
 mod wal;
 
 use larch_limits::IdleKey;
@@ -12,6 +13,7 @@ pub use lifecycler::{LifecyclerRingSettings, LifecyclerSettings};
 pub use patterns::{
     AggregationSettings, PatternIngesterSettings, PatternPersistenceSettings, PushAuthSettings, TeeSettings,
 };
+pub use sealing::SealingSettings;
 pub use wal::{WalSettings, WalSync};
 
 /// The block `ingester`.
@@ -45,6 +47,8 @@ pub struct IngesterSettings {
     pub shutdown_marker_path: String,
     /// How often ownership of streams is checked after a change of the ring.
     pub owned_streams_check_interval: Span,
+    /// Compression of rows in memory.
+    pub sealing: SealingSettings,
     /// The write-ahead log.
     pub wal: WalSettings,
 }
@@ -77,6 +81,7 @@ impl Default for IngesterSettings {
             max_dropped_streams: 10,
             shutdown_marker_path: String::new(),
             owned_streams_check_interval: Span::from_secs(30),
+            sealing: SealingSettings::default(),
             wal: WalSettings::default(),
         }
     }
@@ -159,6 +164,7 @@ impl Section for IngesterSettings {
             "flush_op_backoff.max_period",
             "must not be below min_period",
         )?;
+        self.sealing.check_at("sealing.")?;
         self.wal.check_at("wal.")
     }
 }

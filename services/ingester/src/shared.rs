@@ -7,6 +7,7 @@ use larch_runtime::Env;
 use crate::capacity::Capacity;
 use crate::log::IngesterLog;
 use crate::node::Node;
+use crate::seal::Sealer;
 use crate::segment_file::SegmentFiles;
 use crate::tenants::Tenants;
 
@@ -17,4 +18,5 @@ pub(crate) struct Shared {
     pub(crate) log: Arc<IngesterLog>,
     pub(crate) files: Arc<SegmentFiles>,
     pub(crate) capacity: Capacity,
+    pub(crate) sealer: Sealer,
 }

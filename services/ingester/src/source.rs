@@ -1,34 +1,119 @@
-//! One source of rows for a query: a snapshot of rows in memory, or an open segment file.
+//! One source of rows for a query: plain rows, sealed rows, or an open segment file.
 
+use std::fmt::Display;
+use std::ops::Range;
 use std::sync::Arc;
 
+use bytes::Bytes;
+use larch_proto::{NeedleGroup, SegmentEntry};
 use larch_rpc::CallError;
-use larch_segment::{Chunk, ChunkInfo, Columns, OrdinalSet, ReadError, Selector, Snapshot, StreamWalk};
-use larch_store::StreamIndex;
+use larch_segment::{
+    Chunk, ChunkInfo, Columns, OrdinalSet, Probe, ReadError, RowPart, SealedRows, Segment, Selector,
+    Snapshot, StreamWalk,
+};
+use larch_store::{StreamIndex, plain_entry_of, possible_chunks};
 use larch_types::{ErrorKind, Labels, StreamId};
 
 use crate::segment_file::OpenFile;
+use crate::selection::VisibleSelection;
 
 #[derive(Clone)]
 pub(crate) enum Source {
-    Memory(Snapshot),
+    Plain(Snapshot),
+    Segment(LocalSegment),
+}
+
+/// A segment on this node.
+#[derive(Clone)]
+pub(crate) enum LocalSegment {
+    Sealed(Arc<SealedRows>),
     File(OpenFile),
 }
 
+impl From<&RowPart> for Source {
+    fn from(part: &RowPart) -> Self {
+        match part {
+            RowPart::Plain(rows) => Self::Plain(rows.snapshot()),
+            RowPart::Sealed(rows) => Self::Segment(LocalSegment::Sealed(Arc::clone(rows))),
+        }
+    }
+}
+
+impl LocalSegment {
+    pub(crate) fn segment(&self) -> &Segment {
+        match self {
+            Self::Sealed(rows) => rows.segment(),
+            Self::File(file) => file.segment(),
+        }
+    }
+
+    pub(crate) fn entry(&self) -> SegmentEntry {
+        let bytes = match self {
+            Self::Sealed(rows) => rows.object().len() as u64,
+            Self::File(file) => file.file().bytes,
+        };
+        plain_entry_of(self.segment(), bytes)
+    }
+
+    /// Reads ranges that the segment's footer names.
+    pub(crate) async fn read(&self, ranges: Vec<Range<u64>>) -> Result<Vec<Bytes>, CallError> {
+        match self {
+            Self::Sealed(rows) => Ok(ranges
+                .iter()
+                .map(|range| rows.object().slice(range.start as usize..range.end as usize))
+                .collect()),
+            Self::File(file) => file.read(ranges).await,
+        }
+    }
+
+    /// The chunks that can contain the needles.
+    pub(crate) async fn possible_chunks(&self, needles: &[NeedleGroup]) -> Result<OrdinalSet, CallError> {
+        let resolve = |probe: Probe| async move {
+            let pages = self.read(probe.ranges().collect()).await?;
+            probe.chunks(&pages).map_err(|error| self.unreadable(error))
+        };
+        possible_chunks(self.segment(), needles, resolve).await
+    }
+
+    pub(crate) fn unreadable(&self, error: impl Display) -> CallError {
+        match self {
+            Self::Sealed(_) => CallError::new(ErrorKind::Internal, format!("read sealed rows: {error}")),
+            Self::File(file) => {
+                CallError::new(ErrorKind::Corrupt, format!("segment file {}: {error}", file.file().name()))
+            }
+        }
+    }
+}
+
 impl Source {
+    /// The source as a segment, if it is one and has no expired or deleted rows. Its index and pages can then
+    /// stand for its rows.
+    pub(crate) fn visible_segment(&self, selection: &VisibleSelection) -> Option<&LocalSegment> {
+        let Self::Segment(local) = self else { return None };
+        let totals = local.segment().totals();
+        (!selection.hidden.touches(totals.first_time, totals.last_time)).then_some(local)
+    }
+
+    /// Whether the source may have rows in the time range.
+    pub(crate) fn may_overlap(&self, selection: &VisibleSelection) -> bool {
+        let Self::Segment(local) = self else { return true };
+        let totals = local.segment().totals();
+        totals.first_time < selection.end && selection.start <= totals.last_time
+    }
+
     /// Number of streams. They are numbered from 0.
     pub(crate) fn streams(&self) -> u32 {
         match self {
-            Self::Memory(snapshot) => snapshot.streams(),
-            Self::File(file) => file.segment().index().streams(),
+            Self::Plain(snapshot) => snapshot.streams(),
+            Self::Segment(local) => local.segment().index().streams(),
         }
     }
 
     pub(crate) fn labels(&self, stream: u32) -> Result<Labels, CallError> {
         match self {
-            Self::Memory(snapshot) => Ok(snapshot.labels(stream)),
-            Self::File(file) => {
-                file.segment().index().labels(stream).map_err(|error| file.unreadable(&error.into()))
+            Self::Plain(snapshot) => Ok(snapshot.labels(stream)),
+            Self::Segment(local) => {
+                local.segment().index().labels(stream).map_err(|error| local.unreadable(error))
             }
         }
     }
@@ -36,9 +121,9 @@ impl Source {
     /// Label names of these streams, sorted.
     pub(crate) fn names_of(&self, streams: &OrdinalSet) -> Result<Vec<String>, CallError> {
         match self {
-            Self::Memory(snapshot) => Ok(snapshot.names_of(streams)),
-            Self::File(file) => {
-                file.segment().index().names_of(streams).map_err(|error| file.unreadable(&error.into()))
+            Self::Plain(snapshot) => Ok(snapshot.names_of(streams)),
+            Self::Segment(local) => {
+                local.segment().index().names_of(streams).map_err(|error| local.unreadable(error))
             }
         }
     }
@@ -46,55 +131,59 @@ impl Source {
     /// Values of one label in these streams, sorted.
     pub(crate) fn values_of(&self, name: &str, streams: &OrdinalSet) -> Result<Vec<String>, CallError> {
         match self {
-            Self::Memory(snapshot) => Ok(snapshot.values_of(name, streams)),
-            Self::File(file) => file
-                .segment()
-                .index()
-                .values_of(name, streams)
-                .map_err(|error| file.unreadable(&error.into())),
+            Self::Plain(snapshot) => Ok(snapshot.values_of(name, streams)),
+            Self::Segment(local) => {
+                local.segment().index().values_of(name, streams).map_err(|error| local.unreadable(error))
+            }
         }
     }
 
     /// Reads the canonical labels of many streams.
     pub(crate) fn texts(&self) -> StreamTexts<'_> {
         match self {
-            Self::Memory(snapshot) => StreamTexts::Memory(snapshot),
-            Self::File(file) => StreamTexts::File(file, Box::new(file.segment().index().walk())),
+            Self::Plain(snapshot) => StreamTexts::Plain(snapshot),
+            Self::Segment(local) => StreamTexts::Segment(local, Box::new(local.segment().index().walk())),
         }
     }
 
     pub(crate) fn stream_id(&self, stream: u32) -> Result<StreamId, CallError> {
         match self {
-            Self::Memory(snapshot) => Ok(snapshot.stream_id(stream)),
-            Self::File(file) => {
-                file.segment().index().stream_id(stream).map_err(|error| file.unreadable(&error.into()))
+            Self::Plain(snapshot) => Ok(snapshot.stream_id(stream)),
+            Self::Segment(local) => {
+                local.segment().index().stream_id(stream).map_err(|error| local.unreadable(error))
             }
         }
     }
 
     pub(crate) fn chunks(&self) -> Vec<ChunkInfo> {
         match self {
-            Self::Memory(snapshot) => snapshot.chunks().iter().map(|chunk| *chunk.info()).collect(),
-            Self::File(file) => file.segment().chunks().collect(),
+            Self::Plain(snapshot) => snapshot.chunks().iter().map(|chunk| *chunk.info()).collect(),
+            Self::Segment(local) => local.segment().chunks().collect(),
         }
     }
 
-    /// Reads a chunk. It always yields to other tasks, because the caller then searches the chunk for about a millisecond.
+    /// Reads a chunk. With lines, it yields to other tasks first, because the caller searches them for about a millisecond.
     pub(crate) async fn chunk(&self, number: usize, columns: Columns) -> Result<Arc<Chunk>, CallError> {
+        if columns.lines {
+            tokio::task::yield_now().await;
+        } else {
+            tokio::task::consume_budget().await;
+        }
         match self {
-            Self::Memory(snapshot) => {
-                tokio::task::yield_now().await;
-                Ok(Arc::clone(&snapshot.chunks()[number]))
+            Self::Plain(snapshot) => Ok(Arc::clone(&snapshot.chunks()[number])),
+            Self::Segment(local) => {
+                let pages = local.segment().pages(number as u32, columns);
+                let bytes = local.read(pages.iter().map(|page| page.range.clone()).collect()).await?;
+                Ok(Arc::new(local.segment().chunk(number as u32, pages.into_iter().zip(bytes).collect())))
             }
-            Self::File(file) => file.chunk(number as u32, columns).await.map(Arc::new),
         }
     }
 
     pub(crate) fn unreadable(&self, error: &ReadError) -> CallError {
         match self {
-            // Never happens: rows in memory are not encoded. The error only exists for stored chunks.
-            Self::Memory(_) => CallError::new(ErrorKind::Internal, format!("read rows in memory: {error}")),
-            Self::File(file) => file.unreadable(error),
+            // Never happens: plain rows are not encoded. The error only exists for stored chunks.
+            Self::Plain(_) => CallError::new(ErrorKind::Internal, format!("read rows in memory: {error}")),
+            Self::Segment(local) => local.unreadable(error),
         }
     }
 }
@@ -112,9 +201,9 @@ impl StreamIndex for Source {
 
     fn select(&self, selectors: &[Selector<'_>]) -> Result<OrdinalSet, CallError> {
         match self {
-            Self::Memory(snapshot) => Ok(snapshot.select(selectors)),
-            Self::File(file) => {
-                file.segment().index().select(selectors).map_err(|error| file.unreadable(&error.into()))
+            Self::Plain(snapshot) => Ok(snapshot.select(selectors)),
+            Self::Segment(local) => {
+                local.segment().index().select(selectors).map_err(|error| local.unreadable(error))
             }
         }
     }
@@ -122,15 +211,15 @@ impl StreamIndex for Source {
 
 /// Canonical labels of streams. It is fastest if streams are asked for in ascending order.
 pub(crate) enum StreamTexts<'a> {
-    Memory(&'a Snapshot),
-    File(&'a OpenFile, Box<StreamWalk<'a>>),
+    Plain(&'a Snapshot),
+    Segment(&'a LocalSegment, Box<StreamWalk<'a>>),
 }
 
 impl StreamTexts<'_> {
     pub(crate) fn get(&mut self, stream: u32) -> Result<String, CallError> {
         match self {
-            Self::Memory(snapshot) => Ok(snapshot.canonical(stream)),
-            Self::File(file, walk) => walk.canonical(stream).map_err(|error| file.unreadable(&error.into())),
+            Self::Plain(snapshot) => Ok(snapshot.canonical(stream)),
+            Self::Segment(local, walk) => walk.canonical(stream).map_err(|error| local.unreadable(error)),
         }
     }
 }

@@ -1,5 +1,5 @@
 //! Compares random histories with a simple model. An ingester with two tenants, a catalog, a planner and a
-//! querier run in the simulator, with pushes and retries, flushes, uploads and crashes. The store lags,
+//! querier run in the simulator, with pushes and retries, seals, flushes, uploads and crashes. The store lags,
 //! rejects requests and loses responses; the disk is full, does not sync or accepts no segment files; caches
 //! are damaged or lost; clocks step; and views of the catalog are old. Rows expire and are deleted, and
 //! in long histories two compactors race and crash.
@@ -28,7 +28,9 @@ use larch_rpc::{CallContext, CallError, Deadline, Ingester, TenantContext};
 use larch_runtime::Scope;
 use larch_store::NewDelete;
 use larch_testkit::sim::{SimDir, Trace, World, run, run_into};
-use larch_types::{ErrorKind, NodeId, PushStamp, RequestId, Span, TenantId, Timestamp, TraceContext};
+use larch_types::{
+    ByteSize, ErrorKind, NodeId, PushStamp, RequestId, Span, TenantId, Timestamp, TraceContext,
+};
 use larch_wal::Dir;
 
 use keeping::{Census, Keeper};
@@ -135,7 +137,10 @@ impl History {
             here: "ingester:1".parse().expect("an address"),
             ..frame(&self.world)
         };
-        let service = larch_ingester::role().build(&frame).expect("an ingester");
+        // Rows of this size are sealed by the next query, or after a minute.
+        let mut config = larch_ingester::Config::default();
+        config.ingester.sealing.min_size = ByteSize::bytes(self.below(40));
+        let service = larch_ingester::with_config(config).build(&frame).expect("an ingester");
         let scope = Scope::default();
         for module in &service.modules {
             if module.start(&scope).await.is_err() {

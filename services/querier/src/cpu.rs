@@ -8,6 +8,7 @@ use larch_rpc::CallError;
 use larch_runtime::Env;
 use larch_telemetry::Counter;
 use larch_types::ErrorKind;
+use tokio::runtime::Runtime;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tracing::error;
 
@@ -36,13 +37,26 @@ impl Cpu {
         &self,
         step: impl FnOnce(&StopFlag) -> T + Send + 'static,
     ) -> Result<T, CallError> {
+        self.run_in(None, step).await
+    }
+
+    /// Like [`Cpu::run`], on the blocking threads of `pool` if there is one.
+    pub(crate) async fn run_in<T: Send + 'static>(
+        &self,
+        pool: Option<&Runtime>,
+        step: impl FnOnce(&StopFlag) -> T + Send + 'static,
+    ) -> Result<T, CallError> {
         let (stop, slot) = (self.stop.clone(), self.slot.clone());
-        let running = self.env.compute(move || {
+        let work = move || {
             let output = step(&stop);
             drop(slot);
             output
-        });
-        running.await.map_err(|failure| {
+        };
+        let done = match pool {
+            Some(pool) => pool.spawn_blocking(work).await,
+            None => self.env.compute(work).await,
+        };
+        done.map_err(|failure| {
             self.panics.inc();
             error!(error = %failure, "evaluating a query panicked");
             CallError::new(ErrorKind::Internal, "evaluating the query failed")

@@ -14,6 +14,7 @@ use tokio::sync::Semaphore;
 use crate::cpu::shared_threads;
 use crate::ingesters::Ingesters;
 use crate::metrics::Metrics;
+use crate::priority::LowPriority;
 use crate::settings::Config;
 
 pub(crate) struct Deps {
@@ -28,6 +29,7 @@ pub(crate) struct Deps {
     /// How many chunks a read may prefetch.
     pub(crate) chunks_ahead: usize,
     pub(crate) shared_threads: Arc<Semaphore>,
+    pub(crate) low_priority: LowPriority,
     /// Memory of all queries and tails together.
     pub(crate) memory: Arc<MemoryPool>,
     pub(crate) metrics: Metrics,
@@ -46,6 +48,7 @@ impl Deps {
             segments: frame.segments.clone(),
             chunks_ahead: frame.settings.storage.max_chunk_batch_size as usize,
             shared_threads: shared_threads(),
+            low_priority: LowPriority::default(),
             memory: query_memory(&config),
             metrics: Metrics::new(&frame.metrics),
             config,

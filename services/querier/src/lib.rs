@@ -17,6 +17,7 @@ mod deps;
 mod feed;
 mod ingesters;
 mod metrics;
+mod priority;
 mod role;
 mod rows;
 mod scan;

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use larch_logql::{EvalLimits, QueryBudget};
+use larch_logql::{EvalLimits, QueryBudget, StopFlag};
 use larch_proto::Piece;
-use larch_rpc::CallContext;
+use larch_rpc::{CallContext, CallError};
 use larch_store::MAX_VIEW_AGE;
 use larch_types::{Span, Timestamp};
 
@@ -30,6 +30,9 @@ pub(crate) struct Task {
 
 impl Task {
     pub(crate) fn new(deps: &Arc<Deps>, piece: &Piece, call: CallContext, cpu: Cpu) -> Self {
+        if let Some(first) = piece.tenants.first() {
+            deps.low_priority.note_query(&first.tenant, deps.env.clock.monotonic());
+        }
         let max_memory = deps.config.querier.engine.max_memory;
         let max_series = match piece.max_series {
             0 => usize::MAX,
@@ -55,6 +58,16 @@ impl Task {
             is_cacheable: piece.is_cacheable && !piece.no_cache,
             cached_key: piece.cached_key,
         }
+    }
+
+    /// Runs a step that reads chunks of this size.
+    pub(crate) async fn scan<T: Send + 'static>(
+        &self,
+        raw_bytes: u64,
+        step: impl FnOnce(&StopFlag) -> T + Send + 'static,
+    ) -> Result<T, CallError> {
+        let deps = &self.context.deps;
+        self.cpu.run_in(deps.low_priority.pool_for(&deps.env, raw_bytes), step).await
     }
 }
 

@@ -24,7 +24,7 @@ mod tenants;
 #[cfg(test)]
 mod tests;
 
-pub use role::role;
+pub use role::{role, with_config};
 pub use settings::{
     CacheCompression, Config, FrontendSettings, QueryRangeSettings, QuerySchedulerSettings,
     ResultsCacheSettings,

@@ -19,16 +19,15 @@ const NAME: &str = "query-frontend";
 
 /// Creates the role without a configuration.
 pub fn role() -> Box<dyn Role> {
-    Box::new(QueryFrontend::default())
+    with_config(Config::default())
 }
 
 /// Creates the role with the given configuration.
-#[cfg(test)]
-pub(crate) fn with_config(config: Config) -> impl Role {
-    QueryFrontend { config }
+pub fn with_config(config: Config) -> Box<dyn Role> {
+    Box::new(QueryFrontend { config })
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct QueryFrontend {
     config: Config,
 }

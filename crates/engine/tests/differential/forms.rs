@@ -14,6 +14,9 @@ const FAMILIES: [(std::ops::Range<usize>, &[&str]); 3] = [
             "| json",
             "| json",
             "| json | status >= 400",
+            "| json | keep user",
+            "| json | drop status=\"7\"",
+            "| json | level = \"info\"",
             "| json | status =~ \"1.*\" | keep user, status",
             "| json | took > 3 | drop status",
             "| json | user_extracted != \"\"",
@@ -191,8 +194,8 @@ fn rows(rng: &mut Rng, forms: &[usize]) -> Vec<HeldRow> {
         }
         let labels: Labels =
             STREAMS[(first_stream + rng.below(streams)) % STREAMS.len()].parse().expect("labels");
-        // All times are different.
-        let time = Timestamp::from_nanos(number * SECONDS * 1_000_000_000 / 240);
+        // Two rows share each time, and their order decides `last_over_time`.
+        let time = Timestamp::from_nanos(number / 2 * 2 * SECONDS * 1_000_000_000 / 240);
         let form = forms[rng.below(forms.len())];
         let line = line(rng, form).into_bytes();
         let extras = if has_extras && rng.below(2) == 0 { rng.below(30) as u8 } else { 63 };

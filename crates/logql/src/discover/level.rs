@@ -2,10 +2,10 @@
 
 use std::borrow::Cow;
 
-use aho_corasick::{AhoCorasick, MatchKind};
 use larch_types::Labels;
 
 use crate::discover::normalized_name;
+use crate::discover::prefixes::Prefixes;
 use crate::stage::{LogfmtReader, Members, ValueKind};
 
 const DETECTED_LEVEL: &str = "detected_level";
@@ -30,24 +30,21 @@ pub struct LevelDetector {
     /// The normalized names.
     normal_fields: Vec<Box<str>>,
     json_depth: usize,
-    words: Option<AhoCorasick>,
+    words: Option<Prefixes>,
+    /// `None` if a field has a very short name.
+    field_prefixes: Option<Prefixes>,
 }
 
 impl LevelDetector {
     /// A depth of 0 or less means no limit.
     pub fn new(fields: &[impl AsRef<str>], json_max_depth: i64) -> Self {
         let normal = |field: &str| normalized_name(field).map_or_else(|_| field.into(), Into::into);
-        // Building an automaton from nine short words cannot fail. If it did, no word would be found.
-        let words = AhoCorasick::builder()
-            .ascii_case_insensitive(true)
-            .match_kind(MatchKind::LeftmostLongest)
-            .build(WORDS)
-            .ok();
         Self {
             fields: fields.iter().map(|field| field.as_ref().into()).collect(),
             normal_fields: fields.iter().map(|field| normal(field.as_ref())).collect(),
             json_depth: usize::try_from(json_max_depth).ok().filter(|depth| *depth > 0).unwrap_or(MAX_DEPTH),
-            words,
+            words: Prefixes::of(&WORDS),
+            field_prefixes: Prefixes::of(fields),
         }
     }
 
@@ -121,6 +118,9 @@ impl LevelDetector {
     /// Returns the value of the first listed key that the line has, ignoring case. A syntax error ends the
     /// search.
     fn in_logfmt<'l>(&self, line: &'l [u8]) -> Option<Cow<'l, [u8]>> {
+        if let Some(prefixes) = &self.field_prefixes {
+            prefixes.find(line, Some)?;
+        }
         let mut best = self.fields.len();
         let mut found = None;
         let mut reader = LogfmtReader::new(line);
@@ -139,17 +139,17 @@ impl LevelDetector {
 
     /// The first level word that is not part of another word.
     fn in_text(&self, line: &[u8]) -> &'static str {
-        let Some(words) = &self.words else {
-            return UNKNOWN;
-        };
-        for found in words.find_iter(line) {
-            let before = found.start().checked_sub(1).is_none_or(|at| BEFORE.contains(&line[at]));
-            let behind = line.get(found.end()).is_none_or(|byte| BEHIND.contains(byte));
-            if before && behind {
-                return known(WORDS[found.pattern().as_usize()].as_bytes()).unwrap_or(UNKNOWN);
+        let level_at = |start: usize| {
+            if start > 0 && !BEFORE.contains(&line[start - 1]) {
+                return None;
             }
-        }
-        UNKNOWN
+            let word = line[start..].split(|byte| !byte.is_ascii_alphabetic()).next()?;
+            let is_whole = line.get(start + word.len()).is_none_or(|byte| BEHIND.contains(byte));
+            known(word).filter(|_| {
+                is_whole && WORDS.iter().any(|listed| listed.as_bytes().eq_ignore_ascii_case(word))
+            })
+        };
+        self.words.as_ref().and_then(|words| words.find(line, level_at)).unwrap_or(UNKNOWN)
     }
 }
 

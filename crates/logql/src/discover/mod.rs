@@ -4,6 +4,7 @@
 mod field;
 mod level;
 mod name;
+mod prefixes;
 mod service;
 
 pub use field::{FieldFinder, fuzz_fields};

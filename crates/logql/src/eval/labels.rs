@@ -20,7 +20,8 @@ impl LabelSet {
         N: Into<Box<str>>,
         V: Into<Box<str>>,
     {
-        let mut labels: Vec<Label> = Vec::new();
+        let pairs = pairs.into_iter();
+        let mut labels: Vec<Label> = Vec::with_capacity(pairs.size_hint().0);
         for (name, value) in pairs {
             labels.push(Label { name: name.into(), value: value.into() });
         }

@@ -24,7 +24,7 @@ use std::collections::BTreeSet;
 
 use larch_types::Timestamp;
 
-use crate::ast::{FormatValue, LabelFilter, RangeAggregation, Stage};
+use crate::ast::{FormatValue, LabelFilter, LabelTarget, Stage};
 use crate::compile;
 use crate::eval::{EvalError, RangeQuery};
 use crate::facts::{LabelNeed, range_scan};
@@ -69,6 +69,8 @@ pub struct FormReading {
     pub slots: Vec<u32>,
     /// The value of the unwrapped label, if it is used for nothing else.
     pub value: Option<Vec<FormPart>>,
+    /// Whether no stage tests or changes a label with a slot. The slots then only change the text of the series' labels.
+    pub is_verbatim: bool,
 }
 
 /// Finds the labels that a range needs in forms.
@@ -76,6 +78,8 @@ pub struct FormReading {
 pub struct FormReader {
     parsers: Vec<Parser>,
     names: BTreeSet<String>,
+    /// The needed labels whose values no stage tests or changes.
+    verbatim: BTreeSet<String>,
     /// The unwrapped label, if it is used for nothing else.
     value: Option<String>,
     unwrap: Option<Unwrap>,
@@ -132,7 +136,10 @@ impl FormReader {
         let value = unwrap.map(|unwrap| unwrap.label.clone());
         let value = value.filter(|label| is_apart && !is_read_elsewhere(label, query, behind));
         let unwrap = unwrap.map(build::unwrap).transpose()?.map(|(unwrap, _)| unwrap);
-        Ok(Some(Self { parsers, names, value, unwrap, has_extracted }))
+        let is_verbatim =
+            |name: &&String| is_apart && !name.starts_with("__") && !is_tested(name, query, behind);
+        let verbatim = names.iter().filter(is_verbatim).cloned().collect();
+        Ok(Some(Self { parsers, names, verbatim, value, unwrap, has_extracted }))
     }
 
     /// The needed labels. Streams and metadata may have them too.
@@ -159,7 +166,8 @@ impl FormReader {
     /// Finds the needed labels in a form. `None` if the lines must be parsed one by one.
     pub fn read(&self, form: LineForm<'_>) -> Option<FormReading> {
         let instance = Instance::new(form);
-        let mut reading = FormReading { signature: Vec::new(), slots: Vec::new(), value: None };
+        let mut reading =
+            FormReading { signature: Vec::new(), slots: Vec::new(), value: None, is_verbatim: true };
         let mut work = Row::new(Timestamp::EPOCH);
         for parser in &self.parsers {
             if !parser.rule.is_uniform(form, &instance) {
@@ -198,6 +206,7 @@ impl FormReader {
             reading.value = Some(parts.to_vec());
             return;
         }
+        reading.is_verbatim &= !has_slot || self.verbatim.contains(name);
         for part in parts {
             match part {
                 FormPart::Text(text) => sign(signature, 4, text),
@@ -263,23 +272,29 @@ fn reads_row(value: &FormatValue) -> bool {
 
 /// Whether the query uses the label for more than `unwrap`.
 fn is_read_elsewhere(label: &str, query: &RangeQuery, stages: &[&Stage]) -> bool {
-    let RangeAggregation { range, grouping, .. } = &query.aggregation;
-    let groupings = [grouping.as_ref(), query.pushed.as_ref()];
+    let groupings = [query.aggregation.grouping.as_ref(), query.pushed.as_ref()];
     let is_grouped =
         groupings.into_iter().flatten().any(|grouping| grouping.labels.iter().any(|one| one == label));
+    let is_target = |stage: &&Stage| matches!(stage, Stage::Drop(targets) | Stage::Keep(targets) if targets.iter().any(|target| target.name() == label));
+    is_grouped || stages.iter().any(is_target) || is_tested(label, query, stages)
+}
+
+/// Whether a stage or a filter of `unwrap` may look at the value of the label.
+fn is_tested(label: &str, query: &RangeQuery, stages: &[&Stage]) -> bool {
     let filters = |filter: &LabelFilter| {
         let mut is_read = false;
         filter.for_each_leaf(&mut |leaf| is_read |= leaf.name() == Some(label));
         is_read
     };
+    let matches = |target: &LabelTarget| matches!(target, LabelTarget::Matching(_)) && target.name() == label;
     let is_read = |stage: &&Stage| match stage {
         Stage::LabelFilter(filter) => filters(filter),
-        Stage::Drop(targets) | Stage::Keep(targets) => targets.iter().any(|target| target.name() == label),
+        Stage::Drop(targets) | Stage::Keep(targets) => targets.iter().any(matches),
         Stage::LabelFormat(_) => true,
         _ => false,
     };
-    let filters_value = range.unwrap.as_ref().is_some_and(|unwrap| unwrap.filters.iter().any(filters));
-    is_grouped || filters_value || stages.iter().any(is_read)
+    query.aggregation.range.unwrap.as_ref().is_some_and(|unwrap| unwrap.filters.iter().any(filters))
+        || stages.iter().any(is_read)
 }
 
 #[cfg(test)]

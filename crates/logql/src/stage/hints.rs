@@ -56,6 +56,17 @@ impl Hints {
         names.iter().any(|wanted| wanted.strip_suffix(suffix) == Some(name))
     }
 
+    /// A quick test for the name of a field as it is in the line. False means that no label made from it is needed.
+    #[inline]
+    pub(crate) fn may_want(&self, field: &[u8]) -> bool {
+        match (&self.names, field.first_chunk::<2>()) {
+            (Some(names), Some(start)) if start.iter().all(u8::is_ascii_alphabetic) => {
+                names.iter().any(|name| name.as_bytes().first_chunk() == Some(start))
+            }
+            _ => true,
+        }
+    }
+
     /// Whether some name starts with the prefix.
     pub(crate) fn wants_prefix(&self, prefix: &str) -> bool {
         match &self.names {

@@ -70,6 +70,11 @@ impl Walk<'_, '_> {
         }
         let mut members = Members::new(text)?;
         while let Some((key, is_escaped)) = members.key()? {
+            if depth == 0 && !is_escaped && !self.hints.may_want(key) {
+                members.value()?;
+                members.advance()?;
+                continue;
+            }
             let parent = self.name.len();
             self.append_key(key, is_escaped)?;
             self.member(members.value()?, depth)?;

@@ -186,7 +186,7 @@ impl<'a> RowLabels<'a> {
     /// that another stage has made stays as it is. `write` appends the value; it is called only if the label
     /// is needed. Returns whether the label was added.
     pub(crate) fn extract(&mut self, name: &str, hints: &Hints, write: impl FnOnce(&mut Vec<u8>)) -> bool {
-        self.extract_as(name, self.suffix_for(name), hints, write)
+        hints.may_want(name.as_bytes()) && self.extract_as(name, self.suffix_for(name), hints, write)
     }
 
     /// Like `extract`, with a given suffix.
@@ -309,7 +309,8 @@ impl<'a> RowLabels<'a> {
 
     fn stream_index(&self, name: &str) -> Option<usize> {
         let labels = self.stream?.iter().as_slice();
-        labels.binary_search_by(|label| (*label.name).cmp(name)).ok()
+        // Streams have few labels, and most differ from the name in length.
+        labels.iter().position(|label| *label.name == *name)
     }
 
     fn stream_name(&self, index: usize) -> Option<&'a str> {

@@ -41,21 +41,24 @@ pub(crate) struct Value<'j> {
 }
 
 /// The offset of the first byte that is not white space.
+#[inline]
 pub(crate) fn skip_space(text: &[u8]) -> Option<usize> {
     text.iter().position(|b| !is_space(*b))
 }
 
+#[inline]
 fn is_space(byte: u8) -> bool {
     matches!(byte, b' ' | b'\n' | b'\r' | b'\t')
 }
 
 /// Expects the text after an opening quote. Returns the offset after the closing quote, and whether the
 /// string has escapes.
+#[inline]
 pub(crate) fn string_end(text: &[u8]) -> Option<(usize, bool)> {
     let mut at = 0;
     let mut escaped = false;
     loop {
-        let found = at + memchr2(b'"', b'\\', &text[at..])?;
+        let found = at + quote_or_backslash(&text[at..])?;
         if text[found] == b'"' {
             return Some((found + 1, escaped));
         }
@@ -66,6 +69,24 @@ pub(crate) fn string_end(text: &[u8]) -> Option<(usize, bool)> {
             return None;
         }
     }
+}
+
+/// Most keys and values are short. For them, testing 16 bytes as one number is faster than a call of `memchr`.
+#[inline]
+fn quote_or_backslash(text: &[u8]) -> Option<usize> {
+    const ONES: u128 = u128::MAX / 0xff;
+    if let Some(start) = text.first_chunk() {
+        // The lowest set bit is in the first byte that equals `byte`.
+        let equal = |byte: u8| {
+            let others = u128::from_le_bytes(*start) ^ (ONES * u128::from(byte));
+            others.wrapping_sub(ONES) & !others & (ONES << 7)
+        };
+        let found = equal(b'"') | equal(b'\\');
+        if found != 0 {
+            return Some(found.trailing_zeros() as usize / 8);
+        }
+    }
+    memchr2(b'"', b'\\', text)
 }
 
 /// The end of the array or object at the start of the text. Only brackets of the same kind are counted.
@@ -89,6 +110,7 @@ pub(crate) fn block_end(text: &[u8], open: u8, close: u8) -> Option<usize> {
 }
 
 /// Reads the value at the start of the text, behind white space.
+#[inline]
 pub(crate) fn value(text: &[u8]) -> Result<Value<'_>, JsonFault> {
     let start = skip_space(text).ok_or(JsonFault::Malformed)?;
     let rest = &text[start..];
@@ -139,6 +161,7 @@ impl<'j> Members<'j> {
 
     /// Returns the next key without its quotes, and whether it has escapes. Returns `None` at the end of the
     /// object. Text behind the object and a comma at its end are ignored.
+    #[inline]
     pub(crate) fn key(&mut self) -> Result<Option<(&'j [u8], bool)>, JsonFault> {
         if self.done {
             return Ok(None);
@@ -154,6 +177,7 @@ impl<'j> Members<'j> {
         Ok(Some((key, is_escaped)))
     }
 
+    #[inline]
     pub(crate) fn value(&mut self) -> Result<Value<'j>, JsonFault> {
         let colon = skip_space(self.rest).filter(|at| self.rest[*at] == b':').ok_or(JsonFault::Malformed)?;
         let behind = &self.rest[colon + 1..];
@@ -162,6 +186,7 @@ impl<'j> Members<'j> {
         Ok(value)
     }
 
+    #[inline]
     pub(crate) fn advance(&mut self) -> Result<(), JsonFault> {
         let at = skip_space(self.rest).ok_or(JsonFault::Array)?;
         match self.rest[at] {

@@ -4,12 +4,12 @@ use bytes::Bytes;
 
 use super::dice::Dice;
 use super::samples;
-use crate::wire;
 use crate::{
     AppendRequest, Assignment, FlushRequest, HistogramBatch, HistogramRequest, InvalidMessage, LabelsRequest,
     Member, Part, PatternsRequest, PlanHead, PlannedSegment, PullRequest, ReadHead, ReadRequest, ReportPart,
     RowBatch, SegmentEntry, TextBatch,
 };
+use crate::{ReadBatch, wire};
 
 /// Invalidates one field of a valid message and compares the error.
 #[track_caller]
@@ -133,7 +133,7 @@ fn other_requests() {
 #[test]
 fn parts() {
     let none = wire::ingest::ReadPart { part: None };
-    let error = Part::<ReadHead, RowBatch>::try_from(none).unwrap_err();
+    let error = Part::<ReadHead, ReadBatch>::try_from(none).unwrap_err();
     assert_eq!(error.to_string(), format!("invalid message: part: {MISSING}"));
     let none = wire::plan::LabelsPart { part: None };
     assert!(Part::<PlanHead, TextBatch>::try_from(none).is_err());

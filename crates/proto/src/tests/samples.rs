@@ -12,16 +12,17 @@ use prost::Message;
 use super::dice::Dice;
 use crate::{
     AccessPolicy, AnswerPath, AppendEntry, AppendRequest, AppendResponse, AppendStream, Assignment,
-    ChunkStream, CountedLabels, Direction, DroppedRow, EmbeddedLocation, EntryBatch, Estimate,
-    EstimateRequest, Failure, FlushRequest, HistogramBatch, HistogramCell, HistogramGap, HistogramRequest,
-    HistogramSource, LabelSummary, LabelsQuery, LabelsRequest, LevelCount, Load, Member, MemberState, Needle,
-    NeedleGroup, PageRange, Pair, Part, Partition, Pattern, PatternBatch, PatternSample, PatternSeries,
-    PatternsRequest, Piece, PieceId, PieceTenant, PlanEstimateRequest, PlanHead, PlanHistogramRequest,
-    PlanLabelsRequest, PlanRequest, PlanScope, PlanTarget, PlannedChunk, PlannedSegment, PullRequest,
-    QueryStatistics, Question, ReadHead, ReadRequest, RefusalReason, ReplicaSet, ReportHead, ReportPart,
-    ResultEntry, ResultLabels, ResultPart, ResultStream, ResultSummary, RingDigest, Role, Row, RowBatch,
-    SampleSeries, SegmentEntry, Selection, Selector, StateResponse, StreamOutcome, SubscribeRequest,
-    TailEvent, TailStart, Text, TextBatch, TieOrder, Tombstone, WalPoint, WalPosition, wire,
+    ChunkBatch, ChunkOffer, ChunkStream, CountedLabels, Direction, DroppedRow, EmbeddedLocation, EntryBatch,
+    Estimate, EstimateRequest, Failure, FlushRequest, HistogramBatch, HistogramCell, HistogramGap,
+    HistogramRequest, HistogramSource, LabelSummary, LabelsQuery, LabelsRequest, LevelCount, Load, Member,
+    MemberState, Needle, NeedleGroup, PageRange, Pair, Part, Partition, Pattern, PatternBatch, PatternSample,
+    PatternSeries, PatternsRequest, Piece, PieceId, PieceTenant, PlanEstimateRequest, PlanHead,
+    PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlanScope, PlanTarget, PlannedChunk,
+    PlannedSegment, PullRequest, QueryStatistics, Question, ReadBatch, ReadHead, ReadRequest, RefusalReason,
+    ReplicaSet, ReportHead, ReportPart, ResultEntry, ResultLabels, ResultPart, ResultStream, ResultSummary,
+    RingDigest, Role, Row, RowBatch, SampleSeries, SegmentEntry, Selection, Selector, StateResponse,
+    StreamOutcome, SubscribeRequest, TailEvent, TailStart, Text, TextBatch, TieOrder, Tombstone, WalPoint,
+    WalPosition, wire,
 };
 
 // === domain types ===
@@ -252,7 +253,14 @@ pub(super) fn read_request(dice: &mut Dice<'_>) -> ReadRequest {
         direction: direction(dice),
         limit: dice.u64(),
         tombstones_known: dice.list(tombstone_id),
+        chunks: dice.maybe(|dice| ChunkOffer { format_version: dice.u32(), max_bytes: dice.u64() }),
     }
+}
+
+pub(super) fn read_batch(dice: &mut Dice<'_>) -> ReadBatch {
+    let Some(plan) = dice.maybe(planned_segment) else { return ReadBatch::Rows(row_batch(dice)) };
+    let pages = plan.pages().map(|_| dice.bytes()).collect();
+    ReadBatch::Chunks(Box::new(ChunkBatch { plan, pages }))
 }
 
 pub(super) fn read_head(dice: &mut Dice<'_>) -> ReadHead {
@@ -443,7 +451,13 @@ pub(super) fn planned_segment(dice: &mut Dice<'_>) -> PlannedSegment {
             directory: dice.bytes(),
             streams: dice.list(|dice| {
                 let first_row = dice.u32() % rows;
-                ChunkStream { stream: dice.place(&streams), first_row, rows: rows - first_row }
+                ChunkStream {
+                    stream: dice.place(&streams),
+                    first_row,
+                    rows: rows - first_row,
+                    first: last,
+                    last,
+                }
             }),
             pages: dice.list(|dice| PageRange {
                 column: dice.u32(),
@@ -588,7 +602,7 @@ pub(super) fn corpus() -> Vec<Vec<u8>> {
         add(0, wire::ingest::AppendRequest::from(append_request(dice)).encode_to_vec());
         add(1, wire::ingest::AppendResponse::from(append_response(dice)).encode_to_vec());
         add(2, wire::ingest::ReadRequest::from(read_request(dice)).encode_to_vec());
-        add(3, wire::ingest::ReadPart::from(part(dice, read_head, row_batch)).encode_to_vec());
+        add(3, wire::ingest::ReadPart::from(part(dice, read_head, read_batch)).encode_to_vec());
         add(4, wire::ingest::LabelsRequest::from(labels_request(dice)).encode_to_vec());
         add(5, wire::ingest::LabelsPart::from(part(dice, read_head, text_batch)).encode_to_vec());
         add(6, wire::ingest::HistogramRequest::from(histogram_request(dice)).encode_to_vec());

@@ -9,7 +9,7 @@ use larch_proto::wire::ingest::ingester_server as server;
 use larch_proto::wire::types::Estimate as WireEstimate;
 use larch_proto::{
     AppendRequest, AppendResponse, Estimate, EstimateRequest, FlushRequest, FlushResponse, HistogramBatch,
-    HistogramRequest, LabelsRequest, PatternBatch, PatternsRequest, ReadHead, ReadRequest, RowBatch,
+    HistogramRequest, LabelsRequest, PatternBatch, PatternsRequest, ReadBatch, ReadHead, ReadRequest,
     StateRequest, StateResponse, TextBatch,
 };
 use tonic::codec::CompressionEncoding;
@@ -53,7 +53,7 @@ impl Ingester for RemoteIngester {
         &self,
         context: TenantContext,
         request: ReadRequest,
-    ) -> Result<StreamResponse<ReadHead, RowBatch>, CallError> {
+    ) -> Result<StreamResponse<ReadHead, ReadBatch>, CallError> {
         let request = tenant_request::<wire::ReadRequest>(&context, self.limits, request)?;
         client_calls::head_and_stream(context.call.deadline, self.client.clone().read(request)).await
     }

@@ -13,8 +13,8 @@ use larch_proto::{
     AppendRequest, AppendResponse, Assignment, Estimate, EstimateRequest, Failure, FlushRequest,
     FlushResponse, HistogramBatch, HistogramRequest, LabelsRequest, Load, Member, MemberState, PatternBatch,
     PatternsRequest, Piece, PieceId, PieceTenant, PlanEstimateRequest, PlanHead, PlanHistogramRequest,
-    PlanLabelsRequest, PlanRequest, PlannedSegment, PullRequest, Question, ReadHead, ReadRequest, ReportHead,
-    ReportResponse, ResultPart, RingDigest, Role, Row, RowBatch, StateResponse, StreamOutcome,
+    PlanLabelsRequest, PlanRequest, PlannedSegment, PullRequest, Question, ReadBatch, ReadHead, ReadRequest,
+    ReportHead, ReportResponse, ResultPart, RingDigest, Role, Row, RowBatch, StateResponse, StreamOutcome,
     SubscribeRequest, TailEvent, TailStart, TextBatch, WalPosition,
 };
 use larch_rpc::{
@@ -245,9 +245,12 @@ impl Ingester for Echo {
         &self,
         context: TenantContext,
         request: ReadRequest,
-    ) -> Result<StreamResponse<ReadHead, RowBatch>, CallError> {
+    ) -> Result<StreamResponse<ReadHead, ReadBatch>, CallError> {
         let text = self.tenant_call(context, request).await?;
-        Ok(StreamResponse { head: read_head(&text), body: self.rows(text) })
+        Ok(StreamResponse {
+            head: read_head(&text),
+            body: self.rows(text).map(|batch| batch.map(ReadBatch::Rows)).boxed(),
+        })
     }
 
     async fn labels(

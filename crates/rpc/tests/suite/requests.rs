@@ -98,6 +98,7 @@ pub(crate) fn read() -> ReadRequest {
         direction: Direction::Backward,
         limit: u64::MAX,
         tombstones_known: vec![tombstone()],
+        chunks: None,
     }
 }
 

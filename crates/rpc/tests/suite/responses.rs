@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures_util::stream::{StreamExt, iter};
 use larch_proto::{
     AnswerPath, EntryBatch, PieceId, PlanEstimateRequest, PlanHistogramRequest, PlanLabelsRequest,
-    PullRequest, QueryStatistics, ReportHead, ResultPart, ResultSummary, SampleSeries,
+    PullRequest, QueryStatistics, ReadBatch, ReportHead, ResultPart, ResultSummary, SampleSeries,
 };
 use larch_rpc::{CallError, CallStream, Ingester, Planner, StreamResponse, Tail, WorkQueue};
 use larch_types::{ErrorKind, NodeId};
@@ -146,7 +146,9 @@ async fn long_streams_arrive_in_order() {
         let batches: Vec<_> = answer.body.take(5000).collect().await;
         assert_eq!(batches.len(), 5000);
         assert!(
-            batches.iter().all(|batch| batch.as_ref().is_ok_and(|batch| batch.rows[0].line.len() == 1000))
+            batches
+                .iter()
+                .all(|batch| matches!(batch, Ok(ReadBatch::Rows(batch)) if batch.rows[0].line.len() == 1000))
         );
     }
 }

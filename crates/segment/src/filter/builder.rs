@@ -6,11 +6,11 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::filter::map::{self, Shape};
 use crate::filter::words::{
-    Hasher, LONG_WORD, OTHER, TRIPLES, Triple, UUID_LAST, Word, WordTable, for_each_triple, for_each_word,
-    is_mapped, uuid_around, word_around,
+    DIGIT, HEX_LETTER, Hasher, LONG_WORD, OTHER, TRIPLES, Triple, UUID_LAST, Word, WordTable,
+    for_each_triple, for_each_word, is_mapped, uuid_around, word_around,
 };
 use crate::memory::batch::Batch;
-use crate::page::templates::{Split, is_mark};
+use crate::page::templates::{SlotSpan, SlotWord, Split, is_mark};
 use crate::wire::put_varint;
 
 /// Samples of long words may take 1 % of a chunk, at some two bytes each. A chunk with more is full of
@@ -89,7 +89,8 @@ impl FilterBuilder {
         self.entries.sort_unstable();
         self.entries.dedup();
         let chunks = self.chunks.len() as u32;
-        let entries = map::join_common(&self.entries, chunks);
+        map::join_common(&mut self.entries, chunks);
+        let entries = self.entries;
         let shape = Shape::new(entries.len(), chunks);
         let mut directory = Vec::new();
         put_varint(&mut directory, self.chunks.len() as u64);
@@ -165,14 +166,23 @@ impl ChunkWords<'_> {
                 self.hides_uuids.push(hides_uuid);
             }
             Split::Line { line, template, .. } if self.hides_uuids[template] => self.add_line(line),
-            Split::Line { line, slots, .. } => {
-                let mut end = 0;
-                for (start, _) in slots {
-                    if *start >= end {
-                        let word = word_around(line, *start, end);
-                        end = word.end;
-                        self.add_word(line, word);
-                    }
+            Split::Line { line, slots, .. } => self.add_slots(line, slots),
+        }
+    }
+
+    fn add_slots(&mut self, line: &[u8], slots: &[SlotSpan]) {
+        let mut done = 0;
+        for slot in slots {
+            let (start, end) = (slot.start as usize, slot.end as usize);
+            match slot.word {
+                SlotWord::Number if !is_mapped(end - start, DIGIT) => self.table.add(end - start, DIGIT),
+                SlotWord::Number => self.add_word(line, Word { start, end, mask: DIGIT }),
+                SlotWord::Hex => self.add_word(line, Word { start, end, mask: DIGIT | HEX_LETTER }),
+                SlotWord::Mixed if start < done => {}
+                SlotWord::Mixed => {
+                    let word = word_around(line, start, done);
+                    done = word.end;
+                    self.add_word(line, word);
                 }
             }
         }
@@ -183,7 +193,7 @@ impl ChunkWords<'_> {
         self.table.add(len, word.mask);
         let text = &line[word.start..word.end];
         let is_mapped = is_mapped(len, word.mask);
-        // If the cache has the word, its triples were added together with it.
+        // If the cache has the word, its triples and samples were added together with it.
         let is_new = !is_mapped || self.put(self.hasher.word(text));
         if is_new && word.mask & OTHER != 0 {
             self.add_triples(text);
@@ -198,7 +208,7 @@ impl ChunkWords<'_> {
         {
             self.put(self.hasher.uuid(uuid));
         }
-        if len > LONG_WORD && self.flags & UNSAMPLED == 0 {
+        if is_new && len > LONG_WORD && self.flags & UNSAMPLED == 0 {
             self.add_samples(text);
         }
     }
@@ -246,9 +256,12 @@ impl ChunkWords<'_> {
         }
         if self.triple_count <= MAX_TRIPLES {
             self.flags |= HAS_TRIPLES;
-            for number in 0..TRIPLES {
-                if self.triples[number / 64] & 1 << (number % 64) != 0 {
-                    self.put(self.hasher.triple(Triple::new(number as u16)));
+            for place in 0..self.triples.len() {
+                let mut bits = self.triples[place];
+                while bits != 0 {
+                    let number = 64 * place as u16 + bits.trailing_zeros() as u16;
+                    self.put(self.hasher.triple(Triple::new(number)));
+                    bits &= bits - 1;
                 }
             }
         }

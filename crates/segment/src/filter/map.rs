@@ -68,17 +68,14 @@ impl Shape {
 
 /// Replaces the entries of a hash that occurs in more than three quarters of the chunks by one for "any
 /// chunk".
-pub(super) fn join_common(entries: &[u64], chunks: u32) -> Vec<u64> {
+pub(super) fn join_common(entries: &mut Vec<u64>, chunks: u32) {
     const HASH: u64 = !((1 << CHUNK_BITS) - 1);
-    let mut joined = Vec::with_capacity(entries.len());
-    for same in entries.chunk_by(|a, b| a & HASH == b & HASH) {
+    for same in entries.chunk_by_mut(|a, b| a & HASH == b & HASH) {
         if same.len() * 4 > chunks as usize * 3 {
-            joined.push(entry(same[0], chunks));
-        } else {
-            joined.extend_from_slice(same);
+            same.fill(entry(same[0], chunks));
         }
     }
-    joined
+    entries.dedup();
 }
 
 /// Encodes all pages. `entries` must be sorted and distinct.
@@ -243,7 +240,7 @@ mod tests {
             entries.extend((0..3).map(|chunk| entry(same ^ (1 << 63), chunk)));
             entries.sort_unstable();
             entries.dedup();
-            let entries = join_common(&entries, 40);
+            join_common(&mut entries, 40);
             let shape = Shape::new(entries.len(), 40);
             let pages = encode(&entries, &shape);
             prop_assert_eq!(pages.len(), shape.pages());

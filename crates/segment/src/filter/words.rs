@@ -5,8 +5,8 @@ use larch_types::SegmentId;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// Character classes of word bytes.
-const DIGIT: u8 = 1;
-const HEX_LETTER: u8 = 2;
+pub(super) const DIGIT: u8 = 1;
+pub(super) const HEX_LETTER: u8 = 2;
 pub(super) const OTHER: u8 = 4;
 
 /// Number of non-empty sets of classes.
@@ -208,6 +208,9 @@ pub(super) fn for_each_triple(word: &[u8], mut each: impl FnMut(Triple)) {
 /// become equal too, which only adds rare false positives.
 fn hash_folded(text: &[u8], key: u64) -> u64 {
     const FOLD: u8 = 0x20;
+    if text.iter().fold(FOLD, |all, byte| all & byte) == FOLD {
+        return xxh3_64_with_seed(text, key);
+    }
     let mut buffer = [0_u8; 64];
     if let Some(folded) = buffer.get_mut(..text.len()) {
         for (to, from) in folded.iter_mut().zip(text) {
@@ -254,6 +257,7 @@ impl WordTable {
         Self { longest: [0; MASKS], longest_short: [0; MASKS] }
     }
 
+    #[inline]
     pub(super) fn add(&mut self, len: usize, mask: u8) {
         let place = usize::from(mask) - 1;
         let len_byte = len.min(255) as u8;

@@ -7,15 +7,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use larch_types::{Day, Labels, PushStamp, StreamId, Timestamp};
 
 use crate::error::RowError;
-use crate::footer::{Provenance, Totals};
 use crate::memory::batch::Batch;
 use crate::memory::budget::{ArenaBudget, ArenaLimits, PushError};
-use crate::memory::column_pool::ColumnPool;
 use crate::memory::generation::{Generation, SharedStreams};
-use crate::memory::sealed_chunk::chunk_of;
 use crate::memory::snapshot::Snapshot;
+use crate::memory::sorted_chunk::chunk_of;
 use crate::row::{Row, RowIdentity, check_labels};
-use crate::writer::{Effort, WriteError, assemble};
 
 /// Rows of one stream in a push. A part is accepted or refused as a whole.
 #[derive(Debug, Clone, Copy)]
@@ -71,12 +68,7 @@ pub struct Arena {
 
 impl Arena {
     pub fn new(limits: ArenaLimits) -> Self {
-        Self::with_pool(limits, ColumnPool::default())
-    }
-
-    /// Creates an arena that takes its columns from a shared pool and returns them there.
-    pub fn with_pool(limits: ArenaLimits, pool: ColumnPool) -> Self {
-        Self { limits, generation: Mutex::new(Generation::new(pool)) }
+        Self { limits, generation: Mutex::default() }
     }
 
     /// A poisoned lock is safe to use: no change under the lock can panic halfway.
@@ -138,32 +130,20 @@ impl Arena {
             if current.rows() == 0 {
                 return None;
             }
-            current.take()
+            std::mem::take(&mut *current)
         };
         let usage = generation.usage();
         let streams = Arc::clone(&generation.streams);
-        let pool = generation.pool().clone();
-        Some(FrozenArena { streams, batches: generation.into_batches(), usage, pool })
+
+        Some(FrozenArena { streams, batches: generation.into_batches(), usage })
     }
 }
 
 /// Rows that were taken out of an arena. They can still be read, and are written to segments.
 pub struct FrozenArena {
-    streams: Arc<SharedStreams>,
-    batches: Vec<Arc<Batch>>,
+    pub(super) streams: Arc<SharedStreams>,
+    pub(super) batches: Vec<Arc<Batch>>,
     usage: ArenaUsage,
-    pool: ColumnPool,
-}
-
-impl Drop for FrozenArena {
-    fn drop(&mut self) {
-        for batch in self.batches.drain(..) {
-            // A batch that a reader still uses is freed with the reader's snapshot.
-            if let Some(batch) = Arc::into_inner(batch) {
-                self.pool.keep_batch(batch);
-            }
-        }
-    }
 }
 
 impl FrozenArena {
@@ -177,28 +157,15 @@ impl FrozenArena {
     }
 
     /// Number of rows per day.
-    pub fn days(&self) -> BTreeMap<Day, usize> {
+    pub(super) fn days(&self) -> BTreeMap<Day, usize> {
         let mut days = BTreeMap::new();
         for batch in &self.batches {
-            for time in batch.times() {
-                *days.entry(Timestamp::from_nanos(*time).day()).or_insert(0) += 1;
+            let day = |nanos: &i64| Timestamp::from_nanos(*nanos).day();
+            for times in batch.times().chunk_by(|one, next| day(one) == day(next)) {
+                *days.entry(day(&times[0])).or_insert(0) += times.len();
             }
         }
         days
-    }
-
-    /// Writes one segment with all rows whose timestamps pass. `put` receives the encoded bytes in order; its
-    /// first error ends the write.
-    pub fn write<E: From<WriteError>>(
-        &self,
-        passes: impl Fn(Timestamp) -> bool,
-        provenance: Provenance,
-        effort: Effort,
-        put: impl FnMut(&[u8]) -> Result<(), E>,
-    ) -> Result<Totals, E> {
-        let batches: Vec<&Batch> = self.batches.iter().map(|batch| &**batch).collect();
-        let passes = |nanos| passes(Timestamp::from_nanos(nanos));
-        assemble(&self.streams.read(), &batches, passes, provenance, effort, put)
     }
 }
 

@@ -1,17 +1,18 @@
-//! Columnar row buffer. The head of an arena, its sealed chunks and the chunk that a writer fills are all
+//! Columnar row buffer. The head of an arena, its sorted chunks and the chunk that a writer fills are all
 //! batches.
+
+use std::ops::Range;
 
 use larch_types::{PushStamp, Timestamp};
 
 use crate::error::{Corrupt, Section};
-use crate::memory::column_pool::ColumnPool;
 use crate::page::lines::{Lines, SEPARATOR};
 use crate::page::runs::StreamRun;
 use crate::page::stamps::RowStamp;
 use crate::row::{Row, RowIdentity};
 use crate::wire::{Cursor, put_bytes, put_varint};
 
-/// Borrowed row of a batch. It can be copied to another batch without decoding its metadata.
+/// Borrowed row of a batch.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RowView<'a> {
     pub(crate) stream: u32,
@@ -28,12 +29,6 @@ impl RowView<'_> {
         self.identity == other.identity
             && self.line == other.line
             && pushed_part(self.extras) == pushed_part(other.extras)
-    }
-
-    pub(crate) fn raw_bytes(&self) -> usize {
-        let mut bytes = self.line.len();
-        visit_metadata(self.extras, |name, value| bytes += name.len() + value.len());
-        bytes
     }
 }
 
@@ -104,13 +99,28 @@ impl Batch {
         self.raw_bytes += row.raw_bytes();
     }
 
-    /// Copies a row of another batch.
-    pub(crate) fn push_view(&mut self, stream: u32, row: &RowView<'_>) {
-        self.put_columns(stream, row.timestamp, row.identity, row.stamp);
-        self.put_line(row.line);
-        self.extras.extend_from_slice(row.extras);
-        self.extra_ends.push(self.extras.len() as u32);
-        self.raw_bytes += row.raw_bytes();
+    /// Copies adjacent rows of another batch.
+    pub(crate) fn extend(&mut self, stream: u32, from: &Self, rows: Range<usize>) {
+        self.streams.resize(self.streams.len() + rows.len(), stream);
+        self.times.extend_from_slice(&from.times[rows.clone()]);
+        self.identities.extend_from_slice(&from.identities[rows.clone()]);
+        self.stamp_indexes.extend_from_slice(&from.stamp_indexes[rows.clone()]);
+        for same in from.stamp_places[rows.clone()].chunk_by(|one, next| one == next) {
+            let place = from.stamps.get(same[0] as usize).map_or(NO_STAMP, |stamp| self.place_of(*stamp));
+            self.stamp_places.resize(self.stamp_places.len() + same.len(), place);
+        }
+        if self.line_starts.is_empty() {
+            self.line_starts.push(0);
+        }
+        let (start, ends) = (from.line_starts[rows.start], &from.line_starts[1..][rows.clone()]);
+        copy_values(&from.lines, start, ends, &mut self.lines, &mut self.line_starts);
+        let (start, ends) = (from.extras_start(rows.start), &from.extra_ends[rows.clone()]);
+        copy_values(&from.extras, start, ends, &mut self.extras, &mut self.extra_ends);
+        for row in rows {
+            let line = from.line(row);
+            self.has_separator |= from.has_separator && line.contains(&SEPARATOR);
+            self.raw_bytes += line.len() + metadata_bytes(from.extras(row));
+        }
     }
 
     fn put_columns(
@@ -147,6 +157,7 @@ impl Batch {
     }
 
     /// Panics if the row does not exist.
+    #[inline]
     pub(crate) fn row(&self, row: usize) -> RowView<'_> {
         RowView {
             stream: self.streams[row],
@@ -158,13 +169,19 @@ impl Batch {
         }
     }
 
+    #[inline]
     pub(crate) fn line(&self, row: usize) -> &[u8] {
         &self.lines[self.line_starts[row] as usize..self.line_starts[row + 1] as usize - 1]
     }
 
+    #[inline]
     pub(crate) fn extras(&self, row: usize) -> &[u8] {
-        let start = if row == 0 { 0 } else { self.extra_ends[row - 1] as usize };
-        &self.extras[start..self.extra_ends[row] as usize]
+        &self.extras[self.extras_start(row) as usize..self.extra_ends[row] as usize]
+    }
+
+    #[inline]
+    fn extras_start(&self, row: usize) -> u32 {
+        if row == 0 { 0 } else { self.extra_ends[row - 1] }
     }
 
     pub(crate) fn has_extras(&self) -> bool {
@@ -175,10 +192,19 @@ impl Batch {
         &self.times
     }
 
+    /// First and last time of these rows.
+    pub(crate) fn time_range(&self, rows: Range<usize>) -> (i64, i64) {
+        self.times[rows]
+            .iter()
+            .fold((i64::MAX, i64::MIN), |(first, last), time| (first.min(*time), last.max(*time)))
+    }
+
+    #[inline]
     pub(crate) fn stream(&self, row: usize) -> u32 {
         self.streams[row]
     }
 
+    #[inline]
     pub(crate) fn stamp(&self, row: usize) -> Option<RowStamp> {
         let stamp = self.stamps.get(self.stamp_places[row] as usize)?;
         Some(RowStamp { stamp: *stamp, index: self.stamp_indexes[row] })
@@ -189,7 +215,7 @@ impl Batch {
         self.stamp_indexes[row] = stamp.index;
     }
 
-    /// Rows of each stream. The batch must be sorted by stream.
+    /// Adjacent rows of the same stream.
     pub(crate) fn runs(&self) -> Vec<StreamRun> {
         let mut runs: Vec<StreamRun> = Vec::new();
         for (row, stream) in self.streams.iter().enumerate() {
@@ -205,21 +231,15 @@ impl Batch {
         Lines::joined(&self.lines, &self.line_starts, !self.has_separator)
     }
 
-    /// Copy of the rows in the given order, in columns from the pool.
-    pub(crate) fn permuted(&self, order: &[u32], pool: &ColumnPool) -> Self {
-        let mut batch = pool.batch(order.len(), self.lines.len(), self.extras.len());
-        for row in order {
-            let row = self.row(*row as usize);
-            batch.push_view(row.stream, &row);
+    /// Copy of the rows in the given order.
+    pub(crate) fn permuted(&self, order: &[u32]) -> Self {
+        let mut batch = Self::with_capacity(order.len(), self.lines.len(), self.extras.len());
+        let stream = |row: &u32| self.streams[*row as usize];
+        for rows in order.chunk_by(|one, next| one + 1 == *next && stream(one) == stream(next)) {
+            batch.extend(stream(&rows[0]), self, rows[0] as usize..rows[0] as usize + rows.len());
         }
         batch.stamps.shrink_to_fit();
         batch
-    }
-
-    /// Number of rows, line bytes and metadata bytes that fit without another allocation.
-    pub(crate) fn capacity(&self) -> (usize, usize, usize) {
-        // The columns of fixed width are allocated and grow together.
-        (self.times.capacity(), self.lines.capacity(), self.extras.capacity())
     }
 
     pub(crate) fn with_capacity(rows: usize, line_bytes: usize, extra_bytes: usize) -> Self {
@@ -254,6 +274,13 @@ impl Batch {
     }
 }
 
+/// Appends the values of `from` that begin at `start` and have these ends.
+fn copy_values(from: &[u8], start: u32, ends: &[u32], to: &mut Vec<u8>, to_ends: &mut Vec<u32>) {
+    let offset = to.len() as u32;
+    to_ends.extend(ends.iter().map(|end| end - start + offset));
+    to.extend_from_slice(&from[start as usize..*ends.last().unwrap_or(&start) as usize]);
+}
+
 /// Appends the metadata pairs and the level. Rows without either take no bytes.
 fn put_extras(out: &mut Vec<u8>, row: &Row<'_>) {
     if row.metadata.is_empty() && row.level.is_none() {
@@ -275,10 +302,29 @@ pub(crate) fn read_extras<'a>(extras: &'a [u8], metadata: &mut Vec<(&'a str, &'a
     visit_metadata(extras, |name, value| metadata.push((name, value)))
 }
 
+/// Whether the row has pushed metadata. Most rows have only a level.
+#[inline]
+pub(crate) fn has_metadata(extras: &[u8]) -> bool {
+    extras.first().is_some_and(|pairs| *pairs > 0)
+}
+
+/// Bytes of the names and values of the pushed metadata.
+#[inline]
+pub(crate) fn metadata_bytes(extras: &[u8]) -> usize {
+    let mut bytes = 0;
+    if has_metadata(extras) {
+        visit_metadata(extras, |name, value| bytes += name.len() + value.len());
+    }
+    bytes
+}
+
 /// Calls `each` with every pair and returns the level.
 fn visit_metadata<'a>(extras: &'a [u8], mut each: impl FnMut(&'a str, &'a str)) -> Option<&'a str> {
-    if extras.is_empty() {
-        return None;
+    match extras {
+        [] => return None,
+        // No pairs, and a level whose length takes one byte.
+        [0, 0..0x80, level @ ..] => return str::from_utf8(level).ok(),
+        _ => {}
     }
     let mut cursor = Cursor::new(extras, Section::Metadata);
     read_pairs(&mut cursor, &mut each).unwrap_or_default()
@@ -328,7 +374,7 @@ mod tests {
             let stamp = RowStamp { stamp: PushStamp(9), index: index as u32 };
             batch.push(7 - index as u32, row, RowIdentity(index as u64), (index > 0).then_some(stamp));
         }
-        let back = batch.permuted(&[2, 0, 1], &ColumnPool::default());
+        let back = batch.permuted(&[2, 0, 1]);
         let mut metadata = Vec::new();
         for (place, original) in [2, 0, 1].into_iter().enumerate() {
             let row = back.row(place);
@@ -336,8 +382,8 @@ mod tests {
             assert_eq!(read_extras(row.extras, &mut metadata), rows[original].level);
             assert_eq!(metadata, rows[original].metadata);
             assert_eq!(row.stamp.map(|stamp| stamp.index), (original > 0).then_some(original as u32));
-            assert_eq!(row.raw_bytes(), rows[original].raw_bytes());
         }
+        assert_eq!(back.raw_bytes(), batch.raw_bytes());
         assert_eq!(back.runs().len(), 3);
     }
 

@@ -1,4 +1,4 @@
-//! Contents of an arena between two freezes: sealed chunks, and a head that collects new rows.
+//! Contents of an arena between two freezes: sorted chunks, and a head that collects new rows.
 
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
@@ -9,24 +9,19 @@ use crate::hash_index::HashIndex;
 use crate::memory::arena::{ApplyOutcome, ArenaUsage, PushPart};
 use crate::memory::batch::{Batch, RowView};
 use crate::memory::budget::{ArenaBudget, ArenaLimits};
-use crate::memory::column_pool::ColumnPool;
-use crate::memory::sealed_chunk::SealedChunk;
 use crate::memory::snapshot::Snapshot;
+use crate::memory::sorted_chunk::SortedChunk;
 use crate::page::stamps::RowStamp;
 use crate::reader::chunk::Chunk;
 use crate::row::{Row, RowIdentity};
 use crate::streams::StreamTable;
 
-/// The head is sealed at this size, which equals the size of chunks in segments.
+/// The head is closed at this size, which equals the size of chunks in segments.
 const HEAD_BYTES: usize = 1 << 20;
 
 /// Maximum number of rows. They are numbered with 32 bits, and the hash index reserves one value. The memory
 /// limits apply long before.
 const MAX_ROWS: u32 = u32::MAX - 1;
-
-/// From this size on, a growing hash index takes its next table from the pool: a tenant with so many rows
-/// will likely fill it.
-const MANY_SLOTS: usize = 1 << 16;
 
 /// Stream table of a generation. It only grows, so readers can use it while rows are written.
 #[derive(Debug, Default)]
@@ -45,14 +40,14 @@ impl SharedStreams {
     }
 }
 
+#[derive(Default)]
 pub(crate) struct Generation {
-    pool: ColumnPool,
     pub(crate) streams: Arc<SharedStreams>,
-    /// Sealed chunks, each with the number of its first row.
-    sealed: Vec<(u32, SealedChunk)>,
-    /// Rows that arrived after the last sealed chunk, in order of arrival.
+    /// Sorted chunks, each with the number of its first row.
+    sorted: Vec<(u32, SortedChunk)>,
+    /// Rows that arrived after the last sorted chunk, in order of arrival.
     head: Batch,
-    /// Number of sealed rows.
+    /// Number of sorted rows.
     head_start: u32,
     identities: HashIndex,
     raw_bytes: usize,
@@ -62,30 +57,6 @@ pub(crate) struct Generation {
 }
 
 impl Generation {
-    pub(crate) fn new(pool: ColumnPool) -> Self {
-        Self {
-            pool,
-            streams: Arc::default(),
-            sealed: Vec::new(),
-            head: Batch::default(),
-            head_start: 0,
-            identities: HashIndex::default(),
-            raw_bytes: 0,
-            times: None,
-            head_chunk: None,
-        }
-    }
-
-    pub(crate) const fn pool(&self) -> &ColumnPool {
-        &self.pool
-    }
-
-    /// Takes the contents and leaves an empty generation.
-    pub(crate) fn take(&mut self) -> Self {
-        let next = Self::new(self.pool.clone());
-        std::mem::replace(self, next)
-    }
-
     pub(crate) fn rows(&self) -> u32 {
         self.head_start + self.head.len() as u32
     }
@@ -98,6 +69,7 @@ impl Generation {
     pub(crate) fn apply(&mut self, part: &PushPart<'_>, identities: &[RowIdentity]) -> ApplyOutcome {
         let mut pushed = ApplyOutcome::default();
         let stream = self.stream_of(part);
+        self.identities.prefetch(identities.iter().map(|identity| identity.0));
         for (index, (row, identity)) in part.rows.iter().zip(identities).enumerate() {
             let stamp = stamp_of(part.stamp, part.first_index, index);
             if row.check().is_err() || self.rows() == MAX_ROWS {
@@ -123,26 +95,16 @@ impl Generation {
             self.keep_smaller_stamp(known, stamp);
             return false;
         }
-        self.index_identity(identity);
+        self.identities.insert(identity.0, self.rows());
         self.head.push(stream, row, identity, Some(stamp));
         self.head_chunk = None;
         self.raw_bytes += row.raw_bytes();
         let (first, last) = self.times.unwrap_or((row.timestamp, row.timestamp));
         self.times = Some((first.min(row.timestamp), last.max(row.timestamp)));
         if self.head.buffer_bytes() >= HEAD_BYTES || self.head.len() >= MAX_CHUNK_ROWS {
-            self.seal();
+            self.close_head();
         }
         true
-    }
-
-    fn index_identity(&mut self, identity: RowIdentity) {
-        if self.identities.is_full() && self.identities.slots() >= MANY_SLOTS {
-            let larger = self.pool.table(2 * self.identities.slots());
-            if let Some(larger) = larger {
-                self.identities.move_to(larger);
-            }
-        }
-        self.identities.insert(identity.0, self.rows());
     }
 
     fn find(&self, stream: u32, row: &Row<'_>, identity: RowIdentity) -> Option<u32> {
@@ -156,15 +118,15 @@ impl Generation {
         match number.checked_sub(self.head_start) {
             Some(row) => self.head.row(row as usize),
             None => {
-                let (start, sealed) = &self.sealed[self.sealed_chunk_of(number)];
-                sealed.row_by_arrival((number - start) as usize)
+                let (start, sorted) = &self.sorted[self.sorted_chunk_of(number)];
+                sorted.row_by_arrival((number - start) as usize)
             }
         }
     }
 
-    /// Index of the sealed chunk that contains the row.
-    fn sealed_chunk_of(&self, number: u32) -> usize {
-        self.sealed.partition_point(|(start, _)| *start <= number) - 1
+    /// Index of the sorted chunk that contains the row.
+    fn sorted_chunk_of(&self, number: u32) -> usize {
+        self.sorted.partition_point(|(start, _)| *start <= number) - 1
     }
 
     /// Of duplicates, the row with the smallest stamp is kept.
@@ -178,52 +140,46 @@ impl Generation {
                 self.head_chunk = None;
             }
             None => {
-                let place = self.sealed_chunk_of(number);
-                let (start, sealed) = &mut self.sealed[place];
-                sealed.set_stamp((number - *start) as usize, stamp);
+                let place = self.sorted_chunk_of(number);
+                let (start, sorted) = &mut self.sorted[place];
+                sorted.set_stamp((number - *start) as usize, stamp);
             }
         }
     }
 
-    fn seal(&mut self) {
+    fn close_head(&mut self) {
         if self.head.is_empty() {
             return;
         }
-        self.sealed.push((self.head_start, SealedChunk::new(&self.head, &self.pool)));
+        self.sorted.push((self.head_start, SortedChunk::new(&self.head)));
         self.head_start += self.head.len() as u32;
         self.head.clear();
         self.head_chunk = None;
     }
 
     pub(crate) fn snapshot(&mut self) -> Snapshot {
-        let pool = &self.pool;
         let readable =
-            |(_, sealed): &mut (u32, SealedChunk)| Arc::clone(sealed.apply_stamp_overrides(pool).chunk());
-        let mut chunks: Vec<Arc<Chunk>> = self.sealed.iter_mut().map(readable).collect();
+            |(_, sorted): &mut (u32, SortedChunk)| Arc::clone(sorted.apply_stamp_overrides().chunk());
+        let mut chunks: Vec<Arc<Chunk>> = self.sorted.iter_mut().map(readable).collect();
         if !self.head.is_empty() {
-            let make = || Arc::clone(SealedChunk::new(&self.head, &self.pool).chunk());
+            let make = || Arc::clone(SortedChunk::new(&self.head).chunk());
             let head = self.head_chunk.get_or_insert_with(make);
             chunks.push(Arc::clone(head));
         }
         Snapshot::new(Arc::clone(&self.streams), chunks)
     }
 
-    /// Seals the head and returns the rows of all chunks.
+    /// Closes the head and returns the rows of all chunks.
     pub(crate) fn into_batches(mut self) -> Vec<Arc<Batch>> {
-        self.seal();
-        self.pool.keep_table(self.identities);
-        self.pool.keep_batch(self.head);
-        let pool = &self.pool;
-        self.sealed
-            .iter_mut()
-            .map(|(_, sealed)| Arc::clone(sealed.apply_stamp_overrides(pool).batch()))
-            .collect()
+        self.close_head();
+
+        self.sorted.iter_mut().map(|(_, sorted)| Arc::clone(sorted.apply_stamp_overrides().batch())).collect()
     }
 
     pub(crate) fn usage(&self) -> ArenaUsage {
         let streams = self.streams.read();
-        let sealed: usize = self.sealed.iter().map(|(_, sealed)| sealed.memory_bytes()).sum();
-        let rows = sealed + self.head.memory_bytes() + self.identities.memory_bytes();
+        let sorted: usize = self.sorted.iter().map(|(_, sorted)| sorted.memory_bytes()).sum();
+        let rows = sorted + self.head.memory_bytes() + self.identities.memory_bytes();
         ArenaUsage {
             rows: u64::from(self.rows()),
             raw_bytes: self.raw_bytes,

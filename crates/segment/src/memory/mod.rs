@@ -1,9 +1,10 @@
-//! Rows in memory: columnar batches, and the arena that collects recent rows.
+//! Rows in memory: columnar batches, the arena that collects recent rows, and the parts that leave it.
 
 pub(crate) mod arena;
 pub(crate) mod batch;
 pub(crate) mod budget;
-pub(crate) mod column_pool;
+
 mod generation;
-pub(crate) mod sealed_chunk;
+pub(crate) mod parts;
 pub(crate) mod snapshot;
+pub(crate) mod sorted_chunk;

@@ -8,7 +8,7 @@ use memchr::{memchr, memchr_iter, memmem};
 
 use crate::compress::{Decoder, Encoder};
 use crate::error::{Corrupt, Section};
-use crate::page::templates::{self, Split, SplitPolicy, TemplateLines, Templates};
+use crate::page::templates::{self, Split, TemplateLines, Templates};
 use crate::page::{codec, separated, sized};
 
 /// Byte that follows each line in memory and in most pages. Lines that contain it need another page format.
@@ -336,8 +336,7 @@ pub(crate) fn encode(
     if !lines.is_separated {
         return EncodedLines { page: sized::encode(lines.iter(), encoder), is_reported: false };
     }
-    let choice = if page_effort == PageEffort::Quick { SplitPolicy::Likely } else { SplitPolicy::Always };
-    let Some(split) = templates::encode(lines, choice, encoder, on_split) else {
+    let Some(split) = templates::encode(lines, encoder, on_split) else {
         return EncodedLines { page: separated::encode(lines.bytes, encoder), is_reported: false };
     };
     if page_effort == PageEffort::Thorough && split.len() * 10 > encoder.quick_len(lines.bytes) * 8 {

@@ -12,7 +12,7 @@
 //! `block := width u8 · exceptions u8 · packed low bits · (position u8 · high bits varint)*`.
 
 use crate::error::{Corrupt, Section};
-use crate::pack::{pack, packed_len, unpack, width_of};
+use crate::pack::{pack, packed_len, unpack_into, width_of};
 use crate::page::codec;
 use crate::wire::{Cursor, put_varint, varint_len};
 
@@ -32,7 +32,7 @@ pub(crate) fn encode(times: &[i64]) -> Vec<u8> {
     for offsets in offsets.chunks(BLOCK) {
         block.clear();
         for offset in offsets {
-            let value = offset / scale;
+            let value = if scale == 1 { *offset } else { offset / scale };
             block.push(value.wrapping_sub(previous));
             previous = value;
         }
@@ -49,15 +49,14 @@ pub(crate) fn decode(page: &[u8], rows: usize) -> Result<Vec<i64>, Corrupt> {
     let first = i64::from_le_bytes(cursor.array()?);
     let scale = cursor.varint()?;
     let mut times = Vec::with_capacity(rows);
-    let mut block = Vec::with_capacity(BLOCK);
-    let mut previous = 0_u64;
+    let (mut block, mut time) = ([0; BLOCK], first);
     while times.len() < rows {
-        block.clear();
-        read_block(&mut cursor, BLOCK.min(rows - times.len()), &mut block)?;
-        for delta in &block {
-            previous = previous.wrapping_add(*delta);
-            times.push(first.wrapping_add(previous.wrapping_mul(scale) as i64));
-        }
+        let block = &mut block[..BLOCK.min(rows - times.len())];
+        read_block(page, &mut cursor, block)?;
+        times.extend(block.iter().map(|delta| {
+            time = time.wrapping_add(delta.wrapping_mul(scale) as i64);
+            time
+        }));
     }
     cursor.finish()?;
     Ok(times)
@@ -94,13 +93,16 @@ fn put_block(out: &mut Vec<u8>, block: &[u64]) {
     }
 }
 
-fn read_block(cursor: &mut Cursor<'_>, count: usize, block: &mut Vec<u64>) -> Result<(), Corrupt> {
+fn read_block(page: &[u8], cursor: &mut Cursor<'_>, block: &mut [u64]) -> Result<(), Corrupt> {
+    let count = block.len();
     let width = u32::from(cursor.u8()?);
     let exceptions = usize::from(cursor.u8()?);
     if width > 64 || exceptions > count {
         return Err(cursor.corrupt("block header out of range"));
     }
-    unpack(cursor.take(packed_len(count, width))?, width, count, |value| block.push(value));
+    // With the bytes behind the block, its last values take the fast way too.
+    unpack_into(&page[page.len() - cursor.remaining()..], width, block);
+    cursor.take(packed_len(count, width))?;
     for _ in 0..exceptions {
         let place = usize::from(cursor.u8()?);
         let high = cursor.varint()?;

@@ -11,14 +11,21 @@ use crate::wire::{Cursor, put_bytes, put_varint};
 
 const MAX_ENTRIES: usize = 256;
 
+/// Comparing with this many entries is faster than hashing.
+const FEW_ENTRIES: usize = 8;
+
 /// Returns `None` unless each entry occurs at least twice on average.
 pub(super) fn encode(values: &[&str], encoder: &mut Encoder) -> Option<Vec<u8>> {
     let mut places: HashMap<&str, u8> = HashMap::new();
     let mut entries = Vec::new();
     let mut codes = Vec::with_capacity(values.len());
     for value in values {
-        let code = match places.get(value) {
-            Some(code) => *code,
+        let known = match entries.len() {
+            ..=FEW_ENTRIES => entries.iter().position(|entry| entry == value).map(|code| code as u8),
+            _ => places.get(value).copied(),
+        };
+        let code = match known {
+            Some(code) => code,
             None => {
                 let code = u8::try_from(entries.len()).ok()?;
                 places.insert(value, code);

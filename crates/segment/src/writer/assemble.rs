@@ -1,14 +1,17 @@
 //! Writes rows in arbitrary order as a segment: sorts them and drops duplicates.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 
-use crate::footer::{Provenance, Totals};
+use larch_types::Timestamp;
+
+use crate::footer::Totals;
 use crate::memory::batch::{Batch, RowView};
 use crate::row::RowIdentity;
-use crate::streams::StreamTable;
-use crate::writer::{Effort, SegmentWriter, WriteError};
+use crate::writer::input::{Input, Run};
+use crate::writer::{SegmentWriter, WriteError};
 
-/// Position of a row in the batches.
+/// Position of a row in a list of batches.
 #[derive(Clone, Copy)]
 struct RowRef {
     time: i64,
@@ -16,75 +19,100 @@ struct RowRef {
     row: u32,
 }
 
-/// Writes all rows whose times pass. Batches refer to streams by their ordinals in `streams`. `put` receives
-/// the segment in pieces, in order.
+/// Writes all rows whose times pass. `put` receives the segment in pieces, in order.
 pub(crate) fn assemble<E: From<WriteError>>(
-    streams: &StreamTable,
-    batches: &[&Batch],
-    passes: impl Fn(i64) -> bool,
-    provenance: Provenance,
-    effort: Effort,
+    mut inputs: Vec<Input<'_>>,
+    passes: impl Fn(Timestamp) -> bool,
+    mut writer: SegmentWriter,
     mut put: impl FnMut(&[u8]) -> Result<(), E>,
 ) -> Result<Totals, E> {
-    let mut by_stream = group(streams.len(), batches, passes);
-    let mut writer = SegmentWriter::new(provenance, effort);
-    for stream in streams.ranked(|stream| !by_stream[stream as usize].is_empty()) {
-        let rows = &mut by_stream[stream as usize];
-        writer.start_stream(&streams.labels(stream))?;
-        // Stable, and almost free if rows arrived in order.
-        rows.sort_by_key(|row| row.time);
-        let mut start = 0;
-        while start < rows.len() {
-            let time = rows[start].time;
-            let len = rows[start..].iter().take_while(|row| row.time == time).count();
-            put_tied(&mut rows[start..start + len], batches, &mut writer)?;
-            writer.drain(&mut put)?;
-            start += len;
+    let (mut runs, mut rows, mut batches) = (Vec::new(), Vec::new(), Vec::new());
+    while let Some(rank) = inputs.iter().filter_map(Input::next_rank).min().cloned() {
+        let mut labels = None;
+        for (number, input) in inputs.iter_mut().enumerate() {
+            if input.next_rank() == Some(&rank) {
+                labels = input.take_stream(|run| runs.push((number, run)))?;
+            }
         }
-        *rows = Vec::new();
+        runs.sort_by_key(|(_, run)| run.first);
+        let mut rest = runs.as_slice();
+        // Only runs that overlap in time must be in memory together.
+        while !rest.is_empty() {
+            let overlapping;
+            (overlapping, rest) = rest.split_at(count_overlapping(rest));
+            for (input, run) in overlapping {
+                let batch = inputs[*input].batch(run.batch)?;
+                for row in run.rows.clone() {
+                    let time = batch.times()[row as usize];
+                    if passes(Timestamp::from_nanos(time)) {
+                        rows.push(RowRef { time, batch: batches.len() as u32, row });
+                    }
+                }
+                batches.push(batch);
+            }
+            if let Some(labels) = labels.take_if(|_| !rows.is_empty()) {
+                writer.start_stream(&labels)?;
+            }
+            put_rows(&mut rows, &batches, &mut writer, &mut put)?;
+            rows.clear();
+            batches.clear();
+        }
+        runs.clear();
     }
+    writer.end_pages();
+    writer.drain(&mut put)?;
     let built = writer.finish();
     put(&built.bytes)?;
     Ok(built.totals)
 }
 
-/// Groups the rows by stream.
-fn group(streams: usize, batches: &[&Batch], passes: impl Fn(i64) -> bool) -> Vec<Vec<RowRef>> {
-    let mut counts = vec![0_usize; streams];
-    for batch in batches {
-        for row in 0..batch.len() {
-            counts[batch.stream(row) as usize] += 1;
+/// Number of runs before the first gap in time. The runs must be sorted by their first times.
+fn count_overlapping(runs: &[(usize, Run)]) -> usize {
+    let mut last = None;
+    for (count, (_, run)) in runs.iter().enumerate() {
+        if last.is_some_and(|last| last < run.first) {
+            return count;
         }
+        last = last.max(Some(run.last));
     }
-    let mut groups: Vec<Vec<RowRef>> = counts.into_iter().map(Vec::with_capacity).collect();
-    for (number, batch) in batches.iter().enumerate() {
-        for (row, time) in batch.times().iter().enumerate() {
-            if passes(*time) {
-                let place = RowRef { time: *time, batch: number as u32, row: row as u32 };
-                groups[batch.stream(row) as usize].push(place);
-            }
-        }
-    }
-    groups
+    runs.len()
 }
 
-/// Writes rows of one stream with equal timestamps: sorted by stamp, and only the first of each set of
-/// duplicates.
-fn put_tied(rows: &mut [RowRef], batches: &[&Batch], writer: &mut SegmentWriter) -> Result<(), WriteError> {
-    let view = |row: &RowRef| -> RowView<'_> { batches[row.batch as usize].row(row.row as usize) };
-    if let [row] = rows {
-        return writer.push_view(&view(row));
-    }
-    rows.sort_by_key(|row| view(row).stamp);
-    let mut written: HashMap<RowIdentity, Vec<RowRef>> = HashMap::with_capacity(rows.len());
-    for row in rows.iter() {
-        let candidate = view(row);
-        let same = written.entry(candidate.identity).or_default();
-        if same.iter().any(|other| view(other).has_same_content(&candidate)) {
-            continue;
+/// Writes rows of one stream in order of time.
+fn put_rows<E: From<WriteError>>(
+    rows: &mut [RowRef],
+    batches: &[Arc<Batch>],
+    writer: &mut SegmentWriter,
+    put: &mut impl FnMut(&[u8]) -> Result<(), E>,
+) -> Result<(), E> {
+    // Stable, and almost free if rows arrived in order.
+    rows.sort_by_key(|row| row.time);
+    let mut kept = Vec::with_capacity(rows.len());
+    for tied in rows.chunk_by_mut(|one, next| one.time == next.time) {
+        match tied {
+            [row] => kept.push(*row),
+            _ => keep_distinct(tied, batches, &mut kept),
         }
-        same.push(*row);
-        writer.push_view(&candidate)?;
+    }
+    for adjacent in kept.chunk_by(|one, next| one.batch == next.batch && one.row + 1 == next.row) {
+        let (batch, first) = (&batches[adjacent[0].batch as usize], adjacent[0].row as usize);
+        writer.push_rows(batch, first..first + adjacent.len())?;
+        writer.drain(put)?;
     }
     Ok(())
+}
+
+/// Sorts rows with equal timestamps by stamp, and keeps the first of each set of duplicates.
+fn keep_distinct(rows: &mut [RowRef], batches: &[Arc<Batch>], kept: &mut Vec<RowRef>) {
+    let view = |row: &RowRef| -> RowView<'_> { batches[row.batch as usize].row(row.row as usize) };
+    rows.sort_by_key(|row| view(row).stamp);
+    let mut seen: HashMap<RowIdentity, Vec<RowRef>> = HashMap::with_capacity(rows.len());
+    for row in rows.iter() {
+        let candidate = view(row);
+        let same = seen.entry(candidate.identity).or_default();
+        if !same.iter().any(|other| view(other).has_same_content(&candidate)) {
+            same.push(*row);
+            kept.push(*row);
+        }
+    }
 }

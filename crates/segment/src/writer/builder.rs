@@ -1,5 +1,7 @@
 //! Builds a segment from rows of any streams in any order.
 
+use std::sync::Arc;
+
 use larch_types::{Labels, StreamId};
 
 use crate::error::RowError;
@@ -8,7 +10,7 @@ use crate::memory::batch::Batch;
 use crate::page::stamps::RowStamp;
 use crate::row::{Row, RowIdentity};
 use crate::streams::StreamTable;
-use crate::writer::{BuiltSegment, Effort, WriteError, assemble};
+use crate::writer::{BuiltSegment, Effort, Input, SegmentWriter, WriteError, assemble};
 
 /// A new batch begins at this size. Its columns grow by doubling, and its 32-bit offsets stay valid even if
 /// the last row has the maximum size.
@@ -70,14 +72,12 @@ impl SegmentBuilder {
     }
 
     pub fn finish(self, provenance: Provenance, effort: Effort) -> Result<BuiltSegment, WriteError> {
-        let batches: Vec<&Batch> = self.batches.iter().collect();
+        let batches: Vec<Arc<Batch>> = self.batches.into_iter().map(Arc::new).collect();
         let mut bytes = Vec::new();
         let totals = assemble(
-            &self.streams,
-            &batches,
+            vec![Input::of_batches(&self.streams, &batches)?],
             |_| true,
-            provenance,
-            effort,
+            SegmentWriter::new(provenance, effort),
             |piece| {
                 bytes.extend_from_slice(piece);
                 Ok::<(), WriteError>(())

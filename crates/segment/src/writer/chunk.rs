@@ -5,7 +5,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::compress::Encoder;
 use crate::filter::ChunkWords;
 use crate::format::Column;
-use crate::memory::batch::{Batch, read_extras};
+use crate::memory::batch::{Batch, has_metadata, read_extras};
 use crate::page::lines::PageEffort;
 use crate::page::shapes::ShapesBuilder;
 use crate::page::stamps::Stamps;
@@ -51,7 +51,9 @@ pub(super) fn encode(batch: &Batch, with: ChunkEncoder<'_>) -> (Vec<Page>, Vec<B
     (pages, names)
 }
 
-fn page(column: Column, bytes: Vec<u8>) -> Page {
+fn page(column: Column, mut bytes: Vec<u8>) -> Page {
+    // Compression reserves the raw size, and pages wait for the rest of their group.
+    bytes.shrink_to_fit();
     let checksum = xxh3_64(&bytes);
     Page { column, bytes, checksum }
 }
@@ -66,10 +68,13 @@ fn put_extras(
     let mut builder = ShapesBuilder::default();
     let mut levels = Vec::with_capacity(batch.len());
     let mut metadata = Vec::new();
+    let has_any = (0..batch.len()).any(|row| has_metadata(batch.extras(row)));
     for row in 0..batch.len() {
         levels.push(read_extras(batch.extras(row), &mut metadata));
         metadata.iter().for_each(|(name, value)| words.add_metadata(name, value));
-        builder.push(&metadata);
+        if has_any {
+            builder.push(&metadata);
+        }
     }
     if levels.iter().any(Option::is_some) {
         pages.push(page(Column::Levels, optional::encode(&levels, encoder)));

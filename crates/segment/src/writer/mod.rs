@@ -3,22 +3,26 @@
 mod assemble;
 mod builder;
 mod chunk;
+mod input;
 mod pages;
 mod sections;
+
+use std::ops::Range;
 
 use larch_types::{ErrorKind, Labels, StreamId, Timestamp};
 
 pub(crate) use assemble::assemble;
 pub use builder::{BuilderStream, SegmentBuilder};
+pub(crate) use input::Input;
 
 use crate::compress::Encoder;
-use crate::error::RowError;
+use crate::error::{OpenError, ReadError, RowError};
 use crate::filter::FilterBuilder;
 use crate::footer::{Provenance, Totals};
 use crate::format::{HEADER, MAX_CHUNK_ROWS};
 use crate::histogram::{HistogramBuilder, RowBytes};
 use crate::index::{IndexBuilder, MAX_LABEL_BYTES, SeriesSpan};
-use crate::memory::batch::{Batch, RowView, read_extras};
+use crate::memory::batch::{Batch, metadata_bytes, read_extras};
 use crate::page::lines::PageEffort;
 use crate::page::stamps::RowStamp;
 use crate::row::{Row, RowIdentity, check_labels, label_bytes};
@@ -29,6 +33,8 @@ use pages::PageWriter;
 /// CPU time spent on compression.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Effort {
+    /// For small segments that stay in memory until their rows are flushed.
+    Sealed,
     /// For segments that an ingester flushes: keeps up with the arrival of rows.
     Fresh,
     /// For merged segments: they are written once and kept long.
@@ -40,14 +46,23 @@ impl Effort {
     /// another tenth, and higher levels take several times as long to save 2 % more.
     const fn zstd_level(self) -> i32 {
         match self {
-            Self::Fresh => 1,
+            Self::Sealed | Self::Fresh => 1,
             Self::Merged => 9,
+        }
+    }
+
+    /// At the end of a service, a chunk closes at this size. Lines of two services share no templates, and one
+    /// without templates would turn the whole page into plain text. Each chunk costs a few kilobytes in the filter.
+    const fn chunk_bytes_at_service(self) -> usize {
+        match self {
+            Self::Sealed => 32 << 10,
+            Self::Fresh | Self::Merged => 128 << 10,
         }
     }
 
     const fn page_effort(self) -> PageEffort {
         match self {
-            Self::Fresh => PageEffort::Quick,
+            Self::Sealed | Self::Fresh => PageEffort::Quick,
             Self::Merged => PageEffort::Thorough,
         }
     }
@@ -81,6 +96,10 @@ pub enum WriteError {
     NoStream,
     #[error("the segment has reached its maximum number of rows or streams")]
     Full,
+    #[error("open sealed rows")]
+    Open(#[from] OpenError),
+    #[error("read sealed rows")]
+    Read(#[from] ReadError),
 }
 
 impl WriteError {
@@ -88,7 +107,9 @@ impl WriteError {
         match self {
             Self::Row(error) => error.kind(),
             Self::Full => ErrorKind::TooLarge,
-            Self::StreamOrder | Self::RowOrder | Self::NoStream => ErrorKind::Internal,
+            Self::StreamOrder | Self::RowOrder | Self::NoStream | Self::Open(_) | Self::Read(_) => {
+                ErrorKind::Internal
+            }
         }
     }
 }
@@ -129,7 +150,12 @@ impl SegmentWriter {
             encoder: Encoder::new(effort.zstd_level()),
             pages: PageWriter::new(HEADER.to_vec()),
             index: IndexBuilder::default(),
-            histograms: HistogramBuilder::default(),
+            // Without histograms, queries that only count would decode the sealed rows of quiet streams.
+            histograms: if effort == Effort::Sealed {
+                HistogramBuilder::keeping_all()
+            } else {
+                HistogramBuilder::default()
+            },
             filter,
             chunk: Batch::default(),
             current: None,
@@ -152,8 +178,12 @@ impl SegmentWriter {
         if ordinal == u32::MAX || self.index.label_bytes() + bytes > MAX_LABEL_BYTES {
             return Err(WriteError::Full);
         }
+        let is_same_service =
+            self.current.as_ref().is_some_and(|current| current.rank.has_same_service(&rank));
+        let enough =
+            if is_same_service { CHUNK_BYTES_AT_STREAM } else { self.effort.chunk_bytes_at_service() };
         self.end_stream();
-        if self.chunk.buffer_bytes() >= CHUNK_BYTES_AT_STREAM {
+        if self.chunk.buffer_bytes() >= enough {
             self.end_chunk();
         }
         self.index.add_stream(id, labels.clone());
@@ -174,23 +204,34 @@ impl SegmentWriter {
         let identity = RowIdentity::of(id, row.timestamp, row.line, row.metadata.iter().copied());
         let bytes = RowBytes::new(row.line.len(), row.raw_bytes());
         let level = level_of(row.metadata, row.level);
+        self.end_full_chunk();
         let ordinal = self.prepare(row.timestamp, identity, bytes, level)?;
         self.chunk.push(ordinal, row, identity, stamp);
         Ok(())
     }
 
-    /// Appends a row that was validated and hashed before.
-    pub(crate) fn push_view(&mut self, row: &RowView<'_>) -> Result<(), WriteError> {
+    /// Appends rows that were validated and hashed before.
+    fn push_rows(&mut self, batch: &Batch, mut rows: Range<usize>) -> Result<(), WriteError> {
         let mut metadata = Vec::new();
-        let level = read_extras(row.extras, &mut metadata);
-        let level = level_of(&metadata, level);
-        let bytes = RowBytes::new(row.line.len(), row.raw_bytes());
-        let ordinal = self.prepare(row.timestamp, row.identity, bytes, level)?;
-        self.chunk.push_view(ordinal, row);
+        while !rows.is_empty() {
+            self.end_full_chunk();
+            let (start, mut ordinal, mut size) = (rows.start, 0, self.chunk.buffer_bytes());
+            let end = rows.end.min(start + MAX_CHUNK_ROWS - self.chunk.len());
+            while rows.start < end && size < CHUNK_BYTES {
+                let row = batch.row(rows.start);
+                let level = read_extras(row.extras, &mut metadata);
+                let bytes =
+                    RowBytes { line: row.line.len() as u64, metadata: metadata_bytes(row.extras) as u64 };
+                ordinal = self.prepare(row.timestamp, row.identity, bytes, level_of(&metadata, level))?;
+                size += row.line.len() + 1 + row.extras.len();
+                rows.start += 1;
+            }
+            self.chunk.extend(ordinal, batch, start..rows.start);
+        }
         Ok(())
     }
 
-    /// Starts a new chunk if necessary and counts the row. Returns the ordinal of its stream.
+    /// Checks and counts the next row of the open chunk. Returns the ordinal of its stream.
     fn prepare(
         &mut self,
         time: Timestamp,
@@ -205,9 +246,6 @@ impl SegmentWriter {
         }
         if self.rows == u64::from(u32::MAX) {
             return Err(WriteError::Full);
-        }
-        if self.chunk.len() >= MAX_CHUNK_ROWS || self.chunk.buffer_bytes() >= CHUNK_BYTES {
-            self.end_chunk();
         }
         self.count(time, bytes.line + bytes.metadata);
         self.histograms.add(time, identity, bytes, level);
@@ -249,6 +287,12 @@ impl SegmentWriter {
         }
     }
 
+    fn end_full_chunk(&mut self) {
+        if self.chunk.len() >= MAX_CHUNK_ROWS || self.chunk.buffer_bytes() >= CHUNK_BYTES {
+            self.end_chunk();
+        }
+    }
+
     fn end_chunk(&mut self) {
         self.end_span();
         if self.chunk.is_empty() {
@@ -271,10 +315,15 @@ impl SegmentWriter {
         self.pages.drain(put)
     }
 
-    /// Completes the segment and returns its last bytes.
-    pub fn finish(mut self) -> BuiltSegment {
+    fn end_pages(&mut self) {
         self.end_stream();
         self.end_chunk();
+        self.pages.write_group();
+    }
+
+    /// Completes the segment and returns its last bytes.
+    pub fn finish(mut self) -> BuiltSegment {
+        self.end_pages();
         let (first_time, last_time) = self.times.unwrap_or_default();
         let totals = Totals {
             rows: self.rows,

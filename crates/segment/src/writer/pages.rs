@@ -16,9 +16,10 @@ use crate::writer::chunk::{self, ChunkEncoder, Page};
 const GROUP_BYTES: usize = 4 << 20;
 
 pub(super) struct PageWriter {
-    out: Vec<u8>,
-    /// Number of bytes that were already handed out.
-    taken: u64,
+    /// Final bytes that were not handed out yet. Pages are not copied together, which would double their memory.
+    out: Vec<Vec<u8>>,
+    /// Length of the object.
+    len: u64,
     entries: Vec<ChunkEntry>,
     names: NamesBuilder,
     /// Pages of the open group, with the numbers of their chunks.
@@ -29,8 +30,8 @@ pub(super) struct PageWriter {
 impl PageWriter {
     pub(super) fn new(header: Vec<u8>) -> Self {
         Self {
-            out: header,
-            taken: 0,
+            len: header.len() as u64,
+            out: vec![header],
             entries: Vec::new(),
             names: NamesBuilder::default(),
             group: Vec::new(),
@@ -45,7 +46,7 @@ impl PageWriter {
     /// Encodes a batch, which must not be empty, as the next chunk.
     pub(super) fn add(&mut self, batch: &Batch, with: ChunkEncoder<'_>) {
         let chunk = self.entries.len();
-        let (first, last) = time_range(batch.times());
+        let (first, last) = batch.time_range(0..batch.len());
         self.entries.push(ChunkEntry {
             rows: batch.len() as u32,
             raw_bytes: batch.raw_bytes() as u64,
@@ -67,7 +68,7 @@ impl PageWriter {
     }
 
     /// Appends the pages of the open group, sorted by column.
-    fn write_group(&mut self) {
+    pub(super) fn write_group(&mut self) {
         let mut group = std::mem::take(&mut self.group);
         self.group_bytes = 0;
         group.sort_by_key(|(_, page)| place_of(page.column));
@@ -78,38 +79,36 @@ impl PageWriter {
                 len: page.bytes.len() as u64,
                 checksum: page.checksum,
             };
-            self.out.extend_from_slice(&page.bytes);
+            self.len += entry.len;
+            self.out.push(page.bytes);
             self.entries[chunk].pages.push(entry);
         }
     }
 
     /// Current length of the object.
     pub(super) fn position(&self) -> u64 {
-        self.taken + self.out.len() as u64
+        self.len
     }
 
     pub(super) fn put(&mut self, bytes: &[u8]) {
-        self.out.extend_from_slice(bytes);
+        self.len += bytes.len() as u64;
+        self.out.push(bytes.to_vec());
     }
 
     pub(super) fn take_bytes(&mut self) -> Vec<u8> {
-        self.taken += self.out.len() as u64;
-        std::mem::take(&mut self.out)
+        std::mem::take(&mut self.out).concat()
     }
 
-    /// Passes a complete group to `put` and reuses the buffer.
+    /// Passes complete groups to `put`. A small segment is written in one piece instead.
     pub(super) fn drain<E>(&mut self, put: &mut impl FnMut(&[u8]) -> Result<(), E>) -> Result<(), E> {
-        if self.out.len() >= GROUP_BYTES {
-            put(&self.out)?;
-            self.taken += self.out.len() as u64;
-            self.out.clear();
+        if self.len >= GROUP_BYTES as u64 {
+            self.out.drain(..).try_for_each(|piece| put(&piece))?;
         }
         Ok(())
     }
 
-    /// Writes the last group. Returns the directory and the metadata names of all chunks.
+    /// Returns the directory and the metadata names of all chunks.
     pub(super) fn finish_pages(&mut self) -> (Vec<ChunkEntry>, NamesBuilder) {
-        self.write_group();
         (std::mem::take(&mut self.entries), std::mem::take(&mut self.names))
     }
 }
@@ -120,13 +119,4 @@ const fn place_of(column: Column) -> u64 {
         Column::Lines => u64::MAX,
         other => other.code(),
     }
-}
-
-fn time_range(times: &[i64]) -> (i64, i64) {
-    let (mut first, mut last) = (i64::MAX, i64::MIN);
-    for time in times {
-        first = first.min(*time);
-        last = last.max(*time);
-    }
-    (first, last)
 }

@@ -17,10 +17,18 @@ pub fn partition_of(first: Timestamp, last: Timestamp) -> Partition {
 
 /// The entry of a separate segment object with this size.
 pub fn entry_of(segment: &Segment, object_bytes: u64) -> Result<SegmentEntry, Corrupt> {
+    Ok(SegmentEntry {
+        label_summaries: label_summaries(segment.index())?,
+        ..plain_entry_of(segment, object_bytes)
+    })
+}
+
+/// Like [`entry_of`], without summaries of labels. Only the catalog needs them.
+pub fn plain_entry_of(segment: &Segment, object_bytes: u64) -> SegmentEntry {
     let (provenance, totals) = (segment.provenance(), segment.totals());
     let footer_offset = segment.tail_offset();
     let footer_bytes = u32::try_from(object_bytes.saturating_sub(footer_offset)).unwrap_or(u32::MAX);
-    Ok(SegmentEntry {
+    SegmentEntry {
         id: provenance.id,
         partition: partition_of(totals.first_time, totals.last_time),
         first: totals.first_time,
@@ -32,9 +40,9 @@ pub fn entry_of(segment: &Segment, object_bytes: u64) -> Result<SegmentEntry, Co
         footer_offset,
         footer_bytes,
         embedded: None,
-        label_summaries: label_summaries(segment.index())?,
+        label_summaries: Vec::new(),
         tombstones_applied: provenance.tombstones.clone(),
-    })
+    }
 }
 
 /// All values of labels with few values.

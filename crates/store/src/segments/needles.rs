@@ -5,7 +5,7 @@
 
 use aho_corasick::AhoCorasick;
 use larch_proto::NeedleGroup;
-use larch_segment::Lines;
+use larch_segment::{Lines, OrdinalSet, Probe, Segment};
 use memchr::memmem::Finder;
 
 use super::selection::CompileError;
@@ -60,6 +60,41 @@ impl Needles {
         }
         candidates
     }
+}
+
+/// Returns the chunks that can contain at least one needle of every group. `resolve` completes a probe with the pages
+/// of the segment's filter.
+pub async fn possible_chunks<E, F>(
+    segment: &Segment,
+    groups: &[NeedleGroup],
+    resolve: impl Fn(Probe) -> F,
+) -> Result<OrdinalSet, E>
+where
+    F: Future<Output = Result<OrdinalSet, E>>,
+{
+    let chunks = segment.totals().chunks;
+    let mut possible = OrdinalSet::all(chunks);
+    let Some(filter) = segment.filter() else { return Ok(possible) };
+    for group in groups {
+        let mut any = OrdinalSet::none(chunks);
+        for needle in &group.any_of {
+            let probe = if needle.ignore_case {
+                filter.substring_without_case(&needle.text)
+            } else {
+                Some(filter.substring(&needle.text))
+            };
+            match probe {
+                None => any = OrdinalSet::all(chunks),
+                Some(probe) if probe.possible().is_empty() => {}
+                Some(probe) => any.add(&resolve(probe).await?),
+            }
+        }
+        possible.keep(&any);
+        if possible.is_empty() {
+            break;
+        }
+    }
+    Ok(possible)
 }
 
 impl Group {

@@ -15,7 +15,7 @@ use crate::catalog::SegmentPlace;
 const PART_BYTES: usize = 1 << 20;
 
 /// Message sizes of a stream and of a page.
-const ITEM_BYTES: usize = 16;
+const ITEM_BYTES: usize = 32;
 
 /// Parts of selected streams that may have rows in a time range. Only the rows at the borders tell for certain.
 pub struct Overlap<'a> {
@@ -64,9 +64,15 @@ impl<'a> Overlap<'a> {
             let ordinals: Vec<u32> = spans.iter().map(|(stream, _)| *stream).collect();
             let rows = finder.rows(*number, &ordinals).map_err(&named)?;
             let mut streams = Vec::with_capacity(ordinals.len());
-            for (ordinal, rows) in ordinals.into_iter().zip(rows) {
-                let stream = part.stream(ordinal, &mut walk).map_err(&named)?;
-                streams.push(ChunkStream { stream, first_row: rows.start, rows: rows.end - rows.start });
+            for ((ordinal, span), rows) in spans.iter().zip(rows) {
+                let stream = part.stream(*ordinal, &mut walk).map_err(&named)?;
+                streams.push(ChunkStream {
+                    stream,
+                    first_row: rows.start,
+                    rows: rows.end - rows.start,
+                    first: span.first_time,
+                    last: span.last_time,
+                });
             }
             part.add(self.chunk(*number, spans, streams));
             if part.bytes >= PART_BYTES {

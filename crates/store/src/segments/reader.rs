@@ -15,6 +15,7 @@ use moka::future::Cache;
 
 use super::bound::CacheBound;
 use super::error::SegmentError;
+use crate::cache_call::cache_call;
 use crate::catalog::{Catalog, SegmentPlace};
 use crate::disk_cache::{Admission, DiskCache, OpenCacheError};
 use crate::settings::ChunkStoreSettings;
@@ -109,7 +110,8 @@ impl Segments {
     /// Can be dropped at any time. Other callers continue.
     pub async fn open(&self, tenant: &TenantId, entry: &SegmentEntry) -> Result<Arc<Segment>, SegmentError> {
         let key = (tenant.clone(), entry.id);
-        let opened = self.0.footers.entry(key).or_try_insert_with(self.0.read_footer(tenant, entry)).await;
+        let opened =
+            cache_call(self.0.footers.entry(key).or_try_insert_with(self.0.read_footer(tenant, entry))).await;
         let opened = opened.map_err(|error: Arc<SegmentError>| SegmentError::clone(&error))?;
         if !opened.is_fresh() {
             self.0.metrics.count("footers", Origin::Memory, 1);
@@ -128,7 +130,7 @@ impl Segments {
         let mut fetched = FetchedPages { pages: vec![Bytes::new(); ranges.len()], ..FetchedPages::default() };
         let (mut places, mut missing) = (Vec::new(), Vec::new());
         for (place, range) in ranges.iter().enumerate() {
-            match self.0.pages.get(&key(range)).await {
+            match cache_call(self.0.pages.get(&key(range))).await {
                 Some(page) => fetched.put(place, page),
                 None => {
                     places.push(place);
@@ -148,7 +150,7 @@ impl Segments {
         for ((place, range), page) in places.into_iter().zip(missing).zip(on_disk) {
             match page {
                 Some(page) => {
-                    self.0.pages.insert(key(&range), page.clone()).await;
+                    cache_call(self.0.pages.insert(key(&range), page.clone())).await;
                     fetched.put(place, page);
                 }
                 None => elsewhere.push((place, range)),
@@ -164,7 +166,7 @@ impl Segments {
     pub async fn forget(&self, tenant: &TenantId, entry: &SegmentEntry, ranges: &[Range<u64>]) {
         for range in ranges {
             let key = (tenant.clone(), entry.id, range.start, range.end - range.start);
-            self.0.pages.invalidate(&key).await;
+            cache_call(self.0.pages.invalidate(&key)).await;
         }
         self.0.disk.forget(tenant, entry.id, ranges);
     }
@@ -214,7 +216,7 @@ impl Inner {
             // Copied, because a slice would keep the whole response in memory.
             let page = Bytes::copy_from_slice(&bytes);
             let key = (tenant.clone(), entry.id, range.start, range.end - range.start);
-            self.pages.insert(key, page.clone()).await;
+            cache_call(self.pages.insert(key, page.clone())).await;
             self.disk.offer(tenant, entry.id, Admission::SecondTime, std::iter::once((&range, &page)));
             fetched.pages[place] = page;
         }

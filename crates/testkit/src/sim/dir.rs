@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use larch_runtime::Random;
 use larch_wal::{Dir, DirFile, DirLock, FileName, LockError, Space};
+use tokio::sync::Notify;
 
 use super::fuse::Fuse;
 
@@ -14,6 +15,7 @@ use super::fuse::Fuse;
 pub struct SimDir {
     disk: Arc<Disk>,
     fuse: Fuse,
+    changes: Arc<Notify>,
 }
 
 #[derive(Debug)]
@@ -41,6 +43,8 @@ struct State {
     locked: bool,
     /// Incremented by each power cut. Files opened before are unusable.
     epoch: u64,
+    /// Incremented whenever [`SimDir::synced`] may change.
+    version: u64,
 }
 
 #[derive(Debug, Default)]
@@ -70,15 +74,43 @@ impl SimDir {
             kept_names: None,
             locked: false,
             epoch: 0,
+            version: 0,
         };
         let disk = Arc::new(Disk { random: Random::from_seed(seed), state: Mutex::new(state) });
-        Self { disk, fuse: Fuse::default() }
+        Self { disk, fuse: Fuse::default(), changes: Arc::default() }
     }
 
     /// Counts all calls on the [`Fuse`]. They fail once it has blown.
     #[must_use]
     pub(super) fn with_fuse(self, fuse: &Fuse) -> Self {
         Self { fuse: fuse.clone(), ..self }
+    }
+
+    /// Notifies `changes` whenever [`SimDir::version`] grows.
+    #[must_use]
+    pub fn watched_by(self, changes: &Arc<Notify>) -> Self {
+        Self { changes: Arc::clone(changes), ..self }
+    }
+
+    /// Number of syncs, removals and power cuts so far.
+    pub fn version(&self) -> u64 {
+        self.state().version
+    }
+
+    /// A copy with only the files and bytes that are certain to survive a power cut.
+    #[must_use]
+    pub fn synced(&self) -> Self {
+        let (state, copy) = (self.state(), Self::new(0));
+        for (name, file) in state.durable_names.iter().filter(|(name, _)| state.names.contains_key(*name)) {
+            let Content { bytes, synced, .. } = &state.files[*file];
+            copy.overwrite(name, &bytes[..bytes.len().min(*synced)]).expect("an empty disk has room");
+        }
+        copy
+    }
+
+    fn note_change(&self, state: &mut State) {
+        state.version += 1;
+        self.changes.notify_one();
     }
 
     /// Locks the state for a call that changes something.
@@ -96,6 +128,7 @@ impl SimDir {
     pub fn power_cut(&self) {
         let mut state = self.state();
         state.epoch += 1;
+        self.note_change(&mut state);
         state.locked = false;
         state.names = state.durable_names.clone();
         for file in &mut state.files {
@@ -260,6 +293,7 @@ impl Dir for SimDir {
         }
         let file = state.names.remove(name).ok_or(io::ErrorKind::NotFound)?;
         state.used -= state.size_of(file);
+        self.note_change(&mut state);
         Ok(())
     }
 
@@ -267,6 +301,7 @@ impl Dir for SimDir {
         let mut state = self.change()?;
         state.syncable()?;
         state.durable_names = state.names.clone();
+        self.note_change(&mut state);
         Ok(())
     }
 
@@ -328,6 +363,7 @@ impl DirFile for SimFile {
 
     fn sync(&mut self) -> io::Result<()> {
         let mut state = self.changed()?;
+        self.dir.note_change(&mut state);
         let syncable = state.syncable();
         let file = &mut state.files[self.file];
         match syncable {

@@ -24,6 +24,7 @@ use std::future::Future;
 use std::sync::Arc;
 
 use larch_runtime::{Compute, Env, Random};
+use tokio::sync::Notify;
 
 pub use clock::SimClock;
 pub use dir::SimDir;
@@ -45,6 +46,8 @@ pub struct World {
     pub net: SimNet,
     /// Cuts the power of disk and store after a number of calls.
     pub fuse: Fuse,
+    /// Notified when the store or a watched directory changes; see [`SimDir::watched_by`].
+    pub changes: Arc<Notify>,
 }
 
 impl World {
@@ -82,9 +85,11 @@ where
             compute: Compute::InPlace,
         };
         let fuse = Fuse::default();
+        let store = SimStore::new(env.clone()).with_fuse(&fuse);
         let world = World {
             wal_dir: SimDir::new(env.random.next_u64()).with_fuse(&fuse),
-            store: SimStore::new(env.clone()).with_fuse(&fuse),
+            changes: store.changes(),
+            store,
             fuse,
             net: SimNet::new(env.clone(), FIRST_NODE.parse().expect("valid address")),
             clock: Arc::clone(&clock),

@@ -1,6 +1,6 @@
 //! Simulated network with latency, lost responses and partitions.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -11,16 +11,16 @@ use larch_proto::{
     AdoptRequest, AppendRequest, AppendResponse, Assignment, Attempt, Estimate, EstimateRequest,
     FlushRequest, FlushResponse, GroupsResponse, HistogramBatch, HistogramRequest, InstantRequest,
     InstantResponse, LabelsRequest, NodeStatus, PatternBatch, PatternsRequest, PlanEstimateRequest, PlanHead,
-    PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlannedSegment, PullRequest, PushRequest, ReadHead,
-    ReadRequest, Receipt, ReplicateResponse, ReportHead, ReportResponse, ResultPart, RowBatch, SettleRequest,
-    StateResponse, SubscribeRequest, TailEvent, TailStart, TextBatch,
+    PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlannedSegment, PullRequest, PushRequest,
+    ReadBatch, ReadHead, ReadRequest, Receipt, ReplicateResponse, ReportHead, ReportResponse, ResultPart,
+    SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart, TextBatch,
 };
 use larch_ring::Roster;
 use larch_rpc::{
     CallContext, CallError, CallStream, Deadline, Ingester, LocalTransport, Planner, Pushes, Queries,
     Replica, Rules, StreamResponse, Tail, TenantContext, Transport, WorkQueue,
 };
-use larch_runtime::Env;
+use larch_runtime::{Env, Pause};
 use larch_types::{Address, ErrorKind};
 
 /// Network as seen from one node. All nodes share the services and faults, but partitions depend on the pair
@@ -41,6 +41,7 @@ struct Faults {
     cut: BTreeSet<(Address, Address)>,
     /// Ingesters whose rows never arrive.
     broken_reads: BTreeSet<Address>,
+    pauses: BTreeMap<Address, Pause>,
 }
 
 impl SimNet {
@@ -87,6 +88,11 @@ impl SimNet {
     /// Makes reads of an ingester fail after their head.
     pub fn break_reads(&self, address: &Address) {
         self.faults().broken_reads.insert(address.clone());
+    }
+
+    /// The switch that suspends calls to this address.
+    pub fn pause(&self, address: &Address) -> Pause {
+        self.faults().pauses.entry(address.clone()).or_default().clone()
     }
 
     /// Ends all partitions and broken reads.
@@ -166,7 +172,9 @@ impl<S: ?Sized> Link<S> {
             return Err(CallError::new(ErrorKind::Timeout, "simulated: network partition"));
         }
         self.net.env.sleep(self.net.env.random.jitter(latency, 1.0)).await;
-        let answer = call.await?;
+        let call = tokio::time::timeout(deadline.time_left(), self.net.pause(&self.to).run(call));
+        let answer =
+            call.await.map_err(|_| CallError::new(ErrorKind::Timeout, "simulated: no response"))??;
         if self.net.env.random.below(1000) < lost {
             return Err(CallError::new(ErrorKind::Unavailable, "simulated: lost response"));
         }
@@ -188,7 +196,7 @@ impl Ingester for Link<dyn Ingester> {
         &self,
         context: TenantContext,
         request: ReadRequest,
-    ) -> Result<StreamResponse<ReadHead, RowBatch>, CallError> {
+    ) -> Result<StreamResponse<ReadHead, ReadBatch>, CallError> {
         let mut answer = self.call(context.call.deadline, self.service.read(context, request)).await?;
         if self.net.faults().broken_reads.contains(&self.to) {
             answer.body =

@@ -8,8 +8,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, UNIX_EPOCH};
 
 use async_trait::async_trait;
+use bytes::Bytes;
 use futures_util::stream::BoxStream;
-use futures_util::{StreamExt, TryStreamExt, stream};
+use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use larch_runtime::{Clock, Env};
 use larch_types::{Monotonic, Timestamp};
 use object_store::client::{HttpError, HttpErrorKind};
@@ -20,6 +21,7 @@ use object_store::{
     CopyOptions, GetOptions, GetResult, ListResult, MultipartId, MultipartUpload, ObjectMeta, ObjectStore,
     ObjectStoreExt, PutMultipartOptions, PutOptions, PutPayload, PutResult, Result,
 };
+use tokio::sync::Notify;
 
 use super::clock::SimClock;
 use super::fuse::Fuse;
@@ -48,6 +50,8 @@ struct Inner {
     /// Objects from before this time do not lag.
     lag_since: Mutex<Option<Monotonic>>,
     list_page: AtomicU64,
+    version: AtomicU64,
+    changes: Arc<Notify>,
 }
 
 /// Simulated failure.
@@ -78,6 +82,8 @@ impl SimStore {
             list_lag_ms: AtomicU64::new(0),
             lag_since: Mutex::default(),
             list_page: AtomicU64::new(u64::MAX),
+            version: AtomicU64::new(0),
+            changes: Arc::default(),
         };
         Self(Arc::new(inner), Fuse::default())
     }
@@ -86,6 +92,30 @@ impl SimStore {
     #[must_use]
     pub(super) fn with_fuse(self, fuse: &Fuse) -> Self {
         Self(self.0, fuse.clone())
+    }
+
+    pub(super) fn changes(&self) -> Arc<Notify> {
+        Arc::clone(&self.0.changes)
+    }
+
+    /// Number of writes and deletions so far.
+    pub fn version(&self) -> u64 {
+        self.0.version.load(Ordering::Relaxed)
+    }
+
+    /// Paths and contents of all objects, without latency, lag or faults.
+    pub fn contents(&self) -> Vec<(String, Bytes)> {
+        let objects = &self.0.objects;
+        let read = |meta: ObjectMeta| async move {
+            Ok((meta.location.to_string(), objects.get(&meta.location).await?.bytes().await?))
+        };
+        objects
+            .list(None)
+            .and_then(read)
+            .try_collect()
+            .now_or_never()
+            .and_then(Result::ok)
+            .expect("objects in memory are read at once")
     }
 
     /// Sets the latency. Each call takes between one and two times as long.
@@ -174,7 +204,13 @@ impl SimStore {
         per_mille > 0 && self.0.env.random.below(1000) < per_mille
     }
 
+    fn note_change(&self) {
+        self.0.version.fetch_add(1, Ordering::Relaxed);
+        self.0.changes.notify_one();
+    }
+
     fn note_put(&self, path: &Path) {
+        self.note_change();
         let (monotonic, now) = (self.0.env.clock.monotonic(), self.0.clock.now());
         lock(&self.0.put_at).entry(path.clone()).or_insert((monotonic, now));
     }
@@ -269,6 +305,7 @@ impl ObjectStore for SimStore {
                 store.simulate_request().await?;
                 store.0.objects.delete(&path).await?;
                 lock(&store.0.put_at).remove(&path);
+                store.note_change();
                 store.answer(path)
             }
         };

@@ -71,6 +71,9 @@ pub(super) fn detect_level<'r>(
     metadata: &'r mut [Pair],
     line: &[u8],
 ) -> Option<&'r str> {
+    if metadata.is_empty() {
+        return Some(detector.of_row(of_stream, |_| None, line));
+    }
     if let Ok(place) = find(metadata, DETECTED_LEVEL) {
         let value = &metadata[place].value;
         let normal = detector.of_row(None, |name| (name == DETECTED_LEVEL).then(|| value.as_str()), line);

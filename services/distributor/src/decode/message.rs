@@ -27,6 +27,7 @@ impl Message {
     }
 
     /// Returns the number and wire type of the next field, or `None` at the end.
+    #[inline]
     pub(super) fn key(&mut self) -> Result<Option<(u32, u8)>, DecodeError> {
         if self.at == self.body.len() {
             return Ok(None);
@@ -38,6 +39,7 @@ impl Message {
         }
     }
 
+    #[inline]
     fn varint(&mut self) -> Result<u64, DecodeError> {
         let mut value = 0;
         for shift in (0..64).step_by(7) {
@@ -55,11 +57,13 @@ impl Message {
         Err(DecodeError::invalid("proto: integer overflow"))
     }
 
+    #[inline]
     pub(super) fn number(&mut self, wire: u8) -> Result<u64, DecodeError> {
         expect(wire, VARINT)?;
         self.varint()
     }
 
+    #[inline]
     pub(super) fn bytes(&mut self, wire: u8) -> Result<Bytes, DecodeError> {
         expect(wire, LENGTH_DELIMITED)?;
         let length = usize::try_from(self.varint()?).map_err(|_| truncated())?;
@@ -84,6 +88,7 @@ impl Message {
         Ok(array)
     }
 
+    #[inline]
     fn advance(&mut self, length: usize) -> Result<(), DecodeError> {
         let left = self.body.len() - self.at;
         if length > left {

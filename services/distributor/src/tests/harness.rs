@@ -14,8 +14,8 @@ use larch_limits::LimitsSettings;
 use larch_membership::{Members, ServiceKind};
 use larch_proto::{
     AppendRequest, AppendResponse, Estimate, EstimateRequest, Failure, FlushRequest, FlushResponse,
-    HistogramBatch, HistogramRequest, LabelsRequest, PatternBatch, PatternsRequest, ReadHead, ReadRequest,
-    RefusalReason, RingDigest, RowBatch, StateResponse, StreamOutcome, TextBatch, WalPosition,
+    HistogramBatch, HistogramRequest, LabelsRequest, PatternBatch, PatternsRequest, ReadBatch, ReadHead,
+    ReadRequest, RefusalReason, RingDigest, StateResponse, StreamOutcome, TextBatch, WalPosition,
 };
 use larch_rpc::{CallContext, CallError, Ingester, LocalTransport, StreamResponse, TenantContext};
 use larch_store::{Backing, Catalog, Deletes, Segments, Store, StoreOptions};
@@ -242,7 +242,7 @@ impl Ingester for FakeIngester {
         &self,
         _: TenantContext,
         _: ReadRequest,
-    ) -> Result<StreamResponse<ReadHead, RowBatch>, CallError> {
+    ) -> Result<StreamResponse<ReadHead, ReadBatch>, CallError> {
         Err(not_asked())
     }
 

@@ -17,7 +17,6 @@ use super::metrics::FlushReason;
 use super::tenant::flush_tenant;
 use crate::compile::compile_selection;
 use crate::segment_file::SegmentFile;
-use crate::source::Source;
 use crate::tenants::Tenant;
 use crate::tenants::rows::RowLocation;
 
@@ -87,9 +86,9 @@ async fn flush(flusher: &Flusher, request: &FlushRequest) -> Result<FlushRespons
 
 fn has_streams_in_memory(tenant: &Tenant, selection: &StreamSelection) -> bool {
     for location in tenant.rows.view().locations {
-        let RowLocation::Memory(snapshot) = location else { continue };
+        let RowLocation::Memory(source) = location else { continue };
         // Rows in memory are always readable. If they were not, the flush would report it.
-        if selection.streams(&Source::Memory(snapshot)).map_or(true, |streams| !streams.is_empty()) {
+        if selection.streams(&source).map_or(true, |streams| !streams.is_empty()) {
             return true;
         }
     }

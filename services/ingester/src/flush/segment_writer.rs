@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use larch_rpc::CallError;
 use larch_runtime::Env;
-use larch_segment::{Effort, FrozenArena, Provenance, Totals, WriteError};
+use larch_segment::{Effort, Provenance, RowParts, Totals, WriteError};
 use larch_types::{Day, NodeId, SegmentId, TenantId, Timestamp};
 use larch_wal::Dir;
 
@@ -42,7 +42,7 @@ pub(crate) struct FileOwner<'a> {
 pub(crate) fn write_files(
     dir: &dyn Dir,
     owner: &FileOwner<'_>,
-    rows: &FrozenArena,
+    rows: &RowParts,
     env: &Env,
     metrics: &FlushMetrics,
 ) -> Result<Vec<Arc<SegmentFile>>, FlushError> {
@@ -94,17 +94,11 @@ fn plan_files(rows_by_day: &BTreeMap<Day, usize>) -> FilePlan {
 fn write_file(
     dir: &dyn Dir,
     owner: &FileOwner<'_>,
-    rows: &FrozenArena,
+    rows: &RowParts,
     id: SegmentId,
     is_in_file: impl Fn(Timestamp) -> bool,
 ) -> Result<(NewFile, Totals), FlushError> {
-    let provenance = Provenance {
-        id,
-        uploader: owner.node,
-        inputs: Vec::new(),
-        siblings: Vec::new(),
-        tombstones: Vec::new(),
-    };
+    let provenance = Provenance::fresh(id, owner.node);
     let mut file = NewFile::create(dir, owner.tenant, id)?;
     let append = |piece: &[u8]| file.append(piece).map_err(FlushError::Write);
     let totals = rows.write(is_in_file, provenance, Effort::Fresh, append)?;

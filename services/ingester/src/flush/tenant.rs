@@ -53,7 +53,7 @@ async fn flush_rows(
     let Shared { env, node, log, files: segment_files, .. } = &*flusher.shared;
     let started = env.clock.monotonic();
     flusher.metrics.checkpoints.started.inc();
-    let (rows, upto) = (*frozen.rows.usage(), frozen.upto);
+    let (rows, upto) = (frozen.rows.usage(), frozen.upto);
     let files = match frozen.written() {
         // An earlier flush wrote the files and could not confirm their record. The record may be in the log, so the
         // files must stay.

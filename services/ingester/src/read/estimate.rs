@@ -5,20 +5,30 @@ use std::ops::Range;
 use larch_proto::Estimate;
 use larch_rpc::CallError;
 use larch_segment::{Columns, Decoder, OrdinalSet};
+use larch_store::estimate_rows;
 
 use super::SelectedSource;
 use super::visible_rows::VisibleRows;
 use crate::selection::VisibleSelection;
 use crate::source::Source;
 
-/// Counts the matching rows. Their bytes are estimated: each chunk contributes its bytes in proportion to its matching
-/// rows.
+/// Estimates segments by their footers. In other sources, each chunk contributes its bytes in proportion to its
+/// matching rows.
 pub(super) async fn read(sources: Vec<Source>, selection: &VisibleSelection) -> Result<Estimate, CallError> {
     let mut ids = Vec::new();
     let mut estimate = Estimate::default();
     let (mut decoder, mut visible) = (Decoder::new(), VisibleRows::new(selection));
     for source in sources {
         let selected = SelectedSource::new(source, selection)?;
+        if let Some(local) = selected.source.visible_segment(selection) {
+            let found = estimate_rows(local.segment(), &selected.streams, selection.start, selection.end);
+            let (streams, part) = found.map_err(|error| local.unreadable(error))?;
+            ids.extend(streams);
+            estimate.chunks += part.chunks;
+            estimate.rows += part.rows;
+            estimate.bytes += part.bytes;
+            continue;
+        }
         let unreadable = |error| selected.source.unreadable(&error);
         let mut with_rows = OrdinalSet::none(selected.streams.count());
         for (number, info) in selected.chunks(selection) {

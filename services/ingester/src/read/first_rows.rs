@@ -31,9 +31,12 @@ impl FirstRows {
         }
     }
 
-    pub(super) fn add(&mut self, times: impl Iterator<Item = i64>) {
+    /// The times mostly ascend. Starting with the first rows of the result saves most changes of the heap.
+    pub(super) fn add(&mut self, mut times: impl DoubleEndedIterator<Item = i64>) {
         let Some(limit) = self.limit else { return };
-        for time in times {
+        while let Some(time) =
+            if self.direction == Direction::Forward { times.next() } else { times.next_back() }
+        {
             let rank = self.rank(time);
             if self.ranks.len() < limit {
                 self.ranks.push(Reverse(rank));

@@ -13,6 +13,7 @@ use futures_util::stream::{StreamExt, iter};
 use larch_proto::{CountedLabels, HistogramBatch, HistogramCell, HistogramGap, HistogramSource, LevelCount};
 use larch_rpc::{CallError, CallStream};
 use larch_segment::{Chunk, Columns, Decoder, ReadError};
+use larch_store::SegmentCounter;
 use larch_types::{NodeId, StreamId, Timestamp};
 
 use super::SelectedSource;
@@ -75,7 +76,9 @@ enum LevelIndex {
     Uncounted,
 }
 
-/// Counts each source on its own. Only cells that lie completely in the time range are counted.
+/// Counts segments by their footers, and other sources by their rows.
+///
+/// Only cells that lie completely in the time range are counted.
 pub(super) async fn read(
     sources: Vec<Source>,
     query: &HistogramQuery,
@@ -83,17 +86,26 @@ pub(super) async fn read(
 ) -> Result<CallStream<HistogramBatch>, CallError> {
     let width = NANOS_PER_MINUTE.saturating_mul(i64::from(query.minutes_per_cell.get()));
     let mut batches = Vec::new();
+    let selection = &query.selection;
+    let mut footers =
+        SegmentCounter::new((selection.start, selection.end), query.minutes_per_cell, query.labels.clone());
     for source in sources {
+        if let Some(local) = source.visible_segment(selection) {
+            footers
+                .add(local.segment(), &local.entry(), &selection.streams(&source)?)
+                .map_err(|error| local.unreadable(error))?;
+            continue;
+        }
         let segment = match &source {
-            Source::Memory(_) => None,
-            Source::File(file) => Some(file.id()),
+            Source::Plain(_) => None,
+            Source::Segment(local) => Some(local.segment().provenance().id),
         };
         let selected = SelectedSource::new(source, &query.selection)?;
         let counts = Counter { selected: &selected, query, width }.count().await?;
         let source = HistogramSource { uploader: node, segment };
         batches.push(Batches::new(&selected.source, counts, source, width)?);
     }
-    Ok(iter(batches.into_iter().flatten()).map(Ok).boxed())
+    Ok(iter(batches.into_iter().flatten().chain(footers.finish())).map(Ok).boxed())
 }
 
 struct Counter<'a> {

@@ -1,9 +1,11 @@
 //! Answers queries about the rows that this node has: in memory and in segment files that are not uploaded.
 
+mod chunks;
 mod estimate;
 mod first_rows;
 mod histogram;
 mod labels;
+mod open_chunk;
 mod rows;
 mod tail;
 mod visible_rows;
@@ -11,24 +13,25 @@ mod visible_rows;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use futures_util::{StreamExt, TryStreamExt};
 use larch_proto::{
-    Estimate, EstimateRequest, HistogramBatch, HistogramRequest, LabelsRequest, ReadHead, ReadRequest,
-    RowBatch, Selection, SubscribeRequest, TailEvent, TailStart, TextBatch,
+    Estimate, EstimateRequest, HistogramBatch, HistogramRequest, LabelsRequest, ReadBatch, ReadHead,
+    ReadRequest, Selection, SubscribeRequest, TailEvent, TailStart, TextBatch,
 };
 use larch_rpc::{CallError, StreamResponse};
 use larch_segment::{ChunkInfo, OrdinalSet};
 use larch_types::{TenantId, Timestamp, TombstoneId};
 
 use crate::backup::BackupLog;
-use crate::compile::{compile_needles, compile_selection};
+use crate::compile::compile_selection;
 use crate::hidden::HiddenRules;
 use crate::selection::VisibleSelection;
 use crate::shared::Shared;
-use crate::source::Source;
+use crate::source::{LocalSegment, Source};
 use crate::tenants::rows::{RowLocation, RowsView};
 use visible_rows::VisibleRows;
 
-/// Size of a message with labels or histogram cells: large enough to be worth sending, small enough to be buffered.
+/// Size of a message with labels or chunks: large enough to be worth sending, small enough to be buffered.
 const MESSAGE_BYTES: usize = 1 << 20;
 
 pub(crate) struct Reader {
@@ -67,15 +70,13 @@ impl Reader {
         &self,
         tenant: &TenantId,
         request: ReadRequest,
-    ) -> Result<StreamResponse<ReadHead, RowBatch>, CallError> {
-        let query = rows::RowsQuery {
-            selection: self.selection(tenant, request.selection, &request.tombstones_known).await?,
-            needles: compile_needles(&request.needles)?,
-            direction: request.direction,
-            limit: request.limit,
-        };
-        let Answer { head, sources } = self.open(tenant, &query.selection).await?;
-        Ok(StreamResponse { head, body: rows::read(sources, query)? })
+    ) -> Result<StreamResponse<ReadHead, ReadBatch>, CallError> {
+        let selection = self.selection(tenant, request.selection.clone(), &request.tombstones_known).await?;
+        let Answer { head, mut sources } = self.open(tenant, &selection).await?;
+        let chunks = chunks::take(tenant, &mut sources, &request, &selection).await?;
+        let ReadRequest { needles, direction, limit, .. } = request;
+        let rows = rows::read(sources, rows::RowsQuery { selection, needles, direction, limit }).await?;
+        Ok(StreamResponse { head, body: chunks.chain(rows.map_ok(ReadBatch::Rows)).boxed() })
     }
 
     pub(crate) async fn labels(
@@ -152,6 +153,9 @@ impl Reader {
             head.handed_over = backups.segments(tenant, selection.start, selection.end);
         }
         let tenant = self.shared.tenants.find(tenant);
+        if let Some(tenant) = &tenant {
+            self.shared.sealer.note_query(tenant);
+        }
         let RowsView { locations, handed_over } = tenant.map(|tenant| tenant.rows.view()).unwrap_or_default();
         for segment in handed_over {
             if segment.entry.first < selection.end && selection.start <= segment.entry.last {
@@ -167,11 +171,12 @@ impl Reader {
         let mut sources = Vec::new();
         for location in locations {
             match location {
-                RowLocation::Memory(snapshot) => sources.push(Source::Memory(snapshot)),
+                RowLocation::Memory(source) if source.may_overlap(selection) => sources.push(source),
                 RowLocation::File(file) if file.may_overlap(selection.start, selection.end) => {
-                    sources.push(Source::File(self.shared.files.open_for_query(&file).await?));
+                    let file = self.shared.files.open_for_query(&file).await?;
+                    sources.push(Source::Segment(LocalSegment::File(file)));
                 }
-                RowLocation::File(_) => {}
+                RowLocation::Memory(_) | RowLocation::File(_) => {}
             }
         }
         Ok(Answer { head, sources })
@@ -201,6 +206,7 @@ impl SelectedSource {
         let chunks = self.source.chunks().into_iter().enumerate();
         chunks
             .filter(|(_, info)| info.first_time < selection.end && selection.start <= info.last_time)
+            .filter(|(_, info)| (info.first_stream..=info.last_stream).any(|stream| self.has(stream)))
             .collect()
     }
 
@@ -212,12 +218,12 @@ impl SelectedSource {
         visible: &VisibleRows,
     ) -> Result<(OrdinalSet, Option<StreamsByChunk>), CallError> {
         match &self.source {
-            Source::File(file) if visible.is_all() => {
-                let found = file.segment().presence(&self.streams, selection.start, selection.end);
-                let found = found.map_err(|error| file.unreadable(&error.into()))?;
+            Source::Segment(local) if visible.is_all() => {
+                let found = local.segment().presence(&self.streams, selection.start, selection.end);
+                let found = found.map_err(|error| local.unreadable(error))?;
                 Ok((found.with_rows, Some(found.undecided)))
             }
-            Source::File(_) | Source::Memory(_) => Ok((OrdinalSet::none(self.streams.count()), None)),
+            Source::Segment(_) | Source::Plain(_) => Ok((OrdinalSet::none(self.streams.count()), None)),
         }
     }
 

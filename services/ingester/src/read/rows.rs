@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::stream::{StreamExt, unfold};
-use larch_proto::{Direction, Pair, Row, RowBatch, TieOrder};
+use larch_proto::{Direction, NeedleGroup, Pair, Row, RowBatch, TieOrder};
 use larch_rpc::{CallError, CallStream};
 use larch_segment::{Chunk, ChunkInfo, Columns, Decoder, ReadError, RowIdentity, RowStamp};
 use larch_store::Needles;
@@ -18,7 +18,9 @@ use larch_types::{StreamId, StreamOrder, Timestamp};
 
 use super::SelectedSource;
 use super::first_rows::FirstRows;
+use super::open_chunk::OpenChunk;
 use super::visible_rows::VisibleRows;
+use crate::compile::compile_needles;
 use crate::selection::VisibleSelection;
 use crate::source::Source;
 
@@ -30,15 +32,15 @@ const YIELD_AFTER_ROWS: u32 = 256;
 
 pub(super) struct RowsQuery {
     pub(super) selection: VisibleSelection,
-    pub(super) needles: Needles,
+    pub(super) needles: Vec<NeedleGroup>,
     pub(super) direction: Direction,
     /// Number of rows; 0 means all. Rows with the time of the last one are added to them.
     pub(super) limit: u64,
 }
 
 /// Returns the rows sorted by time, stream order and push. Each batch is computed when the client is ready for it.
-pub(super) fn read(sources: Vec<Source>, query: RowsQuery) -> Result<CallStream<RowBatch>, CallError> {
-    let merge = Merge::new(sources, query)?;
+pub(super) async fn read(sources: Vec<Source>, query: RowsQuery) -> Result<CallStream<RowBatch>, CallError> {
+    let merge = Merge::new(sources, query).await?;
     let batches = unfold(Some(merge), |state| async {
         let mut merge = state?;
         match merge.next_batch().await {
@@ -52,6 +54,7 @@ pub(super) fn read(sources: Vec<Source>, query: RowsQuery) -> Result<CallStream<
 
 struct Merge {
     query: RowsQuery,
+    needles: Needles,
     sources: Vec<SelectedSource>,
     /// One for each source.
     first_rows: Vec<FirstRows>,
@@ -93,7 +96,7 @@ struct RowPlace {
 struct Head {
     place: RowPlace,
     source: usize,
-    chunk: Arc<Chunk>,
+    chunk: Arc<OpenChunk>,
     /// Index of the chunk in `Merge::open`.
     slot: usize,
     direction: Direction,
@@ -124,11 +127,18 @@ fn compare(a: &RowPlace, b: &RowPlace, direction: Direction) -> Ordering {
 }
 
 impl Merge {
-    fn new(sources: Vec<Source>, query: RowsQuery) -> Result<Self, CallError> {
+    async fn new(sources: Vec<Source>, query: RowsQuery) -> Result<Self, CallError> {
         let (mut selected, mut unopened) = (Vec::with_capacity(sources.len()), Vec::new());
         for (number, source) in sources.into_iter().enumerate() {
             let source = SelectedSource::new(source, &query.selection)?;
-            for (chunk, info) in source.chunks(&query.selection) {
+            let mut chunks = source.chunks(&query.selection);
+            if let Source::Segment(local) = &source.source
+                && !chunks.is_empty()
+            {
+                let possible = local.possible_chunks(&query.needles).await?;
+                chunks.retain(|(chunk, _)| possible.contains(*chunk as u32));
+            }
+            for (chunk, info) in chunks {
                 unopened.push(UnopenedChunk { source: number, number: chunk, info });
             }
             selected.push(source);
@@ -139,6 +149,7 @@ impl Merge {
         }
         let remaining = if query.limit == 0 { u64::MAX } else { query.limit };
         Ok(Self {
+            needles: compile_needles(&query.needles)?,
             visible: VisibleRows::new(&query.selection),
             first_rows: selected.iter().map(|_| FirstRows::new(query.limit, query.direction)).collect(),
             query,
@@ -225,8 +236,8 @@ impl Merge {
     fn identity(&mut self, head: &Head) -> Result<RowIdentity, CallError> {
         let id = self.streams.known[head.place.stream as usize].id;
         let row = head.place.row as usize;
-        let identity = |chunk: &Chunk, decoder: &mut Decoder| -> Result<RowIdentity, ReadError> {
-            let line = chunk.lines(decoder)?.get(row);
+        let identity = |chunk: &OpenChunk, decoder: &mut Decoder| -> Result<RowIdentity, ReadError> {
+            let line = chunk.line(row, decoder)?;
             let metadata = chunk.row_metadata(row, decoder)?;
             Ok(RowIdentity::of(id, Timestamp::from_nanos(head.place.time), line, metadata.into_iter()))
         };
@@ -267,6 +278,7 @@ impl Merge {
                 MatchError::Read(error) => self.sources[next.source].source.unreadable(&error),
                 MatchError::Call(error) => error,
             })?;
+            let chunk = Arc::new(OpenChunk::new(chunk, rows.iter().map(|place| place.row).collect()));
             let direction = self.query.direction;
             rows.sort_unstable_by(|a, b| compare(b, a, direction));
             if let Some(place) = rows.pop() {
@@ -300,7 +312,7 @@ impl Merge {
         let times = chunk.times()?;
         let stamps = chunk.stamps(&mut self.decoder)?;
         let lines = chunk.lines(&mut self.decoder)?;
-        let needles = &self.query.needles;
+        let needles = &self.needles;
         let with_needles =
             (!needles.is_empty()).then(|| needles.filter_rows((0..lines.len() as u32).collect(), lines));
         // Finds the rows first and looks up only their streams: a chunk may have a million streams.
@@ -321,11 +333,12 @@ impl Merge {
         self.first_rows[source].add(rows.iter().map(|(_, row)| times[*row as usize]));
         for (stream, row) in rows {
             let time = times[row as usize];
-            // Never skips a row: every row has a stamp.
-            let Some(stamp) = stamps.get(row as usize) else { continue };
+
             if self.first_rows.iter().any(|first| first.is_behind(time)) {
                 continue;
             }
+            // Never skips a row: every row has a stamp.
+            let Some(stamp) = stamps.get(row as usize) else { continue };
             let stream = self.streams.number(&selected.source, source, stream)?;
             let order = self.streams.known[stream as usize].order;
             matching.push(RowPlace { time, order, stream, stamp, row });
@@ -418,13 +431,13 @@ impl BatchBuilder {
 
     fn push(
         &mut self,
-        chunk: &Chunk,
+        chunk: &OpenChunk,
         place: RowPlace,
         streams: &Streams,
         decoder: &mut Decoder,
     ) -> Result<(), ReadError> {
         let row = place.row as usize;
-        let line = Bytes::copy_from_slice(chunk.lines(decoder)?.get(row));
+        let line = Bytes::copy_from_slice(chunk.line(row, decoder)?);
         let level = chunk.levels(decoder)?.get(row).map(|level| self.level(level));
         let mut metadata = Vec::new();
         self.bytes += line.len();

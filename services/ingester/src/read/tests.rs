@@ -5,15 +5,18 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use larch_engine::{DeletedRows, HiddenRows};
 use larch_limits::{LimitsSettings, Retention};
-use larch_proto::{CountedLabels, Direction, LabelsQuery, RowBatch, Selection, WalPosition};
-use larch_segment::ColumnPool;
+use larch_proto::{
+    ChunkOffer, CountedLabels, Direction, LabelsQuery, ReadBatch, ReadRequest, RowBatch, Selection,
+    WalPosition,
+};
+use larch_segment::{Provenance, RowParts};
 use larch_types::{
-    Labels, MatchOp, Monotonic, NodeId, Span, StreamOrder, StreamShard, Timestamp, TombstoneId,
+    Labels, MatchOp, Monotonic, NodeId, SegmentId, Span, StreamOrder, StreamShard, Timestamp, TombstoneId,
 };
 use proptest::prelude::*;
 
-use super::{estimate, histogram, labels, rows};
-use crate::compile::{compile_needles, compile_selection};
+use super::{chunks, estimate, histogram, labels, rows};
+use crate::compile::compile_selection;
 use crate::record::PushOrigin;
 use crate::selection::VisibleSelection;
 use crate::source::Source;
@@ -28,7 +31,12 @@ const APPS: [&str; 3] = ["{app=\"a\", env=\"x\"}", "{app=\"b\"}", "{app=\"c\", e
 type Row = (String, i64, String);
 
 fn tenant(pushes: &[Vec<Line<'_>>]) -> Tenant {
-    let tenant = Tenant::new("acme".parse().unwrap(), ColumnPool::default(), FeedCount::default());
+    sealed_tenant(pushes, &[])
+}
+
+/// Seals the rows after each of the pushes with these numbers.
+fn sealed_tenant(pushes: &[Vec<Line<'_>>], seals: &[usize]) -> Tenant {
+    let tenant = Tenant::new("acme".parse().unwrap(), FeedCount::default());
     for (number, lines) in pushes.iter().enumerate() {
         let position = WalPosition(number as u64 + 1);
         tenant
@@ -39,13 +47,18 @@ fn tenant(pushes: &[Vec<Line<'_>>]) -> Tenant {
                 Monotonic::from_start(Duration::ZERO),
             )
             .unwrap();
+        if seals.contains(&number) {
+            let inputs = RowParts(Vec::from_iter(tenant.rows.begin_seal().unwrap().0.pop()));
+            let provenance = Provenance::fresh(SegmentId::from_u128(number as u128), NodeId::from_u128(1));
+            tenant.rows.finish_seal(&inputs, inputs.seal(provenance).unwrap());
+        }
     }
     tenant
 }
 
 fn sources(tenant: &Tenant) -> Vec<Source> {
     let in_memory = |location| match location {
-        RowLocation::Memory(snapshot) => Source::Memory(snapshot),
+        RowLocation::Memory(source) => source,
         RowLocation::File(_) => panic!("these tests do not flush"),
     };
     tenant.rows.view().locations.into_iter().map(in_memory).collect()
@@ -70,7 +83,7 @@ fn rows_of(batch: &RowBatch) -> impl Iterator<Item = Row> {
 fn read(tenant: &Tenant, query: rows::RowsQuery) -> Vec<Row> {
     wait(async {
         let mut found = Vec::new();
-        let mut batches = rows::read(sources(tenant), query).unwrap();
+        let mut batches = rows::read(sources(tenant), query).await.unwrap();
         while let Some(batch) = batches.next().await {
             found.extend(rows_of(&batch.unwrap()));
         }
@@ -142,18 +155,19 @@ proptest! {
         start in -4_i64..6,
         length in 0_i64..8,
         limit in 0_u64..10,
+        seals in prop::collection::vec(0_usize..12, 0..4),
         text in prop::sample::select(vec!["", "error", "o", "absent"]),
         forward in any::<bool>(),
         (has_hidden, expiry) in (any::<bool>(), -3_i64..6),
     ) {
         let direction = if forward { Direction::Forward } else { Direction::Backward };
-        let tenant = tenant(&pushes);
+        let tenant = sealed_tenant(&pushes, &seals);
         let selected = compile_selection(&selection(&[], start, start + length)).unwrap();
         let hidden = if has_hidden { hidden(expiry) } else { HiddenRows::default() };
         let selection = VisibleSelection::new(selected, hidden);
         let query = rows::RowsQuery {
             selection,
-            needles: compile_needles(if text.is_empty() { vec![] } else { vec![needle(text)] }.as_slice()).unwrap(),
+            needles: if text.is_empty() { vec![] } else { vec![needle(text)] },
             direction,
             limit,
         };
@@ -167,6 +181,37 @@ proptest! {
         }
         prop_assert_eq!(read(&tenant, query), want);
     }
+}
+
+#[test]
+fn sealed_rows_are_sent_as_chunks_if_the_caller_can_use_them() {
+    let pushes = [vec![(APPS[0], 2, "old")], vec![(APPS[0], 5, "new")], vec![(APPS[0], 6, "plain")]];
+    let tenant = sealed_tenant(&pushes, &[0, 1]);
+    // Returns the size of each message with chunks, and the number of sources that are left for rows.
+    let send = |format_version, max_bytes, text, hidden| {
+        let request = ReadRequest {
+            selection: selection(&[], 0, 10),
+            needles: vec![needle(text)],
+            direction: Direction::Forward,
+            limit: 0,
+            tombstones_known: Vec::new(),
+            chunks: Some(ChunkOffer { format_version, max_bytes }),
+        };
+        let (mut sources, selection) =
+            (sources(&tenant), VisibleSelection::new(compile_selection(&request.selection).unwrap(), hidden));
+        let size = |batch| match batch {
+            Ok(ReadBatch::Chunks(batch)) => batch.pages.concat().len() as u64,
+            other => panic!("{other:?}"),
+        };
+        let batches = wait(chunks::take(&tenant.id, &mut sources, &request, &selection)).unwrap();
+        (wait(batches.map(size).collect::<Vec<u64>>()), sources.len())
+    };
+    let (sizes, left) = send(1, u64::MAX, "", HiddenRows::default());
+    assert_eq!((sizes.len(), left), (2, 1));
+    assert_eq!(send(1, sizes[0] + 1, "", HiddenRows::default()), (vec![sizes[0]], 2), "too many bytes");
+    assert_eq!(send(0, u64::MAX, "", HiddenRows::default()), (vec![], 3), "an older format");
+    assert_eq!(send(1, u64::MAX, "", hidden(3)), (vec![sizes[1]], 2), "expired rows");
+    assert_eq!(send(1, u64::MAX, "absent", HiddenRows::default()), (vec![], 1), "the filter");
 }
 
 /// Several chunks and several batches, with times that go up and down.
@@ -183,10 +228,7 @@ fn many_chunks_are_merged() {
     for direction in [Direction::Forward, Direction::Backward] {
         for limit in [0, 5, 5000] {
             let selection = visible(&selection(&[], 0, 60_000));
-            let found = read(
-                &tenant,
-                rows::RowsQuery { selection, needles: compile_needles(&[]).unwrap(), direction, limit },
-            );
+            let found = read(&tenant, rows::RowsQuery { selection, needles: Vec::new(), direction, limit });
             let times: Vec<i64> = found.iter().map(|row| row.1).collect();
             let want = if limit == 0 { 60_000 } else { limit as i64 };
             let want: Vec<i64> = match direction {
@@ -207,7 +249,7 @@ fn matchers_policy_and_shard_select_streams() {
         change(&mut selection);
         let query = rows::RowsQuery {
             selection: visible(&selection),
-            needles: compile_needles(&[]).unwrap(),
+            needles: Vec::new(),
             direction: Direction::Forward,
             limit: 0,
         };

@@ -6,11 +6,12 @@ pub(crate) mod name;
 pub(crate) mod upload_progress;
 
 use std::io;
+use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use larch_rpc::CallError;
-use larch_segment::{Chunk, Columns, OpenError, ReadError, Segment, TAIL_GUESS_BYTES};
+use larch_segment::{OpenError, Segment, TAIL_GUESS_BYTES};
 use larch_types::{ErrorKind, Monotonic, SegmentId, TenantId, Timestamp};
 use larch_wal::{Dir, DirFile, FileName};
 
@@ -219,27 +220,20 @@ impl OpenFile {
         &self.footer
     }
 
-    /// Reads the pages of a chunk. Panics if there is no such chunk.
-    pub(crate) async fn chunk(&self, number: u32, columns: Columns) -> Result<Chunk, CallError> {
-        let pages = self.footer.pages(number, columns);
+    pub(crate) fn file(&self) -> &SegmentFile {
+        &self.file
+    }
+
+    pub(crate) async fn read(&self, ranges: Vec<Range<u64>>) -> Result<Vec<Bytes>, CallError> {
         let file = Arc::clone(&self.file);
-        let read = move |dir: &dyn Dir| -> io::Result<Vec<_>> {
+        let read = move |dir: &dyn Dir| -> io::Result<Vec<Bytes>> {
             let file = dir.open(&file.name)?;
-            let mut fetched = Vec::with_capacity(pages.len());
-            for page in pages {
-                let bytes = read_range(&*file, page.range.start, page.range.end)?;
-                fetched.push((page, bytes));
-            }
-            Ok(fetched)
+            ranges.iter().map(|range| read_range(&*file, range.start, range.end)).collect()
         };
         let failed = |error: io::Error| {
             CallError::new(ErrorKind::Internal, format!("read segment file {}: {error}", self.file.name))
         };
-        Ok(self.footer.chunk(number, self.files.run(read).await?.map_err(failed)?))
-    }
-
-    pub(crate) fn unreadable(&self, error: &ReadError) -> CallError {
-        CallError::new(ErrorKind::Corrupt, format!("segment file {}: {error}", self.file.name))
+        self.files.run(read).await?.map_err(failed)
     }
 }
 

@@ -127,11 +127,12 @@ async fn rows(service: &IngesterService) -> Result<BTreeMap<String, u32>, CallEr
         direction: Direction::Forward,
         limit: 0,
         tombstones_known: Vec::new(),
+        chunks: None,
     };
     let mut answer = service.read(context(), request).await?.body;
     let mut lines = BTreeMap::new();
     while let Some(batch) = answer.next().await {
-        for row in batch?.rows {
+        for row in batch?.into_rows().unwrap().rows {
             *lines.entry(String::from_utf8(row.line.to_vec()).unwrap()).or_insert(0) += 1;
         }
     }
@@ -150,11 +151,12 @@ async fn rows_in_order(
         direction,
         limit,
         tombstones_known: Vec::new(),
+        chunks: None,
     };
     let mut answer = service.read(context(), request).await?.body;
     let mut rows = Vec::new();
     while let Some(batch) = answer.next().await {
-        for row in batch?.rows {
+        for row in batch?.into_rows().unwrap().rows {
             rows.push((row.timestamp.nanos(), String::from_utf8(row.line.to_vec()).unwrap()));
         }
     }

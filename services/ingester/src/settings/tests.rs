@@ -39,6 +39,8 @@ fn ingester_defaults_are_those_of_loki() {
         max_dropped_streams: 10
         shutdown_marker_path: ""
         owned_streams_check_interval: "30s"
+        sealing.min_size: "256KB"
+        sealing.cpu_share: 0.5
         wal.enabled: true
         wal.dir: "wal"
         wal.sync: "always"

@@ -11,11 +11,10 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicIsize, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 
-use larch_segment::ColumnPool;
 use larch_types::{Monotonic, TenantId};
 
 use feed::FeedCount;
-use rows::{FLUSH_BYTES, RowStats};
+use rows::RowStats;
 
 pub(crate) use tenant::{Duplicates, PushOutcome, Tenant, for_each_part};
 pub(crate) use unsettled::FlushedAttempts;
@@ -23,30 +22,15 @@ pub(crate) use unsettled::FlushedAttempts;
 /// Memory of a tenant without rows: its name and its empty tables.
 const TENANT_BYTES: usize = 4096;
 
-/// Column buffers of flushed rows that are kept for new rows: those of one full flush, with their share of metadata.
-const SPARE_BYTES: usize = FLUSH_BYTES + FLUSH_BYTES / 2;
-
 /// Tenants that are removed under one lock, for which pushes wait. 1000 take about a millisecond.
 const REMOVALS_PER_LOCK: usize = 1000;
 
+#[derive(Default)]
 pub(crate) struct Tenants {
     known: RwLock<BTreeMap<TenantId, Arc<Tenant>>>,
-    /// Column buffers that all tenants share.
-    column_pool: ColumnPool,
     feeds: FeedCount,
     /// Memory of all rows. It can be below zero for a moment, while two changes cross.
     row_bytes: AtomicIsize,
-}
-
-impl Default for Tenants {
-    fn default() -> Self {
-        Self {
-            known: RwLock::default(),
-            column_pool: ColumnPool::new(SPARE_BYTES),
-            feeds: FeedCount::default(),
-            row_bytes: AtomicIsize::new(0),
-        }
-    }
 }
 
 impl Tenants {
@@ -59,7 +43,7 @@ impl Tenants {
             return known;
         }
         let mut tenants = self.known.write().unwrap_or_else(PoisonError::into_inner);
-        let create = || Arc::new(Tenant::new(id.clone(), self.column_pool.clone(), self.feeds.clone()));
+        let create = || Arc::new(Tenant::new(id.clone(), self.feeds.clone()));
         Arc::clone(tenants.entry(id.clone()).or_insert_with(create))
     }
 
@@ -88,7 +72,7 @@ impl Tenants {
         stats
     }
 
-    /// Forgets idle streams, the buffers of abandoned tails, idle tenants and spare column buffers. Returns the
+    /// Forgets idle streams, the buffers of abandoned tails, and idle tenants. Returns the
     /// tenants that are gone.
     pub(crate) fn forget_idle(&self, now: Monotonic) -> Vec<Arc<Tenant>> {
         let mut idle = Vec::new();
@@ -103,7 +87,7 @@ impl Tenants {
         for tenant in &removed {
             self.row_bytes.fetch_sub(tenant.memory_bytes() as isize, Ordering::Relaxed);
         }
-        self.column_pool.release_idle();
+
         removed
     }
 

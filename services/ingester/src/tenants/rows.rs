@@ -1,16 +1,14 @@
 //! Where the rows of one tenant are on this node.
 //!
-//! Rows move through four places: the *arena* takes new pushes; a flush *freezes* the arena; frozen rows are written to
-//! *segment files*; an uploaded file becomes a *handed-over* segment, which answers name but do not contain.
+//! The *arena* takes new pushes. Sealing moves its rows into compressed *parts*. A flush *freezes* both, and writes the
+//! frozen rows to *segment files*. An uploaded file becomes a *handed-over* segment, which answers name but do not contain.
 //! All changes happen under one lock, so each query sees every row exactly once.
 
 use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use larch_proto::WalPosition;
-use larch_segment::{
-    Arena, ArenaBudget, ArenaLimits, ColumnPool, FrozenArena, PushError, PushPart, Snapshot,
-};
+use larch_segment::{Arena, ArenaBudget, ArenaLimits, ArenaUsage, PushError, PushPart, RowPart, RowParts};
 use larch_types::{Monotonic, SegmentId};
 use larch_wal::{FileName, Position};
 
@@ -18,6 +16,7 @@ use super::unsettled::{FlushedAttempts, UnsettledAttempts};
 use crate::record::{FlushRecord, PushOrigin};
 use crate::segment_file::SegmentFile;
 use crate::segment_file::handed_over::HandedOverSegment;
+use crate::source::Source;
 
 /// A tenant is flushed at this many raw bytes. They make a segment of about a tenth of the size.
 pub(crate) const FLUSH_BYTES: usize = 64 << 20;
@@ -36,8 +35,12 @@ pub(crate) struct TenantRows {
 
 #[derive(Default)]
 struct State {
-    /// The pushes in the arena; `None` if it is empty.
+    /// The pushes in the arena and in `parts`; `None` if both are empty.
     pushes: Option<PushRange>,
+    /// `None` if the arena is empty.
+    plain_times: Option<PushTimes>,
+    /// Rows that are sealed or being sealed.
+    parts: RowParts,
     /// Position of the last applied push.
     last: WalPosition,
     /// Rows that are not in segment files yet, the oldest first.
@@ -63,9 +66,16 @@ struct PushRange {
     count: u64,
 }
 
-/// Rows that a flush has taken out of the arena.
+/// When the first and the last of some pushes were applied.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct PushTimes {
+    pub(crate) first: Monotonic,
+    pub(crate) last: Monotonic,
+}
+
+/// Rows that a flush has taken.
 pub(crate) struct FrozenRows {
-    pub(crate) rows: FrozenArena,
+    pub(crate) rows: RowParts,
     first: WalPosition,
     /// All pushes up to this position are in these rows or were frozen before.
     pub(crate) upto: WalPosition,
@@ -88,7 +98,7 @@ pub(crate) struct SetAsideFile {
 
 /// One place with rows.
 pub(crate) enum RowLocation {
-    Memory(Snapshot),
+    Memory(Source),
     File(Arc<SegmentFile>),
 }
 
@@ -113,17 +123,20 @@ pub(crate) struct RecoveredFiles {
 /// Sizes by which flushes are planned.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct RowStats {
-    /// Raw bytes in the arena.
+    /// The rows in the arena.
+    pub(crate) plain: ArenaUsage,
+    pub(crate) plain_times: Option<PushTimes>,
+    /// Raw bytes of the rows that wait for a flush.
     pub(crate) raw_bytes: usize,
-    /// Memory of the arena, with its streams.
-    pub(crate) arena_bytes: usize,
+    /// Memory of these rows, with their streams.
+    waiting_bytes: usize,
     /// Rows in memory, frozen ones included.
     pub(crate) rows: u64,
-    /// Streams in memory. A stream counts once for the arena and once for each batch of frozen rows.
+    /// Streams in memory. A stream counts once for the waiting rows and once for each batch of frozen rows.
     pub(crate) streams: usize,
     /// Memory of all rows, frozen ones included.
     pub(crate) memory_bytes: usize,
-    /// When the oldest push in the arena was applied.
+    /// When the oldest waiting push was applied.
     pub(crate) since: Option<Monotonic>,
     /// The oldest log record whose rows are nowhere else on disk.
     pub(crate) oldest_unflushed: Option<WalPosition>,
@@ -137,15 +150,16 @@ pub(crate) struct RowStats {
 }
 
 impl RowStats {
-    /// Whether the arena has enough rows for a segment of full size.
+    /// Whether enough rows wait for a segment of full size.
     pub(crate) fn fills_segment(&self) -> bool {
         self.bytes_toward_flush() >= FLUSH_BYTES
     }
 
     /// Usual rows take at most twice their bytes in memory. Very short rows and many streams take more, and count by
-    /// their memory.
+    /// their memory. Rows that arrive too fast to be sealed are flushed at three quarters of the size, at which they
+    /// take about `FLUSH_BYTES` of memory.
     pub(crate) fn bytes_toward_flush(&self) -> usize {
-        self.raw_bytes.max(self.arena_bytes / 2) * self.flush_shares
+        self.raw_bytes.max(self.waiting_bytes / 2).max(self.plain.raw_bytes * 4 / 3) * self.flush_shares
     }
 }
 
@@ -187,8 +201,8 @@ impl State {
 }
 
 impl TenantRows {
-    pub(crate) fn new(column_pool: ColumnPool) -> Self {
-        Self { arena: Arena::with_pool(ARENA, column_pool), state: Mutex::new(State::default()) }
+    pub(crate) fn new() -> Self {
+        Self { arena: Arena::new(ARENA), state: Mutex::new(State::default()) }
     }
 
     /// A poisoned lock is harmless: no code under it can panic halfway through a change.
@@ -221,6 +235,7 @@ impl TenantRows {
             state.primaries = attempt.primaries;
         }
         state.pushes.get_or_insert(PushRange { first: position, since: now, count: 0 }).count += 1;
+        state.plain_times.get_or_insert(PushTimes { first: now, last: now }).last = now;
         state.last = state.last.max(position);
         result
     }
@@ -229,22 +244,26 @@ impl TenantRows {
         let state = self.lock();
         let mut locations: Vec<RowLocation> =
             state.files.iter().map(|file| RowLocation::File(Arc::clone(file))).collect();
-        locations.extend(state.frozen.iter().map(|frozen| RowLocation::Memory(frozen.rows.snapshot())));
-        if state.pushes.is_some() {
-            locations.push(RowLocation::Memory(self.arena.snapshot()));
+        let parts = state.frozen.iter().flat_map(|frozen| &frozen.rows.0).chain(&state.parts.0);
+        locations.extend(parts.map(|part| RowLocation::Memory(part.into())));
+        if state.plain_times.is_some() {
+            locations.push(RowLocation::Memory(Source::Plain(self.arena.snapshot())));
         }
         RowsView { locations, handed_over: state.handed_over.clone() }
     }
 
     pub(crate) fn stats(&self) -> RowStats {
         let state = self.lock();
-        let arena = self.arena.usage();
+        let (plain, parts) = (self.arena.usage(), state.parts.usage());
+        let waiting_bytes = plain.memory_bytes + parts.memory_bytes;
         let mut stats = RowStats {
-            raw_bytes: arena.raw_bytes,
-            arena_bytes: arena.memory_bytes,
-            rows: arena.rows,
-            streams: arena.streams,
-            memory_bytes: arena.memory_bytes,
+            plain,
+            plain_times: state.plain_times,
+            raw_bytes: plain.raw_bytes + parts.raw_bytes,
+            waiting_bytes,
+            rows: plain.rows + parts.rows,
+            streams: plain.streams.max(parts.streams),
+            memory_bytes: waiting_bytes,
             since: state.pushes.map(|pushes| pushes.since),
             oldest_unflushed: state.oldest_unflushed(),
             files: state.files.len(),
@@ -282,7 +301,20 @@ impl TenantRows {
         self.lock().oldest_file_record()
     }
 
-    /// Begins a flush: moves all rows out of the arena. Queries still see them.
+    /// Moves the rows of the arena into a new last part, and returns all parts. `None` if the arena is empty.
+    pub(crate) fn begin_seal(&self) -> Option<RowParts> {
+        let mut state = self.lock();
+        state.plain_times = None;
+        state.parts.0.push(self.arena.freeze()?.into());
+        Some(state.parts.clone())
+    }
+
+    /// Replaces the last parts, unless a flush has taken them meanwhile.
+    pub(crate) fn finish_seal(&self, inputs: &RowParts, sealed: RowPart) {
+        self.lock().parts.replace(inputs, sealed);
+    }
+
+    /// Begins a flush: takes all waiting rows. Queries still see them.
     pub(crate) fn freeze(&self) {
         self.freeze_with(OnceLock::new());
     }
@@ -295,7 +327,10 @@ impl TenantRows {
     fn freeze_with(&self, copy: OnceLock<Arc<SetAsideFile>>) {
         let mut state = self.lock();
         let Some(PushRange { first, count, .. }) = state.pushes.take() else { return };
-        if let Some(rows) = self.arena.freeze() {
+        state.plain_times = None;
+        let mut rows = std::mem::take(&mut state.parts);
+        rows.0.extend(self.arena.freeze().map(RowPart::from));
+        if !rows.0.is_empty() {
             let upto = state.last;
             let frozen = FrozenRows { rows, first, upto, pushes: count, copy, written: OnceLock::new() };
             state.frozen.push(Arc::new(frozen));

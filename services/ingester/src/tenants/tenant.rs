@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use larch_proto::{AppendEntry, AppendRequest, AppendStream, WalPosition};
-use larch_segment::{ColumnPool, PushPart, Row};
+use larch_segment::{PushPart, Row};
 use larch_telemetry::Counter;
 use larch_types::{InvalidLabels, Labels, Monotonic, StreamId, TenantId};
 use tracing::error;
@@ -61,12 +61,12 @@ impl PushOutcome {
 }
 
 impl Tenant {
-    pub(crate) fn new(id: TenantId, column_pool: ColumnPool, feeds: FeedCount) -> Self {
+    pub(crate) fn new(id: TenantId, feeds: FeedCount) -> Self {
         Self {
             id,
             streams: Streams::default(),
             feed: Feed::new(feeds),
-            rows: TenantRows::new(column_pool),
+            rows: TenantRows::new(),
             flushes: FlushState::default(),
             memory: AtomicUsize::new(0),
         }

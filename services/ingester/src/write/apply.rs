@@ -50,7 +50,9 @@ fn apply(writer: &Writer, push: &PendingPush, position: WalPosition) -> Result<A
         error!(tenant = %tenant.id, error = %error, "a logged push cannot be applied");
         CallError::new(ErrorKind::Internal, error.to_string())
     })?;
-    if writer.shared.tenants.update_memory(tenant).fills_segment() {
+    let stats = writer.shared.tenants.update_memory(tenant);
+    writer.shared.sealer.note_push(&tenant.id, &stats);
+    if stats.fills_segment() {
         writer.shared.capacity.wake_flush.notify_one();
     }
     writer.metrics.count_push(&tenant.id, position, &outcome);

@@ -17,8 +17,8 @@ use crate::tenants::rows::{FLUSH_BYTES, RowStats};
 const LONGEST_WAIT: Duration = Duration::from_millis(500);
 
 /// Pushes wait from the first size on, and wait longest from the second size on.
-const FREE_BYTES: usize = FLUSH_BYTES / 8;
-const MAX_BYTES: usize = FLUSH_BYTES / 2;
+const FREE_BYTES: usize = FLUSH_BYTES / 16;
+const MAX_BYTES: usize = FLUSH_BYTES + FREE_BYTES;
 
 /// Refuses pushes of a tenant whose flushes fail, because its rows would fill the memory of all tenants.
 pub(super) fn check_flushes(tenant: &Tenant) -> Result<(), CallError> {
@@ -64,7 +64,6 @@ fn wait_after(stats: &RowStats) -> Duration {
 #[cfg(test)]
 mod tests {
     use larch_proto::WalPosition;
-    use larch_segment::ColumnPool;
     use larch_testkit::sim::run;
     use larch_types::{Monotonic, TenantId};
 
@@ -72,14 +71,13 @@ mod tests {
     use crate::tenants::feed::FeedCount;
     use crate::testing::push;
 
-    /// A tenant with one flush on its way and rows for half another.
+    /// A tenant with one flush on its way and rows for another.
     fn slow_tenant() -> Tenant {
-        let tenant =
-            Tenant::new("t".parse::<TenantId>().unwrap(), ColumnPool::default(), FeedCount::default());
+        let tenant = Tenant::new("t".parse::<TenantId>().unwrap(), FeedCount::default());
         // A megabyte together with its metadata.
         let line = "x".repeat((1 << 20) - 8);
         let wait = || wait_after(&tenant.rows.stats());
-        for number in 0..98 {
+        for number in 0..117 {
             let request = push(number as u128, &[("{app=\"a\"}", number, line.as_str())]);
             tenant
                 .apply(
@@ -94,8 +92,8 @@ mod tests {
                     assert!(wait().is_zero(), "no flush is running");
                     tenant.rows.freeze();
                 }
-                72 => assert!(wait().is_zero(), "a few rows may arrive freely"),
-                84 => assert_eq!(wait(), LONGEST_WAIT / 2),
+                67 => assert!(wait().is_zero(), "a few rows may arrive freely"),
+                91 => assert_eq!(wait(), LONGEST_WAIT / 2),
                 _ => {}
             }
         }

@@ -6,7 +6,7 @@
 use futures_util::{StreamExt, TryStreamExt};
 use larch_logql::{Expr, Steps, parse, parse_log};
 use larch_proto::{
-    PieceTenant, PlanRequest, PlanTarget, PlannedSegment, Question, ReadHead, ReadRequest, RowBatch,
+    PieceTenant, PlanRequest, PlanTarget, PlannedSegment, Question, ReadBatch, ReadHead, ReadRequest,
 };
 use larch_rpc::{CallError, StreamResponse};
 use larch_types::{ErrorKind, SegmentId};
@@ -88,6 +88,7 @@ async fn hash_read(
         direction: read.direction,
         limit: 1,
         tombstones_known: Vec::new(),
+        chunks: None,
     };
     let mut answers = context
         .ask_ingesters(&tenant.tenant, |ingester| {
@@ -100,7 +101,8 @@ async fn hash_read(
             return Ok(false);
         }
     }
-    let heads = answers.iter().map(|answer: &Answer<StreamResponse<ReadHead, RowBatch>>| &answer.answer.head);
+    let heads =
+        answers.iter().map(|answer: &Answer<StreamResponse<ReadHead, ReadBatch>>| &answer.answer.head);
     // The heads name segments that ingesters have just handed over.
     let scope = plan_scope(context, selection, heads);
     let request = PlanRequest { scope, needles: read.needles.clone(), of: PlanTarget::Segments };
@@ -126,9 +128,9 @@ async fn hash_read(
     Ok(true)
 }
 
-async fn holds_rows(answer: &mut StreamResponse<ReadHead, RowBatch>) -> Result<bool, CallError> {
+async fn holds_rows(answer: &mut StreamResponse<ReadHead, ReadBatch>) -> Result<bool, CallError> {
     while let Some(batch) = answer.body.next().await {
-        if !batch?.rows.is_empty() {
+        if !matches!(batch?, ReadBatch::Rows(batch) if batch.rows.is_empty()) {
             return Ok(true);
         }
     }

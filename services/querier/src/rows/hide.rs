@@ -149,7 +149,7 @@ impl Within<'_> {
                 let applied = &at.entry.tombstones_applied;
                 hider.visible(rules, &chunk, rows, applied, &mut decoder, &mut |rows| {
                     let (first_row, rows) = (rows.start as u32, rows.len() as u32);
-                    visible.push(ChunkStream { stream: part.stream, first_row, rows });
+                    visible.push(ChunkStream { first_row, rows, ..part });
                 })?;
             }
             Ok((hider, visible))

@@ -4,15 +4,18 @@
 //! and the planner adds these to its view of the catalog. So a row that is flushed during the query is not
 //! missed.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use larch_proto::{Direction, PlanScope, PlannedSegment, ReadHead, ReadRequest, RowBatch, Selection};
+use larch_membership::ServiceKind;
+use larch_proto::{
+    ChunkOffer, Direction, PlanScope, PlannedSegment, ReadBatch, ReadHead, ReadRequest, Selection,
+};
 use larch_rpc::{CallError, StreamResponse};
-use larch_types::{NodeId, SegmentId, TenantId};
+use larch_segment::FORMAT_VERSION;
+use larch_types::{NodeId, TenantId};
 
-use super::chunks::Reader;
+use super::chunks::{Reader, ReceivedPages};
 use super::context::{OPEN_AT_ONCE, QueryContext};
 use super::merge::MergedRows;
 use super::planner::{plan, plan_scope};
@@ -23,6 +26,9 @@ use super::stored::StoredRows;
 use super::stream::Streams;
 use crate::cpu::Cpu;
 use crate::ingesters::Answer;
+
+/// Chunks of ingesters may take a quarter of the memory of a query. Further rows arrive one by one.
+const CHUNK_SHARE: u64 = 4;
 
 /// Rows of ingesters and segments, merged.
 pub(crate) struct OpenRows {
@@ -68,7 +74,7 @@ struct TenantRead<'a> {
     read: &'a Read,
     tenant: &'a TenantId,
     selection: Selection,
-    answers: Vec<Answer<StreamResponse<ReadHead, RowBatch>>>,
+    answers: Vec<Answer<StreamResponse<ReadHead, ReadBatch>>>,
 }
 
 /// The planner's part of a [`TenantRead`]. Futures cannot refer to the read itself, because its
@@ -98,7 +104,7 @@ impl<'a> TenantRead<'a> {
 impl QueryContext {
     /// Opens the reads and merges all of their rows.
     pub(crate) async fn open(&self, reads: &[Read]) -> Result<OpenRows, CallError> {
-        let tenant_reads = self.read_ingesters(reads).await?;
+        let tenant_reads = self.read_ingesters(reads, None).await?;
         let plan_calls = tenant_reads.iter().map(|one| one.plan_call(self)).collect();
         let (plans, totals) = self.plan_all(plan_calls).await?;
         let (mut sources, mut heads) = (Vec::new(), Vec::new());
@@ -119,13 +125,22 @@ impl QueryContext {
 
     /// Opens the reads, but leaves the planned chunks to the caller.
     pub(crate) async fn open_sources(&self, reads: &[Read]) -> Result<OpenSources, CallError> {
-        let tenant_reads = self.read_ingesters(reads).await?;
+        let mut tenant_reads = self.read_ingesters(reads, Some(self.chunk_offer(reads))).await?;
         let plan_calls = tenant_reads.iter().map(|one| one.plan_call(self)).collect();
-        let (plans, totals) = self.plan_all(plan_calls).await?;
+        let (plans, mut totals) = self.plan_all(plan_calls).await?;
         let mut segments_by_read: Vec<Vec<TenantSegments>> = reads.iter().map(|_| Vec::new()).collect();
-        for (one, segments) in tenant_reads.iter().zip(plans) {
+        for (one, mut segments) in tenant_reads.iter_mut().zip(plans) {
+            let mut received = ReceivedPages::new(self.budget());
+            for answer in &mut one.answers {
+                let mut plans = received.receive(&mut answer.answer.body).await?;
+                // The planner knows a file that the ingester has just uploaded.
+                plans.retain(|plan| segments.iter().all(|known| known.entry.id != plan.entry.id));
+                totals.add_received(&plans);
+                segments.extend(plans);
+            }
             if !segments.is_empty() {
-                let (tenant, reader) = (one.tenant.clone(), self.reader(one, &totals)?);
+                let (tenant, mut reader) = (one.tenant.clone(), self.reader(one, &totals)?);
+                reader.received = Some(received);
                 segments_by_read[one.number].push(TenantSegments { tenant, reader, segments });
             }
         }
@@ -143,6 +158,14 @@ impl QueryContext {
         Ok(OpenSources { reads: read_sources, heads, segments: totals })
     }
 
+    /// Chunks of ingesters stay in memory until the query ends, so all answers share a part of its budget.
+    fn chunk_offer(&self, reads: &[Read]) -> ChunkOffer {
+        let answers =
+            self.deps.members.view().of(ServiceKind::Ingester).count() * self.tenants.len() * reads.len();
+        let max_bytes = self.memory.limit().as_u64() / CHUNK_SHARE / answers.max(1) as u64;
+        ChunkOffer { format_version: FORMAT_VERSION.into(), max_bytes }
+    }
+
     fn merge(&self, sources: Vec<Source>, direction: Direction, segments: SegmentTotals) -> MergedRows {
         let streams = Streams::new(self.has_several_tenants());
         let clock = Arc::clone(&self.deps.env.clock);
@@ -150,12 +173,16 @@ impl QueryContext {
     }
 
     /// Sends every read to every ingester, for each tenant.
-    async fn read_ingesters<'a>(&'a self, reads: &'a [Read]) -> Result<Vec<TenantRead<'a>>, CallError> {
+    async fn read_ingesters<'a>(
+        &'a self,
+        reads: &'a [Read],
+        chunks: Option<ChunkOffer>,
+    ) -> Result<Vec<TenantRead<'a>>, CallError> {
         let mut calls = Vec::new();
         for tenant in &self.tenants {
             for (number, read) in reads.iter().enumerate() {
                 if let Some(selection) = self.selection(tenant, &read.any_of, (read.start, read.end)) {
-                    calls.push(self.read_tenant(number, read, &tenant.tenant, selection));
+                    calls.push(self.read_tenant(number, read, &tenant.tenant, selection, chunks));
                 }
             }
         }
@@ -170,6 +197,7 @@ impl QueryContext {
         read: &'a Read,
         tenant: &'a TenantId,
         selection: Selection,
+        chunks: Option<ChunkOffer>,
     ) -> Result<TenantRead<'a>, CallError> {
         let request = ReadRequest {
             selection: selection.clone(),
@@ -177,6 +205,8 @@ impl QueryContext {
             direction: read.direction,
             limit: read.limit,
             tombstones_known: Vec::new(),
+            // The first few rows are smaller than their chunks.
+            chunks: chunks.filter(|_| read.limit == 0),
         };
         let answers = self
             .ask_ingesters(tenant, move |ingester| {
@@ -213,9 +243,7 @@ impl QueryContext {
         totals.plan_ns = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
         for (extent, segments) in &plans {
             totals.in_range.add(*extent);
-            let ids: BTreeSet<SegmentId> = segments.iter().map(|segment| segment.entry.id).collect();
-            totals.segments += ids.len() as u64;
-            totals.chunks += segments.iter().map(|segment| segment.chunks.len() as u64).sum::<u64>();
+            totals.add_planned(segments);
         }
         Ok((plans.into_iter().map(|(_, segments)| segments).collect(), totals))
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures_util::StreamExt;
-use larch_proto::{Direction, RowBatch};
+use larch_proto::{Direction, ReadBatch, RowBatch};
 use larch_rpc::{CallError, CallStream};
 use larch_types::{ErrorKind, TenantId, Timestamp};
 
@@ -28,7 +28,7 @@ pub(super) struct Source {
 }
 
 pub(super) enum Origin {
-    Ingester(CallStream<RowBatch>),
+    Ingester(CallStream<ReadBatch>),
     Segments(Box<StoredRows>),
 }
 
@@ -81,10 +81,12 @@ impl Source {
 
     fn buffer(
         &mut self,
-        batch: RowBatch,
+        batch: ReadBatch,
         streams: &mut Streams,
         budget: &mut Budget,
     ) -> Result<(), CallError> {
+        let batch =
+            batch.into_rows().map_err(|error| CallError::new(ErrorKind::Internal, error.to_string()))?;
         let rows = rows_of_batch(batch, &self.tenant, streams, budget)?;
         self.received.batches += 1;
         self.received.rows += rows.len() as u64;

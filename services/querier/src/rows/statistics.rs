@@ -1,9 +1,10 @@
 //! Counters of what a query read.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use larch_proto::QueryStatistics;
+use larch_proto::{PlannedSegment, QueryStatistics};
 
 /// Totals over rows. Duplicates are not counted, except where noted.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -78,6 +79,26 @@ impl PlanExtent {
 }
 
 impl SegmentTotals {
+    /// Returns the numbers of segments and of chunks in the plans.
+    pub(super) fn add_planned(&mut self, plans: &[PlannedSegment]) -> (u64, u64) {
+        let segments = plans.iter().map(|plan| plan.entry.id).collect::<BTreeSet<_>>().len() as u64;
+        let chunks = plans.iter().map(|plan| plan.chunks.len() as u64).sum();
+        self.segments += segments;
+        self.chunks += chunks;
+        (segments, chunks)
+    }
+
+    /// Adds plans of an ingester, which does not tell how many chunks it has skipped.
+    pub(super) fn add_received(&mut self, plans: &[PlannedSegment]) {
+        let (segments, chunks) = self.add_planned(plans);
+        self.in_range.add(PlanExtent {
+            segments,
+            chunks_of_segments: chunks,
+            chunks_in_time: chunks,
+            chunks_of_streams: chunks,
+        });
+    }
+
     pub(crate) fn add_to(&self, statistics: &mut QueryStatistics) {
         let read = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         let counters = &self.counters;

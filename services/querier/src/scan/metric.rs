@@ -161,6 +161,7 @@ impl Scan<'_> {
         let (query, ranges, deduplicator) =
             (Arc::clone(&self.query), Arc::clone(ranges), Arc::clone(&self.deduplicator));
         let (reader, totals) = (Arc::clone(&planned.reader), Arc::clone(&self.chunk_totals));
+        let raw_bytes = fetched.iter().map(|(work, _)| work.place.directory.info().raw_bytes).sum();
         let step = move |stop: &StopFlag| {
             let mut incomplete = Vec::new();
             for (mut work, pages) in fetched {
@@ -173,6 +174,7 @@ impl Scan<'_> {
                 let read = query.read_chunk(&ranges, &work.rows, &chunk, decoder, result, &deduplicator);
                 let info = *chunk.info();
                 chunk.recycle(decoder);
+
                 match read {
                     Ok(rows) => {
                         reader.count_chunk();
@@ -193,7 +195,7 @@ impl Scan<'_> {
             }
             Ok((thread, incomplete))
         };
-        match self.task.cpu.run(step).await? {
+        match self.task.scan(raw_bytes, step).await? {
             Ok((thread, incomplete)) => {
                 self.threads.put_back(thread, permit);
                 Ok(incomplete)

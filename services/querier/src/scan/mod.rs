@@ -1,7 +1,7 @@
 //! Runs queries over the columns of stored chunks, several chunks in parallel.
 //!
-//! Rows of ingesters arrive row by row and are added first. Then it is known for which streams and times a
-//! chunk may have copies of them.
+//! Ingesters send sealed rows as chunks too. Their newest rows arrive row by row and are added first. Then it
+//! is known for which streams and times a chunk may have copies of them.
 
 mod ingester_rows;
 mod logs;

@@ -113,10 +113,9 @@ impl ReadPlan {
         streams: &[Arc<KnownStream>],
         source: u32,
     ) -> Result<(), CallError> {
-        let (first, last) = (chunk.first.nanos(), chunk.last.nanos());
         for run in &chunk.streams {
             let stream = streams.get(run.stream as usize).ok_or_else(invalid_plan)?.place;
-            self.covered.push(Coverage { stream, source, first, last });
+            self.covered.push(Coverage { stream, source, first: run.first.nanos(), last: run.last.nanos() });
         }
         Ok(())
     }

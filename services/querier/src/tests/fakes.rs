@@ -12,8 +12,8 @@ use larch_proto::{
     AppendRequest, AppendResponse, Assignment, Direction, Estimate, EstimateRequest, FlushRequest,
     FlushResponse, HistogramBatch, HistogramCell, HistogramGap, HistogramRequest, HistogramSource,
     LabelsQuery, LabelsRequest, LevelCount, Pair, PatternBatch, PatternsRequest, PieceId, PullRequest,
-    ReadHead, ReadRequest, ReportHead, ReportResponse, ResultPart, ResultSummary, RingDigest, Row, RowBatch,
-    SegmentEntry, Selection, StateResponse, TextBatch, TieOrder, WalPosition,
+    ReadBatch, ReadHead, ReadRequest, ReportHead, ReportResponse, ResultPart, ResultSummary, RingDigest, Row,
+    RowBatch, SegmentEntry, Selection, StateResponse, TextBatch, TieOrder, WalPosition,
 };
 use larch_rpc::{CallContext, CallError, CallStream, Ingester, StreamResponse, TenantContext, WorkQueue};
 use larch_segment::RowIdentity;
@@ -267,7 +267,7 @@ impl Ingester for FakeIngester {
         &self,
         context: TenantContext,
         request: ReadRequest,
-    ) -> Result<StreamResponse<ReadHead, RowBatch>, CallError> {
+    ) -> Result<StreamResponse<ReadHead, ReadBatch>, CallError> {
         let head = self.head()?;
         let mut rows = self.selected(&context, &request.selection, request.direction);
         let needles = Needles::new(&request.needles).unwrap();
@@ -279,7 +279,8 @@ impl Ingester for FakeIngester {
             rows.truncate(request.limit as usize + ties);
         }
         self.requests.lock().unwrap().push(request);
-        let mut batches: Vec<RowBatch> = rows.chunks(self.batch).map(batch_of).collect();
+        let mut batches: Vec<ReadBatch> =
+            rows.chunks(self.batch).map(batch_of).map(ReadBatch::Rows).collect();
         if self.turns_back {
             batches.reverse();
         }

@@ -57,6 +57,7 @@ impl Harness {
             segments,
             chunks_ahead: 3,
             shared_threads: shared_threads(),
+            low_priority: Default::default(),
             memory: query_memory(&config),
             metrics: Metrics::new(&registry),
             config,

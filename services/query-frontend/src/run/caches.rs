@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use larch_runtime::{Clock, Env};
-use larch_store::{CacheBound, CacheSettings, CacheWatch};
+use larch_store::{CacheBound, CacheSettings, CacheWatch, cache_call};
 use larch_telemetry::Registry;
 use larch_types::Span;
 use moka::future::Cache;
@@ -88,7 +88,7 @@ impl ResultCache {
 
     pub(super) async fn get(&self, key: &Arc<str>) -> Option<Arc<CachedResult>> {
         let started = self.clock.monotonic();
-        let cached = self.entries.get(key).await;
+        let cached = cache_call(self.entries.get(key)).await;
         self.watch.asked(1);
         self.watch.looked(self.clock.monotonic().since(started));
         if let Some(cached) = &cached {
@@ -123,7 +123,7 @@ impl ResultCache {
         {
             let cached = CachedResult { data_hash, result: Arc::clone(&result) };
             self.watch.added(result.bytes);
-            self.entries.insert(key, Arc::new(cached)).await;
+            cache_call(self.entries.insert(key, Arc::new(cached))).await;
         }
         Ok(result)
     }

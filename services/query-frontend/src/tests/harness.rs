@@ -10,7 +10,7 @@ use futures_util::{StreamExt, stream};
 use http::{HeaderMap, Request, Response};
 use http_body_util::BodyExt;
 use larch_api::Tenancy;
-use larch_launch::{Frame, Role, SharedSettings, TenantLimits};
+use larch_launch::{Frame, SharedSettings, TenantLimits};
 use larch_limits::LimitsSettings;
 use larch_membership::{Members, ServiceKind};
 use larch_proto::{

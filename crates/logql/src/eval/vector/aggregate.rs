@@ -23,6 +23,14 @@ struct Group {
 /// Aggregates the series of each group. Groups are sorted by labels. Operators that return whole series are
 /// in `order`.
 pub(crate) fn aggregate(op: VectorOp, grouping: &Grouping, vector: &[Sample]) -> Vector {
+    if is_grouped(grouping, vector) {
+        let alone = |sample: &Sample| {
+            let mut group = Group::EMPTY;
+            group.add(sample.value);
+            Sample { labels: Arc::clone(&sample.labels), value: group.result(op) }
+        };
+        return vector.iter().map(alone).collect();
+    }
     let mut groups: BTreeMap<LabelSet, Group> = BTreeMap::new();
     for sample in vector {
         groups.entry(sample.labels.group(grouping)).or_insert(Group::EMPTY).add(sample.value);
@@ -32,6 +40,17 @@ pub(crate) fn aggregate(op: VectorOp, grouping: &Grouping, vector: &[Sample]) ->
         out.push(Sample { labels: Arc::new(labels), value: group.result(op) });
     }
     out
+}
+
+/// Whether each series is a group of its own, and they are sorted. This is usual, because ranges apply the grouping
+/// of a sum to their samples.
+fn is_grouped(grouping: &Grouping, vector: &[Sample]) -> bool {
+    let is_group = |sample: &Sample| {
+        sample.labels.iter().all(|label| grouping.labels.iter().any(|name| **name == *label.name))
+    };
+    !grouping.without
+        && vector.iter().all(is_group)
+        && vector.is_sorted_by(|one, next| one.labels < next.labels)
 }
 
 impl Group {

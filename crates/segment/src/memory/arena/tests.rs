@@ -9,7 +9,7 @@ use super::*;
 use crate::memory::budget::ROW_OVERHEAD;
 use crate::testing::{OwnedRow, build, labels, model, provenance, read, read_chunk};
 use crate::writer::BuiltSegment;
-use crate::{Decoder, LabelTest, RowStamp, Selector, verify};
+use crate::{Decoder, Effort, LabelTest, RowParts, RowStamp, Selector, WriteError, verify};
 
 const ROOMY: ArenaLimits = ArenaLimits { row_bytes: 64 << 20, stream_bytes: 16 << 20 };
 
@@ -41,7 +41,7 @@ fn rows_of(snapshot: &Snapshot) -> Vec<(Labels, OwnedRow)> {
     merged
 }
 
-fn write(frozen: &FrozenArena, passes: impl Fn(Timestamp) -> bool) -> BuiltSegment {
+fn write(frozen: &RowParts, passes: impl Fn(Timestamp) -> bool) -> BuiltSegment {
     let mut bytes = Vec::new();
     let put = |piece: &[u8]| {
         bytes.extend_from_slice(piece);
@@ -68,12 +68,11 @@ proptest! {
             freeze_after in 0_usize..150,
         width in 0_usize..2,
     ) {
-        // The pool hands the columns of frozen rows to later ones.
-        let arena = Arena::with_pool(ROOMY, ColumnPool::new(16 << 20));
+        let arena = Arena::new(ROOMY);
         let mut all = Vec::new();
         let mut kept = Vec::new();
         for (index, (number, time, stamp, line, has_metadata)) in rows.into_iter().enumerate() {
-            // Wide lines fill the head, so the arena seals chunks.
+            // Wide lines fill the head, so the arena closes chunks.
             let mut row = row(time, (stamp, index as u32), &line.repeat(1 + width * 100_000));
             if has_metadata {
                 row.metadata.push(("k".into(), "v".into()));
@@ -84,7 +83,7 @@ proptest! {
                 let frozen = arena.freeze().unwrap();
                 kept = rows_of(&frozen.snapshot());
                 prop_assert!(kept == model(&all));
-                let object = write(&frozen, |_| true).bytes.into();
+                let object = write(&RowParts(vec![frozen.into()]), |_| true).bytes.into();
                 verify(&object).unwrap();
                 prop_assert_eq!(read(&object).len(), kept.len());
                 all.clear();
@@ -115,12 +114,40 @@ proptest! {
             all.push((stream(number), row));
             if index % freeze_every == 0 {
                 let frozen = arena.freeze().unwrap();
-                stored.extend(read(&write(&frozen, |_| true).bytes.into()));
+                stored.extend(read(&write(&RowParts(vec![frozen.into()]), |_| true).bytes.into()));
             }
         }
         stored.extend(rows_of(&arena.snapshot()));
         prop_assert!(model(&stored) == model(&all));
         prop_assert!(read(&build(&stored, Effort::Merged)) == model(&all));
+    }
+
+    /// Rows with copies, ties and metadata are frozen and sealed at arbitrary points.
+    #[test]
+    fn sealing_does_not_change_the_flushed_rows(
+        rows in prop::collection::vec((0_usize..3, 0_i64..9, 0_u128..50, "[a1\0]{0,2}", 0_usize..12), 1..80),
+        width in prop::sample::select(vec![1, 1, 1, 100_000]),
+    ) {
+        let (arena, mut parts, mut all) = (Arena::new(ROOMY), RowParts::default(), Vec::new());
+        for (index, (number, time, stamp, line, step)) in rows.into_iter().enumerate() {
+            let mut row = row(time, (stamp, index as u32), &line.repeat(width));
+            if stamp % 3 == 0 {
+                row.metadata.push(("k".into(), "v".into()));
+            }
+            push(&arena, &stream(number), std::slice::from_ref(&row)).unwrap();
+            all.push((stream(number), row));
+            if step < 3 {
+                parts.0.push(arena.freeze().unwrap().into());
+            }
+            if (1..3).contains(&step) {
+                let inputs = RowParts(parts.0[parts.0.len().saturating_sub(step)..].to_vec());
+                parts.replace(&inputs, inputs.seal(provenance()).unwrap());
+            }
+        }
+        parts.0.extend(arena.freeze().map(Into::into));
+        let object = write(&parts, |_| true).bytes.into();
+        verify(&object).unwrap();
+        prop_assert!(read(&object) == model(&all));
     }
 }
 
@@ -133,7 +160,7 @@ fn duplicates_are_dropped_and_the_smallest_stamp_is_kept() {
     for index in 0..8 {
         push(&arena, &labels, &[row(9, (7, index), &format!("{index}{filler}"))]).unwrap();
     }
-    assert!(arena.snapshot().chunks().len() > 1, "the first rows are in a sealed chunk");
+    assert!(arena.snapshot().chunks().len() > 1, "the first rows are in a sorted chunk");
     let pushed = push(&arena, &labels, &[row(1, (9, 0), "a"), row(1, (2, 0), "b")]).unwrap();
     assert_eq!(pushed, ApplyOutcome { duplicates: 2, duplicate_bytes: 2, ..ApplyOutcome::default() });
     let stamps: Vec<(u128, u32)> =
@@ -159,7 +186,7 @@ fn snapshots_are_immutable() {
     assert!(arena.snapshot().chunks().is_empty());
 }
 
-/// An older push arrives late. All its rows are duplicates, most of them in sealed chunks.
+/// An older push arrives late. All its rows are duplicates, most of them in sorted chunks.
 #[test]
 fn late_pushes_lower_the_stamps_of_their_duplicates() {
     let arena = Arena::new(ROOMY);
@@ -280,7 +307,8 @@ fn each_day_can_be_written_separately() {
     for index in 0..30_i64 {
         push(&arena, &stream(0), &[row(index * day / 10, (1, index as u32), "x")]).unwrap();
     }
-    let frozen = arena.freeze().unwrap();
+    let sealed = RowParts(vec![arena.freeze().unwrap().into()]).seal(provenance()).unwrap();
+    let frozen = RowParts(vec![sealed]);
     let days = frozen.days();
     assert_eq!(days.values().copied().collect::<Vec<_>>(), [10, 10, 10]);
     let mut rows = 0;

@@ -3,6 +3,7 @@
 
 pub(super) const BLOCK: usize = 16;
 
+#[derive(Default)]
 pub(super) struct BlockBuffer {
     bytes: Vec<u8>,
     len: usize,
@@ -27,6 +28,7 @@ impl BlockBuffer {
     }
 
     /// Appends `len` bytes from `start` on. They must be padded to a multiple of [`BLOCK`].
+    #[inline]
     pub(super) fn put_padded_block(&mut self, padded: &[u8], start: usize, len: usize) {
         let mut done = 0;
         while done < len {
@@ -36,17 +38,29 @@ impl BlockBuffer {
         self.len += len;
     }
 
+    /// Appends the first `len` bytes of the text.
+    #[inline]
+    pub(super) fn put_prefix(&mut self, text: &[u8], len: usize) {
+        match text.first_chunk() {
+            Some(block) if len <= BLOCK => self.put_start(block, len),
+            _ => self.put(&text[..len]),
+        }
+    }
+
     /// Appends the first `len` bytes of a block.
+    #[inline]
     pub(super) fn put_start(&mut self, block: &[u8; BLOCK], len: usize) {
         self.put_block(0, block);
         self.len += len;
     }
 
+    #[inline]
     fn put_block(&mut self, ahead: usize, from: &[u8]) {
         let at = self.len + ahead;
         self.bytes[at..at + BLOCK].copy_from_slice(&from[..BLOCK]);
     }
 
+    #[inline]
     pub(super) fn put(&mut self, bytes: &[u8]) {
         let end = self.len + bytes.len();
         self.bytes[self.len..end].copy_from_slice(bytes);
@@ -54,10 +68,19 @@ impl BlockBuffer {
     }
 
     /// Appends `len` bytes for the caller to fill.
+    #[inline]
     pub(super) fn append_slice(&mut self, len: usize) -> &mut [u8] {
         let start = self.len;
         self.len += len;
         &mut self.bytes[start..start + len]
+    }
+
+    pub(super) fn as_bytes(&self) -> &[u8] {
+        &self.bytes[..self.len]
+    }
+
+    pub(super) const fn clear(&mut self) {
+        self.len = 0;
     }
 
     pub(super) fn finish(mut self) -> Vec<u8> {

@@ -23,6 +23,7 @@ use crate::pack::{pack, packed_len, width_of};
 use crate::page::lines::{PlainLinesBuf, SEPARATOR};
 use crate::page::templates::SlotKind;
 use crate::page::templates::block_buffer::{BLOCK, BlockBuffer};
+use crate::scan;
 use crate::wire::{put_bytes, put_signed, put_varint, varint_len, zigzag};
 
 pub(super) const PACKED: u8 = 0;
@@ -44,136 +45,110 @@ pub(super) const MAX_DIGITS: usize = 18;
 /// With more entries, their indexes take more bits than they save.
 pub(super) const MAX_ENTRIES: usize = 16;
 
-/// Collects the values of a column.
+/// Entries would save at most one bit of numbers with this width.
+const SMALL_WIDTH: u32 = 2;
+
+/// Collects the values of a column, as ranges in the buffer of all lines.
 #[derive(Default)]
 pub(super) struct Values {
-    bytes: Vec<u8>,
-    ends: Vec<u32>,
+    /// Start and length of each value.
+    spans: Vec<(u32, u32)>,
+    longest: u32,
 }
 
 impl Values {
-    pub(super) fn push(&mut self, value: &[u8]) {
-        self.bytes.extend_from_slice(value);
-        self.ends.push(self.bytes.len() as u32);
+    #[inline]
+    pub(super) fn push(&mut self, start: u32, len: u32) {
+        self.spans.push((start, len));
+        self.longest = self.longest.max(len);
     }
 
     pub(super) fn len(&self) -> usize {
-        self.ends.len()
+        self.spans.len()
     }
 
     /// Upper bound of the column's size in lines, at least as large as [`Column::max_total_bytes`].
     pub(super) fn max_total_bytes(&self) -> usize {
-        self.iter().map(<[u8]>::len).max().unwrap_or(0) * self.ends.len()
+        self.longest as usize * self.spans.len()
     }
 
-    fn iter(&self) -> impl Iterator<Item = &[u8]> {
-        let mut start = 0;
-        self.ends.iter().map(move |end| {
-            let value = &self.bytes[start..*end as usize];
-            start = *end as usize;
-            value
-        })
+    fn texts<'a>(&self, lines: &'a [u8]) -> impl Iterator<Item = &'a [u8]> {
+        self.spans.iter().map(|(start, len)| &lines[*start as usize..][..*len as usize])
     }
 
-    pub(super) fn put(&self, kind: SlotKind, out: &mut Vec<u8>, encoder: &mut Encoder) {
-        let is_put = match kind {
-            SlotKind::Digits => self.put_numbers(out),
-            SlotKind::Hex => self.put_hex(out),
+    fn has_one_length(&self) -> bool {
+        self.spans.iter().all(|(_, len)| *len == self.longest)
+    }
+
+    pub(super) fn put(&self, kind: SlotKind, lines: &[u8], out: &mut Vec<u8>, encoder: &mut Encoder) {
+        match kind {
+            SlotKind::Digits if self.longest as usize <= MAX_DIGITS => self.put_numbers(lines, out),
+            SlotKind::Hex if self.has_one_length() => self.put_hex(lines, out),
+            SlotKind::Digits | SlotKind::Hex => {
+                let (mut joined, mut blob) = (Vec::new(), Vec::new());
+                for value in self.texts(lines) {
+                    joined.extend_from_slice(value);
+                    joined.push(SEPARATOR);
+                }
+                encoder.put_blob(&mut blob, &joined);
+                out.push(TEXT);
+                put_bytes(out, &blob);
+            }
+        }
+    }
+
+    fn put_numbers(&self, lines: &[u8], out: &mut Vec<u8>) {
+        let mut has_leading_zeros = false;
+        let parse = |(start, len): &(u32, u32)| {
+            has_leading_zeros |= (lines[*start as usize] == b'0') & (*len > 1);
+            scan::number(lines, *start as usize, *len as usize)
         };
-        if !is_put {
-            let mut joined = Vec::with_capacity(self.bytes.len() + self.ends.len());
-            for value in self.iter() {
-                joined.extend_from_slice(value);
-                joined.push(SEPARATOR);
-            }
-            let mut blob = Vec::new();
-            encoder.put_blob(&mut blob, &joined);
-            out.push(TEXT);
-            put_bytes(out, &blob);
-        }
-    }
-
-    fn put_numbers(&self, out: &mut Vec<u8>) -> bool {
-        let Some(form) = self.form() else { return false };
-        let mut numbers = Vec::with_capacity(self.ends.len());
-        let start = u64::from(form == PREFIXED);
-        for value in self.iter() {
-            numbers.push(value.iter().fold(start, |number, digit| number * 10 + u64::from(digit - b'0')));
-        }
-        put_numbers(&numbers, form, out);
-        true
-    }
-
-    /// Format for all values. `None` if a number is too long.
-    fn form(&self) -> Option<u8> {
-        let first = self.iter().next()?.len();
-        let (mut is_plain, mut is_fixed) = (true, true);
-        for value in self.iter() {
-            if value.len() > MAX_DIGITS {
-                return None;
-            }
-            is_plain &= value[0] != b'0' || value.len() == 1;
-            is_fixed &= value.len() == first;
-        }
-        Some(if is_plain {
+        let mut numbers: Vec<u64> = self.spans.iter().map(parse).collect();
+        let form = if !has_leading_zeros {
             PLAIN
-        } else if is_fixed {
-            first as u8
+        } else if self.has_one_length() {
+            self.longest as u8
         } else {
+            for (number, (_, len)) in numbers.iter_mut().zip(&self.spans) {
+                *number += 10_u64.pow(*len);
+            }
             PREFIXED
-        })
+        };
+        put_numbers(&numbers, form, out);
     }
 
-    fn put_hex(&self, out: &mut Vec<u8>) -> bool {
-        let Some(digits) = self.iter().next().map(<[u8]>::len) else { return false };
-        if self.iter().any(|value| value.len() != digits) {
-            return false;
-        }
+    fn put_hex(&self, lines: &[u8], out: &mut Vec<u8>) {
         out.push(HEX);
-        put_varint(out, digits as u64);
-        for value in self.iter() {
-            for pair in value.chunks(2) {
-                out.push(nibble(pair[0]) << 4 | pair.get(1).map_or(0, |digit| nibble(*digit)));
-            }
+        put_varint(out, self.longest.into());
+        for value in self.texts(lines) {
+            let (pairs, odd) = value.as_chunks();
+            out.extend(pairs.iter().map(|[high, low]| nibble(*high) << 4 | nibble(*low)));
+            out.extend(odd.first().map(|digit| nibble(*digit) << 4));
         }
-        true
     }
 }
 
-/// Value of a hexadecimal digit that a slot can hold.
+/// Value of a hexadecimal digit that a slot can hold. Only letters have bit 6.
 const fn nibble(digit: u8) -> u8 {
-    if digit <= b'9' { digit & 15 } else { digit - b'a' + 10 }
+    (digit & 15) + 9 * (digit >> 6)
 }
 
 /// Encodes the numbers in the shortest of the three ways.
 fn put_numbers(numbers: &[u64], form: u8, out: &mut Vec<u8>) {
-    let mut entries: Vec<u64> = Vec::with_capacity(MAX_ENTRIES);
-    let (mut least, mut most) = (u64::MAX, 0);
-    let (mut runs, mut run_bytes, mut previous) = (0_u64, 0, None);
-    let mut has_few = true;
-    for number in numbers {
-        least = least.min(*number);
-        most = most.max(*number);
-        if previous == Some(*number) {
-            continue;
-        }
-        runs += 1;
-        run_bytes += 1 + varint_len(zigzag(number.wrapping_sub(previous.unwrap_or(0)) as i64));
-        previous = Some(*number);
-        if has_few && !entries.contains(number) {
-            has_few = entries.len() < MAX_ENTRIES;
-            if has_few {
-                entries.push(*number);
-            }
-        }
-    }
+    let (least, most) =
+        numbers.iter().fold((u64::MAX, 0), |(least, most), number| (least.min(*number), most.max(*number)));
     let width = width_of(most.saturating_sub(least));
     let packed_bytes = packed_len(numbers.len(), width);
+    let runs = 1 + numbers.windows(2).filter(|pair| pair[0] != pair[1]).count();
+    // A run takes at least two bytes.
+    let run_bytes = if 2 * runs < packed_bytes { size_of_runs(numbers) } else { usize::MAX };
+    let entries = if width > SMALL_WIDTH { few_entries(numbers) } else { Vec::new() };
+    let has_few = !entries.is_empty();
     let entry_width = width_of(entries.len().saturating_sub(1) as u64);
     let entry_bytes = packed_len(numbers.len(), entry_width) + entries.len() * 3;
     if run_bytes < packed_bytes && (!has_few || run_bytes < entry_bytes) {
         out.extend_from_slice(&[RUNS, form]);
-        put_varint(out, runs);
+        put_varint(out, runs as u64);
         put_runs(numbers, out);
     } else if has_few && entry_bytes < packed_bytes {
         out.extend_from_slice(&[ENTRIES, form]);
@@ -189,6 +164,29 @@ fn put_numbers(numbers: &[u64], form: u8, out: &mut Vec<u8>) {
         out.push(width as u8);
         pack(numbers.iter().map(|number| number - least), width, out);
     }
+}
+
+/// The distinct numbers; empty if there are too many.
+fn few_entries(numbers: &[u64]) -> Vec<u64> {
+    let mut entries = Vec::with_capacity(MAX_ENTRIES);
+    for run in numbers.chunk_by(|a, b| a == b) {
+        if !entries.contains(&run[0]) {
+            if entries.len() == MAX_ENTRIES {
+                return Vec::new();
+            }
+            entries.push(run[0]);
+        }
+    }
+    entries
+}
+
+fn size_of_runs(numbers: &[u64]) -> usize {
+    let (mut bytes, mut previous) = (0, 0);
+    for run in numbers.chunk_by(|a, b| a == b) {
+        bytes += 1 + varint_len(zigzag(run[0].wrapping_sub(previous) as i64));
+        previous = run[0];
+    }
+    bytes
 }
 
 fn put_runs(numbers: &[u64], out: &mut Vec<u8>) {

@@ -3,6 +3,7 @@
 use std::sync::OnceLock;
 
 use bytes::Bytes;
+use memchr::memchr_iter;
 
 use crate::compress::{Decoder, MAX_PAGE_BYTES};
 use crate::error::{Corrupt, Section};
@@ -20,6 +21,8 @@ pub(crate) struct TemplateLines {
     pub(super) templates: Vec<Template>,
     /// Template of each row.
     pub(super) rows: Vec<u16>,
+    /// Number of rows of each template.
+    pub(super) uses: Vec<usize>,
     pub(super) columns: Vec<EncodedColumn>,
     /// Total size of the literal text in all rows, including separators.
     text_len: usize,
@@ -60,7 +63,14 @@ pub(crate) fn decode(body: &Bytes, rows: usize, decoder: &mut Decoder) -> Result
     {
         return Err(cursor.corrupt("lines exceed the maximum page size"));
     }
-    Ok(TemplateLines { templates, rows: row_templates, columns: decoded, text_len, joined: OnceLock::new() })
+    Ok(TemplateLines {
+        templates,
+        rows: row_templates,
+        uses,
+        columns: decoded,
+        text_len,
+        joined: OnceLock::new(),
+    })
 }
 
 /// Returns the templates and the number of their columns.
@@ -72,9 +82,13 @@ fn read_templates(cursor: &mut Cursor<'_>, decoder: &mut Decoder) -> Result<(Vec
     }
     let mut plan = ColumnPlan::default();
     let mut templates = Vec::new();
-    for text in joined.split_inclusive(|byte| *byte == SEPARATOR) {
-        let text = text.strip_suffix(&[SEPARATOR]).ok_or(cursor.corrupt("unterminated template"))?;
-        templates.push(plan.template(text));
+    if joined.last().is_some_and(|last| *last != SEPARATOR) {
+        return Err(cursor.corrupt("unterminated template"));
+    }
+    let mut start = 0;
+    for end in memchr_iter(SEPARATOR, &joined) {
+        templates.push(plan.template(&joined[start..end]));
+        start = end + 1;
         if plan.kinds.len() > MAX_COLUMNS || templates.len() > MAX_READ_ROWS {
             return Err(cursor.corrupt("too many templates or columns"));
         }
@@ -95,7 +109,8 @@ fn read_rows(
     } else {
         plain.chunks(2).map(|pair| u16::from_le_bytes([pair[0], pair.get(1).copied().unwrap_or(0)])).collect()
     };
-    if places.len() != rows || places.iter().any(|place| usize::from(*place) >= templates) {
+    if places.len() != rows || places.iter().copied().max().is_some_and(|last| usize::from(last) >= templates)
+    {
         return Err(cursor.corrupt("templates of rows are missing or out of range"));
     }
     Ok(places)

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use crate::compress::Decoder;
 use crate::error::{Corrupt, Section};
-use crate::pack::{packed_len, unpack, width_of};
+use crate::pack::{packed_len, unpack_into, width_of};
 use crate::page::lines::PlainLinesBuf;
 use crate::page::templates::SlotKind;
 use crate::page::templates::column::{
@@ -74,13 +74,16 @@ impl EncodedColumn {
         let mut values = Vec::with_capacity(self.count);
         let form = match &self.stored {
             Encoding::Packed { form, least, width, bytes } => {
-                unpack(bytes, *width, self.count, |value| values.push(least.wrapping_add(value)));
+                values.resize(self.count, 0);
+                unpack_into(bytes, *width, &mut values);
+                values.iter_mut().for_each(|value| *value = least.wrapping_add(*value));
                 *form
             }
             Encoding::Entries { form, known, width, bytes } => {
-                let last = known.len().saturating_sub(1);
-                let value = |place: u64| known.get((place as usize).min(last)).copied().unwrap_or(0);
-                unpack(bytes, *width, self.count, |place| values.push(value(place)));
+                values.resize(self.count, 0);
+                unpack_into(bytes, *width, &mut values);
+                // Only a forged page has indexes out of range. Checking them early would decode unused columns.
+                values.iter_mut().for_each(|value| *value = known.get(*value as usize).copied().unwrap_or(0));
                 *form
             }
             Encoding::Runs { form, runs } => {
@@ -152,14 +155,6 @@ fn read_numbers(
             }
             let width = width_of(entries.saturating_sub(1) as u64);
             let bytes = page.slice_ref(cursor.take(packed_len(count, width))?);
-            let mut last = 0;
-            // If every index of this width is an entry, there is nothing to check.
-            if entries != 1 << width {
-                unpack(&bytes, width, count, |place| last = last.max(place));
-            }
-            if count > 0 && last >= entries as u64 {
-                return Err(cursor.corrupt("entry out of range"));
-            }
             Ok(Encoding::Entries { form, known, width, bytes })
         }
         RUNS => {

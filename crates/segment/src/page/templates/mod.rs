@@ -32,11 +32,13 @@ mod view;
 
 use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, Hash, Hasher};
+use std::ops::Range;
 
-use memchr::memchr2_iter;
+use crate::scan;
 
 pub(crate) use decode::{TemplateLines, decode};
-pub(crate) use encode::{SplitPolicy, encode};
+pub(crate) use encode::encode;
+pub(crate) use split::{SlotSpan, SlotWord};
 pub use view::{NumberFormat, SlotValues, Templates};
 
 /// Bytes that mark slots in a template. Lines that contain them are stored as plain text.
@@ -47,11 +49,11 @@ const HEX_MARK: u8 = 2;
 #[derive(Clone, Copy)]
 pub(crate) enum Split<'a> {
     Template(&'a [u8]),
-    Line { line: &'a [u8], template: usize, slots: &'a [(usize, usize)] },
+    Line { line: &'a [u8], template: usize, slots: &'a [SlotSpan] },
 }
 
 pub(crate) const fn is_mark(byte: u8) -> bool {
-    SlotKind::of_mark(byte).is_some()
+    matches!(byte, DIGITS_MARK | HEX_MARK)
 }
 
 /// Kind of values that a slot holds.
@@ -64,14 +66,6 @@ pub enum SlotKind {
 }
 
 impl SlotKind {
-    const fn of_mark(mark: u8) -> Option<Self> {
-        match mark {
-            DIGITS_MARK => Some(Self::Digits),
-            HEX_MARK => Some(Self::Hex),
-            _ => None,
-        }
-    }
-
     const fn holds(self, byte: u8) -> bool {
         byte.is_ascii_digit() || (matches!(self, Self::Hex) && matches!(byte, b'a'..=b'f'))
     }
@@ -110,21 +104,23 @@ const MAX_VALUES: usize = 2 << 20;
 /// Assigns a column to each slot of each template.
 #[derive(Default)]
 struct ColumnPlan {
-    columns: HashMap<ColumnKey, usize, BuildHasherDefault<ColumnKeyHasher>>,
+    columns: HashMap<ColumnKey, usize, BuildHasherDefault<KeyHasher>>,
     kinds: Vec<SlotKind>,
+    /// By position of the slot: the last key and its column. Templates of a page are similar, so this saves most lookups.
+    recent: Vec<(ColumnKey, usize)>,
 }
 
 /// Kind and position of a slot, and the bytes before it with their length.
-#[derive(PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 struct ColumnKey(u128);
 
 impl ColumnKey {
-    /// A template has far fewer than 2^32 slots.
-    fn new(kind: SlotKind, number: usize, before: &[u8]) -> Self {
-        let mut context = [0; CONTEXT];
-        context[..before.len()].copy_from_slice(before);
-        let rest = (number as u64) << 8 | (before.len() as u64) << 1 | u64::from(kind == SlotKind::Hex);
-        Self(u128::from(rest) << 64 | u128::from(u64::from_le_bytes(context)))
+    /// `piece` is the literal text before the slot. A template has far fewer than 2^32 slots.
+    fn new(kind: SlotKind, number: usize, text: &[u8], piece: Range<usize>) -> Self {
+        let len = piece.len().min(CONTEXT);
+        let context = scan::load(text, piece.end - len) & u64::MAX.unbounded_shr(64 - 8 * len as u32);
+        let rest = (number as u64) << 8 | (len as u64) << 1 | u64::from(kind == SlotKind::Hex);
+        Self(u128::from(rest) << 64 | u128::from(context))
     }
 }
 
@@ -135,12 +131,12 @@ impl Hash for ColumnKey {
     }
 }
 
-/// Fast hasher for column keys, which are looked up for every slot. An attacker who provokes collisions only
+/// Fast hasher for keys of columns and templates. An attacker who provokes collisions only
 /// slows down pages of the own tenant.
 #[derive(Default)]
-struct ColumnKeyHasher(u64);
+struct KeyHasher(u64);
 
-impl Hasher for ColumnKeyHasher {
+impl Hasher for KeyHasher {
     fn finish(&self) -> u64 {
         self.0
     }
@@ -157,13 +153,19 @@ impl Hasher for ColumnKeyHasher {
 
 impl ColumnPlan {
     fn template(&mut self, text: &[u8]) -> Template {
-        let mut template = Template { text: text.to_vec(), slots: Vec::new() };
+        let slots = Vec::with_capacity(self.recent.len().min(text.len() / 2));
+        let mut template = Template { text: text.to_vec(), slots };
         let mut piece_start = 0;
-        for at in memchr2_iter(DIGITS_MARK, HEX_MARK, text) {
-            let Some(kind) = SlotKind::of_mark(text[at]) else { continue };
-            let piece = &text[piece_start..at];
-            let context = &piece[piece.len().saturating_sub(CONTEXT)..];
-            let column = self.column(kind, template.slots.len(), context);
+        while let Some(at) =
+            scan::find(text, piece_start, |bytes| scan::between(bytes, DIGITS_MARK, HEX_MARK))
+        {
+            let kind = if text[at] == HEX_MARK { SlotKind::Hex } else { SlotKind::Digits };
+            let number = template.slots.len();
+            let key = ColumnKey::new(kind, number, text, piece_start..at);
+            let column = match self.recent.get(number) {
+                Some((known, column)) if *known == key => *column,
+                _ => self.column(kind, number, key),
+            };
             // All templates together have at most 1 MiB.
             template.slots.push(Slot { kind, column, at: at as u32 });
             piece_start = at + 1;
@@ -171,11 +173,15 @@ impl ColumnPlan {
         template
     }
 
-    fn column(&mut self, kind: SlotKind, number: usize, context: &[u8]) -> usize {
+    fn column(&mut self, kind: SlotKind, number: usize, key: ColumnKey) -> usize {
         let next = self.kinds.len();
-        let column = *self.columns.entry(ColumnKey::new(kind, number, context)).or_insert(next);
+        let column = *self.columns.entry(key).or_insert(next);
         if column == next {
             self.kinds.push(kind);
+        }
+        match self.recent.get_mut(number) {
+            Some(recent) => *recent = (key, column),
+            None => self.recent.push((key, column)),
         }
         column
     }

@@ -1,6 +1,8 @@
 //! Splits a line into its template and the values of its slots.
 
+use crate::page::templates::block_buffer::BlockBuffer;
 use crate::page::templates::{DIGITS_MARK, HEX_MARK};
+use crate::scan;
 
 /// Character classes of word bytes.
 const DIGIT: u8 = 1;
@@ -27,66 +29,86 @@ const fn kinds() -> [u8; 256] {
 /// Shorter hexadecimal words are mostly plain words, or numbers with a unit.
 const MIN_HEX: usize = 8;
 
-/// Appends the template of the line to `template` and stores the ranges of its values in `slots`. The line
-/// must not contain marks.
-pub(super) fn split(line: &[u8], template: &mut Vec<u8>, slots: &mut Vec<(usize, usize)>) {
-    slots.clear();
-    let mut copied = 0;
-    let mut at = 0;
-    while at < line.len() {
-        let start = at;
-        let mut mask = KINDS[usize::from(line[at])];
-        at += 1;
-        if mask == 0 {
-            continue;
-        }
-        while at < line.len() {
-            let kind = KINDS[usize::from(line[at])];
-            if kind == 0 {
-                break;
-            }
-            mask |= kind;
-            at += 1;
-        }
-        if mask & DIGIT == 0 {
-            continue;
-        }
-        let is_hex = mask == DIGIT | HEX_LETTER && at - start >= MIN_HEX;
-        if is_hex || mask == DIGIT {
-            template.extend_from_slice(&line[copied..start]);
-            template.push(if is_hex { HEX_MARK } else { DIGITS_MARK });
-            slots.push((start, at));
-            copied = at;
-        } else {
-            copied = split_digits(line, copied, start..at, template, slots);
-        }
-    }
-    template.extend_from_slice(&line[copied..]);
+/// Position of a slot's value in its line.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct SlotSpan {
+    pub(crate) start: u32,
+    pub(crate) end: u32,
+    pub(crate) word: SlotWord,
 }
 
-/// Takes the runs of digits out of a word that also has other bytes, such as `pod7x`. The template has the
-/// line up to `copied`; returns the new end.
-fn split_digits(
-    line: &[u8],
-    mut copied: usize,
-    word: std::ops::Range<usize>,
-    template: &mut Vec<u8>,
-    slots: &mut Vec<(usize, usize)>,
-) -> usize {
-    let std::ops::Range { start: mut at, end } = word;
-    while at < end {
-        if !line[at].is_ascii_digit() {
-            at += 1;
-            continue;
+/// The word that contains the value of a slot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SlotWord {
+    /// The value is a whole word of digits.
+    Number,
+    /// The value is a whole hexadecimal word.
+    Hex,
+    /// The value is a run of digits in a longer word, such as `pod7x`.
+    Mixed,
+}
+
+/// Stores the template of the line in `template`, and its values in `slots`. The line must not contain marks.
+pub(super) fn split(line: &[u8], template: &mut BlockBuffer, slots: &mut Vec<SlotSpan>) {
+    slots.clear();
+    template.clear();
+    template.reserve(line.len());
+    let (mut copied, mut checked) = (0, 0);
+    while let Some(mut start) = scan::find(line, copied, scan::digits) {
+        let mut end = scan::skip(line, start, scan::digits);
+        let around = kind_at(line, start.wrapping_sub(1)) | kind_at(line, end);
+        let mut word = if around == 0 { SlotWord::Number } else { SlotWord::Mixed };
+        if around == HEX_LETTER && start >= checked {
+            let first =
+                start - line[..start].iter().rev().take_while(|byte| matches!(byte, b'a'..=b'f')).count();
+            checked = scan::skip(line, end, |bytes| scan::digits(bytes) | scan::between(bytes, b'a', b'f'));
+            if checked - first >= MIN_HEX
+                && kind_at(line, first.wrapping_sub(1)) | kind_at(line, checked) == 0
+            {
+                (start, end, word) = (first, checked, SlotWord::Hex);
+            }
         }
-        let run = at;
-        while at < end && line[at].is_ascii_digit() {
-            at += 1;
-        }
-        template.extend_from_slice(&line[copied..run]);
-        template.push(DIGITS_MARK);
-        slots.push((run, at));
-        copied = at;
+        template.put_prefix(&line[copied..], start - copied);
+        template.put(&[if word == SlotWord::Hex { HEX_MARK } else { DIGITS_MARK }]);
+        slots.push(SlotSpan { start: start as u32, end: end as u32, word });
+        copied = end;
     }
-    copied
+    template.put(&line[copied..]);
+}
+
+/// Whether the text can only occur in the literal text of templates, never over a slot.
+pub(super) fn is_literal(text: &[u8]) -> bool {
+    let kind = |byte: &u8| KINDS[usize::from(*byte)];
+    let is_hex = |word: &[u8]| !word.is_empty() && word.iter().all(|byte| kind(byte) == HEX_LETTER);
+    text.iter().all(|byte| *byte > HEX_MARK && kind(byte) != DIGIT)
+        && !text.split(|byte| kind(byte) == 0).any(is_hex)
+}
+
+/// 0 for a separator, and outside of the line.
+fn kind_at(line: &[u8], at: usize) -> u8 {
+    line.get(at).map_or(0, |byte| KINDS[usize::from(*byte)])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn finds_numbers_and_whole_hexadecimal_words() {
+        for (line, want) in [
+            ("", ""),
+            ("7", "#"),
+            ("took 17.25ms on pod7x", "took #.#ms on pod#x"),
+            ("ab34ef78 12cd56ab 12345678 abcdefab", "@ @ # abcdefab"),
+            ("ab34ef7 xab34ef78 ab34ef78_ x1ab34ef78 ab34ef78A", "ab#ef# xab#ef# ab#ef#_ x#ab#ef# ab#ef#A"),
+        ] {
+            let mut template = BlockBuffer::default();
+            split(line.as_bytes(), &mut template, &mut Vec::new());
+            assert_eq!(
+                template.as_bytes(),
+                want.replace('#', "\x01").replace('@', "\x02").as_bytes(),
+                "{line}"
+            );
+        }
+    }
 }

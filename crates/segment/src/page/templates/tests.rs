@@ -23,7 +23,7 @@ fn joined(lines: &[Vec<u8>]) -> PlainLinesBuf {
 #[track_caller]
 fn check(lines: &[Vec<u8>], needles: &[&[u8]]) {
     let before = joined(lines);
-    let Some(page) = encode(before.view(), SplitPolicy::Always, &mut Encoder::new(1), &mut |_| {}) else {
+    let Some(page) = encode(before.view(), &mut Encoder::new(1), &mut |_| {}) else {
         return;
     };
     let after = decode(&Bytes::copy_from_slice(&page[1..]), lines.len(), &mut Decoder::new()).unwrap();
@@ -106,11 +106,9 @@ fn lines_without_common_templates_are_not_split() {
     let lines: Vec<Vec<u8>> = (0..2000)
         .map(|_| format!("{} {} {}", word(&mut rng), word(&mut rng), word(&mut rng)).into_bytes())
         .collect();
-    assert!(encode(joined(&lines).view(), SplitPolicy::Always, &mut Encoder::new(1), &mut |_| {}).is_none());
+    assert!(encode(joined(&lines).view(), &mut Encoder::new(1), &mut |_| {}).is_none());
     let with_mark = [b"a\x01b".to_vec(), b"c".to_vec()];
-    assert!(
-        encode(joined(&with_mark).view(), SplitPolicy::Always, &mut Encoder::new(1), &mut |_| {}).is_none()
-    );
+    assert!(encode(joined(&with_mark).view(), &mut Encoder::new(1), &mut |_| {}).is_none());
 }
 
 /// Lines of many numbers, and a needle that can start at each of them.
@@ -120,7 +118,7 @@ fn a_needle_with_many_alignments_searches_rebuilt_lines() {
         |from: usize| (from..from + 300).map(|n| format!("{}:", n % 7)).collect::<String>().into_bytes();
     let lines: Vec<Vec<u8>> = (0..40).map(numbers).collect();
     let finder = lines[3][5..45].to_vec();
-    let page = encode(joined(&lines).view(), SplitPolicy::Always, &mut Encoder::new(1), &mut |_| {}).unwrap();
+    let page = encode(joined(&lines).view(), &mut Encoder::new(1), &mut |_| {}).unwrap();
     let after = decode(&Bytes::copy_from_slice(&page[1..]), lines.len(), &mut Decoder::new()).unwrap();
     assert_eq!(after.rows_with(&finder).len(), lines.len());
     assert!(after.is_joined());

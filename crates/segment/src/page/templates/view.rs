@@ -25,6 +25,11 @@ impl<'a> Templates<'a> {
         &self.0.rows
     }
 
+    /// Number of rows of each template.
+    pub fn uses(&self) -> &'a [usize] {
+        &self.0.uses
+    }
+
     /// Literal text before, between and after the slots. Panics if the template does not exist.
     pub fn pieces(&self, template: usize) -> impl Iterator<Item = &'a [u8]> + use<'a> {
         self.0.templates[template].pieces()
@@ -38,6 +43,11 @@ impl<'a> Templates<'a> {
     /// Kind and column of each slot. Panics if the template does not exist.
     pub fn slots(&self, template: usize) -> impl ExactSizeIterator<Item = (SlotKind, usize)> + use<'a> {
         self.0.templates[template].slots.iter().map(|Slot { kind, column, .. }| (*kind, *column))
+    }
+
+    /// Column of a slot. Panics if the slot does not exist.
+    pub fn column(&self, template: usize, slot: usize) -> usize {
+        self.0.templates[template].slots[slot].column
     }
 
     /// Values of a column, in the order of the rows whose templates use it. Decoded on first use. Panics if
@@ -63,6 +73,10 @@ pub enum NumberFormat {
 }
 
 impl<'a> SlotValues<'a> {
+    pub fn count(&self) -> usize {
+        self.0.len()
+    }
+
     /// All values, if they are numbers.
     pub fn numbers(&self) -> Option<(NumberFormat, &'a [u64])> {
         let Column::Numbers { form, values } = self.0 else { return None };

@@ -44,11 +44,12 @@ async fn read(node: &TestNode) -> (ReadHead, BTreeMap<String, u32>) {
         direction: Direction::Forward,
         limit: 0,
         tombstones_known: Vec::new(),
+        chunks: None,
     };
     let mut answer = node.service.read(context(), request).await.unwrap();
     let mut lines = BTreeMap::new();
     while let Some(batch) = answer.body.next().await {
-        for row in batch.unwrap().rows {
+        for row in batch.unwrap().into_rows().unwrap().rows {
             *lines.entry(String::from_utf8(row.line.to_vec()).unwrap()).or_insert(0) += 1;
         }
     }

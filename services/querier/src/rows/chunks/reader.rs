@@ -8,9 +8,10 @@ use bytes::Bytes;
 use larch_proto::{Direction, SegmentEntry};
 use larch_rpc::CallError;
 use larch_segment::{ChunkDirectory, Column, Columns, PageRef, ReadError};
-use larch_store::{Needles, Segments};
+use larch_store::{FetchedPages, Needles, Segments};
 use larch_types::{TenantId, Timestamp};
 
+use super::received::ReceivedPages;
 use crate::cpu::Cpu;
 use crate::rows::reads::Read;
 use crate::rows::statistics::ReadCounters;
@@ -18,6 +19,8 @@ use crate::rows::statistics::ReadCounters;
 /// Reader for one read of one tenant.
 pub(crate) struct Reader {
     segments: Segments,
+    /// Pages of segments that are not in the store.
+    pub(crate) received: Option<ReceivedPages>,
     tenant: TenantId,
     pub(crate) needles: Needles,
     pub(crate) direction: Direction,
@@ -47,7 +50,7 @@ impl Reader {
         let needles =
             Needles::new(&read.needles).map_err(|error| CallError::new(error.kind(), error.to_string()))?;
         let (direction, start, end) = (read.direction, read.start, read.end);
-        Ok(Self { segments, tenant, needles, direction, start, end, cpu, counters })
+        Ok(Self { segments, received: None, tenant, needles, direction, start, end, cpu, counters })
     }
 
     pub(crate) fn has_time(&self, nanos: i64) -> bool {
@@ -75,8 +78,14 @@ impl Reader {
         wanted: Vec<Vec<PageRef>>,
     ) -> Result<Vec<Pages>, CallError> {
         let ranges: Vec<Range<u64>> = wanted.iter().flatten().map(|page| page.range.clone()).collect();
-        let fetched = self.segments.pages(&self.tenant, segment, &ranges).await;
-        let fetched = fetched.map_err(|error| CallError::new(error.kind(), error.to_string()))?;
+        let received = |range: &Range<u64>| self.received.as_ref()?.get(segment.id, range.start);
+        let fetched = match ranges.iter().map(received).collect() {
+            Some(pages) => FetchedPages { pages, ..FetchedPages::default() },
+            None => {
+                let fetched = self.segments.pages(&self.tenant, segment, &ranges).await;
+                fetched.map_err(|error| CallError::new(error.kind(), error.to_string()))?
+            }
+        };
         add(&self.counters.pages, ranges.len() as u64);
         add(&self.counters.page_bytes, ranges.iter().map(|range| range.end - range.start).sum());
         add(&self.counters.pages_from_cache, fetched.from_cache);

@@ -197,7 +197,7 @@ impl Scan<'_> {
     async fn process(&self, works: Vec<ChunkWork>) -> Result<Vec<ChunkWork>, CallError> {
         let (mut thread, permit) = self.threads.take().await?;
         let (query, totals) = (Arc::clone(&self.query), Arc::clone(&self.chunk_totals));
-        let step = self.task.cpu.run(move |stop| {
+        let step = self.task.scan(works.iter().map(ChunkWork::raw_bytes).sum(), move |stop| {
             let incomplete = process_chunks(works, &query, &mut thread, &totals, || stop.is_set());
             (thread, incomplete)
         });

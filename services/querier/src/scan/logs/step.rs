@@ -77,6 +77,10 @@ impl ChunkWork {
         work
     }
 
+    pub(super) fn raw_bytes(&self) -> u64 {
+        self.chunk.place.directory.info().raw_bytes
+    }
+
     pub(super) fn segment(&self) -> SegmentId {
         self.chunk.place.entry.id
     }

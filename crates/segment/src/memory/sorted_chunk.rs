@@ -1,4 +1,4 @@
-//! Sealed chunk of an arena: sorted rows whose contents no longer change.
+//! Full chunk of an arena: sorted rows whose contents no longer change.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,12 +6,11 @@ use std::sync::Arc;
 use larch_types::Timestamp;
 
 use crate::memory::batch::{Batch, RowView};
-use crate::memory::column_pool::ColumnPool;
 use crate::page::stamps::RowStamp;
 use crate::reader::chunk::{Chunk, ChunkInfo};
 
 /// Batch sorted by stream, time and stamp, which can still be addressed in order of arrival.
-pub(crate) struct SealedChunk {
+pub(crate) struct SortedChunk {
     batch: Arc<Batch>,
     chunk: Arc<Chunk>,
     /// Sorted position of each row, by order of arrival. Chunks are small enough for 16 bits.
@@ -20,14 +19,14 @@ pub(crate) struct SealedChunk {
     stamp_overrides: BTreeMap<u16, RowStamp>,
 }
 
-impl SealedChunk {
-    pub(crate) fn new(unsorted: &Batch, pool: &ColumnPool) -> Self {
+impl SortedChunk {
+    pub(crate) fn new(unsorted: &Batch) -> Self {
         let order = sorted_order(unsorted);
         let mut places = vec![0_u16; order.len()].into_boxed_slice();
         for (place, row) in order.iter().enumerate() {
             places[*row as usize] = place as u16;
         }
-        let batch = Arc::new(unsorted.permuted(&order, pool));
+        let batch = Arc::new(unsorted.permuted(&order));
         let chunk = Arc::new(chunk_of(&batch));
         Self { batch, chunk, places, stamp_overrides: BTreeMap::new() }
     }
@@ -55,13 +54,13 @@ impl SealedChunk {
 
     /// Writes all changed stamps into the batch and restores the sort order. Changed stamps come in large
     /// numbers, so this is done once, before the chunk is read.
-    pub(crate) fn apply_stamp_overrides(&mut self, pool: &ColumnPool) -> &Self {
+    pub(crate) fn apply_stamp_overrides(&mut self) -> &Self {
         if !self.stamp_overrides.is_empty() {
             let mut batch = Batch::clone(&self.batch);
             for (place, stamp) in &self.stamp_overrides {
                 batch.set_stamp(usize::from(*place), *stamp);
             }
-            let mut sorted = Self::new(&batch, pool);
+            let mut sorted = Self::new(&batch);
             for place in &mut self.places {
                 *place = sorted.places[usize::from(*place)];
             }
@@ -89,11 +88,7 @@ fn sorted_order(batch: &Batch) -> Vec<u32> {
 
 /// Makes a batch readable as a chunk. It must not be empty.
 pub(crate) fn chunk_of(batch: &Arc<Batch>) -> Chunk {
-    let (mut first, mut last) = (i64::MAX, i64::MIN);
-    for time in batch.times() {
-        first = first.min(*time);
-        last = last.max(*time);
-    }
+    let (first, last) = batch.time_range(0..batch.len());
     let rows = batch.len();
     let info = ChunkInfo {
         rows,

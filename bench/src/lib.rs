@@ -1,1 +1,0 @@
-//! The benchmark: loads a running server and times its answers.

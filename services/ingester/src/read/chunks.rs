@@ -1,0 +1,75 @@
+//! Sends encoded chunks instead of rows, so that the querier reads recent rows as fast as stored ones.
+
+use futures_util::stream::{StreamExt, iter};
+use larch_proto::{ChunkBatch, PlannedSegment, ReadBatch, ReadRequest};
+use larch_rpc::{CallError, CallStream};
+use larch_segment::{Columns, FORMAT_VERSION, OrdinalSet};
+use larch_store::Overlap;
+use larch_types::TenantId;
+
+use super::MESSAGE_BYTES;
+use crate::selection::VisibleSelection;
+use crate::source::{LocalSegment, Source};
+
+/// Takes the sources that can be sent as chunks. The caller must send the rows of the others.
+pub(super) async fn take(
+    tenant: &TenantId,
+    sources: &mut Vec<Source>,
+    request: &ReadRequest,
+    selection: &VisibleSelection,
+) -> Result<CallStream<ReadBatch>, CallError> {
+    let offer = request.chunks.filter(|offer| offer.format_version >= u32::from(FORMAT_VERSION));
+    let mut room = offer.map_or(0, |offer| offer.max_bytes);
+    let mut messages = Vec::new();
+    for source in std::mem::take(sources) {
+        if room > 0
+            && let Some(local) = source.visible_segment(selection)
+        {
+            let plans = plan(tenant, local, request, selection).await?;
+            let bytes = plans.iter().flat_map(PlannedSegment::pages).map(|page| u64::from(page.bytes)).sum();
+            if let Some(left) = room.checked_sub(bytes) {
+                room = left;
+                messages.extend(plans.into_iter().map(|plan| (local.clone(), plan)));
+                continue;
+            }
+        }
+        sources.push(source);
+    }
+    Ok(iter(messages).then(|(local, plan)| add_pages(local, plan)).boxed())
+}
+
+/// Plans the chunks that may have matching rows, with one plan for each message.
+async fn plan(
+    tenant: &TenantId,
+    local: &LocalSegment,
+    request: &ReadRequest,
+    selection: &VisibleSelection,
+) -> Result<Vec<PlannedSegment>, CallError> {
+    let possible = local.possible_chunks(&request.needles).await?;
+    let segment = local.segment();
+    let streams = selection.streams(segment.index()).map_err(|error| local.unreadable(error))?;
+    let overlap = Overlap::new(segment, &streams, (selection.start, selection.end));
+    let overlap = overlap.map_err(|error| local.unreadable(error))?;
+    let mut chunks =
+        overlap.chunks().map(|(chunk, _)| chunk).filter(|chunk| possible.contains(*chunk)).peekable();
+    let mut plans = Vec::new();
+    while chunks.peek().is_some() {
+        let (mut group, mut bytes) = (OrdinalSet::none(possible.count()), 0);
+        while let Some(chunk) = chunks.next_if(|_| bytes < MESSAGE_BYTES as u64) {
+            group.insert(chunk);
+            bytes += segment
+                .pages(chunk, Columns::ALL)
+                .iter()
+                .map(|page| page.range.end - page.range.start)
+                .sum::<u64>();
+        }
+        plans.extend(overlap.plan(tenant, &local.entry(), &group).map_err(|error| local.unreadable(error))?);
+    }
+    Ok(plans)
+}
+
+async fn add_pages(local: LocalSegment, plan: PlannedSegment) -> Result<ReadBatch, CallError> {
+    let ranges = plan.pages().map(|page| page.offset..page.offset + u64::from(page.bytes)).collect();
+    let pages = local.read(ranges).await?;
+    Ok(ReadBatch::Chunks(Box::new(ChunkBatch { plan, pages })))
+}
