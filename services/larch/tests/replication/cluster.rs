@@ -6,13 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::select;
+use larch_launch::Role;
 use larch_membership::{Member, MemberState, Members, ServiceKind};
 use larch_ring::Roster;
 use larch_runtime::{OrderedWatch, Scope};
 use larch_store::{Catalog, NodeRegistry};
 use larch_telemetry::Registry;
 use larch_testkit::sim::World;
-use larch_types::{Address, Monotonic};
+use larch_types::{Address, ByteSize, Monotonic};
 
 use crate::client::{Client, post};
 use crate::machine::{Machine, Options};
@@ -34,16 +35,8 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Starts one ingester for each entry of `zones`, and two gateways.
     pub(crate) async fn start(world: World, zones: &[&'static str], options: Options) -> Self {
-        let roles = || {
-            vec![
-                larch_index_gateway::role(),
-                larch_distributor::role(),
-                larch_query_frontend::role(),
-                larch_querier::role(),
-            ]
-        };
         let gateways =
-            vec![Machine::new(&world, "gateway-0", "", roles), Machine::new(&world, "gateway-1", "", roles)];
+            ["gateway-0", "gateway-1"].map(|name| Machine::new(&world, name, "", gateway_roles)).into();
         let (client, running, gossip) = Default::default();
         let mut cluster = Self { world, options, ingesters: Vec::new(), gateways, client, running, gossip };
         for zone in zones {
@@ -60,9 +53,7 @@ impl Cluster {
     /// Adds a machine for an ingester without starting it.
     pub(crate) fn add_machine(&mut self, zone: &'static str) -> usize {
         let number = self.ingesters.len();
-        self.ingesters.push(Machine::new(&self.world, &format!("ingester-{number}"), zone, || {
-            vec![larch_ingester::role()]
-        }));
+        self.ingesters.push(Machine::new(&self.world, &format!("ingester-{number}"), zone, ingester_roles));
         number
     }
 
@@ -96,7 +87,13 @@ impl Cluster {
     /// The new process knows nothing about the cluster.
     pub(crate) async fn restart_gateway(&mut self, number: usize) {
         self.gateways[number].kill().await;
-        self.gateways[number].start(&self.world, self.options).await;
+        // Only the second gateway splits queries and caches results.
+        let options = if number == 0 {
+            Options { piece_bytes: Options::default().piece_bytes, ..self.options }
+        } else {
+            self.options
+        };
+        self.gateways[number].start(&self.world, options).await;
         let frame = self.gateways[number].process().frame.clone();
         self.start_gossip(frame.here, frame.members);
     }
@@ -165,7 +162,12 @@ impl Cluster {
         self.stop_gossip(&here);
         self.running.modify(|running| drop(running.insert(here.clone(), members.clone())));
         let scope = self.gossip.entry(here.clone()).or_default().clone();
-        let task = gossip(self.world.clone(), here, members, Arc::clone(&self.running));
+        let task = self.world.net.pause(&here).run(gossip(
+            self.world.clone(),
+            here,
+            members,
+            Arc::clone(&self.running),
+        ));
         scope.clone().spawn("gossip", async move {
             scope.until_cancelled(task).await;
         });
@@ -175,6 +177,24 @@ impl Cluster {
         self.running.modify(|running| drop(running.remove(here)));
         self.gossip.remove(here).inspect(|scope| scope.cancel());
     }
+}
+
+fn ingester_roles(options: Options) -> Vec<Box<dyn Role>> {
+    let mut config = larch_ingester::Config::default();
+    config.ingester.sealing.min_size = ByteSize::bytes(options.seal_bytes);
+    vec![larch_ingester::with_config(config)]
+}
+
+fn gateway_roles(options: Options) -> Vec<Box<dyn Role>> {
+    let mut config = larch_query_frontend::Config::default();
+    config.query_range.cache_results = options.piece_bytes < Options::default().piece_bytes;
+    config.query_range.cache_instant_metric_results = config.query_range.cache_results;
+    vec![
+        larch_index_gateway::role(),
+        larch_distributor::role(),
+        larch_query_frontend::with_config(config),
+        larch_querier::role(),
+    ]
 }
 
 /// Shows a process the ingesters that can reach it, up to two seconds late. Gateways do not see each other, so each
@@ -195,7 +215,7 @@ async fn gossip(
         }
         let now = world.env.clock.monotonic();
         for (address, other) in changes.borrow_and_update().iter() {
-            if *address != here && !world.net.is_cut(address, &here) {
+            if *address != here && !world.net.is_cut(address, &here) && !world.net.pause(address).is_on() {
                 heard.insert(address.clone(), (now, other.own()));
             }
         }

@@ -6,15 +6,18 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use larch_proto::StateResponse;
 use larch_ring::{NodeState, Roster};
 use larch_rpc::{CallContext, Transport};
 use larch_runtime::Scope;
 use larch_testkit::sim::{Trace, World, run, run_into};
-use larch_types::{Address, NodeId, Span};
+use larch_types::{Address, Monotonic, NodeId, Span};
 use tracing::info;
 
-use crate::client::{TENANTS, post, push_expired};
+use crate::bucket::TenantObjects;
+use crate::client::{SEARCHES, TENANTS, TOTALS, post, push_expired};
 use crate::cluster::Cluster;
+use crate::inspector::Inspector;
 use crate::machine::{Machine, Options};
 use crate::schedules::PrintOnPanic;
 
@@ -28,10 +31,19 @@ const HISTORIES: u64 = 200;
 /// One in this many histories has pauses of hours, and ends with a full compaction.
 const LONG_EVERY: u64 = 50;
 
+/// Budgets for the few rows of a history: requests to the store, including retries, and the
+/// memory of an ingester's rows in addition to eight times their bytes.
+const REQUEST_BURST: u64 = 1000;
+const MAX_REQUESTS_PER_SECOND: u64 = 20;
+const MEMORY_BYTES: u64 = 256 << 10;
+
 struct History {
     cluster: Cluster,
     /// Runs the requests of clients.
     clients: Scope,
+    inspector: Inspector,
+    /// Runs the inspector.
+    inspections: Scope,
     totals: Arc<Totals>,
     /// The last machine whose disk was destroyed, and its id at that time.
     destroyed: Option<(usize, NodeId)>,
@@ -42,9 +54,31 @@ struct History {
 struct Totals {
     succeeded: AtomicU64,
     failed: AtomicU64,
+    inspections: AtomicU64,
+    seals: AtomicU64,
 }
 
 impl History {
+    async fn begin(world: World, is_long: bool, totals: Arc<Totals>) -> Self {
+        let random = Arc::clone(&world.env.random);
+        let options = Options {
+            shard_size: random.below(6) as u32,
+            stream_burst: 10 << 20,
+            seal_bytes: random.below(16),
+            piece_bytes: if is_long { 100_000 } else { 40 },
+            ..Options::default()
+        };
+        let mut cluster = Cluster::start(world, &ZONES, options).await;
+        cluster.client.has_ties = random.below(3) > 0;
+        if is_long {
+            cluster.client.add_large_row(&random);
+        }
+        let (inspector, inspections) =
+            (Inspector::new(&cluster.world, &cluster.client, &cluster.ingesters), Scope::default());
+        inspections.spawn("inspector", inspector.clone().run());
+        Self { cluster, clients: Scope::default(), inspector, inspections, totals, destroyed: None, is_long }
+    }
+
     fn below(&self, bound: u64) -> u64 {
         self.cluster.world.env.random.below(bound)
     }
@@ -55,12 +89,14 @@ impl History {
 
     async fn step(&mut self) {
         self.start_request();
-        let (fault, ingester) = (self.below(24), self.below(ZONES.len() as u64) as usize);
+        let (fault, ingester) = (self.below(26), self.below(ZONES.len() as u64) as usize);
         info!(fault, ingester, "step");
         // Faults often hit a request or an upload halfway.
         let pause = self.pick(&[0, 3, 10, 200, 5000, 20_000]);
         self.cluster.world.env.sleep(Duration::from_micros(self.below(pause * 1000 + 1))).await;
-        let runs = self.cluster.ingesters[ingester].process.is_some();
+        self.check();
+        let machine = &self.cluster.ingesters[ingester];
+        let runs = machine.process.is_some() && !machine.pause.is_on();
         match fault {
             0 | 1 => self.cluster.kill(ingester).await,
             2 => self.cluster.stop(ingester).await,
@@ -76,34 +112,75 @@ impl History {
             12 => self.harm_machine(ingester),
             13 => self.cluster.restart_gateway(ingester % 2).await,
             14 if self.is_long => self.run_compactors(self.below(3 * 3600)).await,
-            14 => self.run_compactors(600 + self.below(120)).await,
+            14 => self.run_compactors(self.below(90)).await,
             15..=17 => self.heal().await,
             18 => self.delete().await,
+            19 if runs => machine.pause.begin(),
+            20 => self.suspend_any().await,
             _ => self.start_request(),
         }
     }
 
+    /// Fails if the inspector has found something, or if the cluster exceeds a budget.
+    fn check(&self) {
+        assert_eq!(self.inspections.failed().now_or_never(), None);
+        let World { env, fuse, .. } = &self.cluster.world;
+        let seconds = env.clock.monotonic().since(Monotonic::from_start(Duration::ZERO)).as_secs();
+        let requests = fuse.calls();
+        assert!(
+            requests <= REQUEST_BURST + MAX_REQUESTS_PER_SECOND * seconds,
+            " {requests} requests in {seconds} s"
+        );
+        let memory = self
+            .cluster
+            .running_ingesters()
+            .nth(self.below(ZONES.len() as u64) as usize)
+            .map_or(0.0, |machine| machine.metric("larch_ingester_memory_bytes")) as u64;
+        assert!(memory <= MEMORY_BYTES + 8 * self.cluster.client.pushed_bytes(), "rows take {memory} bytes");
+    }
+
+    async fn state(&self, machine: &Machine) -> StateResponse {
+        let ingester = self.cluster.world.net.services().ingester(&machine.address);
+        ingester.state(CallContext::background(1, Duration::from_secs(1))).await.expect("a running ingester")
+    }
+
+    /// Suspends a process in the middle of its work, while the others go on.
+    async fn suspend_any(&self) {
+        let machines: Vec<&Machine> =
+            self.cluster.running_ingesters().chain(&self.cluster.gateways).collect();
+        let (pause, seconds) =
+            (&self.pick(&machines).pause, self.pick(&[5, 90, if self.is_long { 3 * 3600 } else { 700 }]));
+        pause.begin();
+        self.start_request();
+        self.cluster.sleep(seconds).await;
+        self.start_request();
+        pause.end();
+    }
+
     fn start_request(&self) {
         let (client, totals) = (self.cluster.client.clone(), Arc::clone(&self.totals));
-        let gateway = self.cluster.gateway(self.pick(&[0, 1])).clone();
-        let (kind, tenant, rows) = (self.below(9), self.pick(&[0, 0, 1]), 1 + self.below(4));
-        self.clients.spawn("client", async move {
+        let machine = &self.cluster.gateways[self.pick(&[0, 1])];
+        let (gateway, inspector) = (machine.process().http.clone(), self.inspector.clone());
+        let (search, total) = (self.below(SEARCHES.len() as u64) as usize, self.pick(&TOTALS));
+        let (kind, tenant, rows) = (self.below(10), self.pick(&[0, 0, 1]), 1 + self.below(4));
+        let request = async move {
             let succeeded = match kind {
                 0..=3 => client.push(&gateway, tenant, rows).await,
                 4 => client.repeat(&gateway, tenant, rows).await,
-                5 | 6 => client.query(&gateway, tenant).await.is_ok(),
+                5 | 6 => client.query(&gateway, tenant, search).await.is_ok(),
                 7 => push_expired(&gateway, tenant).await,
-                _ => client.count(&gateway, tenant).await.is_ok(),
+                _ => client.total(&gateway, tenant, total).await.is_ok(),
             };
             info!(kind, tenant, rows, succeeded, "request");
             if succeeded { &totals.succeeded } else { &totals.failed }.fetch_add(1, Ordering::Relaxed);
-        });
+            drop(inspector.inspect());
+        };
+        self.clients.spawn("client", machine.pause.clone().run(request));
     }
 
     /// Starts a compactor that knows all running readers.
-    async fn start_compactor(&self) -> Machine {
-        let mut compactor =
-            Machine::new(&self.cluster.world, "compactor", "", || vec![larch_compactor::role()]);
+    async fn start_compactor(&self, name: &str) -> Machine {
+        let mut compactor = Machine::new(&self.cluster.world, name, "", |_| vec![larch_compactor::role()]);
         compactor.start(&self.cluster.world, self.cluster.options).await;
         let readers =
             self.cluster.ingesters.iter().chain(&self.cluster.gateways).flat_map(|machine| &machine.process);
@@ -117,8 +194,21 @@ impl History {
 
     /// Lets time pass while two compactors race.
     async fn run_compactors(&self, seconds: u64) {
-        let compactors = [self.start_compactor().await, self.start_compactor().await];
+        let compactors = [self.start_compactor("compactor").await, self.start_compactor("rival").await];
+        let World { env, store, .. } = &self.cluster.world;
+        // The rival is suspended after one of the first writes of a round, and continues at the end.
+        self.cluster.sleep(595).await;
+        let version = store.version() + self.below(6);
+        for _ in 0..3000 {
+            if store.version() > version {
+                break;
+            }
+            env.sleep(Duration::from_millis(20)).await;
+        }
+        compactors[1].pause.begin();
         self.cluster.sleep(seconds).await;
+        compactors[1].pause.end();
+        self.cluster.sleep(self.below(5)).await;
         for mut compactor in compactors {
             compactor.kill().await;
         }
@@ -126,7 +216,7 @@ impl History {
 
     async fn delete(&self) {
         if self.below(4) == 0 {
-            let mut compactor = self.start_compactor().await;
+            let mut compactor = self.start_compactor("compactor").await;
             self.cluster.client.delete(&compactor.process().http, 0, self.below(10)).await;
             compactor.kill().await;
         }
@@ -150,10 +240,11 @@ impl History {
         }
         self.destroyed = Some((ingester, node));
         self.cluster.kill(ingester).await;
-        match self.pick(&[None, None, Some(0), Some(1)]) {
-            None => self.cluster.ingesters[ingester].replace_disks(),
-            Some(disk) => self.cluster.ingesters[ingester].damage_log(disk),
-        }
+        let damaged = self.pick(&[None, None, Some(0), Some(1)]);
+        self.inspector.destroy(ingester, &mut self.cluster.ingesters[ingester], |machine| match damaged {
+            None => machine.replace_disks(&self.cluster.world),
+            Some(disk) => machine.damage_log(disk),
+        });
     }
 
     /// Whether the cluster can lose another disk. A restart costs a node its id as long as a damaged file is left.
@@ -223,6 +314,7 @@ impl History {
         store.repeat_puts(0, Duration::ZERO);
         store.set_latency(Duration::from_millis(10));
         for ingester in 0..ZONES.len() {
+            self.cluster.ingesters[ingester].pause.end();
             self.cluster.ingesters[ingester].repair_disks();
             self.cluster.boot(ingester).await;
         }
@@ -250,6 +342,9 @@ impl History {
             assert!(minute < 30, "the ring does not heal: {roster:#?}");
         }
         self.cluster.sleep(15).await;
+        self.totals
+            .seals
+            .fetch_add(self.cluster.metric("larch_ingester_seals_total") as u64, Ordering::Relaxed);
         let zone = self.pick(&ZONES);
         for ingester in (0..ZONES.len()).filter(|ingester| ZONES[*ingester] == zone) {
             self.cluster.kill(ingester).await;
@@ -258,56 +353,93 @@ impl History {
         self.query_all().await;
     }
 
-    /// Returns the number of rows.
-    async fn query_all(&self) -> u64 {
-        let mut total = 0;
-        for tenant in 0..TENANTS.len() {
-            let (client, gateway) = (&self.cluster.client, self.cluster.gateway(self.pick(&[0, 1])));
-            let rows = client.query(gateway, tenant).await.expect("the query succeeds");
-            assert_eq!(client.count(gateway, tenant).await, Ok(rows));
-            total += rows;
+    /// After a flush, all rows must reach the store in bounded time, and queries must still agree.
+    async fn drain(&mut self) {
+        self.heal().await;
+        self.cluster.wait_until_ready().await;
+        self.cluster.flush().await;
+        self.cluster.sleep(90).await;
+        for machine in &self.cluster.ingesters {
+            assert_eq!(self.state(machine).await.uploads_waiting, 0, "{}", machine.address);
         }
-        total
+        for (tenant, objects) in self.inspector.inspect().tenants.iter().enumerate() {
+            assert!(
+                self.cluster.client.durable_rows(tenant).is_subset(&objects.live),
+                "rows are not uploaded"
+            );
+        }
+        self.query_all().await;
+    }
+
+    /// Compares log queries and totals of both gateways. Returns the number of rows.
+    async fn query_all(&self) -> u64 {
+        let (client, mut count) = (&self.cluster.client, 0);
+        for tenant in 0..TENANTS.len() {
+            let query = async |gateway| {
+                let search = self.below(SEARCHES.len() as u64) as usize;
+                client.query(self.cluster.gateway(gateway), tenant, search).await.expect("the query succeeds")
+            };
+            let (before, mut sums) = (query(0).await, Vec::new());
+            // The second answer of the second gateway may come from its cache.
+            let (one, other) = (self.pick(&TOTALS), self.pick(&TOTALS));
+            for (gateway, total) in [(0, one), (1, other), (1, other)] {
+                let sum = client.total(self.cluster.gateway(gateway), tenant, total).await;
+                sums.push((total, sum.expect("the query succeeds")));
+            }
+            // The answers can differ in rows of failed pushes, which a backup adopts at any time.
+            let after = query(1).await;
+            for (total, sum) in sums {
+                let expected = client.sum(total, before.intersection(&after).copied())
+                    ..=client.sum(total, before.union(&after).copied());
+                assert!(expected.contains(&sum), "{total:?} is {sum}, not {expected:?}");
+            }
+            count += after.len() as u64;
+        }
+        count
     }
 
     /// All ingesters leave. After compaction, the store alone has each row once.
     async fn compact(&mut self) {
-        self.heal().await;
-        self.cluster.wait_until_ready().await;
         for ingester in 0..ZONES.len() {
             self.cluster.leave(ingester).await;
         }
         self.cluster.end().await;
-        let mut compactor = self.start_compactor().await;
+        let mut compactor = self.start_compactor("compactor").await;
         self.cluster.sleep(7 * 86_400).await;
         compactor.kill().await;
-        self.cluster.ingesters[0].replace_disks();
+        self.cluster.ingesters[0].replace_disks(&self.cluster.world);
         self.cluster.boot(0).await;
         self.cluster.restart_gateway(0).await;
         self.cluster.restart_gateway(1).await;
         self.cluster.wait_until_ready().await;
         assert_eq!(self.query_all().await, self.cluster.stored_rows().await);
+        self.inspector.inspect().tenants.iter().for_each(TenantObjects::assert_tidy);
+    }
+
+    async fn end(mut self) {
+        self.check();
+        self.totals.inspections.fetch_add(self.inspector.inspect().inspections, Ordering::Relaxed);
+        self.cluster.end().await;
     }
 }
 
 async fn history(world: World, seed: u64, totals: Arc<Totals>) {
-    let options = Options { replication_factor: 3, shard_size: world.env.random.below(6) as u32 };
-    let cluster = Cluster::start(world, &ZONES, options).await;
     let is_long = seed.is_multiple_of(LONG_EVERY);
-    let mut history = History { cluster, clients: Scope::default(), totals, destroyed: None, is_long };
+    let mut history = History::begin(world, is_long, totals).await;
     history.cluster.world.store.lag_new_objects(Duration::from_mins(history.pick(&[0, 2, 20])));
     for _ in 0..STEPS {
         history.step().await;
     }
     history.recover().await;
+    history.drain().await;
     if is_long {
         history.compact().await;
     }
-    history.cluster.end().await;
+    history.end().await;
 }
 
 #[expect(clippy::disallowed_methods, reason = "the environment chooses the seeds")]
-fn number_of(variable: &str) -> Option<u64> {
+pub(crate) fn number_of(variable: &str) -> Option<u64> {
     std::env::var(variable).ok()?.parse().ok()
 }
 
@@ -321,7 +453,9 @@ fn no_history_loses_a_row() {
     let seeds = number_of("LARCH_SOAK_HISTORIES").unwrap_or(HISTORIES);
     let next = AtomicU64::new(0);
     let fails = |seed: &u64| {
-        std::panic::catch_unwind(|| run(*seed, |world| history(world, *seed, Arc::clone(&totals)))).is_err()
+        std::panic::catch_unwind(|| run(*seed, |world| history(world, *seed, Arc::clone(&totals))))
+            .inspect_err(|_| println!("seed {seed} fails"))
+            .is_err()
     };
     let work = || {
         let seeds =
@@ -338,6 +472,7 @@ fn no_history_loses_a_row() {
     println!("{seeds} histories: {totals:?}");
     let [succeeded, failed] = [&totals.succeeded, &totals.failed].map(|count| count.load(Ordering::Relaxed));
     assert!(succeeded > failed && failed > 0, "too many faults or too few: {totals:?}");
+    assert!(totals.seals.load(Ordering::Relaxed) > seeds, "too few seals: {totals:?}");
 }
 
 #[test]
@@ -347,5 +482,29 @@ fn a_seed_replays_its_history() {
             [(); 2].map(|()| run(seed, |world| history(world, seed, Arc::default())).1.lines());
         assert_eq!(first.iter().zip(&second).find(|(first, second)| first != second), None);
         assert_eq!(first.len(), second.len());
+    }
+}
+
+/// Ingesters lose power while they flush, upload and settle.
+#[test]
+fn a_hundred_crashes_in_a_row_leave_few_segments() {
+    for seed in 0..number_of("LARCH_SOAK_HISTORIES").map_or(1, |count| count / 500) {
+        run(seed, async |world: World| {
+            let mut history = History::begin(world, true, Arc::default()).await;
+            assert!(history.cluster.client.push(history.cluster.gateway(0), 0, 24).await);
+            for _ in 0..100 {
+                let ingester = history.below(ZONES.len() as u64) as usize;
+                post(&history.cluster.ingesters[ingester], "/flush").await;
+                history.cluster.world.env.sleep(Duration::from_micros(history.below(20_000))).await;
+                history.cluster.kill(ingester).await;
+                history.cluster.boot(ingester).await;
+            }
+            history.drain().await;
+            // The rows lie in two days.
+            let segments = history.inspector.inspect().tenants[0].live_segments();
+            assert!(segments <= 2 * ZONES.len(), "seed {seed}: {segments} segments");
+            history.compact().await;
+            history.end().await;
+        });
     }
 }

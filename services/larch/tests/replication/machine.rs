@@ -8,21 +8,38 @@ use larch_api::Tenancy;
 use larch_launch::{Frame, Role, SharedSettings, TenantLimits};
 use larch_limits::LimitsSettings;
 use larch_membership::{Members, ProcessInfo, ServiceKind};
-use larch_runtime::{Env, Module, Scope, StopPhase};
+use larch_runtime::{Env, Module, Pause, Scope, StopPhase};
 use larch_store::{Backing, Catalog, Deletes, Segments, Store, StoreOptions};
 use larch_telemetry::{Format, Registry};
 use larch_testkit::sim::{SimClock, SimDir, World};
 use larch_types::{Address, ByteSize, NodeId, Span};
 use larch_wal::{Dir, FileName, read_copy};
 
-/// A longer line exceeds the rate limit of its stream.
-pub(crate) const STREAM_BURST: usize = 10_000;
+use crate::disks::names;
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Options {
     pub(crate) replication_factor: u32,
     /// Primaries per tenant.
     pub(crate) shard_size: u32,
+    /// A longer line exceeds the rate limit of its stream.
+    pub(crate) stream_burst: u64,
+    /// Rows are sealed from this size on.
+    pub(crate) seal_bytes: u64,
+    /// Queries are split into pieces of this size.
+    pub(crate) piece_bytes: u64,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self {
+            replication_factor: 3,
+            shard_size: 9,
+            stream_burst: 10_000,
+            seal_bytes: 1,
+            piece_bytes: 1 << 30,
+        }
+    }
 }
 
 pub(crate) struct Machine {
@@ -32,7 +49,9 @@ pub(crate) struct Machine {
     /// The directories of the main log and of the backup log.
     pub(crate) disks: [SimDir; 2],
     pub(crate) process: Option<Process>,
-    roles: fn() -> Vec<Box<dyn Role>>,
+    /// Suspends the process.
+    pub(crate) pause: Pause,
+    roles: fn(Options) -> Vec<Box<dyn Role>>,
     env: Env,
 }
 
@@ -48,18 +67,27 @@ impl Machine {
         world: &World,
         name: &str,
         zone: &'static str,
-        roles: fn() -> Vec<Box<dyn Role>>,
+        roles: fn(Options) -> Vec<Box<dyn Role>>,
     ) -> Self {
         let (env, clock) = world.another_machine();
         clock.step(world.env.clock.now().since(env.clock.now()));
         let address = format!("{name}:1").parse().expect("an address");
-        Self { address, zone, clock, disks: empty_disks(&env), process: None, roles, env }
+        Self {
+            pause: world.net.pause(&address),
+            address,
+            zone,
+            clock,
+            disks: empty_disks(world),
+            process: None,
+            roles,
+            env,
+        }
     }
 
     pub(crate) async fn start(&mut self, world: &World, options: Options) {
-        let (frame, scope) = (self.frame(world, options), Scope::default());
+        let (frame, scope) = (self.frame(world, options), Scope::with_pause(self.pause.clone()));
         let (mut http, mut modules) = (Router::new(), Vec::new());
-        for role in (self.roles)() {
+        for role in (self.roles)(options) {
             let service = role.build(&frame).expect("a role");
             http = http.merge(service.http).merge(service.http_self_bounded);
             modules.extend(service.modules);
@@ -81,6 +109,7 @@ impl Machine {
             disk.set_read_only(true);
         }
         drop(process.scope.close(Duration::ZERO).await);
+        self.pause.end();
         // Aborted tasks end meanwhile.
         self.env.sleep(Duration::from_millis(1)).await;
         self.repair_disks();
@@ -88,6 +117,7 @@ impl Machine {
 
     /// Stops as after SIGTERM.
     pub(crate) async fn stop(&mut self) {
+        self.pause.end();
         for phase in StopPhase::ALL {
             for module in self.process.iter().flat_map(|process| &process.modules).rev() {
                 drop(tokio::time::timeout(Duration::from_mins(3), module.stop(phase)).await);
@@ -104,8 +134,8 @@ impl Machine {
         }
     }
 
-    pub(crate) fn replace_disks(&mut self) {
-        self.disks = empty_disks(&self.env);
+    pub(crate) fn replace_disks(&mut self, world: &World) {
+        self.disks = empty_disks(world);
     }
 
     /// Damages the first record in each file of a log. A file's only record is spared, because damage in the last
@@ -114,7 +144,7 @@ impl Machine {
         /// After the headers of the file and of the record.
         const OFFSET: u64 = 90;
         let disk = &self.disks[disk];
-        for name in &log_files(disk) {
+        for name in &names(disk, ".wal") {
             let mut records = 0;
             if read_copy(disk, name, |_, _| records += 1).is_ok() && records > 1 {
                 disk.damage(name, OFFSET);
@@ -125,7 +155,9 @@ impl Machine {
     pub(crate) fn has_damaged_log(&self) -> bool {
         let is_damaged =
             |disk, name: &FileName| read_copy(disk, name, |_, _| {}).is_ok_and(|stats| stats.corruptions > 0);
-        self.disks.iter().any(|disk| log_files(disk).iter().any(|name| is_damaged(disk as &dyn Dir, name)))
+        self.disks
+            .iter()
+            .any(|disk| names(disk, ".wal").iter().any(|name| is_damaged(disk as &dyn Dir, name)))
     }
 
     pub(crate) fn process(&self) -> &Process {
@@ -133,9 +165,11 @@ impl Machine {
     }
 
     pub(crate) fn is_ready(&self) -> bool {
-        self.process
-            .as_ref()
-            .is_some_and(|process| process.modules.iter().all(|module| module.unready().is_none()))
+        !self.pause.is_on()
+            && self
+                .process
+                .as_ref()
+                .is_some_and(|process| process.modules.iter().all(|module| module.unready().is_none()))
     }
 
     /// The id of its ingester.
@@ -167,7 +201,11 @@ impl Machine {
         settings.common.ring.zone_awareness_enabled = true;
         let limits = LimitsSettings {
             ingestion_tenant_shard_size: options.shard_size,
-            per_stream_rate_limit_burst: ByteSize::bytes(STREAM_BURST as u64),
+            per_stream_rate_limit_burst: ByteSize::bytes(options.stream_burst),
+            max_line_size: ByteSize::mib(1),
+            tsdb_max_bytes_per_shard: ByteSize::bytes(options.piece_bytes),
+            split_queries_by_interval: Span::from_mins(5),
+            split_instant_metric_queries_by_interval: Span::from_mins(5),
             reject_old_samples: false,
             retention_period: Span::from_days(30),
             retention_stream: serde_json::from_value(
@@ -205,10 +243,6 @@ impl Machine {
     }
 }
 
-fn log_files(disk: &SimDir) -> Vec<FileName> {
-    disk.list().expect("a list").into_iter().filter(|name| name.as_str().ends_with(".wal")).collect()
-}
-
-fn empty_disks(env: &Env) -> [SimDir; 2] {
-    [(); 2].map(|()| SimDir::new(env.random.next_u64()))
+fn empty_disks(world: &World) -> [SimDir; 2] {
+    [(); 2].map(|()| SimDir::new(world.env.random.next_u64()).watched_by(&world.changes))
 }

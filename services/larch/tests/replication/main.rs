@@ -1,12 +1,17 @@
 //! Replication in the simulator: ingesters in three zones, and gateways that each run a distributor, a query-frontend, a
 //! querier and a planner. Clients use the HTTP API.
 //!
-//! `schedules` has one test for each known way to lose a row. `histories` looks for unknown ones.
+//! `schedules` has one test for each known way to lose a row. `histories` looks for unknown ones, while the `inspector`
+//! watches the disks and the store.
 
 #![allow(clippy::expect_used, reason = "a test that cannot go on says so by panicking")]
 
+mod bucket;
+mod budgets;
 mod client;
 mod cluster;
+mod disks;
 mod histories;
+mod inspector;
 mod machine;
 mod schedules;

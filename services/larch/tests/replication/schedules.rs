@@ -9,9 +9,9 @@ use axum::Router;
 use larch_ring::NodeState;
 use larch_testkit::sim::{Trace, World, run_into};
 
-use crate::client::{STREAMS, post, push_lines};
+use crate::client::{STREAMS, TOTALS, post, push_lines};
 use crate::cluster::Cluster;
-use crate::machine::{Options, STREAM_BURST};
+use crate::machine::Options;
 
 /// The first ingesters of the zones a, b and c.
 const P: usize = 0;
@@ -32,7 +32,7 @@ const ADOPTED: &str = "larch_ingester_adopted_rows_total";
 const UNSETTLED: &str = "larch_ingester_unsettled_bytes";
 
 fn schedule(zones: &[&'static str], steps: impl AsyncFn(&mut Cluster)) {
-    schedule_with(Options { replication_factor: 3, shard_size: 9 }, zones, steps);
+    schedule_with(Options::default(), zones, steps);
 }
 
 fn schedule_with(options: Options, zones: &[&'static str], steps: impl AsyncFn(&mut Cluster)) {
@@ -75,12 +75,12 @@ impl Cluster {
 
     /// The query may fail, but must not miss a row.
     async fn try_read(&self) -> Result<u64, String> {
-        self.client.query(self.gateway(READER), 0).await
+        self.client.query(self.gateway(READER), 0, 0).await.map(|rows| rows.len() as u64)
     }
 
     async fn read(&self) {
         let rows = self.try_read().await.expect("the query succeeds");
-        assert_eq!(self.client.count(self.gateway(READER), 0).await, Ok(rows));
+        assert_eq!(self.client.total(self.gateway(READER), 0, TOTALS[0]).await, Ok(rows));
     }
 
     /// Pushes rows that this ingester never gets.
@@ -126,7 +126,7 @@ fn a_healthy_cluster_stores_each_row_once() {
 
 #[test]
 fn a_small_tenant_has_one_primary() {
-    schedule_with(Options { replication_factor: 3, shard_size: 0 }, FIVE, async |cluster| {
+    schedule_with(Options { shard_size: 0, ..Options::default() }, FIVE, async |cluster| {
         cluster.write().await;
         cluster.sleep(10).await;
         let count = |name| cluster.ingesters.iter().filter(|machine| machine.metric(name) > 0.0).count();
@@ -321,7 +321,7 @@ fn only_the_reader_misses_a_primary() {
 #[test]
 fn a_volume_returns_after_its_node_is_gone() {
     for replication_factor in [1, 3] {
-        schedule_with(Options { replication_factor, shard_size: 9 }, THREE, async |cluster| {
+        schedule_with(Options { replication_factor, ..Options::default() }, THREE, async |cluster| {
             cluster.write().await;
             let old = cluster.ingesters[P].node().expect("an id");
             cluster.kill(P).await;
@@ -329,7 +329,7 @@ fn a_volume_returns_after_its_node_is_gone() {
             cluster.write().await;
             cluster.sleep(12 * MINUTE).await;
             assert!(cluster.metric("loki_ingester_autoforget_unhealthy_ingesters_total") > 0.0);
-            cluster.client.query(cluster.gateway(READER), 1).await.expect("queries work without the node");
+            cluster.client.query(cluster.gateway(READER), 1, 0).await.expect("queries work without the node");
             cluster.boot(P).await;
             cluster.wait_until_ready().await;
             assert_ne!(cluster.ingesters[P].node(), Some(old));
@@ -368,7 +368,9 @@ fn refused_pushes_do_not_stay_on_backups() {
         cluster.write().await;
         let random = &cluster.world.env.random;
         for row in 0..600 {
-            let line = (0..STREAM_BURST / 8).map(|_| format!("{:x}", random.next_u64())).collect();
+            let line = (0..cluster.options.stream_burst as usize / 8)
+                .map(|_| format!("{:x}", random.next_u64()))
+                .collect();
             assert_eq!(push_lines(cluster.gateway(WRITER), 0, vec![(row, line)]).await, 429);
             cluster.sleep(10).await;
         }
@@ -438,7 +440,7 @@ fn all_nodes_crash_while_the_store_is_away() {
 
 #[test]
 fn a_cluster_changes_its_replication_factor() {
-    schedule_with(Options { replication_factor: 1, shard_size: 9 }, THREE, async |cluster| {
+    schedule_with(Options { replication_factor: 1, ..Options::default() }, THREE, async |cluster| {
         cluster.options.replication_factor = 3;
         cluster.write().await;
         cluster.restart_gateway(WRITER).await;
