@@ -152,9 +152,9 @@ fn needs_stamps(rows: &ChunkRows, times: &[i64], ranked: &[RankedRow]) -> bool {
         let contested = &rows.streams[stream_of(rows, row)].contested;
         !contested.is_empty() && contested.holds(times[row as usize])
     };
-    // Rows with the same stream and time are adjacent.
-    let is_tied = |pair: &[RankedRow]| {
-        pair[0].rank == pair[1].rank && stream_of(rows, pair[0].row) == stream_of(rows, pair[1].row)
-    };
+    // Rows with the same stream and time are adjacent. A deleted row between them splits their stream into two entries.
+    let id_of = |row: u32| rows.streams[stream_of(rows, row)].stream.id;
+    let is_tied =
+        |pair: &[RankedRow]| pair[0].rank == pair[1].rank && id_of(pair[0].row) == id_of(pair[1].row);
     ranked.windows(2).any(is_tied) || ranked.iter().any(|row| is_contested(row.row))
 }

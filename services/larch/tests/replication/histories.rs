@@ -485,6 +485,24 @@ fn a_seed_replays_its_history() {
     }
 }
 
+#[test]
+fn rows_of_one_time_keep_their_order_around_a_deleted_row() {
+    run(0, async |world: World| {
+        let mut history = History::begin(world, false, Arc::default()).await;
+        history.cluster.client.has_ties = true;
+        assert!(history.cluster.client.push(history.cluster.gateway(0), 0, 6).await);
+        history.drain().await;
+        let mut compactor = history.start_compactor("compactor").await;
+        history.cluster.client.delete(&compactor.process().http, 0, 4).await;
+        compactor.kill().await;
+        for search in 0..SEARCHES.len() {
+            let rows = history.cluster.client.query(history.cluster.gateway(0), 0, search).await;
+            assert_eq!(rows, Ok([0, 1, 2, 3, 5].into()));
+        }
+        history.end().await;
+    });
+}
+
 /// Ingesters lose power while they flush, upload and settle.
 #[test]
 fn a_hundred_crashes_in_a_row_leave_few_segments() {
