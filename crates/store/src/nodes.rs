@@ -104,11 +104,15 @@ impl NodeRegistry {
         Ok(())
     }
 
-    /// Checks whether nodes are gone. Unlike a listing, this never lags.
+    /// Checks whether nodes are gone or have ended. Unlike a listing, this never lags.
     pub async fn look_up(&self, nodes: &BTreeSet<NodeId>) -> Result<(), RegistryError> {
         for node in nodes {
             if let Some(report) = self.read(NodeFact::Gone(*node)).await? {
                 self.learn(report.roster).await?;
+            } else if self.read(NodeFact::Ended(*node)).await?.is_some() {
+                let mut roster = Roster::default();
+                roster.add(*node, NodeState::Ended, &NodeInfo::default());
+                self.learn(roster).await?;
             }
         }
         Ok(())

@@ -416,6 +416,20 @@ fn two_zones_fail() {
 }
 
 #[test]
+fn a_querier_starts_before_the_end_of_a_node_is_listed() {
+    schedule(FIVE, async |cluster| {
+        cluster.write().await;
+        cluster.leave(P).await;
+        // After 30 minutes, `ended` replaces `gone`. The `born` objects of the others still name P.
+        cluster.sleep(35 * MINUTE).await;
+        cluster.kill(C).await;
+        cluster.restart_gateway(READER).await;
+        cluster.sleep(10).await;
+        cluster.read().await;
+    });
+}
+
+#[test]
 fn all_nodes_crash_while_the_store_is_away() {
     schedule(THREE, async |cluster| {
         cluster.write().await;
