@@ -295,6 +295,18 @@ fn a_primary_forgets_its_attempts_and_then_loses_its_disk() {
 }
 
 #[test]
+fn a_primary_returns_with_an_empty_disk() {
+    schedule(THREE, async |cluster| {
+        cluster.write().await;
+        cluster.kill(P).await;
+        cluster.ingesters[P].replace_disks(&cluster.world);
+        cluster.boot(P).await;
+        cluster.sleep(5 * MINUTE).await;
+        cluster.read().await;
+    });
+}
+
+#[test]
 fn copies_that_nobody_settles_are_adopted() {
     schedule(THREE, async |cluster| {
         cluster.write().await;
