@@ -12,6 +12,7 @@
 
 use crate::error::{Corrupt, Section};
 use crate::pack::width_of;
+use crate::scan;
 use crate::set::OrdinalSet;
 use crate::wire::{Cursor, put_varint};
 
@@ -116,9 +117,8 @@ pub(super) fn find(page: &[u8], hash: u64, shape: &Shape, set: &mut OrdinalSet) 
     let wanted = shape.kept(hash);
     let mut kept = 0_u64;
     for _ in 0..entries {
-        let high = bits.ones()?;
-        let low = bits.take(PRECISION)?;
-        let chunk = bits.take(shape.chunk_bits)? as u32;
+        let (high, rest) = bits.take_entry(PRECISION + shape.chunk_bits)?;
+        let (low, chunk) = (rest & ((1 << PRECISION) - 1), (rest >> PRECISION) as u32);
         kept = kept.saturating_add(high << PRECISION | low);
         if kept == wanted {
             if chunk == shape.chunks {
@@ -179,18 +179,9 @@ struct BitReader<'a> {
 }
 
 impl BitReader<'_> {
-    /// At least the next 32 bits; zeros past the end.
+    /// At least the next 57 bits; zeros past the end.
     fn window(&self) -> u64 {
-        let rest = self.bytes.get(self.at / 8..).unwrap_or_default();
-        let window = match rest.first_chunk::<8>() {
-            Some(window) => u64::from_le_bytes(*window),
-            None => {
-                let mut window = [0; 8];
-                window[..rest.len()].copy_from_slice(rest);
-                u64::from_le_bytes(window)
-            }
-        };
-        window >> (self.at % 8)
+        scan::load(self.bytes, self.at / 8) >> (self.at % 8)
     }
 
     fn skip(&mut self, bits: u32) -> Result<(), Corrupt> {
@@ -201,22 +192,19 @@ impl BitReader<'_> {
         Ok(())
     }
 
-    fn take(&mut self, width: u32) -> Result<u64, Corrupt> {
-        let value = self.window() & ((1 << width) - 1);
-        self.skip(width)?;
-        Ok(value)
-    }
-
-    fn ones(&mut self) -> Result<u64, Corrupt> {
-        let mut all = 0;
+    /// Reads a number in unary and the `width` bits behind it, at most 32.
+    fn take_entry(&mut self, width: u32) -> Result<(u64, u64), Corrupt> {
+        const STEP: u32 = 24;
+        let mut skipped = 0;
         loop {
-            let ones = self.window().trailing_ones().min(32);
-            all += u64::from(ones);
-            if ones < 32 {
-                self.skip(ones + 1)?;
-                return Ok(all);
+            let window = self.window();
+            let ones = window.trailing_ones();
+            if ones < STEP {
+                self.skip(ones + 1 + width)?;
+                return Ok((skipped + u64::from(ones), window >> (ones + 1) & ((1 << width) - 1)));
             }
-            self.skip(ones)?;
+            self.skip(STEP)?;
+            skipped += u64::from(STEP);
         }
     }
 }

@@ -220,6 +220,9 @@ impl Probe {
     pub(crate) fn chunks_of_unchecked(&self, pages: &[Bytes]) -> Result<OrdinalSet, Corrupt> {
         let mut found = self.possible.clone();
         for lookup in &self.lookups {
+            if !lookup.decides_any(&found) {
+                continue;
+            }
             let mut undecided = lookup.whole.clone();
             undecided.add(&lookup.sampled);
             undecided.invert();
