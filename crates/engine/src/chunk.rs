@@ -126,7 +126,7 @@ impl<'a> ChunkReader<'a> {
         let rows = if plan.filters.is_empty() {
             list_rows(spans)
         } else {
-            plan.filters.select_rows(spans, self.chunk.lines(self.decoder)?, self.budget)?
+            plan.filters.select_rows(spans, self.chunk, self.decoder, self.budget)?
         };
         if rows.is_empty() {
             return Ok(());

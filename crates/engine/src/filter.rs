@@ -8,9 +8,10 @@ use larch_logql::{
     AnyOf, EvalError, LineFilter, LineSearch, LogExpr, Needle, QueryBudget, Stage, build_line_filter,
     front_filters, line_search, run_order,
 };
-use larch_segment::Lines;
+use larch_segment::{Chunk, Decoder, ReadError};
 use memchr::memmem::Finder;
 
+use crate::error::ReadFailure;
 use crate::span::{RowSpan, list_rows};
 
 /// The filters that run before any stage that changes the line, cheapest first.
@@ -58,12 +59,13 @@ impl LineFilters {
     pub(crate) fn select_rows(
         &self,
         spans: &[RowSpan],
-        lines: Lines<'_>,
+        chunk: &Chunk,
+        decoder: &mut Decoder,
         budget: &QueryBudget,
-    ) -> Result<Vec<u32>, EvalError> {
+    ) -> Result<Vec<u32>, ReadFailure> {
         let mut rows: Option<Vec<u32>> = None;
         for filter in &self.0 {
-            let kept = filter.select_rows(rows.as_deref(), spans, lines, budget)?;
+            let kept = filter.select_rows(rows.as_deref(), spans, chunk, decoder, budget)?;
             if kept.is_empty() {
                 return Ok(kept);
             }
@@ -101,10 +103,11 @@ impl Filter {
         &self,
         rows: Option<&[u32]>,
         spans: &[RowSpan],
-        lines: Lines<'_>,
+        chunk: &Chunk,
+        decoder: &mut Decoder,
         budget: &QueryBudget,
-    ) -> Result<Vec<u32>, EvalError> {
-        let matching = self.find_matching(rows, spans, lines, budget)?;
+    ) -> Result<Vec<u32>, ReadFailure> {
+        let matching = self.find_matching(rows, spans, chunk, decoder, budget)?;
         if !self.negated {
             return Ok(matching);
         }
@@ -117,12 +120,13 @@ impl Filter {
         &self,
         rows: Option<&[u32]>,
         spans: &[RowSpan],
-        lines: Lines<'_>,
+        chunk: &Chunk,
+        decoder: &mut Decoder,
         budget: &QueryBudget,
-    ) -> Result<Vec<u32>, EvalError> {
+    ) -> Result<Vec<u32>, ReadFailure> {
         let mut candidates: Option<Vec<u32>> = None;
         for group in &self.groups {
-            let found = search_group(group, lines);
+            let found = search_group(group, chunk, decoder)?;
             let found = match (&candidates, rows) {
                 (Some(candidates), _) => intersect(candidates, &found),
                 (None, Some(rows)) => intersect(rows, &found),
@@ -137,11 +141,11 @@ impl Filter {
         if self.is_exact {
             return Ok(candidates);
         }
-        let picked = lines.pick(&candidates);
+        let picked = chunk.lines(decoder)?.pick(&candidates);
         let mut kept = Vec::new();
         for (index, row) in candidates.iter().enumerate() {
             // A regex can take long for a single line, so check for cancellation before each one.
-            budget.check()?;
+            budget.check().map_err(EvalError::from)?;
             if self.test.keeps(picked.get(index)) != self.negated {
                 kept.push(*row);
             }
@@ -159,23 +163,31 @@ impl Search {
         }
     }
 
-    fn rows(&self, lines: Lines<'_>) -> Vec<u32> {
-        match self {
-            Self::Exact(finder) => lines.rows_with(finder),
-            Self::AnyCase(needle) => lines.rows_with_any_case(needle),
-        }
+    fn rows(&self, chunk: &Chunk, decoder: &mut Decoder) -> Result<Vec<u32>, ReadError> {
+        let by_outline = chunk.outline(decoder)?.and_then(|outline| match self {
+            Self::Exact(finder) => outline.rows_with(finder),
+            Self::AnyCase(needle) => outline.rows_with_any_case(needle),
+        });
+        Ok(match (by_outline, self) {
+            (Some(rows), _) => rows,
+            (None, Self::Exact(finder)) => chunk.lines(decoder)?.rows_with(finder),
+            (None, Self::AnyCase(needle)) => chunk.lines(decoder)?.rows_with_any_case(needle),
+        })
     }
 }
 
 /// Returns the rows of the page that contain any needle of the group.
-fn search_group(group: &[Search], lines: Lines<'_>) -> Vec<u32> {
+fn search_group(group: &[Search], chunk: &Chunk, decoder: &mut Decoder) -> Result<Vec<u32>, ReadError> {
     if let [only] = group {
-        return only.rows(lines);
+        return only.rows(chunk, decoder);
     }
-    let mut rows: Vec<u32> = group.iter().flat_map(|search| search.rows(lines)).collect();
+    let mut rows = Vec::new();
+    for search in group {
+        rows.extend(search.rows(chunk, decoder)?);
+    }
     rows.sort_unstable();
     rows.dedup();
-    rows
+    Ok(rows)
 }
 
 /// Returns the rows that are in a span. `rows` must be sorted.

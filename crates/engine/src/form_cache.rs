@@ -5,12 +5,12 @@
 //! them. Outcomes are found by group (forms that give the same labels), class (streams that give the same
 //! labels) and slots.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasherDefault, Hash, Hasher};
 use std::sync::Arc;
 
 use larch_logql::{FormReader, FormReading, LabelSet, LineForm, SlotBytes};
-use larch_segment::{SlotKind, Templates};
+use larch_segment::{Outline, SlotKind};
 use larch_types::Labels;
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -26,10 +26,15 @@ const MAX_OUTCOMES: usize = 1 << 17;
 /// A form is analyzed once it had this many rows, because that costs as much as evaluating several rows.
 const MIN_ROWS: usize = 4;
 
+/// This many forms are analyzed at first sight. Evaluating even one row of a page decodes all its columns.
+const FIRST_FORMS: usize = 256;
+
 #[derive(Debug, Default)]
 pub(crate) struct FormCache {
     /// By the hash of the form. `None` if rows of the form must be evaluated one by one.
     readings: HashMap<FormKey, Option<Arc<FormReading>>, BuildHasherDefault<PrehashedHasher>>,
+    /// Lets equal readings share an address.
+    distinct: HashSet<Arc<FormReading>>,
     /// Rows of the forms that are not analyzed yet.
     rare: HashMap<FormKey, usize, BuildHasherDefault<PrehashedHasher>>,
     /// Scratch buffer.
@@ -116,37 +121,43 @@ impl Interner {
 }
 
 impl FormCache {
-    /// Analyzes a form. `rows` is the number of rows in the page that have it. Returns `None` if its rows
-    /// must be evaluated one by one.
+    /// Analyzes a form. Returns `None` if its rows must be evaluated one by one.
     pub(crate) fn reading(
         &mut self,
         reader: &FormReader,
-        templates: Templates<'_>,
+        outline: &Outline,
         template: usize,
-        rows: usize,
     ) -> Option<Arc<FormReading>> {
-        let key = FormKey(templates.key(template));
+        let key = FormKey(outline.key(template));
         if let Some(known) = self.readings.get(&key) {
             return known.clone();
         }
-        if self.rare.len() >= MAX_FORMS {
-            self.rare.clear();
-        }
-        if *self.rare.entry(key).and_modify(|before| *before += rows).or_insert(rows) < MIN_ROWS {
+        if self.readings.len() >= FIRST_FORMS && self.count_rare(key, outline.uses()[template]) < MIN_ROWS {
             return None;
         }
-        let pieces: Vec<&[u8]> = templates.pieces(template).collect();
-        let bytes = |(kind, _)| match kind {
+        let pieces: Vec<&[u8]> = outline.pieces(template).collect();
+        let bytes = |kind| match kind {
             SlotKind::Digits => SlotBytes::Digits,
             SlotKind::Hex => SlotBytes::Hex,
         };
-        let slots: Vec<SlotBytes> = templates.slots(template).map(bytes).collect();
-        let reading = reader.read(LineForm { pieces: &pieces, slots: &slots }).map(Arc::new);
+        let slots: Vec<SlotBytes> = outline.slots(template).map(bytes).collect();
         if self.readings.len() >= MAX_FORMS {
             self.readings.clear();
+            self.distinct.clear();
         }
+        let reading = reader.read(LineForm { pieces: &pieces, slots: &slots });
+        let reading = reading.map(|new| self.distinct.get(&new).cloned().unwrap_or_else(|| Arc::new(new)));
+        self.distinct.extend(reading.clone());
         self.readings.insert(key, reading.clone());
         reading
+    }
+
+    /// Returns how many rows the form has had so far.
+    fn count_rare(&mut self, key: FormKey, rows: usize) -> usize {
+        if self.rare.len() >= MAX_FORMS {
+            self.rare.clear();
+        }
+        *self.rare.entry(key).and_modify(|before| *before += rows).or_insert(rows)
     }
 
     /// The group of forms with this signature. `columns` are the formats of the columns that hold its slots.

@@ -9,8 +9,8 @@ pub(crate) struct ReadColumn<'c> {
     /// Number of the column in the page.
     pub(crate) column: usize,
     pub(crate) values: SlotValues<'c>,
-    /// The values, if the column stores numbers.
-    pub(crate) numbers: Option<(NumberFormat, &'c [u64])>,
+    /// `None` if the column does not store numbers.
+    pub(crate) format: Option<NumberFormat>,
     /// Whether every row of the page has a value.
     pub(crate) is_dense: bool,
     /// Index of the next value.
@@ -18,15 +18,14 @@ pub(crate) struct ReadColumn<'c> {
 }
 
 impl<'c> ReadColumn<'c> {
-    pub(crate) fn new(column: usize, templates: Templates<'c>) -> Self {
+    pub(crate) fn new(column: usize, templates: Templates<'c>, rows: usize) -> Self {
         let values = templates.values(column);
-        let is_dense = values.count() == templates.of_rows().len();
-        Self { column, values, is_dense, numbers: values.numbers(), next: 0 }
+        Self { column, values, is_dense: values.count() == rows, format: values.number_format(), next: 0 }
     }
 
     /// The next value, if the column stores numbers.
     pub(crate) fn next_number(&self) -> Option<u64> {
-        self.numbers.map(|(_, values)| values[self.next])
+        self.values.number(self.next)
     }
 }
 
@@ -137,8 +136,7 @@ fn exact_number(whole: &ReadColumn<'_>, fraction: Option<&ReadColumn<'_>>) -> Op
 
 /// The next value and its number of digits, including leading zeros.
 fn digits(column: &ReadColumn<'_>) -> Option<(u64, u32)> {
-    let (form, values) = column.numbers?;
-    let value = values[column.next];
+    let (form, value) = (column.format?, column.next_number()?);
     let len = value.checked_ilog10().unwrap_or(0) + 1;
     Some(match form {
         NumberFormat::Plain => (value, len),

@@ -20,6 +20,7 @@ mod error;
 mod filter;
 mod finish;
 mod form_cache;
+mod form_page;
 mod form_value;
 mod hidden;
 mod logs;

@@ -1,6 +1,8 @@
 //! Constants of the file format, codes of columns and sections, and the directory of chunks and pages.
 //! `docs/formats/segment.md` specifies the whole format.
 
+use std::ops::Range;
+
 use larch_types::Timestamp;
 
 use crate::error::{Corrupt, Section};
@@ -106,6 +108,16 @@ pub(crate) struct PageEntry {
     pub(crate) offset: u64,
     pub(crate) len: u64,
     pub(crate) checksum: u64,
+}
+
+/// Page to fetch.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PageRef {
+    pub column: Column,
+    /// Byte range in the object.
+    pub range: Range<u64>,
+    /// The XXH3 checksum of the fetched bytes, if a cache has computed it already.
+    pub checksum: Option<u64>,
 }
 
 /// Directory entry of a chunk.

@@ -55,7 +55,10 @@ fn read_as_page(page: &[u8], rows: usize) -> Result<(), Corrupt> {
         }
     }
     let lines = lines::decode(&Bytes::copy_from_slice(page), rows, &mut decoder)?;
-    let lines = lines.view();
+    if let Some(found) = lines.outline().and_then(|outline| outline.rows_with_any_case(b"s")) {
+        assert!(found.len() <= rows);
+    }
+    let lines = lines.view(&mut decoder)?;
     let finder = memchr::memmem::Finder::new(b"a");
     let found = lines.rows_with(&finder);
     let picked = lines.pick(&found);

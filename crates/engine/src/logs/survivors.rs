@@ -50,7 +50,7 @@ impl LogQuery {
         let rows = if self.filters.is_empty() {
             list_rows(&spans)
         } else {
-            self.filters.select_rows(&spans, chunk.lines(decoder)?, &self.budget)?
+            self.filters.select_rows(&spans, chunk, decoder, &self.budget)?
         };
         Ok(Survivors { rows, rows_examined })
     }

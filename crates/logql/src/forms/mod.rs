@@ -52,7 +52,7 @@ pub enum SlotBytes {
 }
 
 /// A part of a label value.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum FormPart {
     Text(Vec<u8>),
     /// The content of the slot with this number.
@@ -60,7 +60,7 @@ pub enum FormPart {
 }
 
 /// The labels that a range needs, as they are in lines of one form.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct FormReading {
     /// The needed labels with their text. Rows with equal signatures and equal slots belong to the same
     /// series, even if their forms differ.
@@ -71,6 +71,14 @@ pub struct FormReading {
     pub value: Option<Vec<FormPart>>,
     /// Whether no stage tests or changes a label with a slot. The slots then only change the text of the series' labels.
     pub is_verbatim: bool,
+}
+
+impl FormReading {
+    /// The slots in needed labels and in the value.
+    pub fn all_slots(&self) -> impl Iterator<Item = u32> {
+        let slot_of = |part: &FormPart| if let FormPart::Slot(slot) = part { Some(*slot) } else { None };
+        self.slots.iter().copied().chain(self.value.iter().flatten().filter_map(slot_of))
+    }
 }
 
 /// Finds the labels that a range needs in forms.

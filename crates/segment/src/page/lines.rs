@@ -1,15 +1,15 @@
 //! Lines of a chunk. They are stored either as plain text in one buffer, which is searched as a whole, or as
 //! templates with columns of numbers and ids, which are searched without rebuilding the lines.
 
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use memchr::{memchr, memchr_iter, memmem};
 
 use crate::compress::{Decoder, Encoder};
 use crate::error::{Corrupt, Section};
-use crate::page::templates::{self, Split, TemplateLines, Templates};
-use crate::page::{codec, separated, sized};
+use crate::page::templates::{self, Outline, Split, TemplateLines, Templates};
+use crate::page::{codec, once, separated, sized};
 
 /// Byte that follows each line in memory and in most pages. Lines that contain it need another page format.
 pub(crate) const SEPARATOR: u8 = 0;
@@ -251,7 +251,8 @@ impl<'a> PlainLines<'a> {
 #[derive(Debug)]
 pub(crate) enum DecodedLines {
     Plain(PlainLinesBuf),
-    Templates(TemplateLines),
+    /// The columns are decoded on first use.
+    Templates(Arc<Outline>, OnceLock<TemplateLines>),
 }
 
 impl DecodedLines {
@@ -259,15 +260,27 @@ impl DecodedLines {
     pub(crate) fn into_buffer(self) -> Option<Vec<u8>> {
         match self {
             Self::Plain(lines) => Some(lines.bytes),
-            Self::Templates(lines) => lines.into_joined().map(|lines| lines.bytes),
+            Self::Templates(outline, lines) => {
+                match lines.into_inner().and_then(TemplateLines::into_joined) {
+                    Some(lines) => Some(lines.bytes),
+                    None => Arc::into_inner(outline).map(Outline::into_buffer),
+                }
+            }
         }
     }
 
-    pub(crate) fn view(&self) -> Lines<'_> {
-        Lines(match self {
+    pub(crate) fn outline(&self) -> Option<&Outline> {
+        let Self::Templates(outline, _) = self else { return None };
+        Some(outline)
+    }
+
+    pub(crate) fn view(&self, decoder: &mut Decoder) -> Result<Lines<'_>, Corrupt> {
+        Ok(Lines(match self {
             Self::Plain(lines) => Source::Plain(lines.view()),
-            Self::Templates(lines) => Source::Templates(lines),
-        })
+            Self::Templates(outline, lines) => {
+                Source::Templates(once(lines, || templates::decode(outline, decoder))?)
+            }
+        }))
     }
 }
 
@@ -351,9 +364,10 @@ pub(crate) fn encode(
 /// Decodes a page in any of the formats for lines.
 pub(crate) fn decode(page: &Bytes, rows: usize, decoder: &mut Decoder) -> Result<DecodedLines, Corrupt> {
     match page.first() {
-        Some(&codec::LINES_TEMPLATES) => {
-            templates::decode(&page.slice(1..), rows, decoder).map(DecodedLines::Templates)
-        }
+        Some(&codec::LINES_TEMPLATES) => Ok(DecodedLines::Templates(
+            Arc::new(Outline::decode(&page.slice(1..), rows, decoder)?),
+            OnceLock::new(),
+        )),
         _ => decode_plain(page, rows, Section::Lines, decoder).map(DecodedLines::Plain),
     }
 }
@@ -396,7 +410,7 @@ mod tests {
         for page_effort in [PageEffort::Quick, PageEffort::Thorough] {
             let page = Bytes::from(encode(before, page_effort, &mut Encoder::new(1), &mut |_| {}).page);
             let after = decode(&page, lines.len(), &mut Decoder::new()).unwrap();
-            let after = after.view();
+            let after = after.view(&mut Decoder::new()).unwrap();
             assert_eq!(after.rows_with(&finder), want);
             assert_eq!(after.rows_with_any_case(needle), want);
             let picked = after.pick(&want);

@@ -11,6 +11,8 @@ pub(crate) mod stamps;
 pub(crate) mod templates;
 pub(crate) mod times;
 
+use std::sync::OnceLock;
+
 /// Codec bytes. They are stored in files, so a number is never reused for another codec.
 pub(crate) mod codec {
     pub(crate) const TIMES: u8 = 1;
@@ -28,4 +30,13 @@ pub(crate) mod codec {
     pub(crate) const TEXT_DECIMALS: u8 = 36;
     pub(crate) const TEXT_HEX: u8 = 37;
     pub(crate) const TEXT_UUID: u8 = 38;
+}
+
+/// Decodes a part of a chunk on its first use.
+pub(crate) fn once<T, E>(cell: &OnceLock<T>, make: impl FnOnce() -> Result<T, E>) -> Result<&T, E> {
+    if let Some(made) = cell.get() {
+        return Ok(made);
+    }
+    let made = make()?;
+    Ok(cell.get_or_init(|| made))
 }

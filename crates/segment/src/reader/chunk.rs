@@ -9,14 +9,15 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::compress::Decoder;
 use crate::error::{Corrupt, ReadError};
-use crate::format::{ChunkEntry, Column, PageEntry};
+use crate::format::{ChunkEntry, Column, PageEntry, PageRef};
 use crate::memory::batch::{Batch, read_extras};
 use crate::page::lines::{self, DecodedLines, Lines};
 use crate::page::optional::{self, OptionalTexts};
 use crate::page::runs::{self, StreamRun};
 use crate::page::shapes::{self, Place, Shapes, ShapesBuilder};
 use crate::page::stamps::{self, Stamps};
-use crate::page::times;
+use crate::page::templates::Outline;
+use crate::page::{once, times};
 use crate::row::RowIdentity;
 use crate::text;
 
@@ -63,7 +64,7 @@ pub struct Chunk {
 
 enum Source {
     Memory(Arc<Batch>),
-    Pages { all: Vec<PageEntry>, fetched: Vec<(Column, Bytes)> },
+    Pages { all: Vec<PageEntry>, fetched: Vec<(PageRef, Bytes)> },
 }
 
 /// Metadata values without a column of their own.
@@ -90,7 +91,7 @@ impl Chunk {
     }
 
     /// `all` lists the pages of the chunk, `fetched` has the contents of some of them.
-    pub(crate) fn of_pages(info: ChunkInfo, all: Vec<PageEntry>, fetched: Vec<(Column, Bytes)>) -> Self {
+    pub(crate) fn of_pages(info: ChunkInfo, all: Vec<PageEntry>, fetched: Vec<(PageRef, Bytes)>) -> Self {
         Self::new(info, Source::Pages { all, fetched })
     }
 
@@ -171,9 +172,15 @@ impl Chunk {
         if let Source::Memory(batch) = &self.source {
             return Ok(batch.lines());
         }
-        let decoded =
-            once(&self.lines, || Ok(lines::decode(self.page(Column::Lines)?, self.rows(), decoder)?));
-        decoded.map(DecodedLines::view)
+        Ok(self.page_of_lines(decoder)?.view(decoder)?)
+    }
+
+    /// The templates of the lines, which cost less to decode than [`Chunk::lines`]. `None` if the lines are plain text.
+    pub fn outline(&self, decoder: &mut Decoder) -> Result<Option<&Outline>, ReadError> {
+        match &self.source {
+            Source::Memory(_) => Ok(None),
+            Source::Pages { .. } => Ok(self.page_of_lines(decoder)?.outline()),
+        }
     }
 
     /// Metadata names of all rows, without derived levels.
@@ -232,6 +239,10 @@ impl Chunk {
         let line = self.lines(decoder)?.get(row);
         let metadata = self.row_metadata(row, decoder)?;
         Ok(RowIdentity::of(stream, time, line, metadata.into_iter()))
+    }
+
+    fn page_of_lines(&self, decoder: &mut Decoder) -> Result<&DecodedLines, ReadError> {
+        once(&self.lines, || Ok(lines::decode(self.page(Column::Lines)?, self.rows(), decoder)?))
     }
 
     fn shapes(&self, decoder: &mut Decoder) -> Result<&Shapes, ReadError> {
@@ -303,19 +314,13 @@ impl Chunk {
     fn optional_page(&self, column: Column) -> Result<Option<&Bytes>, ReadError> {
         let Source::Pages { all, fetched } = &self.source else { return Ok(None) };
         let Some(entry) = all.iter().find(|page| page.column == column) else { return Ok(None) };
-        let page = fetched.iter().find(|(fetched, _)| *fetched == column);
-        let (_, bytes) = page.ok_or(ReadError::NotFetched(column.section()))?;
-        if bytes.len() as u64 != entry.len || xxh3_64(bytes) != entry.checksum {
+        let page = fetched.iter().find(|(fetched, _)| fetched.column == column);
+        let (page, bytes) = page.ok_or(ReadError::NotFetched(column.section()))?;
+        if bytes.len() as u64 != entry.len
+            || page.checksum.unwrap_or_else(|| xxh3_64(bytes)) != entry.checksum
+        {
             return Err(Corrupt::new(column.section(), "the checksum does not match").into());
         }
         Ok(Some(bytes))
     }
-}
-
-fn once<T>(cell: &OnceLock<T>, make: impl FnOnce() -> Result<T, ReadError>) -> Result<&T, ReadError> {
-    if let Some(made) = cell.get() {
-        return Ok(made);
-    }
-    let made = make()?;
-    Ok(cell.get_or_init(|| made))
 }

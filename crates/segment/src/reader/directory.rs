@@ -5,9 +5,9 @@ use std::borrow::Cow;
 use bytes::Bytes;
 
 use crate::error::{Corrupt, Section};
-use crate::format::{ChunkEntry, put_chunk, read_chunk};
+use crate::format::{ChunkEntry, PageRef, put_chunk, read_chunk};
+use crate::reader::Columns;
 use crate::reader::chunk::{Chunk, ChunkInfo};
-use crate::reader::{Columns, PageRef};
 use crate::wire::Cursor;
 
 /// Location and size of a chunk and its pages.
@@ -34,14 +34,17 @@ impl<'a> ChunkDirectory<'a> {
     pub fn pages(&self, columns: Columns) -> Vec<PageRef> {
         let wanted = self.0.pages.iter().filter(|page| columns.has(page.column));
         wanted
-            .map(|page| PageRef { column: page.column, range: page.offset..page.offset + page.len })
+            .map(|page| PageRef {
+                column: page.column,
+                range: page.offset..page.offset + page.len,
+                checksum: None,
+            })
             .collect()
     }
 
     /// Creates the chunk from fetched pages.
     pub fn chunk(&self, pages: Vec<(PageRef, Bytes)>) -> Chunk {
-        let fetched = pages.into_iter().map(|(page, bytes)| (page.column, bytes)).collect();
-        Chunk::of_pages(self.info(), self.0.pages.clone(), fetched)
+        Chunk::of_pages(self.info(), self.0.pages.clone(), pages)
     }
 }
 

@@ -22,7 +22,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::error::{Corrupt, OpenError, Section};
 use crate::filter::Filter;
 use crate::footer::{Footer, Provenance, SectionEntry, Totals, Trailer};
-use crate::format::{ChunkEntry, Column, HEADER, read_directory, section};
+use crate::format::{ChunkEntry, Column, HEADER, PageRef, read_directory, section};
 use crate::histogram::Histograms;
 use crate::index::{Index, IndexBytes};
 use crate::metadata_names::MetadataNames;
@@ -69,14 +69,6 @@ impl Columns {
             Column::Lines => self.lines,
         }
     }
-}
-
-/// Page to fetch.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PageRef {
-    pub column: Column,
-    /// Byte range in the object.
-    pub range: Range<u64>,
 }
 
 impl Segment {

@@ -201,8 +201,20 @@ fn put_runs(numbers: &[u64], out: &mut Vec<u8>) {
 /// Decoded column.
 #[derive(Debug)]
 pub(super) enum Column {
-    Numbers { form: u8, values: Vec<u64> },
-    Hex { digits: usize, bytes: Bytes },
+    Numbers {
+        form: u8,
+        values: Vec<u64>,
+    },
+    /// Numbers as indexes into `known`.
+    Entries {
+        form: u8,
+        known: Vec<u64>,
+        codes: Vec<u8>,
+    },
+    Hex {
+        digits: usize,
+        bytes: Bytes,
+    },
     Text(PlainLinesBuf),
 }
 
@@ -210,8 +222,8 @@ impl Column {
     /// Upper bound of the size of all values: each counts as much as the longest.
     pub(super) fn max_total_bytes(&self) -> usize {
         match self {
-            Self::Numbers { form, values } => {
-                longest_number(*form, values.iter().copied().max().unwrap_or(0)) * values.len()
+            Self::Numbers { form, values } | Self::Entries { form, known: values, .. } => {
+                longest_number(*form, values.iter().copied().max().unwrap_or(0)) * self.len()
             }
             Self::Hex { digits, .. } => digits * self.len(),
             Self::Text(texts) => texts.view().buffer().len(),
@@ -221,7 +233,7 @@ impl Column {
     /// Upper bound of the length of the n-th value.
     pub(super) fn max_value_bytes(&self, n: usize) -> usize {
         match self {
-            Self::Numbers { .. } => MAX_U64_DIGITS,
+            Self::Numbers { .. } | Self::Entries { .. } => MAX_U64_DIGITS,
             Self::Hex { digits, .. } => *digits,
             Self::Text(texts) => texts.view().get(n).len(),
         }
@@ -230,6 +242,7 @@ impl Column {
     pub(super) fn len(&self) -> usize {
         match self {
             Self::Numbers { values, .. } => values.len(),
+            Self::Entries { codes, .. } => codes.len(),
             Self::Hex { digits, bytes } => bytes.len().checked_div(digits.div_ceil(2)).unwrap_or(0),
             Self::Text(texts) => texts.view().len(),
         }
@@ -252,6 +265,7 @@ impl Column {
     pub(super) fn put_value(&self, n: usize, out: &mut BlockBuffer) {
         match self {
             Self::Numbers { form, values } => put_number(values[n], *form, out),
+            Self::Entries { form, known, codes } => put_number(known[usize::from(codes[n])], *form, out),
             Self::Hex { digits, bytes } => {
                 let len = digits / 2;
                 let value = &bytes[n * digits.div_ceil(2)..];

@@ -1,44 +1,41 @@
-//! Decodes a page of templates, and rebuilds lines on demand.
+//! Decodes the slots and columns of a page, and rebuilds lines on demand.
 
-use std::sync::OnceLock;
-
-use bytes::Bytes;
-use memchr::memchr_iter;
+use std::sync::{Arc, OnceLock};
 
 use crate::compress::{Decoder, MAX_PAGE_BYTES};
 use crate::error::{Corrupt, Section};
-use crate::format::MAX_READ_ROWS;
 use crate::page::lines::{PlainLines, PlainLinesBuf, SEPARATOR};
 use crate::page::templates::block_buffer::{BLOCK, BlockBuffer};
 use crate::page::templates::column::Column;
 use crate::page::templates::encoded_column::EncodedColumn;
-use crate::page::templates::{ColumnPlan, MAX_COLUMNS, MAX_TEMPLATE_BYTES, MAX_VALUES, Slot, Template};
+use crate::page::templates::outline::Outline;
+use crate::page::templates::{ColumnPlan, MAX_COLUMNS, MAX_VALUES, Slot, Template};
 use crate::wire::Cursor;
 
 /// Lines as templates and columns. The lines are rebuilt when they are first read.
 #[derive(Debug)]
 pub(crate) struct TemplateLines {
+    pub(super) outline: Arc<Outline>,
     pub(super) templates: Vec<Template>,
-    /// Template of each row.
-    pub(super) rows: Vec<u16>,
-    /// Number of rows of each template.
-    pub(super) uses: Vec<usize>,
     pub(super) columns: Vec<EncodedColumn>,
     /// Total size of the literal text in all rows, including separators.
     text_len: usize,
     joined: OnceLock<PlainLinesBuf>,
 }
 
-pub(crate) fn decode(body: &Bytes, rows: usize, decoder: &mut Decoder) -> Result<TemplateLines, Corrupt> {
+pub(crate) fn decode(outline: &Arc<Outline>, decoder: &mut Decoder) -> Result<TemplateLines, Corrupt> {
+    let (body, uses) = (&outline.columns, outline.uses());
     let mut cursor = Cursor::new(body, Section::Lines);
-    let (templates, columns) = read_templates(&mut cursor, decoder)?;
-    let row_templates = read_rows(&mut cursor, rows, templates.len(), decoder)?;
-    let mut uses = vec![0_usize; templates.len()];
-    for template in &row_templates {
-        uses[usize::from(*template)] += 1;
+    let (mut plan, mut templates) = (ColumnPlan::default(), Vec::with_capacity(outline.count()));
+    for template in 0..outline.count() {
+        templates.push(plan.template(outline.text(template)));
+        if plan.kinds.len() > MAX_COLUMNS {
+            return Err(cursor.corrupt("too many columns"));
+        }
     }
+    let columns = plan.kinds.len();
     let mut counts = vec![0_usize; columns];
-    for (template, uses) in templates.iter().zip(&uses) {
+    for (template, uses) in templates.iter().zip(uses) {
         for slot in &template.slots {
             counts[slot.column] += uses;
         }
@@ -51,8 +48,8 @@ pub(crate) fn decode(body: &Bytes, rows: usize, decoder: &mut Decoder) -> Result
         decoded.push(EncodedColumn::read(&mut cursor, body, *count, decoder)?);
     }
     cursor.finish()?;
-    let mut text_len = rows;
-    for (template, uses) in templates.iter().zip(&uses) {
+    let mut text_len = outline.of_rows().len();
+    for (template, uses) in templates.iter().zip(uses) {
         text_len = text_len.saturating_add(template.text_len().saturating_mul(*uses));
     }
     let sum =
@@ -64,61 +61,17 @@ pub(crate) fn decode(body: &Bytes, rows: usize, decoder: &mut Decoder) -> Result
         return Err(cursor.corrupt("lines exceed the maximum page size"));
     }
     Ok(TemplateLines {
+        outline: Arc::clone(outline),
         templates,
-        rows: row_templates,
-        uses,
         columns: decoded,
         text_len,
         joined: OnceLock::new(),
     })
 }
 
-/// Returns the templates and the number of their columns.
-fn read_templates(cursor: &mut Cursor<'_>, decoder: &mut Decoder) -> Result<(Vec<Template>, usize), Corrupt> {
-    let mut part = Cursor::new(cursor.bytes()?, Section::Lines);
-    let joined = decoder.blob(&mut part)?;
-    if joined.len() > MAX_TEMPLATE_BYTES {
-        return Err(cursor.corrupt("templates are too long"));
-    }
-    let mut plan = ColumnPlan::default();
-    let mut templates = Vec::new();
-    if joined.last().is_some_and(|last| *last != SEPARATOR) {
-        return Err(cursor.corrupt("unterminated template"));
-    }
-    let mut start = 0;
-    for end in memchr_iter(SEPARATOR, &joined) {
-        templates.push(plan.template(&joined[start..end]));
-        start = end + 1;
-        if plan.kinds.len() > MAX_COLUMNS || templates.len() > MAX_READ_ROWS {
-            return Err(cursor.corrupt("too many templates or columns"));
-        }
-    }
-    Ok((templates, plan.kinds.len()))
-}
-
-fn read_rows(
-    cursor: &mut Cursor<'_>,
-    rows: usize,
-    templates: usize,
-    decoder: &mut Decoder,
-) -> Result<Vec<u16>, Corrupt> {
-    let mut part = Cursor::new(cursor.bytes()?, Section::Lines);
-    let plain = decoder.blob(&mut part)?;
-    let places: Vec<u16> = if templates <= 256 {
-        plain.iter().map(|place| u16::from(*place)).collect()
-    } else {
-        plain.chunks(2).map(|pair| u16::from_le_bytes([pair[0], pair.get(1).copied().unwrap_or(0)])).collect()
-    };
-    if places.len() != rows || places.iter().copied().max().is_some_and(|last| usize::from(last) >= templates)
-    {
-        return Err(cursor.corrupt("templates of rows are missing or out of range"));
-    }
-    Ok(places)
-}
-
 impl TemplateLines {
     pub(crate) fn len(&self) -> usize {
-        self.rows.len()
+        self.outline.of_rows().len()
     }
 
     pub(crate) fn into_joined(self) -> Option<PlainLinesBuf> {
@@ -140,10 +93,10 @@ impl TemplateLines {
             self.text_len + columns.iter().map(|column| column.max_total_bytes()).sum::<usize>(),
         );
         let pieces: Vec<PaddedPieces> = self.templates.iter().map(PaddedPieces::of).collect();
-        let mut starts = Vec::with_capacity(self.rows.len() + 1);
+        let mut starts = Vec::with_capacity(self.outline.of_rows().len() + 1);
         starts.push(0);
         let mut next = vec![0_usize; columns.len()];
-        for template in &self.rows {
+        for template in self.outline.of_rows() {
             let slots = &self.templates[usize::from(*template)].slots;
             pieces[usize::from(*template)].put_line(&mut out, slots, |slot, out| {
                 columns[slot.column].put_value(next[slot.column], out);
@@ -162,7 +115,7 @@ impl TemplateLines {
         starts.push(0);
         let mut next = vec![0_usize; self.columns.len()];
         let mut rows = rows.iter().peekable();
-        for (row, template) in self.rows.iter().enumerate() {
+        for (row, template) in self.outline.of_rows().iter().enumerate() {
             let Some(pick) = rows.peek() else { break };
             let template = usize::from(*template);
             let slots = &self.templates[template].slots;

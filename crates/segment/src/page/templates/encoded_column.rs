@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use crate::compress::Decoder;
 use crate::error::{Corrupt, Section};
-use crate::pack::{packed_len, unpack_into, width_of};
+use crate::pack::{packed_len, unpack_bytes, unpack_into, width_of};
 use crate::page::lines::PlainLinesBuf;
 use crate::page::templates::SlotKind;
 use crate::page::templates::column::{
@@ -71,7 +71,7 @@ impl EncodedColumn {
     }
 
     fn decode(&self) -> Column {
-        let mut values = Vec::with_capacity(self.count);
+        let mut values = Vec::new();
         let form = match &self.stored {
             Encoding::Packed { form, least, width, bytes } => {
                 values.resize(self.count, 0);
@@ -80,13 +80,13 @@ impl EncodedColumn {
                 *form
             }
             Encoding::Entries { form, known, width, bytes } => {
-                values.resize(self.count, 0);
-                unpack_into(bytes, *width, &mut values);
+                let (mut codes, last) = (unpack_bytes(bytes, *width, self.count), known.len() as u8 - 1);
                 // Only a forged page has indexes out of range. Checking them early would decode unused columns.
-                values.iter_mut().for_each(|value| *value = known.get(*value as usize).copied().unwrap_or(0));
-                *form
+                codes.iter_mut().for_each(|code| *code = last.min(*code));
+                return Column::Entries { form: *form, known: known.clone(), codes };
             }
             Encoding::Runs { form, runs } => {
+                values.reserve_exact(self.count);
                 for (value, len) in runs {
                     values.resize(values.len() + *len as usize, *value);
                 }
@@ -148,12 +148,15 @@ fn read_numbers(
             Ok(Encoding::Packed { form, least, width, bytes })
         }
         ENTRIES => {
-            let entries = cursor.count()?;
-            let mut known = Vec::with_capacity(entries.min(MAX_ENTRIES));
+            let entries = cursor.at_most(MAX_ENTRIES)?;
+            if entries == 0 {
+                return Err(cursor.corrupt("column without entries"));
+            }
+            let mut known = Vec::with_capacity(entries);
             for _ in 0..entries {
                 known.push(cursor.varint()?);
             }
-            let width = width_of(entries.saturating_sub(1) as u64);
+            let width = width_of(entries as u64 - 1);
             let bytes = page.slice_ref(cursor.take(packed_len(count, width))?);
             Ok(Encoding::Entries { form, known, width, bytes })
         }

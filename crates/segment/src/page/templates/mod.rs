@@ -26,6 +26,7 @@ mod column;
 mod decode;
 mod encode;
 mod encoded_column;
+mod outline;
 mod search;
 mod split;
 mod view;
@@ -38,6 +39,7 @@ use crate::scan;
 
 pub(crate) use decode::{TemplateLines, decode};
 pub(crate) use encode::encode;
+pub use outline::Outline;
 pub(crate) use split::{SlotSpan, SlotWord};
 pub use view::{NumberFormat, SlotValues, Templates};
 
@@ -52,6 +54,7 @@ pub(crate) enum Split<'a> {
     Line { line: &'a [u8], template: usize, slots: &'a [SlotSpan] },
 }
 
+#[inline]
 pub(crate) const fn is_mark(byte: u8) -> bool {
     matches!(byte, DIGITS_MARK | HEX_MARK)
 }
@@ -66,6 +69,10 @@ pub enum SlotKind {
 }
 
 impl SlotKind {
+    const fn of_mark(mark: u8) -> Self {
+        if mark == HEX_MARK { Self::Hex } else { Self::Digits }
+    }
+
     const fn holds(self, byte: u8) -> bool {
         byte.is_ascii_digit() || (matches!(self, Self::Hex) && matches!(byte, b'a'..=b'f'))
     }
@@ -159,7 +166,7 @@ impl ColumnPlan {
         while let Some(at) =
             scan::find(text, piece_start, |bytes| scan::between(bytes, DIGITS_MARK, HEX_MARK))
         {
-            let kind = if text[at] == HEX_MARK { SlotKind::Hex } else { SlotKind::Digits };
+            let kind = SlotKind::of_mark(text[at]);
             let number = template.slots.len();
             let key = ColumnKey::new(kind, number, text, piece_start..at);
             let column = match self.recent.get(number) {

@@ -15,7 +15,6 @@ use crate::page::lines::{PlainLines, PlainLinesBuf};
 use crate::page::templates::Template;
 use crate::page::templates::decode::TemplateLines;
 use crate::page::templates::encoded_column::EncodedColumn;
-use crate::page::templates::split::is_literal;
 
 /// Condition on the value of a slot for one alignment of the needle.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -87,9 +86,8 @@ impl<'a> Conditions<'a> {
 impl TemplateLines {
     /// Rows whose line contains the needle, which must not be empty.
     pub(crate) fn rows_with(&self, needle: &[u8]) -> Vec<u32> {
-        if is_literal(needle) {
-            let finder = memmem::Finder::new(needle);
-            return self.rows_by_template(|text| finder.find(text).is_some());
+        if let Some(rows) = self.outline.rows_with(&memmem::Finder::new(needle)) {
+            return rows;
         }
         let found = self.rows_of(&self.templates, needle);
         found.unwrap_or_else(|| self.plain().rows_with(&memmem::Finder::new(needle)))
@@ -98,30 +96,13 @@ impl TemplateLines {
     /// Like [`TemplateLines::rows_with`], ignoring ASCII case. The needle must be lower case, as slot values
     /// always are.
     pub(crate) fn rows_with_any_case(&self, needle: &[u8]) -> Vec<u32> {
-        if is_literal(needle) {
-            let finder = memmem::Finder::new(needle);
-            return self.rows_by_template(|text| finder.find(&text.to_ascii_lowercase()).is_some());
+        if let Some(rows) = self.outline.rows_with_any_case(needle) {
+            return rows;
         }
         let mut templates = self.templates.clone();
         templates.iter_mut().for_each(|template| template.text.make_ascii_lowercase());
         let found = self.rows_of(&templates, needle);
         found.unwrap_or_else(|| self.plain().rows_with_any_case(needle))
-    }
-
-    /// Rows whose template has a matching text.
-    fn rows_by_template(&self, matches: impl Fn(&[u8]) -> bool) -> Vec<u32> {
-        let matching: Vec<bool> = self.templates.iter().map(|template| matches(&template.text)).collect();
-        if !matching.contains(&true) {
-            return Vec::new();
-        }
-        // Writes every row and keeps only the matching ones, because a branch would be mispredicted.
-        let (mut rows, mut len) = (vec![0; self.rows.len()], 0);
-        for (row, template) in (0..).zip(&self.rows) {
-            rows[len] = row;
-            len += usize::from(matching[usize::from(*template)]);
-        }
-        rows.truncate(len);
-        rows
     }
 
     /// `templates` are those of the lines, possibly in lower case. Returns `None` if there are too many
@@ -143,7 +124,7 @@ impl TemplateLines {
             self.templates.iter().map(|template| conditions.columns_of(template)).collect();
         let mut next = vec![0_usize; self.columns.len()];
         let mut rows = Vec::new();
-        for (row, template) in self.rows.iter().enumerate() {
+        for (row, template) in self.outline.of_rows().iter().enumerate() {
             let template = usize::from(*template);
             let holds = |number: &usize| results[*number][next[conditions.list[*number].column]];
             let has_it = match &answers[template] {

@@ -6,6 +6,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::compress::{Decoder, Encoder};
+use crate::error::Corrupt;
 use crate::page::lines::PlainLinesBuf;
 use crate::testing::Rng;
 
@@ -18,6 +19,10 @@ fn joined(lines: &[Vec<u8>]) -> PlainLinesBuf {
         starts.push(bytes.len() as u32);
     }
     PlainLinesBuf::joined(bytes, starts)
+}
+
+fn decode(body: &Bytes, rows: usize, decoder: &mut Decoder) -> Result<TemplateLines, Corrupt> {
+    super::decode(&Outline::decode(body, rows, decoder)?.into(), decoder)
 }
 
 #[track_caller]

@@ -1,48 +1,25 @@
 //! Public view of templates and columns, for queries that need parts of lines only.
 
+use std::borrow::Cow;
+
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::page::templates::block_buffer::BlockBuffer;
 use crate::page::templates::column::{Column, PLAIN, PREFIXED};
 use crate::page::templates::decode::TemplateLines;
-use crate::page::templates::{Slot, SlotKind};
 
-/// Lines of a chunk as templates and columns.
+/// The columns behind the templates of an [`Outline`](crate::Outline).
 #[derive(Debug, Clone, Copy)]
 pub struct Templates<'a>(pub(crate) &'a TemplateLines);
 
 impl<'a> Templates<'a> {
-    pub fn count(&self) -> usize {
-        self.0.templates.len()
-    }
-
     pub fn columns(&self) -> usize {
         self.0.columns.len()
     }
 
-    /// Template of each row.
-    pub fn of_rows(&self) -> &'a [u16] {
-        &self.0.rows
-    }
-
-    /// Number of rows of each template.
-    pub fn uses(&self) -> &'a [usize] {
-        &self.0.uses
-    }
-
-    /// Literal text before, between and after the slots. Panics if the template does not exist.
-    pub fn pieces(&self, template: usize) -> impl Iterator<Item = &'a [u8]> + use<'a> {
-        self.0.templates[template].pieces()
-    }
-
-    /// Hash of the template's text, which identifies it across pages. Panics if the template does not exist.
-    pub fn key(&self, template: usize) -> u128 {
-        xxh3_128(&self.0.templates[template].text)
-    }
-
-    /// Kind and column of each slot. Panics if the template does not exist.
-    pub fn slots(&self, template: usize) -> impl ExactSizeIterator<Item = (SlotKind, usize)> + use<'a> {
-        self.0.templates[template].slots.iter().map(|Slot { kind, column, .. }| (*kind, *column))
+    /// Column of each slot. Panics if the template does not exist.
+    pub fn columns_of(&self, template: usize) -> impl Iterator<Item = usize> + use<'a> {
+        self.0.templates[template].slots.iter().map(|slot| slot.column)
     }
 
     /// Column of a slot. Panics if the slot does not exist.
@@ -77,22 +54,45 @@ impl<'a> SlotValues<'a> {
         self.0.len()
     }
 
-    /// All values, if they are numbers.
-    pub fn numbers(&self) -> Option<(NumberFormat, &'a [u64])> {
-        let Column::Numbers { form, values } = self.0 else { return None };
-        let digits = match *form {
+    /// `None` if the values are not numbers.
+    pub fn number_format(&self) -> Option<NumberFormat> {
+        let (Column::Numbers { form, .. } | Column::Entries { form, .. }) = self.0 else { return None };
+        Some(match *form {
             PLAIN => NumberFormat::Plain,
             PREFIXED => NumberFormat::AfterLeadingOne,
             fixed => NumberFormat::Fixed(fixed),
-        };
-        Some((digits, values))
+        })
+    }
+
+    /// The n-th value, if the values are numbers.
+    #[inline]
+    pub fn number(&self, n: usize) -> Option<u64> {
+        match self.0 {
+            Column::Numbers { values, .. } => Some(values[n]),
+            Column::Entries { known, codes, .. } => Some(known[usize::from(codes[n])]),
+            Column::Hex { .. } | Column::Text(_) => None,
+        }
+    }
+
+    /// All values. Empty if they are not numbers.
+    pub fn numbers(&self) -> Cow<'a, [u64]> {
+        match self.0 {
+            Column::Numbers { values, .. } => values.into(),
+            _ => (0..self.count()).map_while(|n| self.number(n)).collect(),
+        }
+    }
+
+    /// For a column with few distinct values: their number, and a code below that for each value.
+    pub fn codes(&self) -> Option<(usize, &'a [u8])> {
+        let Column::Entries { known, codes, .. } = self.0 else { return None };
+        Some((known.len(), codes))
     }
 
     /// Identifies the meaning of [`SlotValues::key`]: columns with the same form have equal keys for equal
     /// values.
     pub fn form(&self) -> u32 {
         match self.0 {
-            Column::Numbers { form, .. } => u32::from(*form),
+            Column::Numbers { form, .. } | Column::Entries { form, .. } => u32::from(*form),
             Column::Text(_) => 1 << 8,
             // A page has far fewer than 2^31 bytes of lines.
             Column::Hex { digits, .. } => 1 << 9 | (*digits as u32) << 10,
@@ -103,6 +103,7 @@ impl<'a> SlotValues<'a> {
     pub fn key(&self, n: usize) -> u128 {
         match self.0 {
             Column::Numbers { values, .. } => u128::from(values[n]),
+            Column::Entries { known, codes, .. } => u128::from(known[usize::from(codes[n])]),
             Column::Text(texts) => xxh3_128(texts.view().get(n)),
             Column::Hex { digits, bytes } => {
                 let len = digits.div_ceil(2);
