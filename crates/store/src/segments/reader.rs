@@ -12,6 +12,7 @@ use larch_telemetry::{Counter, Family, Registry, Spec};
 use larch_types::{SegmentId, Span, TenantId};
 use larch_wal::Dir;
 use moka::future::Cache;
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::bound::CacheBound;
 use super::error::SegmentError;
@@ -30,7 +31,7 @@ pub struct Segments(Arc<Inner>);
 struct Inner {
     catalog: Catalog,
     footers: Cache<SegmentKey, Arc<Segment>>,
-    pages: Cache<PageKey, Bytes>,
+    pages: Cache<PageKey, CachedPage>,
     disk: DiskCache,
     metrics: CacheMetrics,
 }
@@ -40,11 +41,20 @@ type SegmentKey = (TenantId, SegmentId);
 /// Offset and length of the page.
 type PageKey = (TenantId, SegmentId, u64, u64);
 
+/// Keeps the checksum, because computing it takes longer than many queries need for the page.
+#[derive(Clone)]
+struct CachedPage {
+    bytes: Bytes,
+    checksum: u64,
+}
+
 /// Pages, and the number of cache hits.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FetchedPages {
     /// In the requested order.
     pub pages: Vec<Bytes>,
+    /// The XXH3 checksum of each page as it was read.
+    pub checksums: Vec<u64>,
     pub from_cache: u64,
     pub bytes_from_cache: u64,
 }
@@ -82,7 +92,7 @@ impl Segments {
             [cache.embedded_cache.ttl, cache.default_validity].into_iter().find(|ttl| *ttl > Span::ZERO);
         let ttl = ttl.map(Span::to_std);
         let footers = cache_of(bound, ttl, |footer: &Arc<Segment>| footer.memory_bytes());
-        let pages = cache_of(bound, ttl, |page: &Bytes| page.len() as u64);
+        let pages = cache_of(bound, ttl, |page: &CachedPage| page.bytes.len() as u64);
         let (shown_footers, shown_pages) = (footers.clone(), pages.clone());
         registry.gauge_fn(BYTES, move || {
             vec![
@@ -127,11 +137,15 @@ impl Segments {
         ranges: &[Range<u64>],
     ) -> Result<FetchedPages, SegmentError> {
         let key = |range: &Range<u64>| (tenant.clone(), entry.id, range.start, range.end - range.start);
-        let mut fetched = FetchedPages { pages: vec![Bytes::new(); ranges.len()], ..FetchedPages::default() };
+        let mut fetched = FetchedPages {
+            pages: vec![Bytes::new(); ranges.len()],
+            checksums: vec![0; ranges.len()],
+            ..FetchedPages::default()
+        };
         let (mut places, mut missing) = (Vec::new(), Vec::new());
         for (place, range) in ranges.iter().enumerate() {
             match cache_call(self.0.pages.get(&key(range))).await {
-                Some(page) => fetched.put(place, page),
+                Some(page) => fetched.put_hit(place, page),
                 None => {
                     places.push(place);
                     missing.push(range.clone());
@@ -148,10 +162,10 @@ impl Segments {
         let on_disk = self.0.disk.read(tenant, entry.id, &missing).await;
         let mut elsewhere = Vec::new();
         for ((place, range), page) in places.into_iter().zip(missing).zip(on_disk) {
-            match page {
+            match page.map(CachedPage::new) {
                 Some(page) => {
                     cache_call(self.0.pages.insert(key(&range), page.clone())).await;
-                    fetched.put(place, page);
+                    fetched.put_hit(place, page);
                 }
                 None => elsewhere.push((place, range)),
             }
@@ -173,11 +187,20 @@ impl Segments {
 }
 
 impl FetchedPages {
-    /// A page from a cache.
-    fn put(&mut self, place: usize, page: Bytes) {
+    fn put_hit(&mut self, place: usize, page: CachedPage) {
         self.from_cache += 1;
-        self.bytes_from_cache += page.len() as u64;
-        self.pages[place] = page;
+        self.bytes_from_cache += page.bytes.len() as u64;
+        self.put(place, page);
+    }
+
+    fn put(&mut self, place: usize, page: CachedPage) {
+        (self.pages[place], self.checksums[place]) = (page.bytes, page.checksum);
+    }
+}
+
+impl CachedPage {
+    fn new(bytes: Bytes) -> Self {
+        Self { checksum: xxh3_64(&bytes), bytes }
     }
 }
 
@@ -214,11 +237,11 @@ impl Inner {
         let read = self.catalog.get_ranges(&SegmentPlace::of(tenant, entry), &ranges).await?;
         for ((place, range), bytes) in wanted.into_iter().zip(read) {
             // Copied, because a slice would keep the whole response in memory.
-            let page = Bytes::copy_from_slice(&bytes);
+            let page = CachedPage::new(Bytes::copy_from_slice(&bytes));
             let key = (tenant.clone(), entry.id, range.start, range.end - range.start);
             cache_call(self.pages.insert(key, page.clone())).await;
-            self.disk.offer(tenant, entry.id, Admission::SecondTime, std::iter::once((&range, &page)));
-            fetched.pages[place] = page;
+            self.disk.offer(tenant, entry.id, Admission::SecondTime, std::iter::once((&range, &page.bytes)));
+            fetched.put(place, page);
         }
         Ok(())
     }
