@@ -24,6 +24,9 @@ use crate::tenants::{Tenant, Tenants};
 const FULL_BYTES: usize = 8 << 20;
 const MAX_AGE: Duration = Duration::from_mins(1);
 
+/// If nobody has queried a tenant for this long, sealing only saves memory. That does not pay if it is flushed every minute.
+const WATCHED_FOR: Duration = Duration::from_mins(15);
+
 /// Bytes per second at which a tenant is flushed every four seconds. Without a query, its rows are sealed only if its
 /// pushes pause.
 const FAST_RATE: f64 = (16 << 20) as f64;
@@ -96,6 +99,7 @@ impl Sealer {
 
     /// Queries come in series, so the next ones profit. This one does not wait.
     pub(crate) fn note_query(&self, tenant: &Tenant) {
+        tenant.rows.note_query(self.env.clock.monotonic());
         if self.due(&tenant.rows.stats()).is_some() {
             self.schedule(&tenant.id, Turn { due: self.env.clock.monotonic(), is_queried: true });
         }
@@ -133,8 +137,13 @@ impl Sealer {
         if plain.raw_bytes < FULL_BYTES {
             return Some(times.first.plus(MAX_AGE));
         }
-        let at_fast_rate = Duration::from_secs_f64(stats.bytes_toward_flush() as f64 / FAST_RATE);
-        Some(stats.since?.plus(at_fast_rate).min(times.last.plus(PAUSE)))
+        let is_watched = stats.last_query.is_some_and(|query| times.last < query.plus(WATCHED_FOR));
+        let wait = if is_watched {
+            Duration::from_secs_f64(stats.bytes_toward_flush() as f64 / FAST_RATE)
+        } else {
+            MAX_AGE
+        };
+        Some(stats.since?.plus(wait).min(times.last.plus(PAUSE)))
     }
 
     fn schedule(&self, tenant: &TenantId, turn: Turn) {

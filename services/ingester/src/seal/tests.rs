@@ -78,12 +78,28 @@ fn a_query_seals_rows_only_where_it_pays() {
 fn a_fast_tenant_is_sealed_when_its_pushes_pause() {
     run(1, |world| async move {
         let mut fixture = Fixture::new(&world, SealingSettings::default());
+        fixture.sealer.note_query(&fixture.tenant);
         for _ in 0..5 {
             fixture.push(4096, 4);
             assert!(!fixture.is_sealed_after(200).await);
         }
         assert!(fixture.is_sealed_after(400).await);
     });
+}
+
+#[test]
+fn a_busy_tenant_is_sealed_only_after_a_recent_query() {
+    for (minutes, want) in [(14, true), (15, false)] {
+        run(1, |world| async move {
+            let mut fixture = Fixture::new(&world, SealingSettings::default());
+            fixture.sealer.note_query(&fixture.tenant);
+            world.env.sleep(Duration::from_mins(minutes)).await;
+            fixture.push(4096, 4);
+            assert!(!fixture.is_sealed_after(450).await);
+            fixture.push(4096, 4);
+            assert_eq!(fixture.is_sealed_after(450).await, want);
+        });
+    }
 }
 
 #[test]

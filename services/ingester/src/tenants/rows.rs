@@ -39,6 +39,7 @@ struct State {
     pushes: Option<PushRange>,
     /// `None` if the arena is empty.
     plain_times: Option<PushTimes>,
+    last_query: Option<Monotonic>,
     /// Rows that are sealed or being sealed.
     parts: RowParts,
     /// Position of the last applied push.
@@ -126,6 +127,7 @@ pub(crate) struct RowStats {
     /// The rows in the arena.
     pub(crate) plain: ArenaUsage,
     pub(crate) plain_times: Option<PushTimes>,
+    pub(crate) last_query: Option<Monotonic>,
     /// Raw bytes of the rows that wait for a flush.
     pub(crate) raw_bytes: usize,
     /// Memory of these rows, with their streams.
@@ -259,6 +261,7 @@ impl TenantRows {
         let mut stats = RowStats {
             plain,
             plain_times: state.plain_times,
+            last_query: state.last_query,
             raw_bytes: plain.raw_bytes + parts.raw_bytes,
             waiting_bytes,
             rows: plain.rows + parts.rows,
@@ -436,6 +439,10 @@ impl TenantRows {
         let uploaded = state.attempts.hand_over(segment.file_id(), &segment.entry);
         state.handed_over.push(segment);
         uploaded
+    }
+
+    pub(crate) fn note_query(&self, now: Monotonic) {
+        self.lock().last_query = Some(now);
     }
 
     /// Stops naming a segment.
