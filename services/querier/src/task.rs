@@ -60,7 +60,7 @@ impl Task {
         }
     }
 
-    /// Runs a step that reads chunks of this size.
+    /// Runs a step that reads chunks of this size, or merges their results.
     pub(crate) async fn scan<T: Send + 'static>(
         &self,
         raw_bytes: u64,

@@ -54,8 +54,7 @@ pub(super) async fn answer(
     let passed = scanned.accumulators.iter().map(MetricAccumulator::sample_count).sum();
     let accumulators = std::mem::take(&mut scanned.accumulators);
     let (finished, scanned) = task
-        .cpu
-        .run(move |stop| {
+        .scan(scanned.rows.line_bytes, move |stop| {
             let goes_on = || !stop.is_set();
             let answer = scanned.query.finish(accumulators, &scanned.streams, goes_on);
             (answer, scanned)

@@ -32,7 +32,10 @@ pub(super) struct State {
     latest: [Option<(Arc<str>, Monotonic)>; 2],
 }
 
-/// Minimum concurrency of a worker that keeps one slot for other owners.
+/// Slots of a worker that no single owner gets while others are active. With one, the panels of a small tenant's dashboard
+/// would wait for each other.
+const RESERVED_SLOTS: usize = 2;
+/// Smaller workers reserve nothing.
 const MIN_SHARED_CONCURRENCY: usize = 4;
 /// How long an owner without queued pieces still counts as active. People who look at logs send a query every
 /// few seconds.
@@ -172,7 +175,7 @@ impl State {
             return PullOutcome::Wait;
         }
         let dominant = if worker.concurrency >= MIN_SHARED_CONCURRENCY {
-            find_dominant_owner(&worker.held, &self.pieces, worker.concurrency - 1)
+            find_dominant_owner(&worker.held, &self.pieces, worker.concurrency - RESERVED_SLOTS)
         } else {
             None
         };
@@ -286,8 +289,7 @@ impl State {
     }
 }
 
-/// Returns the owner that uses all slots of a worker but one. The last slot is reserved for others, because
-/// the pieces of this owner may take long.
+/// Returns an owner that holds at least `most` pieces.
 fn find_dominant_owner(
     held: &BTreeSet<u64>,
     pieces: &BTreeMap<u64, QueuedPiece>,

@@ -205,9 +205,9 @@ fn workers_get_at_most_their_concurrency() {
     });
 }
 
-/// A tenant gets all slots of a worker but one while other tenants are active.
+/// A tenant gets all slots of a worker but two while other tenants are active.
 #[test]
-fn reserves_one_slot_for_other_tenants() {
+fn reserves_two_slots_for_other_tenants() {
     with_default_frontend(async |frontend| {
         let worker = frontend.worker(1, 4, |piece| match piece.tenants[0].tenant.as_str() {
             "small" => Reply::Parts(vec![done()]),
@@ -227,9 +227,9 @@ fn reserves_one_slot_for_other_tenants() {
         let large = join_all((0..9).map(|_| ask_as(&frontend, "large")));
         let looking = async {
             settle().await;
-            assert_eq!(held(), 3);
+            assert_eq!(held(), 2);
             assert_eq!(ask_as(&frontend, "small").await.0, 200, "it need not wait");
-            assert_eq!(held(), 3);
+            assert_eq!(held(), 2);
             tokio::time::sleep(Duration::from_secs(12)).await;
             assert_eq!(held(), 4, "nobody has come for a while");
         };
