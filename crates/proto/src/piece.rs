@@ -26,7 +26,7 @@ pub enum Assignment {
     Cancel(PieceId),
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct PieceTenant {
     pub tenant: TenantId,
     /// `None` if the caller may see all data of the tenant.

@@ -13,6 +13,7 @@ use crate::observe::{Metrics, QueryObserver};
 use crate::queue::{Queue, QueueMetrics};
 use crate::run::{Caches, Runner};
 use crate::settings::Config;
+use crate::sizes::RecentSizes;
 
 /// Memory for the results of all queries, until their clients have read them. Slow clients must not fill the process.
 const ALL_RESULTS: ByteSize = ByteSize::mib(256);
@@ -29,6 +30,7 @@ pub(crate) struct Frontend {
     pub(crate) published: Vec<String>,
     pub(crate) runner: Runner,
     pub(crate) caches: Caches,
+    pub(crate) sizes: RecentSizes,
     pub(crate) observer: Arc<QueryObserver>,
     results: Arc<MemoryPool>,
 }
@@ -57,6 +59,7 @@ impl Frontend {
             published: frame.settings.top.tenant_limits_allow_publish.clone(),
             runner: Runner::new(queue, metrics, config.query_range.max_retries.max(1)),
             caches: Caches::new(&config.query_range, &frame.env, &frame.metrics),
+            sizes: RecentSizes::default(),
             observer: Arc::new(observer),
             results: MemoryPool::new(ALL_RESULTS),
         })

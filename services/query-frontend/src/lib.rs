@@ -18,6 +18,7 @@ mod role;
 mod run;
 mod selectors;
 mod settings;
+mod sizes;
 mod split;
 mod tenants;
 

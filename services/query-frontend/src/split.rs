@@ -14,9 +14,12 @@ use crate::plan::Range;
 const MAX_PIECES: i64 = 1000;
 /// Maximum number of stream shards, more than the queriers of any cluster can use.
 const MAX_SHARDS: u64 = 128;
-/// A query is first split into this many stream shards and only then by time, because shards never read a row
-/// twice.
+/// Log queries and queries with long windows are split into this many stream shards before they are split by time.
 const STREAMS_FIRST: u64 = 4;
+
+/// Neighbouring time ranges both read the rows of one window, such as `[5m]`. From this many windows on, that costs less
+/// than shards, which all decode a chunk that has several streams.
+const MIN_WINDOWS: i64 = 8;
 
 /// Estimated size of a query.
 #[derive(Debug, Clone, Copy)]
@@ -47,6 +50,16 @@ impl Extent {
         let length =
             interval.nanos().saturating_mul((cells / pieces).max(div_ceil(cells, MAX_PIECES)).max(1));
         if length >= whole.nanos() { Span::ZERO } else { Span::from_nanos(length) }
+    }
+
+    /// Like [`Extent::piece_length`], but avoids shards if the query's window is short.
+    pub(crate) fn range_query_length(&self, whole: Span, interval: Span, window: Span) -> Span {
+        let by_time = Self { has_shards: false, ..*self }.piece_length(whole, interval);
+        if by_time.nanos() / MIN_WINDOWS >= window.nanos() {
+            by_time
+        } else {
+            self.piece_length(whole, interval)
+        }
     }
 
     /// Returns the number of stream shards for each of `ranges` time ranges, a power of two.
@@ -216,6 +229,19 @@ mod tests {
         let long = extent(u64::MAX, false).piece_length(hours(100_000), hours(1));
         assert_eq!(long, hours(100));
         assert_eq!(extent(1600, true).piece_length(hours(24), Span::ZERO), Span::ZERO);
+    }
+
+    #[test]
+    fn range_queries_with_short_windows_are_split_by_time_first() {
+        let hours = Span::from_hours;
+        for (bytes, window, length) in [(100, 1, 0), (200, 1, 12), (200, 2, 0), (1600, 1, 6)] {
+            let extent = Extent { bytes, piece_bytes: 100, has_shards: true };
+            assert_eq!(
+                extent.range_query_length(hours(24), hours(1), hours(window)),
+                hours(length),
+                "{bytes}"
+            );
+        }
     }
 
     proptest! {

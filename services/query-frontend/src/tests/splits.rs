@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use larch_limits::LimitsSettings;
 use larch_proto::{
@@ -112,6 +113,8 @@ fn merges_shards_of_log_queries() {
         let mut whole: BTreeMap<(String, String), Value> = BTreeMap::new();
         for (bytes, pieces) in [(0, 1), (ByteSize::mib(1200).as_u64(), 2), (ByteSize::gib(20).as_u64(), 5)] {
             frontend.estimate.store(bytes, Ordering::Relaxed);
+            // The frontend remembers the previous size for this long.
+            tokio::time::advance(Duration::from_mins(1)).await;
             for limit in ["7", "242", "5000"] {
                 for direction in ["forward", "backward"] {
                     worker.seen(|seen| seen.pieces.clear());
@@ -321,6 +324,24 @@ fn limits_bytes_before_reading() {
             let answer = frontend.get(RANGE, &parameters).await;
             assert_eq!((answer.status, answer.text()), (400, text));
             assert!(worker.pieces().is_empty());
+        });
+    }
+}
+
+#[test]
+fn reuses_a_recent_size_unless_a_limit_depends_on_it() {
+    let defaults = LimitsSettings::default;
+    for (limits, want) in [
+        (defaults(), (200, 2)),
+        (LimitsSettings { max_query_bytes_read: ByteSize::gib(1), ..defaults() }, (400, 1)),
+        (LimitsSettings { max_querier_bytes_read: ByteSize::mib(100), ..defaults() }, (400, 1)),
+    ] {
+        with_frontend(TestOptions { limits, ..TestOptions::default() }, async |frontend| {
+            let worker = frontend.worker(1, 4, nothing);
+            let parameters = [("query", r#"rate({app="x"}[1m])"#), ("start", "3600"), ("end", "3660")];
+            assert_eq!(frontend.get(RANGE, &parameters).await.status, 200);
+            frontend.estimate.store(ByteSize::gib(2).as_u64(), Ordering::Relaxed);
+            assert_eq!((frontend.get(RANGE, &parameters).await.status, worker.pieces().len()), want);
         });
     }
 }

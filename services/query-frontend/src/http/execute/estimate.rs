@@ -11,8 +11,11 @@ use crate::plan::{Range, build_piece};
 use crate::run::Sharing;
 use crate::split::Extent;
 
+/// A minute of pushes at 1 GB/s. If a size grows by more, queriers still stop at their limit.
+const MAX_GROWTH: u64 = 60 << 30;
+
 impl Execution<'_> {
-    /// Asks the index for the size of a query.
+    /// Finds the size of a query, and checks it against the limit.
     pub(super) async fn estimate_extent(
         &self,
         tenants: &[PieceTenant],
@@ -27,10 +30,7 @@ impl Execution<'_> {
                 any_of.push(selector);
             }
         }
-        let template = self.piece_template(tenants.to_vec(), 0);
-        let estimate = build_piece(&template, Question::Estimate { any_of }, range, None);
-        let results = self.run_pieces(vec![estimate], Sharing::Shared(None)).await?;
-        let bytes = results.iter().fold(0, |sum: u64, piece| sum.saturating_add(piece.stats.bytes));
+        let bytes = self.estimate_bytes(tenants, any_of, range).await?;
         let limit = self.limits.query_bytes;
         if limit > 0 && bytes > limit {
             let (requested, limit) = (ByteSize::bytes(bytes), ByteSize::bytes(limit));
@@ -39,6 +39,29 @@ impl Execution<'_> {
         let is_old_enough = range.1 <= self.request.now.minus(self.limits.min_sharding_lookback);
         let allows_shards = self.frontend.config.query_range.parallelise_shardable_queries && is_old_enough;
         Ok(Extent { bytes, piece_bytes: self.limits.shard_bytes, has_shards: has_shards && allows_shards })
+    }
+
+    async fn estimate_bytes(
+        &self,
+        tenants: &[PieceTenant],
+        any_of: Vec<Selector>,
+        range: Range,
+    ) -> Result<u64, ReadError> {
+        let (sizes, limits) = (&self.frontend.sizes, &self.limits);
+        let key = sizes.key(tenants, &any_of);
+        // A remembered size may split a query, but limits need the current one.
+        if let Some(bytes) = sizes.get(key, range, self.started)
+            && limits.query_bytes == 0
+            && (limits.piece_bytes == 0 || bytes.saturating_add(MAX_GROWTH) <= limits.piece_bytes)
+        {
+            return Ok(bytes);
+        }
+        let template = self.piece_template(tenants.to_vec(), 0);
+        let estimate = build_piece(&template, Question::Estimate { any_of }, range, None);
+        let results = self.run_pieces(vec![estimate], Sharing::Shared(None)).await?;
+        let bytes = results.iter().fold(0, |sum: u64, piece| sum.saturating_add(piece.stats.bytes));
+        sizes.insert(key, range, bytes, self.started);
+        Ok(bytes)
     }
 
     /// Checks the size of each piece against the limit for one querier.

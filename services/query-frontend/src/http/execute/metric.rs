@@ -115,7 +115,11 @@ impl Execution<'_> {
         let interval = self.limits.split_interval;
         let is_cached = self.frontend.caches.results.is_some() && !self.request.no_cache;
         // Splitting at every interval lets queries for other ranges reuse cached results.
-        let length = if is_cached { interval } else { extent.piece_length(last.since(first), interval) };
+        let length = if is_cached {
+            interval
+        } else {
+            extent.range_query_length(last.since(first), interval, longest)
+        };
         // Pieces shorter than the window of the query would read every row several times.
         let shortest = longest.max(Span::from_nanos(last.since(first).nanos() / MAX_RANGES));
         let length = if length.is_zero() { length } else { round_up(interval, length.max(shortest)) };
