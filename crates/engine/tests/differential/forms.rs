@@ -102,16 +102,21 @@ const VALUES: [&str; 14] = [
 /// Forms with such values.
 const VALUED: [usize; 5] = [0, 3, 4, 7, 16];
 
-/// Random numbers from a seed. The flag allows numbers with leading zeros.
-struct Rng(u64, bool);
+/// Random numbers from a seed.
+struct Rng {
+    state: u64,
+    has_leading_zeros: bool,
+    /// Makes columns with so few values that the engine counts them by variant.
+    has_few_values: bool,
+}
 
 impl Rng {
     fn below(&mut self, bound: usize) -> usize {
         // Xorshift.
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        (self.0 >> 11) as usize % bound
+        self.state ^= self.state << 13;
+        self.state ^= self.state >> 7;
+        self.state ^= self.state << 17;
+        (self.state >> 11) as usize % bound
     }
 
     fn one_of<'t>(&mut self, of: &[&'t str]) -> &'t str {
@@ -121,7 +126,8 @@ impl Rng {
     /// Mostly short numbers. A few have leading zeros, or too many digits for a column of numbers.
     fn digits(&mut self) -> String {
         match self.below(12) {
-            0 | 1 if self.1 => format!("{:02}", self.below(40)),
+            _ if self.has_few_values => self.one_of(&["7", "200", "404"]).to_owned(),
+            0 | 1 if self.has_leading_zeros => format!("{:02}", self.below(40)),
             2 => format!("{}", self.below(100_000)),
             3 if self.below(200) == 0 => format!("{:022}", self.below(90_000_000)),
             4..7 => self.below(8).to_string(),
@@ -190,7 +196,7 @@ fn rows(rng: &mut Rng, forms: &[usize]) -> Vec<HeldRow> {
     let mut rows = Vec::new();
     for number in 0..240_i64 {
         if number % 120 == 0 {
-            rng.1 = rng.below(2) == 0;
+            rng.has_leading_zeros = rng.below(2) == 0;
         }
         let labels: Labels =
             STREAMS[(first_stream + rng.below(streams)) % STREAMS.len()].parse().expect("labels");
@@ -205,6 +211,8 @@ fn rows(rng: &mut Rng, forms: &[usize]) -> Vec<HeldRow> {
         let copies = vec![Copy { holder: 1 + number as u8 / 120, stamp: number as u128 }];
         rows.push(HeldRow { labels, stream, time, line, metadata, level, copies });
     }
+    // Equal lines would be copies of one row, which cannot have different levels.
+    rows.dedup_by(|one, other| one.time == other.time && one.line == other.line);
     rows
 }
 
@@ -225,7 +233,11 @@ fn run(
 ) {
     let range = (Timestamp::EPOCH, Timestamp::from_secs(SECONDS));
     let steps = Steps::range(Timestamp::from_secs(5), range.1, Span::from_secs(9)).expect("steps");
-    let mut rng = Rng((seed + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15), true);
+    let mut rng = Rng {
+        state: (seed + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15),
+        has_leading_zeros: true,
+        has_few_values: seed % 3 == 2,
+    };
     let rows = rows(&mut rng, forms);
     for _ in 0..4 {
         let text = queries(&mut rng);
@@ -239,7 +251,7 @@ fn run(
 #[test]
 fn matches_the_reference_on_lines_of_few_forms() {
     let (mut total, mut rows) = ([0_u64; 3], 0);
-    for seed in 0..400_u64 {
+    for seed in 0..600_u64 {
         let (forms, stages) = &FAMILIES[(seed as usize % 4).saturating_sub(1)];
         let forms: Vec<usize> = forms.clone().collect();
         run(seed, &forms, &mut |rng| query(rng, stages), &mut |text, by_form| {
