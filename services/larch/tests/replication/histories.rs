@@ -490,14 +490,17 @@ fn rows_of_one_time_keep_their_order_around_a_deleted_row() {
     run(0, async |world: World| {
         let mut history = History::begin(world, false, Arc::default()).await;
         history.cluster.client.has_ties = true;
-        assert!(history.cluster.client.push(history.cluster.gateway(0), 0, 3).await);
+        assert!(history.cluster.client.push(history.cluster.gateway(0), 0, 24).await);
         history.drain().await;
         let mut compactor = history.start_compactor("compactor").await;
-        history.cluster.client.delete(&compactor.process().http, 0, 1).await;
+        // No two neighbours with the same time remain.
+        for row in (1..24).step_by(3) {
+            history.cluster.client.delete(&compactor.process().http, 0, row).await;
+        }
         compactor.kill().await;
         for search in 0..SEARCHES.len() {
             let rows = history.cluster.client.query(history.cluster.gateway(0), 0, search).await;
-            assert_eq!(rows, Ok([0, 2].into()));
+            assert_eq!(rows, Ok((0..24).filter(|row| row % 3 != 1).collect()));
         }
         history.end().await;
     });
