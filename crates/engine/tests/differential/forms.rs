@@ -265,6 +265,20 @@ fn matches_the_reference_on_lines_of_few_forms() {
 }
 
 #[test]
+fn matches_the_reference_on_a_word_and_a_slot() {
+    let queries = [
+        r#"sum by (level, status) (count_over_time({app=~".+"} | json [9s]))"#,
+        // A few rows of several variants fail, and are evaluated one by one.
+        r#"sum by (__error__) (count_over_time({app=~".+"} != "7." | json | status != "7" or level > 1 [9s]))"#,
+    ];
+    let mut total = 0;
+    for seed in 0..30 {
+        run(seed, &[0], &mut |rng| rng.one_of(&queries).to_owned(), &mut |_, by_form| total += by_form);
+    }
+    assert!(total > 10_000, "{total} rows were evaluated by form");
+}
+
+#[test]
 fn all_queries_are_valid() {
     let of_shapes = MORE_SHAPES.iter().map(|shape| shape.replace("{}", "{app=\"a\"} | json "));
     for text in of_shapes.chain(VALUES.iter().map(|text| (*text).to_owned())) {
