@@ -46,6 +46,9 @@ async fn plan(
     selection: &VisibleSelection,
 ) -> Result<Vec<PlannedSegment>, CallError> {
     let possible = local.possible_chunks(&request.needles).await?;
+    if possible.is_empty() {
+        return Ok(Vec::new());
+    }
     let segment = local.segment();
     let streams = selection.streams(segment.index()).map_err(|error| local.unreadable(error))?;
     let overlap = Overlap::new(segment, &streams, (selection.start, selection.end));
