@@ -60,10 +60,13 @@ impl Writer {
         self.rotate();
     }
 
-    /// Syncs the rest in all modes, before the log closes.
+    /// Syncs the rest in all modes and removes released files, before the log closes.
     pub(crate) fn finish(&mut self) {
         if self.active.as_ref().is_some_and(|active| active.dirty) {
             self.sync_active();
+        }
+        if !self.is_deleted {
+            self.remove_released(usize::MAX);
         }
     }
 
@@ -166,7 +169,8 @@ impl Writer {
     }
 
     fn rotate(&mut self) {
-        self.remove_released();
+        // Removing a file takes some 30 ms, so waiting records are written in between. A new file may need all the space.
+        self.remove_released(if self.must_rotate() { usize::MAX } else { 1 });
         if !self.must_rotate() {
             return;
         }
@@ -181,17 +185,17 @@ impl Writer {
                 self.report(Step::Begin, error);
             }
         }
-        self.remove_released();
+        self.remove_released(usize::MAX);
     }
 
     /// Removes one file after the other, oldest first, so that a power failure leaves no gap.
-    fn remove_released(&mut self) {
+    fn remove_released(&mut self, max_files: usize) {
         // The newest file may contain the records that made the old ones unnecessary.
         if self.can_remove() && self.active.as_ref().is_some_and(|active| active.dirty) {
             self.sync_active();
         }
-        while self.can_remove() {
-            let Some(file) = self.old.front() else { return };
+        for _ in 0..max_files {
+            let Some(file) = self.old.front().filter(|_| self.can_remove()) else { return };
             if let Err(error) = remove_durably(&*self.dir, file.first.0) {
                 self.rotation_failed = Some(self.env.clock.monotonic());
                 self.report(Step::Remove, error);

@@ -13,7 +13,7 @@ use larch_wal::{
     SyncMode,
 };
 
-use crate::support::{read, recover};
+use crate::support::{read, recover, small_files, start};
 
 /// Directory whose power fails at the n-th operation.
 #[derive(Debug, Clone)]
@@ -343,5 +343,23 @@ fn a_hundred_crashes_leave_few_files() {
             world.wal_dir.power_cut();
             assert!(world.wal_dir.list().unwrap().len() < 8);
         }
+    });
+}
+
+#[test]
+fn a_record_does_not_wait_until_all_released_files_are_removed() {
+    run(1, async |world| {
+        let dir = FusedDir::new(&world.wal_dir, u64::MAX);
+        let mut log = start(dir.clone(), small_files(), &world.env);
+        for _ in 0..40 {
+            log.append(&[1; 900]).await.unwrap();
+        }
+        let last = log.append(b"last").await.unwrap();
+        // Too few operations to remove forty files.
+        dir.left.store(20, Ordering::Relaxed);
+        log.log.release(last);
+        log.append(b"waiting").await.unwrap();
+        log.close().await;
+        assert!(dir.is_burnt(), "the other files follow");
     });
 }
