@@ -18,8 +18,8 @@ const USAGE: &str = "usage: larch-bench COMMAND
 
   pack DIR BODIES [MIB]                 turns the files of collect-lines.sh into pushes, with at most MIB of lines
   stored LARCH BODIES RATE [FLAG...]    pushes RATE bodies a second (0: at full speed), flushes, and times the queries
-  fresh LARCH BODIES RATE [FLAG...]     times the queries while the last seventh of the bodies is pushed at RATE, after
-                                        that, and after a flush; BODIES must have less than 64 MiB of lines";
+  fresh LARCH BODIES RATE [FLAG...]     times the queries once after half of the bodies, while the last seventh is pushed
+                                        at RATE, after that, and after a flush; BODIES must have less than 64 MiB";
 
 /// Runs of each query.
 const RUNS: usize = 15;
@@ -60,7 +60,11 @@ fn stored(server: &Server, bodies: &[Vec<u8>], rate: u32) -> Result<()> {
 
 fn fresh(server: &Server, bodies: &[Vec<u8>], rate: u32) -> Result<()> {
     let (address, (first, last)) = (server.address(), bodies.split_at(bodies.len() * 6 / 7));
-    server::push(address, first, FILL_RATE)?;
+    let (unqueried, queried) = first.split_at(bodies.len() / 2);
+    server::push(address, unqueried, FILL_RATE)?;
+    // Nobody has queried the tenant so far, so its rows are not sealed yet.
+    let cold = Timings::measure(address, |runs| runs == 0)?;
+    server::push(address, queried, FILL_RATE)?;
     let during = scope(|scope| {
         let pushes = scope.spawn(|| server::push(address, last, rate));
         let timings = Timings::measure(address, |runs| runs == 0 || !pushes.is_finished());
@@ -75,14 +79,14 @@ fn fresh(server: &Server, bodies: &[Vec<u8>], rate: u32) -> Result<()> {
     // Lets the disk finish its writes.
     sleep(Duration::from_secs(1));
     let flushed = Timings::measure(address, |runs| runs < RUNS)?;
-    println!("| median in ms | during pushes | after them | after a flush |");
+    println!("| median in ms | first round | during pushes | after them | after a flush |");
     for (number, query) in QUERIES.iter().enumerate() {
         if after.results[number] != flushed.results[number] {
             return Err(format!("the flush has changed the result of `{}`", query.name).into());
         }
-        let [during, after, flushed] =
-            [&during, &after, &flushed].map(|timings| timings.median_millis(number));
-        println!("| {} | {during:.1} | {after:.1} | {flushed:.1} |", query.name);
+        let [cold, during, after, flushed] =
+            [&cold, &during, &after, &flushed].map(|timings| timings.median_millis(number));
+        println!("| {} | {cold:.1} | {during:.1} | {after:.1} | {flushed:.1} |", query.name);
     }
     Ok(())
 }
