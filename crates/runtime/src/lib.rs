@@ -21,7 +21,7 @@ mod watch;
 pub use buffers::BufferPool;
 pub use clock::{Clock, SystemClock};
 pub use env::{Compute, Env};
-pub use http_client::{Connect, ConnectError, HttpClient, HttpClientError, HttpOptions};
+pub use http_client::{Connect, ConnectError, HttpClient, HttpClientError, HttpOptions, Proxy};
 pub use job::{Job, Next, Rhythm, spawn_job};
 pub use pause::Pause;
 pub use process::{Budgets, Module, Process, StartError, State, StopPhase};

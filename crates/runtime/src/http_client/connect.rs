@@ -6,10 +6,12 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use futures_util::TryFutureExt;
 use futures_util::future::BoxFuture;
 use http::Uri;
 use http::uri::Scheme;
 use hyper::rt::{Read, ReadBufCursor, Write};
+use hyper_util::client::legacy::connect::proxy::Tunnel;
 use hyper_util::client::legacy::connect::{Connected, Connection, HttpConnector};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
@@ -17,7 +19,7 @@ use rustls::pki_types::ServerName;
 use tokio_rustls::TlsConnector;
 use tower::Service;
 
-use super::HttpOptions;
+use super::{HttpOptions, Proxy};
 
 /// Keepalive interval for idle connections. The idle timeout of the pool is usually shorter.
 const KEEPALIVE: Duration = Duration::from_secs(30);
@@ -27,6 +29,12 @@ const KEEPALIVE: Duration = Duration::from_secs(30);
 pub enum ConnectError {
     #[error("connect to {host}")]
     Tcp {
+        host: String,
+        #[source]
+        source: Box<dyn std::error::Error + Send + Sync>,
+    },
+    #[error("open a tunnel to {host} through the proxy")]
+    Tunnel {
         host: String,
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
@@ -51,8 +59,11 @@ pub struct Connect {
     tcp: HttpConnector,
     tls: Option<Arc<ClientConfig>>,
     server_name: Option<String>,
+    proxy: Option<Proxy>,
     handshake_timeout: Duration,
 }
+
+type Connecting = BoxFuture<'static, Result<Wire, ConnectError>>;
 
 impl Connect {
     pub fn new(options: &HttpOptions) -> Self {
@@ -65,8 +76,51 @@ impl Connect {
             tcp,
             tls: options.tls.clone(),
             server_name: options.server_name.clone(),
+            proxy: options.proxy.clone(),
             handshake_timeout: options.handshake_timeout,
         }
+    }
+
+    fn connect_directly(&self, uri: Uri) -> Connecting {
+        let host = authority(&uri);
+        let stream = self.tcp.clone().call(uri.clone());
+        let wire = stream
+            .map_ok(|stream| Wire { io: Box::new(stream), is_proxy: false })
+            .map_err(|error| ConnectError::Tcp { host, source: error.into() });
+        if is_secure(&uri) { self.add_tls(&uri, Box::pin(wire)) } else { Box::pin(wire) }
+    }
+
+    fn connect_through(&self, proxy: &Proxy, uri: Uri) -> Connecting {
+        let direct = Self { proxy: None, server_name: None, ..self.clone() };
+        if !is_secure(&uri) {
+            let wire = direct.connect_directly(proxy.uri.clone());
+            return Box::pin(wire.map_ok(|wire| Wire { is_proxy: true, ..wire }));
+        }
+        let mut tunnel = Tunnel::new(proxy.uri.clone(), direct);
+        if let Some(authorization) = &proxy.authorization {
+            tunnel = tunnel.with_auth(authorization.clone());
+        }
+        let host = authority(&uri);
+        let wire =
+            tunnel.call(uri.clone()).map_err(|error| ConnectError::Tunnel { host, source: error.into() });
+        self.add_tls(&uri, Box::pin(wire))
+    }
+
+    fn add_tls(&self, uri: &Uri, wire: Connecting) -> Connecting {
+        let (host, tls, limit) = (authority(uri), self.tls.clone(), self.handshake_timeout);
+        let host_name = uri.host().unwrap_or_default().trim_matches(['[', ']']).to_owned();
+        let name = self.server_name.clone().unwrap_or(host_name);
+        Box::pin(async move {
+            let wire = wire.await?;
+            let tls = tls.ok_or_else(|| ConnectError::NoTls(host.clone()))?;
+            let name = ServerName::try_from(name).map_err(|_| ConnectError::Name(host.clone()))?;
+            let handshake = TlsConnector::from(tls).connect(name, TokioIo::new(wire));
+            match tokio::time::timeout(limit, handshake).await {
+                Ok(Ok(stream)) => Ok(Wire { io: Box::new(TokioIo::new(stream)), is_proxy: false }),
+                Ok(Err(source)) => Err(ConnectError::Tls { host, source }),
+                Err(_) => Err(ConnectError::Late { host, limit }),
+            }
+        })
     }
 }
 
@@ -80,29 +134,19 @@ impl Service<Uri> for Connect {
     }
 
     fn call(&mut self, uri: Uri) -> Self::Future {
-        let Self { mut tcp, tls, server_name, handshake_timeout } = self.clone();
-        Box::pin(async move {
-            let host = uri.authority().map(ToString::to_string).unwrap_or_default();
-            let secure = uri.scheme() == Some(&Scheme::HTTPS);
-            let host_name = uri.host().unwrap_or_default().trim_matches(['[', ']']).to_owned();
-            let name = server_name.unwrap_or(host_name);
-            let stream = tcp
-                .call(uri)
-                .await
-                .map_err(|error| ConnectError::Tcp { host: host.clone(), source: error.into() })?;
-            if !secure {
-                return Ok(Wire(Box::new(stream)));
-            }
-            let tls = tls.ok_or_else(|| ConnectError::NoTls(host.clone()))?;
-            let name = ServerName::try_from(name).map_err(|_| ConnectError::Name(host.clone()))?;
-            let handshake = TlsConnector::from(tls).connect(name, stream.into_inner());
-            match tokio::time::timeout(handshake_timeout, handshake).await {
-                Ok(Ok(stream)) => Ok(Wire(Box::new(TokioIo::new(stream)))),
-                Ok(Err(source)) => Err(ConnectError::Tls { host, source }),
-                Err(_) => Err(ConnectError::Late { host, limit: handshake_timeout }),
-            }
-        })
+        match &self.proxy {
+            Some(proxy) => self.connect_through(proxy, uri),
+            None => self.connect_directly(uri),
+        }
     }
+}
+
+fn authority(uri: &Uri) -> String {
+    uri.authority().map(ToString::to_string).unwrap_or_default()
+}
+
+fn is_secure(uri: &Uri) -> bool {
+    uri.scheme() == Some(&Scheme::HTTPS)
 }
 
 trait Io: Read + Write + Send + Unpin {}
@@ -110,11 +154,15 @@ trait Io: Read + Write + Send + Unpin {}
 impl<T: Read + Write + Send + Unpin> Io for T {}
 
 /// A connection with or without TLS.
-pub struct Wire(Box<dyn Io>);
+pub struct Wire {
+    io: Box<dyn Io>,
+    /// Whether a proxy reads the requests, which then name their whole URL.
+    is_proxy: bool,
+}
 
 impl Connection for Wire {
     fn connected(&self) -> Connected {
-        Connected::new()
+        Connected::new().proxy(self.is_proxy)
     }
 }
 
@@ -124,7 +172,7 @@ impl Read for Wire {
         context: &mut Context<'_>,
         buffer: ReadBufCursor<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_read(context, buffer)
+        Pin::new(&mut self.io).poll_read(context, buffer)
     }
 }
 
@@ -134,19 +182,19 @@ impl Write for Wire {
         context: &mut Context<'_>,
         data: &[u8],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write(context, data)
+        Pin::new(&mut self.io).poll_write(context, data)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_flush(context)
+        Pin::new(&mut self.io).poll_flush(context)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_shutdown(context)
+        Pin::new(&mut self.io).poll_shutdown(context)
     }
 
     fn is_write_vectored(&self) -> bool {
-        self.0.is_write_vectored()
+        self.io.is_write_vectored()
     }
 
     fn poll_write_vectored(
@@ -154,6 +202,6 @@ impl Write for Wire {
         context: &mut Context<'_>,
         data: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write_vectored(context, data)
+        Pin::new(&mut self.io).poll_write_vectored(context, data)
     }
 }

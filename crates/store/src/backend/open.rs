@@ -94,6 +94,7 @@ impl HttpPlace {
         Ok(HttpOptions {
             tls,
             server_name: None,
+            proxy: None,
             connect_timeout: CONNECT_TIMEOUT,
             handshake_timeout: self.handshake_timeout,
             idle_timeout: self.idle_timeout,
