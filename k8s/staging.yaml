@@ -1262,6 +1262,16 @@ spec:
         and max by (cluster, namespace, pod, instance) (time() - process_start_time_seconds) < 86400
       labels:
         severity: critical
+    - alert: LarchBackupLogFails
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchbackuplogfails
+        summary: An ingester cannot write its backup log; new rows have one copy fewer
+      expr: |
+        sum by (cluster, namespace, pod, instance) (rate(larch_ingester_backup_log_failures_total[5m]))
+        + sum by (cluster, namespace, pod, instance) (larch_ingester_backup_log_deleted) > 0
+      for: 10m
+      labels:
+        severity: warning
   - name: larch-queries
     rules:
     - alert: LarchQueriesFail

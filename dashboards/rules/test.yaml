@@ -92,6 +92,22 @@ tests:
               runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchlogdamaged
       - { eval_time: 25h, alertname: LarchLogDamaged }
 
+  - name: the backup log of one ingester fails for good, and that of another one once
+    interval: 1m
+    input_series:
+      - { series: 'larch_ingester_backup_log_failures_total{pod="a",operation="sync"}', values: 0+5x20 }
+      - { series: 'larch_ingester_backup_log_failures_total{pod="b",operation="sync"}', values: 0 1x19 }
+      - { series: 'larch_ingester_backup_log_deleted{pod="a"}', values: 0x20 }
+      - { series: 'larch_ingester_backup_log_deleted{pod="b"}', values: 0x20 }
+    alert_rule_test:
+      - eval_time: 12m
+        alertname: LarchBackupLogFails
+        exp_alerts:
+          - exp_labels: { pod: a, severity: warning }
+            exp_annotations:
+              summary: An ingester cannot write its backup log; new rows have one copy fewer
+              runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchbackuplogfails
+
   - name: one of three ingesters disappears, is lost, and leaves the ring
     interval: 1m
     input_series:

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use larch_testkit::http::{Client, with_query};
 use larch_testkit::process::{ServerProcess, binary, with_config};
-use larch_tests::{now, push_json};
+use larch_tests::{Cluster, REPLICATED, node, now, push_json};
 use serde_json::{Value, json};
 
 const SETTINGS: &str = "
@@ -309,4 +309,18 @@ fn what_is_documented_is_shown() {
         assert_eq!(scrape.sum(series), 0.0, "{series}");
     }
     larch.stop();
+}
+
+#[test]
+fn backup_logs_have_their_own_metrics() {
+    let nodes = [node("a", "larch", "a"), node("b", "larch", "b"), node("c", "larch", "c")];
+    let cluster = Cluster::start_with(&nodes, "auth_enabled: false", &REPLICATED);
+    let streams = [row(json!({"app": "shop"}), "one")];
+    assert_eq!(push_json(&mut cluster.node("a").client(), None, &streams).expect("an answer").status, 204);
+    // The push has succeeded, so at least one backup has synced it.
+    let scrapes = nodes.map(|node| Scrape::of(cluster.node(node.name)));
+    for name in ["records_total", "sync_duration_seconds_count", "bytes"] {
+        let name = format!("larch_ingester_backup_log_{name}");
+        assert!(scrapes.iter().any(|scrape| scrape.sum(&name) > 0.0), "{name}");
+    }
 }

@@ -57,12 +57,87 @@ impl Damage {
     }
 }
 
+/// Metric names of one log. Each log has its own, because Loki's dashboards sum over all labels.
+struct Names {
+    records: &'static str,
+    bytes: &'static str,
+    disk_full: &'static str,
+    disk_usage: &'static str,
+    syncs: &'static str,
+    files: &'static str,
+    size: &'static str,
+    waiting: &'static str,
+    deleted: &'static str,
+    running: &'static str,
+    corruptions: &'static str,
+    failures: &'static str,
+    sync_mode: &'static str,
+}
+
+const MAIN: Names = Names {
+    records: "loki_ingester_wal_records_logged_total",
+    bytes: "loki_ingester_wal_logged_bytes_total",
+    disk_full: "loki_ingester_wal_disk_full_failures_total",
+    disk_usage: "loki_ingester_wal_disk_usage_percent",
+    syncs: "larch_wal_sync_duration_seconds",
+    files: "larch_wal_files",
+    size: "larch_wal_size_bytes",
+    waiting: "larch_wal_waiting_bytes",
+    deleted: "larch_wal_deleted",
+    running: "larch_wal_running_call_seconds",
+    corruptions: "loki_ingester_wal_corruptions_total",
+    failures: "larch_wal_failures_total",
+    sync_mode: "larch_wal_sync_mode",
+};
+
+/// A macro, because names must be constants.
+macro_rules! names_with_prefix {
+    ($prefix:literal) => {
+        Names {
+            records: concat!($prefix, "records_total"),
+            bytes: concat!($prefix, "written_bytes_total"),
+            disk_full: concat!($prefix, "disk_full_failures_total"),
+            disk_usage: concat!($prefix, "disk_usage_ratio"),
+            syncs: concat!($prefix, "sync_duration_seconds"),
+            files: concat!($prefix, "files"),
+            size: concat!($prefix, "bytes"),
+            waiting: concat!($prefix, "waiting_bytes"),
+            deleted: concat!($prefix, "deleted"),
+            running: concat!($prefix, "running_call_seconds"),
+            corruptions: concat!($prefix, "corruptions_total"),
+            failures: concat!($prefix, "failures_total"),
+            sync_mode: concat!($prefix, "sync_mode"),
+        }
+    };
+}
+
 impl LogMetrics {
+    /// Metrics of the ingester's main log.
     pub fn new(registry: &Registry, env: &Env) -> Self {
+        Self::named(&MAIN, registry, env)
+    }
+
+    /// Metrics of the ingester's backup log.
+    pub fn of_backups(registry: &Registry, env: &Env) -> Self {
+        Self::named(&names_with_prefix!("larch_ingester_backup_log_"), registry, env)
+    }
+
+    /// Metrics of the ruler's log of samples.
+    pub fn of_ruler(registry: &Registry, env: &Env) -> Self {
+        Self::named(&names_with_prefix!("larch_ruler_wal_"), registry, env)
+    }
+
+    fn named(names: &Names, registry: &Registry, env: &Env) -> Self {
+        let plain = |name, help| Spec { name, help, labels: [] };
+        let labeled = |name, label, help| Spec { name, help, labels: [label] };
+        let counter = |name, help| registry.counter(plain(name, help)).with([]);
+        let gauge = |name, help| registry.gauge(plain(name, help)).with([]);
         let running = Arc::new(RunningTimer { clock: Arc::clone(&env.clock), since: Mutex::default() });
         let shown = Arc::clone(&running);
-        registry.gauge_fn(RUNNING, move || vec![([], shown.time().unwrap_or_default().as_secs_f64())]);
-        let (corruptions, failures) = (registry.counter(CORRUPTIONS), registry.counter(FAILURES));
+        let running_seconds = move || vec![([], shown.time().unwrap_or_default().as_secs_f64())];
+        registry.gauge_fn(plain(names.running, RUNNING), running_seconds);
+        let corruptions = registry.counter(labeled(names.corruptions, "type", CORRUPTIONS));
+        let failures = registry.counter(labeled(names.failures, "operation", FAILURES));
         // With a 0 at the start, `increase()` sees the first one.
         for damage in [Damage::Record, Damage::Missing] {
             corruptions.with([damage.name()]);
@@ -71,18 +146,18 @@ impl LogMetrics {
             failures.with([step.name()]);
         }
         Self {
-            records: registry.counter(RECORDS).with([]),
-            bytes: registry.counter(BYTES).with([]),
-            disk_full: registry.counter(DISK_FULL).with([]),
-            disk_usage: registry.float_gauge(DISK_USAGE).with([]),
-            syncs: registry.histogram(SYNCS, &SYNC_BUCKETS).with([]),
-            files: registry.gauge(FILES).with([]),
-            size: registry.gauge(SIZE).with([]),
-            waiting: registry.gauge(WAITING).with([]),
-            deleted: registry.gauge(DELETED).with([]),
+            records: counter(names.records, RECORDS),
+            bytes: counter(names.bytes, BYTES),
+            disk_full: counter(names.disk_full, DISK_FULL),
+            disk_usage: registry.float_gauge(plain(names.disk_usage, DISK_USAGE)).with([]),
+            syncs: registry.histogram(plain(names.syncs, SYNCS), &SYNC_BUCKETS).with([]),
+            files: gauge(names.files, FILES),
+            size: gauge(names.size, SIZE),
+            waiting: gauge(names.waiting, WAITING),
+            deleted: gauge(names.deleted, DELETED),
             corruptions,
             failures,
-            sync_mode: registry.gauge(SYNC_MODE),
+            sync_mode: registry.gauge(labeled(names.sync_mode, "mode", SYNC_MODE)),
             running,
         }
     }
@@ -129,45 +204,18 @@ impl RunningTimer {
     }
 }
 
-const fn plain(name: &'static str, help: &'static str) -> Spec<0> {
-    Spec { name, help, labels: [] }
-}
-
-const RECORDS: Spec<0> =
-    plain("loki_ingester_wal_records_logged_total", "Records written to the write-ahead log.");
-const BYTES: Spec<0> = plain("loki_ingester_wal_logged_bytes_total", "Bytes written to the write-ahead log.");
-const DISK_FULL: Spec<0> = plain(
-    "loki_ingester_wal_disk_full_failures_total",
-    "Writes to the write-ahead log that failed because the disk was full.",
-);
-const DISK_USAGE: Spec<0> = plain(
-    "loki_ingester_wal_disk_usage_percent",
-    "Used fraction of the disk with the write-ahead log, from 0 to 1.",
-);
-const SYNCS: Spec<0> = plain("larch_wal_sync_duration_seconds", "Duration of syncs of the write-ahead log.");
-const FILES: Spec<0> = plain("larch_wal_files", "Files of the write-ahead log.");
-const SIZE: Spec<0> = plain("larch_wal_size_bytes", "Size of all files of the write-ahead log.");
-const WAITING: Spec<0> = plain("larch_wal_waiting_bytes", "Bytes that are queued for the write-ahead log.");
-const DELETED: Spec<0> = plain(
-    "larch_wal_deleted",
-    "1 if the write-ahead log was deleted or moved while the process is running. Pushes are rejected then.",
-);
-const RUNNING: Spec<0> = plain(
-    "larch_wal_running_call_seconds",
-    "Duration of the running disk operation of the write-ahead log; 0 if none is running.",
-);
-const CORRUPTIONS: Spec<1> = Spec {
-    name: "loki_ingester_wal_corruptions_total",
-    help: "Damaged or missing parts of the write-ahead log that replay skipped.",
-    labels: ["type"],
-};
-const FAILURES: Spec<1> = Spec {
-    name: "larch_wal_failures_total",
-    help: "Failed disk operations of the write-ahead log.",
-    labels: ["operation"],
-};
-const SYNC_MODE: Spec<1> = Spec {
-    name: "larch_wal_sync_mode",
-    help: "1 for the sync mode of the write-ahead log.",
-    labels: ["mode"],
-};
+// Help texts.
+const RECORDS: &str = "Records written to the write-ahead log.";
+const BYTES: &str = "Bytes written to the write-ahead log.";
+const DISK_FULL: &str = "Writes to the write-ahead log that failed because the disk was full.";
+const DISK_USAGE: &str = "Used fraction of the disk with the write-ahead log, from 0 to 1.";
+const SYNCS: &str = "Duration of syncs of the write-ahead log.";
+const FILES: &str = "Files of the write-ahead log.";
+const SIZE: &str = "Size of all files of the write-ahead log.";
+const WAITING: &str = "Bytes that are queued for the write-ahead log.";
+const DELETED: &str =
+    "1 if the write-ahead log was deleted or moved while the process is running. Writes are rejected then.";
+const RUNNING: &str = "Duration of the running disk operation of the write-ahead log; 0 if none is running.";
+const CORRUPTIONS: &str = "Damaged or missing parts of the write-ahead log that replay skipped.";
+const FAILURES: &str = "Failed disk operations of the write-ahead log.";
+const SYNC_MODE: &str = "1 for the sync mode of the write-ahead log.";

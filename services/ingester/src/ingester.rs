@@ -14,7 +14,7 @@ use larch_membership::Members;
 use larch_runtime::{Env, Scope, StartError};
 use larch_store::{Catalog, Deletes, Store};
 use larch_types::Address;
-use larch_wal::{Dir, LogSettings, Recovery, SyncMode};
+use larch_wal::{Dir, LogMetrics, LogSettings, Recovery, SyncMode};
 
 use crate::capacity::{Capacity, DiskUsage};
 use crate::cluster::{Cluster, Parts};
@@ -123,6 +123,7 @@ impl Ingester {
         frame: &Frame,
         settings: &IngesterSettings,
         log: LogSettings,
+        log_metrics: LogMetrics,
         is_damaged: bool,
     ) -> Result<(), StartError> {
         let parts = Parts {
@@ -134,7 +135,7 @@ impl Ingester {
             scope: self.scope.clone(),
             is_damaged,
         };
-        let cluster = Cluster::open(frame, settings, log, parts).await?;
+        let cluster = Cluster::open(frame, settings, log, log_metrics, parts).await?;
         self.reader.join_cluster(Arc::clone(&cluster.backups), frame.settings.common.replication_factor > 1);
         self.cluster = Some(cluster);
         Ok(())

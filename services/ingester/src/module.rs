@@ -34,6 +34,7 @@ pub(crate) struct IngesterModule {
     pub(crate) settings: IngesterSettings,
     pub(crate) metrics: Metrics,
     pub(crate) log_metrics: LogMetrics,
+    pub(crate) backup_log_metrics: LogMetrics,
     pub(crate) service: Arc<IngesterService>,
     pub(crate) marker: ShutdownMarker,
     pub(crate) store_probe: Arc<StoreProbe>,
@@ -164,7 +165,8 @@ impl IngesterModule {
         let is_damaged = replayed.lost_since.is_some();
         let mut ingester = Ingester::new(setup, recovery, replayed, scope);
         if frame.settings.has_cluster() {
-            ingester.join_cluster(frame, &self.settings, settings, is_damaged).await?;
+            let metrics = self.backup_log_metrics.clone();
+            ingester.join_cluster(frame, &self.settings, settings, metrics, is_damaged).await?;
         }
         Ok(ingester)
     }

@@ -92,6 +92,7 @@ impl Role for IngesterRole {
             settings: settings.clone(),
             metrics,
             log_metrics: LogMetrics::new(&frame.metrics, &frame.env),
+            backup_log_metrics: LogMetrics::of_backups(&frame.metrics, &frame.env),
             service: Arc::clone(&service),
             marker: marker.clone(),
             store_probe: Arc::default(),

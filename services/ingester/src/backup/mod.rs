@@ -18,7 +18,6 @@ use futures_util::future::try_join_all;
 use larch_proto::{Attempt, NodeReport, SegmentEntry, Settlement};
 use larch_rpc::CallError;
 use larch_runtime::{Env, Scope, StartError};
-use larch_telemetry::Registry;
 use larch_types::{ErrorKind, NodeId, TenantId, Timestamp};
 use larch_wal::{
     AppendError, CopyError, Dir, Log, LogFile, LogMetrics, LogSettings, Outcomes, Position, Recovery,
@@ -64,11 +63,12 @@ impl BackupLog {
     pub(crate) async fn open(
         dir: Arc<dyn Dir>,
         settings: LogSettings,
+        metrics: LogMetrics,
         env: &Env,
         scope: &Scope,
     ) -> Result<Arc<Self>, StartError> {
         let (log_dir, log_env) = (Arc::clone(&dir), env.clone());
-        let replayed = env.compute(move || replay(log_dir, settings, &log_env)).await;
+        let replayed = env.compute(move || replay(log_dir, settings, &metrics, &log_env)).await;
         let ReplayedLog { recovery, index, is_damaged } = replayed.map_err(replay_failed)??;
         let id = recovery.node();
         let (log, outcomes) = recovery.start(scope);
@@ -213,10 +213,13 @@ impl BackupLog {
 }
 
 /// Blocks.
-fn replay(dir: Arc<dyn Dir>, settings: LogSettings, env: &Env) -> Result<ReplayedLog, StartError> {
-    // The exported metrics of logs describe the main log.
-    let metrics = LogMetrics::new(&Registry::default(), env);
-    let mut recovery = Recovery::open(dir, settings, env, &metrics).map_err(replay_failed)?;
+fn replay(
+    dir: Arc<dyn Dir>,
+    settings: LogSettings,
+    metrics: &LogMetrics,
+    env: &Env,
+) -> Result<ReplayedLog, StartError> {
+    let mut recovery = Recovery::open(dir, settings, env, metrics).map_err(replay_failed)?;
     let (mut index, mut is_damaged, now) = (Index::default(), false, env.clock.monotonic());
     let stats = recovery.replay(|position, bytes| {
         let record = decode_backup(Bytes::copy_from_slice(bytes));

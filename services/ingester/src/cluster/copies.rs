@@ -105,7 +105,6 @@ pub(super) async fn maintain_backups(cluster: Arc<Cluster>) {
         backups.forget_segments(cluster.settings.keep_handed_over.to_std());
         result = result.and(backups.compact(expired).await);
         parts.shared.capacity.disk.set_backups(backups.used_bytes());
-        parts.metrics.log_bytes.set(backups.used_bytes() as i64);
         parts.metrics.unsettled_bytes.set(backups.unsettled_bytes() as i64);
         if let Err(error) = &result {
             warn!(%error, "cannot free the backup log");

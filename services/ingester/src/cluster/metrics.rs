@@ -8,7 +8,6 @@ pub(crate) struct ClusterMetrics {
     pub(super) lost: Gauge,
     pub(super) forgotten: Counter,
     pub(super) unsettled_bytes: Gauge,
-    pub(super) log_bytes: Gauge,
 }
 
 impl ClusterMetrics {
@@ -30,7 +29,6 @@ impl ClusterMetrics {
                 "larch_ingester_unsettled_bytes",
                 "Compressed bytes of the copies that this ingester keeps for others.",
             ),
-            log_bytes: gauge("larch_ingester_backup_log_bytes", "Size of all files of the backup log."),
         }
     }
 }

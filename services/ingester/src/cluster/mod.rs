@@ -29,7 +29,7 @@ use larch_rpc::{CallContext, CallError};
 use larch_runtime::{Scope, StartError};
 use larch_store::{NodeRegistry, RegistryError};
 use larch_types::{Address, ErrorKind, Monotonic, NodeId};
-use larch_wal::{LogSettings, SyncMode};
+use larch_wal::{LogMetrics, LogSettings, SyncMode};
 use tracing::warn;
 
 use crate::backup::BackupLog;
@@ -98,13 +98,14 @@ impl Cluster {
         frame: &Frame,
         settings: &IngesterSettings,
         mut log: LogSettings,
+        log_metrics: LogMetrics,
         parts: Parts,
     ) -> Result<Arc<Self>, StartError> {
         let dir = (frame.open_dir)(&Path::new(&settings.wal.dir).join("backup"))
             .map_err(|error| StartError::caused_by("open the directory of the backup log", error))?;
         let syncs_always = log.sync == SyncMode::Always;
         log.file_bytes /= BACKUP_FILES_PER_LOG_FILE;
-        let backups = BackupLog::open(dir, log, &frame.env, &parts.scope).await?;
+        let backups = BackupLog::open(dir, log, log_metrics, &frame.env, &parts.scope).await?;
         let process = frame.members.own_process();
         let facts = StartFacts {
             info: NodeInfo {
