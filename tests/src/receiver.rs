@@ -21,15 +21,27 @@ pub struct ReceivedRequest {
 pub struct Receiver {
     address: SocketAddr,
     status: Arc<AtomicU16>,
+    /// Sent as the header `Location`.
+    location: Option<String>,
     requests: Arc<(Mutex<Vec<ReceivedRequest>>, Condvar)>,
 }
 
 impl Receiver {
-    #[expect(clippy::disallowed_methods, reason = "the thread ends with the test")]
     pub fn start() -> Self {
+        Self::answering(200, None)
+    }
+
+    /// Redirects all requests to `location`.
+    pub fn redirecting(status: u16, location: &str) -> Self {
+        Self::answering(status, Some(location.to_owned()))
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "the thread ends with the test")]
+    fn answering(status: u16, location: Option<String>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let address = listener.local_addr().expect("an address");
-        let receiver = Self { address, status: Arc::new(AtomicU16::new(200)), requests: Arc::default() };
+        let receiver =
+            Self { address, status: Arc::new(AtomicU16::new(status)), location, requests: Arc::default() };
         let server = receiver.clone();
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {
@@ -71,10 +83,9 @@ impl Receiver {
             let status = self.status.load(Ordering::Relaxed);
             self.requests.0.lock().expect("no thread panicked").push(ReceivedRequest { head, body, status });
             self.requests.1.notify_all();
-            if stream
-                .write_all(format!("HTTP/1.1 {status} \r\ncontent-length: 0\r\n\r\n").as_bytes())
-                .is_err()
-            {
+            let location = self.location.as_ref().map(|to| format!("location: {to}\r\n")).unwrap_or_default();
+            let response = format!("HTTP/1.1 {status} \r\n{location}content-length: 0\r\n\r\n");
+            if stream.write_all(response.as_bytes()).is_err() {
                 return;
             }
         }

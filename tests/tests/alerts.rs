@@ -120,7 +120,7 @@ fn alerts_and_samples_survive_a_crash() {
 fn two_rulers_exchange_groups() {
     let alertmanager = Receiver::start();
     let settings = format!(
-        "auth_enabled: false\nruler: {{enable_sharding: true, poll_interval: 1s, resend_delay: 1s, \
+        "auth_enabled: false\nruler: {{poll_interval: 1s, resend_delay: 1s, \
          alertmanager_url: 'http://{}'}}",
         alertmanager.address()
     );
@@ -150,20 +150,147 @@ fn two_rulers_exchange_groups() {
     }
 }
 
+/// All machines have one file, and only one machine has the other.
+#[test]
+fn a_cluster_evaluates_each_group_of_its_files_once() {
+    let alertmanager = Receiver::start();
+    let settings = format!(
+        "auth_enabled: false\nruler: {{storage: {{type: local, local: {{directory: ./rules}}}}, \
+         poll_interval: 500ms, alertmanager_url: 'http://{}'}}",
+        alertmanager.address()
+    );
+    let nodes = [node("one", "larch", "a"), node("two", "larch", "b"), node("three", "larch", "c")];
+    let cluster = Cluster::start(&nodes, &settings);
+    let mut names = Vec::new();
+    for (file, machines) in [("Everywhere", &["one", "two", "three"][..]), ("Here", &["three"])] {
+        let mut text = "groups:\n".to_owned();
+        for name in (0..10).map(|number| format!("{file}{number}")) {
+            text +=
+                &format!("- {{name: {name}, interval: 1s, rules: [{{alert: {name}, expr: vector(1)}}]}}\n");
+            names.push(name);
+        }
+        for machine in machines {
+            let folder = cluster.folder().join(machine).join("rules/fake");
+            std::fs::create_dir_all(&folder).expect("a folder for rules");
+            std::fs::write(folder.join(file), &text).expect("a rule file");
+        }
+    }
+    // The page lists a group once for each ruler that evaluates it.
+    cluster.node("one").get_json_until("/prometheus/api/v1/rules", |page| {
+        let groups = page["data"]["groups"].as_array().into_iter().flatten();
+        groups.map(|group| group["name"].as_str()).eq(names.iter().map(|name| Some(name.as_str())))
+    });
+    alertmanager.wait_until(|requests| names.iter().all(|name| !alerts(requests, name).is_empty()));
+}
+
+/// Starts a server whose only rule always fires. `ruler` has further keys of that block.
+fn start_firing(folder: &Path, ruler: &str) -> ServerProcess {
+    let settings = format!(
+        "auth_enabled: false\ncommon: {{path_prefix: ./data, replication_factor: 1}}\nruler: {{{ruler}}}"
+    );
+    let larch = ServerProcess::start(with_config(binary("larch"), folder, &settings));
+    larch.get_until("/ready", |answer| answer.status == 200);
+    let group = "{name: g, interval: 1s, rules: [{alert: A, expr: vector(1)}]}";
+    assert_eq!(larch.request("POST", "/loki/api/v1/rules/n", &[], group).status, 202);
+    larch
+}
+
+/// The keys of `ruler` for one remote-write target.
+fn remote_write(client: &str) -> String {
+    format!("remote_write: {{enabled: true, clients: {{main: {{{client}}}}}}}")
+}
+
+/// Waits for the first request, and returns it with its head in lower case.
+fn first_request(receiver: &Receiver) -> ReceivedRequest {
+    let request = receiver.wait_until(|requests| !requests.is_empty()).remove(0);
+    ReceivedRequest { head: request.head.to_ascii_lowercase(), ..request }
+}
+
+#[test]
+fn samples_and_alerts_follow_a_redirect_without_their_credentials() {
+    let write = |old| remote_write(&format!("url: 'http://me:secret@{old}/old', headers: {{X-Key: secret}}"));
+    let notify = |old| format!("alertmanager_url: 'http://me:secret@{old}'");
+    for (status, is_samples) in [(307, true), (308, false)] {
+        let (folder, new) = (tempfile::tempdir().expect("a folder"), Receiver::start());
+        let old = Receiver::redirecting(status, &format!("http://{}/new", new.address()));
+        let ruler = if is_samples { write(old.address()) } else { notify(old.address()) };
+        let _larch = start_firing(folder.path(), &ruler);
+        let (before, after) = (first_request(&old), first_request(&new));
+        assert!(before.head.contains("authorization: basic "), "{}", before.head);
+        assert!(after.head.starts_with("post /new ") && after.head.contains("x-scope-orgid: fake"));
+        assert!(!after.head.contains("authorization") && !after.head.contains("secret"), "{}", after.head);
+        assert_eq!(before.body, after.body);
+    }
+}
+
+#[test]
+fn samples_wait_while_a_redirect_cannot_be_followed() {
+    let (elsewhere, foreign) = (Receiver::start(), Receiver::start());
+    foreign.set_status(401);
+    let to = |receiver: &Receiver| format!("http://{}/", receiver.address());
+    for (status, location, follows) in [
+        (307, to(&elsewhere), false),
+        (302, to(&elsewhere), true),
+        (307, to(&foreign), true),
+        (307, "/loop".into(), true),
+    ] {
+        let folder = tempfile::tempdir().expect("a folder");
+        let target = Receiver::redirecting(status, &location);
+        let client =
+            format!("url: 'http://me:secret@{}/write', follow_redirects: {follows}", target.address());
+        let _larch = start_firing(folder.path(), &remote_write(&client));
+        let first = first_request(&target);
+        let is_retry = |request: &ReceivedRequest| {
+            request.head.starts_with("POST /write ") && request.body == first.body
+        };
+        let requests = target.wait_until(|requests| requests[1..].iter().any(is_retry));
+        assert!(requests.iter().all(|request| request.head.contains("authorization")), "{requests:?}");
+    }
+    assert!(elsewhere.requests().is_empty());
+}
+
+#[test]
+fn samples_go_through_the_proxy() {
+    // In a tunnel, the proxy does not see the credentials of the target.
+    for (scheme, start, is_plain) in [
+        ("http", "post http://metrics.invalid/write ", true),
+        ("https", "connect metrics.invalid:443 ", false),
+    ] {
+        let (folder, proxy) = (tempfile::tempdir().expect("a folder"), Receiver::start());
+        let client = format!(
+            "url: '{scheme}://me:secret@metrics.invalid/write', proxy_url: 'http://larch:secret@{}', \
+             tls_config: {{insecure_skip_verify: true}}",
+            proxy.address()
+        );
+        let _larch = start_firing(folder.path(), &remote_write(&client));
+        let head = first_request(&proxy).head;
+        assert!(head.starts_with(start), "{head}");
+        assert!(head.contains("\nproxy-authorization: basic bgfyy2g6c2vjcmv0"), "{head}");
+        assert_eq!(head.contains("\nauthorization: "), is_plain, "{head}");
+    }
+}
+
+#[test]
+fn the_log_of_samples_and_named_targets_have_metrics() {
+    let (folder, prometheus) = (tempfile::tempdir().expect("a folder"), Receiver::start());
+    let client = format!("url: 'http://{}/write', name: mimir", prometheus.address());
+    let larch = start_firing(folder.path(), &remote_write(&client));
+    first_request(&prometheus);
+    larch.get_until("/metrics", |answer| {
+        let is_counted = |line: &str| {
+            line.strip_prefix("larch_ruler_wal_records_total ").is_some_and(|count| count != "0")
+        };
+        answer.body.lines().any(is_counted) && answer.body.contains("remote_name=\"mimir\"")
+    });
+}
+
 /// The alert is not due again for an hour, so only a retry can deliver it.
 #[test]
 fn a_refused_notification_is_sent_again() {
     let (folder, alertmanager) = (tempfile::tempdir().expect("a folder"), Receiver::start());
     alertmanager.set_status(503);
-    let settings = format!(
-        "auth_enabled: false\ncommon: {{path_prefix: ./data, replication_factor: 1}}\n\
-         ruler: {{resend_delay: 1h, alertmanager_url: 'http://{}'}}",
-        alertmanager.address()
-    );
-    let larch = ServerProcess::start(with_config(binary("larch"), folder.path(), &settings));
-    larch.get_until("/ready", |answer| answer.status == 200);
-    let group = "{name: g, interval: 1s, rules: [{alert: A, expr: vector(1)}]}";
-    assert_eq!(larch.request("POST", "/loki/api/v1/rules/n", &[], group).status, 202);
+    let ruler = format!("resend_delay: 1h, alertmanager_url: 'http://{}'", alertmanager.address());
+    let _larch = start_firing(folder.path(), &ruler);
     let refused = alertmanager.wait_until(|requests| !requests.is_empty()).remove(0);
     alertmanager.set_status(200);
     alertmanager.wait_until(|requests| {

@@ -1,7 +1,7 @@
 //! Warnings about idle settings: those that Larch accepts for compatibility but that have no effect.
 
 use larch_config::{Node, Origin, Problem};
-use larch_limits::IdleKey;
+use larch_limits::{IDLE_LIMITS, IDLE_REMOTE_WRITE, IdleKey, LimitsSettings};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -33,6 +33,21 @@ pub(crate) fn given_without_effect<'n, S: Serialize + Default>(
     problems
 }
 
+/// [`given_without_effect`] for limits and their remote-write targets.
+pub(crate) fn given_limits_without_effect<'n>(
+    path: &str,
+    given: impl Fn(&str) -> Option<&'n Node>,
+    limits: &LimitsSettings,
+) -> Vec<Problem> {
+    let mut problems = given_without_effect(path, &given, limits, &IDLE_LIMITS);
+    for (name, target) in &limits.ruler_remote_write_config {
+        let at = format!("ruler_remote_write_config.{name}");
+        let given = |key: &str| given(&format!("{at}.{key}"));
+        problems.extend(given_without_effect(&format!("{path}.{at}"), given, target, &IDLE_REMOTE_WRITE));
+    }
+    problems
+}
+
 /// The idle settings that differ from their defaults.
 fn changed_settings<'i, S: Serialize + Default>(
     settings: &S,
@@ -56,7 +71,7 @@ fn tree<S: Serialize>(settings: &S) -> Value {
 
 #[cfg(test)]
 mod tests {
-    use larch_limits::{IDLE_LIMITS, IDLE_SWITCHES, LimitsSettings, OperationalSettings};
+    use larch_limits::{IDLE_SWITCHES, OperationalSettings, RemoteWriteSettings};
     use larch_rpc::IngesterClientSettings;
     use larch_store::{ChunkStoreSettings, IDLE_CHUNK_STORE, IDLE_STORAGE, StorageSettings};
 
@@ -66,6 +81,7 @@ mod tests {
     fn all_idle_keys_exist() {
         for (settings, idle) in [
             (tree(&LimitsSettings::default()), &IDLE_LIMITS[..]),
+            (tree(&RemoteWriteSettings::default()), &IDLE_REMOTE_WRITE),
             (tree(&OperationalSettings::default()), &IDLE_SWITCHES),
             (tree(&StorageSettings::default()), &IDLE_STORAGE),
             (tree(&ChunkStoreSettings::default()), &IDLE_CHUNK_STORE),

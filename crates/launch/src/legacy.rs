@@ -162,11 +162,22 @@ pub(crate) fn derive_without_file(tree: &mut Tree) {
 
 /// Defaults for `-target=all`.
 pub(crate) fn derive_for_all(tree: &mut Tree) {
-    let joins = tree.get("memberlist.join_members").is_some_and(|members| !is_empty(members));
-    if !joins {
+    if !has_cluster(tree) {
         tree.derive("common.replication_factor", "1", "target all without memberlist.join_members");
     }
     tree.derive("compactor.delete_request_cancel_period", "0s", "target all");
+}
+
+/// Defaults for a process in a cluster.
+pub(crate) fn derive_for_cluster(tree: &mut Tree) {
+    if has_cluster(tree) {
+        // Loki's default lets every ruler evaluate every rule.
+        tree.derive("ruler.enable_sharding", "true", "memberlist.join_members");
+    }
+}
+
+fn has_cluster(tree: &Tree) -> bool {
+    tree.get("memberlist.join_members").is_some_and(|members| !is_empty(members))
 }
 
 fn is_empty(node: &Node) -> bool {

@@ -7,15 +7,15 @@ use larch_config::{
     Arguments, Environment, Input, Node, Origin, Problem, Problems, Reader, Schema, Tree, expand_environment,
     parse_yaml, switch,
 };
-use larch_limits::{IDLE_LIMITS, IDLE_SWITCHES, IdleKey};
+use larch_limits::{IDLE_SWITCHES, IdleKey};
 use larch_membership::IDLE_MEMBERLIST;
 use larch_store::{IDLE_CHUNK_STORE, IDLE_STORAGE};
 use serde::Serialize;
 
 use crate::blocks::Blocks;
 use crate::common::{derive, derive_from_lifecycler};
-use crate::idle::{IDLE_OF_CLIENT, given_without_effect};
-use crate::legacy::{derive_for_all, derive_without_file, map_old_settings};
+use crate::idle::{IDLE_OF_CLIENT, given_limits_without_effect, given_without_effect};
+use crate::legacy::{derive_for_all, derive_for_cluster, derive_without_file, map_old_settings};
 use crate::loki_flags::LOKI_FLAGS;
 use crate::program::Program;
 use crate::role::Role;
@@ -74,6 +74,7 @@ pub(crate) fn load(
     if runs_all {
         derive_for_all(&mut tree);
     }
+    derive_for_cluster(&mut tree);
     derive(&mut tree);
     let serves_grpc = has_file || !runs_all || tree.get("server.grpc_listen_port").is_some();
     let retention_enabled =
@@ -111,7 +112,8 @@ fn find_idle_settings(tree: &Tree, shared: &SharedSettings) -> Vec<Problem> {
     fn of<S: Serialize + Default>(tree: &Tree, block: &str, settings: &S, idle: &[IdleKey]) -> Vec<Problem> {
         given_without_effect(block, |key| tree.get(&format!("{block}.{key}")), settings, idle)
     }
-    let mut found = of(tree, "limits_config", &shared.limits, &IDLE_LIMITS);
+    let given_limit = |key: &str| tree.get(&format!("limits_config.{key}"));
+    let mut found = given_limits_without_effect("limits_config", given_limit, &shared.limits);
     found.extend(of(tree, "operational_config", &shared.operational, &IDLE_SWITCHES));
     found.extend(of(tree, "storage_config", &shared.storage, &IDLE_STORAGE));
     found.extend(of(tree, "chunk_store_config", &shared.chunk_store, &IDLE_CHUNK_STORE));

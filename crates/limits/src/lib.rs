@@ -15,8 +15,8 @@ pub use retention::{InvalidRetention, Retention};
 pub use settings::{
     AlertmanagerClientSettings, AlertmanagerSettings, AttributeAction, AttributesSettings,
     AuthorizationSettings, BasicAuthSettings, BlockedQuery, BlockedUntil, DeletionMode, DeniedAction,
-    GenericFields, IDLE_LIMITS, IDLE_SWITCHES, IdleKey, LabelRules, LimitsSettings, OperationalSettings,
-    OtlpLimits, PolicyLimits, PriorityStream, QueryKind, QueueSettings, RateStrategy, RelabelAction,
-    RelabelSettings, RemoteWriteSettings, RemoteWriteTls, ResourceAttributes, RuntimeConfigSettings,
-    ShardStreamsSettings, ShardingStrategy, SseType, StreamRetention,
+    GenericFields, IDLE_LIMITS, IDLE_REMOTE_WRITE, IDLE_SWITCHES, IdleKey, LabelRules, LimitsSettings,
+    OperationalSettings, OtlpLimits, PolicyLimits, PriorityStream, QueryKind, QueueSettings, RateStrategy,
+    RelabelAction, RelabelSettings, RemoteWriteSettings, RemoteWriteTls, ResourceAttributes,
+    RuntimeConfigSettings, ShardStreamsSettings, ShardingStrategy, SseType, StreamRetention,
 };

@@ -18,7 +18,7 @@ mod sharding;
 
 pub use alertmanager::{AlertmanagerClientSettings, AlertmanagerSettings, RelabelAction, RelabelSettings};
 pub use discovery::GenericFields;
-pub use idle::{IDLE_LIMITS, IDLE_SWITCHES, IdleKey};
+pub use idle::{IDLE_LIMITS, IDLE_REMOTE_WRITE, IDLE_SWITCHES, IdleKey};
 pub use labels::{DeniedAction, LabelRules};
 pub use limits::{LimitsSettings, RateStrategy, ShardingStrategy, SseType};
 pub use operational::OperationalSettings;

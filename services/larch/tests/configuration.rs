@@ -143,6 +143,22 @@ fn old_settings_take_effect() {
     }
 }
 
+#[test]
+fn rulers_shard_in_a_cluster_unless_that_is_turned_off() {
+    let folder = tempfile::tempdir().unwrap();
+    for (flags, want) in [
+        (&[][..], false),
+        (&["-memberlist.join=a"], true),
+        (&["-memberlist.join=a", "-target=ruler"], true),
+        (&["-memberlist.join=a", "-ruler.enable-sharding=false"], false),
+    ] {
+        let mut command = larch(folder.path());
+        let output = command.args(flags).args(["-verify-config", "-print-config-stderr"]).output().unwrap();
+        let text = said(&output).1;
+        assert!(text.contains(&format!("\n  enable_sharding: {want}\n")), "{flags:?}: {text}");
+    }
+}
+
 /// Returns the cases of the table: name, file, expected message.
 fn bad_cases(table: &str) -> Vec<(String, String, String)> {
     let mut cases = Vec::new();

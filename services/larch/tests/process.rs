@@ -136,8 +136,9 @@ runtime_config: {file: overrides.yaml, period: 20ms}
 #[test]
 fn settings_without_effect_are_told_of_tenants_and_of_roles() {
     let folder = tempfile::tempdir().unwrap();
-    std::fs::write(folder.path().join("overrides.yaml"), "overrides: {acme: {cardinality_limit: 7}}")
-        .unwrap();
+    let overrides = "overrides: {acme: {cardinality_limit: 7, \
+                     ruler_remote_write_config: {own: {queue_config: {capacity: 5}}}}}";
+    std::fs::write(folder.path().join("overrides.yaml"), overrides).unwrap();
     let configuration = "
 common: {path_prefix: ./data}
 runtime_config: {file: overrides.yaml}
@@ -153,6 +154,7 @@ index_gateway: {mode: ring}
 ingester: {autoforget_unhealthy: true}
 storage_config: {tsdb_shipper: {cache_location: ./tsdb-cache}}
 chunk_store_config: {chunk_cache_config: {memcached_client: {host: memcached}}}
+ruler: {remote_write: {clients: {main: {queue_config: {max_shards: 3}}}}}
 ";
     let larch = ServerProcess::start(with_config(binary(), folder.path(), configuration));
     larch.get_until("/ready", |answer| answer.status == 200);
@@ -161,6 +163,8 @@ chunk_store_config: {chunk_cache_config: {memcached_client: {host: memcached}}}
     for wanted in [
         "overrides.yaml:1: overrides.acme.cardinality_limit",
         "larch.yaml:4: limits_config.index_gateway_shard_size",
+        "overrides.yaml:1: overrides.acme.ruler_remote_write_config.own.queue_config.capacity",
+        "ruler.remote_write.clients.main.queue_config.max_shards",
         "querier.extra_query_delay",
         "frontend_worker.frontend_address",
         "frontend.downstream_url",
@@ -176,7 +180,7 @@ chunk_store_config: {chunk_cache_config: {memcached_client: {host: memcached}}}
         let lines = told.iter().filter(|line| line.contains(wanted) && line.contains("level=warn")).count();
         assert_eq!(lines, 1, "{wanted}: {told:#?}");
     }
-    assert_eq!(told.len(), 13, "{told:#?}");
+    assert_eq!(told.len(), 15, "{told:#?}");
 }
 
 #[test]

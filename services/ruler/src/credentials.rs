@@ -65,17 +65,23 @@ impl Credentials {
     }
 
     pub(crate) async fn header(&self) -> Result<Option<HeaderValue>, CredentialsError> {
-        let text = match self {
-            Self::None => return Ok(None),
-            Self::Header { scheme, text } => format!("{scheme} {}", text.read().await?.reveal()),
-            Self::Basic { user, password } => {
-                format!("Basic {}", STANDARD.encode(format!("{user}:{}", password.read().await?.reveal())))
-            }
-        };
-        let mut value = HeaderValue::from_str(&text).map_err(|_| CredentialsError::Header)?;
-        value.set_sensitive(true);
-        Ok(Some(value))
+        match self {
+            Self::None => Ok(None),
+            Self::Header { scheme, text } => secret_header(scheme, text.read().await?.reveal()).map(Some),
+            Self::Basic { user, password } => basic_header(user, &password.read().await?).map(Some),
+        }
     }
+}
+
+pub(crate) fn basic_header(user: &str, password: &Secret) -> Result<HeaderValue, CredentialsError> {
+    secret_header("Basic", &STANDARD.encode(format!("{user}:{}", password.reveal())))
+}
+
+fn secret_header(scheme: &str, text: &str) -> Result<HeaderValue, CredentialsError> {
+    let mut value =
+        HeaderValue::from_str(&format!("{scheme} {text}")).map_err(|_| CredentialsError::Header)?;
+    value.set_sensitive(true);
+    Ok(value)
 }
 
 /// Splits `http://user:password@host/path`.

@@ -12,12 +12,14 @@
 //! anybody of an alert whose state it has not tried to store.
 
 mod credentials;
+mod endpoint;
 mod evaluation;
 mod group;
 mod history;
 mod http;
 mod metrics;
 mod notify;
+mod orphans;
 mod query;
 mod remote;
 mod role;

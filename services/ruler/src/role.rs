@@ -7,6 +7,7 @@ use axum::Router;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use larch_launch::{Blocks, Frame, Role, Service, without_effect};
+use larch_limits::IDLE_REMOTE_WRITE;
 use larch_membership::ServiceKind;
 use larch_proto::GroupsResponse;
 use larch_rpc::{CallError, Rules, TenantContext};
@@ -16,6 +17,7 @@ use tracing::warn;
 
 use crate::history::{self, Lines};
 use crate::http::{own_groups, routes};
+use crate::orphans::keep_adopting;
 use crate::ruler::Ruler;
 use crate::settings::{IDLE, IDLE_STORAGE, RulerSettings, RulerStorageSettings};
 use crate::sync::keep_synced;
@@ -58,6 +60,13 @@ impl Role for RulerRole {
     fn build(&self, frame: &Frame) -> Result<Service, StartError> {
         let mut idle = without_effect("ruler", &self.config.ruler, &IDLE);
         idle.extend(without_effect("ruler_storage", &self.config.storage, &IDLE_STORAGE));
+        for (name, target) in &self.config.ruler.remote_write.clients {
+            idle.extend(without_effect(
+                &format!("ruler.remote_write.clients.{name}"),
+                target,
+                &IDLE_REMOTE_WRITE,
+            ));
+        }
         for line in idle {
             warn!("{line}");
         }
@@ -122,6 +131,9 @@ impl RulerModule {
         frame.local.add_rules(frame.here.clone(), Arc::clone(&self.states) as _);
         frame.members.join(ServiceKind::Ruler, ruler.node, frame.here.clone());
         scope.spawn("rule-sync", keep_synced(Arc::clone(ruler), scope.clone()));
+        if ruler.settings.enable_sharding && ruler.rules.is_directory() {
+            scope.spawn("rule-orphans", keep_adopting(Arc::clone(ruler), scope.clone()));
+        }
         Ok(())
     }
 }

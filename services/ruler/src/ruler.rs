@@ -8,11 +8,11 @@ use larch_api::Tenancy;
 use larch_launch::{Frame, TenantLimits};
 use larch_membership::ServiceKind;
 use larch_ring::Ring;
-use larch_rpc::{GrpcClientSettings, Transport};
+use larch_rpc::{CallError, Deadline, GrpcClientSettings, Transport};
 use larch_rules::RuleGroup;
 use larch_runtime::{Env, StartError};
-use larch_types::{NodeId, Span, TenantId};
-use serde_json::json;
+use larch_types::{Address, ErrorKind, NodeId, Span, TenantId};
+use serde_json::{Value, json};
 use tokio::sync::{Notify, Semaphore};
 
 use crate::group::{AlertStore, GroupId, RunningGroup};
@@ -37,7 +37,7 @@ pub(crate) struct Ruler {
     pub(crate) limits: TenantLimits,
     pub(crate) services: Services,
     /// Connects to other rulers.
-    pub(crate) peers: Arc<dyn Transport>,
+    peers: Arc<dyn Transport>,
     /// Time until other rulers notice that this one has crashed. Zero without sharding.
     pub(crate) takeover_delay: Span,
     pub(crate) node: NodeId,
@@ -52,6 +52,8 @@ pub(crate) struct Ruler {
     /// Wakes the task that loads rules.
     pub(crate) changed: Notify,
     groups: Mutex<BTreeMap<GroupId, Arc<RunningGroup>>>,
+    /// Groups that this ruler evaluates because their owner lacks them.
+    adopted: Mutex<BTreeSet<GroupId>>,
     /// Tenants whose rules may have changed.
     touched: Mutex<BTreeSet<TenantId>>,
 }
@@ -104,6 +106,7 @@ impl Ruler {
             query_slots: Semaphore::new(PARALLEL_QUERIES),
             changed: Notify::new(),
             groups: Mutex::default(),
+            adopted: Mutex::default(),
             touched: Mutex::default(),
             takeover_delay: match settings.enable_sharding {
                 true => frame.settings.common.ring.heartbeat_timeout,
@@ -116,6 +119,17 @@ impl Ruler {
 
     pub(crate) fn groups(&self) -> MutexGuard<'_, BTreeMap<GroupId, Arc<RunningGroup>>> {
         self.groups.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn adopted(&self) -> MutexGuard<'_, BTreeSet<GroupId>> {
+        self.adopted.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether the rules of a tenant are evaluated.
+    pub(crate) fn is_enabled(&self, tenant: &TenantId) -> bool {
+        let (enabled, disabled) = (&self.settings.enabled_tenants, &self.settings.disabled_tenants);
+        let is_in = |list: &[String]| list.iter().any(|name| name == tenant.as_str());
+        (enabled.is_empty() || is_in(enabled)) && !is_in(disabled)
     }
 
     /// Loads the rules of a tenant soon.
@@ -133,11 +147,26 @@ impl Ruler {
         self.groups().values().filter(|group| group.id.tenant == *tenant).map(Arc::clone).collect()
     }
 
+    /// The groups of a tenant that another ruler evaluates, in the form of Prometheus' API.
+    pub(crate) async fn ask_for_groups(
+        &self,
+        address: &Address,
+        tenant: &TenantId,
+        timeout: Duration,
+    ) -> Result<Vec<Value>, CallError> {
+        let context = self.services.context(tenant, Deadline::after(timeout));
+        let response = self.peers.rules(address).groups(context).await?;
+        serde_json::from_slice(&response.groups)
+            .map_err(|error| CallError::new(ErrorKind::Internal, format!("invalid groups: {error}")))
+    }
+
     /// Whether this ruler evaluates the group.
     pub(crate) fn owns(&self, id: &GroupId) -> bool {
-        if !self.settings.enable_sharding {
-            return true;
-        }
+        !self.settings.enable_sharding || self.owner(id) == self.node || self.adopted().contains(id)
+    }
+
+    /// The ruler to which the ring assigns the group.
+    pub(crate) fn owner(&self, id: &GroupId) -> NodeId {
         let view = self.services.members.view();
         let nodes: Vec<NodeId> = view.active(ServiceKind::Ruler).map(|member| member.node).collect();
         let ring = Ring::new(nodes);
@@ -151,7 +180,7 @@ impl Ruler {
             size => Ring::new(ring.replicas(larch_types::RingKey::of(&id.tenant, "", None), size)),
         };
         // Before the first view, nobody else is known.
-        ring.replicas(id.ring_key(), 1).first().is_none_or(|owner| *owner == self.node)
+        ring.replicas(id.ring_key(), 1).first().copied().unwrap_or(self.node)
     }
 
     /// A tenant whose logs the group must not read.

@@ -63,7 +63,7 @@ pub struct RulerSettings {
     pub for_grace_period: Span,
     /// Delay before an alert is sent again.
     pub resend_delay: Span,
-    /// Distributes groups among rulers. Otherwise every ruler evaluates every group.
+    /// Distributes groups among rulers, which is the default in a cluster. Otherwise every ruler evaluates every group.
     pub enable_sharding: bool,
     /// Number of rulers that evaluate a tenant's groups.
     pub sharding_strategy: ShardingStrategy,

@@ -117,7 +117,7 @@ async fn tenants(ruler: &Ruler, reason: Reason, watched: &mut Watched) -> Vec<Te
         }
     }
     others.retain(|tenant| !known.contains(tenant));
-    known.into_iter().chain(others).filter(|tenant| is_enabled(ruler, tenant)).collect()
+    known.into_iter().chain(others).filter(|tenant| ruler.is_enabled(tenant)).collect()
 }
 
 /// Loads the rules of these tenants.
@@ -150,12 +150,6 @@ async fn sync(ruler: &Arc<Ruler>, scope: &Scope, tenants: Vec<TenantId>, watched
     }
     let tenants: BTreeSet<TenantId> = ruler.groups().keys().map(|id| id.tenant.clone()).collect();
     ruler.metrics.managers.set(i64::try_from(tenants.len()).unwrap_or(i64::MAX));
-}
-
-fn is_enabled(ruler: &Ruler, tenant: &TenantId) -> bool {
-    let (enabled, disabled) = (&ruler.settings.enabled_tenants, &ruler.settings.disabled_tenants);
-    let is_in = |list: &[String]| list.iter().any(|name| name == tenant.as_str());
-    (enabled.is_empty() || is_in(enabled)) && !is_in(disabled)
 }
 
 /// Starts new and changed groups of a tenant, and stops those that are gone or belong to another ruler.

@@ -8,12 +8,12 @@
 //! ```
 
 use larch_config::{Node, Problem, Problems, overlay_levels, parse_yaml, read_over};
-use larch_limits::{IDLE_LIMITS, IDLE_SWITCHES, LimitsSettings, OperationalSettings, Overrides};
+use larch_limits::{IDLE_SWITCHES, LimitsSettings, OperationalSettings, Overrides};
 use larch_types::{Section, TenantId};
 use serde::Serialize;
 use serde_json::Value as Json;
 
-use crate::idle::given_without_effect;
+use crate::idle::{given_limits_without_effect, given_without_effect};
 
 /// The settings of all tenants, which overrides change.
 #[derive(Debug, Clone)]
@@ -57,12 +57,7 @@ pub(crate) fn read_documents(base: &Base, files: &[NamedText]) -> Result<Documen
                     let under = (&base.limits_node, &limits_shape);
                     let limits = read_tenant("overrides", &tenant, node, under, &mut document.ignored)?;
                     let path = format!("overrides.{tenant}");
-                    document.idle.extend(given_without_effect(
-                        &path,
-                        |key| node.below(key),
-                        &limits,
-                        &IDLE_LIMITS,
-                    ));
+                    document.idle.extend(given_limits_without_effect(&path, |key| node.below(key), &limits));
                     document.overrides.set_limits(tenant, limits);
                 }
             }

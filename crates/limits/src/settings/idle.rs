@@ -23,6 +23,16 @@ pub const IDLE_LIMITS: [IdleKey; 12] = [
     ("pattern_rate_threshold", NO_PERSISTENCE),
 ];
 
+const NO_SHARDS: &str = "each target gets one request at a time";
+
+/// In each remote-write target of the ruler or of a tenant.
+pub const IDLE_REMOTE_WRITE: [IdleKey; 4] = [
+    ("queue_config.capacity", "up to 64 MiB of samples wait for each target"),
+    ("queue_config.max_shards", NO_SHARDS),
+    ("queue_config.min_shards", NO_SHARDS),
+    ("queue_config.batch_send_deadline", "samples are sent at once"),
+];
+
 /// In `operational_config` and in tenants' overrides.
 pub const IDLE_SWITCHES: [IdleKey; 1] =
     [("log_duplicate_metrics", "loki_ingester_duplicate_log_bytes_total always counts them")];

@@ -11,9 +11,9 @@ use super::alertmanager::named_files;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RemoteWriteSettings {
-    /// URL that receives samples. Tenants may omit it to keep the ruler's URL.
+    /// URL that receives samples. Tenants may omit it to keep the ruler's URL and proxy.
     pub url: String,
-    /// Name of the target in metrics and logs.
+    /// Name of the target in metrics; empty means its key.
     pub name: String,
     /// Timeout of a request.
     pub remote_timeout: Span,
@@ -27,9 +27,9 @@ pub struct RemoteWriteSettings {
     pub authorization: AuthorizationSettings,
     /// TLS.
     pub tls_config: RemoteWriteTls,
-    /// Proxy URL.
+    /// URL of an HTTP proxy, which may include a user and a password.
     pub proxy_url: String,
-    /// Follows redirects.
+    /// Follows redirects with status 307 and 308.
     pub follow_redirects: bool,
     /// Queue of samples that wait to be sent.
     pub queue_config: QueueSettings,
@@ -142,6 +142,12 @@ impl RemoteWriteSettings {
             !header || self.basic_auth == BasicAuthSettings::default(),
             &format!("{at}basic_auth"),
             "authorization is set too, and there can be one of them only",
+        )?;
+        let proxy = &self.proxy_url;
+        ensure(
+            proxy.is_empty() || proxy.starts_with("http://") || proxy.starts_with("https://"),
+            &format!("{at}proxy_url"),
+            "must start with http:// or https://",
         )?;
         ensure(self.remote_timeout > Span::ZERO, &format!("{at}remote_timeout"), "must be above 0")?;
         self.queue_config.check_at(&format!("{at}queue_config."))

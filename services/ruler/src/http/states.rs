@@ -9,7 +9,7 @@ use futures_util::future::{join_all, try_join_all};
 use http::{HeaderMap, StatusCode};
 use larch_api::Form;
 use larch_membership::ServiceKind;
-use larch_rpc::{CallError, Deadline};
+use larch_rpc::CallError;
 use larch_rules::{ActiveAlert, AlertState, RuleKind, RuleProgram};
 use larch_types::{Labels, Span, TenantId, Timestamp};
 use serde_json::{Map, Value, json};
@@ -95,15 +95,8 @@ async fn all_groups(ruler: &Ruler, tenant: &TenantId) -> Result<Vec<Value>, Refu
     if ruler.settings.enable_sharding {
         let view = ruler.services.members.view();
         let others = view.alive(ServiceKind::Ruler).filter(|member| member.node != ruler.node);
-        let ask = |address| async move {
-            let context = ruler.services.context(tenant, Deadline::after(TIMEOUT));
-            let response = ruler.peers.rules(address).groups(context).await?;
-            let invalid = |error: serde_json::Error| {
-                CallError::new(larch_types::ErrorKind::Internal, format!("invalid groups: {error}"))
-            };
-            serde_json::from_slice::<Vec<Value>>(&response.groups).map_err(invalid)
-        };
-        let answers = try_join_all(others.map(|member| ask(&member.address))).await;
+        let calls = others.map(|member| ruler.ask_for_groups(&member.address, tenant, TIMEOUT));
+        let answers = try_join_all(calls).await;
         let failed = |error: CallError| Refusal::Json {
             status: StatusCode::INTERNAL_SERVER_ERROR,
             kind: "server_error",
@@ -123,11 +116,7 @@ pub(super) async fn announce(ruler: &Ruler, tenant: &TenantId) {
     if ruler.settings.enable_sharding {
         let view = ruler.services.members.view();
         let others = view.alive(ServiceKind::Ruler).filter(|member| member.node != ruler.node);
-        let ask = |address| async move {
-            let context = ruler.services.context(tenant, Deadline::after(ANNOUNCE_TIMEOUT));
-            drop(ruler.peers.rules(address).groups(context).await);
-        };
-        join_all(others.map(|member| ask(&member.address))).await;
+        join_all(others.map(|member| ruler.ask_for_groups(&member.address, tenant, ANNOUNCE_TIMEOUT))).await;
     }
 }
 

@@ -3,13 +3,17 @@
 //! ```text
 //! http://_http._tcp.alertmanager.example   ->   http://am-1.example:9093, http://am-2.example:9093
 //! ```
+//!
+//! The system's resolver cannot look up SRV records, so this module asks its name servers, with its search domains.
 
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use larch_runtime::Env;
 use tokio::net::UdpSocket;
+
+use super::resolver::ResolverSettings;
 
 /// The system's resolver settings.
 const RESOLV_CONF: &str = "/etc/resolv.conf";
@@ -17,6 +21,8 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 /// Size of a response that we accept. It holds more than fifty records.
 const MAX_RESPONSE: u16 = 4096;
 const SRV: u16 = 33;
+/// Response code for a name that does not exist.
+const NO_SUCH_NAME: u8 = 3;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum DiscoveryError {
@@ -30,6 +36,8 @@ pub(super) enum DiscoveryError {
     Name(String),
     #[error("the name server answers {0} with an error")]
     Refused(String),
+    #[error("found no SRV records at {0}: check ruler.alertmanager_url")]
+    NotFound(String),
     #[error("the answer for {0} cannot be read")]
     Malformed(String),
 }
@@ -53,19 +61,9 @@ pub(super) async fn discover(url: &str, env: &Env) -> Result<Vec<String>, Discov
     };
     let host = host.split(':').next().unwrap_or_default();
     let settings = tokio::fs::read_to_string(RESOLV_CONF).await.map_err(DiscoveryError::Settings)?;
-    let servers = name_servers(&settings);
-    let mut failure = DiscoveryError::NoServer;
-    for server in servers {
-        match look_up(host, server, env).await {
-            Ok(services) => {
-                let url =
-                    |service: &Service| format!("{scheme}://{user}{}:{}{path}", service.host, service.port);
-                return Ok(services.iter().map(url).collect());
-            }
-            Err(error) => failure = error,
-        }
-    }
-    Err(failure)
+    let services = search(host, &ResolverSettings::parse(&settings), env).await?;
+    let url = |service: &Service| format!("{scheme}://{user}{}:{}{path}", service.host, service.port);
+    Ok(services.iter().map(url).collect())
 }
 
 /// Errors must not show credentials.
@@ -73,14 +71,34 @@ fn without_user(url: &str) -> String {
     url.rsplit('@').next().unwrap_or_default().to_owned()
 }
 
-fn name_servers(settings: &str) -> Vec<SocketAddr> {
-    let address = |line: &str| {
-        let address: IpAddr = line.strip_prefix("nameserver")?.trim().parse().ok()?;
-        Some(SocketAddr::new(address, 53))
-    };
-    settings.lines().filter_map(address).collect()
+/// The services of the first full name that has any.
+async fn search(name: &str, settings: &ResolverSettings, env: &Env) -> Result<Vec<Service>, DiscoveryError> {
+    let (candidates, mut refusal) = (settings.candidates(name), None);
+    for candidate in &candidates {
+        match ask_servers(candidate, &settings.servers, env).await {
+            Ok(services) if services.is_empty() => {}
+            Ok(services) => return Ok(services),
+            // One broken search domain must not hide the others.
+            Err(error @ DiscoveryError::Refused(_)) => refusal = Some(error),
+            Err(error) => return Err(error),
+        }
+    }
+    Err(refusal.unwrap_or_else(|| DiscoveryError::NotFound(candidates.join(", "))))
 }
 
+/// The first answer that is no error.
+async fn ask_servers(name: &str, servers: &[SocketAddr], env: &Env) -> Result<Vec<Service>, DiscoveryError> {
+    let mut failure = DiscoveryError::NoServer;
+    for server in servers {
+        match look_up(name, *server, env).await {
+            Ok(services) => return Ok(services),
+            Err(error) => failure = error,
+        }
+    }
+    Err(failure)
+}
+
+/// A name that does not exist has no services.
 async fn look_up(name: &str, server: SocketAddr, env: &Env) -> Result<Vec<Service>, DiscoveryError> {
     // The id protects against late answers. Only the low bits are used.
     let id = env.random.next_u64() as u16;
@@ -102,8 +120,10 @@ async fn look_up(name: &str, server: SocketAddr, env: &Env) -> Result<Vec<Servic
     let late = || Err(io::Error::from(io::ErrorKind::TimedOut));
     let answer = tokio::time::timeout(TIMEOUT, exchange).await.unwrap_or_else(|_| late());
     let answer = answer.map_err(|source| DiscoveryError::Exchange { server, source })?;
-    if answer.get(3).is_some_and(|flags| flags & 0x0f != 0) {
-        return Err(DiscoveryError::Refused(name.to_owned()));
+    match answer.get(3).map(|flags| flags & 0x0f) {
+        None | Some(0) => {}
+        Some(NO_SUCH_NAME) => return Ok(Vec::new()),
+        Some(_) => return Err(DiscoveryError::Refused(name.to_owned())),
     }
     let mut services = read_answer(&answer).ok_or_else(|| DiscoveryError::Malformed(name.to_owned()))?;
     services.sort();
@@ -214,6 +234,36 @@ mod tests {
         assert_eq!(services, ["a.am:9094", "b.am:9093"]);
     }
 
+    #[tokio::test]
+    async fn tries_the_search_domains_in_order() {
+        let server = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+        let mut settings = ResolverSettings::parse("search missing empty broken logs later\noptions ndots:5");
+        settings.servers = vec![server.local_addr().unwrap()];
+        let serve = async {
+            loop {
+                let mut query = [0; 512];
+                let (_, from) = server.recv_from(&mut query).await.unwrap();
+                let without_records =
+                    |code| vec![query[0], query[1], 0x81, 0x80 | code, 0, 0, 0, 0, 0, 0, 0, 0];
+                let response = match read_name(&query, 12).unwrap().0.as_str() {
+                    "_http._tcp.am.empty" => without_records(0),
+                    "_http._tcp.am.broken" => without_records(2),
+                    "_http._tcp.am.logs" => answer(u16::from_be_bytes([query[0], query[1]])),
+                    "_http._tcp.am.later" => panic!("the search goes on after a result"),
+                    _ => without_records(NO_SUCH_NAME),
+                };
+                server.send_to(&response, from).await.unwrap();
+            }
+        };
+        let ask = async {
+            let env = Env::system();
+            assert_eq!(search("_http._tcp.am", &settings, &env).await.unwrap().len(), 2);
+            let error = search("x", &settings, &env).await.unwrap_err().to_string();
+            assert!(error.contains("at x.missing, x.empty, x.broken, x.logs, x.later, x:"), "{error}");
+        };
+        futures_util::future::select(std::pin::pin!(ask), std::pin::pin!(serve)).await;
+    }
+
     #[test]
     fn broken_answers_are_refused() {
         let whole = answer(7);
@@ -226,6 +276,5 @@ mod tests {
         looping[13] = 12;
         assert_eq!(read_answer(&looping), None);
         assert_eq!(question(1, "a..b"), None);
-        assert_eq!(name_servers("# x\nnameserver 10.0.0.1\nsearch a\nnameserver ::1\n").len(), 2);
     }
 }

@@ -7,6 +7,7 @@ mod alertmanager;
 mod discovery;
 mod queue;
 mod relabel;
+mod resolver;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -18,6 +19,7 @@ use larch_telemetry::{Counter, DURATION_BUCKETS, Family, Gauge, Histogram, Regis
 use larch_types::{TenantId, Timestamp};
 use tracing::{error, warn};
 
+use crate::credentials::split_credentials;
 use crate::settings::RulerSettings;
 use alertmanager::Alertmanager;
 use discovery::discover;
@@ -190,7 +192,8 @@ impl Targets {
             match Alertmanager::new(url, &self.settings, &self.tenant) {
                 Ok(target) => drop(queues.insert(url.clone(), self.start(target))),
                 Err(error) => {
-                    error!(tenant = self.tenant.as_str(), %error, "cannot send alerts to an Alertmanager");
+                    let (url, _) = split_credentials(url);
+                    error!(tenant = self.tenant.as_str(), url, %error, "cannot send alerts to an Alertmanager");
                 }
             }
         }

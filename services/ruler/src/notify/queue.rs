@@ -10,7 +10,7 @@ use larch_types::{Span, TenantId, Timestamp};
 use tokio::sync::Notify;
 use tracing::warn;
 
-use super::alertmanager::Alertmanager;
+use super::alertmanager::{Alertmanager, is_temporary};
 use super::{Notification, NotifierMetrics};
 
 /// As in Prometheus.
@@ -157,7 +157,7 @@ pub(super) async fn run(queue: Arc<Queue>, scope: Scope) {
             Some(Err(error)) => {
                 queue.metrics.errors.with([user, url]).add(count);
                 warn!(tenant = user, alertmanager = url, alerts = count, %error, "cannot send alerts");
-                if error.is_temporary() {
+                if is_temporary(&error) {
                     queue.put_back(batch);
                 }
             }

@@ -12,7 +12,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 use bytes::{BufMut, Bytes, BytesMut};
 use larch_launch::OpenDir;
 use larch_runtime::{Env, Scope, StartError};
-use larch_telemetry::Registry;
 use larch_types::{Monotonic, TenantId, Timestamp};
 use larch_wal::{AppendError, Log, LogMetrics, LogSettings, Outcomes, Position, Recovery, SyncMode};
 use tracing::warn;
@@ -95,6 +94,7 @@ impl SampleLog {
     pub(super) async fn open(
         settings: &WalSettings,
         open_dir: &OpenDir,
+        metrics: LogMetrics,
         env: &Env,
         scope: &Scope,
     ) -> Result<OpenedLog, StartError> {
@@ -110,8 +110,6 @@ impl SampleLog {
                 budget_bytes: BUDGET_BYTES,
                 ..LogSettings::default()
             };
-            // The metrics of this log would mix with those of the ingester.
-            let metrics = LogMetrics::new(&Registry::default(), &inner_env);
             let mut recovery = Recovery::open(dir, log_settings, &inner_env, &metrics)
                 .map_err(|error| StartError::caused_by("recover", error))?;
             let (mut left, mut sent) = (Vec::new(), Position::START);

@@ -21,6 +21,7 @@ use larch_limits::RemoteWriteSettings;
 use larch_proto::{RemoteSample, encode_remote_write};
 use larch_runtime::{Env, Scope, StartError};
 use larch_types::{Labels, TenantId, Timestamp};
+use larch_wal::LogMetrics;
 use tracing::{error, warn};
 
 use crate::group::GroupId;
@@ -41,6 +42,7 @@ pub(crate) struct RemoteWrite {
     wal: WalSettings,
     open_dir: larch_launch::OpenDir,
     metrics: RemoteMetrics,
+    log_metrics: LogMetrics,
     /// Set when the ruler starts, if remote write is enabled.
     running: OnceLock<Resources>,
     /// Series of the last evaluation of each group, to mark those that end.
@@ -70,6 +72,7 @@ impl RemoteWrite {
             wal: settings.wal.clone(),
             open_dir: Arc::clone(&frame.open_dir),
             metrics: RemoteMetrics::new(&frame.metrics),
+            log_metrics: LogMetrics::of_ruler(&frame.metrics, &frame.env),
             running: OnceLock::new(),
             last: Mutex::default(),
             targets: Mutex::default(),
@@ -81,7 +84,8 @@ impl RemoteWrite {
         if !self.clients.enabled {
             return Ok(());
         }
-        let opened = SampleLog::open(&self.wal, &self.open_dir, &self.env, scope).await?;
+        let opened =
+            SampleLog::open(&self.wal, &self.open_dir, self.log_metrics.clone(), &self.env, scope).await?;
         // A ruler starts once.
         drop(self.running.set(Resources { log: opened.log.clone(), scope: scope.clone() }));
         for record in opened.left {
@@ -171,7 +175,8 @@ impl RemoteWrite {
                     continue;
                 }
             };
-            let metrics = self.metrics.of(tenant, name, client.url().to_owned());
+            let shown_name = if settings.name.is_empty() { name } else { &settings.name };
+            let metrics = self.metrics.of(tenant, shown_name, client.url().to_owned());
             let target = Target { client, settings: settings.queue_config.clone(), metrics };
             if let Some(queue) = targets.queues.get(name) {
                 queue.set_target(target);
@@ -192,8 +197,11 @@ impl RemoteWrite {
         let mut settings = self.clients.clients.clone();
         for (name, own) in &limits.ruler_remote_write_config {
             let mut own = own.clone();
-            if own.url.is_empty() {
-                own.url = settings.get(name).map(|common| common.url.clone()).unwrap_or_default();
+            if let Some(common) = settings.get(name).filter(|_| own.url.is_empty()) {
+                own.url.clone_from(&common.url);
+                if own.proxy_url.is_empty() {
+                    own.proxy_url.clone_from(&common.proxy_url);
+                }
             }
             settings.insert(name.clone(), own);
         }

@@ -136,7 +136,7 @@ impl Queue {
                     }
                     return Ok(());
                 }
-                Err(error) if error.is_temporary() => {
+                Err(error) if target.client.is_temporary(&error) => {
                     target.metrics.retried.add(count(batch));
                     warn!(url = target.client.url(), %error, "cannot write samples, trying again");
                 }

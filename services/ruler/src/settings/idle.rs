@@ -4,9 +4,11 @@ use larch_limits::IdleKey;
 
 const SAME_STORE: &str = "rules are in the object store of the logs";
 
-pub(crate) const IDLE: [IdleKey; 9] = [
+pub(crate) const IDLE: [IdleKey; 11] = [
     ("for_grace_period", "the states of all alerts survive a restart"),
     ("sharding_algo", "rulers share whole groups"),
+    ("ring.num_tokens", "all rulers get equal shares"),
+    ("ring.instance_interface_names", "common.instance_interface_names applies to all roles"),
     ("storage.s3", SAME_STORE),
     ("storage.gcs", SAME_STORE),
     ("storage.azure", SAME_STORE),

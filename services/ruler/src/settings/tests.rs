@@ -293,6 +293,10 @@ fn rejects_invalid_values() {
                                                   "authorization": {"credentials": "c"}}}}}"#,
             "remote_write.clients.a.basic_auth: authorization is set too, and there can be one of them only",
         ),
+        (
+            r#"{"remote_write": {"clients": {"a": {"proxy_url": "socks5://proxy"}}}}"#,
+            "remote_write.clients.a.proxy_url: must start with http:// or https://",
+        ),
         (r#"{"evaluation": {"max_jitter": "-1s"}}"#, "evaluation.max_jitter: must not be negative"),
     ] {
         assert_eq!(refusal::<RulerSettings>(given), text, "{given}");
