@@ -108,6 +108,18 @@ impl SimDir {
         copy
     }
 
+    /// A copy of all files as they are now, like the snapshot of a volume.
+    #[must_use]
+    pub fn snapshot(&self) -> Self {
+        let (state, copy) = (self.state(), Self::new(self.disk.random.next_u64()));
+        for (name, file) in &state.names {
+            let mut new = copy.create(name).expect("names are unique");
+            new.append(&state.files[*file].bytes).and_then(|()| new.sync()).expect("an empty disk has room");
+        }
+        copy.sync().expect("a new disk has no faults");
+        copy
+    }
+
     fn note_change(&self, state: &mut State) {
         state.version += 1;
         self.changes.notify_one();

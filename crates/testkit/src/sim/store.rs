@@ -1,5 +1,5 @@
-//! Simulated object store with latency, refused requests, lost responses, delayed or repeated writes, and
-//! stale or inconsistent listings.
+//! Simulated object store with latency, refused or hanging requests, lost responses, delayed or repeated writes,
+//! and stale or inconsistent listings.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,7 +11,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use futures_util::stream::BoxStream;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
-use larch_runtime::{Clock, Env};
+use larch_runtime::{Clock, Env, Pause};
 use larch_types::{Monotonic, Timestamp};
 use object_store::client::{HttpError, HttpErrorKind};
 use object_store::memory::InMemory;
@@ -41,6 +41,7 @@ struct Inner {
     /// Delayed writes and the time at which they take effect.
     delayed_writes: Mutex<Vec<(Monotonic, Path, PutPayload)>>,
     latency_ms: AtomicU64,
+    hang: Pause,
     refused_per_mille: AtomicU64,
     lost_answers_per_mille: AtomicU64,
     late_puts_per_mille: AtomicU64,
@@ -74,6 +75,7 @@ impl SimStore {
             put_at: Mutex::default(),
             delayed_writes: Mutex::default(),
             latency_ms: AtomicU64::new(5),
+            hang: Pause::default(),
             refused_per_mille: AtomicU64::new(0),
             lost_answers_per_mille: AtomicU64::new(0),
             late_puts_per_mille: AtomicU64::new(0),
@@ -123,6 +125,28 @@ impl SimStore {
         self.0.latency_ms.store(millis(latency), Ordering::Relaxed);
     }
 
+    /// While the store hangs, it accepts requests and does not answer them.
+    pub fn set_hanging(&self, is_hanging: bool) {
+        if is_hanging { self.0.hang.begin() } else { self.0.hang.end() }
+    }
+
+    /// Replaces all objects, as when a lost bucket is restored from a backup. See [`SimStore::contents`].
+    pub fn restore(&self, contents: &[(String, Bytes)]) {
+        let objects = &self.0.objects;
+        let path = |text: &str| Path::parse(text).expect("a path of this store");
+        let replace = async {
+            for (old, _) in self.contents() {
+                objects.delete(&path(&old)).await?;
+            }
+            for (new, bytes) in contents {
+                objects.put(&path(new), bytes.clone().into()).await?;
+            }
+            Result::<()>::Ok(())
+        };
+        replace.now_or_never().and_then(Result::ok).expect("objects in memory are written at once");
+        self.note_change();
+    }
+
     /// Makes this many of 1000 calls fail without effect.
     pub fn refuse(&self, per_mille: u64) {
         self.0.refused_per_mille.store(per_mille, Ordering::Relaxed);
@@ -166,7 +190,7 @@ impl SimStore {
     async fn simulate_request(&self) -> Result<()> {
         self.1.call().map_err(|_| fault(Fault::Refused))?;
         let latency = Duration::from_millis(self.0.latency_ms.load(Ordering::Relaxed));
-        self.0.env.sleep(self.0.env.random.jitter(latency, 1.0)).await;
+        self.0.hang.clone().run(self.0.env.sleep(self.0.env.random.jitter(latency, 1.0))).await;
         for (path, payload) in self.take_due_writes() {
             self.0.objects.put(&path, payload).await?;
             self.note_put(&path);

@@ -1,9 +1,6 @@
-//! Simulated network with latency, lost responses and partitions.
+//! Sends the calls of each service over a simulated connection.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::future::Future;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use futures_util::{StreamExt, stream};
@@ -17,101 +14,32 @@ use larch_proto::{
 };
 use larch_ring::Roster;
 use larch_rpc::{
-    CallContext, CallError, CallStream, Deadline, Ingester, LocalTransport, Planner, Pushes, Queries,
-    Replica, Rules, StreamResponse, Tail, TenantContext, Transport, WorkQueue,
+    CallContext, CallError, CallStream, Deadline, Ingester, Planner, Pushes, Queries, Replica, Rules,
+    StreamResponse, Tail, TenantContext, Transport, WorkQueue,
 };
-use larch_runtime::{Env, Pause};
 use larch_types::{Address, ErrorKind};
 
-/// Network as seen from one node. All nodes share the services and faults, but partitions depend on the pair
-/// of nodes.
-#[derive(Clone)]
-pub struct SimNet {
-    env: Env,
-    from: Address,
-    services: LocalTransport,
-    faults: Arc<Mutex<Faults>>,
+use super::SimNet;
+use super::connection::Connection;
+
+struct Link<S: ?Sized> {
+    connection: Connection,
+    service: Arc<S>,
 }
 
-#[derive(Debug, Default)]
-struct Faults {
-    latency: Duration,
-    lost_answers_per_mille: u64,
-    /// Pairs of a caller and an address that it cannot reach.
-    cut: BTreeSet<(Address, Address)>,
-    /// Ingesters whose rows never arrive.
-    broken_reads: BTreeSet<Address>,
-    pauses: BTreeMap<Address, Pause>,
+impl<S: ?Sized> Link<S> {
+    async fn call<T>(
+        &self,
+        deadline: Deadline,
+        call: impl Future<Output = Result<T, CallError>>,
+    ) -> Result<T, CallError> {
+        self.connection.call(deadline, call).await
+    }
 }
 
 impl SimNet {
-    pub fn new(env: Env, from: Address) -> Self {
-        let faults = Faults { latency: Duration::from_millis(1), ..Faults::default() };
-        Self { env, from, services: LocalTransport::new(), faults: Arc::new(Mutex::new(faults)) }
-    }
-
-    /// The same network, seen from another node.
-    pub fn seen_from(&self, node: Address) -> Self {
-        Self { from: node, ..self.clone() }
-    }
-
-    /// Registry of the services of all nodes.
-    pub fn services(&self) -> &LocalTransport {
-        &self.services
-    }
-
-    /// Sets the latency. Each call takes between one and two times as long.
-    pub fn set_latency(&self, latency: Duration) {
-        self.faults().latency = latency;
-    }
-
-    /// Makes this many of 1000 calls succeed on the server but fail for the caller.
-    pub fn lose_answers(&self, per_mille: u64) {
-        self.faults().lost_answers_per_mille = per_mille;
-    }
-
-    /// Partitions two nodes: calls between them run into their deadline.
-    pub fn cut(&self, one: &Address, other: &Address) {
-        self.cut_one_way(one, other);
-        self.cut_one_way(other, one);
-    }
-
-    /// Like [`SimNet::cut`], but calls in the other direction still work.
-    pub fn cut_one_way(&self, from: &Address, to: &Address) {
-        self.faults().cut.insert((from.clone(), to.clone()));
-    }
-
-    pub fn is_cut(&self, from: &Address, to: &Address) -> bool {
-        self.faults().cut.contains(&(from.clone(), to.clone()))
-    }
-
-    /// Makes reads of an ingester fail after their head.
-    pub fn break_reads(&self, address: &Address) {
-        self.faults().broken_reads.insert(address.clone());
-    }
-
-    /// The switch that suspends calls to this address.
-    pub fn pause(&self, address: &Address) -> Pause {
-        self.faults().pauses.entry(address.clone()).or_default().clone()
-    }
-
-    /// Ends all partitions and broken reads.
-    pub fn heal_all(&self) {
-        let mut faults = self.faults();
-        faults.cut.clear();
-        faults.broken_reads.clear();
-    }
-
-    pub fn heal(&self, one: &Address, other: &Address) {
-        self.faults().cut.retain(|(from, to)| (from, to) != (one, other) && (to, from) != (one, other));
-    }
-
-    fn faults(&self) -> std::sync::MutexGuard<'_, Faults> {
-        self.faults.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn link<S: ?Sized>(&self, to: &Address, service: Arc<S>) -> Link<S> {
-        Link { net: self.clone(), to: to.clone(), service }
+        Link { connection: Connection { net: self.clone(), to: to.clone() }, service }
     }
 }
 
@@ -149,39 +77,6 @@ impl Transport for SimNet {
     }
 }
 
-/// Connection to one service.
-struct Link<S: ?Sized> {
-    net: SimNet,
-    to: Address,
-    service: Arc<S>,
-}
-
-impl<S: ?Sized> Link<S> {
-    /// Runs a call with the faults of the network.
-    async fn call<T>(
-        &self,
-        deadline: Deadline,
-        call: impl Future<Output = Result<T, CallError>>,
-    ) -> Result<T, CallError> {
-        let (latency, lost) = {
-            let faults = self.net.faults();
-            (faults.latency, faults.lost_answers_per_mille)
-        };
-        if self.net.is_cut(&self.net.from, &self.to) {
-            self.net.env.sleep(deadline.time_left()).await;
-            return Err(CallError::new(ErrorKind::Timeout, "simulated: network partition"));
-        }
-        self.net.env.sleep(self.net.env.random.jitter(latency, 1.0)).await;
-        let call = tokio::time::timeout(deadline.time_left(), self.net.pause(&self.to).run(call));
-        let answer =
-            call.await.map_err(|_| CallError::new(ErrorKind::Timeout, "simulated: no response"))??;
-        if self.net.env.random.below(1000) < lost {
-            return Err(CallError::new(ErrorKind::Unavailable, "simulated: lost response"));
-        }
-        Ok(answer)
-    }
-}
-
 #[async_trait]
 impl Ingester for Link<dyn Ingester> {
     async fn append(
@@ -198,7 +93,7 @@ impl Ingester for Link<dyn Ingester> {
         request: ReadRequest,
     ) -> Result<StreamResponse<ReadHead, ReadBatch>, CallError> {
         let mut answer = self.call(context.call.deadline, self.service.read(context, request)).await?;
-        if self.net.faults().broken_reads.contains(&self.to) {
+        if self.connection.breaks_reads() {
             answer.body =
                 stream::iter([Err(CallError::new(ErrorKind::Unavailable, "simulated: broken connection"))])
                     .boxed();
@@ -312,7 +207,8 @@ impl Tail for Link<dyn Tail> {
         context: TenantContext,
         request: SubscribeRequest,
     ) -> Result<StreamResponse<TailStart, TailEvent>, CallError> {
-        self.call(context.call.deadline, self.service.subscribe(context, request)).await
+        let answer = self.call(context.call.deadline, self.service.subscribe(context, request)).await?;
+        Ok(StreamResponse { head: answer.head, body: self.connection.carry(answer.body) })
     }
 }
 
@@ -323,7 +219,8 @@ impl WorkQueue for Link<dyn WorkQueue> {
         context: CallContext,
         request: PullRequest,
     ) -> Result<CallStream<Assignment>, CallError> {
-        self.call(context.deadline, self.service.pull(context, request)).await
+        let pieces = self.call(context.deadline, self.service.pull(context, request)).await?;
+        Ok(self.connection.carry(pieces))
     }
 
     async fn report(
@@ -358,52 +255,5 @@ impl Pushes for Link<dyn Pushes> {
 impl Rules for Link<dyn Rules> {
     async fn groups(&self, context: TenantContext) -> Result<GroupsResponse, CallError> {
         self.call(context.call.deadline, self.service.groups(context)).await
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use larch_types::{RequestId, TraceContext};
-    use tokio::time::Instant;
-
-    use super::*;
-    use crate::sim::{World, run};
-
-    fn address(text: &str) -> Address {
-        text.parse().unwrap()
-    }
-
-    fn context() -> CallContext {
-        CallContext {
-            request: "r".parse::<RequestId>().unwrap(),
-            trace: TraceContext::new(1, 1, 0).unwrap(),
-            deadline: Deadline::after(Duration::from_secs(5)),
-        }
-    }
-
-    /// Calls an address without an ingester, so that the error comes from the network. Returns its kind and
-    /// the time taken.
-    async fn ask(net: &SimNet, to: &Address) -> (ErrorKind, u64) {
-        let begun = Instant::now();
-        let error = net.ingester(to).state(context()).await.unwrap_err();
-        (error.kind(), begun.elapsed().as_secs())
-    }
-
-    #[test]
-    fn partitions_separate_pairs_of_nodes() {
-        run(1, async |world: World| {
-            let (a, b, c) = (address("a:1"), address("b:1"), address("c:1"));
-            let net = world.net.seen_from(a.clone());
-            net.cut(&b, &a);
-            assert_eq!(ask(&net, &b).await, (ErrorKind::Timeout, 5));
-            assert_eq!(
-                ask(&net, &c).await,
-                (ErrorKind::Unavailable, 0),
-                "refused at once, as no service runs there"
-            );
-            assert_eq!(ask(&net.seen_from(c), &b).await.0, ErrorKind::Unavailable);
-            net.heal(&a, &b);
-            assert_eq!(ask(&net, &b).await.0, ErrorKind::Unavailable);
-        });
     }
 }
