@@ -2,10 +2,13 @@
 
 use std::collections::HashMap;
 use std::io;
+use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use axum::BoxError;
 use axum::body::Body;
+use futures_util::future::{pending, select};
 use http::{Request, Response};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{SendRequest, handshake};
@@ -18,6 +21,9 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 use tokio_rustls::TlsConnector;
+
+use super::headers::set_host;
+use super::keepalive::Keepalive;
 
 /// Within a cluster, a process that does not accept a connection by then is gone or cannot be reached.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -37,6 +43,8 @@ struct Inner {
     /// Connections are tasks of this scope.
     scope: Scope,
     idle: Mutex<HashMap<Address, Vec<Idle>>>,
+    keepalive: Keepalive,
+    probe_path: String,
 }
 
 /// TLS for connections to other processes.
@@ -53,7 +61,7 @@ struct Idle {
 
 /// The other process did not answer.
 pub(super) struct SendError {
-    pub(super) source: Box<dyn std::error::Error + Send + Sync>,
+    pub(super) source: BoxError,
     /// The request, if no part of it was sent.
     pub(super) unsent: Option<Box<Request<Body>>>,
 }
@@ -66,8 +74,15 @@ pub(super) struct Lease {
 }
 
 impl Connections {
-    pub(super) fn new(scope: Scope, tls: Option<Tls>) -> Self {
-        Self(Arc::new(Inner { tls, scope, idle: Mutex::default() }))
+    pub(super) fn new(scope: Scope, tls: Option<Tls>, path_prefix: &str) -> Self {
+        let probe_path = format!("{}/ready", path_prefix.trim_end_matches('/'));
+        Self(Arc::new(Inner {
+            tls,
+            scope,
+            idle: Mutex::default(),
+            keepalive: Keepalive::default(),
+            probe_path,
+        }))
     }
 
     /// Sends a request and waits for the head of its response. The lease ends with the body of the response.
@@ -106,40 +121,61 @@ impl Connections {
         Lease { sender, address: address.clone(), connections: self.clone() }
     }
 
-    async fn open(
-        &self,
-        address: &Address,
-    ) -> Result<SendRequest<Body>, Box<dyn std::error::Error + Send + Sync>> {
-        let connecting = async {
-            let stream = TcpStream::connect(address.as_str()).await?;
-            stream.set_nodelay(true)?;
-            match &self.0.tls {
-                None => self.speak_http(stream).await,
-                Some(tls) => {
-                    let name = tls.server_name.clone().unwrap_or_else(|| address.host().to_owned());
-                    let connector = TlsConnector::from(Arc::clone(&tls.config));
-                    self.speak_http(connector.connect(ServerName::try_from(name)?, stream).await?).await
-                }
-            }
-        };
-        match tokio::time::timeout(CONNECT_TIMEOUT, connecting).await {
+    /// Whether the process has stopped answering a short while ago.
+    pub(super) fn is_silent(&self, address: &Address) -> bool {
+        self.0.keepalive.is_silent(address)
+    }
+
+    /// The connection breaks when the process becomes silent.
+    async fn open(&self, address: &Address) -> Result<SendRequest<Body>, BoxError> {
+        let watch = self.0.keepalive.watch(address, || {
+            let (this, address) = (self.clone(), address.clone());
+            self.0.scope.spawn("forwarding keepalive", async move {
+                let probes = this.0.keepalive.run(&address, |sender| this.probe(&address, sender));
+                this.0.scope.until_cancelled(Box::pin(probes)).await;
+            });
+        });
+        match tokio::time::timeout(CONNECT_TIMEOUT, self.connect(address, watch.silence())).await {
             Ok(connected) => connected,
             Err(_) => Err(io::Error::from(io::ErrorKind::TimedOut).into()),
         }
     }
 
-    async fn speak_http<S>(
+    /// Any response and any error shows that the machine is there. Returns the connection for the next probe.
+    async fn probe(&self, address: &Address, sender: Option<SendRequest<Body>>) -> Option<SendRequest<Body>> {
+        let mut sender = match sender.filter(SendRequest::is_ready) {
+            Some(sender) => sender,
+            None => self.connect(address, pending()).await.ok()?,
+        };
+        let mut request = Request::head(&self.0.probe_path).body(Body::empty()).ok()?;
+        set_host(request.headers_mut(), address);
+        sender.send_request(request).await.ok().map(|_| sender)
+    }
+
+    /// The connection is closed when `end` resolves.
+    async fn connect(
         &self,
-        stream: S,
-    ) -> Result<SendRequest<Body>, Box<dyn std::error::Error + Send + Sync>>
-    where
-        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    {
+        address: &Address,
+        end: impl Future<Output = ()> + Send + 'static,
+    ) -> Result<SendRequest<Body>, BoxError> {
+        let stream = TcpStream::connect(address.as_str()).await?;
+        stream.set_nodelay(true)?;
+        let Some(tls) = &self.0.tls else { return self.speak_http(stream, end).await };
+        let name = tls.server_name.clone().unwrap_or_else(|| address.host().to_owned());
+        let connector = TlsConnector::from(Arc::clone(&tls.config));
+        self.speak_http(connector.connect(ServerName::try_from(name)?, stream).await?, end).await
+    }
+
+    async fn speak_http(
+        &self,
+        stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        end: impl Future<Output = ()> + Send + 'static,
+    ) -> Result<SendRequest<Body>, BoxError> {
         let (sender, connection) = handshake(TokioIo::new(stream)).await?;
         let scope = self.0.scope.clone();
         self.0.scope.spawn("forwarding connection", async move {
             // Requests get the error too.
-            drop(scope.until_cancelled(connection.with_upgrades()).await);
+            drop(scope.until_cancelled(select(pin!(connection.with_upgrades()), pin!(end))).await);
         });
         Ok(sender)
     }

@@ -10,6 +10,7 @@
 mod body;
 mod connections;
 mod headers;
+mod keepalive;
 mod routes;
 mod tunnel;
 
@@ -168,7 +169,7 @@ impl Forwarder {
         &self,
         running: &Links,
         routes: &RoleRoutes,
-        peers: Vec<Address>,
+        mut peers: Vec<Address>,
         mut request: Request,
         max_silence: Duration,
     ) -> Response {
@@ -182,6 +183,7 @@ impl Forwarder {
             Err(error) => return plain(StatusCode::BAD_REQUEST, format!("{}\n", chain(&error))),
         };
         let mut last = format!("no live {role} is known");
+        peers.sort_by_cached_key(|address| running.connections.is_silent(address));
         for address in peers.into_iter().take(MAX_ATTEMPTS) {
             let Some(sent) = body.take() else { break };
             let request = match self.request_to(&address, &head, sent) {
@@ -266,7 +268,7 @@ impl Module for Forwarder {
 
     fn start<'a>(&'a self, scope: &'a Scope) -> BoxFuture<'a, Result<(), StartError>> {
         Box::pin(async {
-            let connections = Connections::new(scope.clone(), self.tls()?);
+            let connections = Connections::new(scope.clone(), self.tls()?, &self.server.http_path_prefix);
             self.running.get_or_init(|| Links { connections, tunnels: scope.child() });
             Ok(())
         })

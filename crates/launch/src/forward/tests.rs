@@ -122,3 +122,24 @@ async fn another_member_takes_over() {
     assert!(body.ends_with(" body"), "{body}");
     assert_eq!(forwarder.failed.with(["distributor"]).get(), 1);
 }
+
+/// The kernel accepts connections for a frozen process.
+#[tokio::test]
+async fn a_silent_member_is_noticed_and_avoided() {
+    let receiver = Receiver::start().await;
+    let frozen = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let forwarder = forwarder(frozen.local_addr().unwrap()).await;
+    let router = forwarder.routes(&[]);
+    // Much less than the timeout of a query.
+    let limit = Duration::from_secs(30);
+    let first = tokio::time::timeout(limit, router.clone().oneshot(push(""))).await.expect("no hang");
+    assert_eq!(first.unwrap().status(), StatusCode::SERVICE_UNAVAILABLE);
+
+    let address: Address = receiver.address.to_string().parse().unwrap();
+    let other = Members::of_process(ProcessInfo { http: Some(address.clone()), ..ProcessInfo::default() });
+    other.join(ServiceKind::Distributor, NodeId::from_u128(2), address);
+    forwarder.members.set_others(other.own());
+    for _ in 0..20 {
+        assert_eq!(text(router.clone().oneshot(push("")).await.unwrap()).await.0, 200);
+    }
+}

@@ -11,7 +11,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tracing::debug;
 
 /// Queriers send a ping every second. One that is silent for so long is gone.
-const MAX_SILENCE: Duration = Duration::from_secs(30);
+const MAX_SILENCE: Duration = Duration::from_secs(8);
 
 /// Upgrades follow the response at once.
 const UPGRADE_TIMEOUT: Duration = Duration::from_secs(10);
