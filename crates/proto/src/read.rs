@@ -1,12 +1,14 @@
 //! Read requests to ingesters, and the head of their responses.
 
 use std::num::NonZeroU32;
+use std::time::Duration;
 
 use bytes::Bytes;
 use larch_types::{NodeId, TombstoneId};
 
 use crate::check::{
-    list, minutes_per_cell, missing, node_id, required, to_id, to_list, to_tombstone_ids, tombstone_ids,
+    list, minutes_per_cell, missing, node_id, required, to_id, to_list, to_nanos, to_tombstone_ids,
+    tombstone_ids,
 };
 use crate::matching::{direction, to_direction};
 use crate::{
@@ -94,6 +96,9 @@ pub struct ReadHead {
     pub tombstones_applied: Vec<TombstoneId>,
     /// Why rows may be missing from the answer.
     pub warnings: Vec<String>,
+    /// Set after a restart in a cluster: the time since the node's backups have adopted what it lacks. Earlier answers of
+    /// the backups do not have these rows.
+    pub readable_for: Option<Duration>,
 }
 
 // === conversions ===
@@ -194,6 +199,7 @@ impl From<ReadHead> for wire::ingest::ReadHead {
             wal_position: head.wal_position.0,
             handed_over: to_list(head.handed_over),
             tombstones_applied: to_tombstone_ids(&head.tombstones_applied),
+            readable_for_ns: head.readable_for.map(to_nanos),
             warnings: head.warnings,
         }
     }
@@ -209,6 +215,7 @@ impl TryFrom<wire::ingest::ReadHead> for ReadHead {
             wal_position: WalPosition(head.wal_position),
             handed_over: list("handed_over", head.handed_over)?,
             tombstones_applied: tombstone_ids("tombstones_applied", &head.tombstones_applied)?,
+            readable_for: head.readable_for_ns.map(Duration::from_nanos),
             warnings: head.warnings,
         })
     }

@@ -1,8 +1,10 @@
 //! Live tail: rows as they arrive at an ingester.
 
+use std::time::Duration;
+
 use larch_types::{NodeId, Timestamp};
 
-use crate::check::{list, missing, node_id, optional, required, to_id, to_list};
+use crate::check::{list, missing, node_id, optional, required, to_id, to_list, to_nanos};
 use crate::{InvalidMessage, NeedleGroup, Part, RingDigest, RowBatch, Selection, WalPosition, wire};
 
 /// Position in the WAL of a node.
@@ -20,6 +22,9 @@ pub struct SubscribeRequest {
     pub needles: Vec<NeedleGroup>,
     /// Position to continue from. `None` starts with new rows.
     pub from: Option<WalPoint>,
+    /// Set if the tail is open already: how long it has been without this node's rows. The node then sends what the
+    /// tail has missed, or a [`TailEvent::Dropped`] without examples.
+    pub missed_for: Option<Duration>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,7 +39,7 @@ pub struct TailStart {
 pub enum TailEvent {
     /// New rows, in WAL order. An empty batch shows that the node is alive and has reached this position.
     Rows { batch: RowBatch, position: WalPosition },
-    /// Rows that were skipped because the caller was too slow.
+    /// Rows that were skipped because the caller was too slow or away. `rows` is 0 if their number is unknown.
     Dropped { rows: u64, examples: Vec<DroppedRow>, position: WalPosition },
 }
 
@@ -67,6 +72,7 @@ impl From<SubscribeRequest> for wire::ingest::SubscribeRequest {
             selection: Some(request.selection.into()),
             needles: to_list(request.needles),
             from: request.from.map(Into::into),
+            missed_for_ns: request.missed_for.map(to_nanos),
         }
     }
 }
@@ -79,6 +85,7 @@ impl TryFrom<wire::ingest::SubscribeRequest> for SubscribeRequest {
             selection: required("selection", request.selection)?,
             needles: list("needles", request.needles)?,
             from: optional("from", request.from)?,
+            missed_for: request.missed_for_ns.map(Duration::from_nanos),
         })
     }
 }

@@ -5,12 +5,13 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use async_trait::async_trait;
 use larch_proto::{
-    AdoptRequest, AppendRequest, AppendResponse, Assignment, Attempt, Estimate, EstimateRequest,
-    FlushRequest, FlushResponse, GroupsResponse, HistogramBatch, HistogramRequest, InstantRequest,
-    InstantResponse, LabelsRequest, NodeStatus, PatternBatch, PatternsRequest, PlanEstimateRequest, PlanHead,
-    PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlannedSegment, PullRequest, PushRequest,
-    ReadBatch, ReadHead, ReadRequest, Receipt, ReplicateResponse, ReportHead, ReportResponse, ResultPart,
-    SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart, TextBatch,
+    AdoptRequest, AppendRequest, AppendResponse, Assignment, Attempt, CompareRequest, CompareResponse,
+    Estimate, EstimateRequest, FlushRequest, FlushResponse, GroupsResponse, HistogramBatch, HistogramRequest,
+    InstantRequest, InstantResponse, LabelsRequest, NodeStatus, PatternBatch, PatternsRequest,
+    PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlannedSegment,
+    PullRequest, PushRequest, ReadBatch, ReadHead, ReadRequest, Receipt, ReplicateResponse, ReportHead,
+    ReportResponse, ResultPart, SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart,
+    TextBatch,
 };
 use larch_ring::Roster;
 use larch_types::{Address, ErrorKind};
@@ -354,5 +355,14 @@ impl Replica for Local {
     async fn exchange(&self, context: CallContext, request: Roster) -> Result<NodeStatus, CallError> {
         let service = self.find_replica()?;
         within(context.deadline, service.exchange(context, request)).await
+    }
+
+    async fn compare(
+        &self,
+        context: CallContext,
+        request: CompareRequest,
+    ) -> Result<CompareResponse, CallError> {
+        let service = self.find_replica()?;
+        within(context.deadline, service.compare(context, request)).await
     }
 }

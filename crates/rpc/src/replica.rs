@@ -1,7 +1,10 @@
 //! Calls that keep copies of rows on several ingesters.
 
 use async_trait::async_trait;
-use larch_proto::{AdoptRequest, Attempt, NodeStatus, Receipt, ReplicateResponse, SettleRequest};
+use larch_proto::{
+    AdoptRequest, Attempt, CompareRequest, CompareResponse, NodeStatus, Receipt, ReplicateResponse,
+    SettleRequest,
+};
 use larch_ring::Roster;
 
 use crate::{CallContext, CallError, TenantContext};
@@ -27,4 +30,11 @@ pub trait Replica: Send + Sync {
 
     /// Merges the caller's roster into that of the node. With an empty roster, this is a cheap probe.
     async fn exchange(&self, context: CallContext, request: Roster) -> Result<NodeStatus, CallError>;
+
+    /// Tells an ingester that has restarted whether it has lost writes. Otherwise adopts its attempts that it lacks.
+    async fn compare(
+        &self,
+        context: CallContext,
+        request: CompareRequest,
+    ) -> Result<CompareResponse, CallError>;
 }

@@ -133,8 +133,9 @@ impl Default for GrpcClientSettings {
             connect_timeout: Span::from_secs(5),
             connect_backoff_base_delay: Span::from_secs(1),
             connect_backoff_max_delay: Span::from_secs(5),
-            keepalive_time: Span::from_secs(10),
-            keepalive_timeout: Span::from_secs(5),
+            // As on the server: a query that meets two silent peers still ends within 15 s.
+            keepalive_time: Span::from_secs(2),
+            keepalive_timeout: Span::from_secs(3),
         }
     }
 }

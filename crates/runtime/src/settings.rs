@@ -108,8 +108,9 @@ impl Default for ServerSettings {
             grpc_server_max_connection_idle: Span::MAX,
             grpc_server_max_connection_age: Span::MAX,
             grpc_server_max_connection_age_grace: Span::MAX,
-            grpc_server_keepalive_time: Span::from_hours(2),
-            grpc_server_keepalive_timeout: Span::from_secs(20),
+            // A querier that has vanished keeps its pieces for this long. Loki waits for two hours.
+            grpc_server_keepalive_time: Span::from_secs(2),
+            grpc_server_keepalive_timeout: Span::from_secs(3),
             log_format: LogFormat::default(),
             log_level: LogLevel::default(),
             log_source_ips_enabled: false,

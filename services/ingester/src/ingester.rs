@@ -22,7 +22,7 @@ use crate::flush::{FlushSettings, Flusher, flush_everything, flush_when_due};
 use crate::hidden::HiddenRules;
 use crate::log::IngesterLog;
 use crate::metrics::Metrics;
-use crate::node::Node;
+use crate::node::{Node, Origin};
 use crate::read::Reader;
 use crate::replay::ReplayResult;
 use crate::seal::Sealer;
@@ -30,7 +30,7 @@ use crate::segment_file::SegmentFiles;
 use crate::settings::IngesterSettings;
 use crate::shared::Shared;
 use crate::shutdown::ShutdownRequest;
-use crate::upload::{UploadSettings, Uploader, clean_up, upload_queued};
+use crate::upload::{UploadSettings, Uploader, check_uploads, clean_up, upload_queued};
 use crate::write::{WriteSettings, Writer, apply_committed};
 
 /// Share of the memory for rows that the footers of segment files may use in addition.
@@ -72,9 +72,11 @@ impl Ingester {
             setup;
         let max_memory_bytes = settings.wal.replay_memory_ceiling.as_usize();
         let started = env.clock.now();
-        let node = Node::new(recovery.node(), address, started, members);
+        let log_id = recovery.node();
         let (log, committed) = recovery.start(scope);
         let log = Arc::new(IngesterLog::new(log, setup.sync == SyncMode::Always, replayed.last));
+        let origin = Origin { time: env.clock.monotonic(), position: log.last_record() };
+        let node = Node::new(log_id, address, started, members, origin);
         let tenants = Arc::new(replayed.tenants);
         let disk = DiskUsage::new(settings.wal.disk_budget.as_u64(), settings.wal.disk_full_threshold);
         let capacity = Capacity::new(Arc::clone(&tenants), Arc::clone(&log), disk, max_memory_bytes);
@@ -159,12 +161,16 @@ impl Ingester {
         });
     }
 
-    /// Starts the uploads and the removal of uploaded files.
+    /// Starts the uploads, their checks, and the removal of uploaded files.
     pub(crate) fn start_uploads(&self) {
         let uploads = upload_queued(Arc::clone(&self.uploader), self.scope.clone());
         self.scope.spawn("ingester-upload", uploads);
         let cleanup = clean_up(Arc::clone(&self.uploader), self.scope.clone());
         self.scope.spawn("ingester-cleanup", cleanup);
+        let (checks, scope) = (check_uploads(Arc::clone(&self.uploader)), self.scope.clone());
+        self.scope.spawn("ingester-check-uploads", async move {
+            scope.until_cancelled(Box::pin(checks)).await;
+        });
     }
 
     /// Stops taking pushes for good. Returns `false` if the ingester is shutting down already.

@@ -1,5 +1,6 @@
 //! The write-ahead log as the ingester uses it: pushes that wait to be applied, and records about segment files.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -25,6 +26,8 @@ pub(crate) struct IngesterLog {
     pub(crate) is_synced: bool,
     /// Position of the last push whose rows queries see.
     applied: AtomicU64,
+    /// Positions from the last record of earlier processes up to the first one of this process. No record is in between.
+    restart: Range<WalPosition>,
     pushes: Arc<AtomicUsize>,
     /// Positions of the last record about segment files: now, at the last flush check, and at the check before.
     file_records: [AtomicU64; 3],
@@ -91,10 +94,17 @@ impl Drop for PushGuard {
     }
 }
 
+/// The end of a log that has just started. The name of the newest file also counts records that are deleted.
+pub(crate) fn last_before_start(files: &[LogFile], last_replayed: WalPosition) -> WalPosition {
+    last_replayed.max(WalPosition(files.last().map_or(0, |file| file.first.0.saturating_sub(1))))
+}
+
 impl IngesterLog {
     /// `applied` is the last record that was replayed.
     pub(crate) fn new(log: Log<Waiter>, is_synced: bool, applied: WalPosition) -> Self {
+        let first = WalPosition(log.files().last().map_or(0, |file| file.end.0));
         Self {
+            restart: last_before_start(&log.files(), applied)..first,
             log,
             buffers: BufferPool::new(IDLE_BUFFER_BYTES),
             is_synced,
@@ -152,13 +162,33 @@ impl IngesterLog {
         WalPosition(self.applied.load(Ordering::Acquire))
     }
 
+    /// Position of the last durable record of any kind. Queries see all pushes up to it.
+    pub(crate) fn last_record(&self) -> WalPosition {
+        let of_files = WalPosition(self.file_records[0].load(Ordering::Acquire));
+        self.restart.start.max(of_files).max(self.applied())
+    }
+
+    /// Whether this process has written all records after the position.
+    pub(crate) fn has_written_all_after(&self, position: WalPosition) -> bool {
+        position >= self.restart.start
+    }
+
+    /// The lowest position that the record after this one can have. Numbering jumps at a restart.
+    pub(crate) fn position_after(&self, position: WalPosition) -> Position {
+        Position(if self.restart.contains(&position) {
+            self.restart.end.0
+        } else {
+            position.0.saturating_add(1)
+        })
+    }
+
     pub(crate) fn set_applied(&self, position: WalPosition) {
         self.applied.store(position.0, Ordering::Release);
     }
 
     /// Notes that a record about segment files is written.
     pub(crate) fn note_file_record(&self, position: WalPosition) {
-        self.file_records[0].store(position.0, Ordering::Relaxed);
+        self.file_records[0].store(position.0, Ordering::Release);
     }
 
     /// Notes the start of a flush check.

@@ -81,6 +81,7 @@ impl Module for IngesterModule {
                 StopPhase::Withdraw | StopPhase::Drain => {}
                 StopPhase::Flush => self.flush_before_stop(ingester).await,
                 StopPhase::Leave => {
+                    ingester.shared.node.has_stopped.modify(|has_stopped| *has_stopped = true);
                     self.report_backlog(ingester);
                     leave_ring(&self.frame, &ingester.shared.node);
                 }

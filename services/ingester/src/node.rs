@@ -3,8 +3,9 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use larch_membership::Members;
-use larch_proto::RingDigest;
-use larch_types::{Address, NodeId, Timestamp};
+use larch_proto::{RingDigest, WalPosition};
+use larch_runtime::OrderedWatch;
+use larch_types::{Address, Monotonic, NodeId, Timestamp};
 
 pub(crate) struct Node {
     /// Names the log and the writer of segments. It lasts as long as the disk.
@@ -13,18 +14,35 @@ pub(crate) struct Node {
     pub(crate) address: Address,
     pub(crate) started: Timestamp,
     pub(crate) members: Members,
+    /// Set when the process has written its last rows.
+    pub(crate) has_stopped: OrderedWatch<bool>,
     membership: Mutex<Membership>,
+}
+
+/// The point from which this process has its current id.
+#[derive(Clone, Copy)]
+pub(crate) struct Origin {
+    pub(crate) time: Monotonic,
+    /// The last record before it.
+    pub(crate) position: WalPosition,
 }
 
 struct Membership {
     id: NodeId,
     digest: RingDigest,
+    origin: Origin,
 }
 
 impl Node {
-    pub(crate) fn new(log_id: NodeId, address: Address, started: Timestamp, members: Members) -> Self {
-        let membership = Mutex::new(Membership { id: log_id, digest: RingDigest(0) });
-        Self { log_id, address, started, members, membership }
+    pub(crate) fn new(
+        log_id: NodeId,
+        address: Address,
+        started: Timestamp,
+        members: Members,
+        origin: Origin,
+    ) -> Self {
+        let membership = Mutex::new(Membership { id: log_id, digest: RingDigest(0), origin });
+        Self { log_id, address, started, members, has_stopped: OrderedWatch::default(), membership }
     }
 
     /// The id that other services know. In a cluster, it changes when the node has left and joins again.
@@ -37,8 +55,15 @@ impl Node {
         self.lock().digest
     }
 
-    pub(crate) fn set_membership(&self, id: NodeId, digest: RingDigest) {
-        *self.lock() = Membership { id, digest };
+    pub(crate) fn origin(&self) -> Origin {
+        self.lock().origin
+    }
+
+    /// `now` becomes the origin if the id changes.
+    pub(crate) fn set_membership(&self, id: NodeId, digest: RingDigest, now: Origin) {
+        let mut membership = self.lock();
+        let origin = if id == membership.id { membership.origin } else { now };
+        *membership = Membership { id, digest, origin };
     }
 
     fn lock(&self) -> MutexGuard<'_, Membership> {

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use larch_proto::{
-    AdoptRequest, AppendRequest, AppendResponse, Attempt, Estimate, EstimateRequest, FlushRequest,
-    FlushResponse, HistogramBatch, HistogramRequest, LabelsRequest, Load, Member, MemberState, NodeStatus,
-    PatternBatch, PatternsRequest, ReadBatch, ReadHead, ReadRequest, Receipt, ReplicateResponse, Role,
-    SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart, TextBatch,
+    AdoptRequest, AppendRequest, AppendResponse, Attempt, CompareRequest, CompareResponse, Estimate,
+    EstimateRequest, FlushRequest, FlushResponse, HistogramBatch, HistogramRequest, LabelsRequest, Load,
+    Member, MemberState, NodeStatus, PatternBatch, PatternsRequest, ReadBatch, ReadHead, ReadRequest,
+    Receipt, ReplicateResponse, Role, SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart,
+    TextBatch,
 };
 use larch_ring::Roster;
 use larch_rpc::{
@@ -51,6 +52,18 @@ impl IngesterService {
         self.ingester()?.cluster.as_ref().ok_or_else(alone)
     }
 
+    /// Runs a read, unless its answer could miss rows.
+    async fn answer<T>(
+        &self,
+        read: impl Future<Output = Result<StreamResponse<ReadHead, T>, CallError>>,
+    ) -> Result<StreamResponse<ReadHead, T>, CallError> {
+        let Some(cluster) = &self.ingester()?.cluster else { return read.await };
+        cluster.check_readable()?;
+        let mut response = read.await?;
+        response.head.readable_for = cluster.check_readable()?;
+        Ok(response)
+    }
+
     async fn write(
         &self,
         tenant: &TenantId,
@@ -87,7 +100,7 @@ impl IngesterRpc for IngesterService {
         context: TenantContext,
         request: ReadRequest,
     ) -> Result<StreamResponse<ReadHead, ReadBatch>, CallError> {
-        self.ingester()?.reader.rows(&context.tenant, request).await
+        self.answer(self.ingester()?.reader.rows(&context.tenant, request)).await
     }
 
     async fn labels(
@@ -95,7 +108,7 @@ impl IngesterRpc for IngesterService {
         context: TenantContext,
         request: LabelsRequest,
     ) -> Result<StreamResponse<ReadHead, TextBatch>, CallError> {
-        self.ingester()?.reader.labels(&context.tenant, request).await
+        self.answer(self.ingester()?.reader.labels(&context.tenant, request)).await
     }
 
     async fn histogram(
@@ -103,7 +116,7 @@ impl IngesterRpc for IngesterService {
         context: TenantContext,
         request: HistogramRequest,
     ) -> Result<StreamResponse<ReadHead, HistogramBatch>, CallError> {
-        self.ingester()?.reader.histogram(&context.tenant, request).await
+        self.answer(self.ingester()?.reader.histogram(&context.tenant, request)).await
     }
 
     /// With `pattern_ingester` disabled the answer is 404, as in Loki.
@@ -185,6 +198,10 @@ impl Replica for IngesterService {
 
     async fn exchange(&self, _: CallContext, roster: Roster) -> Result<NodeStatus, CallError> {
         Ok(self.cluster()?.exchange(roster).await)
+    }
+
+    async fn compare(&self, _: CallContext, request: CompareRequest) -> Result<CompareResponse, CallError> {
+        self.cluster()?.compare(request).await
     }
 }
 

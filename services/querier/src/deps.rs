@@ -1,6 +1,7 @@
 //! Process-wide dependencies that all parts of the role share.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use larch_launch::{Frame, TenantLimits};
 use larch_logql::MemoryPool;
@@ -16,11 +17,14 @@ use crate::ingesters::Ingesters;
 use crate::metrics::Metrics;
 use crate::priority::LowPriority;
 use crate::settings::Config;
+use crate::suspects::Suspects;
 
 pub(crate) struct Deps {
     pub(crate) env: Env,
     pub(crate) members: Members,
     pub(crate) ingesters: Ingesters,
+    /// Planners that have failed a call.
+    pub(crate) planner_suspects: Suspects,
     pub(crate) transport: Arc<dyn Transport>,
     /// Connects to the queues of query-frontends, which have settings of their own.
     pub(crate) queues: Arc<dyn Transport>,
@@ -42,6 +46,7 @@ impl Deps {
             env: frame.env.clone(),
             members: frame.members.clone(),
             ingesters: Ingesters::new(frame),
+            planner_suspects: planner_suspects(&frame.env),
             transport: Arc::clone(&frame.transport),
             queues: frame.transport_with(&config.worker.grpc_client_config)?,
             limits: frame.limits.clone(),
@@ -54,6 +59,11 @@ impl Deps {
             config,
         })
     }
+}
+
+/// Gossip reports a silent planner after a minute. Until then, the others can do its work.
+pub(crate) fn planner_suspects(env: &Env) -> Suspects {
+    Suspects::new(env.clone(), Duration::from_mins(1))
 }
 
 /// Memory for all queries: twice the limit of one. A query may only take what is free, so the largest one

@@ -3,9 +3,11 @@
 mod attempt;
 mod attempt_set;
 mod columns;
+mod compare;
 mod nodes;
 
 pub use attempt::{AdoptRequest, Attempt, Receipt, ReplicateResponse, SettleRequest, Settlement};
 pub use attempt_set::{AttemptId, AttemptSet};
 pub use columns::{pack_rows, unpack_rows};
+pub use compare::{CompareRequest, CompareResponse, LogProgress};
 pub use nodes::{MemberFile, NodeReport, NodeStatus};

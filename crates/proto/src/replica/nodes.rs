@@ -8,7 +8,10 @@ use larch_types::{NodeId, TenantId};
 use prost::Message;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::check::{list, missing, node_id, node_ids, required, tenant, to_id, to_list, to_node_ids};
+use super::compare::{LogProgress, progress_by_node, to_progress_list};
+use crate::check::{
+    list, missing, node_id, node_ids, optional, required, tenant, to_id, to_list, to_node_ids,
+};
 use crate::{InvalidMessage, SegmentEntry, wire};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,6 +24,10 @@ pub struct NodeStatus {
     pub takes_pushes: bool,
     /// Its uploads fail, so its settlements are late.
     pub has_failed_uploads: bool,
+    /// `None` if the node has a version without comparisons.
+    pub progress: Option<LogProgress>,
+    /// Members with which the node has compared its logs since it started. Only these may remember its progress.
+    pub compared: Vec<NodeId>,
 }
 
 /// Content of an object in the node registry.
@@ -43,6 +50,10 @@ pub struct MemberFile {
     pub is_admitted: bool,
     /// Set while a process runs that does not sync every write: the boot id of its machine.
     pub unsynced_boot: Option<String>,
+    /// The highest progress that the node has seen of each other member.
+    pub seen: BTreeMap<NodeId, LogProgress>,
+    /// Members that the node has to compare its logs with, each with its own progress at the first start since it last did.
+    pub to_compare: BTreeMap<NodeId, LogProgress>,
 }
 
 impl NodeReport {
@@ -82,6 +93,8 @@ impl MemberFile {
             log_ids: to_node_ids(&self.logs),
             is_admitted: self.is_admitted,
             unsynced_boot: self.unsynced_boot,
+            seen: to_progress_list(self.seen),
+            to_compare: to_progress_list(self.to_compare),
         })
     }
 
@@ -93,6 +106,8 @@ impl MemberFile {
             logs: node_ids("log_ids", &file.log_ids)?,
             is_admitted: file.is_admitted,
             unsynced_boot: file.unsynced_boot,
+            seen: progress_by_node(file.seen)?,
+            to_compare: progress_by_node(file.to_compare)?,
         })
     }
 }
@@ -164,6 +179,8 @@ impl From<NodeStatus> for wire::ingest::NodeStatus {
             node_id: to_id(status.node.as_u128()),
             roster: Some(status.roster.into()),
             unreachable: to_node_ids(&status.unreachable),
+            progress: status.progress.map(Into::into),
+            compared: to_node_ids(&status.compared),
             takes_pushes: status.takes_pushes,
             has_failed_uploads: status.has_failed_uploads,
         }
@@ -178,6 +195,8 @@ impl TryFrom<wire::ingest::NodeStatus> for NodeStatus {
             node: node_id("node_id", &status.node_id)?,
             roster: required("roster", status.roster)?,
             unreachable: node_ids("unreachable", &status.unreachable)?,
+            progress: optional("progress", status.progress)?,
+            compared: node_ids("compared", &status.compared)?,
             takes_pushes: status.takes_pushes,
             has_failed_uploads: status.has_failed_uploads,
         })

@@ -265,6 +265,7 @@ pub(super) fn read_batch(dice: &mut Dice<'_>) -> ReadBatch {
 
 pub(super) fn read_head(dice: &mut Dice<'_>) -> ReadHead {
     ReadHead {
+        readable_for: dice.maybe(|dice| std::time::Duration::from_nanos(dice.u64())),
         node: node(dice),
         ring_digest: RingDigest(dice.u64()),
         wal_position: WalPosition(dice.u64()),
@@ -337,7 +338,12 @@ pub(super) fn state_response(dice: &mut Dice<'_>) -> StateResponse {
 
 pub(super) fn subscribe_request(dice: &mut Dice<'_>) -> SubscribeRequest {
     let from = |dice: &mut Dice<'_>| WalPoint { node: node(dice), position: WalPosition(dice.u64()) };
-    SubscribeRequest { selection: selection(dice), needles: needles(dice), from: dice.maybe(from) }
+    SubscribeRequest {
+        selection: selection(dice),
+        needles: needles(dice),
+        from: dice.maybe(from),
+        missed_for: dice.maybe(|dice| std::time::Duration::from_nanos(dice.u64())),
+    }
 }
 
 pub(super) fn tail_start(dice: &mut Dice<'_>) -> TailStart {

@@ -6,7 +6,10 @@ use async_trait::async_trait;
 use larch_proto::wire::ingest as wire;
 use larch_proto::wire::ingest::replica_client::ReplicaClient;
 use larch_proto::wire::ingest::replica_server as server;
-use larch_proto::{AdoptRequest, Attempt, NodeStatus, Receipt, ReplicateResponse, SettleRequest};
+use larch_proto::{
+    AdoptRequest, Attempt, CompareRequest, CompareResponse, NodeStatus, Receipt, ReplicateResponse,
+    SettleRequest,
+};
 use larch_ring::Roster;
 use tonic::{Request, Response, Status};
 
@@ -52,6 +55,15 @@ impl Replica for RemoteReplica {
         let request = plain_request::<wire::Roster>(&context, self.limits, request)?;
         client_calls::single(context.deadline, self.client.clone().exchange(request)).await
     }
+
+    async fn compare(
+        &self,
+        context: CallContext,
+        request: CompareRequest,
+    ) -> Result<CompareResponse, CallError> {
+        let request = plain_request::<wire::CompareRequest>(&context, self.limits, request)?;
+        client_calls::single(context.deadline, self.client.clone().compare(request)).await
+    }
 }
 
 /// Makes an ingester of this process available to others.
@@ -92,5 +104,13 @@ impl server::Replica for ReplicaEndpoint {
     async fn exchange(&self, request: Request<wire::Roster>) -> Result<Response<wire::NodeStatus>, Status> {
         let (context, request) = plain_call(request)?;
         server_calls::single(context.deadline, self.limits, self.service.exchange(context, request)).await
+    }
+
+    async fn compare(
+        &self,
+        request: Request<wire::CompareRequest>,
+    ) -> Result<Response<wire::CompareResponse>, Status> {
+        let (context, request) = plain_call(request)?;
+        server_calls::single(context.deadline, self.limits, self.service.compare(context, request)).await
     }
 }

@@ -190,6 +190,7 @@ fn row_batch(text: &str, rows: i64) -> RowBatch {
 
 fn read_head(text: &str) -> ReadHead {
     ReadHead {
+        readable_for: None,
         node: node(),
         ring_digest: RingDigest(number(text)),
         wal_position: WalPosition(number(text)),

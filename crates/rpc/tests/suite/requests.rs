@@ -146,7 +146,7 @@ pub(crate) fn plan() -> larch_proto::PlanRequest {
 
 pub(crate) fn subscribe() -> SubscribeRequest {
     let from = WalPoint { node: NodeId::from_u128(9), position: WalPosition(u64::MAX) };
-    SubscribeRequest { selection: selection(), needles: needles(), from: Some(from) }
+    SubscribeRequest { selection: selection(), needles: needles(), from: Some(from), missed_for: None }
 }
 
 pub(crate) fn texts(text: &str) -> TextBatch {

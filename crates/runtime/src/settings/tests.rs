@@ -40,8 +40,8 @@ fn defaults_are_those_of_loki() {
         grpc_server_max_connection_idle: "2562047h47m16.854775807s"
         grpc_server_max_connection_age: "2562047h47m16.854775807s"
         grpc_server_max_connection_age_grace: "2562047h47m16.854775807s"
-        grpc_server_keepalive_time: "2h"
-        grpc_server_keepalive_timeout: "20s"
+        grpc_server_keepalive_time: "2s"
+        grpc_server_keepalive_timeout: "3s"
         log_format: "logfmt"
         log_level: "info"
         log_source_ips_enabled: false

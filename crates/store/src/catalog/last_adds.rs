@@ -6,7 +6,7 @@ use larch_proto::Partition;
 use larch_types::{FactId, TenantId};
 
 /// Maximum number of adds that the next one names. Only parallel uploads produce more than one.
-const MAX_EARLIER: usize = 64;
+pub(super) const MAX_EARLIER: usize = 64;
 
 /// Maximum number of partitions and adds to remember: today and `wide` of some ten thousand tenants, and the uploads of
 /// an hour.

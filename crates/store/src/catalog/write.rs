@@ -7,6 +7,7 @@ use larch_proto::{Partition, SegmentEntry};
 use larch_types::{FactId, Monotonic, TenantId};
 
 use super::format::{Fact, FactBody, Input, encode_add};
+use super::last_adds::MAX_EARLIER;
 use super::view::{Catalog, CatalogError};
 use crate::key::{FactKind, FactName, Key};
 
@@ -77,6 +78,31 @@ impl Catalog {
         self.last_adds().replace(tenant, partition, &earlier, id);
         self.learn(tenant, &fact).await;
         Ok(entries)
+    }
+
+    /// Writes the add of a segment again, after the store has lost it. An embedded segment keeps its offset, because
+    /// other processes know the entry.
+    pub async fn add_again(
+        &self,
+        tenant: &TenantId,
+        id: FactId,
+        segment: NewSegment,
+    ) -> Result<(), CatalogError> {
+        let NewSegment { entry, carried } = segment;
+        let given = [(entry.clone(), carried)];
+        // The offset depends on the number of earlier adds that the fact names. Its own id takes their places.
+        let mut earlier = Vec::new();
+        while earlier.len() <= MAX_EARLIER {
+            let (bytes, entries) = encode_add(id, entry.partition, &given, &earlier);
+            if entries.iter().all(|written| written.embedded == entry.embedded) {
+                let fact = Fact { id, partition: entry.partition, body: FactBody::Add { entries, earlier } };
+                self.put_fact(tenant, &fact, bytes, None).await?;
+                self.learn(tenant, &fact).await;
+                return Ok(());
+            }
+            earlier.push(id);
+        }
+        Err(CatalogError::Misplaced { id: entry.id })
     }
 
     /// Replaces segments by others in one object, so that readers never see only half of the change. Without outputs,

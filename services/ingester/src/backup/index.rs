@@ -73,6 +73,10 @@ impl Index {
         }
     }
 
+    pub(super) const fn applied(&self) -> Position {
+        self.applied
+    }
+
     /// Whether a restart needs this record.
     pub(super) fn needs(&self, position: Position, record: &BackupRecord) -> bool {
         match record {

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::try_join_all;
-use larch_proto::{Attempt, NodeReport, SegmentEntry, Settlement};
+use larch_proto::{Attempt, NodeReport, SegmentEntry, Settlement, WalPosition};
 use larch_rpc::CallError;
 use larch_runtime::{Env, Scope, StartError};
 use larch_types::{ErrorKind, NodeId, TenantId, Timestamp};
@@ -25,10 +25,11 @@ use larch_wal::{
 };
 use tokio::sync::oneshot;
 
+use crate::log::last_before_start;
 use crate::record::{BackupRecord, decode_backup, encode_backup};
 use index::Index;
 
-pub(crate) use index::AttemptsByOwner;
+pub(crate) use index::{AttemptsByOwner, Owner};
 
 /// Records that are submitted before their results are awaited: a tenth of the log's queue.
 const RECORDS_AT_ONCE: usize = 1000;
@@ -40,6 +41,8 @@ pub(crate) struct BackupLog {
     pub(crate) id: NodeId,
     /// Set if the replay has found damage: the first position that this process writes.
     damaged_before: Option<Position>,
+    /// The last record of earlier processes.
+    replayed: WalPosition,
     index: Mutex<Index>,
     /// Files that end here or earlier are released. Adoption and compaction hold the lock while they read files.
     released: tokio::sync::Mutex<Position>,
@@ -77,6 +80,7 @@ impl BackupLog {
             dir,
             id,
             damaged_before: is_damaged.then(|| log.files().last().map_or(Position::START, |file| file.end)),
+            replayed: last_before_start(&log.files(), WalPosition(index.applied().0)),
             log,
             index: Mutex::new(index),
             released: Default::default(),
@@ -128,6 +132,11 @@ impl BackupLog {
 
     pub(crate) fn forget_segments(&self, max_age: Duration) {
         self.index().forget_segments(self.env.clock.monotonic(), max_age);
+    }
+
+    /// Position of the last durable record.
+    pub(crate) fn last_record(&self) -> WalPosition {
+        self.replayed.max(WalPosition(self.index().applied().0))
     }
 
     pub(crate) fn unsettled_bytes(&self) -> u64 {

@@ -1,9 +1,10 @@
 //! The node's id and roster, in the file `member` beside the log. Changes are on disk before anybody sees them.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use larch_proto::{MemberFile, RingDigest};
+use larch_proto::{LogProgress, MemberFile, RingDigest};
 use larch_ring::{NodeInfo, NodeState, Roster};
 use larch_rpc::CallError;
 use larch_runtime::OrderedWatch;
@@ -12,6 +13,7 @@ use larch_wal::{Dir, FileName};
 use tokio::sync::watch;
 use tracing::{error, warn};
 
+use crate::node::Origin;
 use crate::segment_file::read_range;
 use crate::shared::Shared;
 
@@ -21,6 +23,8 @@ const UNFINISHED: &str = "member.new";
 pub(super) struct Identity {
     shared: Arc<Shared>,
     pub(super) info: NodeInfo,
+    /// The id of the previous process, if this one continues under it and has replicas.
+    pub(super) resumed: Option<NodeId>,
     current: OrderedWatch<Arc<MemberFile>>,
     writing: Mutex<()>,
 }
@@ -30,6 +34,7 @@ pub(super) struct StartFacts {
     pub(super) info: NodeInfo,
     pub(super) logs: Vec<NodeId>,
     pub(super) is_damaged: bool,
+    pub(super) progress: LogProgress,
     /// Changes when the machine restarts. Empty if it is unknown.
     pub(super) boot: String,
     pub(super) syncs_always: bool,
@@ -43,9 +48,11 @@ impl Identity {
             let file = file.clone();
             shared.files.run(move |dir| write(dir, &file)).await?.map_err(failed)?;
         }
-        shared.node.set_membership(file.node, RingDigest(file.roster.digest()));
+        publish(&shared, &file);
+        let resumed =
+            stored.map(|old| old.node).filter(|old| *old == file.node && facts.info.replication_factor > 1);
         let current = OrderedWatch::new(Arc::new(file));
-        Ok(Arc::new(Self { shared, info: facts.info, current, writing: Mutex::default() }))
+        Ok(Arc::new(Self { shared, info: facts.info, resumed, current, writing: Mutex::default() }))
     }
 
     pub(super) fn get(&self) -> Arc<MemberFile> {
@@ -70,6 +77,18 @@ impl Identity {
         self.update(move |file| renew(file, id, &info)).await
     }
 
+    /// Like [`Identity::renew`], for an id whose rows the other ingesters must take over.
+    pub(super) async fn abandon(self: &Arc<Self>, node: NodeId) -> Result<(), CallError> {
+        let (id, info) = (self.shared.env.new_node_id(), self.info.clone());
+        self.update(move |file| {
+            if file.node == node {
+                file.roster.advance(node, NodeState::Fenced);
+                renew(file, id, &info);
+            }
+        })
+        .await
+    }
+
     /// # Cancel safety
     /// A write that has begun is finished and published.
     pub(super) async fn update(
@@ -89,7 +108,7 @@ impl Identity {
             let _writing = this.writing.lock().unwrap_or_else(PoisonError::into_inner);
             if let Some(file) = changed(this.get()) {
                 write(dir, &file)?;
-                this.shared.node.set_membership(file.node, RingDigest(file.roster.digest()));
+                publish(&this.shared, &file);
                 this.current.modify(|current| *current = Arc::new(file));
             }
             Ok(())
@@ -98,11 +117,22 @@ impl Identity {
     }
 }
 
+fn publish(shared: &Shared, file: &MemberFile) {
+    let origin = Origin { time: shared.env.clock.monotonic(), position: shared.log.last_record() };
+    shared.node.set_membership(file.node, RingDigest(file.roster.digest()), origin);
+}
+
 /// Decides whether the process continues as the node that wrote this disk.
 fn resume(stored: Option<MemberFile>, facts: &StartFacts, new_id: NodeId) -> MemberFile {
-    let (roster, logs) = (Roster::default(), Vec::new());
-    let mut file =
-        stored.unwrap_or(MemberFile { node: new_id, roster, logs, is_admitted: false, unsynced_boot: None });
+    let mut file = stored.unwrap_or(MemberFile {
+        node: new_id,
+        roster: Roster::default(),
+        logs: Vec::new(),
+        is_admitted: false,
+        unsynced_boot: None,
+        seen: BTreeMap::new(),
+        to_compare: BTreeMap::new(),
+    });
     let had_power_cut =
         file.unsynced_boot.as_ref().is_some_and(|boot| boot.is_empty() || *boot != facts.boot);
     let may_lack_rows = facts.is_damaged || had_power_cut || file.logs != facts.logs;
@@ -123,6 +153,10 @@ fn resume(stored: Option<MemberFile>, facts: &StartFacts, new_id: NodeId) -> Mem
         }
         Some(_) => {}
     }
+    for member in file.roster.members().filter(|member| *member != file.node) {
+        // An earlier entry stays: the last process may have written records that hide a loss.
+        file.to_compare.entry(member).or_insert(facts.progress);
+    }
     file.logs.clone_from(&facts.logs);
     file.unsynced_boot = (!facts.syncs_always).then(|| facts.boot.clone());
     file
@@ -131,6 +165,9 @@ fn resume(stored: Option<MemberFile>, facts: &StartFacts, new_id: NodeId) -> Mem
 fn renew(file: &mut MemberFile, id: NodeId, info: &NodeInfo) {
     file.node = id;
     file.is_admitted = false;
+    // The others compare their logs with the new id as with a stranger.
+    file.seen.clear();
+    file.to_compare.clear();
     file.roster.add(id, NodeState::Joining, info);
 }
 
@@ -174,8 +211,14 @@ mod tests {
     /// Returns the id after a restart, and whether the old one is fenced.
     fn restart(replication_factor: u32, syncs_always: bool, change: fn(&mut StartFacts)) -> (NodeId, bool) {
         let info = NodeInfo { name: "host".to_owned(), zone: "a".to_owned(), replication_factor };
-        let mut facts =
-            StartFacts { info, logs: vec![OLD], is_damaged: false, boot: "1".to_owned(), syncs_always };
+        let mut facts = StartFacts {
+            info,
+            logs: vec![OLD],
+            is_damaged: false,
+            progress: LogProgress::default(),
+            boot: "1".to_owned(),
+            syncs_always,
+        };
         let stored = resume(None, &facts, OLD).encode();
         change(&mut facts);
         let file = resume(Some(MemberFile::decode(&stored).unwrap()), &facts, NEW);

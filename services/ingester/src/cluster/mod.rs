@@ -4,9 +4,11 @@
 //! |---|---|
 //! | `identity` | keeps the id and the roster on disk |
 //! | `peers` | exchanges rosters with other ingesters, joins, and fences lost nodes |
+//! | `comparison` | finds out whether the disk has kept all writes over a restart |
 //! | `departure` | secures the rows of nodes that are lost or leave |
 //! | `copies` | settles attempts as a primary, and adopts or frees them as a backup |
 
+mod comparison;
 mod copies;
 mod departure;
 mod identity;
@@ -23,7 +25,7 @@ use std::time::Duration;
 use futures_util::future::select;
 use larch_launch::Frame;
 use larch_membership::{MemberState, ServiceKind};
-use larch_proto::{Attempt, NodeStatus};
+use larch_proto::{Attempt, LogProgress, NodeStatus};
 use larch_ring::{NodeInfo, NodeState, Roster, quorum};
 use larch_rpc::{CallContext, CallError};
 use larch_runtime::{Scope, StartError};
@@ -38,6 +40,7 @@ use crate::settings::IngesterSettings;
 use crate::shared::Shared;
 use crate::upload::Uploader;
 use crate::write::Writer;
+use comparison::Comparisons;
 use identity::{Identity, StartFacts};
 
 pub(crate) use metrics::ClusterMetrics;
@@ -48,7 +51,7 @@ pub(crate) const STALLED_AFTER: Duration = Duration::from_secs(2);
 /// Timeout of small calls to other ingesters. They may include a sync of the disk.
 const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// How often the node checks its disks and its backup log.
+/// How often the node checks its disks and its backup log, and how often it asks the others while it takes writes.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
 
 /// A backup file is read into memory as a whole, so it is smaller than a file of the main log.
@@ -72,6 +75,7 @@ pub(crate) struct Cluster {
     parts: Parts,
     pub(crate) backups: Arc<BackupLog>,
     identity: Arc<Identity>,
+    comparisons: Comparisons,
     registry: NodeRegistry,
     /// Members that do not answer, each with the time of its first failure.
     silent: Mutex<BTreeMap<NodeId, Monotonic>>,
@@ -107,7 +111,9 @@ impl Cluster {
         log.file_bytes /= BACKUP_FILES_PER_LOG_FILE;
         let backups = BackupLog::open(dir, log, log_metrics, &frame.env, &parts.scope).await?;
         let process = frame.members.own_process();
+        let progress = LogProgress { main: parts.shared.log.last_record(), backup: backups.last_record() };
         let facts = StartFacts {
+            progress,
             info: NodeInfo {
                 name: process.name.clone(),
                 zone: frame.settings.zone_of(process).to_owned(),
@@ -119,12 +125,14 @@ impl Cluster {
             syncs_always,
         };
         let identity = Identity::open(Arc::clone(&parts.shared), facts).await;
+        let identity = identity.map_err(|error| StartError::caused_by("restore the node's id", error))?;
         Ok(Arc::new(Self {
             frame: frame.clone(),
             settings: settings.clone(),
             parts,
             backups,
-            identity: identity.map_err(|error| StartError::caused_by("restore the node's id", error))?,
+            comparisons: Comparisons::new(identity.resumed, progress),
+            identity,
             registry: NodeRegistry::new(frame.store.clone(), frame.env.clone()),
             silent: Mutex::default(),
             is_introduced: AtomicBool::new(false),
@@ -140,6 +148,7 @@ impl Cluster {
         self.publish();
         self.spawn("ingester-publish", Arc::clone(self).publish_changes());
         self.spawn("ingester-peers", peers::run(Arc::clone(self)));
+        self.spawn("ingester-register", peers::stay_registered(Arc::clone(self)));
         self.spawn("ingester-departures", departure::run(Arc::clone(self)));
         self.spawn("ingester-settle", copies::settle_uploads(Arc::clone(self)));
         self.spawn("ingester-backups", copies::maintain_backups(Arc::clone(self)));
@@ -185,6 +194,8 @@ impl Cluster {
             unreachable: self.unreachable(),
             takes_pushes: self.state() == MemberState::Active,
             has_failed_uploads: self.parts.shared.capacity.disk.has_upload_failure(),
+            progress: Some(self.progress()),
+            compared: self.comparisons.compared(),
         }
     }
 

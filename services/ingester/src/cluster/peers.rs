@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use futures_util::future::{join_all, select};
 use larch_membership::{MemberState, ServiceKind};
-use larch_proto::{MemberFile, NodeReport, NodeStatus};
+use larch_proto::{LogProgress, MemberFile, NodeReport, NodeStatus};
 use larch_ring::{NodeState, Roster, quorum};
-use larch_store::NodeFact;
+use larch_store::{MAX_VIEW_AGE, NodeFact};
 use larch_types::{Address, NodeId};
 use tracing::{error, info, warn};
 
-use super::{CALL_TIMEOUT, Cluster, StepError};
+use super::{CALL_TIMEOUT, CHECK_EVERY, Cluster, StepError, comparison};
 
 /// Gossip intervals until a new process knows the others.
 const INTERVALS_TO_LISTEN: u32 = 3;
@@ -38,6 +38,7 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
             );
             return cluster.parts.scope.fail("ingester-peers", text);
         }
+        let (before, progress) = (cluster.identity.get(), cluster.progress());
         if let Err(error) = round(&cluster).await {
             warn!(%error, "cannot update the ring");
         }
@@ -46,7 +47,19 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
         let is_admitted = cluster.identity.get().is_admitted;
         pause = if is_admitted { interval } else { (pause * 2).min(cluster.period()) };
         let limit = if is_admitted { cluster.period() } else { pause };
-        cluster.wait(limit, select(pin!(rosters.changed()), pin!(views.changed()))).await;
+        let is_news =
+            |now: &Arc<MemberFile>| now.roster != before.roster || now.is_admitted != before.is_admitted;
+        let roster = pin!(async { drop(rosters.wait_for(is_news).await) });
+        let writes = pin!(wait_for_writes(&cluster, progress));
+        cluster.wait(limit, select(roster, select(pin!(views.changed()), writes))).await;
+    }
+}
+
+/// Each write of this node is also one of another replica, whose progress the next round notes.
+async fn wait_for_writes(cluster: &Cluster, since: LogProgress) {
+    cluster.frame.env.sleep(CHECK_EVERY).await;
+    while cluster.progress() == since {
+        cluster.frame.env.sleep(CHECK_EVERY).await;
     }
 }
 
@@ -80,10 +93,14 @@ async fn round(cluster: &Cluster) -> Result<(), StepError> {
         roster.merge(&status.roster);
     }
     cluster.identity.merge(roster).await?;
+    // A failure here must not keep the node from joining or from fencing others.
+    let compared = comparison::compare(cluster, &answers).await;
+    let remembered = comparison::remember_progress(cluster, own.node, &answers).await;
     if !own.is_admitted {
         join(cluster, own.node, &answers).await?;
     }
-    handle_lost(cluster, &answers).await
+    handle_lost(cluster, &answers).await?;
+    Ok(compared.and(remembered)?)
 }
 
 fn note_silence(cluster: &Cluster, own: &MemberFile, answers: &Answers) {
@@ -114,6 +131,23 @@ async fn join(cluster: &Cluster, node: NodeId, answers: &Answers) -> Result<(), 
         cluster.identity.advance(node, NodeState::Born).await?;
     }
     Ok(())
+}
+
+/// A bucket that is restored from a backup has no registry.
+pub(super) async fn stay_registered(cluster: Arc<Cluster>) {
+    loop {
+        cluster.frame.env.sleep(MAX_VIEW_AGE).await;
+        let own = cluster.identity.get();
+        let (born, state) = (NodeFact::Born(own.node), own.roster.get(own.node).map(|entry| entry.state));
+        if state == Some(NodeState::Born)
+            && cluster.registry.read(born).await.is_ok_and(|report| report.is_none())
+        {
+            let report = NodeReport { roster: own.roster.clone(), ..NodeReport::default() };
+            if let Err(error) = cluster.registry.write(born, report).await {
+                warn!(%error, "the node registry has lost this ingester");
+            }
+        }
+    }
 }
 
 /// A node is lost when no ingester that answers has reached it for `takeover_after`.

@@ -5,6 +5,7 @@ mod estimate;
 mod first_rows;
 mod histogram;
 mod labels;
+mod missed_rows;
 mod open_chunk;
 mod rows;
 mod tail;
@@ -21,6 +22,7 @@ use larch_proto::{
 use larch_rpc::{CallError, StreamResponse};
 use larch_segment::{ChunkInfo, OrdinalSet};
 use larch_types::{TenantId, Timestamp, TombstoneId};
+use tokio::sync::Semaphore;
 
 use crate::backup::BackupLog;
 use crate::compile::compile_selection;
@@ -42,6 +44,8 @@ pub(crate) struct Reader {
     /// Time of the oldest row that a damaged log may have lost.
     lost_since: Option<Timestamp>,
     backups: Option<Arc<BackupLog>>,
+    /// Lets one tail at a time read the log, because all of them return together.
+    log_reads: Arc<Semaphore>,
 }
 
 /// The head of an answer, and the places with the rows that it describes.
@@ -57,7 +61,14 @@ impl Reader {
         max_dropped: usize,
         lost_since: Option<Timestamp>,
     ) -> Self {
-        Self { shared, hidden, max_dropped, lost_since, backups: None }
+        Self {
+            shared,
+            hidden,
+            max_dropped,
+            lost_since,
+            backups: None,
+            log_reads: Arc::new(Semaphore::new(1)),
+        }
     }
 
     /// Makes answers name the segments that other primaries have settled. With replicas, a damaged log loses no rows.
@@ -117,7 +128,7 @@ impl Reader {
         tenant: &TenantId,
         request: SubscribeRequest,
     ) -> Result<StreamResponse<TailStart, TailEvent>, CallError> {
-        tail::subscribe(&self.shared, tenant, request, self.max_dropped)
+        tail::subscribe(&self.shared, tenant, request, self.max_dropped, &self.log_reads)
     }
 
     /// `known` are delete requests that the caller knows.
@@ -140,6 +151,7 @@ impl Reader {
             handed_over: Vec::new(),
             tombstones_applied: Vec::new(),
             warnings: Vec::new(),
+            readable_for: None,
         }
     }
 

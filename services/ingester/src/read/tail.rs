@@ -1,15 +1,17 @@
 //! Live tails: streams new rows of a tenant to one client.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{Either, select};
-use futures_util::stream::{StreamExt, unfold};
+use futures_util::stream::{self, Stream, StreamExt};
 use larch_proto::{RowBatch, SubscribeRequest, TailEvent, TailStart, WalPosition};
-use larch_rpc::{CallError, CallStream, StreamResponse};
-use larch_types::TenantId;
-use tokio::sync::watch;
+use larch_rpc::{CallError, StreamResponse};
+use larch_types::{Monotonic, NodeId, TenantId};
+use tokio::sync::{Semaphore, watch};
 
+use super::missed_rows::{self, Gap, unknown_rows};
 use crate::compile::{compile_needles, compile_selection};
 use crate::shared::Shared;
 use crate::tenants::Tenant;
@@ -26,44 +28,77 @@ pub(super) fn subscribe(
     tenant: &TenantId,
     request: SubscribeRequest,
     max_dropped: usize,
+    log_reads: &Arc<Semaphore>,
 ) -> Result<StreamResponse<TailStart, TailEvent>, CallError> {
-    let node = shared.node.id();
+    let (node, now) = (shared.node.id(), shared.env.clock.monotonic());
     let filter = Arc::new(TailFilter {
         selection: compile_selection(&request.selection)?,
         needles: compile_needles(&request.needles)?,
         max_examples: max_dropped,
     });
     let tenant = shared.tenants.find_or_create(tenant);
-    let from = request.from.filter(|from| from.node == node).map(|from| from.position);
-    let changes = tenant.feed.changes();
-    let (listener, position) = tenant.feed.listen(Arc::clone(&filter), from, shared.log.applied());
-    let subscription = Subscription { shared: Arc::clone(shared), tenant, listener, filter, changes };
+    let is_missed = |time: Monotonic| request.missed_for.is_some_and(|missed| now.since(time) <= missed);
+    let origin = shared.node.origin();
+    let from = match request.from.filter(|from| from.node == node) {
+        Some(from) => Some(from.position.min(shared.log.last_record())),
+        None => is_missed(origin.time).then_some(origin.position),
+    };
+    let (changes, has_stopped) = (tenant.feed.changes(), shared.node.has_stopped.subscribe());
+    let (listener, mut position) = tenant.feed.listen(Arc::clone(&filter), from, shared.log.applied());
+    let last_push = tenant.feed.last_push();
+    let mut missed = stream::empty().boxed();
+    match from {
+        Some(from) if request.missed_for.is_some() && from < position => {
+            let upto = std::mem::replace(&mut position, from);
+            if !shared.log.has_written_all_after(from) || last_push.is_some_and(|push| push.position > from) {
+                let gap = Gap { tenant: tenant.id.clone(), filter: Arc::clone(&filter), from, upto };
+                let read = missed_rows::read(Arc::clone(shared), gap, Arc::clone(log_reads));
+                missed = stream::once(read).flat_map(stream::iter).boxed();
+            }
+        }
+        None if last_push.is_some_and(|push| is_missed(push.time)) => {
+            missed = stream::iter([unknown_rows(position)]).boxed();
+        }
+        _ => {}
+    }
+    let shared = Arc::clone(shared);
     let head = TailStart { node, position, ring_digest: shared.node.ring_digest() };
-    Ok(StreamResponse { head, body: subscription.events() })
+    let subscription =
+        Subscription { shared, node, tenant, listener, filter, changes, has_stopped, has_ended: false };
+    Ok(StreamResponse { head, body: missed.chain(subscription.events()).map(Ok).boxed() })
 }
 
 /// An open tail. Dropping it closes the tail.
 struct Subscription {
     shared: Arc<Shared>,
+    /// The id of the node when the tail began.
+    node: NodeId,
     tenant: Arc<Tenant>,
     listener: u64,
     filter: Arc<TailFilter>,
     changes: watch::Receiver<WalPosition>,
+    has_stopped: watch::Receiver<bool>,
+    has_ended: bool,
 }
 
 impl Subscription {
-    fn events(self) -> CallStream<TailEvent> {
-        unfold(self, |mut subscription| async {
-            let event = subscription.next().await;
-            Some((Ok(event), subscription))
+    /// Ends when no further row will come under this id. The querier then knows that it has missed none.
+    fn events(self) -> impl Stream<Item = TailEvent> {
+        stream::unfold(self, |mut subscription| async {
+            if subscription.has_ended {
+                return None;
+            }
+            Some((subscription.next().await, subscription))
         })
-        .boxed()
     }
 
     async fn next(&mut self) -> TailEvent {
+        let mut is_due = false;
         loop {
             // Before the read, so that a push that arrives during it counts as a change.
             self.changes.mark_unchanged();
+            let is_last = *self.has_stopped.borrow_and_update() || self.shared.node.id() != self.node;
+            let last_record = self.shared.log.last_record();
             match self.tenant.feed.read(self.listener, EVENT_BYTES) {
                 TailRead::Dropped(event) => return event,
                 TailRead::Pushes { pushes, position } => {
@@ -72,20 +107,23 @@ impl Subscription {
                         return TailEvent::Rows { batch, position };
                     }
                 }
-                TailRead::Nothing { position } => {
-                    if !self.changed_before_heartbeat().await {
-                        return TailEvent::Rows { batch: RowBatch::default(), position };
-                    }
+                TailRead::Nothing { position } if is_due || is_last => {
+                    self.has_ended = is_last;
+                    return TailEvent::Rows {
+                        batch: RowBatch::default(),
+                        position: position.max(last_record),
+                    };
                 }
+                TailRead::Nothing { .. } => is_due = !self.changed_before_heartbeat().await,
             }
         }
     }
 
     async fn changed_before_heartbeat(&mut self) -> bool {
-        let timer = std::pin::pin!(self.shared.env.sleep(HEARTBEAT));
-        let change = std::pin::pin!(self.changes.changed());
-        // Never fails: the tenant has the sender, and it is held here.
-        matches!(select(timer, change).await, Either::Right(_))
+        let timer = pin!(self.shared.env.sleep(HEARTBEAT));
+        // Neither fails: the tenant and the node have the senders, and both are held here.
+        let (push, stop) = (pin!(self.changes.changed()), pin!(self.has_stopped.changed()));
+        matches!(select(timer, select(push, stop)).await, Either::Right(_))
     }
 }
 

@@ -19,6 +19,8 @@ pub(crate) struct HandedOverSegment {
     /// Position of the log record about it.
     logged: AtomicU64,
     is_file_removed: AtomicBool,
+    /// Neither the store nor the file has its rows.
+    is_lost: AtomicBool,
 }
 
 impl HandedOverSegment {
@@ -29,7 +31,7 @@ impl HandedOverSegment {
         logged: WalPosition,
     ) -> Self {
         let (logged, is_file_removed) = (AtomicU64::new(logged.0), AtomicBool::new(false));
-        Self { file, entry, since, logged, is_file_removed }
+        Self { file, entry, since, logged, is_file_removed, is_lost: AtomicBool::new(false) }
     }
 
     pub(crate) fn file_id(&self) -> SegmentId {
@@ -49,8 +51,17 @@ impl HandedOverSegment {
         self.is_file_removed.load(Ordering::Acquire)
     }
 
-    pub(crate) fn set_file_removed(&self) {
-        self.is_file_removed.store(true, Ordering::Release);
+    /// Returns `false` if it was set already.
+    pub(crate) fn set_file_removed(&self) -> bool {
+        !self.is_file_removed.swap(true, Ordering::AcqRel)
+    }
+
+    pub(crate) fn is_lost(&self) -> bool {
+        self.is_lost.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_lost(&self) {
+        self.is_lost.store(true, Ordering::Relaxed);
     }
 
     /// Whether a query that started before the upload still reads the file.

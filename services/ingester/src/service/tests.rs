@@ -347,8 +347,12 @@ fn a_tail_starts_after_the_applied_pushes() {
     let (result, _) = run(6, |world| async move {
         let node = start(&world, SyncMode::Always, &limits(|_| {}), usize::MAX);
         append_line(&node.service, 1, 1, "read").await?;
-        let request =
-            SubscribeRequest { selection: selection(&[], 0, i64::MAX), needles: Vec::new(), from: None };
+        let request = SubscribeRequest {
+            selection: selection(&[], 0, i64::MAX),
+            needles: Vec::new(),
+            from: None,
+            missed_for: None,
+        };
         let mut tail = node.service.subscribe(context(), request).await?;
         append_line(&node.service, 2, 2, "live").await?;
         let Some(Ok(TailEvent::Rows { batch, position })) = tail.body.next().await else { panic!() };

@@ -46,6 +46,7 @@ struct Buffer {
     abandoned_since: Option<Monotonic>,
     /// Position of the last push that is not in the buffer.
     dropped_upto: WalPosition,
+    last_push: Option<LastPush>,
     feeds: FeedCount,
     /// Whether `feeds` counts this buffer.
     is_counted: bool,
@@ -58,6 +59,13 @@ struct Push {
     bytes: usize,
 }
 
+/// The newest push of the tenant, buffered or not.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct LastPush {
+    pub(crate) position: WalPosition,
+    pub(crate) time: Monotonic,
+}
+
 /// One open tail.
 #[derive(Debug)]
 struct Listener {
@@ -67,9 +75,9 @@ struct Listener {
     dropped: DroppedRows,
 }
 
-/// Rows that left the buffer before the listener has read them.
+/// Rows that a tail does not get.
 #[derive(Debug, Default)]
-struct DroppedRows {
+pub(crate) struct DroppedRows {
     rows: u64,
     examples: Vec<DroppedRow>,
 }
@@ -100,6 +108,7 @@ impl Feed {
             next_listener: 0,
             abandoned_since: None,
             dropped_upto: WalPosition(0),
+            last_push: None,
             feeds,
             is_counted: false,
         };
@@ -114,6 +123,7 @@ impl Feed {
     /// Adds an applied push to the buffer, if there is or was a tail.
     pub(crate) fn offer(&self, request: &Arc<AppendRequest>, position: WalPosition, now: Monotonic) {
         let mut buffer = self.lock();
+        buffer.last_push = Some(LastPush { position, time: now });
         if buffer.listeners.is_empty()
             && buffer.abandoned_since.is_none_or(|since| now.since(since) >= RECONNECT_WITHIN)
         {
@@ -149,6 +159,10 @@ impl Feed {
         buffer.count(true);
         buffer.listeners.insert(id, Listener { read, filter, dropped: DroppedRows::default() });
         (id, read)
+    }
+
+    pub(crate) fn last_push(&self) -> Option<LastPush> {
+        self.lock().last_push
     }
 
     pub(crate) fn close(&self, listener: u64, now: Monotonic) {
@@ -187,9 +201,8 @@ impl Feed {
         let Some(listener) = buffer.listeners.get_mut(&listener) else {
             return TailRead::Nothing { position: dropped_upto };
         };
-        if listener.dropped.rows > 0 {
-            let DroppedRows { rows, examples } = std::mem::take(&mut listener.dropped);
-            return TailRead::Dropped(TailEvent::Dropped { rows, examples, position: listener.read });
+        if let Some(event) = std::mem::take(&mut listener.dropped).into_event(listener.read) {
+            return TailRead::Dropped(event);
         }
         let first = buffer.pushes.partition_point(|push| push.position <= listener.read);
         let (mut pushes, mut bytes) = (Vec::new(), 0);
@@ -257,8 +270,15 @@ impl FeedCount {
     }
 }
 
+impl DroppedRows {
+    /// `None` if no row was dropped.
+    pub(crate) fn into_event(self, position: WalPosition) -> Option<TailEvent> {
+        (self.rows > 0).then_some(TailEvent::Dropped { rows: self.rows, examples: self.examples, position })
+    }
+}
+
 impl TailFilter {
-    fn count_dropped(&self, request: &AppendRequest, dropped: &mut DroppedRows) {
+    pub(crate) fn count_dropped(&self, request: &AppendRequest, dropped: &mut DroppedRows) {
         for stream in self.streams(request) {
             for entry in &stream.entries {
                 if self.selection.has_time(entry.timestamp) && self.needles.match_line(&entry.line) {

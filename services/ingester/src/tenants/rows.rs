@@ -7,9 +7,9 @@
 use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use larch_proto::WalPosition;
+use larch_proto::{AttemptSet, WalPosition};
 use larch_segment::{Arena, ArenaBudget, ArenaLimits, ArenaUsage, PushError, PushPart, RowPart, RowParts};
-use larch_types::{Monotonic, SegmentId};
+use larch_types::{Monotonic, NodeId, SegmentId};
 use larch_wal::{FileName, Position};
 
 use super::unsettled::{FlushedAttempts, UnsettledAttempts};
@@ -439,6 +439,11 @@ impl TenantRows {
         let uploaded = state.attempts.hand_over(segment.file_id(), &segment.entry);
         state.handed_over.push(segment);
         uploaded
+    }
+
+    /// Attempts with this backup whose rows are not uploaded, except those that earlier processes have flushed.
+    pub(crate) fn unsettled(&self, backup: NodeId) -> Vec<AttemptSet> {
+        self.lock().attempts.of_backup(backup)
     }
 
     pub(crate) fn note_query(&self, now: Monotonic) {

@@ -42,6 +42,13 @@ impl UnsettledAttempts {
         }
     }
 
+    /// The attempts of which this backup may keep copies.
+    pub(super) fn of_backup(&self, backup: NodeId) -> Vec<AttemptSet> {
+        let flushed = self.flushed.iter().map(|flush| &flush.by_backup);
+        let all = [&self.in_arena].into_iter().chain(&self.frozen).chain(flushed);
+        all.filter_map(|by_backup| by_backup.get(&backup).cloned()).collect()
+    }
+
     /// Returns the attempts of the flush if this was its last file.
     pub(super) fn hand_over(&mut self, file: SegmentId, segment: &SegmentEntry) -> Option<FlushedAttempts> {
         let index = self.flushed.iter().position(|flush| flush.waiting.contains(&file))?;

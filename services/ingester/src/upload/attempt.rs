@@ -8,7 +8,7 @@ use larch_proto::SegmentEntry;
 use larch_rpc::CallError;
 use larch_segment::Segment;
 use larch_store::{EMBED_BELOW_BYTES, Key, NewSegment, Source, entry_of, partition_of};
-use larch_types::{ErrorKind, FactId, Monotonic, SegmentId};
+use larch_types::{ErrorKind, FactId, Monotonic, SegmentId, TenantId};
 
 use super::Uploader;
 use super::error::UploadError;
@@ -16,9 +16,9 @@ use super::file_source::FileSource;
 use super::queue::Task;
 use super::rewrite::{RewriteError, rewrite};
 use crate::record::{HandOverRecord, UploadStartRecord, encode_hand_over, encode_upload_start};
-use crate::segment_file::OpenFile;
 use crate::segment_file::handed_over::HandedOverSegment;
 use crate::segment_file::upload_progress::{UPLOAD_VALID_FOR, UploadStart};
+use crate::segment_file::{OpenFile, SegmentFile};
 
 /// A segment as it goes into the object store.
 struct Object {
@@ -93,19 +93,7 @@ async fn put(
     ticket: Ticket,
 ) -> Result<SegmentEntry, UploadError> {
     let Ticket { segment, deadline } = ticket;
-    let object = object(uploader, task, open, segment).await?;
-    let carried = match object.bytes {
-        Some(bytes) if object.entry.object_bytes < EMBED_BELOW_BYTES => Some(bytes),
-        bytes => {
-            let key = Key::segment(&task.tenant.id, object.entry.partition, segment);
-            match bytes {
-                Some(bytes) => uploader.store.put(&key, bytes).await?,
-                None => uploader.store.put_source(&key, &file_source(uploader, task)).await?,
-            }
-            None
-        }
-    };
-    let new = NewSegment { entry: object.entry, carried };
+    let new = put_object(uploader, &task.tenant.id, &task.file, open, segment).await?;
     let (partition, fact) = (new.entry.partition, fact_id(segment));
     let clock = &uploader.shared.env.clock;
     let started = clock.monotonic();
@@ -116,8 +104,28 @@ async fn put(
     Ok(added.into_iter().next().unwrap_or(new.entry))
 }
 
+/// Sends the segment, unless it is small enough for its catalog entry.
+pub(super) async fn put_object(
+    uploader: &Uploader,
+    tenant: &TenantId,
+    file: &Arc<SegmentFile>,
+    open: &OpenFile,
+    segment: SegmentId,
+) -> Result<NewSegment, UploadError> {
+    let Object { entry, bytes } = object(uploader, file, open, segment).await?;
+    let key = Key::segment(tenant, entry.partition, segment);
+    match bytes {
+        Some(bytes) if entry.object_bytes < EMBED_BELOW_BYTES => {
+            return Ok(NewSegment { entry, carried: Some(bytes) });
+        }
+        Some(bytes) => uploader.store.put(&key, bytes).await?,
+        None => uploader.store.put_source(&key, &FileSource::new(&uploader.shared.files, file)).await?,
+    }
+    Ok(NewSegment { entry, carried: None })
+}
+
 /// The catalog fact about a segment has the segment's id, so that it can be found without a search.
-const fn fact_id(segment: SegmentId) -> FactId {
+pub(super) const fn fact_id(segment: SegmentId) -> FactId {
     FactId::from_u128(segment.as_u128())
 }
 
@@ -152,15 +160,15 @@ async fn find_entry(
 /// Reads a small file into memory, and rewrites the file if the segment gets another id.
 async fn object(
     uploader: &Uploader,
-    task: &Task,
+    file: &Arc<SegmentFile>,
     open: &OpenFile,
     segment: SegmentId,
 ) -> Result<Object, UploadError> {
     let has_own_id = segment == open.id();
-    let is_small = task.file.bytes < EMBED_BELOW_BYTES;
-    let whole =
-        if has_own_id && !is_small { None } else { Some(read_all(&file_source(uploader, task)).await?) };
-    let (file, stored) = (Arc::clone(&task.file), open.clone());
+    let is_small = file.bytes < EMBED_BELOW_BYTES;
+    let source = FileSource::new(&uploader.shared.files, file);
+    let whole = if has_own_id && !is_small { None } else { Some(read_all(&source).await?) };
+    let (file, stored) = (Arc::clone(file), open.clone());
     let make = move || -> Result<Object, UploadError> {
         match whole {
             Some(whole) if !has_own_id => {
@@ -173,10 +181,6 @@ async fn object(
         }
     };
     uploader.shared.files.run(|_| make()).await.map_err(UploadError::File)?
-}
-
-fn file_source(uploader: &Uploader, task: &Task) -> FileSource {
-    FileSource::new(&uploader.shared.files, &task.file)
 }
 
 async fn read_all(source: &FileSource) -> Result<Bytes, UploadError> {

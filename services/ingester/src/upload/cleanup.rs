@@ -3,14 +3,14 @@
 //! A segment is named for `ingester.keep_handed_over`, until every view of the catalog has it. Its file usually stays as
 //! long. If the disk is short of space, the file goes earlier.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::select;
-use larch_runtime::Scope;
+use larch_runtime::{Random, Scope};
 use larch_types::{Monotonic, SegmentId, TenantId};
 use larch_wal::Dir;
 use tracing::warn;
@@ -33,9 +33,9 @@ pub(super) struct HandOverList {
 }
 
 #[derive(Clone)]
-struct Entry {
-    tenant: Arc<Tenant>,
-    segment: Arc<HandedOverSegment>,
+pub(super) struct Entry {
+    pub(super) tenant: Arc<Tenant>,
+    pub(super) segment: Arc<HandedOverSegment>,
 }
 
 impl HandOverList {
@@ -51,22 +51,24 @@ impl HandOverList {
         self.named().push_back(Entry { tenant: Arc::clone(tenant), segment });
     }
 
-    /// Takes out the segments that were named for long enough, except those whose files queries still read.
-    fn take_due(&self, now: Monotonic, keep: Duration) -> Vec<Entry> {
-        let mut all = self.named();
-        let due = all.partition_point(|entry| now.since(entry.segment.since) >= keep);
-        let mut taken = Vec::new();
-        let mut in_use = VecDeque::new();
-        for entry in all.drain(..due) {
-            if entry.segment.is_file_in_use() {
-                in_use.push_back(entry);
-            } else {
-                taken.push(entry);
-            }
-        }
-        in_use.append(&mut all);
-        *all = in_use;
-        taken
+    pub(super) fn all(&self) -> Vec<Entry> {
+        self.named().iter().cloned().collect()
+    }
+
+    pub(super) fn newest(&self) -> Option<Entry> {
+        self.named().back().cloned()
+    }
+
+    pub(super) fn sample(&self, random: &Random) -> Option<Entry> {
+        let all = self.named();
+        all.get(random.below(all.len().max(1) as u64) as usize).cloned()
+    }
+
+    /// The segments that were named for long enough, except those whose files queries still read.
+    pub(super) fn due(&self, now: Monotonic, keep: Duration) -> Vec<Entry> {
+        let all = self.named();
+        let old = all.iter().take_while(|entry| now.since(entry.segment.since) >= keep);
+        old.filter(|entry| !entry.segment.is_file_in_use()).cloned().collect()
     }
 
     /// The oldest segments with files that can be removed, until their sizes add up to `bytes`.
@@ -86,7 +88,7 @@ impl HandOverList {
     }
 }
 
-/// Runs until the scope is cancelled.
+/// Removes files early while the disk is short of space. Runs until the scope is cancelled.
 pub(crate) async fn clean_up(uploader: Arc<Uploader>, scope: Scope) {
     let Shared { env, capacity, .. } = &*uploader.shared;
     loop {
@@ -95,15 +97,13 @@ pub(crate) async fn clean_up(uploader: Arc<Uploader>, scope: Scope) {
         if scope.until_cancelled(select(woken, pause)).await.is_none() {
             return;
         }
-        let keep = uploader.settings.keep_handed_over;
-        forget(&uploader, uploader.handed_over.take_due(env.clock.monotonic(), keep)).await;
         free_disk(&uploader).await;
     }
 }
 
 /// Logs that the segments are not named any more, and then removes their files. In the other order, a start could miss
 /// a file that the log still lists.
-async fn forget(uploader: &Uploader, due: Vec<Entry>) {
+pub(super) async fn forget(uploader: &Uploader, due: Vec<Entry>) {
     let mut by_tenant: BTreeMap<TenantId, Vec<Entry>> = BTreeMap::new();
     for entry in due {
         by_tenant.entry(entry.tenant.id.clone()).or_default().push(entry);
@@ -114,11 +114,12 @@ async fn forget(uploader: &Uploader, due: Vec<Entry>) {
             Ok(()) => forgotten.extend(entries),
             Err(problem) => {
                 warn!(tenant = %entries[0].tenant.id, error = %problem, "uploaded segment files stay for now");
-                // They were the oldest, so they go back to the front.
-                let mut all = uploader.handed_over.named();
-                entries.into_iter().rev().for_each(|entry| all.push_front(entry));
             }
         }
+    }
+    let files: BTreeSet<SegmentId> = forgotten.iter().map(|entry| entry.segment.file_id()).collect();
+    if !files.is_empty() {
+        uploader.handed_over.named().retain(|entry| !files.contains(&entry.segment.file_id()));
     }
     for Entry { tenant, segment } in &forgotten {
         tenant.rows.forget_handed_over(segment.file_id());
@@ -164,8 +165,7 @@ async fn remove_files(uploader: &Uploader, entries: &[Entry]) {
     uploader.metrics.file_removals.inc();
     let problem = match uploader.shared.files.run(move |dir| remove_durably(dir, segments)).await {
         Ok(Removal { removed, problem }) => {
-            for segment in removed {
-                segment.set_file_removed();
+            for segment in removed.iter().filter(|segment| segment.set_file_removed()) {
                 uploader.shared.capacity.disk.remove_uploaded(segment.file.bytes);
             }
             problem.map(|problem| problem.to_string())

@@ -10,6 +10,7 @@ use larch_types::TenantId;
 pub(crate) struct UploadMetrics {
     pub(super) attempts: Counter,
     pub(super) failures: Counter,
+    pub(super) repeated_uploads: Counter,
     /// Attempts to remove the files of uploaded segments.
     pub(super) file_removals: Counter,
     pub(super) failed_file_removals: Counter,
@@ -31,6 +32,10 @@ impl UploadMetrics {
             failures: counter(
                 "loki_ingester_chunks_flush_failures_total",
                 "Failed attempts to upload a segment.",
+            ),
+            repeated_uploads: counter(
+                "larch_ingester_repeated_uploads_total",
+                "Segments that were uploaded again because the object store had lost them.",
             ),
             file_removals: counter(
                 "loki_ingester_checkpoint_deletions_total",

@@ -4,8 +4,11 @@
 //! entry, and the log notes the hand-over. After that, queries get the name of the segment instead of its rows.
 //! A crash between two steps leaves the file in place. The next process finds the id in the log, looks for its entry in
 //! the catalog, and uploads the rows under a new id only if there is none.
+//!
+//! While the file is left, `check` uploads it again if the store loses the segment.
 
 mod attempt;
+mod check;
 mod cleanup;
 mod error;
 mod file_source;
@@ -38,6 +41,7 @@ use outbox::Outbox;
 use queue::{Queue, Task};
 use rewrite_gate::RewriteGate;
 
+pub(crate) use check::check_uploads;
 pub(crate) use cleanup::clean_up;
 pub(crate) use metrics::UploadMetrics;
 

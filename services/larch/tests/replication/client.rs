@@ -218,6 +218,11 @@ impl Client {
         row == EXPIRED || self.models()[tenant].maybe_deleted.contains(&row)
     }
 
+    /// The number of the next new row.
+    pub(crate) fn next_row(&self, tenant: usize) -> u64 {
+        self.models()[tenant].sent
+    }
+
     pub(crate) fn pushed_bytes(&self) -> u64 {
         self.models().iter().map(|model| model.pushed_bytes).sum()
     }

@@ -73,6 +73,12 @@ impl Cluster {
         self.stop_gossip(&self.ingesters[number].address.clone());
     }
 
+    /// Nobody notices the end of its connections.
+    pub(crate) async fn vanish(&mut self, number: usize) {
+        self.world.net.vanish(&self.ingesters[number].address);
+        self.kill(number).await;
+    }
+
     pub(crate) async fn stop(&mut self, number: usize) {
         self.ingesters[number].stop().await;
         self.stop_gossip(&self.ingesters[number].address.clone());
@@ -167,6 +173,7 @@ impl Cluster {
             here,
             members,
             Arc::clone(&self.running),
+            self.options.shares_work,
         ));
         scope.clone().spawn("gossip", async move {
             scope.until_cancelled(task).await;
@@ -197,13 +204,14 @@ fn gateway_roles(options: Options) -> Vec<Box<dyn Role>> {
     ]
 }
 
-/// Shows a process the ingesters that can reach it, up to two seconds late. Gateways do not see each other, so each
-/// keeps its own view of the catalog.
+/// Shows a process the ingesters that can reach it, up to two seconds late. Unless they share their work, gateways do
+/// not see each other, so each keeps its own view of the catalog.
 async fn gossip(
     world: World,
     here: Address,
     members: Members,
     running: Arc<OrderedWatch<BTreeMap<Address, Members>>>,
+    shares_work: bool,
 ) {
     let mut heard: BTreeMap<Address, (Monotonic, Vec<Member>)> = BTreeMap::new();
     let (mut changes, mut views, mut own) = (running.subscribe(), members.watch(), members.own());
@@ -221,7 +229,8 @@ async fn gossip(
         }
         let mut others = Vec::new();
         for (at, services) in heard.values() {
-            for member in services.iter().filter(|member| member.kind == ServiceKind::Ingester) {
+            for member in services.iter().filter(|member| shares_work || member.kind == ServiceKind::Ingester)
+            {
                 let state =
                     if now.since(*at) < HEARTBEAT_TIMEOUT { member.state } else { MemberState::Unhealthy };
                 others.push(Member { state, ..member.clone() });

@@ -1,12 +1,13 @@
 //! Random histories. Clients push and query in the background while processes, disks, clocks, the network and the
 //! object store fail. Afterwards the cluster must heal by itself.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use larch_proto::StateResponse;
+use larch_proto::{NodeStatus, StateResponse};
 use larch_ring::{NodeState, Roster};
 use larch_rpc::{CallContext, Transport};
 use larch_runtime::Scope;
@@ -18,8 +19,9 @@ use crate::bucket::TenantObjects;
 use crate::client::{SEARCHES, TENANTS, TOTALS, post, push_expired};
 use crate::cluster::Cluster;
 use crate::inspector::Inspector;
-use crate::machine::{Machine, Options};
-use crate::schedules::PrintOnPanic;
+use crate::machine::{Machine, Options, Snapshot};
+use crate::schedules::{PrintOnPanic, READER};
+use crate::tails::Tail;
 
 const ZONES: [&str; 5] = ["a", "b", "c", "a", "b"];
 
@@ -47,6 +49,9 @@ struct History {
     totals: Arc<Totals>,
     /// The last machine whose disk was destroyed, and its id at that time.
     destroyed: Option<(usize, NodeId)>,
+    /// An earlier state of the disks of each ingester.
+    snapshots: Vec<Snapshot>,
+    tail: Option<Tail>,
     is_long: bool,
 }
 
@@ -56,6 +61,9 @@ struct Totals {
     failed: AtomicU64,
     inspections: AtomicU64,
     seals: AtomicU64,
+    older_disks: AtomicU64,
+    /// Tails that got all rows and no notice of a gap.
+    complete_tails: AtomicU64,
 }
 
 impl History {
@@ -66,6 +74,7 @@ impl History {
             stream_burst: 10 << 20,
             seal_bytes: random.below(16),
             piece_bytes: if is_long { 100_000 } else { 40 },
+            shares_work: !is_long && random.below(4) == 0,
             ..Options::default()
         };
         let mut cluster = Cluster::start(world, &ZONES, options).await;
@@ -76,7 +85,19 @@ impl History {
         let (inspector, inspections) =
             (Inspector::new(&cluster.world, &cluster.client, &cluster.ingesters), Scope::default());
         inspections.spawn("inspector", inspector.clone().run());
-        Self { cluster, clients: Scope::default(), inspector, inspections, totals, destroyed: None, is_long }
+        let (clients, snapshots) =
+            (Scope::default(), cluster.ingesters.iter().map(Machine::snapshot).collect());
+        Self {
+            cluster,
+            clients,
+            inspector,
+            inspections,
+            totals,
+            destroyed: None,
+            snapshots,
+            tail: None,
+            is_long,
+        }
     }
 
     fn below(&self, bound: u64) -> u64 {
@@ -89,7 +110,7 @@ impl History {
 
     async fn step(&mut self) {
         self.start_request();
-        let (fault, ingester) = (self.below(26), self.below(ZONES.len() as u64) as usize);
+        let (fault, ingester) = (self.below(32), self.below(ZONES.len() as u64) as usize);
         info!(fault, ingester, "step");
         // Faults often hit a request or an upload halfway.
         let pause = self.pick(&[0, 3, 10, 200, 5000, 20_000]);
@@ -117,6 +138,10 @@ impl History {
             18 => self.delete().await,
             19 if runs => machine.pause.begin(),
             20 => self.suspend_any().await,
+            21 => self.vanish(ingester).await,
+            22 => self.snapshots[ingester] = machine.snapshot(),
+            23 => self.turn_back_disk(ingester).await,
+            24 if !self.is_long => self.renew_tail().await,
             _ => self.start_request(),
         }
     }
@@ -222,29 +247,79 @@ impl History {
         }
     }
 
+    /// A machine drops off the network and loses power. A gateway starts again at once, still cut off.
+    async fn vanish(&mut self, ingester: usize) {
+        if self.below(2) == 0 {
+            return self.cluster.vanish(ingester).await;
+        }
+        self.cluster.world.net.vanish(&self.cluster.gateways[ingester % 2].address);
+        self.cluster.restart_gateway(ingester % 2).await;
+    }
+
+    async fn renew_tail(&mut self) {
+        self.check_tail().await;
+        if !self.cluster.gateways[READER].pause.is_on() {
+            self.tail = Some(Tail::open(&self.cluster).await);
+        }
+    }
+
+    async fn check_tail(&mut self) {
+        let Some(tail) = self.tail.take() else { return };
+        self.heal().await;
+        self.cluster.sleep(45).await;
+        self.totals.complete_tails.fetch_add(u64::from(!tail.check(&self.cluster)), Ordering::Relaxed);
+    }
+
     /// Wipes or damages a disk.
     async fn destroy(&mut self, ingester: usize) {
-        let Some(node) = self.cluster.ingesters[ingester].node() else { return };
+        let (world, damaged) = (self.cluster.world.clone(), self.pick(&[None, None, Some(0), Some(1)]));
+        self.harm_disks(ingester, |machine| match damaged {
+            None => machine.replace_disks(&world),
+            Some(disk) => machine.damage_log(disk),
+        })
+        .await;
+    }
+
+    /// Takes writes from a disk and leaves no trace. docs/replication.md promises complete answers if the other ingesters
+    /// have seen the node after its writes, or if they are there when it returns.
+    async fn turn_back_disk(&mut self, ingester: usize) {
+        self.heal().await;
+        self.cluster.sleep(45).await;
+        let (world, kind) = (self.cluster.world.clone(), self.below(6) as usize);
+        let is_unseen = kind == 2;
+        if is_unseen {
+            self.snapshots[ingester] = self.cluster.ingesters[ingester].snapshot();
+            self.cluster.client.push(self.cluster.gateway(0), 0, 8).await;
+        }
+        let snapshot = self.snapshots[ingester].clone();
+        let harm = |machine: &mut Machine| match kind {
+            0 | 1 => machine.damage_last_record(kind),
+            _ => machine.restore(&world, &snapshot),
+        };
+        let is_harmed = self.harm_disks(ingester, harm).await;
+        self.totals.older_disks.fetch_add(u64::from(is_harmed), Ordering::Relaxed);
+        if is_unseen || self.below(2) == 0 {
+            self.cluster.boot(ingester).await;
+        }
+        for _ in 0..if is_unseen { 5 } else { 0 } {
+            self.start_request();
+            self.cluster.sleep(1).await;
+        }
+    }
+
+    /// Kills an ingester and harms its disks, if the cluster can lose them.
+    async fn harm_disks(&mut self, ingester: usize, harm: impl FnOnce(&mut Machine)) -> bool {
+        let Some(node) = self.cluster.ingesters[ingester].node() else { return false };
         // With fewer zones, the cluster needs an operator after a loss.
-        let mut zones: Vec<_> = self
-            .cluster
-            .ingesters
-            .iter()
-            .filter(|machine| machine.is_ready())
-            .map(|machine| machine.zone)
-            .collect();
-        zones.sort_unstable();
-        zones.dedup();
+        let ready = self.cluster.ingesters.iter().filter(|machine| machine.is_ready());
+        let zones: BTreeSet<&str> = ready.map(|machine| machine.zone).collect();
         if !self.is_repaired().await || zones.len() < 3 {
-            return;
+            return false;
         }
         self.destroyed = Some((ingester, node));
         self.cluster.kill(ingester).await;
-        let damaged = self.pick(&[None, None, Some(0), Some(1)]);
-        self.inspector.destroy(ingester, &mut self.cluster.ingesters[ingester], |machine| match damaged {
-            None => machine.replace_disks(&self.cluster.world),
-            Some(disk) => machine.damage_log(disk),
-        });
+        self.inspector.destroy(ingester, &mut self.cluster.ingesters[ingester], harm);
+        true
     }
 
     /// Whether the cluster can lose another disk. A restart costs a node its id as long as a damaged file is left.
@@ -254,8 +329,11 @@ impl History {
         if !machine.is_ready() || machine.has_damaged_log() {
             return false;
         }
-        let roster = self.roster(ingester).await;
-        roster.has_reached(lost, NodeState::Gone) && roster.in_state(NodeState::Fenced).next().is_none()
+        let NodeStatus { node, roster, compared, .. } = self.status(ingester).await;
+        let has_lost_nothing =
+            node == lost && roster.members().all(|other| other == node || compared.contains(&other));
+        (has_lost_nothing || roster.has_reached(lost, NodeState::Gone))
+            && roster.in_state(NodeState::Fenced).next().is_none()
     }
 
     fn harm_network(&self, ingester: usize) {
@@ -282,12 +360,13 @@ impl History {
 
     fn harm_store(&self) {
         let (store, per_mille) = (&self.cluster.world.store, self.pick(&[200, 1000]));
-        match self.below(6) {
+        match self.below(7) {
             0 => store.refuse(per_mille),
             1 => store.lose_answers(per_mille),
             2 => store.delay_puts(per_mille, Duration::from_secs(self.below(86_400))),
             3 => store.repeat_puts(per_mille, Duration::from_secs(self.below(3600))),
             4 => store.set_latency(Duration::from_secs(1)),
+            5 => store.set_hanging(true),
             _ => store.tear_lists(1 + self.below(3)),
         }
     }
@@ -309,6 +388,7 @@ impl History {
         net.heal_all();
         net.lose_answers(0);
         store.refuse(0);
+        store.set_hanging(false);
         store.lose_answers(0);
         store.delay_puts(0, Duration::ZERO);
         store.repeat_puts(0, Duration::ZERO);
@@ -320,11 +400,11 @@ impl History {
         }
     }
 
-    async fn roster(&self, ingester: usize) -> Roster {
+    async fn status(&self, ingester: usize) -> NodeStatus {
         let replica = self.cluster.world.net.services().replica(&self.cluster.ingesters[ingester].address);
         let status =
             replica.exchange(CallContext::background(1, Duration::from_secs(1)), Roster::default()).await;
-        status.expect("a running ingester").roster
+        status.expect("a running ingester")
     }
 
     /// In bounded time, the ring must consist of the running nodes again, and survive the loss of any zone.
@@ -334,7 +414,7 @@ impl History {
         assert_eq!(self.clients.failed().now_or_never(), None);
         for minute in 0.. {
             self.cluster.sleep(60).await;
-            let roster = self.roster(0).await;
+            let roster = self.status(0).await.roster;
             if roster.members().count() == ZONES.len() && self.cluster.ingesters.iter().all(Machine::is_ready)
             {
                 break;
@@ -342,6 +422,7 @@ impl History {
             assert!(minute < 30, "the ring does not heal: {roster:#?}");
         }
         self.cluster.sleep(15).await;
+        self.check_tail().await;
         self.totals
             .seals
             .fetch_add(self.cluster.metric("larch_ingester_seals_total") as u64, Ordering::Relaxed);
@@ -472,6 +553,9 @@ fn no_history_loses_a_row() {
     println!("{seeds} histories: {totals:?}");
     let [succeeded, failed] = [&totals.succeeded, &totals.failed].map(|count| count.load(Ordering::Relaxed));
     assert!(succeeded > failed && failed > 0, "too many faults or too few: {totals:?}");
+    for count in [&totals.older_disks, &totals.complete_tails] {
+        assert!(count.load(Ordering::Relaxed) > seeds / 20, "too few older disks or tails: {totals:?}");
+    }
     assert!(totals.seals.load(Ordering::Relaxed) > seeds, "too few seals: {totals:?}");
 }
 

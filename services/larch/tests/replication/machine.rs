@@ -11,7 +11,7 @@ use larch_membership::{Members, ProcessInfo, ServiceKind};
 use larch_runtime::{Env, Module, Pause, Scope, StopPhase};
 use larch_store::{Backing, Catalog, Deletes, Segments, Store, StoreOptions};
 use larch_telemetry::{Format, Registry};
-use larch_testkit::sim::{SimClock, SimDir, World};
+use larch_testkit::sim::{SimClock, SimDir, SimNet, World};
 use larch_types::{Address, ByteSize, NodeId, Span};
 use larch_wal::{Dir, FileName, read_copy};
 
@@ -28,6 +28,8 @@ pub(crate) struct Options {
     pub(crate) seal_bytes: u64,
     /// Queries are split into pieces of this size.
     pub(crate) piece_bytes: u64,
+    /// Whether each gateway also uses the querier and the planner of the other one.
+    pub(crate) shares_work: bool,
 }
 
 impl Default for Options {
@@ -38,6 +40,7 @@ impl Default for Options {
             stream_burst: 10_000,
             seal_bytes: 1,
             piece_bytes: 1 << 30,
+            shares_work: false,
         }
     }
 }
@@ -53,7 +56,11 @@ pub(crate) struct Machine {
     pub(crate) pause: Pause,
     roles: fn(Options) -> Vec<Box<dyn Role>>,
     env: Env,
+    net: SimNet,
 }
+
+/// A copy of both directories of a machine.
+pub(crate) type Snapshot = [SimDir; 2];
 
 pub(crate) struct Process {
     pub(crate) frame: Frame,
@@ -81,6 +88,7 @@ impl Machine {
             process: None,
             roles,
             env,
+            net: world.net.clone(),
         }
     }
 
@@ -103,7 +111,7 @@ impl Machine {
         let Some(process) = self.process.take() else { return };
         let failure = futures_util::FutureExt::now_or_never(process.scope.failed());
         assert_eq!(failure, None, "{}", self.address);
-        process.frame.local.remove(&self.address);
+        self.net.end_process(&self.address);
         for disk in &self.disks {
             disk.power_cut();
             disk.set_read_only(true);
@@ -138,8 +146,27 @@ impl Machine {
         self.disks = empty_disks(world);
     }
 
-    /// Damages the first record in each file of a log. A file's only record is spared, because damage in the last
-    /// record looks like a crash.
+    pub(crate) fn snapshot(&self) -> Snapshot {
+        self.disks.each_ref().map(SimDir::snapshot)
+    }
+
+    pub(crate) fn restore(&mut self, world: &World, snapshot: &Snapshot) {
+        self.disks = snapshot.each_ref().map(|disk| disk.snapshot().watched_by(&world.changes));
+    }
+
+    /// Damages the last record of a log, so that it looks like a write that a power cut has torn.
+    pub(crate) fn damage_last_record(&self, disk: usize) {
+        let disk = &self.disks[disk];
+        let Some(name) = names(disk, ".wal").pop() else { return };
+        let mut records = 0;
+        if read_copy(disk, &name, |_, _| records += 1).is_ok() && records > 0 {
+            disk.damage(&name, disk.open(&name).and_then(|file| file.size()).expect("a size") - 1);
+            // This file is never synced, and would show that the record was complete.
+            drop(disk.remove(&"synced".parse().expect("a name")));
+        }
+    }
+
+    /// Damages the first record in each file of a log that has several.
     pub(crate) fn damage_log(&self, disk: usize) {
         /// After the headers of the file and of the record.
         const OFFSET: u64 = 90;

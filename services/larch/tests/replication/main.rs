@@ -1,8 +1,8 @@
 //! Replication in the simulator: ingesters in three zones, and gateways that each run a distributor, a query-frontend, a
 //! querier and a planner. Clients use the HTTP API.
 //!
-//! `schedules` has one test for each known way to lose a row. `histories` looks for unknown ones, while the `inspector`
-//! watches the disks and the store.
+//! `schedules` has one test for each known way to lose a row; `older_disks`, `restored_bucket`, `silence` and `tails`
+//! have more of them. `histories` looks for unknown ones, while the `inspector` watches the disks and the store.
 
 #![allow(clippy::expect_used, reason = "a test that cannot go on says so by panicking")]
 
@@ -14,4 +14,8 @@ mod disks;
 mod histories;
 mod inspector;
 mod machine;
+mod older_disks;
+mod restored_bucket;
 mod schedules;
+mod silence;
+mod tails;

@@ -14,28 +14,28 @@ use crate::cluster::Cluster;
 use crate::machine::Options;
 
 /// The first ingesters of the zones a, b and c.
-const P: usize = 0;
-const B: usize = 1;
-const C: usize = 2;
+pub(crate) const P: usize = 0;
+pub(crate) const B: usize = 1;
+pub(crate) const C: usize = 2;
 
-const THREE: &[&str] = &["a", "b", "c"];
-const FIVE: &[&str] = &["a", "b", "c", "a", "b"];
+pub(crate) const THREE: &[&str] = &["a", "b", "c"];
+pub(crate) const FIVE: &[&str] = &["a", "b", "c", "a", "b"];
 
 /// Gateways.
-const WRITER: usize = 0;
-const READER: usize = 1;
+pub(crate) const WRITER: usize = 0;
+pub(crate) const READER: usize = 1;
 
-const MINUTE: u64 = 60;
+pub(crate) const MINUTE: u64 = 60;
 const HOUR: u64 = 3600;
 
-const ADOPTED: &str = "larch_ingester_adopted_rows_total";
+pub(crate) const ADOPTED: &str = "larch_ingester_adopted_rows_total";
 const UNSETTLED: &str = "larch_ingester_unsettled_bytes";
 
-fn schedule(zones: &[&'static str], steps: impl AsyncFn(&mut Cluster)) {
+pub(crate) fn schedule(zones: &[&'static str], steps: impl AsyncFn(&mut Cluster)) {
     schedule_with(Options::default(), zones, steps);
 }
 
-fn schedule_with(options: Options, zones: &[&'static str], steps: impl AsyncFn(&mut Cluster)) {
+pub(crate) fn schedule_with(options: Options, zones: &[&'static str], steps: impl AsyncFn(&mut Cluster)) {
     for seed in 0..2 {
         let trace = PrintOnPanic(Trace::default());
         run_into(&trace.0, seed, async |world: World| {
@@ -69,35 +69,35 @@ impl Cluster {
         self.client.push(self.gateway(WRITER), 0, STREAMS).await
     }
 
-    async fn write(&self) {
+    pub(crate) async fn write(&self) {
         assert!(self.try_write().await, "the push is refused");
     }
 
     /// The query may fail, but must not miss a row.
-    async fn try_read(&self) -> Result<u64, String> {
+    pub(crate) async fn try_read(&self) -> Result<u64, String> {
         self.client.query(self.gateway(READER), 0, 0).await.map(|rows| rows.len() as u64)
     }
 
-    async fn read(&self) {
+    pub(crate) async fn read(&self) {
         let rows = self.try_read().await.expect("the query succeeds");
         assert_eq!(self.client.total(self.gateway(READER), 0, TOTALS[0]).await, Ok(rows));
     }
 
     /// Pushes rows that this ingester never gets.
-    async fn write_without(&self, ingester: usize) {
+    pub(crate) async fn write_without(&self, ingester: usize) {
         self.cut_gateway(WRITER, &[ingester]);
         self.write().await;
         self.sleep(10).await;
         self.world.net.heal(&self.gateways[WRITER].address, &self.ingesters[ingester].address);
     }
 
-    fn cut_gateway(&self, gateway: usize, from: &[usize]) {
+    pub(crate) fn cut_gateway(&self, gateway: usize, from: &[usize]) {
         for other in from {
             self.world.net.cut(&self.gateways[gateway].address, &self.ingesters[*other].address);
         }
     }
 
-    fn cut(&self, ingester: usize, from: &[usize]) {
+    pub(crate) fn cut(&self, ingester: usize, from: &[usize]) {
         for other in from {
             self.world.net.cut(&self.ingesters[ingester].address, &self.ingesters[*other].address);
         }

@@ -15,8 +15,9 @@ use larch_membership::{Member, MemberState, Members, ServiceKind, View};
 use larch_proto::{AdoptRequest, Estimate, ReadHead};
 use larch_ring::{NodeInfo, NodeState, Roster};
 use larch_rpc::{CallError, Ingester, StreamResponse, TenantContext, Transport};
+use larch_runtime::Env;
 use larch_store::{MAX_VIEW_AGE, NodeRegistry, RegistryError};
-use larch_types::{ErrorKind, NodeId};
+use larch_types::{ErrorKind, Monotonic, NodeId};
 
 use watchdog::Watchdog;
 
@@ -34,6 +35,7 @@ pub(crate) struct Ingesters {
 }
 
 struct Cluster {
+    env: Env,
     settings: Arc<SharedSettings>,
     registry: NodeRegistry,
     watchdog: Arc<Watchdog>,
@@ -76,6 +78,7 @@ impl Response for Estimate {
 impl Ingesters {
     pub(crate) fn new(frame: &Frame) -> Self {
         let cluster = frame.settings.has_cluster().then(|| Cluster {
+            env: frame.env.clone(),
             settings: Arc::clone(&frame.settings),
             registry: NodeRegistry::new(frame.store.clone(), frame.env.clone()),
             watchdog: Arc::new(Watchdog::new(frame.env.clone(), Arc::clone(&frame.transport))),
@@ -125,6 +128,7 @@ impl Ingesters {
         let (mut answers, mut failures) = (BTreeMap::<NodeId, T>::new(), BTreeMap::new());
         // All nodes in `answers` have adopted the rows of these.
         let mut adopted = BTreeSet::new();
+        let began = cluster.env.clock.monotonic();
         for _ in 0..MAX_ROUNDS {
             let (view, registered) = (self.members.view(), cluster.registry.view());
             let roster = cluster.add_unregistered(registered.roster.clone(), &view);
@@ -155,7 +159,9 @@ impl Ingesters {
             let mut calls = Vec::with_capacity(to_ask.len());
             for member in &to_ask {
                 calls.push(
-                    cluster.watchdog.watch(member, self.ask_one(cluster, member, context, &adopted, call)),
+                    cluster
+                        .watchdog
+                        .watch(member, self.ask_one(cluster, member, context, began, &adopted, call)),
                 );
             }
             for (result, member) in join_all(calls).await.into_iter().zip(to_ask) {
@@ -179,6 +185,7 @@ impl Ingesters {
         cluster: &Cluster,
         member: &Member,
         context: &TenantContext,
+        began: Monotonic,
         missing: &BTreeSet<NodeId>,
         call: &impl Fn(Arc<dyn Ingester>) -> F,
     ) -> Result<T, CallError>
@@ -195,8 +202,14 @@ impl Ingesters {
             check(replica.adopt(context.clone(), request).await.map_err(unavailable)?.node)?;
         }
         let mut answer = call(self.transport.ingester(&member.address)).await?;
-        let Some(&mut ReadHead { node, ring_digest, .. }) = answer.head() else { return Ok(answer) };
+        let Some(&mut ReadHead { node, ring_digest, readable_for, .. }) = answer.head() else {
+            return Ok(answer);
+        };
         check(node)?;
+        // Its backups may have answered before they adopted the rows that it lacks.
+        if readable_for.is_some_and(|time| time < cluster.env.clock.monotonic().since(began)) {
+            return Err(unavailable("it has just restarted"));
+        }
         let known = cluster.registry.view();
         if ring_digest.0 != known.roster.digest() {
             let status = replica.exchange(context.call.clone(), known.roster.clone()).await?;
@@ -232,9 +245,11 @@ impl Cluster {
         for node in open {
             match view.find(ServiceKind::Ingester, *node).filter(|_| !failures.contains_key(node)) {
                 None => certain.insert(*node),
-                Some(member) if member.state == MemberState::Unhealthy || self.watchdog.is_suspect(*node) => {
+                // After a restart, an ingester is joining until it has compared its logs with the others.
+                Some(Member { state: MemberState::Unhealthy | MemberState::Joining, .. }) => {
                     likely.insert(*node)
                 }
+                Some(_) if self.watchdog.suspects.contains(*node) => likely.insert(*node),
                 Some(_) => continue,
             };
         }

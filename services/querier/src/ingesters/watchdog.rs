@@ -2,9 +2,8 @@
 //!
 //! A read may take minutes, so it has no short timeout. Instead, the watchdog probes the ingester while the read waits.
 
-use std::collections::BTreeMap;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -14,7 +13,9 @@ use larch_membership::Member;
 use larch_ring::Roster;
 use larch_rpc::{CallContext, CallError, CallStream, Transport};
 use larch_runtime::Env;
-use larch_types::{ErrorKind, Monotonic, NodeId};
+use larch_types::ErrorKind;
+
+use crate::suspects::Suspects;
 
 /// Together they detect a failure within 3 s.
 const PROBE_EVERY: Duration = Duration::from_secs(1);
@@ -26,19 +27,12 @@ const SUSPECT_FOR: Duration = Duration::from_secs(15);
 pub(crate) struct Watchdog {
     env: Env,
     transport: Arc<dyn Transport>,
-    /// The time of each suspect's failure.
-    suspects: Mutex<BTreeMap<NodeId, Monotonic>>,
+    pub(super) suspects: Suspects,
 }
 
 impl Watchdog {
     pub(super) fn new(env: Env, transport: Arc<dyn Transport>) -> Self {
-        Self { env, transport, suspects: Mutex::default() }
-    }
-
-    pub(super) fn is_suspect(&self, node: NodeId) -> bool {
-        let mut suspects = self.lock();
-        suspects.retain(|_, since| self.env.clock.monotonic().since(*since) < SUSPECT_FOR);
-        suspects.contains_key(&node)
+        Self { suspects: Suspects::new(env.clone(), SUSPECT_FOR), env, transport }
     }
 
     /// Waits for a call as long as the ingester answers probes.
@@ -50,7 +44,7 @@ impl Watchdog {
         match select(pin!(call), pin!(self.probe(member))).await {
             Either::Left((result, _)) => result,
             Either::Right((error, _)) => {
-                self.suspect(member.node);
+                self.suspects.add(member.node);
                 Err(CallError::new(
                     ErrorKind::Unavailable,
                     format!("the ingester at {} does not answer: {error}", member.address),
@@ -69,7 +63,7 @@ impl Watchdog {
             try_unfold((Arc::clone(self), member.clone(), stream), |(this, member, mut stream)| async move {
                 let part = this.watch(&member, async { stream.next().await.transpose() }).await;
                 if part.as_ref().is_err_and(|error| error.kind() == ErrorKind::Unavailable) {
-                    this.suspect(member.node);
+                    this.suspects.add(member.node);
                 }
                 Ok(part?.map(|part| (part, (this, member, stream))))
             });
@@ -87,13 +81,5 @@ impl Watchdog {
                 return error;
             }
         }
-    }
-
-    fn suspect(&self, node: NodeId) {
-        self.lock().insert(node, self.env.clock.monotonic());
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, Monotonic>> {
-        self.suspects.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -39,7 +39,7 @@ pub(crate) fn plan_scope<'a>(
 }
 
 /// Calls a planner. A tenant always uses the same one, which has its footers in the cache. If it is
-/// unavailable, the next one is called.
+/// unavailable, the next one is called, and comes first for a while.
 pub(crate) async fn ask_planner<T, F>(
     deps: &Deps,
     tenant: &TenantId,
@@ -49,15 +49,18 @@ where
     F: Future<Output = Result<T, CallError>>,
 {
     let view = deps.members.view();
-    let planners: Vec<_> = view.active(ServiceKind::Planner).collect();
+    let mut planners: Vec<_> = view.active(ServiceKind::Planner).collect();
     let first = StreamId::of_canonical(tenant.as_str()).as_u128() % planners.len().max(1) as u128;
-    let first = usize::try_from(first).unwrap_or_default();
+    planners.rotate_left(usize::try_from(first).unwrap_or_default());
+    planners.sort_by_cached_key(|planner| deps.planner_suspects.contains(planner.node));
     let mut unavailable =
         CallError::new(ErrorKind::Unavailable, "no index gateway is available to find stored segments");
-    for place in 0..planners.len() {
-        let planner = planners[(first + place) % planners.len()];
+    for planner in planners {
         match call(deps.transport.planner(&planner.address)).await {
-            Err(error) if error.kind() == ErrorKind::Unavailable => unavailable = error,
+            Err(error) if error.kind() == ErrorKind::Unavailable => {
+                deps.planner_suspects.add(planner.node);
+                unavailable = error;
+            }
             answer => return answer,
         }
     }

@@ -12,7 +12,7 @@ use larch_membership::ServiceKind;
 use larch_proto::{Direction, PieceTenant, WalPoint, WalPosition};
 use larch_rpc::CallError;
 use larch_store::MAX_VIEW_AGE;
-use larch_types::{Address, ErrorKind, NodeId, Span, Timestamp};
+use larch_types::{ErrorKind, NodeId, Span, Timestamp};
 use tracing::debug;
 
 use super::session::Session;
@@ -34,7 +34,6 @@ pub(super) struct Backlog {
 }
 
 pub(super) struct LiveIngester {
-    pub(super) address: Address,
     /// Position of the last record that the backlog covers.
     pub(super) covered: WalPosition,
     pub(super) subscription: Subscription,
@@ -150,7 +149,7 @@ impl Session {
         let member = view
             .find(ServiceKind::Ingester, node)
             .ok_or_else(|| CallError::new(ErrorKind::Unavailable, format!("ingester {node} has left")))?;
-        let subscription = subscriber.subscribe(deps, &member.address, Some(from)).await?;
-        Ok(LiveIngester { address: member.address.clone(), covered: from.position, subscription })
+        let subscription = subscriber.subscribe(deps, &member.address, from).await?;
+        Ok(LiveIngester { covered: from.position, subscription })
     }
 }

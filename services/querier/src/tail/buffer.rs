@@ -127,7 +127,7 @@ impl Buffer {
     }
 
     pub(super) fn has_waiting(&self) -> bool {
-        !self.waiting.is_empty()
+        !self.waiting.is_empty() || !self.dropped.is_empty()
     }
 
     /// Returns rows for the next frame, and the rows dropped before them.

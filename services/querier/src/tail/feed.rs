@@ -1,6 +1,6 @@
 //! Turns the backlog and live rows of a tail into frames. Sorts rows by time and removes copies.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use larch_membership::{ServiceKind, View};
 use larch_proto::{RowBatch, TailEvent, WalPosition};
 use larch_rpc::CallError;
 use larch_runtime::Scope;
-use larch_types::{Address, Labels, NodeId, Timestamp};
+use larch_types::{Labels, NodeId, Timestamp};
 use tokio::sync::{mpsc, watch};
 
 use super::backlog::{Backlog, LiveIngester};
@@ -38,8 +38,8 @@ pub(super) struct Feed<'a> {
     streams: Streams,
     /// Last log position of each ingester that the backlog covers.
     covered: BTreeMap<NodeId, WalPosition>,
-    /// The subscribed ingesters, each with the scope of its subscription.
-    followed: BTreeMap<NodeId, Scope>,
+    /// All ingesters that the tail has seen. One that has left may return with rows.
+    followed: BTreeSet<NodeId>,
 }
 
 enum Wake {
@@ -67,7 +67,7 @@ impl<'a> Feed<'a> {
             seen: SeenRows::default(),
             streams: Streams::new(false),
             covered: BTreeMap::new(),
-            followed: BTreeMap::new(),
+            followed: BTreeSet::new(),
         }
     }
 
@@ -97,7 +97,7 @@ impl<'a> Feed<'a> {
         let (sender, mut events) = mpsc::channel(EVENTS_WAITING);
         self.add_backlog(backlog, &subscriber, &sender);
         self.follow_members(&Arc::clone(&views.borrow_and_update()), &subscriber, &sender);
-        while !self.followed.is_empty() {
+        while deps.members.view().of(ServiceKind::Ingester).next().is_some() {
             match self.wake(&mut events, &mut views).await {
                 Wake::Room => self.send_frame(),
                 Wake::Due => self.buffer.release(self.session.tails.deps.env.clock.monotonic()),
@@ -110,9 +110,9 @@ impl<'a> Feed<'a> {
 
     /// Adds the rows from before the tail, and follows the ingesters that returned them.
     fn add_backlog(&mut self, backlog: Backlog, subscriber: &Subscriber, events: &mpsc::Sender<Event>) {
-        for (node, LiveIngester { address, covered, subscription }) in backlog.live {
+        for (node, LiveIngester { covered, subscription }) in backlog.live {
             self.covered.insert(node, covered);
-            self.follow_ingester(node, address, Some(subscription), subscriber, events);
+            self.follow_ingester(node, Some(subscription), subscriber, events);
         }
         let now = self.session.tails.deps.env.clock.monotonic();
         let seen_rows = self.session.tails.shares.seen_rows();
@@ -169,18 +169,11 @@ impl<'a> Feed<'a> {
         room.send(self.session.shape.frame(&rows, &dropped));
     }
 
-    /// Subscribes to new ingesters and cancels subscriptions to those that left.
+    /// Subscribes to new ingesters.
     fn follow_members(&mut self, view: &View, subscriber: &Subscriber, events: &mpsc::Sender<Event>) {
-        self.followed.retain(|node, scope| {
-            let stays = view.find(ServiceKind::Ingester, *node).is_some();
-            if !stays {
-                scope.cancel();
-            }
-            stays
-        });
         for member in view.of(ServiceKind::Ingester) {
-            if !self.followed.contains_key(&member.node) {
-                self.follow_ingester(member.node, member.address.clone(), None, subscriber, events);
+            if !self.followed.contains(&member.node) {
+                self.follow_ingester(member.node, None, subscriber, events);
             }
         }
     }
@@ -188,26 +181,31 @@ impl<'a> Feed<'a> {
     fn follow_ingester(
         &mut self,
         node: NodeId,
-        address: Address,
         subscription: Option<Subscription>,
         subscriber: &Subscriber,
         events: &mpsc::Sender<Event>,
     ) {
-        let own_scope = self.scope.child();
-        let (subscriber, events, inner) = (subscriber.clone(), events.clone(), own_scope.clone());
+        let (subscriber, events, scope) = (subscriber.clone(), events.clone(), self.scope.clone());
         let deps = Arc::clone(&self.session.tails.deps);
         self.scope.spawn("tail of an ingester", async move {
-            inner.until_cancelled(subscriber.follow(&deps, node, address, subscription, events)).await;
+            scope.until_cancelled(subscriber.follow(&deps, node, subscription, events)).await;
         });
-        self.followed.insert(node, own_scope);
+        self.followed.insert(node);
     }
 
     async fn add_event(&mut self, event: Event, pipeline: LivePipeline) -> Result<LivePipeline, CallError> {
-        let Event { node, event } = event;
+        let Event::Ingester { node, event } = event else {
+            self.report_gap();
+            return Ok(pipeline);
+        };
         if self.covered.get(&node).is_some_and(|covered| position(&event) <= *covered) {
             return Ok(pipeline);
         }
         match event {
+            TailEvent::Dropped { examples, .. } if examples.is_empty() => {
+                self.report_gap();
+                Ok(pipeline)
+            }
             TailEvent::Rows { batch, .. } => self.add_rows(batch, pipeline).await,
             TailEvent::Dropped { examples, .. } => {
                 for row in examples {
@@ -217,6 +215,12 @@ impl<'a> Feed<'a> {
                 Ok(pipeline)
             }
         }
+    }
+
+    /// A dropped entry without labels stands for rows that are not known.
+    fn report_gap(&mut self) {
+        let now = self.session.tails.deps.env.clock.now();
+        self.buffer.drop_row(now, Arc::new(LabelSet::from(&Labels::default())));
     }
 
     async fn add_rows(

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use futures_util::StreamExt;
-use larch_membership::ServiceKind;
+use futures_util::TryStreamExt;
+use larch_membership::{MemberState, ServiceKind};
 use larch_proto::{NeedleGroup, Selection, SubscribeRequest, TailEvent, TailStart, WalPoint, WalPosition};
 use larch_rpc::{CallContext, CallError, StreamResponse, TenantContext};
-use larch_types::{Address, NodeId, Timestamp};
+use larch_types::{Address, Monotonic, NodeId, Timestamp};
 use tokio::sync::mpsc;
-use tracing::{debug, warn};
+use tracing::debug;
 
 use super::session::Session;
 use crate::deps::Deps;
@@ -16,7 +16,14 @@ use crate::rows::log_needles;
 
 /// Waits between retries double from the first to the longest.
 const FIRST_WAIT: Duration = Duration::from_millis(100);
-const LONGEST_WAIT: Duration = Duration::from_secs(5);
+const LONGEST_WAIT: Duration = Duration::from_secs(1);
+
+/// The client is told of an ingester that stays away for this long, as it may have rows that the tail lacks. Most restarts
+/// take less time.
+const REPORT_AFTER: Duration = Duration::from_secs(30);
+
+/// Added to the time that a tail has missed, because the ingester counts it from the arrival of the call.
+const SLOWEST_CALL: Duration = Duration::from_secs(1);
 
 /// Subscription request for every ingester.
 #[derive(Clone)]
@@ -24,12 +31,16 @@ pub(super) struct Subscriber {
     context: TenantContext,
     selection: Selection,
     needles: Vec<NeedleGroup>,
+    began: Monotonic,
 }
 
-/// An event of one ingester.
-pub(super) struct Event {
-    pub(super) node: NodeId,
-    pub(super) event: TailEvent,
+pub(super) enum Event {
+    Ingester {
+        node: NodeId,
+        event: TailEvent,
+    },
+    /// The tail may have missed rows.
+    Gap,
 }
 
 pub(super) type Subscription = StreamResponse<TailStart, TailEvent>;
@@ -44,69 +55,88 @@ impl Subscriber {
             context: TenantContext { tenant: session.tenant.clone(), call },
             selection: Selection { any_of, policy: None, start, end, shard: None },
             needles: log_needles(query),
+            began: session.tails.deps.env.clock.monotonic(),
         }
     }
 
+    /// Starts after the backlog.
     pub(super) async fn subscribe(
         &self,
         deps: &Deps,
         address: &Address,
-        from: Option<WalPoint>,
+        from: WalPoint,
     ) -> Result<Subscription, CallError> {
-        let request =
-            SubscribeRequest { selection: self.selection.clone(), needles: self.needles.clone(), from };
+        self.call(deps, address, Some(from), None).await
+    }
+
+    async fn call(
+        &self,
+        deps: &Deps,
+        address: &Address,
+        from: Option<WalPoint>,
+        missed_for: Option<Duration>,
+    ) -> Result<Subscription, CallError> {
+        let (selection, needles) = (self.selection.clone(), self.needles.clone());
+        let request = SubscribeRequest { selection, needles, from, missed_for };
         deps.transport.tail(address).subscribe(self.context.clone(), request).await
     }
 
-    /// Sends events until the receiver is dropped. Starts with `subscription` if there is one.
+    /// Sends the events of one ingester until it is cancelled. Starts with `subscription` if there is one.
     pub(super) async fn follow(
         self,
         deps: &Deps,
         node: NodeId,
-        mut address: Address,
         mut subscription: Option<Subscription>,
         events: mpsc::Sender<Event>,
     ) {
+        let clock = &deps.env.clock;
         let (mut last, mut wait) = (None, FIRST_WAIT);
+        let (mut since, mut is_broken, mut is_reported) = (self.began, false, false);
         loop {
-            let stream = match subscription.take() {
-                Some(stream) => Ok(stream),
-                None => self.subscribe(deps, &address, last).await,
-            };
-            match stream {
-                Ok(StreamResponse { head, mut body }) => {
-                    if let Some(WalPoint { position, .. }) = last
-                        && head.position > position
-                    {
-                        warn!(%node, "a tail misses rows that arrived while an ingester was unreachable");
-                    }
-                    last = Some(WalPoint { node: head.node, position: head.position });
-                    let _open = deps.metrics.tailed_ingesters.hold(1);
-                    while let Some(event) = body.next().await {
-                        let event = match event {
-                            Ok(event) => event,
-                            Err(error) => {
-                                debug!(%node, %error, "lost the subscription to an ingester");
-                                break;
-                            }
-                        };
-                        wait = FIRST_WAIT;
-                        last = Some(WalPoint { node: head.node, position: position(&event) });
-                        if events.send(Event { node, event }).await.is_err() {
-                            return;
-                        }
-                    }
-                }
-                Err(error) => debug!(%node, %error, "cannot subscribe to an ingester"),
+            // The ingester may have restarted on another machine.
+            let member = deps.members.view().find(ServiceKind::Ingester, node).cloned();
+            if let (None, Some(member)) = (&subscription, &member) {
+                let missed_for = Some(clock.monotonic().since(since) + SLOWEST_CALL);
+                let answer = self.call(deps, &member.address, last, missed_for).await;
+                subscription =
+                    answer.inspect_err(|error| debug!(%node, %error, "cannot subscribe to an ingester")).ok();
+                // After a wipe, another ingester has the address.
+                subscription.take_if(|subscription| subscription.head.node != node);
+            }
+            if let Some(subscription) = subscription.take() {
+                let _open = deps.metrics.tailed_ingesters.hold(1);
+                let forwarded = forward(node, subscription, &mut last, &events).await;
+                is_broken = forwarded.inspect_err(|error| debug!(%node, %error, "lost an ingester")).is_err();
+                (since, is_reported, wait) = (clock.monotonic(), false, FIRST_WAIT);
+            }
+            let may_miss_rows = is_broken || member.is_some_and(|member| member.state == MemberState::Active);
+            if may_miss_rows && !is_reported && clock.monotonic().since(since) >= REPORT_AFTER {
+                is_reported = true;
+                drop(events.send(Event::Gap).await);
             }
             deps.env.sleep(deps.env.random.jitter(wait, 0.5)).await;
             wait = (wait * 2).min(LONGEST_WAIT);
-            // The ingester may have restarted on another machine.
-            if let Some(member) = deps.members.view().find(ServiceKind::Ingester, node) {
-                address = member.address.clone();
-            }
         }
     }
+}
+
+/// Succeeds if the ingester ends the subscription, which it does after its last row.
+async fn forward(
+    node: NodeId,
+    Subscription { head, mut body }: Subscription,
+    last: &mut Option<WalPoint>,
+    events: &mpsc::Sender<Event>,
+) -> Result<(), CallError> {
+    // Sending fails only if the feed has ended, and that cancels this task.
+    if last.is_some_and(|last| head.position > last.position) {
+        drop(events.send(Event::Gap).await);
+    }
+    *last = Some(WalPoint { node, position: head.position });
+    while let Some(event) = body.try_next().await? {
+        *last = Some(WalPoint { node, position: position(&event) });
+        drop(events.send(Event::Ingester { node, event }).await);
+    }
+    Ok(())
 }
 
 pub(super) fn position(event: &TailEvent) -> WalPosition {

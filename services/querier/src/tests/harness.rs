@@ -48,6 +48,7 @@ impl Harness {
         let segments = Segments::new(catalog, &ChunkStoreSettings::default(), &registry);
         let planner = Arc::new(FakePlanner::new(store, segments.clone()));
         let deps = Deps {
+            planner_suspects: crate::deps::planner_suspects(&env),
             env,
             members: members.clone(),
             ingesters: Ingesters::without_cluster(members.clone(), Arc::new(local.clone())),

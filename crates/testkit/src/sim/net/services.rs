@@ -5,12 +5,13 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use futures_util::{StreamExt, stream};
 use larch_proto::{
-    AdoptRequest, AppendRequest, AppendResponse, Assignment, Attempt, Estimate, EstimateRequest,
-    FlushRequest, FlushResponse, GroupsResponse, HistogramBatch, HistogramRequest, InstantRequest,
-    InstantResponse, LabelsRequest, NodeStatus, PatternBatch, PatternsRequest, PlanEstimateRequest, PlanHead,
-    PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlannedSegment, PullRequest, PushRequest,
-    ReadBatch, ReadHead, ReadRequest, Receipt, ReplicateResponse, ReportHead, ReportResponse, ResultPart,
-    SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart, TextBatch,
+    AdoptRequest, AppendRequest, AppendResponse, Assignment, Attempt, CompareRequest, CompareResponse,
+    Estimate, EstimateRequest, FlushRequest, FlushResponse, GroupsResponse, HistogramBatch, HistogramRequest,
+    InstantRequest, InstantResponse, LabelsRequest, NodeStatus, PatternBatch, PatternsRequest,
+    PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlannedSegment,
+    PullRequest, PushRequest, ReadBatch, ReadHead, ReadRequest, Receipt, ReplicateResponse, ReportHead,
+    ReportResponse, ResultPart, SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart,
+    TextBatch,
 };
 use larch_ring::Roster;
 use larch_rpc::{
@@ -162,6 +163,14 @@ impl Replica for Link<dyn Replica> {
 
     async fn exchange(&self, context: CallContext, request: Roster) -> Result<NodeStatus, CallError> {
         self.call(context.deadline, self.service.exchange(context, request)).await
+    }
+
+    async fn compare(
+        &self,
+        context: CallContext,
+        request: CompareRequest,
+    ) -> Result<CompareResponse, CallError> {
+        self.call(context.deadline, self.service.compare(context, request)).await
     }
 }
 

@@ -80,7 +80,12 @@ fn idle_tenants_are_forgotten() {
             append_to(&node, tenant, tenant).await?;
         }
         append_line(&node.service, 99, 99, "here").await?;
-        let request = || SubscribeRequest { selection: selection(&[], 0, 1), needles: vec![], from: None };
+        let request = || SubscribeRequest {
+            selection: selection(&[], 0, 1),
+            needles: vec![],
+            from: None,
+            missed_for: None,
+        };
         let tail = node.service.subscribe(of("listens"), request()).await?;
         let count = || {
             ingester.forget_idle();

@@ -1,0 +1,128 @@
+//! Ingesters that return with less than they have acknowledged, although their files are intact.
+
+use crate::cluster::Cluster;
+use crate::schedules::{ADOPTED, B, C, MINUTE, P, THREE, schedule};
+
+impl Cluster {
+    /// Pushes rows that only P and B get, waits, kills P, and puts its disks back to the time before the push.
+    async fn lose_a_push(&mut self, seconds: u64) {
+        self.write().await;
+        self.sleep(MINUTE).await;
+        let snapshot = self.ingesters[P].snapshot();
+        self.cut_gateway(0, &[C]);
+        self.write().await;
+        self.sleep(seconds).await;
+        self.kill(P).await;
+        self.world.net.heal_all();
+        self.ingesters[P].restore(&self.world, &snapshot);
+    }
+}
+
+#[test]
+fn a_restored_snapshot_gets_a_new_id() {
+    schedule(THREE, async |cluster| {
+        let old = cluster.ingesters[P].node();
+        cluster.lose_a_push(20).await;
+        cluster.boot(P).await;
+        cluster.read().await;
+        cluster.wait_until_ready().await;
+        assert_ne!(cluster.ingesters[P].node(), old);
+        cluster.sleep(MINUTE).await;
+        cluster.kill(B).await;
+        cluster.read().await;
+    });
+}
+
+#[test]
+fn backups_adopt_the_last_push_before_a_crash() {
+    schedule(THREE, async |cluster| {
+        cluster.lose_a_push(0).await;
+        cluster.boot(P).await;
+        cluster.read().await;
+        cluster.wait_until_ready().await;
+        cluster.read().await;
+    });
+}
+
+#[test]
+fn a_damaged_last_record_loses_no_row() {
+    for seconds in [0, 20] {
+        schedule(THREE, async |cluster| {
+            cluster.write().await;
+            cluster.sleep(seconds).await;
+            cluster.kill(P).await;
+            cluster.ingesters[P].damage_last_record(0);
+            cluster.boot(P).await;
+            cluster.wait_until_ready().await;
+            cluster.read().await;
+        });
+    }
+}
+
+#[test]
+fn a_snapshot_is_noticed_while_the_other_copies_are_away() {
+    schedule(THREE, async |cluster| {
+        cluster.lose_a_push(MINUTE).await;
+        cluster.kill(B).await;
+        cluster.boot(P).await;
+        cluster.sleep(MINUTE).await;
+        assert!(cluster.try_read().await.is_err());
+        cluster.boot(B).await;
+        cluster.wait_until_ready().await;
+        cluster.read().await;
+    });
+}
+
+#[test]
+fn a_snapshot_is_noticed_after_all_have_restarted_twice() {
+    schedule(THREE, async |cluster| {
+        let old = cluster.ingesters[P].node();
+        cluster.lose_a_push(20).await;
+        cluster.kill(B).await;
+        cluster.kill(C).await;
+        // Alone, it writes records with higher positions than those that it has lost.
+        cluster.boot(P).await;
+        cluster.flush().await;
+        cluster.sleep(MINUTE).await;
+        cluster.kill(P).await;
+        for ingester in [P, B, C] {
+            cluster.boot(ingester).await;
+        }
+        cluster.wait_until_ready().await;
+        cluster.read().await;
+        assert_ne!(cluster.ingesters[P].node(), old);
+    });
+}
+
+#[test]
+fn a_restored_node_that_reaches_nobody_answers_no_query() {
+    schedule(THREE, async |cluster| {
+        cluster.lose_a_push(20).await;
+        cluster.cut(P, &[B, C]);
+        cluster.boot(P).await;
+        cluster.sleep(MINUTE).await;
+        cluster.read().await;
+    });
+}
+
+#[test]
+fn a_crash_costs_neither_an_id_nor_an_adoption() {
+    for returning in [&[P, B, C][..], &[P, C]] {
+        schedule(THREE, async |cluster| {
+            let ids: Vec<_> = returning.iter().map(|ingester| cluster.ingesters[*ingester].node()).collect();
+            cluster.write().await;
+            cluster.sleep(MINUTE).await;
+            for ingester in [P, B, C] {
+                cluster.kill(ingester).await;
+            }
+            for ingester in returning {
+                cluster.boot(*ingester).await;
+            }
+            cluster.wait_until_ready().await;
+            assert_eq!(cluster.metric(ADOPTED), 0.0);
+            assert!(returning.iter().map(|ingester| cluster.ingesters[*ingester].node()).eq(ids));
+            cluster.write().await;
+            cluster.read().await;
+        });
+    }
+}

@@ -1,0 +1,36 @@
+//! Peers that have just failed to answer. Calls avoid them, so that only the first one waits.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use larch_runtime::Env;
+use larch_types::{Monotonic, NodeId};
+
+pub(crate) struct Suspects {
+    env: Env,
+    /// How long a peer stays a suspect.
+    period: Duration,
+    /// The time of each suspect's failure.
+    failures: Mutex<BTreeMap<NodeId, Monotonic>>,
+}
+
+impl Suspects {
+    pub(crate) fn new(env: Env, period: Duration) -> Self {
+        Self { env, period, failures: Mutex::default() }
+    }
+
+    pub(crate) fn add(&self, node: NodeId) {
+        self.lock().insert(node, self.env.clock.monotonic());
+    }
+
+    pub(crate) fn contains(&self, node: NodeId) -> bool {
+        let mut failures = self.lock();
+        failures.retain(|_, since| self.env.clock.monotonic().since(*since) < self.period);
+        failures.contains_key(&node)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, Monotonic>> {
+        self.failures.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
