@@ -26,6 +26,7 @@ mod settings;
 mod streams;
 mod tail;
 mod transport;
+mod wait;
 mod work_queue;
 
 pub use context::{CallContext, Deadline, TenantContext};
@@ -44,4 +45,5 @@ pub use settings::{
 pub use streams::{CallStream, StreamResponse};
 pub use tail::Tail;
 pub use transport::Transport;
+pub use wait::name_wait;
 pub use work_queue::WorkQueue;

@@ -12,6 +12,7 @@ mod catalog;
 mod deletes;
 mod directory;
 mod disk_cache;
+mod early_refresh;
 mod error;
 mod http;
 mod index_requests;
@@ -32,7 +33,8 @@ pub use care::{
 };
 pub use catalog::{
     Catalog, CatalogError, CatalogSets, DayView, DecodeError, EMBED_BELOW_BYTES, Fact, FactBody, Input,
-    MAX_FACT_BYTES, MAX_UNFOLDED, MAX_VIEW_AGE, NewSegment, Removal, SegmentPlace, fuzz_fact,
+    MAX_FACT_BYTES, MAX_UNFOLDED, MAX_VIEW_AGE, NewSegment, REFRESH_VIEW_AFTER, Removal, SegmentPlace,
+    fuzz_fact,
 };
 pub use deletes::{DELETES_LEASE, DeleteReport, DeleteRequest, DeleteState, Deletes, NewDelete, RemovedRows};
 pub use disk_cache::{OpenCacheError, fuzz_slab};

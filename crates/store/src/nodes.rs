@@ -17,6 +17,8 @@ use larch_runtime::Env;
 use larch_types::{Monotonic, NodeId, TenantId};
 
 use crate::care::{CareError, list};
+use crate::catalog::{MAX_VIEW_AGE, REFRESH_VIEW_AFTER};
+use crate::early_refresh::EarlyRefresh;
 use crate::error::StoreError;
 use crate::key::{Folder, Key};
 use crate::store::Store;
@@ -52,6 +54,7 @@ pub struct NodeRegistry {
     listed: Mutex<Option<Monotonic>>,
     /// Lets parallel callers share one listing.
     listing: tokio::sync::Mutex<()>,
+    early: EarlyRefresh,
 }
 
 /// A roster, with the uploads of each node that is gone in it.
@@ -70,11 +73,23 @@ impl RegistryView {
 
 impl NodeRegistry {
     pub fn new(store: Store, env: Env) -> Self {
-        Self { store, env, view: Mutex::default(), listed: Mutex::default(), listing: Default::default() }
+        let (view, listed, listing, early) = Default::default();
+        Self { store, env, view, listed, listing, early }
     }
 
     pub fn view(&self) -> Arc<RegistryView> {
         Arc::clone(&lock(&self.view))
+    }
+
+    /// Makes sure that the last listing is recent enough for a query. Lists long before that is necessary, so that
+    /// queries go on while the store does not answer.
+    pub async fn refresh_for_query(&self) -> Result<(), RegistryError> {
+        let now = self.env.clock.monotonic();
+        let is_usable = lock(&self.listed).is_some_and(|listed| now.since(listed) < MAX_VIEW_AGE);
+        if is_usable && self.listing.try_lock().is_ok() {
+            self.early.run(&self.env, self.refresh(REFRESH_VIEW_AFTER)).await;
+        }
+        self.refresh(MAX_VIEW_AGE).await
     }
 
     /// Lists the registry, unless the last listing is younger than `max_age`.

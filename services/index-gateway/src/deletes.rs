@@ -25,7 +25,10 @@ pub(crate) async fn find(
     entries: &[SegmentEntry],
 ) -> Result<Vec<Tombstone>, CallError> {
     let requests = deletes.with(tenant, &scope.tombstones_known).await.map_err(|error| {
-        CallError::new(ErrorKind::Unavailable, format!("read the delete requests: {error}"))
+        CallError::new(
+            ErrorKind::Unavailable,
+            format!("read the delete requests from the object store: {error}"),
+        )
     })?;
     let (start, end) = selection.range();
     let mut found = Vec::new();

@@ -12,6 +12,7 @@ mod module;
 mod needles;
 mod planner;
 mod read;
+mod refresh;
 mod role;
 mod selection;
 mod settings;

@@ -7,7 +7,9 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_proto::{Partition, PlanScope, SegmentEntry, Tombstone};
 use larch_rpc::CallError;
 use larch_runtime::Clock;
-use larch_store::{Catalog, CatalogError, DayView, MAX_UNFOLDED, MAX_VIEW_AGE, StreamSelection};
+use larch_store::{
+    Catalog, CatalogError, DayView, MAX_UNFOLDED, MAX_VIEW_AGE, REFRESH_VIEW_AFTER, StreamSelection,
+};
 use larch_types::{ErrorKind, SegmentId, TenantId, Timestamp};
 
 /// For ranges of at least this many days, listing the existing partitions is cheaper than requesting each one.
@@ -29,6 +31,8 @@ pub(crate) struct LiveSegments {
     pub(crate) warnings: Vec<String>,
     /// Partitions with enough catalog objects to make a new snapshot worthwhile.
     pub(crate) needs_snapshot: Vec<Partition>,
+    /// Partitions whose views are due for a refresh.
+    pub(crate) needs_refresh: Vec<Partition>,
     /// Delete requests that the querier must apply.
     pub(crate) tombstones: Vec<Tombstone>,
 }
@@ -66,6 +70,8 @@ pub(crate) async fn find(
     let view_age = views.values().map(|view| view.age(now)).max().unwrap_or_default();
     let is_long = |(_, view): &(&Partition, &DayView)| view.unfolded > MAX_UNFOLDED;
     let needs_snapshot = views.iter().filter(is_long).map(|(partition, _)| *partition).collect();
+    let is_old = |(_, view): &(&Partition, &DayView)| view.age(now) > REFRESH_VIEW_AFTER;
+    let needs_refresh = views.iter().filter(is_old).map(|(partition, _)| *partition).collect();
     let mut warnings = Vec::new();
     for (partition, view) in views.iter().filter(|(_, view)| !view.missing().is_empty()) {
         let count = view.missing().len();
@@ -78,6 +84,7 @@ pub(crate) async fn find(
         view_age,
         warnings,
         needs_snapshot,
+        needs_refresh,
         tombstones: Vec::new(),
     })
 }

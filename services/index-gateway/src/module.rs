@@ -28,6 +28,10 @@ impl Module for GatewayModule {
             scope.spawn("write catalog snapshots", async move {
                 inner.until_cancelled(planner.write_snapshots()).await;
             });
+            let (inner, planner) = (scope.clone(), Arc::clone(&self.planner));
+            scope.spawn("refresh catalog views", async move {
+                inner.until_cancelled(planner.refresh_views()).await;
+            });
             let here = self.frame.here.clone();
             self.frame.local.add_planner(here.clone(), Arc::clone(&self.planner) as Arc<dyn Planner>);
             self.frame.members.join(ServiceKind::Planner, self.node, here);

@@ -16,6 +16,7 @@ use crate::deletes;
 use crate::live::{self, LiveSegments};
 use crate::metrics::Metrics;
 use crate::read::{estimate, histogram, labels, plan};
+use crate::refresh::RefreshQueue;
 use crate::selection::VisibleSelection;
 use crate::snapshots::SnapshotQueue;
 
@@ -25,6 +26,7 @@ pub(crate) struct GatewayPlanner {
     segments: Segments,
     metrics: Metrics,
     snapshots: SnapshotQueue,
+    refreshes: RefreshQueue,
     limits: TenantLimits,
     deletes: Deletes,
 }
@@ -67,12 +69,18 @@ impl GatewayPlanner {
         deletes: Deletes,
         metrics: Metrics,
     ) -> Self {
-        Self { env, segments, metrics, snapshots: SnapshotQueue::default(), limits, deletes }
+        let (snapshots, refreshes) = Default::default();
+        Self { env, segments, metrics, snapshots, refreshes, limits, deletes }
     }
 
     /// Writes requested catalog snapshots until it is dropped.
     pub(crate) async fn write_snapshots(&self) {
         self.snapshots.run(self.segments.catalog(), &self.env, &self.metrics).await;
+    }
+
+    /// Refreshes the views that plans use until it is dropped.
+    pub(crate) async fn refresh_views(&self) {
+        self.refreshes.run(self.segments.catalog()).await;
     }
 
     async fn find(
@@ -87,6 +95,9 @@ impl GatewayPlanner {
             selection.expire(retention, clock.now());
         }
         let mut live = live::find(self.segments.catalog(), clock, tenant, scope, &selection).await?;
+        for partition in &live.needs_refresh {
+            self.refreshes.request(tenant, *partition);
+        }
         if self.limits.is_retention_enabled() {
             live.tombstones =
                 deletes::find(&self.segments, &self.deletes, tenant, scope, &selection, &live.segments)
@@ -114,10 +125,11 @@ impl GatewayPlanner {
     async fn measured<T>(
         &self,
         call: Call,
+        context: &TenantContext,
         running: impl Future<Output = Result<T, CallError>>,
     ) -> Result<T, CallError> {
         let started = self.env.clock.monotonic();
-        let result = running.await;
+        let result = context.call.deadline.before_reply().wait_for("the object store", running).await;
         let took = self.env.clock.monotonic().since(started);
         let status = result.as_ref().map_or_else(|error| error.kind().http(), |_| 200).to_string();
         self.metrics.calls.with([call.name(), &status]).inc();
@@ -198,7 +210,7 @@ impl Planner for GatewayPlanner {
         context: TenantContext,
         request: PlanRequest,
     ) -> Result<StreamResponse<PlanHead, PlannedSegment>, CallError> {
-        self.measured(Call::Plan, self.plan_chunks(&context.tenant, &request)).await
+        self.measured(Call::Plan, &context, self.plan_chunks(&context.tenant, &request)).await
     }
 
     async fn labels(
@@ -206,7 +218,7 @@ impl Planner for GatewayPlanner {
         context: TenantContext,
         request: PlanLabelsRequest,
     ) -> Result<StreamResponse<PlanHead, TextBatch>, CallError> {
-        self.measured(Call::Labels, self.list_labels(&context.tenant, &request)).await
+        self.measured(Call::Labels, &context, self.list_labels(&context.tenant, &request)).await
     }
 
     async fn histogram(
@@ -214,7 +226,7 @@ impl Planner for GatewayPlanner {
         context: TenantContext,
         request: PlanHistogramRequest,
     ) -> Result<StreamResponse<PlanHead, HistogramBatch>, CallError> {
-        self.measured(Call::Histogram, self.count_rows(&context.tenant, request)).await
+        self.measured(Call::Histogram, &context, self.count_rows(&context.tenant, request)).await
     }
 
     async fn estimate(
@@ -222,6 +234,6 @@ impl Planner for GatewayPlanner {
         context: TenantContext,
         request: PlanEstimateRequest,
     ) -> Result<Estimate, CallError> {
-        self.measured(Call::Estimate, self.estimate_size(&context.tenant, &request)).await
+        self.measured(Call::Estimate, &context, self.estimate_size(&context.tenant, &request)).await
     }
 }

@@ -20,7 +20,7 @@ impl HiddenRules {
             return Ok(HiddenRows::default());
         }
         let requests = self.deletes.with(tenant, known).await.map_err(|error| {
-            let text = format!("read the delete requests: {error}");
+            let text = format!("read the delete requests from the object store: {error}");
             CallError::new(ErrorKind::Unavailable, text)
         })?;
         let mut deletes = Vec::new();

@@ -40,6 +40,9 @@ pub(crate) enum ReadError {
          match over regex match) to reduce the amount of data processed"
     )]
     TimedOut,
+    /// A timeout for which another party is to blame, not the size of the query.
+    #[error("request timed out: {0}")]
+    Waited(String),
     #[error("the request was cancelled by the client")]
     Cancelled,
     /// Queriers disconnected repeatedly while they ran the piece.
@@ -71,7 +74,7 @@ impl ReadError {
             Self::Queue(error) => error.kind(),
             Self::Piece(error) => error.kind(),
             Self::BodyBroken | Self::Parquet | Self::LegacyMetric | Self::TenantsDiffer => ErrorKind::Invalid,
-            Self::TimedOut => ErrorKind::Timeout,
+            Self::TimedOut | Self::Waited(_) => ErrorKind::Timeout,
             Self::Cancelled => ErrorKind::Cancelled,
             Self::Lost(_) => ErrorKind::Unavailable,
             Self::Malformed(_) | Self::Panicked => ErrorKind::Internal,
@@ -81,9 +84,9 @@ impl ReadError {
 }
 
 impl From<CallError> for ReadError {
-    /// Clients get the same message for a timeout in the frontend and in a querier.
     fn from(error: CallError) -> Self {
         match error.kind() {
+            ErrorKind::Timeout if error.names_wait() => Self::Waited(error.text().to_owned()),
             ErrorKind::Timeout => Self::TimedOut,
             ErrorKind::Cancelled => Self::Cancelled,
             _ => Self::Piece(error),

@@ -14,6 +14,7 @@ mod find;
 mod format;
 mod last_adds;
 mod missing;
+mod moment;
 mod named_adds;
 mod sets;
 #[cfg(test)]
@@ -25,5 +26,5 @@ pub(crate) use format::fact_length;
 pub use format::{DecodeError, Fact, FactBody, Input, MAX_FACT_BYTES, fuzz_fact};
 pub(crate) use named_adds::NamedAdds;
 pub use sets::{CatalogSets, Removal};
-pub use view::{Catalog, CatalogError, DayView, MAX_UNFOLDED, MAX_VIEW_AGE};
+pub use view::{Catalog, CatalogError, DayView, MAX_UNFOLDED, MAX_VIEW_AGE, REFRESH_VIEW_AFTER};
 pub use write::{EMBED_BELOW_BYTES, NewSegment, SegmentPlace};

@@ -11,12 +11,13 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_proto::{Partition, SegmentEntry};
 use larch_runtime::Env;
 use larch_telemetry::{Counter, DURATION_BUCKETS, Family, Histogram, Registry, Spec};
-use larch_types::{ErrorKind, FactId, Monotonic, SegmentId, Span, TenantId, Timestamp};
+use larch_types::{ErrorKind, FactId, Monotonic, SegmentId, TenantId};
 use tracing::debug;
 
 use super::days::Days;
 use super::format::{DecodeError, Fact, FactBody, MAX_FACT_BYTES, fact_length};
 use super::last_adds::LastAdds;
+use super::moment::Moment;
 use super::named_adds::NamedAdds;
 use super::sets::CatalogSets;
 use crate::error::StoreError;
@@ -56,6 +57,10 @@ impl CatalogError {
 /// Maximum age of a view that a plan uses.
 pub const MAX_VIEW_AGE: Duration = Duration::from_secs(5 * 60);
 
+/// Age at which a view that queries use is refreshed, so that it outlasts an outage of the store by most of
+/// [`MAX_VIEW_AGE`].
+pub const REFRESH_VIEW_AFTER: Duration = Duration::from_secs(30);
+
 /// A reader may write a snapshot when more objects than this are not folded.
 pub const MAX_UNFOLDED: usize = 64;
 
@@ -74,10 +79,17 @@ pub struct Catalog(Arc<Inner>);
 struct Inner {
     store: Store,
     env: Env,
-    /// Locked during a refresh, so that parallel readers of a partition share it.
-    days: Mutex<Days<tokio::sync::Mutex<PartitionState>>>,
+    days: Mutex<Days<Slot>>,
     last_adds: Mutex<LastAdds>,
     metrics: CatalogMetrics,
+}
+
+#[derive(Default)]
+struct Slot {
+    /// Locked during a refresh, so that parallel readers of a partition share it.
+    state: tokio::sync::Mutex<PartitionState>,
+    /// A copy for readers that need no refresh, and so must not wait for one.
+    latest: Mutex<Option<DayView>>,
 }
 
 /// Cached state of a partition.
@@ -94,31 +106,11 @@ pub(super) struct PartitionState {
     pub(super) missing: Arc<BTreeSet<FactId>>,
 }
 
-/// Reads both clocks, because each can stop: the monotonic clock while the machine is suspended, and the wall
-/// clock when it is set back.
-#[derive(Debug, Clone, Copy)]
-struct Moment {
-    monotonic: Monotonic,
-    wall: Timestamp,
-}
-
-impl Moment {
-    fn now(env: &Env) -> Self {
-        Self { monotonic: env.clock.monotonic(), wall: env.clock.now() }
-    }
-
-    /// The longer duration of the two clocks. A clock that went backwards counts as zero.
-    fn since(self, earlier: Self) -> Duration {
-        let wall = self.wall.since(earlier.wall).max(Span::ZERO).to_std();
-        self.monotonic.since(earlier.monotonic).max(wall)
-    }
-}
-
 /// The segments of a partition at some point in time.
 #[derive(Debug, Clone)]
 pub struct DayView {
     sets: Arc<CatalogSets>,
-    as_of: Monotonic,
+    as_of: Moment,
     missing: Arc<BTreeSet<FactId>>,
     /// Number of objects that no snapshot folds.
     pub unfolded: usize,
@@ -148,7 +140,7 @@ impl DayView {
     }
 
     pub fn age(&self, now: Monotonic) -> Duration {
-        now.since(self.as_of)
+        now.since(self.as_of.monotonic)
     }
 }
 
@@ -201,21 +193,20 @@ impl Catalog {
         let slot = self.days().used(&key);
         // Taken before the lock: a refresh that another task starts meanwhile is recent enough.
         let asked = Moment::now(&self.0.env);
-        let mut day = slot.lock().await;
-        if day.as_of.is_none_or(|as_of| asked.since(as_of) > max_age) {
-            let begun = self.0.env.clock.monotonic();
-            self.refresh(tenant, partition, &mut day).await?;
-            self.0.metrics.refresh.observe_duration(self.0.env.clock.monotonic().since(begun));
-            self.days().weigh(&key, &slot, day.held_bytes());
+        let recent = || slot.latest().clone().filter(|view| asked.since(view.as_of) <= max_age);
+        if let Some(view) = recent() {
+            return Ok(view);
         }
-        let unfolded = day.read.difference(&day.folded).count();
-        Ok(DayView {
-            sets: Arc::clone(&day.sets),
-            as_of: day.as_of.map_or(asked.monotonic, |as_of| as_of.monotonic),
-            missing: Arc::clone(&day.missing),
-            unfolded,
-            facts: day.read.len(),
-        })
+        let mut day = slot.state.lock().await;
+        if let Some(view) = recent() {
+            return Ok(view);
+        }
+        let begun = Moment::now(&self.0.env);
+        self.refresh(tenant, partition, &mut day).await?;
+        day.as_of = Some(begun);
+        self.0.metrics.refresh.observe_duration(self.0.env.clock.monotonic().since(begun.monotonic));
+        self.days().weigh(&key, &slot, day.held_bytes());
+        Ok(slot.latest().insert(day.view(begun)).clone())
     }
 
     /// Writes a snapshot and returns its name, if more than [`MAX_UNFOLDED`] objects are not folded. Views stay
@@ -227,7 +218,7 @@ impl Catalog {
     ) -> Result<Option<FactName>, CatalogError> {
         let slot = self.days().used(&(tenant.clone(), partition));
         let (sets, folds, missing) = {
-            let day = slot.lock().await;
+            let day = slot.state.lock().await;
             if day.read.difference(&day.folded).count() <= MAX_UNFOLDED {
                 return Ok(None);
             }
@@ -237,9 +228,10 @@ impl Catalog {
         let fact = Fact { id: self.0.env.new_fact_id(), partition, body };
         let name = fact.name();
         self.put_fact(tenant, &fact, fact.encode(), None).await?;
-        let mut day = slot.lock().await;
+        let mut day = slot.state.lock().await;
         day.folded.extend(folds);
         day.read.insert(name);
+        *slot.latest() = day.as_of.map(|as_of| day.view(as_of));
         Ok(Some(name))
     }
 
@@ -264,8 +256,12 @@ impl Catalog {
         let key = (tenant.clone(), fact.partition);
         let kept = self.days().kept(&key);
         let Some(slot) = kept else { return };
-        let mut day = slot.lock().await;
+        let mut day = slot.state.lock().await;
+        let mut latest = slot.latest();
+        // Without this reference, the sets change in place.
+        *latest = None;
         day.take(fact);
+        *latest = day.as_of.map(|as_of| day.view(as_of));
         self.days().weigh(&key, &slot, day.held_bytes());
     }
 
@@ -278,7 +274,7 @@ impl Catalog {
     }
 
     /// The holder must not await.
-    fn days(&self) -> MutexGuard<'_, Days<tokio::sync::Mutex<PartitionState>>> {
+    fn days(&self) -> MutexGuard<'_, Days<Slot>> {
         self.0.days.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -290,7 +286,6 @@ impl Catalog {
         partition: Partition,
         day: &mut PartitionState,
     ) -> Result<(), CatalogError> {
-        let begun = Moment::now(&self.0.env);
         let mut listed = self.list(tenant, partition).await?;
         if let Err(error) = self.read_new(tenant, partition, day, &listed).await {
             if !matches!(&error, CatalogError::Store(error) if error.is_missing()) {
@@ -306,7 +301,6 @@ impl Catalog {
         // harm.
         day.read.retain(|name| listed.contains_key(name));
         day.folded.retain(|name| listed.contains_key(name));
-        day.as_of = Some(begun);
         Ok(())
     }
 
@@ -447,7 +441,24 @@ impl Catalog {
     }
 }
 
+impl Slot {
+    /// The holder must not await.
+    fn latest(&self) -> MutexGuard<'_, Option<DayView>> {
+        self.latest.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
 impl PartitionState {
+    fn view(&self, as_of: Moment) -> DayView {
+        DayView {
+            sets: Arc::clone(&self.sets),
+            as_of,
+            missing: Arc::clone(&self.missing),
+            unfolded: self.read.difference(&self.folded).count(),
+            facts: self.read.len(),
+        }
+    }
+
     /// Estimated memory use.
     fn held_bytes(&self) -> u64 {
         let names = (self.read.len() + self.folded.len()) * (size_of::<FactName>() + 16);

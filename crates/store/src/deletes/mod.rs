@@ -26,7 +26,8 @@ use larch_runtime::Env;
 use larch_types::{Monotonic, SegmentId, TenantId, Timestamp, TombstoneId};
 
 use crate::care::{CareError, list};
-use crate::error::StoreError;
+use crate::early_refresh::EarlyRefresh;
+use crate::error::{Operation, StoreError};
 use crate::key::{DocumentKind, Folder, Key, parse_document_name};
 use crate::store::Store;
 pub use document::{DeleteReport, NewDelete, RemovedRows};
@@ -38,6 +39,9 @@ pub const DELETES_LEASE: Duration = Duration::from_secs(10);
 
 /// While the store does not answer, readers use older requests, like older catalogs.
 const MAX_AGE: Duration = crate::catalog::MAX_VIEW_AGE;
+
+/// A query waits this long for requests that it cannot do without. Its next try continues where this one has stopped.
+const MAX_LOAD_TIME: Duration = Duration::from_secs(10);
 
 /// Tenants whose requests are remembered. Beyond it, all are read again.
 const MAX_TENANTS: usize = 100_000;
@@ -76,7 +80,16 @@ pub struct Deletes(Arc<Inner>);
 struct Inner {
     store: Store,
     env: Env,
-    tenants: Mutex<HashMap<TenantId, Arc<tokio::sync::Mutex<TenantState>>>>,
+    tenants: Mutex<HashMap<TenantId, Arc<Slot>>>,
+}
+
+#[derive(Default)]
+struct Slot {
+    /// Locked while the store is asked.
+    state: tokio::sync::Mutex<TenantState>,
+    /// A copy for readers, which must not wait for that lock.
+    latest: Mutex<Latest>,
+    early: EarlyRefresh,
 }
 
 #[derive(Default)]
@@ -88,7 +101,12 @@ struct TenantState {
     listed: Option<Monotonic>,
     /// The next number of the log.
     next: u64,
+}
+
+#[derive(Default, Clone)]
+struct Latest {
     requests: Arc<Vec<DeleteRequest>>,
+    as_of: Option<Monotonic>,
 }
 
 impl Deletes {
@@ -103,45 +121,47 @@ impl Deletes {
         max_age: Duration,
     ) -> Result<Arc<Vec<DeleteRequest>>, CareError> {
         let slot = self.slot(tenant);
-        let asked = self.0.env.clock.monotonic();
-        let mut state = slot.lock().await;
-        if state.as_of.is_none_or(|as_of| asked.since(as_of) > max_age)
-            && let Err(error) = self.refresh(tenant, &mut state, max_age.is_zero()).await
-            && state.as_of.is_none_or(|as_of| asked.since(as_of) > MAX_AGE.max(max_age))
-        {
-            return Err(error);
-        }
-        Ok(Arc::clone(&state.requests))
+        self.refresh(tenant, &slot, max_age).await?;
+        Ok(slot.latest().requests)
     }
 
-    /// Like [`Deletes::of`], but also includes requests that another process knows. Fails if one does not exist.
+    /// The requests that a query must apply, including those that another process knows. Fails if one of these does not
+    /// exist. While the store does not answer, the others can be five minutes old.
     pub async fn with(
         &self,
         tenant: &TenantId,
         known_elsewhere: &[TombstoneId],
     ) -> Result<Arc<Vec<DeleteRequest>>, CareError> {
-        let requests = self.of(tenant, DELETES_LEASE).await?;
-        let is_known = |id: &TombstoneId| requests.binary_search_by_key(id, |request| request.id).is_ok();
-        if known_elsewhere.iter().all(is_known) {
-            return Ok(requests);
+        let (slot, env) = (self.slot(tenant), &self.0.env);
+        if slot.is_recent(env.clock.monotonic(), MAX_AGE) {
+            slot.early.run(env, self.refresh(tenant, &slot, DELETES_LEASE)).await;
         }
-        let slot = self.slot(tenant);
-        let mut state = slot.lock().await;
-        for id in known_elsewhere {
-            self.read(tenant, *id, &mut state).await?;
-        }
-        state.publish();
-        Ok(Arc::clone(&state.requests))
+        let load = async {
+            self.refresh(tenant, &slot, MAX_AGE).await?;
+            let requests = slot.latest().requests;
+            for id in known_elsewhere {
+                if requests.binary_search_by_key(id, |request| request.id).is_err() {
+                    let mut state = slot.state.lock().await;
+                    self.read(tenant, *id, &mut state).await?;
+                    slot.publish(&state);
+                }
+            }
+            Ok(slot.latest().requests)
+        };
+        tokio::time::timeout(MAX_LOAD_TIME, load).await.unwrap_or_else(|_| {
+            let folder = Folder::documents(tenant, DocumentKind::Deletes);
+            Err(StoreError::late(Operation::Get, folder.as_str(), MAX_LOAD_TIME).into())
+        })
     }
 
     /// Stores a new request. This process knows it at once.
     pub async fn create(&self, tenant: &TenantId, id: TombstoneId, new: NewDelete) -> Result<(), CareError> {
         self.put(tenant, id, Part::Request, &new).await?;
         let slot = self.slot(tenant);
-        let mut state = slot.lock().await;
+        let mut state = slot.state.lock().await;
         self.append_log(tenant, &mut state, &LogEntry { id: id.to_string(), is_cancelled: false }).await?;
         state.known.add_request(id, new);
-        state.publish();
+        slot.publish(&state);
         Ok(())
     }
 
@@ -149,7 +169,7 @@ impl Deletes {
     pub async fn cancel(&self, tenant: &TenantId, id: TombstoneId) -> Result<(), CareError> {
         self.mark(tenant, id, Part::Cancelled).await?;
         let slot = self.slot(tenant);
-        let mut state = slot.lock().await;
+        let mut state = slot.state.lock().await;
         self.append_log(tenant, &mut state, &LogEntry { id: id.to_string(), is_cancelled: true }).await
     }
 
@@ -225,25 +245,32 @@ impl Deletes {
 
     async fn learn_mark(&self, tenant: &TenantId, id: TombstoneId, part: Part) {
         let slot = self.slot(tenant);
-        let mut state = slot.lock().await;
+        let mut state = slot.state.lock().await;
         state.known.add_mark(id, part);
-        state.publish();
+        slot.publish(&state);
     }
 
-    async fn refresh(
-        &self,
-        tenant: &TenantId,
-        state: &mut TenantState,
-        must_list: bool,
-    ) -> Result<(), CareError> {
+    /// # Cancel safety
+    /// A dropped refresh keeps the requests that it has read, for the next one.
+    async fn refresh(&self, tenant: &TenantId, slot: &Slot, max_age: Duration) -> Result<(), CareError> {
+        // Taken before the lock: a refresh that another task starts meanwhile is recent enough.
+        let asked = self.0.env.clock.monotonic();
+        if slot.is_recent(asked, max_age) {
+            return Ok(());
+        }
+        let mut state = slot.state.lock().await;
+        if slot.is_recent(asked, max_age) {
+            return Ok(());
+        }
         let begun = self.0.env.clock.monotonic();
-        self.read_log(tenant, state).await?;
-        if must_list || state.listed.is_none_or(|listed| begun.since(listed) > MAX_AGE) {
-            self.list(tenant, state).await?;
+        self.read_log(tenant, &mut state).await?;
+        if max_age.is_zero() || state.listed.is_none_or(|listed| begun.since(listed) > MAX_AGE) {
+            slot.publish(&state);
+            self.list(tenant, &mut state).await?;
             state.listed = Some(begun);
         }
         state.as_of = Some(begun);
-        state.publish();
+        slot.publish(&state);
         Ok(())
     }
 
@@ -341,7 +368,7 @@ impl Deletes {
         Ok(stored?)
     }
 
-    fn slot(&self, tenant: &TenantId) -> Arc<tokio::sync::Mutex<TenantState>> {
+    fn slot(&self, tenant: &TenantId) -> Arc<Slot> {
         let mut tenants = self.0.tenants.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(slot) = tenants.get(tenant) {
             return Arc::clone(slot);
@@ -353,9 +380,18 @@ impl Deletes {
     }
 }
 
-impl TenantState {
-    fn publish(&mut self) {
-        self.requests = Arc::new(self.known.requests());
+impl Slot {
+    fn latest(&self) -> Latest {
+        self.latest.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn is_recent(&self, now: Monotonic, max_age: Duration) -> bool {
+        self.latest().as_of.is_some_and(|as_of| now.since(as_of) <= max_age)
+    }
+
+    fn publish(&self, state: &TenantState) {
+        let latest = Latest { requests: Arc::new(state.known.requests()), as_of: state.as_of };
+        *self.latest.lock().unwrap_or_else(PoisonError::into_inner) = latest;
     }
 }
 

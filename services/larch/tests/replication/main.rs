@@ -18,4 +18,5 @@ mod older_disks;
 mod restored_bucket;
 mod schedules;
 mod silence;
+mod silent_store;
 mod tails;

@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use crate::client::SEARCHES;
 use crate::cluster::Cluster;
 use crate::machine::Options;
-use crate::schedules::{MINUTE, P, READER, THREE, WRITER, schedule, schedule_with};
+use crate::schedules::{MINUTE, P, READER, THREE, WRITER, schedule_with};
 
 impl Cluster {
     /// Runs parallel queries of both tenants every few seconds. Each must succeed within the limit.
@@ -39,15 +39,4 @@ fn queries_avoid_a_querier_and_a_planner_that_are_silent() {
             cluster.read_for(2 * MINUTE, Duration::from_secs(4)).await;
         });
     }
-}
-
-#[test]
-fn queries_for_rows_in_memory_go_on_while_the_store_hangs() {
-    schedule(THREE, async |cluster| {
-        cluster.write().await;
-        cluster.read_for(5, Duration::from_secs(1)).await;
-        cluster.world.store.set_hanging(true);
-        cluster.write().await;
-        cluster.read_for(3 * MINUTE, Duration::from_secs(5)).await;
-    });
 }

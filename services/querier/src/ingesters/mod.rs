@@ -3,29 +3,37 @@
 //! A read runs in rounds, usually only one. If an ingester does not answer, the next round asks the others again, after
 //! they have adopted its rows. If an answer shows a different roster, the next round asks the nodes that are new in it.
 
+mod deletes;
 mod watchdog;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::TryFutureExt;
 use futures_util::future::join_all;
 use larch_launch::{Frame, SharedSettings};
 use larch_membership::{Member, MemberState, Members, ServiceKind, View};
 use larch_proto::{AdoptRequest, Estimate, ReadHead};
 use larch_ring::{NodeInfo, NodeState, Roster};
-use larch_rpc::{CallError, Ingester, StreamResponse, TenantContext, Transport};
+use larch_rpc::{CallError, Ingester, StreamResponse, TenantContext, Transport, name_wait};
 use larch_runtime::Env;
-use larch_store::{MAX_VIEW_AGE, NodeRegistry, RegistryError};
+use larch_store::{NodeRegistry, RegistryError};
 use larch_types::{ErrorKind, Monotonic, NodeId};
 
-use watchdog::Watchdog;
+use deletes::MissedDeletes;
+use watchdog::{IngesterName, Watchdog};
 
 /// Each further round needs a new failure or a new member.
 const MAX_ROUNDS: usize = 10;
 
 /// Age of the registry's listing that a read accepts before it fails.
 const RECENT_LISTING: Duration = Duration::from_secs(1);
+
+/// A read that lacks ingesters fails anyway, unless the registry has changed. So it does not wait long for the store.
+const LOOK_TIMEOUT: Duration = Duration::from_secs(2);
+
+const STORE: &str = "the object store";
 
 pub(crate) struct Ingesters {
     members: Members,
@@ -39,6 +47,14 @@ struct Cluster {
     settings: Arc<SharedSettings>,
     registry: NodeRegistry,
     watchdog: Arc<Watchdog>,
+}
+
+/// State of one read over all its rounds.
+struct ReadState {
+    began: Monotonic,
+    /// All nodes that have answered have adopted the rows of these.
+    adopted: BTreeSet<NodeId>,
+    missed: MissedDeletes,
 }
 
 pub(crate) struct Answer<T> {
@@ -104,7 +120,8 @@ impl Ingesters {
             None => {
                 let mut answers = BTreeMap::new();
                 for member in self.members.view().of(ServiceKind::Ingester) {
-                    answers.insert(member.node, call(self.transport.ingester(&member.address)).await?);
+                    let answer = call(self.transport.ingester(&member.address));
+                    answers.insert(member.node, name_wait(IngesterName(member), answer).await?);
                 }
                 answers
             }
@@ -124,11 +141,14 @@ impl Ingesters {
     where
         F: Future<Output = Result<T, CallError>>,
     {
-        cluster.registry.refresh(MAX_VIEW_AGE).await.map_err(unavailable)?;
+        let refresh = cluster.registry.refresh_for_query().map_err(unavailable);
+        context.call.deadline.wait_for(STORE, refresh).await?;
         let (mut answers, mut failures) = (BTreeMap::<NodeId, T>::new(), BTreeMap::new());
-        // All nodes in `answers` have adopted the rows of these.
-        let mut adopted = BTreeSet::new();
-        let began = cluster.env.clock.monotonic();
+        let mut read = ReadState {
+            began: cluster.env.clock.monotonic(),
+            adopted: BTreeSet::new(),
+            missed: MissedDeletes::default(),
+        };
         for _ in 0..MAX_ROUNDS {
             let (view, registered) = (self.members.view(), cluster.registry.view());
             let roster = cluster.add_unregistered(registered.roster.clone(), &view);
@@ -136,18 +156,19 @@ impl Ingesters {
                 roster.members().filter(|node| !answers.contains_key(node)).collect();
             let missing = cluster.choose_missing(&roster, &view, &open, &failures);
             if !roster.can_spare(&missing) || missing.len() == roster.members().count() {
-                if cluster.look_for_changes(&missing).await.is_ok_and(|now| now != registered.roster) {
+                let changes = tokio::time::timeout(LOOK_TIMEOUT, cluster.look_for_changes(&missing)).await;
+                if matches!(changes, Ok(Ok(now)) if now != registered.roster) {
                     continue;
                 }
                 return Err(too_few(&roster, &missing, &failures));
             }
-            if !missing.is_subset(&adopted) {
+            if !missing.is_subset(&read.adopted) {
                 answers.clear();
             }
-            adopted = missing;
+            read.adopted = missing;
             let to_ask: Vec<&Member> = roster
                 .members()
-                .filter(|node| !answers.contains_key(node) && !adopted.contains(node))
+                .filter(|node| !answers.contains_key(node) && !read.adopted.contains(node))
                 .filter_map(|node| view.find(ServiceKind::Ingester, node))
                 .collect();
             if to_ask.is_empty() {
@@ -158,11 +179,8 @@ impl Ingesters {
             }
             let mut calls = Vec::with_capacity(to_ask.len());
             for member in &to_ask {
-                calls.push(
-                    cluster
-                        .watchdog
-                        .watch(member, self.ask_one(cluster, member, context, began, &adopted, call)),
-                );
+                let answer = self.ask_one(cluster, member, context, &read, call);
+                calls.push(cluster.watchdog.watch(member, answer));
             }
             for (result, member) in join_all(calls).await.into_iter().zip(to_ask) {
                 match result {
@@ -175,6 +193,12 @@ impl Ingesters {
                     Err(error) => drop(failures.insert(member.node, error)),
                 }
             }
+            let applied = answers
+                .iter_mut()
+                .filter_map(|(node, answer)| Some((*node, &*answer.head()?.tombstones_applied)));
+            for node in read.missed.find(&applied.collect()) {
+                answers.remove(&node);
+            }
         }
         Err(unavailable("the ring of ingesters changes too fast"))
     }
@@ -185,8 +209,7 @@ impl Ingesters {
         cluster: &Cluster,
         member: &Member,
         context: &TenantContext,
-        began: Monotonic,
-        missing: &BTreeSet<NodeId>,
+        read: &ReadState,
         call: &impl Fn(Arc<dyn Ingester>) -> F,
     ) -> Result<T, CallError>
     where
@@ -197,24 +220,27 @@ impl Ingesters {
             true => Ok(()),
             false => Err(unavailable(format!("another ingester runs at {} now", member.address))),
         };
-        if !missing.is_empty() {
-            let request = AdoptRequest { missing: missing.iter().copied().collect() };
+        if !read.adopted.is_empty() {
+            let request = AdoptRequest { missing: read.adopted.iter().copied().collect() };
             check(replica.adopt(context.clone(), request).await.map_err(unavailable)?.node)?;
         }
-        let mut answer = call(self.transport.ingester(&member.address)).await?;
+        let ingester = self.transport.ingester(&member.address);
+        read.missed.load(member.node, &*ingester, context).await?;
+        let mut answer = call(ingester).await?;
         let Some(&mut ReadHead { node, ring_digest, readable_for, .. }) = answer.head() else {
             return Ok(answer);
         };
         check(node)?;
         // Its backups may have answered before they adopted the rows that it lacks.
-        if readable_for.is_some_and(|time| time < cluster.env.clock.monotonic().since(began)) {
+        if readable_for.is_some_and(|time| time < cluster.env.clock.monotonic().since(read.began)) {
             return Err(unavailable("it has just restarted"));
         }
         let known = cluster.registry.view();
         if ring_digest.0 != known.roster.digest() {
             let status = replica.exchange(context.call.clone(), known.roster.clone()).await?;
             check(status.node)?;
-            cluster.registry.learn(status.roster).await.map_err(unavailable)?;
+            let learn = cluster.registry.learn(status.roster).map_err(unavailable);
+            context.call.deadline.wait_for(STORE, learn).await?;
         }
         Ok(answer)
     }

@@ -2,6 +2,7 @@
 //!
 //! A read may take minutes, so it has no short timeout. Instead, the watchdog probes the ingester while the read waits.
 
+use std::fmt;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +12,7 @@ use futures_util::future::{Either, select};
 use futures_util::stream::try_unfold;
 use larch_membership::Member;
 use larch_ring::Roster;
-use larch_rpc::{CallContext, CallError, CallStream, Transport};
+use larch_rpc::{CallContext, CallError, CallStream, Transport, name_wait};
 use larch_runtime::Env;
 use larch_types::ErrorKind;
 
@@ -30,6 +31,15 @@ pub(crate) struct Watchdog {
     pub(super) suspects: Suspects,
 }
 
+/// Names an ingester in errors.
+pub(super) struct IngesterName<'a>(pub(super) &'a Member);
+
+impl fmt::Display for IngesterName<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the ingester {} at {}", self.0.process.name, self.0.address)
+    }
+}
+
 impl Watchdog {
     pub(super) fn new(env: Env, transport: Arc<dyn Transport>) -> Self {
         Self { suspects: Suspects::new(env.clone(), SUSPECT_FOR), env, transport }
@@ -41,6 +51,7 @@ impl Watchdog {
         member: &Member,
         call: impl Future<Output = Result<T, CallError>>,
     ) -> Result<T, CallError> {
+        let call = name_wait(IngesterName(member), call);
         match select(pin!(call), pin!(self.probe(member))).await {
             Either::Left((result, _)) => result,
             Either::Right((error, _)) => {

@@ -55,7 +55,8 @@ pub(super) async fn hide_rows(
     }
     let deps = &context.deps;
     let cpu = Cpu::new(&deps.env, deps.metrics.panics.clone(), None);
-    let reader = Reader::new(deps.segments.clone(), tenant.clone(), read, cpu, Arc::default())?;
+    let reader =
+        Reader::new(deps.segments.clone(), tenant.clone(), read, cpu, Arc::default(), context.call.deadline)?;
     hide(&reader, hidden, plan).await
 }
 

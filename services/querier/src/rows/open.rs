@@ -220,7 +220,14 @@ impl QueryContext {
     fn reader(&self, one: &TenantRead<'_>, totals: &SegmentTotals) -> Result<Reader, CallError> {
         let cpu = Cpu::new(&self.deps.env, self.deps.metrics.panics.clone(), None);
         let counters = Arc::clone(&totals.counters);
-        Reader::new(self.deps.segments.clone(), one.tenant.clone(), one.read, cpu, counters)
+        Reader::new(
+            self.deps.segments.clone(),
+            one.tenant.clone(),
+            one.read,
+            cpu,
+            counters,
+            self.call.deadline,
+        )
     }
 
     /// Returns the planned segments of each read.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use futures_util::TryStreamExt;
 use larch_membership::ServiceKind;
 use larch_proto::{PlanRequest, PlanScope, PlanTarget, PlannedSegment, ReadHead, SegmentEntry, Selection};
-use larch_rpc::{CallError, Planner};
+use larch_rpc::{CallError, Planner, name_wait};
 use larch_types::{ErrorKind, SegmentId, StreamId, TenantId};
 
 use super::context::QueryContext;
@@ -56,7 +56,8 @@ where
     let mut unavailable =
         CallError::new(ErrorKind::Unavailable, "no index gateway is available to find stored segments");
     for planner in planners {
-        match call(deps.transport.planner(&planner.address)).await {
+        let party = format!("the index gateway at {}", planner.address);
+        match name_wait(party, call(deps.transport.planner(&planner.address))).await {
             Err(error) if error.kind() == ErrorKind::Unavailable => {
                 deps.planner_suspects.add(planner.node);
                 unavailable = error;

@@ -39,7 +39,7 @@ impl Worker {
 
     async fn answer_and_report(&self, queue: &dyn WorkQueue, piece: Piece, call: CallContext) {
         let received = self.deps.env.clock.monotonic();
-        let slot = within(call.deadline, async {
+        let slot = call.deadline.wait_for("a free slot of a querier", async {
             let slot = Arc::clone(&self.slots).acquire_owned().await;
             slot.map_err(|_| CallError::new(ErrorKind::Unavailable, "the querier is stopping"))
         });
@@ -91,6 +91,8 @@ impl Worker {
             Ok(slot) => {
                 let cpu = Cpu::new(&self.deps.env, self.deps.metrics.panics.clone(), Some(slot));
                 let deadline = call.deadline;
+                // The waits inside end first, because their errors say who did not answer.
+                let call = CallContext { deadline: deadline.before_reply(), ..call };
                 let mut task = Task::new(&self.deps, piece, call, cpu);
                 // Boxed, because the future has the state of every kind of question.
                 within(deadline, Box::pin(answer(&mut task, &piece.question, &output))).await

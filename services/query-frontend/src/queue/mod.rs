@@ -167,6 +167,11 @@ impl Queue {
 }
 
 impl Ticket {
+    /// Returns the number of connected workers.
+    pub(crate) fn workers(&self) -> usize {
+        self.queue.workers()
+    }
+
     /// Returns `None` if the worker disconnected or the queue closed before the last part.
     pub(crate) async fn next(&mut self) -> Option<Event> {
         self.events.recv().await

@@ -7,10 +7,18 @@ use larch_logql::{EvalError, QueryBudget};
 use larch_proto::{
     EntryBatch, Estimate, Pair, PatternSeries, ResultEntry, ResultPart, ResultSummary, SampleSeries,
 };
+use larch_rpc::Deadline;
 use larch_types::Monotonic;
+use tokio::time::{Instant, timeout_at};
 
 use crate::error::ReadError;
 use crate::queue::{Event, Ticket};
+
+/// Time after the deadline in which a querier can still report what it has waited for.
+pub(super) const REPORT_GRACE: Duration = Duration::from_millis(500);
+
+/// A shorter wait in the queue is not the reason for a timeout.
+const LONG_WAIT: Duration = Duration::from_secs(1);
 
 /// Complete result of one piece.
 #[derive(Debug, Clone, Default)]
@@ -52,13 +60,23 @@ impl Drop for MemoryReservation<'_> {
     }
 }
 
-pub(super) async fn gather(mut ticket: Ticket, memory: &QueryBudget) -> Result<PieceResult, PieceFailure> {
+pub(super) async fn gather(
+    mut ticket: Ticket,
+    memory: &QueryBudget,
+    deadline: Deadline,
+) -> Result<PieceResult, PieceFailure> {
     let mut result = PieceResult::default();
     let mut reserved = MemoryReservation { memory, bytes: 0 };
+    let (mut since, last) = (Instant::now(), Instant::now() + deadline.time_left() + REPORT_GRACE);
     loop {
-        let part = match ticket.next().await {
+        let part = match timeout_at(last, ticket.next()).await.ok().flatten() {
+            None if deadline.has_passed() => {
+                let waited = since.elapsed();
+                return Err(PieceFailure::Failed(explain_timeout(&ticket, result.started.is_some(), waited)));
+            }
             None => return Err(PieceFailure::Lost),
             Some(Event::Started { at, waited }) => {
+                since = Instant::now();
                 result.started = Some(at);
                 result.queued = waited;
                 continue;
@@ -76,6 +94,18 @@ pub(super) async fn gather(mut ticket: Ticket, memory: &QueryBudget) -> Result<P
             return Ok(result);
         }
     }
+}
+
+fn explain_timeout(ticket: &Ticket, is_started: bool, waited: Duration) -> ReadError {
+    if waited < LONG_WAIT {
+        return ReadError::TimedOut;
+    }
+    let party = match ticket.workers() {
+        _ if is_started => "for a querier that does not answer".to_owned(),
+        0 => "in the queue: no querier is connected".to_owned(),
+        workers => format!("in the queue: the queriers are busy ({workers} connected)"),
+    };
+    ReadError::Waited(format!("waited {}s {party}", waited.as_secs()))
 }
 
 impl PieceResult {

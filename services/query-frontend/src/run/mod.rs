@@ -95,7 +95,8 @@ impl Runner {
             results.sort_unstable_by_key(|(index, _)| *index);
             Ok(results.into_iter().map(|(_, answer)| answer).collect())
         };
-        match tokio::time::timeout(job.deadline.time_left(), all).await {
+        // Pieces time out by themselves and say why, unless they are shared with a query that has more time.
+        match tokio::time::timeout(job.deadline.time_left() + 2 * gather::REPORT_GRACE, all).await {
             Ok(results) => results,
             Err(_) => Err(ReadError::TimedOut),
         }
@@ -139,7 +140,12 @@ impl Runner {
                 }
                 Err(error) if is_own => return Err(error),
                 // Another caller's timeout or memory limit must not fail this query, so it runs the piece itself.
-                Err(_) => return self.piece_run(job, piece).run(&memory).await,
+                Err(shared) => {
+                    return match self.piece_run(job, piece).run(&memory).await {
+                        Err(ReadError::TimedOut) if matches!(shared, ReadError::Waited(_)) => Err(shared),
+                        own => own,
+                    };
+                }
             }
         }
     }

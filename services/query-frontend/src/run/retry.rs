@@ -34,7 +34,7 @@ impl PieceRun {
         let mut wait = FIRST_WAIT;
         for tries in 1.. {
             let ticket = queue.submit(&owner, piece.clone(), deadline, position)?;
-            let end = match gather(ticket, memory).await {
+            let end = match gather(ticket, memory, deadline).await {
                 Ok(result) => {
                     metrics.retries.observe(f64::from(tries - 1));
                     return Ok(result);
@@ -47,7 +47,7 @@ impl PieceRun {
                 // The piece has already waited, so it goes to the front.
                 PieceFailure::Lost => position = QueuePosition::Front,
                 PieceFailure::Failed(ReadError::Piece(error))
-                    if error.kind() == ErrorKind::Unavailable && !is_last =>
+                    if error.kind() == ErrorKind::Unavailable && !is_last && wait < deadline.time_left() =>
                 {
                     tokio::time::sleep(wait).await;
                     wait = (wait * 2).min(LONGEST_WAIT);

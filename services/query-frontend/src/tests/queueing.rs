@@ -41,10 +41,12 @@ fn queries_time_out() {
     let limits = LimitsSettings { query_timeout: Span::from_secs(5), ..LimitsSettings::default() };
     with_frontend(TestOptions { limits, ..TestOptions::default() }, async |frontend| {
         let began = tokio::time::Instant::now();
-        assert_eq!(ask(&frontend).await, (504, TIMED_OUT.to_owned()), "nobody pulls");
+        let text = "request timed out: waited 5s in the queue: no querier is connected";
+        assert_eq!(ask(&frontend).await, (504, text.to_owned()));
         assert_eq!(began.elapsed().as_secs(), 5);
         let worker = frontend.worker(1, 1, |_| Reply::Silence);
-        assert_eq!(ask(&frontend).await, (504, TIMED_OUT.to_owned()), "nobody answers");
+        let text = "request timed out: waited 5s for a querier that does not answer";
+        assert_eq!(ask(&frontend).await, (504, text.to_owned()));
         settle().await;
         let seen = worker.seen(|seen| (seen.pieces.len(), seen.cancelled.clone(), seen.pieces[0].id));
         assert_eq!(seen, (1, vec![seen.2], seen.2), "the worker is told, and the piece before was let go");

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
+use futures_util::TryFutureExt;
 use larch_proto::{Direction, SegmentEntry};
-use larch_rpc::CallError;
+use larch_rpc::{CallError, Deadline};
 use larch_segment::{ChunkDirectory, Column, Columns, PageRef, ReadError};
 use larch_store::{FetchedPages, Needles, Segments};
 use larch_types::{TenantId, Timestamp};
@@ -28,6 +29,7 @@ pub(crate) struct Reader {
     end: Timestamp,
     pub(crate) cpu: Cpu,
     counters: Arc<ReadCounters>,
+    deadline: Deadline,
 }
 
 /// Location of a chunk.
@@ -46,11 +48,12 @@ impl Reader {
         read: &Read,
         cpu: Cpu,
         counters: Arc<ReadCounters>,
+        deadline: Deadline,
     ) -> Result<Self, CallError> {
         let needles =
             Needles::new(&read.needles).map_err(|error| CallError::new(error.kind(), error.to_string()))?;
         let (direction, start, end) = (read.direction, read.start, read.end);
-        Ok(Self { segments, received: None, tenant, needles, direction, start, end, cpu, counters })
+        Ok(Self { segments, received: None, tenant, needles, direction, start, end, cpu, counters, deadline })
     }
 
     pub(crate) fn has_time(&self, nanos: i64) -> bool {
@@ -82,8 +85,9 @@ impl Reader {
         let fetched = match ranges.iter().map(received).collect() {
             Some(pages) => FetchedPages { pages, ..FetchedPages::default() },
             None => {
-                let fetched = self.segments.pages(&self.tenant, segment, &ranges).await;
-                fetched.map_err(|error| CallError::new(error.kind(), error.to_string()))?
+                let fetch = self.segments.pages(&self.tenant, segment, &ranges);
+                let fetch = fetch.map_err(|error| CallError::new(error.kind(), error.to_string()));
+                self.deadline.wait_for("the object store", fetch).await?
             }
         };
         add(&self.counters.pages, ranges.len() as u64);

@@ -69,7 +69,11 @@ fn reader(totals: &SegmentTotals) -> Arc<Reader> {
         limit: 0,
     };
     let cpu = Cpu::new(&env, Metrics::new(&registry).panics, None);
-    Arc::new(Reader::new(segments, "t".parse().unwrap(), &read, cpu, Arc::clone(&totals.counters)).unwrap())
+    let deadline = larch_rpc::Deadline::after(std::time::Duration::from_mins(10));
+    Arc::new(
+        Reader::new(segments, "t".parse().unwrap(), &read, cpu, Arc::clone(&totals.counters), deadline)
+            .unwrap(),
+    )
 }
 
 /// Chunks whose pages have all been fetched.
