@@ -1,7 +1,11 @@
 //! Ingesters that return with less than they have acknowledged, although their files are intact.
 
+use std::time::Duration;
+
+use futures_util::future::join;
+
 use crate::cluster::Cluster;
-use crate::schedules::{ADOPTED, B, C, MINUTE, P, THREE, schedule};
+use crate::schedules::{ADOPTED, B, C, MINUTE, P, READER, THREE, WRITER, schedule};
 
 impl Cluster {
     /// Pushes rows that only P and B get, waits, kills P, and puts its disks back to the time before the push.
@@ -9,7 +13,7 @@ impl Cluster {
         self.write().await;
         self.sleep(MINUTE).await;
         let snapshot = self.ingesters[P].snapshot();
-        self.cut_gateway(0, &[C]);
+        self.cut_gateway(WRITER, &[C]);
         self.write().await;
         self.sleep(seconds).await;
         self.kill(P).await;
@@ -41,6 +45,26 @@ fn backups_adopt_the_last_push_before_a_crash() {
         cluster.read().await;
         cluster.wait_until_ready().await;
         cluster.read().await;
+    });
+}
+
+#[test]
+fn a_query_reaches_the_backups_before_they_adopt_and_the_primary_afterwards() {
+    schedule(THREE, async |cluster| {
+        let snapshot = cluster.ingesters[P].snapshot();
+        cluster.write().await;
+        // The query-frontend remembers the size of the query, so the next one starts with its read.
+        cluster.read().await;
+        cluster.kill(P).await;
+        cluster.ingesters[P].restore(&cluster.world, &snapshot);
+        cluster.cut_gateway(READER, &[P]);
+        cluster.boot(P).await;
+        cluster.sleep(2).await;
+        let heal = async {
+            cluster.world.env.sleep(Duration::from_millis(1500)).await;
+            cluster.world.net.heal_all();
+        };
+        join(cluster.read(), heal).await;
     });
 }
 

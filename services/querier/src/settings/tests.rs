@@ -44,8 +44,8 @@ fn frontend_worker_defaults_are_those_of_loki() {
         grpc_client_config.connect_timeout: "5s"
         grpc_client_config.connect_backoff_base_delay: "1s"
         grpc_client_config.connect_backoff_max_delay: "5s"
-        grpc_client_config.keepalive_time: "10s"
-        grpc_client_config.keepalive_timeout: "5s"
+        grpc_client_config.keepalive_time: "2s"
+        grpc_client_config.keepalive_timeout: "3s"
     "#]]
     .assert_eq(&defaults::<FrontendWorkerSettings>());
 }

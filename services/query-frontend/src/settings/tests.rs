@@ -100,8 +100,8 @@ fn frontend_defaults_are_those_of_loki() {
         grpc_client_config.connect_timeout: "5s"
         grpc_client_config.connect_backoff_base_delay: "1s"
         grpc_client_config.connect_backoff_max_delay: "5s"
-        grpc_client_config.keepalive_time: "10s"
-        grpc_client_config.keepalive_timeout: "5s"
+        grpc_client_config.keepalive_time: "2s"
+        grpc_client_config.keepalive_timeout: "3s"
         graceful_shutdown_timeout: "5m"
         instance_interface_names: []
         instance_enable_ipv6: false

@@ -27,8 +27,8 @@ fn ruler_defaults_are_those_of_loki() {
         ruler_client.connect_timeout: "5s"
         ruler_client.connect_backoff_base_delay: "1s"
         ruler_client.connect_backoff_max_delay: "5s"
-        ruler_client.keepalive_time: "10s"
-        ruler_client.keepalive_timeout: "5s"
+        ruler_client.keepalive_time: "2s"
+        ruler_client.keepalive_timeout: "3s"
         evaluation_interval: "1m"
         poll_interval: "1m"
         storage.type: ""
@@ -145,8 +145,8 @@ fn ruler_defaults_are_those_of_loki() {
         evaluation.query_frontend.connect_timeout: "5s"
         evaluation.query_frontend.connect_backoff_base_delay: "1s"
         evaluation.query_frontend.connect_backoff_max_delay: "5s"
-        evaluation.query_frontend.keepalive_time: "10s"
-        evaluation.query_frontend.keepalive_timeout: "5s"
+        evaluation.query_frontend.keepalive_time: "2s"
+        evaluation.query_frontend.keepalive_timeout: "3s"
     "#]]
     .assert_eq(&defaults::<RulerSettings>());
 }
