@@ -55,7 +55,7 @@ pub use reader::directory::ChunkDirectory;
 pub use reader::inspect::{Inspection, SectionSize, inspect};
 pub use reader::placement::RowFinder;
 pub use reader::presence::Presence;
-pub use reader::verify::verify;
+pub use reader::verify::{damaged_chunks, verify, verify_checksums};
 pub use reader::{Columns, Segment, TAIL_GUESS_BYTES};
 pub use row::{MAX_LABELS_BYTES, MAX_LINE_BYTES, MAX_METADATA_BYTES, Row, RowIdentity};
 pub use set::OrdinalSet;

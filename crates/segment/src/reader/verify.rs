@@ -1,4 +1,4 @@
-//! Full verification of a segment: decodes everything and checks that rows, index and totals agree.
+//! Verifies a segment: its checksums, and whether rows, index and totals agree.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -8,7 +8,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::compress::Decoder;
 use crate::error::{Corrupt, OpenError, ReadError, Section};
-use crate::format::{HEADER, section};
+use crate::format::{ChunkEntry, HEADER, section};
 use crate::histogram::{HistogramBuilder, Histograms, RowBytes, StreamCounts};
 use crate::index::SeriesSpan;
 use crate::metadata_names::MetadataNames;
@@ -18,13 +18,29 @@ use crate::reader::{Columns, Segment};
 use crate::row::RowIdentity;
 use crate::set::OrdinalSet;
 
-/// Verifies a complete segment. The checks cover every byte, so that any bit flip is detected.
-pub fn verify(object: &Bytes) -> Result<Segment, OpenError> {
+/// Verifies the checksums of a complete segment. They cover every byte, so this detects all damage that happened after
+/// the segment was written. It decodes no rows.
+pub fn verify_checksums(object: &Bytes) -> Result<Segment, OpenError> {
     let segment = Segment::open(object, object.len() as u64)?;
     if !object.starts_with(&HEADER) {
         return Err(Corrupt::new(Section::Header, "magic bytes do not match").into());
     }
     check_layout(&segment, object)?;
+    for chunk in &segment.chunks {
+        check_pages(chunk, object)?;
+    }
+    Ok(segment)
+}
+
+/// Numbers of the chunks that have a page with a wrong checksum. The rows of all other chunks are readable.
+pub fn damaged_chunks(segment: &Segment, object: &Bytes) -> BTreeSet<u32> {
+    let numbered = (0..).zip(&segment.chunks);
+    numbered.filter(|(_, chunk)| check_pages(chunk, object).is_err()).map(|(number, _)| number).collect()
+}
+
+/// Like [`verify_checksums`], and decodes all rows. This also detects mistakes of the writer.
+pub fn verify(object: &Bytes) -> Result<Segment, OpenError> {
+    let segment = verify_checksums(object)?;
     segment.index.verify()?;
     let mut checker = Checker::new(&segment);
     for number in 0..segment.chunks.len() as u32 {
@@ -36,6 +52,16 @@ pub fn verify(object: &Bytes) -> Result<Segment, OpenError> {
     }
     checker.finish()?;
     Ok(segment)
+}
+
+fn check_pages(chunk: &ChunkEntry, object: &Bytes) -> Result<(), Corrupt> {
+    for page in &chunk.pages {
+        let bytes = object.get(page.offset as usize..(page.offset + page.len) as usize);
+        if bytes.map(xxh3_64) != Some(page.checksum) {
+            return Err(Corrupt::new(page.column.section(), "the checksum does not match"));
+        }
+    }
+    Ok(())
 }
 
 /// Checks that pages and sections are contiguous, and verifies the pages of the filter.
