@@ -10,6 +10,7 @@ use object_store::multipart::MultipartStore;
 use object_store::{Attributes, ObjectStore};
 
 use crate::directory::{Directory, SharedDirectory};
+use crate::versions::VersionLister;
 
 /// Protocol or type of the store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -42,6 +43,8 @@ struct Inner {
     bucket: String,
     objects: Arc<dyn ObjectStore>,
     writers: Writers,
+    /// `None` if this type of store keeps no versions.
+    versions: Option<VersionLister>,
 }
 
 /// Client for uploads.
@@ -77,12 +80,12 @@ impl Backing {
     /// A store in memory, for tests and trials.
     pub fn memory() -> Self {
         let memory = Arc::new(InMemory::new());
-        Self::build(Kind::Memory, "memory", memory.clone(), Some(memory))
+        Self::build(Kind::Memory, "memory", memory.clone(), Some(memory), None)
     }
 
     /// A store that a test provides.
     pub fn other<S: ObjectStore + MultipartStore>(store: Arc<S>) -> Self {
-        Self::build(Kind::Other, "test", store.clone(), Some(store))
+        Self::build(Kind::Other, "test", store.clone(), Some(store), None)
     }
 
     pub(crate) fn directory(directory: Arc<Directory>) -> Self {
@@ -94,7 +97,7 @@ impl Backing {
             directory: Some(directory),
             attributes: Attributes::new(),
         };
-        Self::new(Kind::Directory, &name, objects, Writers::One(writer))
+        Self::new(Kind::Directory, &name, objects, Writers::One(writer), None)
     }
 
     pub(crate) fn build(
@@ -102,10 +105,11 @@ impl Backing {
         bucket: &str,
         objects: Arc<dyn ObjectStore>,
         parts: Option<Arc<dyn MultipartStore>>,
+        versions: Option<VersionLister>,
     ) -> Self {
         let writer =
             Writer { objects: objects.clone(), parts, directory: None, attributes: Attributes::new() };
-        Self::new(kind, bucket, objects, Writers::One(writer))
+        Self::new(kind, bucket, objects, Writers::One(writer), versions)
     }
 
     /// A store with encryption settings per tenant.
@@ -114,13 +118,20 @@ impl Backing {
         objects: Arc<dyn ObjectStore>,
         default: Writer,
         make: MakeWriter,
+        versions: VersionLister,
     ) -> Self {
         let writers = Writers::BySse(WritersBySse { default, make, made: Mutex::default() });
-        Self::new(Kind::S3, bucket, objects, writers)
+        Self::new(Kind::S3, bucket, objects, writers, Some(versions))
     }
 
-    fn new(kind: Kind, bucket: &str, objects: Arc<dyn ObjectStore>, writers: Writers) -> Self {
-        Self(Arc::new(Inner { kind, bucket: bucket.to_owned(), objects, writers }))
+    fn new(
+        kind: Kind,
+        bucket: &str,
+        objects: Arc<dyn ObjectStore>,
+        writers: Writers,
+        versions: Option<VersionLister>,
+    ) -> Self {
+        Self(Arc::new(Inner { kind, bucket: bucket.to_owned(), objects, writers, versions }))
     }
 
     pub fn kind(&self) -> Kind {
@@ -134,6 +145,10 @@ impl Backing {
 
     pub(crate) fn objects(&self) -> &dyn ObjectStore {
         self.0.objects.as_ref()
+    }
+
+    pub(crate) fn versions(&self) -> Option<&VersionLister> {
+        self.0.versions.as_ref()
     }
 
     /// Whether a suffix of an object can be read without knowing the object's size.

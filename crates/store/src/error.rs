@@ -164,6 +164,11 @@ impl Operation {
     }
 }
 
+/// The end of every error text about a damaged object.
+pub(crate) fn repair_advice(key: &str) -> String {
+    format!("run `larchctl repair {key}`")
+}
+
 /// The response of the store, or otherwise the innermost error. Outer errors only repeat it.
 fn reason(error: &(dyn Error + Send + Sync + 'static)) -> String {
     let mut link: Option<&(dyn Error + 'static)> = Some(error);

@@ -21,15 +21,18 @@ mod nodes;
 mod segments;
 mod settings;
 mod store;
+mod versions;
 
 pub use backend::{Backend, OpenError, S3Access, Variables};
 pub use backing::{Backing, Kind, Sse};
 pub use cache_call::cache_call;
 pub use cache_watch::CacheWatch;
 pub use care::{
-    CLOCK_PROBE, CareError, CheckTotals, CopyPart, CopyRoute, CopyTotals, Finding, MAX_PIN, Problem,
-    RebuildTotals, Survey, TenantSurvey, check_tenant, copy_tenant, is_repeated, list_pins, partitions_of,
-    pin, rebuild_tenant, sort_pins, survey, survey_tenant, unpin,
+    CLOCK_PROBE, CareError, CheckTotals, Content, Copies, CopyDirection, CopyPart, CopyReport, CopyRoute,
+    CopyTotals, Depth, Facts, Finding, IntactCopy, MAX_PIN, Problem, Rebuild, RebuildMode, RebuildTotals,
+    Survey, TenantSurvey, check_documents, check_segment, check_tenant, copy_tenant, is_obsolete,
+    is_repeated, list_pins, partitions_of, pin, pin_expiry, read_facts, rebuild_tenant, sort_pins, survey,
+    survey_tenant, unpin,
 };
 pub use catalog::{
     Catalog, CatalogError, CatalogSets, DayView, DecodeError, EMBED_BELOW_BYTES, Fact, FactBody, Input,

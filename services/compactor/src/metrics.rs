@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
+use larch_merge::RowCounts;
 use larch_proto::SegmentEntry;
 use larch_telemetry::{Counter, Family, FloatCounter, Gauge, Registry, Spec};
 use larch_types::{Span, Timestamp};
-
-use crate::merge::RowCounts;
 
 #[derive(Clone)]
 pub(crate) struct Metrics {
@@ -232,4 +231,38 @@ const RECEIVED_DELETES: Spec<1> = Spec {
     name: "loki_compactor_delete_requests_received_total",
     help: "Accepted delete requests.",
     labels: ["user"],
+};
+
+/// Metrics of the verification of stored objects.
+#[derive(Clone)]
+pub(crate) struct VerifyMetrics {
+    pub(crate) damaged: Gauge,
+    pub(crate) bytes: Counter,
+    pub(crate) last_success: Gauge,
+}
+
+impl VerifyMetrics {
+    pub(crate) fn new(registry: &Registry) -> Self {
+        Self {
+            damaged: registry.gauge(DAMAGED).with([]),
+            bytes: registry.counter(VERIFIED_BYTES).with([]),
+            last_success: registry.gauge(LAST_VERIFICATION).with([]),
+        }
+    }
+}
+
+const DAMAGED: Spec<0> = Spec {
+    name: "larch_compactor_damaged_objects",
+    help: "Missing or corrupt objects that this compactor has found since its start and that are not repaired yet.",
+    labels: [],
+};
+const VERIFIED_BYTES: Spec<0> = Spec {
+    name: "larch_compactor_verified_bytes_total",
+    help: "Bytes of segments that were verified in the background.",
+    labels: [],
+};
+const LAST_VERIFICATION: Spec<0> = Spec {
+    name: "larch_compactor_last_complete_verification_timestamp_seconds",
+    help: "Time at which this compactor last finished verifying all objects of its tenants.",
+    labels: [],
 };

@@ -10,6 +10,7 @@ use larch_types::Address;
 use crate::compact::{CompactContext, CompactJob};
 use crate::metrics::Metrics;
 use crate::sweep::{SweepContext, SweepJob};
+use crate::verify::{Verifier, VerifyOptions};
 
 pub(crate) struct CompactorModule {
     pub(crate) here: Address,
@@ -18,6 +19,7 @@ pub(crate) struct CompactorModule {
     pub(crate) metrics: Metrics,
     pub(crate) compaction_interval: Duration,
     pub(crate) sweep_interval: Duration,
+    pub(crate) verify: VerifyOptions,
 }
 
 impl Module for CompactorModule {
@@ -32,6 +34,13 @@ impl Module for CompactorModule {
             spawn_job(scope, env, Rhythm::every(self.sweep_interval), sweep);
             let compact = CompactJob::new(self.compact.clone());
             spawn_job(scope, env, Rhythm::every(self.compaction_interval), compact);
+            if self.verify.bytes_per_second > 0 {
+                let (verifier, inner) =
+                    (Verifier::new(self.compact.clone(), self.verify.clone()), scope.clone());
+                scope.spawn("verify", async move {
+                    inner.until_cancelled(Box::pin(verifier.run())).await;
+                });
+            }
             members.join(ServiceKind::Compactor, *node, self.here.clone());
             Ok(())
         })

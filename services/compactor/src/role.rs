@@ -10,11 +10,12 @@ use tracing::warn;
 
 use crate::compact::CompactContext;
 use crate::deletes::{self, DeleteApi};
-use crate::metrics::{CompactMetrics, DeleteMetrics, Metrics};
+use crate::metrics::{CompactMetrics, DeleteMetrics, Metrics, VerifyMetrics};
 use crate::module::CompactorModule;
 use crate::settings::{CompactorSettings, IDLE};
 use crate::status::{self, Status};
 use crate::sweep::SweepContext;
+use crate::verify::VerifyOptions;
 
 /// Configuration blocks of this role.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -80,6 +81,11 @@ impl Role for Compactor {
             metrics: Metrics::new(&frame.metrics),
             compaction_interval: settings.compaction_interval.to_std(),
             sweep_interval: settings.sweep_interval.to_std(),
+            verify: VerifyOptions {
+                bytes_per_second: settings.verify_rate.as_u64(),
+                interval: settings.verify_interval.to_std(),
+                metrics: VerifyMetrics::new(&frame.metrics),
+            },
         };
         let deletes = DeleteMetrics::new(&frame.metrics);
         // As in Loki, the API only exists with retention.

@@ -43,6 +43,10 @@ pub struct CompactorSettings {
     pub sweep_interval: Span,
     /// Maximum size of all segments in a local directory; the oldest days are removed first. 0 means no limit.
     pub max_stored_bytes: ByteSize,
+    /// Bytes per second that are read to verify stored objects; 0 turns verification off.
+    pub verify_rate: ByteSize,
+    /// Least time between the starts of two verifications of all objects.
+    pub verify_interval: Span,
 }
 
 impl Default for CompactorSettings {
@@ -65,6 +69,10 @@ impl Default for CompactorSettings {
             skip_latest_n_tables: 0,
             sweep_interval: Span::from_hours(1),
             max_stored_bytes: ByteSize::default(),
+            // Verifies a terabyte in six days, with at most eight requests per second.
+            verify_rate: ByteSize::bytes(2 << 20),
+            // The inputs of a merge stay for a day, and can repair its output until then.
+            verify_interval: Span::from_hours(12),
         }
     }
 }
@@ -115,6 +123,7 @@ impl Section for CompactorSettings {
         ensure(!self.working_directory.is_empty(), "working_directory", "is missing")?;
         ensure(self.compaction_interval > Span::ZERO, "compaction_interval", "must be above 0")?;
         ensure(self.sweep_interval > Span::ZERO, "sweep_interval", "must be above 0")?;
+        ensure(self.verify_interval > Span::ZERO, "verify_interval", "must be above 0")?;
         for (key, span) in [
             ("apply_retention_interval", self.apply_retention_interval),
             ("retention_table_timeout", self.retention_table_timeout),

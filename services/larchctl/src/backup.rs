@@ -1,23 +1,25 @@
 //! The commands `backup` and `restore`.
 
 use std::io::{IsTerminal, Write};
+use std::path::Path;
+use std::time::Duration;
 
 use larch_launch::{Tool, with_store};
 use larch_store::{
-    CopyPart, CopyRoute, CopyTotals, DELETES_LEASE, DeleteState, Deletes, NewDelete, copy_tenant,
+    CareError, CopyDirection, CopyPart, CopyRoute, CopyTotals, DELETES_LEASE, DeleteState, Deletes, Finding,
+    NewDelete, copy_tenant,
 };
 use larch_types::{Span, TenantId, Timestamp};
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::Failure;
 use crate::http::{Server, post};
+use crate::pins::{INTERRUPTED, Pins};
+use crate::report::{Report, as_lines, finding_as_json, is_outage, with_causes};
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Direction {
-    Backup,
-    Restore,
-}
+/// Lifetime of the pin of a backup. The first copy of a large tenant can take days.
+const PIN: Span = Span::from_days(7);
 
 #[derive(Debug, Default)]
 struct Options {
@@ -31,22 +33,51 @@ struct Options {
     deletes: Option<String>,
 }
 
-pub(crate) fn run(direction: Direction, arguments: &[&str]) -> Result<String, Failure> {
+/// A running backup or restore.
+struct Transfer<'a> {
+    direction: CopyDirection,
+    from: &'a Tool,
+    to: &'a Tool,
+    totals: CopyTotals,
+    /// Damaged objects of the source.
+    findings: Vec<Finding>,
+    /// Tenants that are not copied completely, each with its reason.
+    failures: Vec<String>,
+}
+
+pub(crate) fn run(direction: CopyDirection, arguments: &[&str]) -> Result<String, Failure> {
     let (options, settings) = parse(direction, arguments)?;
     let copied = with_store(&settings, |tool| async move {
         let [place] = tool.words.as_slice() else {
             return Err("name one directory or configuration file for the backup".to_owned());
         };
-        let other = tool.open_other(place).await?;
-        if other.store.name() == tool.store.name() {
-            return Err(format!("{place} is the store of the installation itself"));
-        }
+        let other = match direction {
+            CopyDirection::Backup => open_target(&tool, place).await?,
+            CopyDirection::Restore => open_backup(&tool, place).await?,
+        };
         copy_all(direction, &tool, &other, &options).await
     });
-    copied.map_err(Failure::Command)
+    match copied.map_err(Failure::Command)? {
+        Report { text, is_good: true } => Ok(text),
+        Report { text, is_good: false } => Err(Failure::Problems(text)),
+    }
 }
 
-fn parse(direction: Direction, arguments: &[&str]) -> Result<(Options, Vec<String>), Failure> {
+/// Opens an existing backup. A mistyped directory must not look like an empty one.
+pub(crate) async fn open_backup(tool: &Tool, place: &str) -> Result<Tool, String> {
+    Path::new(place).metadata().map_err(|error| format!("open the backup {place}: {error}"))?;
+    open_target(tool, place).await
+}
+
+async fn open_target(tool: &Tool, place: &str) -> Result<Tool, String> {
+    let other = tool.open_other(place).await?;
+    if other.store.name() == tool.store.name() {
+        return Err(format!("{place} is the store of the installation itself"));
+    }
+    Ok(other)
+}
+
+fn parse(direction: CopyDirection, arguments: &[&str]) -> Result<(Options, Vec<String>), Failure> {
     let (mut options, mut settings) = (Options::default(), Vec::new());
     let tenant = |text: Option<&&str>| -> Result<Option<TenantId>, Failure> {
         let tenant = text.ok_or(Failure::Usage)?.parse();
@@ -57,11 +88,11 @@ fn parse(direction: Direction, arguments: &[&str]) -> Result<(Options, Vec<Strin
         match (*argument, direction) {
             ("--json", _) => options.is_json = true,
             ("--tenant", _) => options.tenant = tenant(rest.next())?,
-            ("--as", Direction::Restore) => options.new_name = tenant(rest.next())?,
-            ("--deletes", Direction::Restore) => {
+            ("--as", CopyDirection::Restore) => options.new_name = tenant(rest.next())?,
+            ("--deletes", CopyDirection::Restore) => {
                 options.deletes = Some((*rest.next().ok_or(Failure::Usage)?).to_owned());
             }
-            ("--flush", Direction::Backup) => {
+            ("--flush", CopyDirection::Backup) => {
                 options.flush.push((*rest.next().ok_or(Failure::Usage)?).to_owned());
             }
             (other, _) => settings.push(other.to_owned()),
@@ -74,14 +105,14 @@ fn parse(direction: Direction, arguments: &[&str]) -> Result<(Options, Vec<Strin
 }
 
 async fn copy_all(
-    direction: Direction,
+    direction: CopyDirection,
     tool: &Tool,
     other: &Tool,
     options: &Options,
-) -> Result<String, String> {
+) -> Result<Report, String> {
     let (from, to) = match direction {
-        Direction::Backup => (tool, other),
-        Direction::Restore => (other, tool),
+        CopyDirection::Backup => (tool, other),
+        CopyDirection::Restore => (other, tool),
     };
     // Before the listing, because all rows of a new tenant may be in memory.
     for address in &options.flush {
@@ -96,50 +127,131 @@ async fn copy_all(
     if options.deletes.is_some() && tenants.len() > 1 {
         return Err("the file of --deletes has the requests of one tenant: name it with --tenant".to_owned());
     }
-    let mut sum = CopyTotals::default();
-    for tenant in &tenants {
-        let target = options.new_name.as_ref().unwrap_or(tenant);
-        for part in [CopyPart::Documents, CopyPart::Rows] {
-            let route = CopyRoute {
-                from: (&from.store, &from.catalog, tenant),
-                to: (&to.store, target),
-                is_source_in_use: direction == Direction::Backup,
-                part,
+    let (totals, findings, failures) = Default::default();
+    let mut transfer = Transfer { direction, from, to, totals, findings, failures };
+    match direction {
+        CopyDirection::Backup => transfer.back_up(&tenants).await?,
+        CopyDirection::Restore => transfer.restore(&tenants, options).await?,
+    }
+    Ok(transfer.report(tenants.len(), options.is_json))
+}
+
+impl Transfer<'_> {
+    async fn back_up(&mut self, tenants: &[TenantId]) -> Result<(), String> {
+        let mut pins = Pins::new(self.from)?;
+        for tenant in tenants {
+            let work = async {
+                self.copy(tenant, tenant, CopyPart::Documents).await?;
+                self.copy(tenant, tenant, CopyPart::Rows).await
             };
-            let mut tell = |totals: CopyTotals| show_progress(tenant, totals);
-            let copied = copy_tenant(route, &tool.env, &mut tell).await;
-            let copied = copied.map_err(|error| format!("copy {tenant}: {error}; run the command again"))?;
-            sum.copied += copied.copied;
-            sum.copied_bytes += copied.copied_bytes;
-            sum.present += copied.present;
-            if let (CopyPart::Documents, Some(file)) = (part, &options.deletes) {
-                apply_deletes(to, target, file).await?;
+            match pins.hold(tenant, Some(PIN), Box::pin(work)).await {
+                Ok(Some(())) => {}
+                Ok(None) => return Err(INTERRUPTED.to_owned()),
+                Err(error) => self.fail(tenant, &error)?,
             }
         }
+        Ok(())
     }
-    let CopyTotals { copied, copied_bytes, present, .. } = sum;
-    if options.is_json {
-        let sums = json!({
-            "tenants": tenants.len(), "copied": copied, "bytes": copied_bytes, "present": present,
-        });
-        return Ok(format!("{sums:#}"));
+
+    /// The rows of a tenant return only after all its delete requests are in force.
+    async fn restore(&mut self, tenants: &[TenantId], options: &Options) -> Result<(), String> {
+        let listed = options.deletes.as_deref().map(read_deletes).transpose()?.unwrap_or_default();
+        let (mut ready, mut created) = (Vec::new(), 0);
+        for tenant in tenants {
+            let (target, known) = (options.new_name.as_ref().unwrap_or(tenant), self.findings.len());
+            let documents = async {
+                self.copy(tenant, target, CopyPart::Documents).await?;
+                create_deletes(self.to, tenant, target, listed.clone()).await
+            };
+            match documents.await {
+                Ok(_) if self.findings.len() > known => self.failures.push(format!(
+                    "{tenant}: no rows were restored, because its delete requests may be incomplete"
+                )),
+                Ok(count) => {
+                    created += count;
+                    ready.push((tenant, target));
+                }
+                Err(error) => self.fail(tenant, &error)?,
+            }
+        }
+        if created + self.totals.copied_deletes > 0 {
+            eprintln!("waiting {} s until running servers know the delete requests", DELETES_LEASE.as_secs());
+            self.to.env.sleep(DELETES_LEASE).await;
+        }
+        for (tenant, target) in ready {
+            if let Err(error) = self.copy(tenant, target, CopyPart::Rows).await {
+                self.fail(tenant, &error)?;
+            }
+        }
+        Ok(())
     }
-    Ok(format!(
-        "{} tenants: copied {copied} objects with {copied_bytes} bytes; {present} were there already",
-        tenants.len()
-    ))
+
+    async fn copy(&mut self, tenant: &TenantId, target: &TenantId, part: CopyPart) -> Result<(), CareError> {
+        let route = CopyRoute {
+            from: (&self.from.store, &self.from.catalog, tenant),
+            to: (&self.to.store, &self.to.catalog, target),
+            direction: self.direction,
+            part,
+        };
+        let report = Box::pin(copy_tenant(route, &mut |totals| show_progress(tenant, totals))).await?;
+        self.totals.copied += report.totals.copied;
+        self.totals.copied_bytes += report.totals.copied_bytes;
+        self.totals.copied_deletes += report.totals.copied_deletes;
+        self.totals.present += report.totals.present;
+        self.findings.extend(report.findings);
+        Ok(())
+    }
+
+    /// Records the failure of one tenant. Fails if the others would fail too.
+    fn fail(&mut self, tenant: &TenantId, error: &CareError) -> Result<(), String> {
+        let text = format!("{tenant}: {}", with_causes(error));
+        if is_outage(error) {
+            return Err(format!("copy {text}; run the command again"));
+        }
+        self.failures.push(text);
+        Ok(())
+    }
+
+    fn report(&self, tenants: usize, is_json: bool) -> Report {
+        let CopyTotals { copied, copied_bytes, present, .. } = self.totals;
+        let is_good = self.findings.is_empty() && self.failures.is_empty();
+        if is_json {
+            let findings: Vec<Value> = self.findings.iter().map(finding_as_json).collect();
+            let sums = json!({
+                "tenants": tenants, "copied": copied, "bytes": copied_bytes, "present": present,
+                "findings": findings, "failures": self.failures,
+            });
+            return Report { text: format!("{sums:#}"), is_good };
+        }
+        let mut text = as_lines(&self.findings);
+        text.extend(self.failures.iter().map(|failure| format!("failed   {failure}\n")));
+        text += &format!(
+            "{tenants} tenants: copied {copied} objects with {copied_bytes} bytes; {present} were there already"
+        );
+        if !self.findings.is_empty() {
+            text += match self.direction {
+                CopyDirection::Backup => {
+                    "\nThe backup lacks the damaged objects. Run `larchctl repair`, then back up again."
+                }
+                CopyDirection::Restore => {
+                    "\nThese objects of the backup are damaged. Run `larchctl repair --backup TARGET`."
+                }
+            };
+        }
+        Report { text, is_good }
+    }
 }
 
 /// Only on terminals, so that logs stay short.
 fn show_progress(tenant: &TenantId, totals: CopyTotals) {
     let mut out = std::io::stderr();
     if out.is_terminal() {
-        let CopyTotals { copied, copied_bytes, present, all } = totals;
-        let mib = copied_bytes >> 20;
-        let line = format!("\r{tenant}: {} of {all} objects, {mib} MiB copied", copied + present);
+        let CopyTotals { copied, copied_bytes, present, remaining, .. } = totals;
+        let (done, mib) = (copied + present, copied_bytes >> 20);
+        let line = format!("\r{tenant}: {done} of {} objects, {mib} MiB copied", done + remaining);
         // Progress is not important enough to fail.
         drop(out.write_all(line.as_bytes()).and_then(|()| out.flush()));
-        if copied + present == all {
+        if remaining == 0 {
             eprintln!();
         }
     }
@@ -156,28 +268,55 @@ struct ListedDelete {
     exact_range: Option<[String; 2]>,
 }
 
-/// Creates the requests that the tenant does not have yet.
-async fn apply_deletes(to: &Tool, tenant: &TenantId, file: &str) -> Result<(), String> {
+fn read_deletes(file: &str) -> Result<Vec<NewDelete>, String> {
     let text = std::fs::read_to_string(file).map_err(|error| format!("read {file}: {error}"))?;
     let listed: Vec<ListedDelete> =
         serde_json::from_str(&text).map_err(|error| format!("read {file}: {error}"))?;
-    let deletes = Deletes::new(to.store.clone(), to.env.clone());
-    let known = deletes.of(tenant, DELETES_LEASE).await.map_err(|error| error.to_string())?;
     let parse = |time: &str| time.parse::<Timestamp>().map_err(|error| format!("{file}: {time}: {error}"));
+    let mut requests = Vec::new();
     for ListedDelete { query, start_time, end_time, created_at, exact_range } in listed {
         let (start, last) = match exact_range {
             Some([start, last]) => (parse(&start)?, parse(&last)?),
             None => (Timestamp::from_secs(start_time), Timestamp::from_secs(end_time)),
         };
-        let end = last.plus(Span::from_nanos(1));
-        let mut in_force = known.iter().filter(|other| other.state != DeleteState::Cancelled);
-        if in_force.any(|other| other.query == query && (other.start, other.end) == (start, end)) {
-            continue;
-        }
         larch_logql::parse_log(&query).map_err(|error| format!("{file}: {query}: {error}"))?;
-        let new = NewDelete { query, start, end, created: Timestamp::from_secs(created_at) };
-        let created = deletes.create(tenant, to.env.new_tombstone_id(), new).await;
-        created.map_err(|error| error.to_string())?;
+        let (end, created) = (last.plus(Span::from_nanos(1)), Timestamp::from_secs(created_at));
+        requests.push(NewDelete { query, start, end, created });
     }
-    Ok(())
+    Ok(requests)
+}
+
+/// Gives `target` the wanted requests, and those that `tenant` got after the backup. Returns the number of new ones.
+async fn create_deletes(
+    to: &Tool,
+    tenant: &TenantId,
+    target: &TenantId,
+    mut wanted: Vec<NewDelete>,
+) -> Result<u64, CareError> {
+    let deletes = Deletes::new(to.store.clone(), to.env.clone());
+    let in_force = async |tenant: &TenantId| -> Result<Vec<NewDelete>, CareError> {
+        let mut found = Vec::new();
+        for request in deletes.of(tenant, Duration::ZERO).await?.iter() {
+            if request.state != DeleteState::Cancelled {
+                let (query, created) = (request.query.clone(), request.created);
+                found.push(NewDelete { query, start: request.start, end: request.end, created });
+            }
+        }
+        Ok(found)
+    };
+    if tenant != target {
+        wanted.extend(in_force(tenant).await?);
+    }
+    let (mut known, mut created) = (in_force(target).await?, 0);
+    for new in wanted {
+        if !known
+            .iter()
+            .any(|other| other.query == new.query && (other.start, other.end) == (new.start, new.end))
+        {
+            deletes.create(target, to.env.new_tombstone_id(), new.clone()).await?;
+            known.push(new);
+            created += 1;
+        }
+    }
+    Ok(created)
 }

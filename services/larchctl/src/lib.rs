@@ -6,7 +6,9 @@ mod backup;
 mod bucket;
 mod check;
 mod http;
+mod pins;
 mod query;
+mod repair;
 mod report;
 mod retention;
 mod ring;
@@ -16,7 +18,7 @@ mod zone;
 
 use std::process::ExitCode;
 
-use backup::Direction;
+use larch_store::CopyDirection;
 use store::Command;
 
 const USAGE: &str = "\
@@ -31,9 +33,12 @@ usage: larchctl query|explain ADDRESS QUERY [--from TIME] [--to TIME] [--limit N
        larchctl catalog show [--json] [--tenant ID] [-config.file=FILE ...]
        larchctl catalog rebuild [--dry-run] [--json] [--tenant ID] [-config.file=FILE ...]
        larchctl verify [--json] [--tenant ID] [-config.file=FILE ...]
+       larchctl repair [--backup TARGET]... [--accept-loss] [--json] [--tenant ID] [-config.file=FILE ...] [OBJECT]...
        larchctl retention plan [--json] [--tenant ID] [-config.file=FILE ...]
        larchctl backup [--json] [--tenant ID] [--flush ADDRESS]... [-config.file=FILE ...] TARGET
        larchctl restore [--json] [--tenant ID [--as ID]] [--deletes FILE] [-config.file=FILE ...] TARGET
+       larchctl pins list [--json] [--tenant ID] [-config.file=FILE ...]
+       larchctl pins remove [-config.file=FILE ...] PIN...
        larchctl bucket create [--keep-deleted-days N] [-config.file=FILE ...]
        larchctl bucket check [-config.file=FILE ...]
        larchctl zone KUBERNETES_NODE TEMPLATE FILE
@@ -42,7 +47,9 @@ ADDRESS is host:port or http://host:port/prefix of a server. Commands with an AD
 `check` pushes a line to the server and finds it again.
 `ring status` lists the ingesters and exits with 1 unless all are active. `ring forget` declares one lost. `verify` reads all stored data and exits with 1 if something is
 damaged. `catalog rebuild` restores segments that are missing from the catalog. TARGET is a directory, or the configuration
-file of another store. Commands without an ADDRESS read the same configuration file, flags and environment as a server.";
+file of another store. Commands without an ADDRESS read the same configuration file, flags and environment as a server.
+`repair` rebuilds damaged objects from the inputs of their merge, the bucket's versions or a backup, and gives up lines only with
+--accept-loss. A pin keeps the compactor from deleting objects while `backup`, `repair` or `catalog rebuild` runs.";
 
 /// The whole of `main`. A link to `larch` runs it too.
 pub fn main() -> ExitCode {
@@ -60,9 +67,12 @@ pub fn main() -> ExitCode {
         ["catalog", "show", rest @ ..] => store::run(Command::Show, rest),
         ["catalog", "rebuild", rest @ ..] => store::run(Command::Rebuild, rest),
         ["verify", rest @ ..] => store::run(Command::Verify, rest),
+        ["repair", rest @ ..] => store::run(Command::Repair, rest),
+        ["pins", "list", rest @ ..] => store::run(Command::ListPins, rest),
+        ["pins", "remove", rest @ ..] => store::run(Command::RemovePins, rest),
         ["retention", "plan", rest @ ..] => store::run(Command::Retention, rest),
-        ["backup", rest @ ..] => backup::run(Direction::Backup, rest),
-        ["restore", rest @ ..] => backup::run(Direction::Restore, rest),
+        ["backup", rest @ ..] => backup::run(CopyDirection::Backup, rest),
+        ["restore", rest @ ..] => backup::run(CopyDirection::Restore, rest),
         ["bucket", rest @ ..] => Err(bucket::exec(rest)),
         ["zone", node, template, file] => zone::run(node, template, file),
         ["--help" | "-h" | "help"] => Ok(USAGE.to_owned()),

@@ -1,4 +1,5 @@
-//! Commands that work on the object store: `catalog show`, `catalog rebuild`, `verify`, `retention plan`.
+//! Commands that work on the object store: `catalog show`, `catalog rebuild`, `verify`, `repair`, `pins` and
+//! `retention plan`.
 //!
 //! They read the same configuration as a server and can run while servers use the store.
 
@@ -6,20 +7,30 @@ use std::fmt::Write;
 
 use larch_launch::{Tool, with_store};
 use larch_store::{
-    CareError, CatalogError, CatalogSets, CheckTotals, Finding, Problem, RebuildTotals, check_tenant,
-    partitions_of, rebuild_tenant,
+    CareError, CatalogError, CatalogSets, CheckTotals, Finding, RebuildTotals, check_tenant, partitions_of,
+    rebuild_tenant,
 };
-use larch_types::TenantId;
+use larch_types::{Span, TenantId};
 use serde_json::{Value, json};
 
 use crate::Failure;
-use crate::report::{Report, with_causes};
+use crate::pins::{self, INTERRUPTED, Pins};
+use crate::repair::{self, RepairOptions};
+use crate::report::{Report, as_lines, finding_as_json, with_causes};
+
+/// Lifetime of the pin of a rebuild, which reads one tenant.
+const REBUILD_PIN: Span = Span::from_days(1);
+
+const REPAIR_ADVICE: &str = "\nRun `larchctl repair` for the damaged objects.";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Command {
     Show,
     Rebuild,
     Verify,
+    Repair,
+    ListPins,
+    RemovePins,
     Retention,
 }
 
@@ -30,12 +41,15 @@ struct Options {
     writes: bool,
     /// None means all tenants.
     tenant: Option<TenantId>,
+    repair: RepairOptions,
 }
 
 pub(crate) fn run(command: Command, arguments: &[&str]) -> Result<String, Failure> {
     let (options, settings) = parse(command, arguments)?;
     let result = with_store(&settings, |tool| async move {
-        if let Some(word) = tool.words.first() {
+        if let Some(word) = tool.words.first()
+            && !matches!(command, Command::Repair | Command::RemovePins)
+        {
             return Err(format!("unexpected argument: {word}"));
         }
         let tenants = match &options.tenant {
@@ -46,7 +60,10 @@ pub(crate) fn run(command: Command, arguments: &[&str]) -> Result<String, Failur
         match command {
             Command::Show => show(&tool, &tenants, options.is_json).await.map_err(failed),
             Command::Verify => verify(&tool, &tenants, options.is_json).await.map_err(failed),
-            Command::Rebuild => rebuild(&tool, &tenants, &options).await.map_err(failed),
+            Command::Rebuild => rebuild(&tool, &tenants, &options).await,
+            Command::Repair => repair::run(&tool, &tenants, &options.repair, options.is_json).await,
+            Command::ListPins => pins::list(&tool, &tenants, options.is_json).await.map_err(failed),
+            Command::RemovePins => pins::remove(&tool).await,
             Command::Retention => crate::retention::plan(&tool, &tenants, options.is_json).await,
         }
     });
@@ -57,13 +74,18 @@ pub(crate) fn run(command: Command, arguments: &[&str]) -> Result<String, Failur
 }
 
 fn parse(command: Command, arguments: &[&str]) -> Result<(Options, Vec<String>), Failure> {
-    let mut options = Options { is_json: false, writes: true, tenant: None };
+    let mut options =
+        Options { is_json: false, writes: true, tenant: None, repair: RepairOptions::default() };
     let mut settings = Vec::new();
     let mut rest = arguments.iter();
     while let Some(argument) = rest.next() {
         match *argument {
             "--json" => options.is_json = true,
             "--dry-run" if command == Command::Rebuild => options.writes = false,
+            "--accept-loss" if command == Command::Repair => options.repair.accepts_loss = true,
+            "--backup" if command == Command::Repair => {
+                options.repair.backups.push((*rest.next().ok_or(Failure::Usage)?).to_owned());
+            }
             "--tenant" => {
                 let tenant = rest.next().ok_or(Failure::Usage)?;
                 let tenant = tenant.parse().map_err(|error| Failure::Command(format!("{error}")))?;
@@ -186,23 +208,27 @@ async fn verify(tool: &Tool, tenants: &[TenantId], is_json: bool) -> Result<Repo
             sum.facts,
             findings.len() - damaged
         );
+        if damaged > 0 {
+            text += REPAIR_ADVICE;
+        }
         text
     };
     Ok(Report { text, is_good: damaged == 0 })
 }
 
-async fn rebuild(tool: &Tool, tenants: &[TenantId], options: &Options) -> Result<Report, CareError> {
-    let (mut findings, mut sum) = (Vec::new(), RebuildTotals::default());
+async fn rebuild(tool: &Tool, tenants: &[TenantId], options: &Options) -> Result<Report, String> {
+    let (mut findings, mut sum, mut pins) = (Vec::new(), RebuildTotals::default(), Pins::new(tool)?);
     for tenant in tenants {
         let mut report = |finding: Finding| findings.push(finding);
-        let rebuilt =
-            rebuild_tenant(&tool.store, &tool.catalog, &tool.env, tenant, options.writes, &mut report)
-                .await?;
+        let work = rebuild_tenant(&tool.store, &tool.catalog, &tool.env, tenant, options.writes, &mut report);
+        let rebuilt = pins.hold(tenant, options.writes.then_some(REBUILD_PIN), Box::pin(work)).await;
+        let rebuilt = rebuilt.map_err(|error| with_causes(&error))?.ok_or(INTERRUPTED)?;
         sum.added += rebuilt.added;
         sum.replaced += rebuilt.replaced;
         sum.rows += rebuilt.rows;
         sum.set_aside += rebuilt.set_aside;
     }
+    let is_good = !findings.iter().any(|finding| finding.problem.is_damage());
     let text = if options.is_json {
         let findings: Vec<Value> = findings.iter().map(finding_as_json).collect();
         let RebuildTotals { added, replaced, rows, set_aside } = sum;
@@ -220,32 +246,10 @@ async fn rebuild(tool: &Tool, tenants: &[TenantId], options: &Options) -> Result
         if sum.set_aside > 0 {
             text += &format!("; {} damaged catalog objects {would} set aside", sum.set_aside);
         }
+        if !is_good && options.writes {
+            text += REPAIR_ADVICE;
+        }
         text
     };
-    Ok(Report { text, is_good: !findings.iter().any(|finding| finding.problem.is_damage()) })
-}
-
-fn as_lines(findings: &[Finding]) -> String {
-    let mut text = String::new();
-    for Finding { object, problem } in findings {
-        let (name, details) = describe(problem);
-        // Writing to a string does not fail.
-        writeln!(text, "{name:8} {object}{}{details}", if details.is_empty() { "" } else { ": " })
-            .unwrap_or_default();
-    }
-    text
-}
-
-fn finding_as_json(finding: &Finding) -> Value {
-    let (name, details) = describe(&finding.problem);
-    json!({ "object": finding.object, "problem": name, "what": details })
-}
-
-fn describe(problem: &Problem) -> (&'static str, &str) {
-    match problem {
-        Problem::Missing => ("missing", ""),
-        Problem::Corrupt(text) => ("corrupt", text),
-        Problem::SetAside(text) => ("mended", text),
-        Problem::Orphan => ("orphan", ""),
-    }
+    Ok(Report { text, is_good })
 }

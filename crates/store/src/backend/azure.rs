@@ -11,6 +11,7 @@ use super::{OpenError, Place};
 use crate::backing::{Backing, Kind};
 use crate::settings::{AzureBucketSettings, AzureEnvironment, AzureSettings};
 use crate::store::Patience;
+use crate::versions::{Protocol, VersionLister};
 
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct AzurePlace {
@@ -132,18 +133,22 @@ impl AzurePlace {
         if connection.account.is_empty() {
             return Err(OpenError::setting(format!("{}account_name", self.at), "is missing"));
         }
-        let url = endpoint_url(&format!("{}endpoint_suffix", self.at), &connection.endpoint, false)?;
+        let mut url = endpoint_url(&format!("{}endpoint_suffix", self.at), &connection.endpoint, false)?;
         let connections = HttpPlace::new(&self.at).connections(true, outside)?;
         let builder = MicrosoftAzureBuilder::new()
             .with_account(&connection.account)
             .with_container_name(&self.container)
             .with_endpoint(url.as_str().trim_end_matches('/').to_owned())
             .with_client_options(ClientOptions::new().with_allow_http(url.scheme() == "http"))
-            .with_http_connector(connections)
+            .with_http_connector(connections.clone())
             .with_retry(no_retries());
         let builder = self.with_credentials(builder, &connection, outside);
         let client = Arc::new(builder.build().map_err(client_error(&self.at))?);
-        Ok(Backing::build(Kind::Azure, &self.container, client.clone(), Some(client)))
+        url.set_path(&format!("{}/{}", url.path().trim_end_matches('/'), self.container));
+        let protocol =
+            Protocol::Azure { credentials: client.credentials().clone(), account: connection.account };
+        let versions = VersionLister::new(&connections, url, protocol).map_err(client_error(&self.at))?;
+        Ok(Backing::build(Kind::Azure, &self.container, client.clone(), Some(client), Some(versions)))
     }
 
     fn connection(&self) -> Result<Connection, OpenError> {

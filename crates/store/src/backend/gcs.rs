@@ -11,6 +11,9 @@ use super::{OpenError, Place};
 use crate::backing::{Backing, Kind};
 use crate::settings::{GcsBucketSettings, GcsSettings};
 use crate::store::Patience;
+use crate::versions::{Protocol, VersionLister};
+
+const DEFAULT_ENDPOINT: &str = "https://storage.googleapis.com";
 
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct GcsPlace {
@@ -72,10 +75,11 @@ impl GcsPlace {
         let connections = HttpPlace::new(&self.at).connections(true, outside)?;
         let mut builder = GoogleCloudStorageBuilder::new()
             .with_bucket_name(&self.bucket)
-            .with_http_connector(connections)
+            .with_http_connector(connections.clone())
             .with_retry(no_retries());
+        let endpoint = if self.endpoint.is_empty() { DEFAULT_ENDPOINT } else { &self.endpoint };
+        let mut url = endpoint_url(&format!("{}endpoint", self.at), endpoint, false)?;
         if !self.endpoint.is_empty() {
-            let url = endpoint_url(&format!("{}endpoint", self.at), &self.endpoint, false)?;
             builder = builder
                 .with_base_url(url.as_str().trim_end_matches('/'))
                 .with_client_options(ClientOptions::new().with_allow_http(url.scheme() == "http"));
@@ -86,6 +90,9 @@ impl GcsPlace {
             builder = builder.with_application_credentials(file);
         }
         let client = Arc::new(builder.build().map_err(client_error(&self.at))?);
-        Ok(Backing::build(Kind::Gcs, &self.bucket, client.clone(), Some(client)))
+        url.set_path(&format!("/storage/v1/b/{}/o", self.bucket));
+        let protocol = Protocol::Gcs { credentials: client.credentials().clone() };
+        let versions = VersionLister::new(&connections, url, protocol).map_err(client_error(&self.at))?;
+        Ok(Backing::build(Kind::Gcs, &self.bucket, client.clone(), Some(client), Some(versions)))
     }
 }

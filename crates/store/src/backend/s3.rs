@@ -20,6 +20,7 @@ use crate::http::Connections;
 use crate::key::percent_decoded;
 use crate::settings::{BucketLookup, S3BucketSettings, S3Settings, SseSettings};
 use crate::store::Patience;
+use crate::versions::{Protocol, VersionLister};
 
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct S3Place {
@@ -161,7 +162,7 @@ impl S3Place {
 
     pub(super) fn open(&self, outside: &Environment<'_>) -> Result<Backing, OpenError> {
         let place = self.with_url_parts()?;
-        let base = place.client(outside)?;
+        let (base, connections) = place.client(outside)?;
         let failed = client_error(&self.at);
         let reader = base.clone().build().map_err(&failed)?;
         // All clients share credentials that expire.
@@ -169,12 +170,17 @@ impl S3Place {
         let storage_class = place.storage_class.clone();
         let make = move |sse: &Sse| writer(&base, sse, &storage_class);
         let default = make(&place.sse).map_err(&failed)?;
-        Ok(Backing::by_sse(&place.bucket, Arc::new(reader), default, Box::new(make)))
+        let region = place.region(outside);
+        let url = place.bucket_endpoint(&region)?;
+        let protocol = Protocol::S3 { credentials: reader.credentials().clone(), region };
+        let versions = VersionLister::new(&connections, url, protocol).map_err(&failed)?;
+        Ok(Backing::by_sse(&place.bucket, Arc::new(reader), default, Box::new(make), versions))
     }
 
     pub(super) fn access(&self, prefix: &str, outside: &Environment<'_>) -> Result<S3Access, OpenError> {
         let place = self.with_url_parts()?;
-        let client = place.client(outside)?.build().map_err(client_error(&self.at))?;
+        let (builder, _) = place.client(outside)?;
+        let client = builder.build().map_err(client_error(&self.at))?;
         let region = place.region(outside);
         let endpoint = place.service_endpoint(&region)?;
         Ok(S3Access {
@@ -189,7 +195,7 @@ impl S3Place {
         })
     }
 
-    fn client(&self, outside: &Environment<'_>) -> Result<AmazonS3Builder, OpenError> {
+    fn client(&self, outside: &Environment<'_>) -> Result<(AmazonS3Builder, Connections), OpenError> {
         if self.bucket.is_empty() {
             return Err(OpenError::setting(format!("{}{}", self.at, self.bucket_key), "is missing"));
         }
@@ -198,7 +204,7 @@ impl S3Place {
         // Temporary credentials require TLS, except those from the machine itself.
         let speaks_tls = endpoint.scheme() == "https" || self.access_key_id.is_empty();
         let connections = self.http.connections(speaks_tls, outside)?;
-        self.builder(&region, &endpoint, &connections, outside)
+        Ok((self.builder(&region, &endpoint, &connections, outside)?, connections))
     }
 
     /// The older form's URL: `s3://key:secret@region/bucket`, `s3://key:secret@host:port/bucket`, or the latter with

@@ -1,42 +1,15 @@
-//! Verifies all objects of a tenant against their checksums and the catalog.
+//! Verifies the objects of a tenant against their checksums and the catalog.
 
-use bytes::Bytes;
+use std::time::Duration;
+
 use larch_proto::{Partition, SegmentEntry};
 use larch_types::{FactId, TenantId};
 
-use super::survey::{CareError, Survey, partitions_of, survey};
-use crate::catalog::{Catalog, CatalogError, CatalogSets, DecodeError, NamedAdds, SegmentPlace};
-use crate::error::Failure;
-use crate::key::{FactKind, FactName, Key};
+use super::content::{Content, Depth, Finding, Problem, check_bytes, problem_of};
+use super::survey::{CareError, Survey, list, partitions_of, survey};
+use crate::catalog::{Catalog, CatalogError, CatalogSets, DecodeError, Fact, NamedAdds, SegmentPlace};
+use crate::key::{DocumentKind, FactKind, FactName, Folder, Key, parse_document_name};
 use crate::store::Store;
-
-/// A problem with one object.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Finding {
-    /// Key of the object.
-    pub object: String,
-    pub problem: Problem,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Problem {
-    /// The catalog names it, but it does not exist.
-    Missing,
-    /// The content is damaged.
-    Corrupt(String),
-    /// It was a damaged fact. It was renamed and no longer hides its partition.
-    SetAside(String),
-    /// It exists, but the catalog does not name it. An unfinished upload leaves such objects, and the sweeper deletes
-    /// them after two days.
-    Orphan,
-}
-
-impl Problem {
-    /// Whether queries may miss rows because of it.
-    pub const fn is_damage(&self) -> bool {
-        matches!(self, Self::Missing | Self::Corrupt(_))
-    }
-}
 
 /// Totals of a check.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -48,7 +21,36 @@ pub struct CheckTotals {
     pub bytes: u64,
 }
 
-/// Checks all partitions of a tenant and reports findings immediately. Fails if the store does not respond.
+/// The facts of a partition, read from the store instead of a cache.
+#[derive(Debug, Default)]
+pub struct Facts {
+    /// Sorted by name: adds, swaps, snapshots, each from old to new.
+    pub readable: Vec<Fact>,
+    /// Content of all readable facts.
+    pub sets: CatalogSets,
+    /// Adds that somebody deleted.
+    pub missing: Vec<FactId>,
+    /// Damaged facts.
+    pub bad: Vec<(FactName, DecodeError)>,
+}
+
+impl Facts {
+    /// Missing and damaged facts, sorted like [`Facts::readable`].
+    pub fn problems(&self) -> Vec<(FactName, Problem)> {
+        let missing =
+            self.missing.iter().map(|id| (FactName { kind: FactKind::Add, id: *id }, Problem::Missing));
+        let bad = self.bad.iter().map(|(name, wrong)| (*name, Problem::Corrupt(wrong.to_string())));
+        missing.chain(bad).collect()
+    }
+
+    pub fn findings(&self, tenant: &TenantId, partition: Partition) -> Vec<Finding> {
+        let finding =
+            |(name, problem)| Finding { object: Key::fact(tenant, partition, name).to_string(), problem };
+        self.problems().into_iter().map(finding).collect()
+    }
+}
+
+/// Checks all objects of a tenant and reports findings immediately. Fails if the store does not respond.
 pub async fn check_tenant(
     store: &Store,
     catalog: &Catalog,
@@ -56,21 +58,24 @@ pub async fn check_tenant(
     tell: &mut (dyn FnMut(Finding) + Send),
 ) -> Result<CheckTotals, CareError> {
     let mut checked = CheckTotals::default();
+    for (key, problem) in check_documents(store, tenant).await? {
+        tell(Finding { object: key.to_string(), problem });
+    }
     for partition in partitions_of(store, tenant).await? {
         let found = survey(store, tenant, partition).await?;
-        let Facts { sets, missing, bad } =
-            read_facts(catalog, tenant, partition, &found, &mut checked).await?;
-        for id in missing {
-            tell(Finding { object: add_key(tenant, partition, id), problem: Problem::Missing });
+        let facts = read_facts(catalog, tenant, partition, &found).await?;
+        checked.facts += facts.readable.len() as u64;
+        facts.findings(tenant, partition).into_iter().for_each(&mut *tell);
+        for entry in facts.sets.live() {
+            if let Some(finding) = check_segment(store, catalog, tenant, entry, Depth::Rows).await? {
+                tell(finding);
+                continue;
+            }
+            checked.segments += 1;
+            checked.rows += entry.rows;
+            checked.bytes += entry.object_bytes;
         }
-        for (name, wrong) in bad {
-            let object = Key::fact(tenant, partition, name).as_str().to_owned();
-            tell(Finding { object, problem: Problem::Corrupt(wrong.to_string()) });
-        }
-        for entry in sets.live() {
-            is_whole(store, tenant, entry, &mut checked, tell).await?;
-        }
-        let is_named = |id| sets.live_entry(id).is_some() || sets.is_removed(id);
+        let is_named = |id| facts.sets.live_entry(id).is_some() || facts.sets.is_removed(id);
         for id in found.segments.into_keys().filter(|id| !is_named(*id)) {
             let object = Key::segment(tenant, partition, id).as_str().to_owned();
             tell(Finding { object, problem: Problem::Orphan });
@@ -79,95 +84,79 @@ pub async fn check_tenant(
     Ok(checked)
 }
 
-/// The facts of a partition.
-pub(super) struct Facts {
-    /// Content of all readable facts.
-    pub(super) sets: CatalogSets,
-    /// Adds that somebody deleted.
-    pub(super) missing: Vec<FactId>,
-    /// Damaged facts.
-    pub(super) bad: Vec<(FactName, DecodeError)>,
-}
-
-pub(super) fn add_key(tenant: &TenantId, partition: Partition, id: FactId) -> String {
-    Key::fact(tenant, partition, FactName { kind: FactKind::Add, id }).to_string()
-}
-
-pub(super) async fn read_facts(
+/// Reads the listed facts of a partition.
+pub async fn read_facts(
     catalog: &Catalog,
     tenant: &TenantId,
     partition: Partition,
     found: &Survey,
-    checked: &mut CheckTotals,
 ) -> Result<Facts, CareError> {
-    let (mut sets, mut adds, mut bad) = (CatalogSets::default(), NamedAdds::default(), Vec::new());
+    let (mut facts, mut adds) = (Facts::default(), NamedAdds::default());
     for name in found.facts.keys() {
         match catalog.fact(tenant, partition, *name).await {
             Ok(fact) => {
-                checked.facts += 1;
-                sets.apply(&fact);
+                facts.sets.apply(&fact);
                 adds.apply(&fact);
+                facts.readable.push(fact);
             }
-            Err(CatalogError::Corrupt { source, .. }) => bad.push((*name, source)),
+            Err(CatalogError::Corrupt { source, .. }) => facts.bad.push((*name, source)),
             // Folded and deleted after the listing.
             Err(CatalogError::Store(error)) if error.is_missing() => {}
             Err(error) => return Err(error.into()),
         }
     }
-    let mut missing = Vec::new();
-    for id in adds.unfound(&sets) {
+    for id in adds.unfound(&facts.sets) {
         // A damaged add exists, and a listing may lag.
         let name = FactName { kind: FactKind::Add, id };
-        let is_bad = bad.iter().any(|(bad, _)| *bad == name);
+        let is_bad = facts.bad.iter().any(|(bad, _)| *bad == name);
         if !is_bad && catalog.find_add(tenant, partition, id).await?.is_none() {
-            missing.push(id);
+            facts.missing.push(id);
         }
     }
-    Ok(Facts { sets, missing, bad })
+    Ok(facts)
 }
 
-/// Checks a live segment and reports problems.
-pub(super) async fn is_whole(
+/// Checks a segment. Returns `None` if it is intact, or if the catalog no longer needs its object.
+pub async fn check_segment(
     store: &Store,
+    catalog: &Catalog,
     tenant: &TenantId,
     entry: &SegmentEntry,
-    checked: &mut CheckTotals,
-    tell: &mut (dyn FnMut(Finding) + Send),
-) -> Result<bool, CareError> {
+    depth: Depth,
+) -> Result<Option<Finding>, CareError> {
     let place = SegmentPlace::of(tenant, entry);
-    let object = match entry.embedded {
-        None => place.key.as_str().to_owned(),
-        Some(_) => format!("{} in {}", entry.id, place.key.as_str()),
-    };
-    let range = place.offset..place.offset.saturating_add(place.bytes);
-    let problem = match store.get_range(&place.key, range).await {
-        Ok(bytes) => match verified(&bytes, entry) {
-            Ok(()) => {
-                checked.segments += 1;
-                checked.rows += entry.rows;
-                checked.bytes += entry.object_bytes;
-                return Ok(true);
-            }
-            Err(text) => Problem::Corrupt(text),
-        },
-        Err(error) if error.is_missing() => Problem::Missing,
-        Err(error) if error.failure() == Failure::Short => Problem::Corrupt(error.to_string()),
+    let problem =
+        match store.get_range(&place.key, place.offset..place.offset.saturating_add(place.bytes)).await {
+            Ok(bytes) => match check_bytes(&bytes, entry, depth) {
+                Ok(()) => return Ok(None),
+                Err(text) => Problem::Corrupt(text),
+            },
+            Err(error) => problem_of(error)?,
+        };
+    // A check can take days. Meanwhile a merge or repair may have replaced the segment.
+    let is_replaced = match catalog.view(tenant, entry.partition, Duration::ZERO).await {
+        Ok(view) => {
+            let has_moved = |live: &SegmentEntry| live.embedded != entry.embedded;
+            view.is_removed(entry.id) || view.sets().live_entry(entry.id).is_some_and(has_moved)
+        }
+        Err(CatalogError::Corrupt { .. }) => false,
         Err(error) => return Err(error.into()),
     };
-    tell(Finding { object, problem });
-    Ok(false)
+    Ok((!is_replaced).then(|| Finding { object: place.key.to_string(), problem }))
 }
 
-/// Checks that the bytes are the complete segment of the entry.
-fn verified(bytes: &Bytes, entry: &SegmentEntry) -> Result<(), String> {
-    let segment = larch_segment::verify(bytes).map_err(|error| error.to_string())?;
-    let (found, totals) = (segment.provenance().id, segment.totals());
-    if found != entry.id {
-        return Err(format!("it is segment {found}, but the catalog names {}", entry.id));
+/// Finds damaged documents that make the queries of a tenant fail.
+pub async fn check_documents(store: &Store, tenant: &TenantId) -> Result<Vec<(Key, Problem)>, CareError> {
+    let mut damaged = Vec::new();
+    for object in list(store, &Folder::documents(tenant, DocumentKind::Deletes)).await? {
+        let Some(parts) = parse_document_name(&object.name) else { continue };
+        let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
+        let key = Key::document(tenant, DocumentKind::Deletes, &parts).map_err(CareError::Name)?;
+        if let content @ Content::Json = Content::of_document(&key)
+            && let Err(problem) = content.read(store, &key).await?
+        {
+            damaged.push((key, problem));
+        }
     }
-    let times = (totals.first_time, totals.last_time);
-    if totals.rows != entry.rows || times != (entry.first, entry.last) {
-        return Err("its rows differ from the catalog entry".to_owned());
-    }
-    Ok(())
+    Ok(damaged)
 }

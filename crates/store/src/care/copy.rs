@@ -1,33 +1,23 @@
 //! Copies a tenant to another store, for backups, and back.
 //!
-//! Objects that the other store has are skipped, so a copy can be interrupted and repeated. Each object is copied after
-//! those that it names: an incomplete copy lacks rows, but is consistent.
+//! Objects that the other store has are skipped, so a copy can be interrupted and repeated. Every object is verified on
+//! its way. A damaged one is reported and left out, and the copy continues.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeSet, HashMap};
-use std::io;
+use std::collections::HashMap;
 
-use bytes::Bytes;
-use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use larch_proto::SegmentEntry;
-use larch_runtime::Env;
-use larch_types::{Span, TenantId};
 
-use super::check::{CheckTotals, read_facts};
-use super::pins::{pin, unpin};
-use super::survey::{CLOCK_PROBE, CareError, list, survey_tenant};
-use crate::catalog::Catalog;
+use super::content::{Content, Finding, Problem};
+use super::copy_plan::{CopyDirection, CopyPart, CopyPlan, CopyRoute, Object, plan_copy};
+use super::survey::{CareError, list};
 use crate::error::StoreError;
-use crate::key::{DocumentKind, FactKind, Folder, Key, parse_document_name};
-use crate::store::{ListedObject, Source, Store};
+use crate::key::Folder;
+use crate::store::ListedObject;
 
-/// Keeps the sweeper away from the objects of a running backup. The pin is removed at the end.
-const PIN: Span = Span::from_days(7);
+/// Each object is in memory while it is verified. Merged segments have up to 64 MiB.
+const PARALLEL_COPIES: usize = 4;
 
-const PARALLEL_COPIES: usize = 8;
-
-/// Objects may be folded or swept right before the pin is written. Then the copy starts again.
+/// Objects may be folded or swept right before a backup pins them. Then the copy starts again.
 const MAX_PASSES: u32 = 3;
 
 /// The objects of one copy.
@@ -35,192 +25,113 @@ const MAX_PASSES: u32 = 3;
 pub struct CopyTotals {
     pub copied: u64,
     pub copied_bytes: u64,
+    /// Copied objects that tell readers of a delete request.
+    pub copied_deletes: u64,
     /// Objects that the other store had already.
     pub present: u64,
-    /// Objects to copy, including those that are not copied yet.
-    pub all: u64,
+    /// Objects that are not examined yet.
+    pub remaining: u64,
 }
 
-/// The objects to copy. Copy documents first, so that rows never appear without their delete requests.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CopyPart {
-    /// Rules, delete requests and usage.
-    Documents,
-    /// Live segments and the catalog.
-    Rows,
+/// The result of a copy.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct CopyReport {
+    pub totals: CopyTotals,
+    /// Damaged objects of the source, which were not copied. Sorted by name.
+    pub findings: Vec<Finding>,
 }
 
-/// Source and target of a copy.
-#[derive(Clone, Copy)]
-pub struct CopyRoute<'a> {
-    pub from: (&'a Store, &'a Catalog, &'a TenantId),
-    pub to: (&'a Store, &'a TenantId),
-    /// Whether servers use the source. Then its objects are protected from deletion, and its rules replace those of
-    /// the target. Otherwise the documents of the target are newer, and stay.
-    pub is_source_in_use: bool,
-    pub part: CopyPart,
+enum Outcome {
+    Present,
+    Copied { bytes: u64, is_delete: bool },
+    Damaged(Finding),
 }
 
-struct Object {
-    from: Key,
-    to: Key,
-    size: u64,
-}
-
-/// Objects that can be copied in any order.
-type Batch = Vec<Object>;
-
-/// Copies one part of a tenant. `tell` is called after each object.
+/// Copies one part of a tenant. `tell` is called after each object. The caller pins the source of a backup.
 pub async fn copy_tenant(
     route: CopyRoute<'_>,
-    env: &Env,
     tell: &mut (dyn FnMut(CopyTotals) + Send),
-) -> Result<CopyTotals, CareError> {
-    let (from, _, tenant) = route.from;
-    let mut pinned = None;
-    if route.is_source_in_use && route.part == CopyPart::Rows {
-        pinned = Some(pin(from, tenant, env.clock.now().plus(PIN), env.new_fact_id()).await?);
-    }
-    let mut copied = Err(CareError::TooMany { folder: String::new() });
-    for _ in 0..MAX_PASSES {
-        copied = copy_once(route, tell).await;
-        let is_missing = matches!(&copied, Err(CareError::Store(error)) if error.is_missing());
-        if !is_missing {
+) -> Result<CopyReport, CareError> {
+    let mut report = copy_once(route, tell).await?;
+    for _ in 1..MAX_PASSES {
+        let has_missing = report.findings.iter().any(|finding| finding.problem == Problem::Missing);
+        if !has_missing || route.direction == CopyDirection::Restore {
+            break;
+        }
+        let CopyReport { totals, findings } = copy_once(route, tell).await?;
+        report.totals.copied += totals.copied;
+        report.totals.copied_bytes += totals.copied_bytes;
+        if std::mem::replace(&mut report.findings, findings) == report.findings {
             break;
         }
     }
-    if let Some(name) = pinned {
-        unpin(from, tenant, &name).await?;
-    }
-    copied
+    Ok(report)
 }
 
 async fn copy_once(
     route: CopyRoute<'_>,
     tell: &mut (dyn FnMut(CopyTotals) + Send),
-) -> Result<CopyTotals, CareError> {
-    let ((from, _, _), (to, target)) = (route.from, route.to);
-    let batches = match route.part {
-        CopyPart::Documents => documents(route).await?,
-        CopyPart::Rows => rows(route).await?,
-    };
-    let mut present: HashMap<String, u64> = HashMap::new();
+) -> Result<CopyReport, CareError> {
+    let (to, _, target) = route.to;
+    let CopyPlan { batches, obsolete, mut findings } = plan_copy(route).await?;
+    let mut sizes: HashMap<String, u64> = HashMap::new();
     for ListedObject { name, info } in list(to, &Folder::tenant(target)).await? {
-        present.insert(name, info.size);
+        sizes.insert(name, info.size);
     }
-    let mut totals = CopyTotals { all: batches.iter().flatten().count() as u64, ..CopyTotals::default() };
-    for objects in batches {
-        let mut missing = Vec::new();
-        for object in objects {
-            let is_current = |size: &u64| match route.part {
-                CopyPart::Rows => *size == object.size,
-                // An edited rule can have the same size.
-                CopyPart::Documents => !route.is_source_in_use || object.to.name().starts_with("deletes/"),
-            };
-            if present.get(object.to.name()).is_some_and(is_current) {
-                totals.present += 1;
-            } else {
-                missing.push(object);
-            }
-        }
-        let calls: Vec<_> = missing.iter().map(|object| copy_object(from, to, object)).collect();
+    let mut totals =
+        CopyTotals { remaining: batches.iter().flatten().count() as u64, ..CopyTotals::default() };
+    for objects in &batches {
+        let copy = |object| copy_object(route, object, &sizes);
+        let calls: Vec<_> = objects.iter().map(copy).collect();
         let mut running = stream::iter(calls).buffer_unordered(PARALLEL_COPIES);
-        while let Some(bytes) = running.try_next().await? {
-            totals.copied += 1;
-            totals.copied_bytes += bytes;
+        while let Some(outcome) = running.try_next().await? {
+            match outcome {
+                Outcome::Present => totals.present += 1,
+                Outcome::Copied { bytes, is_delete } => {
+                    totals.copied += 1;
+                    totals.copied_bytes += bytes;
+                    totals.copied_deletes += u64::from(is_delete);
+                }
+                Outcome::Damaged(finding) => findings.push(finding),
+            }
+            totals.remaining -= 1;
             tell(totals);
         }
     }
-    Ok(totals)
+    for key in obsolete {
+        to.delete(&key).await?;
+    }
+    findings.sort_by(|one, other| one.object.cmp(&other.object));
+    Ok(CopyReport { totals, findings })
 }
 
-/// Live segments, then swaps and snapshots from new to old, then adds. Removed segments are not copied, so their removal
-/// must arrive before the fact that added them.
-async fn rows(route: CopyRoute<'_>) -> Result<Vec<Batch>, CareError> {
-    let ((from, catalog, tenant), (_, target)) = (route.from, route.to);
-    let (mut data, mut removals, mut adds) = (Vec::new(), Vec::new(), Vec::new());
-    for (partition, day) in survey_tenant(from, tenant).await?.partitions {
-        // The copy gets exactly these facts, so they decide which segments it needs.
-        let found = read_facts(catalog, tenant, partition, &day, &mut CheckTotals::default()).await?;
-        if let Some((name, problem)) = found.bad.first() {
-            let key = Key::fact(tenant, partition, *name).to_string();
-            return Err(CareError::Document { key, problem: problem.to_string() });
+/// `sizes` has the objects of the target.
+async fn copy_object(
+    route: CopyRoute<'_>,
+    object: &Object,
+    sizes: &HashMap<String, u64>,
+) -> Result<Outcome, StoreError> {
+    let ((from, ..), (to, ..)) = (route.from, route.to);
+    let is_present = match (sizes.get(object.to.name()), route.direction, route.part) {
+        (None, ..) => false,
+        (Some(_), CopyDirection::Restore, _) => object.content.read(to, &object.to).await?.is_ok(),
+        (Some(size), CopyDirection::Backup, CopyPart::Rows) => *size == object.size,
+        // An edited rule can have the same size.
+        (Some(_), CopyDirection::Backup, CopyPart::Documents) => object.to.name().starts_with("deletes/"),
+    };
+    if is_present {
+        return Ok(Outcome::Present);
+    }
+    let problem = match object.content.read(from, &object.from).await {
+        Ok(Ok(bytes)) => {
+            let size = bytes.len() as u64;
+            to.put(&object.to, bytes).await?;
+            return Ok(Outcome::Copied { bytes: size, is_delete: matches!(object.content, Content::Json) });
         }
-        let is_separate = |entry: &&SegmentEntry| entry.embedded.is_none();
-        for entry in found.sets.live().filter(is_separate) {
-            let key = |tenant| Key::segment(tenant, partition, entry.id);
-            data.push(Object { from: key(tenant), to: key(target), size: entry.object_bytes });
-        }
-        let embedding: BTreeSet<u128> =
-            found.sets.live().filter_map(|entry| Some(entry.embedded?.add_id)).collect();
-        for (name, info) in day.facts {
-            let key = |tenant| Key::fact(tenant, partition, name);
-            let object = Object { from: key(tenant), to: key(target), size: info.size };
-            match name.kind {
-                FactKind::Add if embedding.contains(&name.id.as_u128()) => data.push(object),
-                FactKind::Add => adds.push(object),
-                FactKind::Swap | FactKind::Snap => removals.push((name.id, object)),
-            }
-        }
-    }
-    removals.sort_by_key(|(id, _)| Reverse(*id));
-    let mut batches = vec![data];
-    batches.extend(removals.into_iter().map(|(_, object)| vec![object]));
-    batches.push(adds);
-    Ok(batches)
-}
-
-/// A delete request comes after its marks, because without them a cancelled one would remove rows. The log that names
-/// the requests comes last.
-async fn documents(route: CopyRoute<'_>) -> Result<Vec<Batch>, CareError> {
-    let ((from, _, tenant), (_, target)) = (route.from, route.to);
-    let (mut others, mut requests, mut log) = (Vec::new(), Vec::new(), Vec::new());
-    for kind in [DocumentKind::Rules, DocumentKind::Deletes, DocumentKind::Usage] {
-        for ListedObject { name, info } in list(from, &Folder::documents(tenant, kind)).await? {
-            let Some(parts) = parse_document_name(&name) else { continue };
-            let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
-            let batch = match (kind, parts.as_slice()) {
-                (DocumentKind::Usage, _) if name.starts_with(CLOCK_PROBE) => continue,
-                (DocumentKind::Deletes, ["log", _]) => &mut log,
-                (DocumentKind::Deletes, [_, "request"]) => &mut requests,
-                _ => &mut others,
-            };
-            let key = |tenant| Key::document(tenant, kind, &parts).map_err(CareError::Name);
-            batch.push(Object { from: key(tenant)?, to: key(target)?, size: info.size });
-        }
-    }
-    Ok(vec![others, requests, log])
-}
-
-async fn copy_object(from: &Store, to: &Store, object: &Object) -> Result<u64, StoreError> {
-    let source = StoredSource { store: from, key: &object.from, size: object.size };
-    if let Err(error) = to.put_source(&object.to, &source).await {
-        // Tells a deleted object from a failed upload.
-        from.head(&object.from).await?;
-        return Err(error);
-    }
-    Ok(object.size)
-}
-
-/// Reads an object in parts, so that large ones are never in memory as a whole.
-struct StoredSource<'a> {
-    store: &'a Store,
-    key: &'a Key,
-    size: u64,
-}
-
-impl Source for StoredSource<'_> {
-    fn size(&self) -> u64 {
-        self.size
-    }
-
-    fn read(&self, offset: u64, length: usize) -> BoxFuture<'_, io::Result<Bytes>> {
-        Box::pin(async move {
-            if length == 0 {
-                return Ok(Bytes::new());
-            }
-            let read = self.store.get_range(self.key, offset..offset + length as u64).await;
-            read.map_err(io::Error::other)
-        })
-    }
+        Ok(Err(problem)) => problem,
+        Err(error) if error.failure().is_transient() => return Err(error),
+        // A bad sector, or an archived object.
+        Err(error) => Problem::Corrupt(error.to_string()),
+    };
+    Ok(Outcome::Damaged(Finding { object: object.from.to_string(), problem }))
 }

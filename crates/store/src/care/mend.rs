@@ -1,18 +1,23 @@
 //! Repairs damaged facts, because a single one hides its whole partition. Intact embedded segments are announced again,
 //! and the object is renamed. Everything else in a fact can be rebuilt from segments. A fact whose embedded segments
-//! cannot be separated stays, because queries must not miss its rows silently.
+//! cannot be separated stays until an operator accepts the loss, because queries must not miss its rows silently.
+
+use std::time::Duration;
 
 use bytes::Bytes;
 use larch_proto::{Partition, SegmentEntry};
 use larch_runtime::Env;
 use larch_types::TenantId;
+use memchr::memmem;
 
-use super::rebuild::LATEST;
 use super::survey::CareError;
 use crate::catalog::{Catalog, CatalogSets, DecodeError, MAX_FACT_BYTES, NewSegment, fact_length};
 use crate::key::{FactKind, FactName, Key};
 use crate::segments::entry_of;
 use crate::store::Store;
+
+/// Facts are written within an hour, like those of ingesters.
+pub(super) const LATEST: Duration = Duration::from_secs(3600);
 
 /// First and last bytes of every segment (docs/formats/segment.md).
 const FIRST: &[u8] = b"LARCHSEG";
@@ -24,13 +29,15 @@ const MOST_CARRIED: usize = 64;
 /// A damaged fact that can be renamed.
 pub(super) struct RepairableFact {
     name: FactName,
+    /// The fact without its embedded segments. Retention and delete requests would never remove their rows.
     bytes: Bytes,
-    /// Embedded segments that no fact removes.
+    /// Intact embedded segments that no fact removes.
     pub(super) carried: Vec<(SegmentEntry, Bytes)>,
+    /// Whether renaming it loses no rows.
+    pub(super) is_complete: bool,
 }
 
-/// `None` if the fact must stay: it has a newer version, an embedded segment is damaged, or the bytes are intact but
-/// their content is invalid.
+/// `None` if the fact must stay, because a newer program may have written it.
 pub(super) async fn mendable(
     store: &Store,
     tenant: &TenantId,
@@ -39,23 +46,26 @@ pub(super) async fn mendable(
     wrong: &DecodeError,
     sets: &CatalogSets,
 ) -> Result<Option<RepairableFact>, CareError> {
-    if !matches!(wrong, DecodeError::Short | DecodeError::Magic | DecodeError::Checksum) {
+    if matches!(wrong, DecodeError::Version(_)) {
         return Ok(None);
     }
-    let bytes = match store.get(&Key::fact(tenant, partition, name), MAX_FACT_BYTES).await {
+    let mut bytes = match store.get(&Key::fact(tenant, partition, name), MAX_FACT_BYTES).await {
         Ok(bytes) => bytes,
         // Another process renamed it.
         Err(error) if error.is_missing() => return Ok(None),
         Err(error) => return Err(error.into()),
     };
-    let carried = match name.kind {
+    let all = match name.kind {
         FactKind::Add => carried(&bytes, partition),
         FactKind::Swap | FactKind::Snap => Some(Vec::new()),
     };
-    Ok(carried.map(|mut carried| {
-        carried.retain(|(entry, _)| !sets.is_removed(entry.id));
-        RepairableFact { name, bytes, carried }
-    }))
+    // Otherwise the bytes are intact, but their content is invalid.
+    let is_damaged = matches!(wrong, DecodeError::Short | DecodeError::Magic | DecodeError::Checksum);
+    let is_complete = is_damaged && all.is_some();
+    let rest = bytes.split_off(memmem::find(&bytes, FIRST).unwrap_or(bytes.len()));
+    let mut carried = all.unwrap_or_else(|| intact_segments(&rest, partition));
+    carried.retain(|(entry, _)| !sets.is_removed(entry.id));
+    Ok(Some(RepairableFact { name, bytes, carried, is_complete }))
 }
 
 /// Uploads embedded segments as separate objects. Their new entries win over the old ones, which refer to the add.
@@ -98,6 +108,17 @@ fn carried(object: &Bytes, partition: Partition) -> Option<Vec<(SegmentEntry, By
         }
     }
     Some(found)
+}
+
+/// Searches bytes of an unknown layout for segments.
+fn intact_segments(bytes: &Bytes, partition: Partition) -> Vec<(SegmentEntry, Bytes)> {
+    let mut found = Vec::new();
+    for start in memmem::find_iter(bytes, FIRST).take(MOST_CARRIED) {
+        if let Some((entry, length)) = first_of(&bytes.slice(start..), partition) {
+            found.push((entry, bytes.slice(start..start + length)));
+        }
+    }
+    found
 }
 
 /// The first segment of the bytes, and its length.

@@ -1,17 +1,24 @@
-//! Verifies and copies stored objects, and rebuilds lost catalogs. Deletes only damaged facts, after copying them to another name.
+//! Verifies and copies stored objects, finds intact copies of damaged ones, and rebuilds lost catalogs. Deletes only
+//! damaged facts.
 
 mod check;
+mod content;
+mod copies;
 mod copy;
+mod copy_plan;
 mod mend;
 mod pins;
 mod rebuild;
 mod repeated;
 mod survey;
 
-pub use check::{CheckTotals, Finding, Problem, check_tenant};
-pub use copy::{CopyPart, CopyRoute, CopyTotals, copy_tenant};
-pub use pins::{MAX_PIN, list_pins, pin, sort_pins, unpin};
-pub use rebuild::{RebuildTotals, rebuild_tenant};
+pub use check::{CheckTotals, Facts, check_documents, check_segment, check_tenant, read_facts};
+pub use content::{Content, Depth, Finding, Problem};
+pub use copies::{Copies, IntactCopy};
+pub use copy::{CopyReport, CopyTotals, copy_tenant};
+pub use copy_plan::{CopyDirection, CopyPart, CopyRoute, is_obsolete};
+pub use pins::{MAX_PIN, list_pins, pin, pin_expiry, sort_pins, unpin};
+pub use rebuild::{Rebuild, RebuildMode, RebuildTotals, rebuild_tenant};
 pub use repeated::is_repeated;
 pub(crate) use survey::list;
 pub use survey::{CLOCK_PROBE, CareError, Survey, TenantSurvey, partitions_of, survey, survey_tenant};

@@ -42,12 +42,15 @@ pub async fn list_pins(store: &Store, tenant: &TenantId) -> Result<Vec<(String, 
 pub fn sort_pins(listed: &[(String, ObjectInfo)], now: Timestamp) -> (Vec<String>, Vec<String>) {
     let (mut active, mut ended) = (Vec::new(), Vec::new());
     for (name, info) in listed {
-        let Some(second) = end_of(name) else { continue };
-        let latest = info.modified.plus(Span::from(MAX_PIN));
-        let holds = Timestamp::from_secs(second).min(latest) > now;
-        if holds { &mut active } else { &mut ended }.push(name.clone());
+        let Some(expiry) = pin_expiry(name, info) else { continue };
+        if expiry > now { &mut active } else { &mut ended }.push(name.clone());
     }
     (active, ended)
+}
+
+/// The time at which a listed pin ends. `None` if this is not the name of a pin.
+pub fn pin_expiry(name: &str, info: &ObjectInfo) -> Option<Timestamp> {
+    Some(Timestamp::from_secs(end_of(name)?).min(info.modified.plus(Span::from(MAX_PIN))))
 }
 
 fn key(tenant: &TenantId, name: &str) -> Result<Key, CareError> {

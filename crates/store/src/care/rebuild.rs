@@ -6,27 +6,20 @@
 //! their partition, so `mend` renames them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use larch_proto::{Partition, SegmentEntry};
 use larch_runtime::Env;
 use larch_segment::Provenance;
-use larch_types::{FactId, SegmentId, Span, TenantId};
+use larch_types::{FactId, SegmentId, TenantId};
 
-use super::check::{CheckTotals, Facts, Finding, Problem, add_key, is_whole, read_facts};
-use super::mend::{mend, mendable};
-use super::pins::{pin, unpin};
+use super::check::{Facts, check_segment, read_facts};
+use super::content::{Depth, Finding, Problem};
+use super::mend::{LATEST, mend, mendable};
 use super::survey::{CareError, Survey, partitions_of, survey};
 use crate::catalog::{Catalog, CatalogSets, Input, NewSegment};
-use crate::key::Key;
+use crate::key::{FactKind, FactName, Key};
 use crate::segments::entry_of;
 use crate::store::Store;
-
-/// Keeps the sweeper away during the rebuild of one tenant. The pin is removed at the end.
-const PIN: Duration = Duration::from_secs(86_400);
-
-/// Facts are written within an hour, like those of ingesters.
-pub(super) const LATEST: Duration = Duration::from_secs(3600);
 
 /// Entries per add, of some hundred bytes each.
 const ENTRIES_OF_ADD: usize = 1_000;
@@ -49,7 +42,27 @@ struct UnnamedSegment {
     provenance: Provenance,
 }
 
-/// Rebuilds the catalog of a tenant. With `writes` false it is a dry run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RebuildMode {
+    /// Writes nothing.
+    DryRun,
+    /// Leaves missing and damaged facts as they are if they may have embedded rows that exist nowhere else.
+    Lossless,
+    /// Gives such facts up.
+    AcceptLoss,
+}
+
+/// The rebuild of a tenant's catalog. The caller pins the tenant.
+#[derive(Clone, Copy)]
+pub struct Rebuild<'a> {
+    pub store: &'a Store,
+    pub catalog: &'a Catalog,
+    pub env: &'a Env,
+    pub tenant: &'a TenantId,
+    pub mode: RebuildMode,
+}
+
+/// Rebuilds the catalog of a tenant, and reports live segments that are damaged. With `writes` false it is a dry run.
 pub async fn rebuild_tenant(
     store: &Store,
     catalog: &Catalog,
@@ -58,56 +71,110 @@ pub async fn rebuild_tenant(
     writes: bool,
     tell: &mut (dyn FnMut(Finding) + Send),
 ) -> Result<RebuildTotals, CareError> {
-    let pinned = if writes {
-        let until = env.clock.now().plus(Span::from(PIN));
-        Some(pin(store, tenant, until, env.new_fact_id()).await?)
-    } else {
-        None
-    };
-    let mut rebuilt = RebuildTotals::default();
+    let mode = if writes { RebuildMode::Lossless } else { RebuildMode::DryRun };
+    let rebuild = Rebuild { store, catalog, env, tenant, mode };
+    let mut totals = RebuildTotals::default();
     for partition in partitions_of(store, tenant).await? {
+        for entry in rebuild.partition(partition, &mut totals, tell).await? {
+            if let Some(finding) = check_segment(store, catalog, tenant, &entry, Depth::Checksums).await? {
+                tell(finding);
+            }
+        }
+    }
+    Ok(totals)
+}
+
+impl Rebuild<'_> {
+    /// Rebuilds one partition. Returns the segments that were live before and still are; it has not verified them.
+    pub async fn partition(
+        &self,
+        partition: Partition,
+        totals: &mut RebuildTotals,
+        tell: &mut (dyn FnMut(Finding) + Send),
+    ) -> Result<Vec<SegmentEntry>, CareError> {
+        let Self { store, catalog, env, tenant, mode } = *self;
         let found = survey(store, tenant, partition).await?;
-        let facts = read_facts(catalog, tenant, partition, &found, &mut CheckTotals::default()).await?;
-        let Facts { sets, missing, bad } = facts;
-        let unnamed = read_unnamed(store, tenant, partition, &found, &sets, tell).await?;
-        let sound = sound_siblings(store, tenant, &unnamed, &sets, tell).await?;
-        let plan = arrange(unnamed, &sets, &sound);
-        rebuilt.added += plan.segments().count() as u64;
-        rebuilt.rows += plan.segments().map(|entry| entry.rows).sum::<u64>();
-        rebuilt.replaced += plan.swaps.iter().map(|(_, inputs)| inputs.len() as u64).sum::<u64>();
-        if writes {
+        let facts = read_facts(catalog, tenant, partition, &found).await?;
+        let mut corrupt = Vec::new();
+        let unnamed = read_unnamed(store, tenant, partition, &found, &facts.sets, &mut corrupt).await?;
+        let announced: BTreeSet<SegmentId> = unnamed.keys().copied().collect();
+        let sound = sound_siblings(store, catalog, tenant, &unnamed, &facts.sets).await?;
+        let plan = arrange(unnamed, &facts.sets, &sound);
+        let inputs = plan.swaps.iter().flat_map(|(_, inputs)| inputs);
+        let replaced: BTreeSet<SegmentId> = inputs.map(|input| input.id).collect();
+        totals.added += plan.segments().count() as u64;
+        totals.rows += plan.segments().map(|entry| entry.rows).sum::<u64>();
+        totals.replaced += replaced.len() as u64;
+        if mode != RebuildMode::DryRun {
             write(catalog, env, tenant, partition, plan).await?;
         }
-        for id in missing {
-            // Its segment still exists and is announced again.
-            if found.segments.contains_key(&SegmentId::from_u128(id.as_u128())) {
-                continue;
+        for id in facts.missing.iter().filter(|id| !announced.contains(&segment_of(**id))) {
+            let object = Key::fact(tenant, partition, FactName { kind: FactKind::Add, id: *id }).to_string();
+            let mut problem = Problem::Missing;
+            if mode == RebuildMode::AcceptLoss {
+                give_up(catalog, env, tenant, partition, *id).await?;
+                problem = Problem::GivenUp("it is missing".to_owned());
             }
-            tell(Finding { object: add_key(tenant, partition, id), problem: Problem::Missing });
-            if writes {
-                give_up(catalog, env, tenant, partition, id).await?;
-            }
+            tell(Finding { object, problem });
         }
-        for (name, wrong) in bad {
-            let object = Key::fact(tenant, partition, name).to_string();
-            let Some(fact) = mendable(store, tenant, partition, name, &wrong, &sets).await? else {
-                tell(Finding { object, problem: Problem::Corrupt(wrong.to_string()) });
+        // A damaged fact may be the only trace of a damaged segment.
+        self.set_aside(partition, &facts, &announced, corrupt.is_empty(), totals, tell).await?;
+        corrupt.into_iter().for_each(tell);
+        Ok(facts.sets.live().filter(|entry| !replaced.contains(&entry.id)).cloned().collect())
+    }
+
+    /// Renames the damaged facts that the mode allows.
+    async fn set_aside(
+        &self,
+        partition: Partition,
+        facts: &Facts,
+        announced: &BTreeSet<SegmentId>,
+        are_segments_intact: bool,
+        totals: &mut RebuildTotals,
+        tell: &mut (dyn FnMut(Finding) + Send),
+    ) -> Result<(), CareError> {
+        let Self { store, catalog, env, tenant, mode } = *self;
+        for (name, wrong) in &facts.bad {
+            let (object, text) = (Key::fact(tenant, partition, *name).to_string(), wrong.to_string());
+            let own = segment_of(name.id);
+            let live = facts.sets.live_entry(own);
+            let is_superfluous = announced.contains(&own)
+                || facts.sets.is_removed(own)
+                || live.is_some_and(|entry| entry.embedded.is_none());
+            let found = mendable(store, tenant, partition, *name, wrong, &facts.sets).await?;
+            let is_lossless = found
+                .as_ref()
+                .is_some_and(|fact| is_superfluous || (fact.is_complete && are_segments_intact));
+            let Some(fact) = found.filter(|_| is_lossless || mode == RebuildMode::AcceptLoss) else {
+                tell(Finding { object, problem: Problem::Corrupt(text) });
                 continue;
             };
-            rebuilt.set_aside += 1;
-            rebuilt.added += fact.carried.len() as u64;
-            rebuilt.rows += fact.carried.iter().map(|(entry, _)| entry.rows).sum::<u64>();
-            if writes {
-                mend(store, catalog, env, tenant, partition, fact).await?;
+            totals.set_aside += 1;
+            totals.added += fact.carried.len() as u64;
+            totals.rows += fact.carried.iter().map(|(entry, _)| entry.rows).sum::<u64>();
+            if mode == RebuildMode::DryRun {
+                tell(Finding { object, problem: Problem::Corrupt(text) });
+                continue;
             }
-            let say = if writes { Problem::SetAside } else { Problem::Corrupt };
-            tell(Finding { object, problem: say(wrong.to_string()) });
+            let has_own = fact.carried.iter().any(|(entry, _)| entry.id == own);
+            mend(store, catalog, env, tenant, partition, fact).await?;
+            if is_lossless || has_own {
+                tell(Finding { object, problem: Problem::SetAside(text) });
+                continue;
+            }
+            // If a snapshot names the segment, it is missing now, and a repair of segments reports its streams.
+            if name.kind == FactKind::Add && live.is_none() {
+                give_up(catalog, env, tenant, partition, name.id).await?;
+            }
+            tell(Finding { object, problem: Problem::GivenUp(text) });
         }
+        Ok(())
     }
-    if let Some(name) = pinned {
-        unpin(store, tenant, &name).await?;
-    }
-    Ok(rebuilt)
+}
+
+/// An ingester gives an add the id of its only segment.
+fn segment_of(add: FactId) -> SegmentId {
+    SegmentId::from_u128(add.as_u128())
 }
 
 /// Facts to write for a partition.
@@ -130,7 +197,7 @@ async fn read_unnamed(
     partition: Partition,
     found: &Survey,
     sets: &CatalogSets,
-    tell: &mut (dyn FnMut(Finding) + Send),
+    corrupt: &mut Vec<Finding>,
 ) -> Result<BTreeMap<SegmentId, UnnamedSegment>, CareError> {
     let mut unnamed = BTreeMap::new();
     for (id, info) in &found.segments {
@@ -160,7 +227,7 @@ async fn read_unnamed(
         match read {
             Ok(one) => drop(unnamed.insert(*id, one)),
             Err(text) => {
-                tell(Finding { object: key.as_str().to_owned(), problem: Problem::Corrupt(text) });
+                corrupt.push(Finding { object: key.as_str().to_owned(), problem: Problem::Corrupt(text) });
             }
         }
     }
@@ -170,17 +237,17 @@ async fn read_unnamed(
 /// Finds segments that are in the catalog, come from the same merges as unnamed ones, and are intact.
 async fn sound_siblings(
     store: &Store,
+    catalog: &Catalog,
     tenant: &TenantId,
     unnamed: &BTreeMap<SegmentId, UnnamedSegment>,
     sets: &CatalogSets,
-    tell: &mut (dyn FnMut(Finding) + Send),
 ) -> Result<BTreeSet<SegmentId>, CareError> {
     let merged = unnamed.values().filter(|one| !one.provenance.inputs.is_empty());
     let siblings: BTreeSet<SegmentId> =
         merged.flat_map(|one| one.provenance.siblings.iter().copied()).collect();
     let mut sound = BTreeSet::new();
     for entry in siblings.iter().filter_map(|id| sets.live_entry(*id)) {
-        if is_whole(store, tenant, entry, &mut CheckTotals::default(), tell).await? {
+        if check_segment(store, catalog, tenant, entry, Depth::Rows).await?.is_none() {
             sound.insert(entry.id);
         }
     }
@@ -229,7 +296,7 @@ async fn give_up(
     partition: Partition,
     id: FactId,
 ) -> Result<(), CareError> {
-    let input = Input { id: SegmentId::from_u128(id.as_u128()), carried_by: Some(id) };
+    let input = Input { id: segment_of(id), carried_by: Some(id) };
     let last = env.clock.monotonic().plus(LATEST);
     Ok(catalog.swap(tenant, partition, catalog.new_fact_id(), Vec::new(), vec![input], last).await?)
 }

@@ -20,7 +20,7 @@ use super::last_adds::LastAdds;
 use super::moment::Moment;
 use super::named_adds::NamedAdds;
 use super::sets::CatalogSets;
-use crate::error::StoreError;
+use crate::error::{StoreError, repair_advice};
 use crate::key::{FactKind, FactName, Folder, Key};
 use crate::store::Store;
 
@@ -29,7 +29,7 @@ use crate::store::Store;
 pub enum CatalogError {
     #[error(transparent)]
     Store(#[from] StoreError),
-    #[error("read {key}")]
+    #[error("read {key}: {source}; {}", repair_advice(key))]
     Corrupt {
         key: String,
         #[source]

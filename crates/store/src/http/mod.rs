@@ -23,8 +23,8 @@ use object_store::client::{
 };
 use object_store::{ClientConfigKey, ClientOptions};
 
-pub(crate) use answer::ErrorResponse;
 pub use answer::fuzz_answer;
+pub(crate) use answer::{ErrorResponse, element};
 
 /// Minimum speed of a transfer: a fifth of the usual speed of one connection.
 pub(crate) const SLOWEST_BYTES_PER_SECOND: u64 = 1 << 20;

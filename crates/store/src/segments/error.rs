@@ -2,35 +2,45 @@
 
 use std::sync::Arc;
 
+use larch_proto::SegmentEntry;
 use larch_segment::{Corrupt, OpenError, ReadError};
-use larch_types::{ErrorKind, SegmentId};
+use larch_types::{ErrorKind, SegmentId, TenantId};
 
-use crate::catalog::CatalogError;
+use crate::catalog::{CatalogError, SegmentPlace};
+use crate::error::{StoreError, repair_advice};
 
 /// Cheap to clone, because several callers can wait for the same footer.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum SegmentError {
     #[error(transparent)]
     Fetch(Arc<CatalogError>),
-    #[error("open {key}: {source}")]
+    /// The object is missing or truncated.
+    #[error("{0}; {advice}", advice = repair_advice(.0.key()))]
+    Incomplete(StoreError),
+    #[error("open {key}: {source}; {}", repair_advice(key))]
     Open {
         key: Arc<str>,
         #[source]
         source: OpenError,
     },
-    #[error("read {key}: {source}")]
+    #[error("read {key}: {source}; {}", repair_advice(key))]
     Read {
         key: Arc<str>,
         #[source]
         source: ReadError,
     },
-    #[error("{key} should be segment {wanted}, but is {found}")]
+    #[error("{key} should be segment {wanted}, but is {found}; {}", repair_advice(key))]
     Other { key: Arc<str>, wanted: SegmentId, found: SegmentId },
-    #[error("{key} has an invalid footer size of {bytes} bytes")]
+    #[error("{key} has an invalid footer size of {bytes} bytes; {}", repair_advice(key))]
     LongFooter { key: Arc<str>, bytes: u64 },
 }
 
 impl SegmentError {
+    /// Adds the name of the object to an error in a page of a stored segment.
+    pub fn in_page(tenant: &TenantId, entry: &SegmentEntry, source: impl Into<ReadError>) -> Self {
+        Self::read(SegmentPlace::of(tenant, entry).key.as_str(), source)
+    }
+
     pub(super) fn read(key: &str, source: impl Into<ReadError>) -> Self {
         Self::Read { key: key.into(), source: source.into() }
     }
@@ -38,6 +48,7 @@ impl SegmentError {
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Fetch(error) => error.kind(),
+            Self::Incomplete(error) => error.kind(),
             Self::Open { source, .. } => source.kind(),
             Self::Read { source, .. } => source.kind(),
             Self::Other { .. } | Self::LongFooter { .. } => ErrorKind::Corrupt,
@@ -47,7 +58,14 @@ impl SegmentError {
 
 impl From<CatalogError> for SegmentError {
     fn from(error: CatalogError) -> Self {
-        Self::Fetch(Arc::new(error))
+        match error {
+            CatalogError::Store(error)
+                if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::Corrupt) =>
+            {
+                Self::Incomplete(error)
+            }
+            error => Self::Fetch(Arc::new(error)),
+        }
     }
 }
 

@@ -24,6 +24,12 @@ use crate::settings::ChunkStoreSettings;
 /// Maximum size of a footer. The labels of all streams take at most 256 MiB, and everything else takes less.
 const MAX_FOOTER_BYTES: u64 = 512 << 20;
 
+/// How long the cached pages of a segment are ignored after a damaged one was found. It covers the retry of a query.
+const DISTRUST_PERIOD: Duration = Duration::from_secs(600);
+
+/// Maximum number of distrusted segments, about a hundred bytes each.
+const MAX_DISTRUSTED: u64 = 10_000;
+
 /// Reader for the segments of all tenants. Clones share the caches.
 #[derive(Clone)]
 pub struct Segments(Arc<Inner>);
@@ -32,6 +38,8 @@ struct Inner {
     catalog: Catalog,
     footers: Cache<SegmentKey, Arc<Segment>>,
     pages: Cache<PageKey, CachedPage>,
+    /// Pages are cached before they are verified. If one is damaged, the caches may hold more, even after a repair.
+    distrusted: Cache<SegmentKey, ()>,
     disk: DiskCache,
     metrics: CacheMetrics,
 }
@@ -102,7 +110,8 @@ impl Segments {
         });
         let metrics = CacheMetrics { requests: registry.counter(REQUESTS) };
         let disk = DiskCache::new(catalog.env().clone(), &settings.disk_cache, registry);
-        Self(Arc::new(Inner { catalog, footers, pages, disk, metrics }))
+        let distrusted = Cache::builder().max_capacity(MAX_DISTRUSTED).time_to_live(DISTRUST_PERIOD).build();
+        Self(Arc::new(Inner { catalog, footers, pages, distrusted, disk, metrics }))
     }
 
     /// Opens the cache on disk. A task in the scope writes to it.
@@ -136,6 +145,9 @@ impl Segments {
         entry: &SegmentEntry,
         ranges: &[Range<u64>],
     ) -> Result<FetchedPages, SegmentError> {
+        if self.0.distrusted.contains_key(&(tenant.clone(), entry.id)) {
+            self.evict(tenant, entry, ranges).await;
+        }
         let key = |range: &Range<u64>| (tenant.clone(), entry.id, range.start, range.end - range.start);
         let mut fetched = FetchedPages {
             pages: vec![Bytes::new(); ranges.len()],
@@ -176,8 +188,14 @@ impl Segments {
         Ok(fetched)
     }
 
-    /// Removes damaged pages from the caches, because the store may have intact ones.
+    /// Removes damaged pages from the caches, because the store may have intact ones. For a while, all other pages of
+    /// the segment come from the store too.
     pub async fn forget(&self, tenant: &TenantId, entry: &SegmentEntry, ranges: &[Range<u64>]) {
+        cache_call(self.0.distrusted.insert((tenant.clone(), entry.id), ())).await;
+        self.evict(tenant, entry, ranges).await;
+    }
+
+    async fn evict(&self, tenant: &TenantId, entry: &SegmentEntry, ranges: &[Range<u64>]) {
         for range in ranges {
             let key = (tenant.clone(), entry.id, range.start, range.end - range.start);
             cache_call(self.0.pages.invalidate(&key)).await;

@@ -42,11 +42,30 @@ impl Store {
     /// # Cancel safety
     /// All reads can be dropped at any time.
     pub async fn get(&self, key: &Key, max_bytes: u64) -> Result<Bytes, StoreError> {
+        self.get_version(key, None, max_bytes).await
+    }
+
+    /// Ids of the versions that the bucket keeps of an object, newest first. A deleted object can have some.
+    pub(crate) async fn versions(&self, key: &Key) -> Result<Vec<String>, StoreError> {
+        let Some(lister) = self.0.backing.versions() else { return Ok(Vec::new()) };
+        let path = self.path(key);
+        let request = Request::new(Operation::List, key.as_str(), 0);
+        self.0.measured(request, self.0.attempt(request, || lister.list(path.as_ref()))).await
+    }
+
+    /// Like [`Store::get`]. `None` reads the current version.
+    pub(crate) async fn get_version(
+        &self,
+        key: &Key,
+        version: Option<&str>,
+        max_bytes: u64,
+    ) -> Result<Bytes, StoreError> {
         let path = self.path(key);
         let request = Request::new(Operation::Get, key.as_str(), max_bytes);
         let too_large = request.fails(Failure::TooLarge);
         let found = self.0.read(request, || async {
-            let found = self.0.backing.objects().get_opts(&path, GetOptions::default()).await?;
+            let options = GetOptions { version: version.map(str::to_owned), ..GetOptions::default() };
+            let found = self.0.backing.objects().get_opts(&path, options).await?;
             if found.meta.size > max_bytes {
                 return Ok(None);
             }

@@ -330,7 +330,9 @@ fn a_bad_object_is_named_and_foreign_ones_are_left_alone() {
         world.store.put(&key.as_str().into(), "LARCHCATxx".into()).await.unwrap();
         let error = reader.catalog.view(&tenant(), day(), Duration::ZERO).await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Corrupt);
-        assert_eq!(error.to_string(), format!("read {key}"));
+        let text = error.to_string();
+        assert!(text.starts_with(&format!("read {key}: ")), "{text}");
+        assert!(text.ends_with(&format!("; run `larchctl repair {key}`")), "{text}");
         // It hides only its own partition.
         assert_eq!(
             reader.catalog.view(&tenant(), Partition::Wide, Duration::ZERO).await.unwrap().unfolded,

@@ -197,3 +197,24 @@ async fn pages_that_are_forgotten_come_from_the_store_again() {
     assert_eq!((process.requests("pages", "disk"), process.requests("pages", "miss")), (1, 1));
     process.stop().await;
 }
+
+/// A query stops at its first damaged page, but it may have cached more.
+#[tokio::test]
+async fn no_damaged_page_outlives_a_repair() {
+    let folder = tempfile::tempdir().unwrap();
+    let backing = Backing::memory();
+    let store = Store::new(backing.clone(), StoreOptions::default(), Env::system(), &Registry::default());
+    let (bytes, entry) = segment(1);
+    let key = Key::segment(&tenant(), entry.partition, entry.id);
+    store.put(&key, vec![0; bytes.len()].into()).await.unwrap();
+    let ranges = [90..110, 200..300];
+    let process = Process::start(&backing, folder.path()).await;
+    for _ in 0..2 {
+        process.segments.pages(&tenant(), &entry, &ranges).await.unwrap();
+    }
+    process.segments.forget(&tenant(), &entry, &ranges[..1]).await;
+    store.put(&key, bytes.clone()).await.unwrap();
+    let fetched = process.segments.pages(&tenant(), &entry, &ranges).await.unwrap();
+    assert_eq!(fetched.pages, [bytes.slice(90..110), bytes.slice(200..300)]);
+    process.stop().await;
+}

@@ -95,6 +95,8 @@ pub(crate) struct Trouble {
     pub(crate) lose_every: u64,
     /// Status and body of every response.
     pub(crate) always: Option<(u16, &'static str)>,
+    /// Responses to requests whose URI contains a text, before `always`. The first match wins.
+    pub(crate) answers: Vec<(&'static str, u16, String)>,
     pub(crate) seen: AtomicU64,
 }
 
@@ -216,9 +218,16 @@ impl Shared {
             let response = http::Response::builder().status(503).body(s3s::Body::from(body));
             return Ok(response.unwrap());
         }
-        if let Some((status, body)) = self.trouble.always {
+        let uri = request.uri().to_string();
+        let answer = self.trouble.answers.iter().find(|(part, ..)| uri.contains(part));
+        if let Some((status, body)) =
+            answer.map(|(_, status, body)| (*status, body.as_str())).or(self.trouble.always)
+        {
             return Ok(http::Response::builder()
                 .status(status)
+                .header("content-length", body.len())
+                .header("last-modified", "Thu, 01 Jan 2026 00:00:00 GMT")
+                .header("etag", "1")
                 .body(s3s::Body::from(body.to_owned()))
                 .unwrap());
         }

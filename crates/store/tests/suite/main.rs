@@ -10,3 +10,4 @@ mod faults;
 mod harness;
 mod requests;
 mod s3;
+mod versions;

@@ -1,9 +1,9 @@
 //! Errors of compaction.
 
+use larch_merge::MergeError;
 use larch_store::{CareError, CatalogError, SegmentError, StoreError};
 use larch_types::{ErrorKind, SegmentId, TombstoneId};
 
-use crate::merge::MergeError;
 use crate::sweep::SweepError;
 
 #[derive(Debug, thiserror::Error)]
@@ -37,9 +37,7 @@ impl CompactError {
     pub(crate) fn broken_segment(&self) -> Option<SegmentId> {
         match self {
             Self::Merge(error) => error.damaged(),
-            Self::Segment(id, SegmentError::Fetch(error)) => {
-                matches!(error.kind(), ErrorKind::NotFound | ErrorKind::Corrupt).then_some(*id)
-            }
+            Self::Segment(_, SegmentError::Fetch(_)) => None,
             Self::Segment(id, _) => Some(*id),
             _ => None,
         }

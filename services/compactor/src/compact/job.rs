@@ -3,9 +3,8 @@
 use std::collections::VecDeque;
 
 use larch_membership::ServiceKind;
-use larch_ring::Ring;
 use larch_runtime::{Job, Next};
-use larch_types::{ByteSize, RingKey, Span, TenantId, Timestamp};
+use larch_types::{ByteSize, Span, Timestamp};
 use tracing::{debug, warn};
 
 use super::space::free_space;
@@ -61,7 +60,7 @@ impl CompactJob {
             metrics.failures.with([error.kind().name()]).inc();
             warn!(%error, "cannot apply compactor.max_stored_bytes");
         }
-        tenants.retain(|tenant| self.owns(tenant));
+        tenants.retain(|tenant| self.context.owns(tenant));
         let (started, count) = (env.clock.now(), tenants.len() as u64);
         self.context.status.start_round(*node, started, tenants.clone());
         let waiting = tenants.into_iter().map(TenantWork::new).collect();
@@ -75,15 +74,6 @@ impl CompactJob {
             pending_deletes: 0,
             oldest_delete: Span::ZERO,
         }))
-    }
-
-    /// Each tenant belongs to one compactor. While compactors disagree about their members, two may work for a tenant,
-    /// which does no harm.
-    pub(super) fn owns(&self, tenant: &TenantId) -> bool {
-        let view = self.context.members.view();
-        let ring = Ring::new(view.active(ServiceKind::Compactor).map(|member| member.node));
-        let owner = ring.replicas(RingKey::of(tenant, "", None), 1);
-        owner.first().is_none_or(|owner| *owner == self.context.node)
     }
 
     async fn step(&mut self, round: &mut Round, mut work: TenantWork) {

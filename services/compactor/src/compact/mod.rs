@@ -31,10 +31,11 @@ pub(crate) use error::CompactError;
 pub(crate) use job::CompactJob;
 
 use larch_launch::TenantLimits;
-use larch_membership::Members;
+use larch_membership::{Members, ServiceKind};
+use larch_ring::Ring;
 use larch_runtime::Env;
 use larch_store::{Catalog, Deletes, Segments, Store};
-use larch_types::{ByteSize, NodeId, Span};
+use larch_types::{ByteSize, NodeId, RingKey, Span, TenantId};
 
 use crate::metrics::CompactMetrics;
 use crate::status::Status;
@@ -57,4 +58,15 @@ pub(crate) struct CompactContext {
     pub(crate) node: NodeId,
     pub(crate) metrics: CompactMetrics,
     pub(crate) status: Status,
+}
+
+impl CompactContext {
+    /// Each tenant belongs to one compactor. While compactors disagree about their members, two may work for a tenant,
+    /// which does no harm.
+    pub(crate) fn owns(&self, tenant: &TenantId) -> bool {
+        let view = self.members.view();
+        let ring = Ring::new(view.active(ServiceKind::Compactor).map(|member| member.node));
+        let owner = ring.replicas(RingKey::of(tenant, "", None), 1);
+        owner.first().is_none_or(|owner| *owner == self.node)
+    }
 }

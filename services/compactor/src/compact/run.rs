@@ -1,19 +1,20 @@
 //! Runs one merge: downloads the inputs, merges them, uploads the output and announces it.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_engine::HiddenRows;
+use larch_merge::{MergeError, MergeInput, MergeOutput, RowCounts, merge};
 use larch_proto::{Partition, SegmentEntry};
 use larch_segment::{BuiltSegment, Provenance, Segment};
-use larch_store::{Input, Key, RemovedRows, SegmentPlace, entry_of};
+use larch_store::{Input, Key, RemovedRows, SegmentError, SegmentPlace, entry_of};
 use larch_types::{FactId, SegmentId, TenantId, TombstoneId};
 use tracing::info;
 
 use super::{CompactContext, CompactError};
-use crate::merge::{MergeError, MergeInput, MergeOutput, RowCounts, merge};
 
 /// A swap is sent at most this long after the upload of its output started. The sweeper deletes unannounced segments
 /// after two days.
@@ -150,7 +151,22 @@ async fn merge_entries(
     let (hidden, stop) = (Arc::clone(hidden), Arc::new(AtomicBool::new(false)));
     let _stop = StopOnDrop(Arc::clone(&stop));
     let merged = context.env.compute(move || merge(&inputs, &hidden, provenance, &stop)).await;
-    Ok(merged.map_err(|_| CompactError::Panic)??)
+    merged.map_err(|_| CompactError::Panic)?.map_err(|error| name_object(tenant, entries, error))
+}
+
+/// Adds the object of a damaged input to the error.
+fn name_object(tenant: &TenantId, entries: &[SegmentEntry], error: MergeError) -> CompactError {
+    let Some(entry) = entries.iter().find(|entry| error.damaged() == Some(entry.id)) else {
+        return error.into();
+    };
+    let key = SegmentPlace::of(tenant, entry).key.as_str().into();
+    let named = match error {
+        MergeError::Open(_, source) => SegmentError::Open { key, source },
+        MergeError::Read(_, source) => SegmentError::Read { key, source },
+        MergeError::Other { wanted, found } => SegmentError::Other { key, wanted, found },
+        error => return error.into(),
+    };
+    CompactError::Segment(entry.id, named)
 }
 
 async fn download(
@@ -163,7 +179,12 @@ async fn download(
     let read = context.catalog.get_ranges(&place, std::slice::from_ref(&whole)).await;
     let bytes =
         read.map_err(|error| CompactError::Segment(entry.id, error.into()))?.pop().unwrap_or_default();
-    Ok(MergeInput { id: entry.id, bytes, applied: entry.tombstones_applied.clone() })
+    Ok(MergeInput {
+        id: entry.id,
+        bytes,
+        applied: entry.tombstones_applied.clone(),
+        skipped_chunks: BTreeSet::new(),
+    })
 }
 
 async fn upload(

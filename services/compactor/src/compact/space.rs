@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use larch_proto::SegmentEntry;
+use larch_store::CatalogError;
 use larch_types::{ByteSize, Day, TenantId, Timestamp};
 use tracing::warn;
 
@@ -27,7 +28,12 @@ pub(crate) async fn free_space(
     let (mut days, mut stored) = (BTreeMap::<Day, DaySegments>::new(), 0);
     for tenant in tenants {
         for partition in context.catalog.partitions(tenant).await? {
-            let view = context.catalog.view(tenant, partition, Duration::ZERO).await?;
+            let view = match context.catalog.view(tenant, partition, Duration::ZERO).await {
+                Ok(view) => view,
+                // The compaction of that day reports it. Other days can still make room.
+                Err(CatalogError::Corrupt { .. }) => continue,
+                Err(error) => return Err(error.into()),
+            };
             for entry in view.segments() {
                 stored += entry.object_bytes;
                 // A segment with rows of many days counts for its last one.

@@ -5,6 +5,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
 
+use larch_merge::MergeError;
 use larch_proto::{Partition, SegmentEntry};
 use larch_store::{CareError, CatalogSets, DeleteState, Survey, partitions_of, survey, survey_tenant};
 use larch_types::{SegmentId, TenantId, Timestamp};
@@ -16,7 +17,6 @@ use super::plan::{next_merge, next_phase};
 use super::rules::Rules;
 use super::run::{Outcome, remove, replace};
 use super::{CompactContext, CompactError};
-use crate::merge::MergeError;
 
 /// Catalog objects that remove expired segments are sent at most this long after the decision.
 const LATEST_REMOVAL: Duration = Duration::from_secs(600);

@@ -1,5 +1,6 @@
 //! Random histories of uploads, merges, retention and failures, compared with a set of rows.
 
+mod damage;
 mod deletion;
 mod retention;
 
@@ -9,7 +10,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use larch_limits::{LimitsSettings, StreamRetention};
-use larch_membership::ServiceKind;
 use larch_proto::{Partition, SegmentEntry};
 use larch_runtime::{Job, Next};
 use larch_segment::{Columns, Decoder, Effort, Provenance, Row, Segment, SegmentBuilder};
@@ -343,7 +343,7 @@ fn tenants_are_divided() {
             members.join(ServiceKind::Compactor, one.context.node, here);
         }
         let tenants: Vec<TenantId> = (0..100).map(|id| format!("t{id}").parse().unwrap()).collect();
-        let owned = |of: usize| tenants.iter().filter(|tenant| all[of].compact.owns(tenant)).count();
+        let owned = |of: usize| tenants.iter().filter(|tenant| all[of].context.owns(tenant)).count();
         assert_eq!(owned(0) + owned(1), 100);
         assert!(owned(0) > 10 && owned(1) > 10);
         members.leave(ServiceKind::Compactor, all[0].context.node);

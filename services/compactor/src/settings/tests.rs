@@ -36,6 +36,8 @@ fn defaults_are_those_of_loki() {
         skip_latest_n_tables: 0
         sweep_interval: "1h"
         max_stored_bytes: "0B"
+        verify_rate: "2MB"
+        verify_interval: "12h"
     "#]]
     .assert_eq(&defaults::<CompactorSettings>());
 }
@@ -63,6 +65,7 @@ fn rejects_invalid_values() {
             r#"{"apply_retention_interval": "15m"}"#,
             "apply_retention_interval: must be 0 or a multiple of compaction_interval",
         ),
+        (r#"{"verify_interval": "0s"}"#, "verify_interval: must be above 0"),
         (r#"{"upload_parallelism": 0}"#, "upload_parallelism: must be above 0"),
         (
             r#"{"retention_backoff_config": {"min_period": "0s"}}"#,

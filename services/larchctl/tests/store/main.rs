@@ -2,6 +2,10 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on says so by panicking")]
 
+mod backup;
+mod damage;
+mod repair;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};

@@ -66,6 +66,7 @@ impl<'s> Cursor<'s> {
             let spans = self.segment.index().spans(self.stream).map_err(|error| self.damaged(error))?;
             self.rank = Some(StreamRank::of(&labels, StreamId::of(&labels)));
             self.spans = spans.into();
+            self.spans.retain(|span| !self.input.skipped_chunks.contains(&span.chunk));
         }
         Ok(())
     }

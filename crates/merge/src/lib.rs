@@ -3,6 +3,8 @@
 //!
 //! Inputs and output are in memory in their compressed form. Only one chunk per input is decoded at a time, so memory
 //! does not depend on the number of rows.
+//!
+//! This crate does no I/O. It must never return a segment that lacks a row which the caller did not ask to leave out.
 
 mod cursor;
 mod proof;
@@ -27,38 +29,42 @@ use proof::RowSum;
 
 /// A segment to merge.
 #[derive(Debug, Clone)]
-pub(crate) struct MergeInput {
-    pub(crate) id: SegmentId,
-    pub(crate) bytes: Bytes,
+pub struct MergeInput {
+    pub id: SegmentId,
+    pub bytes: Bytes,
     /// Delete requests whose rows are not in the segment any more.
-    pub(crate) applied: Vec<TombstoneId>,
+    pub applied: Vec<TombstoneId>,
+    /// Damaged chunks whose rows a repair gives up.
+    pub skipped_chunks: BTreeSet<u32>,
 }
 
 /// The result of a merge.
 #[derive(Debug)]
-pub(crate) struct MergeOutput {
+pub struct MergeOutput {
     /// `None` if no rows are left.
-    pub(crate) segment: Option<BuiltSegment>,
-    pub(crate) counts: RowCounts,
+    pub segment: Option<BuiltSegment>,
+    pub counts: RowCounts,
     /// Rows that each delete request removed.
-    pub(crate) deleted: Vec<(TombstoneId, u64)>,
+    pub deleted: Vec<(TombstoneId, u64)>,
 }
 
-/// Every row of the inputs is in exactly one of these counts.
+/// Every row of the inputs, except those of skipped chunks, is in exactly one of these counts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct RowCounts {
-    pub(crate) written: u64,
-    pub(crate) duplicates: u64,
+pub struct RowCounts {
+    pub written: u64,
+    pub duplicates: u64,
     /// Expired and deleted rows.
-    pub(crate) hidden: u64,
+    pub hidden: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
-pub(crate) enum MergeError {
+pub enum MergeError {
     #[error("open segment {0}: {1}")]
     Open(SegmentId, #[source] OpenError),
     #[error("read segment {0}: {1}")]
     Read(SegmentId, #[source] ReadError),
+    #[error("the object of segment {wanted} contains segment {found}")]
+    Other { wanted: SegmentId, found: SegmentId },
     #[error("apply a delete request: {0}")]
     Delete(#[from] EvalError),
     #[error(transparent)]
@@ -71,10 +77,11 @@ pub(crate) enum MergeError {
 }
 
 impl MergeError {
-    pub(crate) fn kind(&self) -> ErrorKind {
+    pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Open(_, error) => error.kind(),
             Self::Read(_, error) => error.kind(),
+            Self::Other { .. } => ErrorKind::Corrupt,
             Self::Delete(error) => error.kind(),
             Self::Write(error) => error.kind(),
             Self::Unequal(_) => ErrorKind::Internal,
@@ -83,16 +90,16 @@ impl MergeError {
     }
 
     /// The damaged input, if there is one.
-    pub(crate) fn damaged(&self) -> Option<SegmentId> {
+    pub fn damaged(&self) -> Option<SegmentId> {
         match self {
-            Self::Open(id, _) | Self::Read(id, _) => Some(*id),
+            Self::Open(id, _) | Self::Read(id, _) | Self::Other { wanted: id, .. } => Some(*id),
             _ => None,
         }
     }
 }
 
 /// Merges the inputs. The output is read back and compared with them, because they will be deleted.
-pub(crate) fn merge(
+pub fn merge(
     inputs: &[MergeInput],
     hidden: &Arc<HiddenRows>,
     provenance: Provenance,
@@ -106,11 +113,17 @@ pub(crate) fn merge(
         counts: RowCounts::default(),
     };
     let mut segments = Vec::with_capacity(inputs.len());
+    let mut total = 0;
     for input in inputs {
         let opened = Segment::open(&input.bytes, input.bytes.len() as u64);
-        segments.push(opened.map_err(|error| MergeError::Open(input.id, error))?);
+        let segment = opened.map_err(|error| MergeError::Open(input.id, error))?;
+        if segment.provenance().id != input.id {
+            return Err(MergeError::Other { wanted: input.id, found: segment.provenance().id });
+        }
+        let skipped = (0..).zip(segment.chunks()).filter(|(number, _)| input.skipped_chunks.contains(number));
+        total += segment.totals().rows.saturating_sub(skipped.map(|(_, chunk)| chunk.rows as u64).sum());
+        segments.push(segment);
     }
-    let total: u64 = segments.iter().map(|segment| segment.totals().rows).sum();
     let mut cursors = Vec::with_capacity(inputs.len());
     for (input, segment) in inputs.iter().zip(&segments) {
         cursors.push(Cursor::new(input, segment)?);

@@ -33,7 +33,8 @@ fn build(id: u128, rows: &Rows) -> MergeInput {
         builder.push(stream, &row, Some(stamp)).unwrap();
     }
     let built = builder.finish(provenance(id, Vec::new()), Effort::Fresh).unwrap();
-    MergeInput { id: SegmentId::from_u128(id), bytes: built.bytes.into(), applied: Vec::new() }
+    let (id, bytes) = (SegmentId::from_u128(id), built.bytes.into());
+    MergeInput { id, bytes, applied: Vec::new(), skipped_chunks: BTreeSet::new() }
 }
 
 fn read(bytes: &Bytes) -> Rows {

@@ -1,0 +1,146 @@
+//! Decides whether the bytes of an object are intact.
+
+use bytes::Bytes;
+use larch_proto::{Partition, SegmentEntry};
+
+use crate::catalog::{CatalogSets, Fact, MAX_FACT_BYTES};
+use crate::error::{Failure, StoreError};
+use crate::key::{FactKind, FactName, Key};
+use crate::store::Store;
+
+/// A problem with one object.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Finding {
+    /// Key of the object.
+    pub object: String,
+    pub problem: Problem,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Problem {
+    /// The catalog names it, but it does not exist.
+    Missing,
+    /// The content is damaged.
+    Corrupt(String),
+    /// It was a damaged fact. It was renamed and no longer hides its partition.
+    SetAside(String),
+    /// It was a damaged or missing fact. The catalog no longer needs it, and the rows that it embedded are lost.
+    GivenUp(String),
+    /// It exists, but the catalog does not name it. An unfinished upload leaves such objects, and the sweeper deletes
+    /// them after two days.
+    Orphan,
+}
+
+impl Problem {
+    /// Whether queries may fail or miss rows because of it.
+    pub const fn is_damage(&self) -> bool {
+        matches!(self, Self::Missing | Self::Corrupt(_))
+    }
+}
+
+/// How thoroughly a segment is verified.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Depth {
+    /// Detects all damage that happened after the segment was written.
+    Checksums,
+    /// Also decodes the rows, to detect mistakes of the writer.
+    Rows,
+}
+
+/// The expected content of an object.
+#[derive(Debug, Clone)]
+pub enum Content {
+    /// A segment with an object of its own.
+    Segment(SegmentEntry),
+    /// A fact, and the live segments that it embeds.
+    Fact { partition: Partition, name: FactName, embedded: Vec<SegmentEntry> },
+    /// A document that queries need: a delete request, or an entry of their log.
+    Json,
+    /// Any other document.
+    Any,
+}
+
+impl Content {
+    pub fn of_fact(partition: Partition, name: FactName, sets: &CatalogSets) -> Self {
+        let is_embedded = |entry: &&SegmentEntry| {
+            name.kind == FactKind::Add
+                && entry.embedded.is_some_and(|place| place.add_id == name.id.as_u128())
+        };
+        Self::Fact { partition, name, embedded: sets.live().filter(is_embedded).cloned().collect() }
+    }
+
+    pub(super) fn of_document(key: &Key) -> Self {
+        let name = key.name().strip_prefix("deletes/").unwrap_or_default();
+        if name.starts_with("log/") || name.ends_with("/request") { Self::Json } else { Self::Any }
+    }
+
+    /// Maximum size of an intact object. Documents are far smaller than facts.
+    pub fn max_bytes(&self) -> u64 {
+        match self {
+            Self::Segment(entry) => entry.object_bytes,
+            Self::Fact { .. } | Self::Json | Self::Any => MAX_FACT_BYTES,
+        }
+    }
+
+    /// The error says how the bytes differ.
+    pub fn check(&self, bytes: &Bytes, depth: Depth) -> Result<(), String> {
+        match self {
+            Self::Segment(entry) => check_bytes(bytes, entry, depth),
+            Self::Fact { partition, name, embedded } => {
+                if Fact::decode(*name, bytes).map_err(|error| error.to_string())?.partition != *partition {
+                    return Err("it belongs to another partition".to_owned());
+                }
+                for entry in embedded {
+                    let start = entry.embedded.map_or(0, |place| place.offset) as usize;
+                    let segment = bytes.get(start..start.saturating_add(entry.object_bytes as usize));
+                    check_bytes(&bytes.slice_ref(segment.ok_or("it is truncated")?), entry, depth)?;
+                }
+                Ok(())
+            }
+            Self::Json => serde_json::from_slice::<serde_json::Value>(bytes)
+                .map(drop)
+                .map_err(|error| error.to_string()),
+            Self::Any => Ok(()),
+        }
+    }
+
+    /// Reads an object and verifies its checksums. The outer error means that nothing is known about the object.
+    pub(super) async fn read(&self, store: &Store, key: &Key) -> Result<Result<Bytes, Problem>, StoreError> {
+        let read = match self {
+            Self::Segment(entry) => store.get_range(key, 0..entry.object_bytes).await,
+            _ => store.get(key, self.max_bytes()).await,
+        };
+        Ok(match read {
+            Ok(bytes) => self.check(&bytes, Depth::Checksums).map(|()| bytes).map_err(Problem::Corrupt),
+            Err(error) => Err(problem_of(error)?),
+        })
+    }
+}
+
+/// The damage that a failed read proves. Returns the error if it proves none.
+pub(super) fn problem_of(error: StoreError) -> Result<Problem, StoreError> {
+    match error.failure() {
+        Failure::Missing => Ok(Problem::Missing),
+        Failure::Short => Ok(Problem::Corrupt("it is truncated".to_owned())),
+        Failure::TooLarge => Ok(Problem::Corrupt("it is too large".to_owned())),
+        _ => Err(error),
+    }
+}
+
+/// Checks that the bytes are the complete segment of the entry.
+pub(super) fn check_bytes(bytes: &Bytes, entry: &SegmentEntry, depth: Depth) -> Result<(), String> {
+    let verified = match depth {
+        Depth::Checksums => larch_segment::verify_checksums(bytes),
+        Depth::Rows => larch_segment::verify(bytes),
+    };
+    let segment = verified.map_err(|error| error.to_string())?;
+    let (found, totals) = (segment.provenance().id, segment.totals());
+    if found != entry.id {
+        return Err(format!("it is segment {found}, but the catalog names {}", entry.id));
+    }
+    let times = (totals.first_time, totals.last_time);
+    if totals.rows != entry.rows || times != (entry.first, entry.last) {
+        return Err("its rows differ from the catalog entry".to_owned());
+    }
+    Ok(())
+}

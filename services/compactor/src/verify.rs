@@ -1,0 +1,203 @@
+//! Reads all stored objects slowly and verifies their checksums, so that an alert reports damage before a query meets it.
+//!
+//! A pass visits tenants and their days in random order. It remembers nothing across restarts, and a fixed order would
+//! never reach its end in a large store. Damaged objects are checked again every few minutes, until they are repaired.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use larch_proto::{Partition, SegmentEntry};
+use larch_store::{
+    CareError, Depth, Finding, Problem, check_documents, check_segment, partitions_of, read_facts, survey,
+};
+use larch_types::{Monotonic, TenantId};
+use tracing::{error, warn};
+
+use crate::compact::CompactContext;
+use crate::metrics::VerifyMetrics;
+
+/// Each request counts as at least this many bytes, so that the rate also limits the requests for small objects.
+const MIN_REQUEST_BYTES: u64 = 256 << 10;
+
+/// How often damaged objects are checked again. An alert ends about this long after the repair.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(300);
+
+/// Maximum number of remembered tasks with damage. More would only confirm that the store needs a repair.
+const MAX_DAMAGED: usize = 1_000;
+
+#[derive(Clone)]
+pub(crate) struct VerifyOptions {
+    /// 0 turns verification off.
+    pub(crate) bytes_per_second: u64,
+    /// Least time between the starts of two passes.
+    pub(crate) interval: Duration,
+    pub(crate) metrics: VerifyMetrics,
+}
+
+pub(crate) struct Verifier {
+    context: CompactContext,
+    options: VerifyOptions,
+    /// The rest of the current pass, last task first: tenants, the days of one tenant, and the segments of one day.
+    pass: Vec<Task>,
+    has_pass_failed: bool,
+    next_pass: Option<Monotonic>,
+    /// Tasks that found damage, by name, with the number of their damaged objects.
+    damaged: BTreeMap<String, (Task, usize)>,
+    rechecks: Vec<Task>,
+    next_recheck: Option<Monotonic>,
+}
+
+#[derive(Debug, Clone)]
+enum Task {
+    /// Lists the tenants of this compactor.
+    Store,
+    /// Checks delete requests and lists days.
+    Tenant(TenantId),
+    /// Checks facts and lists live segments.
+    Day(TenantId, Partition),
+    Segment(TenantId, Box<SegmentEntry>),
+}
+
+#[derive(Default)]
+struct TaskResult {
+    findings: Vec<Finding>,
+    subtasks: Vec<Task>,
+    /// Bytes that count against the rate.
+    cost: u64,
+}
+
+impl Verifier {
+    pub(crate) fn new(context: CompactContext, options: VerifyOptions) -> Self {
+        let (pass, damaged, rechecks) = Default::default();
+        Self {
+            context,
+            options,
+            pass,
+            has_pass_failed: false,
+            next_pass: None,
+            damaged,
+            rechecks,
+            next_recheck: None,
+        }
+    }
+
+    /// Runs until it is dropped. It only reads, so that is safe at any time.
+    pub(crate) async fn run(mut self) {
+        let idle = self.options.interval.min(RECHECK_INTERVAL);
+        // The first pause also lets the compactors find each other.
+        let mut pause = idle;
+        loop {
+            self.context.env.sleep(pause).await;
+            self.start_due_work(idle);
+            // One task of each kind, so that neither delays the other for long.
+            let cost = self.recheck().await + self.continue_pass().await;
+            let seconds = cost as f64 / self.options.bytes_per_second as f64;
+            pause = if cost == 0 { idle } else { Duration::from_secs_f64(seconds) };
+        }
+    }
+
+    fn start_due_work(&mut self, recheck_interval: Duration) {
+        let now = self.context.env.clock.monotonic();
+        if self.pass.is_empty() && self.next_pass.is_none_or(|next| now >= next) {
+            (self.pass, self.has_pass_failed) = (vec![Task::Store], false);
+            self.next_pass = Some(now.plus(self.options.interval));
+        }
+        if self.rechecks.is_empty() && self.next_recheck.is_none_or(|next| now >= next) {
+            self.rechecks = self.damaged.values().map(|(task, _)| task.clone()).collect();
+            self.next_recheck = Some(now.plus(recheck_interval));
+        }
+    }
+
+    /// Returns the cost.
+    async fn recheck(&mut self) -> u64 {
+        let Some(task) = self.rechecks.pop() else { return 0 };
+        self.run_task(task).await.map_or(MIN_REQUEST_BYTES, |result| result.cost)
+    }
+
+    /// Returns the cost.
+    async fn continue_pass(&mut self) -> u64 {
+        let Some(task) = self.pass.pop() else { return 0 };
+        let result = self.run_task(task).await;
+        self.has_pass_failed |= result.is_none();
+        let TaskResult { mut subtasks, cost, .. } = result.unwrap_or_default();
+        while !subtasks.is_empty() {
+            let index = self.context.env.random.below(subtasks.len() as u64);
+            self.pass.push(subtasks.swap_remove(index as usize));
+        }
+        if self.pass.is_empty() && !self.has_pass_failed {
+            self.options.metrics.last_success.set(self.context.env.clock.now().nanos() / 1_000_000_000);
+        }
+        cost.max(MIN_REQUEST_BYTES)
+    }
+
+    /// Runs a task and records its findings. `None` if the store failed, which proves neither damage nor a repair.
+    async fn run_task(&mut self, task: Task) -> Option<TaskResult> {
+        let name = task.name();
+        let result = match self.check(&task).await {
+            Ok(result) => result,
+            Err(error) => {
+                warn!(objects = name, %error, "cannot verify stored objects");
+                return None;
+            }
+        };
+        if self.damaged.remove(&name).is_none() {
+            for Finding { object, problem } in &result.findings {
+                let problem = if let Problem::Corrupt(text) = problem { text } else { "it is missing" };
+                error!(object, problem, "a stored object is damaged: run `larchctl repair`");
+            }
+        }
+        if !result.findings.is_empty() && self.damaged.len() < MAX_DAMAGED {
+            self.damaged.insert(name, (task, result.findings.len()));
+        }
+        let damaged: usize = self.damaged.values().map(|(_, objects)| objects).sum();
+        self.options.metrics.damaged.set(i64::try_from(damaged).unwrap_or(i64::MAX));
+        Some(result)
+    }
+
+    async fn check(&self, task: &Task) -> Result<TaskResult, CareError> {
+        let CompactContext { store, catalog, .. } = &self.context;
+        let mut result = TaskResult::default();
+        match task {
+            Task::Store => {
+                let owned = catalog.tenants().await?.into_iter().filter(|tenant| self.context.owns(tenant));
+                result.subtasks = owned.map(Task::Tenant).collect();
+                result.cost = MIN_REQUEST_BYTES;
+            }
+            Task::Tenant(tenant) => {
+                for (key, problem) in check_documents(store, tenant).await? {
+                    result.findings.push(Finding { object: key.to_string(), problem });
+                }
+                let days = partitions_of(store, tenant).await?;
+                result.subtasks = days.into_iter().map(|day| Task::Day(tenant.clone(), day)).collect();
+                // Three listings. Delete requests are few.
+                result.cost = 3 * MIN_REQUEST_BYTES;
+            }
+            Task::Day(tenant, partition) => {
+                let listed = survey(store, tenant, *partition).await?;
+                let facts = read_facts(catalog, tenant, *partition, &listed).await?;
+                result.findings = facts.findings(tenant, *partition);
+                let segment = |entry: &SegmentEntry| Task::Segment(tenant.clone(), Box::new(entry.clone()));
+                result.subtasks = facts.sets.live().map(segment).collect();
+                let of_facts: u64 = listed.facts.values().map(|info| info.size.max(MIN_REQUEST_BYTES)).sum();
+                result.cost = 2 * MIN_REQUEST_BYTES + of_facts;
+            }
+            Task::Segment(tenant, entry) => {
+                result.findings.extend(check_segment(store, catalog, tenant, entry, Depth::Checksums).await?);
+                result.cost = entry.object_bytes.max(MIN_REQUEST_BYTES);
+                self.options.metrics.bytes.add(entry.object_bytes);
+            }
+        }
+        Ok(result)
+    }
+}
+
+impl Task {
+    fn name(&self) -> String {
+        match self {
+            Self::Store => "all tenants".to_owned(),
+            Self::Tenant(tenant) => format!("tenant {tenant}"),
+            Self::Day(tenant, partition) => format!("tenant {tenant}, day {partition}"),
+            Self::Segment(tenant, entry) => format!("tenant {tenant}, segment {}", entry.id),
+        }
+    }
+}

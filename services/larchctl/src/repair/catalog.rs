@@ -1,0 +1,116 @@
+//! Repairs facts and documents: puts back an intact copy, or rebuilds the catalog from segments.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use larch_proto::Partition;
+use larch_store::{
+    CareError, CatalogSets, Content, Depth, Fact, FactName, Facts, Finding, IntactCopy, Key, MAX_FACT_BYTES,
+    Problem, Rebuild, RebuildMode, RebuildTotals, check_documents, is_obsolete, read_facts, survey,
+};
+
+use super::Repair;
+use super::outcome::{Loss, Outcome};
+
+impl Repair<'_> {
+    pub(super) async fn repair_documents(&mut self) -> Result<(), CareError> {
+        for (key, problem) in check_documents(&self.tool.store, self.tenant).await? {
+            let outcome = self.put_back(&key, &Content::Json).await?.unwrap_or_else(|| {
+                let text = "there is no copy; see \"A delete request is damaged\" in docs/storage.md";
+                Outcome::Stuck(text.to_owned())
+            });
+            self.outcomes.objects.push((Finding { object: key.to_string(), problem }, outcome));
+        }
+        Ok(())
+    }
+
+    /// Replaces an object by an intact copy. `None` if there is none.
+    pub(super) async fn put_back(
+        &mut self,
+        key: &Key,
+        content: &Content,
+    ) -> Result<Option<Outcome>, CareError> {
+        let accept = |bytes: Bytes| content.check(&bytes, Depth::Rows).is_ok().then_some(bytes);
+        let Some(copy) = self.copies.find(key, content.max_bytes(), accept).await? else { return Ok(None) };
+        self.tool.store.put(key, copy.value).await?;
+        Ok(Some(Outcome::Repaired(format!("copied from {}", copy.origin))))
+    }
+
+    /// Returns the facts after the repair.
+    pub(super) async fn repair_facts(&mut self, partition: Partition) -> Result<Facts, CareError> {
+        let (mut facts, mut tried) = (self.read_facts(partition).await?, BTreeSet::new());
+        // An add that returns may name another missing one.
+        while facts.problems().iter().any(|(name, _)| !tried.contains(name)) {
+            // Removals come first, because they decide whether an add is still needed.
+            for (name, problem) in facts.problems().into_iter().rev().filter(|(name, _)| tried.insert(*name))
+            {
+                let key = Key::fact(self.tenant, partition, name);
+                let accept = |bytes| decode_intact(partition, name, bytes);
+                let found = self.copies.find(&key, MAX_FACT_BYTES, accept).await?;
+                let Some(IntactCopy { value: (fact, bytes), origin }) = found else { continue };
+                let text = if is_obsolete(&fact, &facts.sets) {
+                    self.tool.store.delete(&key).await?;
+                    format!("deleted, because {origin} shows that its segments were replaced")
+                } else {
+                    self.tool.store.put(&key, bytes).await?;
+                    facts.sets.apply(&fact);
+                    format!("copied from {origin}")
+                };
+                self.outcomes
+                    .objects
+                    .push((Finding { object: key.to_string(), problem }, Outcome::Repaired(text)));
+            }
+            facts = self.read_facts(partition).await?;
+        }
+        if facts.problems().is_empty() {
+            return Ok(facts);
+        }
+        self.rebuild_facts(partition, &facts).await?;
+        self.read_facts(partition).await
+    }
+
+    /// Rebuilds a partition whose damaged facts have no copy.
+    async fn rebuild_facts(&mut self, partition: Partition, facts: &Facts) -> Result<(), CareError> {
+        let mode = if self.accepts_loss { RebuildMode::AcceptLoss } else { RebuildMode::Lossless };
+        let mut results = Vec::new();
+        let rebuild = Rebuild { mode, ..self.lossless_rebuild() };
+        rebuild
+            .partition(partition, &mut RebuildTotals::default(), &mut |result| results.push(result))
+            .await?;
+        for finding in facts.findings(self.tenant, partition) {
+            let result = results.iter().find(|result| result.object == finding.object);
+            let outcome = match result.map(|result| &result.problem) {
+                Some(Problem::GivenUp(_)) => Outcome::Lost(Loss::of_fact(partition)),
+                Some(Problem::Missing | Problem::Corrupt(_)) if self.accepts_loss => Outcome::newer_format(),
+                Some(Problem::Missing | Problem::Corrupt(_)) => Outcome::WouldLose(Loss::of_fact(partition)),
+                _ => Outcome::Repaired("rebuilt from segments".to_owned()),
+            };
+            self.outcomes.objects.push((finding, outcome));
+        }
+        Ok(())
+    }
+
+    /// Announces intact segments that no fact names.
+    pub(super) async fn rebuild(&self, partition: Partition) -> Result<(), CareError> {
+        self.lossless_rebuild().partition(partition, &mut RebuildTotals::default(), &mut |_| {}).await?;
+        Ok(())
+    }
+
+    pub(super) async fn read_facts(&self, partition: Partition) -> Result<Facts, CareError> {
+        let listed = survey(&self.tool.store, self.tenant, partition).await?;
+        read_facts(&self.tool.catalog, self.tenant, partition, &listed).await
+    }
+
+    fn lossless_rebuild(&self) -> Rebuild<'_> {
+        let (store, catalog, env) = (&self.tool.store, &self.tool.catalog, &self.tool.env);
+        Rebuild { store, catalog, env, tenant: self.tenant, mode: RebuildMode::Lossless }
+    }
+}
+
+/// The fact in an object, if it and all its embedded segments are intact.
+fn decode_intact(partition: Partition, name: FactName, bytes: Bytes) -> Option<(Fact, Bytes)> {
+    let (fact, mut sets) = (Fact::decode(name, &bytes).ok()?, CatalogSets::default());
+    sets.apply(&fact);
+    Content::of_fact(partition, name, &sets).check(&bytes, Depth::Rows).ok()?;
+    Some((fact, bytes))
+}

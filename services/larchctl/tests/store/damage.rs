@@ -1,0 +1,158 @@
+//! Helpers that build histories of segments, damage them, and read their lines.
+
+use larch_proto::SegmentEntry;
+use larch_segment::{Columns, Decoder};
+use larch_store::{DeleteReport, Deletes, NewDelete, SegmentPlace, partitions_of};
+use larch_types::{TenantId, TombstoneId};
+
+use super::*;
+
+const DELETE: TombstoneId = TombstoneId::from_u128(77);
+
+impl Installation {
+    /// The file of a separate segment of the first day.
+    pub(crate) fn segment_file(&self, id: u128) -> PathBuf {
+        self.folder.path().join("data").join(segment_key(id))
+    }
+
+    /// The add that announced a segment of the first day.
+    pub(crate) fn add_file(&self, id: u128) -> PathBuf {
+        self.folder.path().join(format!("data/t/cat/19700101/add-{}", FactId::from_u128(id)))
+    }
+
+    pub(crate) fn backup_path(&self) -> String {
+        self.folder.path().join("backup").to_str().unwrap().to_owned()
+    }
+
+    pub(crate) fn back_up(&self) -> String {
+        self.expect(&["backup", &self.backup_path()], 0, "copied");
+        self.backup_path()
+    }
+
+    /// Runs a command, checks its exit code and a part of its output, and returns the output.
+    #[track_caller]
+    pub(crate) fn expect(&self, arguments: &[&str], code: i32, part: &str) -> String {
+        let (found, text) = self.larchctl(arguments);
+        assert!(found == code && text.contains(part), "{arguments:?} exits with {found}:\n{text}");
+        text
+    }
+
+    /// The seconds of all rows in live segments, sorted. Delete requests hide nothing here.
+    pub(crate) fn stored_seconds(&self) -> Vec<i64> {
+        let (mut seconds, tenant) = (Vec::new(), tenant());
+        self.with(async |tool: Tool| {
+            for partition in partitions_of(&tool.store, &tenant).await.unwrap() {
+                for entry in tool.catalog.view(&tenant, partition, Duration::ZERO).await.unwrap().segments() {
+                    let place = SegmentPlace::of(&tenant, entry);
+                    let range = place.offset..place.offset + place.bytes;
+                    seconds.extend(seconds_of(&tool.store.get_range(&place.key, range).await.unwrap()));
+                }
+            }
+            Ok(())
+        });
+        seconds.sort_unstable();
+        seconds
+    }
+
+    /// Segments 1 and 2, which is embedded, with ten rows each.
+    pub(crate) fn with_two_segments() -> Self {
+        let installation = Self::new();
+        installation.with(async |tool: Tool| {
+            add(&tool, segment(1, 0..10, &[], &[]), false).await?;
+            add(&tool, segment(2, 10..20, &[], &[]), true).await
+        });
+        installation
+    }
+
+    /// Replaces live segments by another one, like the compactor.
+    pub(crate) fn swap(&self, inputs: &[u128], output: Bytes) {
+        self.with(async |tool: Tool| {
+            put(&tool, &output).await;
+            let size = output.len() as u64;
+            let entry = entry_of(&Segment::open(&output, size).unwrap(), size).unwrap();
+            let (tenant, partition) = (tenant(), entry.partition);
+            let view = tool.catalog.view(&tenant, partition, Duration::ZERO).await.unwrap();
+            let input = |old: &SegmentEntry| Input {
+                id: old.id,
+                carried_by: old.embedded.map(|place| FactId::from_u128(place.add_id)),
+            };
+            let inputs =
+                view.segments().filter(|old| inputs.contains(&old.id.as_u128())).map(input).collect();
+            let (id, last) =
+                (tool.catalog.new_fact_id(), tool.env.clock.monotonic().plus(Duration::from_secs(60)));
+            tool.catalog
+                .swap(&tenant, partition, id, vec![entry], inputs, last)
+                .await
+                .map_err(|e| e.to_string())
+        });
+    }
+
+    /// Processes a request that deletes the seconds 5 to 14 of the two segments. Segment 3 has the other rows.
+    pub(crate) fn delete_the_middle(&self) {
+        self.with(async |tool: Tool| {
+            let deletes = Deletes::new(tool.store.clone(), tool.env.clone());
+            let (start, end) = (Timestamp::from_secs(5), Timestamp::from_secs(15));
+            let new = NewDelete { query: r#"{app="a"}"#.to_owned(), start, end, created: end };
+            deletes.create(&tenant(), DELETE, new).await.unwrap();
+            let report = DeleteReport {
+                segments_rewritten: 2,
+                rows_removed: 10,
+                finished: end,
+                checksum: String::new(),
+            };
+            deletes.finish(&tenant(), DELETE, &report).await.map_err(|error| error.to_string())
+        });
+        let provenance = Provenance { tombstones: vec![DELETE], ..fresh(3) };
+        self.swap(&[1, 2], build(provenance, &[("a", (0..5).chain(15..20).collect())], 0));
+        fs::remove_file(self.segment_file(1)).unwrap();
+        fs::remove_file(self.add_file(2)).unwrap();
+    }
+}
+
+pub(crate) fn tenant() -> TenantId {
+    "t".parse().unwrap()
+}
+
+pub(crate) fn segment_key(id: u128) -> String {
+    format!("t/seg/19700101/{}.seg", SegmentId::from_u128(id))
+}
+
+pub(crate) fn fresh(id: u128) -> Provenance {
+    Provenance::fresh(SegmentId::from_u128(id), NodeId::from_u128(9))
+}
+
+/// A segment with the seconds of each app, and lines of at least this width.
+pub(crate) fn build(provenance: Provenance, apps: &[(&str, Vec<i64>)], width: usize) -> Bytes {
+    let mut builder = SegmentBuilder::new();
+    for (app, seconds) in apps {
+        let stream = builder.stream(&format!("{{app={app:?}}}").parse().unwrap()).unwrap();
+        for second in seconds {
+            let (timestamp, line) = (Timestamp::from_secs(*second), format!("line {second:<width$}"));
+            builder
+                .push(stream, &Row { timestamp, line: line.as_bytes(), metadata: &[], level: None }, None)
+                .unwrap();
+        }
+    }
+    builder.finish(provenance, Effort::Fresh).unwrap().bytes.into()
+}
+
+pub(crate) fn flip_at(file: &Path, offset: impl Fn(usize) -> usize) {
+    let mut bytes = fs::read(file).unwrap();
+    let at = offset(bytes.len());
+    bytes[at] ^= 1;
+    fs::write(file, bytes).unwrap();
+}
+
+fn seconds_of(bytes: &Bytes) -> Vec<i64> {
+    let (segment, mut seconds) = (larch_segment::verify(bytes).unwrap(), Vec::new());
+    for number in 0..segment.totals().chunks {
+        let chunk = segment.chunk_of(bytes, number, Columns::ALL).unwrap();
+        for (row, nanos) in chunk.times().unwrap().iter().enumerate() {
+            let second = nanos / 1_000_000_000;
+            let line = chunk.lines(&mut Decoder::new()).unwrap().get(row).trim_ascii_end();
+            assert_eq!(line, format!("line {second}").as_bytes());
+            seconds.push(second);
+        }
+    }
+    seconds
+}
