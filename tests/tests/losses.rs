@@ -1,4 +1,4 @@
-//! Lost data is reported: a deleted log, a truncated log, and a deleted object of the catalog.
+//! Lost data is reported: a deleted log, a truncated log, a deleted object of the catalog, and a corrupt segment.
 
 #![allow(clippy::expect_used, reason = "a test that cannot go on says so by panicking")]
 
@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use larch_testkit::http::{HttpResponse, with_query};
 use larch_testkit::process::{ServerProcess, binary, with_config};
 use larch_tests::{now, push_json};
+use larch_types::Span;
 use serde_json::{Value, json};
 
 const SETTINGS: &str = "
@@ -21,7 +22,12 @@ ingester:
 ";
 
 fn start(folder: &Path) -> ServerProcess {
-    let larch = ServerProcess::start(with_config(binary("larch"), folder, SETTINGS));
+    start_with(folder, "")
+}
+
+fn start_with(folder: &Path, more_settings: &str) -> ServerProcess {
+    let larch =
+        ServerProcess::start(with_config(binary("larch"), folder, &format!("{SETTINGS}{more_settings}")));
     larch.get_until("/ready", |answer| answer.status == 200);
     larch
 }
@@ -127,4 +133,49 @@ fn a_deleted_object_of_the_catalog_is_reported() {
     assert_eq!(found, ["one", "three"]);
     assert!(warnings.len() == 1 && warnings[0].contains("catalog objects"), "{warnings:?}");
     assert_eq!(metric(&larch, "larch_catalog_missing_objects_total"), 1.0);
+}
+
+#[test]
+fn a_corrupt_segment_is_named_and_repaired_while_the_server_runs() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let data = folder.path().join("data");
+    let larch = start_with(
+        folder.path(),
+        "compactor: {compaction_interval: 1s, verify_interval: 1s, verify_rate: 1GB}",
+    );
+    // The segments of a past day are merged at once.
+    let time = now().minus(Span::from_days(2)).nanos().to_string();
+    for line in ["one", "two"] {
+        let stream = json!({"stream": {"app": "a"}, "values": [[time, line]]});
+        assert_eq!(push_json(&mut larch.client(), None, &[stream]).expect("an answer").status, 204);
+        assert_eq!(larch.request("POST", "/flush/tenant", &[("X-Scope-OrgID", "fake")], "").status, 204);
+    }
+    larch.get_until("/metrics", |_| {
+        !files(&data, "/swap-").is_empty() && files(&data.join("wal"), ".seg").is_empty()
+    });
+    let merged = files(&data, "/seg/").pop().expect("the merged segment");
+    let mut bytes = fs::read(&merged).expect("read the segment");
+    // The first pages, which have the times of the rows.
+    bytes[12..32].iter_mut().for_each(|byte| *byte ^= 1);
+    fs::write(&merged, bytes).expect("damage the segment");
+    larch.get_until("/metrics", |answer| answer.body.contains("\nlarch_compactor_damaged_objects 1\n"));
+    larch.kill();
+    // This compactor does not refresh the catalog for queries.
+    let larch = start(folder.path());
+    let path = with_query("/loki/api/v1/query_range", [("query", r#"{app="a"}"#), ("since", "72h")]);
+    let failed = larch.get(&path);
+    assert_eq!(failed.status, 500, "{failed:?}");
+    let advice = failed.body.split('`').nth(1).and_then(|command| command.strip_prefix("larchctl "));
+    let mut larchctl = binary("larchctl");
+    larchctl
+        .current_dir(folder.path())
+        .args(advice.expect("a command").split(' '))
+        .arg("-config.file=larch.yaml");
+    let repaired = larchctl.output().expect("run larchctl");
+    assert!(repaired.status.success(), "{repaired:?}");
+    let answer = larch.get(&path);
+    assert!(
+        answer.status == 200 && answer.body.contains("\"one\"") && answer.body.contains("\"two\""),
+        "{answer:?}"
+    );
 }

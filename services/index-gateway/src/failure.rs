@@ -10,5 +10,5 @@ pub(crate) fn failed(error: &SegmentError) -> CallError {
 }
 
 pub(crate) fn corrupt(entry: &SegmentEntry, error: &Corrupt) -> CallError {
-    CallError::new(error.kind(), format!("segment {}: {error}", entry.id))
+    CallError::new(error.kind(), format!("segment {}: {error}; run `larchctl repair`", entry.id))
 }

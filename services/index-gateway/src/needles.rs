@@ -3,10 +3,10 @@
 use larch_proto::{NeedleGroup, SegmentEntry};
 use larch_rpc::CallError;
 use larch_segment::{OrdinalSet, Probe, Segment};
-use larch_store::Segments;
+use larch_store::{SegmentError, Segments};
 use larch_types::TenantId;
 
-use crate::failure::{corrupt, failed};
+use crate::failure::failed;
 
 /// Returns the chunks that can contain at least one needle of every group.
 pub(crate) async fn possible_chunks(
@@ -31,7 +31,7 @@ async fn resolve(
         Ok(found) => Ok(found),
         Err(error) => {
             segments.forget(tenant, entry, &ranges).await;
-            Err(corrupt(entry, &error))
+            Err(failed(&SegmentError::in_page(tenant, entry, error)))
         }
     }
 }

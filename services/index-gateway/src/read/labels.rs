@@ -6,7 +6,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_proto::{LabelsQuery, SegmentEntry, TextBatch};
 use larch_rpc::CallError;
 use larch_segment::{Columns, Corrupt, OrdinalSet, Presence, RowFinder, Segment};
-use larch_store::Segments;
+use larch_store::{SegmentError, Segments};
 use larch_types::{ErrorKind, TenantId, Timestamp};
 
 use super::PARALLEL_SEGMENTS;
@@ -104,7 +104,7 @@ async fn streams_with_rows(
             Ok(times) => times,
             Err(error) => {
                 segments.forget(tenant, entry, &ranges).await;
-                return Err(CallError::new(error.kind(), format!("segment {}: {error}", entry.id)));
+                return Err(failed(&SegmentError::in_page(tenant, entry, error)));
             }
         };
         for (stream, rows) in open.into_iter().zip(rows) {

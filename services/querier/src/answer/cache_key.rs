@@ -9,12 +9,12 @@ use larch_proto::{
     PieceTenant, PlanRequest, PlanTarget, PlannedSegment, Question, ReadBatch, ReadHead, ReadRequest,
 };
 use larch_rpc::{CallError, StreamResponse};
-use larch_types::{ErrorKind, SegmentId};
+use larch_types::SegmentId;
 use xxhash_rust::xxh3::Xxh3Default;
 
 use super::stats::whole_read;
 use crate::ingesters::Answer;
-use crate::rows::{Read, ask_planner, log_read, may_expire, metric_reads, plan_scope};
+use crate::rows::{Read, ask_planner, log_read, may_expire, metric_reads, needs_new_plan, plan_scope};
 use crate::task::Task;
 
 /// Returns `None` if the answer must not be cached.
@@ -30,8 +30,8 @@ pub(super) async fn compute(task: &Task, question: &Question) -> Result<Option<u
             match hash_read(task, tenant, read, &mut hash).await {
                 Ok(true) => {}
                 Ok(false) => return Ok(None),
-                // A merge has just replaced a planned segment.
-                Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+                // A merge or repair has just replaced a planned segment.
+                Err(error) if needs_new_plan(&error) => return Ok(None),
                 Err(error) => return Err(error),
             }
         }

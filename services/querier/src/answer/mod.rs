@@ -18,10 +18,9 @@ use std::time::Duration;
 
 use larch_proto::{AnswerPath, QueryStatistics, Question, ResultSummary};
 use larch_rpc::CallError;
-use larch_types::ErrorKind;
 use tracing::debug;
 
-use crate::rows::explain_missing_segment;
+use crate::rows::{explain_missing_segment, needs_new_plan};
 use crate::task::Task;
 
 pub(crate) use output::Output;
@@ -60,7 +59,7 @@ fn explain_cache_miss(task: &Task, cache_key: Option<u128>) -> &'static str {
     }
 }
 
-/// A merge may replace a planned segment before it is read. The question is then planned again with a current
+/// A merge or repair may replace a planned segment before it is read. The question is then planned again with a current
 /// view of the catalog. No part was sent by then, because parts are sent when all rows are read.
 async fn answer_with_retry(
     task: &mut Task,
@@ -68,7 +67,7 @@ async fn answer_with_retry(
     output: &Output,
 ) -> Result<ResultSummary, CallError> {
     match answer_once(task, question, output).await {
-        Err(error) if error.kind() == ErrorKind::NotFound => {
+        Err(error) if needs_new_plan(&error) => {
             debug!(%error, "planning again: a planned segment was replaced");
             task.context.max_view_age = Duration::ZERO;
         }

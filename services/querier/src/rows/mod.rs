@@ -25,7 +25,7 @@ pub(crate) use context::{OPEN_AT_ONCE, QueryContext};
 pub(crate) use hide::may_expire;
 pub(crate) use merge::{MergedRows, refuse_bytes};
 pub(crate) use open::{AnswerHead, OpenRows, OpenSources, ReadSources, TenantSegments};
-pub(crate) use planner::{ask_planner, explain_missing_segment, plan_scope};
+pub(crate) use planner::{ask_planner, explain_missing_segment, needs_new_plan, plan_scope};
 pub(crate) use reads::{RangeRead, Read, log_needles, log_read, metric_reads};
 pub(crate) use row::{InputRows, QueryRow};
 pub(crate) use source::rows_of_batch;

@@ -111,6 +111,12 @@ fn refuse_too_many(limit: u32, segments: &[PlannedSegment]) -> Result<(), CallEr
     Err(CallError::new(ErrorKind::Invalid, text))
 }
 
+/// Whether a plan from a current view of the catalog can succeed. A merge may have replaced a missing segment, and a
+/// repair a corrupt one.
+pub(crate) fn needs_new_plan(error: &CallError) -> bool {
+    matches!(error.kind(), ErrorKind::NotFound | ErrorKind::Corrupt)
+}
+
 /// Turns the error for a missing segment into a retryable one. A missing segment is expected only if the plan
 /// is outdated, so call this after a retry with a new plan.
 pub(crate) fn explain_missing_segment(error: CallError) -> CallError {

@@ -20,7 +20,8 @@ use super::subscription::{Subscriber, Subscription};
 use crate::cpu::Cpu;
 use crate::feed::feed;
 use crate::rows::{
-    AnswerHead, OpenRows, QueryContext, Read, Warnings, explain_missing_segment, log_read, to_call_error,
+    AnswerHead, OpenRows, QueryContext, Read, Warnings, explain_missing_segment, log_read, needs_new_plan,
+    to_call_error,
 };
 
 /// An ingester may no longer have the log from where the read ended. The read is then repeated, and it covers
@@ -63,8 +64,8 @@ impl Session {
         };
         let mut live = BTreeMap::new();
         let rows = match self.read_rows(&context, start, subscriber, cpu, &mut live).await {
-            // A merge replaced a planned segment. Nothing was sent yet, so the read can be repeated.
-            Err(error) if error.kind() == ErrorKind::NotFound => {
+            // A merge or repair replaced a planned segment. Nothing was sent yet, so the read can be repeated.
+            Err(error) if needs_new_plan(&error) => {
                 debug!(%error, "planning again: a planned segment was replaced");
                 context.max_view_age = Duration::ZERO;
                 let rows = self.read_rows(&context, start, subscriber, cpu, &mut live).await;

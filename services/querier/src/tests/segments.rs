@@ -353,6 +353,7 @@ async fn corrupt_objects_fail_the_query() {
             Err(error) => {
                 let kinds = [ErrorKind::Corrupt, ErrorKind::Unprocessable];
                 assert!(kinds.contains(&error.kind()), "flip at {at}: {error}");
+                assert!(error.text().contains("; run `larchctl repair t/seg/wide/"), "flip at {at}: {error}");
                 // Corrupt pages do not stay in the cache.
                 harness.planner.replace("t", &entry, Some(bytes.clone())).await;
                 let right = harness.ask(piece(2, &["t"], question())).await;

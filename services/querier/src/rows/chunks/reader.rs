@@ -9,7 +9,7 @@ use futures_util::TryFutureExt;
 use larch_proto::{Direction, SegmentEntry};
 use larch_rpc::{CallError, Deadline};
 use larch_segment::{ChunkDirectory, Column, Columns, PageRef, ReadError};
-use larch_store::{FetchedPages, Needles, Segments};
+use larch_store::{FetchedPages, Needles, SegmentError, Segments};
 use larch_types::{TenantId, Timestamp};
 
 use super::received::ReceivedPages;
@@ -119,7 +119,15 @@ impl Reader {
         let pages = place.directory.pages(Columns::ALL);
         let ranges: Vec<Range<u64>> = pages.into_iter().map(|page| page.range).collect();
         self.segments.forget(&self.tenant, &place.entry, &ranges).await;
-        CallError::new(error.kind(), format!("segment {}: {error}", place.entry.id))
+        let received = |range: &Range<u64>| self.received.as_ref()?.get(place.entry.id, range.start);
+        let is_stored = ranges.iter().all(|range| received(range).is_none());
+        let text = match error {
+            ReadError::Corrupt(_) if is_stored => {
+                SegmentError::in_page(&self.tenant, &place.entry, error).to_string()
+            }
+            _ => format!("segment {}: {error}", place.entry.id),
+        };
+        CallError::new(error.kind(), text)
     }
 }
 
