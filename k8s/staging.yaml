@@ -1323,6 +1323,13 @@ spec:
       for: 15m
       labels:
         severity: critical
+    - alert: LarchObjectsDamaged
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/storage.md#larchobjectsdamaged
+        summary: '{{ $value }} stored objects are missing or corrupt'
+      expr: sum by (cluster, namespace) (larch_compactor_damaged_objects) > 0
+      labels:
+        severity: critical
     - alert: LarchCatalogDamaged
       annotations:
         runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/storage.md#larchcatalogdamaged

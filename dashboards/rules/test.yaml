@@ -41,6 +41,21 @@ tests:
               summary: 50% of queries fail
               runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/queries.md#larchqueriesfail
 
+  - name: two objects are damaged and repaired
+    interval: 1m
+    input_series:
+      - { series: 'larch_compactor_damaged_objects{namespace="logs",pod="a"}', values: 0x4 2x9 0x5 }
+    alert_rule_test:
+      - { eval_time: 3m, alertname: LarchObjectsDamaged }
+      - eval_time: 6m
+        alertname: LarchObjectsDamaged
+        exp_alerts:
+          - exp_labels: { namespace: logs, severity: critical }
+            exp_annotations:
+              summary: 2 stored objects are missing or corrupt
+              runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/storage.md#larchobjectsdamaged
+      - { eval_time: 18m, alertname: LarchObjectsDamaged }
+
   - name: the object store is down and the disk fills
     interval: 1m
     input_series:

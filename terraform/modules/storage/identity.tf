@@ -34,6 +34,13 @@ locals {
         Action   = ["s3:GetObject", "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload"]
         Resource = ["${aws_s3_bucket.this.arn}/*"]
       },
+      {
+        # Only `larchctl repair` reads older versions.
+        Sid      = "Versions"
+        Effect   = "Allow"
+        Action   = ["s3:ListBucketVersions", "s3:GetObjectVersion"]
+        Resource = [aws_s3_bucket.this.arn, "${aws_s3_bucket.this.arn}/*"]
+      },
       ], var.kms.enabled ? [{
         Sid      = "Key"
         Effect   = "Allow"

@@ -26,7 +26,7 @@ run "pod_identity" {
   assert {
     condition = toset(flatten(jsondecode(output.policy_json).Statement[*].Action)) == toset([
       "s3:ListBucket", "s3:GetObject", "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload",
-      "kms:GenerateDataKey", "kms:Decrypt",
+      "s3:ListBucketVersions", "s3:GetObjectVersion", "kms:GenerateDataKey", "kms:Decrypt",
     ])
     error_message = "The policy must allow what Larch calls and nothing else."
   }
