@@ -249,6 +249,14 @@ impl StreamRules {
     pub fn touches(&self, hidden: &HiddenRows, first: Timestamp, last: Timestamp) -> bool {
         first < self.expiry || self.deletes.iter().any(|index| hidden.deletes[*index].touches(first, last))
     }
+
+    /// Whether all rows between these times, both inclusive, are hidden, whatever their lines are.
+    pub fn hides_all(&self, hidden: &HiddenRows, first: Timestamp, last: Timestamp) -> bool {
+        let mut deletes = self.deletes.iter().map(|index| &hidden.deletes[*index]);
+        last < self.expiry
+            || deletes
+                .any(|delete| delete.expr.pipeline.is_empty() && delete.start <= first && last < delete.end)
+    }
 }
 
 fn pipeline_of<'p>(

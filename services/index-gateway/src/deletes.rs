@@ -1,6 +1,7 @@
 //! Finds the delete requests that a querier must apply to the rows of a plan.
 
 use futures_util::{StreamExt, TryStreamExt, stream};
+use larch_engine::DeletedRows;
 use larch_logql::parse_log;
 use larch_proto::{PlanScope, SegmentEntry, Selection, Selector, Tombstone};
 use larch_rpc::CallError;
@@ -60,6 +61,15 @@ pub(crate) async fn find(
         }
     }
     Ok(found)
+}
+
+pub(crate) fn compile(tombstones: &[Tombstone]) -> Result<Vec<DeletedRows>, CallError> {
+    let compile = |Tombstone { id, query, start, end }: &Tombstone| {
+        DeletedRows::new(*id, query, (*start, *end)).map_err(|error| {
+            CallError::new(ErrorKind::Internal, format!("delete request {id} cannot be applied: {error}"))
+        })
+    };
+    tombstones.iter().map(compile).collect()
 }
 
 /// Whether a stream of the segment is selected and may have deleted rows.

@@ -1,8 +1,8 @@
 //! Index gateway: finds the segments and chunks that queriers must read.
 //!
-//! It reads the catalog, footers, filters and timestamps, but never log lines. It must never omit a chunk that could
-//! contain a matching row, and never plan from a catalog view that is older than allowed: it refreshes the view or
-//! fails.
+//! It reads the catalog, footers, filters and timestamps. It reads lines only to tell whether a delete request hides all
+//! rows of a stream. It must never omit a chunk that could contain a matching row, and never plan from a catalog view
+//! that is older than allowed: it refreshes the view or fails.
 
 mod deletes;
 mod failure;

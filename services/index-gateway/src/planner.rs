@@ -1,7 +1,10 @@
 //! Implements the planner calls.
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 use futures_util::stream::{StreamExt, iter};
+use larch_engine::HiddenRows;
 use larch_launch::TenantLimits;
 use larch_proto::{
     Estimate, HistogramBatch, PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest,
@@ -171,7 +174,11 @@ impl GatewayPlanner {
         request: &PlanLabelsRequest,
     ) -> Result<StreamResponse<PlanHead, TextBatch>, CallError> {
         let (selection, live) = self.find(tenant, &request.scope).await?;
-        let found = labels::read(&self.segments, tenant, &live.segments, &selection, &request.query).await?;
+        let retention = self.limits.retention(tenant).unwrap_or_default();
+        let hidden =
+            Arc::new(HiddenRows::new(retention, self.env.clock.now(), deletes::compile(&live.tombstones)?));
+        let found =
+            labels::read(&self.segments, tenant, &live.segments, &selection, &hidden, &request.query).await?;
         let head = Self::head(&live, found.chunks_in_range);
         Ok(StreamResponse { head, body: iter(found.batches).map(Ok).boxed() })
     }

@@ -479,3 +479,44 @@ async fn deletes_are_named_while_segments_have_their_rows() {
     let rewritten = SegmentEntry { tombstones_applied: vec![id], ..entry };
     assert_eq!(heads(r#"{app="a"}"#, &rewritten, Vec::new()).await, Ok(0), "its rows are removed");
 }
+
+#[tokio::test]
+async fn streams_without_a_visible_row_have_no_labels() {
+    let now = Env::system().clock.now().nanos() / 1_000_000_000;
+    let ago = |minutes: i64| now - 60 * minutes;
+    let short = StreamRetention {
+        selector: r#"{app=~"old.*"}"#.to_owned(),
+        priority: 1,
+        period: Span::from_hours(2),
+    };
+    let limits = LimitsSettings { retention_stream: vec![short], ..LimitsSettings::default() };
+    let fixture = Fixture::with(TenantLimits::new(limits, Default::default()).with_retention(true));
+    let lines: &[Line<'_>] = &[
+        (r#"{app="all"}"#, ago(30), "x"),
+        (r#"{app="later"}"#, ago(30), "x"),
+        (r#"{app="later"}"#, ago(5), "y"),
+        (r#"{app="old"}"#, ago(180), "y"),
+        (r#"{app="old-and-new"}"#, ago(180), "y"),
+        (r#"{app="old-and-new"}"#, ago(30), "y"),
+        (r#"{app="some"}"#, ago(31), "x"),
+        (r#"{app="some"}"#, ago(30), "y"),
+        (r#"{app="some"}"#, ago(29), "x"),
+        (r#"{app="whole"}"#, ago(30), "y"),
+    ];
+    let entry = fixture.put(1, Partition::Wide, lines).await;
+    let deletes = Deletes::new(fixture.store.clone(), Env::system());
+    for (id, query) in [(1, r#"{app=~".+"} |= "x""#), (2, r#"{app="whole"}"#)] {
+        let (start, end) = (Timestamp::from_secs(ago(60)), Timestamp::from_secs(now));
+        let new = NewDelete { query: query.to_owned(), start, end, created: end };
+        deletes.create(&tenant(), TombstoneId::from_u128(id), new).await.unwrap();
+    }
+    for (end, want) in [(now, &["later", "old-and-new", "some"][..]), (ago(10), &["old-and-new", "some"])] {
+        let scope = PlanScope { announced: vec![entry.clone()], ..scope(r#"{app=~".+"}"#, ago(240), end) };
+        let request = larch_proto::PlanLabelsRequest {
+            scope,
+            query: larch_proto::LabelsQuery::Values("app".to_owned()),
+        };
+        let mut body = fixture.planner.labels(context(), request).await.unwrap().body;
+        assert_eq!(futures_util::StreamExt::next(&mut body).await.unwrap().unwrap().texts, want);
+    }
+}

@@ -18,7 +18,6 @@ use larch_rpc::{
 use larch_types::{ErrorKind, TenantId};
 
 use crate::cluster::{Cluster, STALLED_AFTER};
-use crate::compile::compile_selection;
 use crate::flush::flush_on_demand;
 use crate::ingester::Ingester;
 use crate::patterns::{Patterns, PushLines};
@@ -129,9 +128,9 @@ impl IngesterRpc for IngesterService {
         let Some(patterns) = &self.patterns else {
             return Err(CallError::new(ErrorKind::NotFound, "pattern_ingester is disabled"));
         };
-        let selection = compile_selection(&request.selection)?;
-        let body = patterns.read(&context.tenant, selection, request.step).await;
-        Ok(StreamResponse { head: ingester.reader.head(), body })
+        let selection = ingester.reader.selection(&context.tenant, request.selection, &[]).await?;
+        let head = ingester.reader.head(&selection);
+        Ok(StreamResponse { head, body: patterns.read(&context.tenant, selection, request.step).await })
     }
 
     async fn estimate(

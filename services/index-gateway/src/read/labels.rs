@@ -1,8 +1,10 @@
-//! Lists labels of streams that have rows in the time range.
+//! Lists labels of streams that have visible rows in the time range.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
+use larch_engine::HiddenRows;
 use larch_proto::{LabelsQuery, SegmentEntry, TextBatch};
 use larch_rpc::CallError;
 use larch_segment::{Columns, Corrupt, OrdinalSet, Presence, RowFinder, Segment};
@@ -10,6 +12,7 @@ use larch_store::{SegmentError, Segments};
 use larch_types::{ErrorKind, TenantId, Timestamp};
 
 use super::PARALLEL_SEGMENTS;
+use super::hidden_streams::HiddenStreams;
 use crate::failure::{corrupt, failed};
 use crate::selection::VisibleSelection;
 
@@ -30,10 +33,11 @@ pub(crate) async fn read(
     tenant: &TenantId,
     entries: &[SegmentEntry],
     selection: &VisibleSelection,
+    hidden: &Arc<HiddenRows>,
     query: &LabelsQuery,
 ) -> Result<LabelsResult, CallError> {
     let calls: Vec<_> =
-        entries.iter().map(|entry| list_segment(segments, tenant, entry, selection, query)).collect();
+        entries.iter().map(|entry| list_segment(segments, tenant, entry, selection, hidden, query)).collect();
     let mut found = stream::iter(calls).buffered(PARALLEL_SEGMENTS);
     let (mut texts, mut bytes, mut chunks_in_range) = (BTreeSet::new(), 0, 0);
     while let Some((segment_texts, chunks)) = found.try_next().await? {
@@ -57,6 +61,7 @@ async fn list_segment(
     tenant: &TenantId,
     entry: &SegmentEntry,
     selection: &VisibleSelection,
+    hidden: &Arc<HiddenRows>,
     query: &LabelsQuery,
 ) -> Result<(Vec<String>, u64), CallError> {
     let to_call_error = |error: &Corrupt| corrupt(entry, error);
@@ -65,7 +70,9 @@ async fn list_segment(
     let (start, end) = selection.range();
     let presence = segment.presence(&streams, start, end).map_err(|error| to_call_error(&error))?;
     let chunks = presence.chunks;
-    let with_rows = streams_with_rows(segments, tenant, entry, &segment, presence, selection).await?;
+    let mut with_rows = streams_with_rows(segments, tenant, entry, &segment, presence, selection).await?;
+    let hidden = HiddenStreams { segments, tenant, entry, segment: &segment, hidden, range: (start, end) };
+    hidden.remove_from(&mut with_rows).await?;
     let index = segment.index();
     let texts = match query {
         LabelsQuery::Names => index.names_of(&with_rows),

@@ -2,6 +2,7 @@
 
 pub(crate) mod estimate;
 mod first_rows;
+mod hidden_streams;
 pub(crate) mod histogram;
 pub(crate) mod labels;
 pub(crate) mod plan;

@@ -1,4 +1,7 @@
 //! Returns patterns to a query, one stream at a time, so that mining can continue in between.
+//!
+//! Patterns do not remember their lines, so a count is left out if any of its lines may be deleted or expired. A pattern
+//! with another count is safe to show: each of its words is in all of its lines, and so in a visible one.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -6,12 +9,12 @@ use std::sync::Arc;
 use futures_util::stream::{StreamExt, iter, unfold};
 use larch_proto::{Pattern, PatternBatch, PatternSample};
 use larch_rpc::CallStream;
-use larch_store::StreamSelection;
-use larch_types::{Span, StreamId, TenantId, Timestamp};
+use larch_types::{Labels, Span, StreamId, TenantId, Timestamp};
 
 use super::Patterns;
 use super::samples::{Intervals, Samples};
 use super::tenant_patterns::{Stream, TenantPatterns};
+use crate::selection::VisibleSelection;
 
 /// Size of a message: large enough to be worth sending, small enough to be buffered.
 const MESSAGE_BYTES: usize = 1 << 20;
@@ -30,7 +33,7 @@ struct Answer {
 }
 
 struct PatternQuery {
-    selection: StreamSelection,
+    selection: VisibleSelection,
     step: Span,
     intervals: Intervals,
 }
@@ -40,7 +43,7 @@ impl Patterns {
     pub(crate) async fn read(
         &self,
         tenant: &TenantId,
-        selection: StreamSelection,
+        selection: VisibleSelection,
         step: Span,
     ) -> CallStream<PatternBatch> {
         let Some(patterns) = self.tenants().get(tenant).cloned() else { return iter([]).boxed() };
@@ -86,7 +89,7 @@ impl PatternQuery {
         let (mut messages, mut message, mut bytes) = (VecDeque::new(), empty(), 0);
         for (index, level) in stream.levels.iter().enumerate() {
             for (text, samples) in level.tree.patterns() {
-                let samples = self.samples(samples);
+                let samples = self.samples(&stream.labels, samples);
                 if samples.is_empty() {
                     continue;
                 }
@@ -106,9 +109,15 @@ impl PatternQuery {
 
     /// Adds up the intervals of each step. An interval belongs to the step and to the time range in which it starts, so
     /// adjacent time ranges count every row once.
-    fn samples(&self, samples: &Samples) -> Vec<PatternSample> {
+    fn samples(&self, labels: &Labels, samples: &Samples) -> Vec<PatternSample> {
         let mut steps: BTreeMap<Timestamp, u64> = BTreeMap::new();
-        for (start, rows) in samples.between(self.selection.start, self.selection.end, self.intervals) {
+        let hidden = &self.selection.hidden;
+        let first = self.selection.start.max(hidden.expiry(labels).unwrap_or(Timestamp::MIN));
+        for (start, rows) in samples.between(first, self.selection.end, self.intervals) {
+            let last = start.plus(self.intervals.width).minus(Span::from_nanos(1));
+            if hidden.has_delete_for(labels, (start, last), &[]) {
+                continue;
+            }
             let into = start.nanos().rem_euclid(self.step.nanos().max(1));
             *steps.entry(start.minus(Span::from_nanos(into))).or_default() += rows;
         }

@@ -1,6 +1,7 @@
 //! The whole miner with a simulated clock.
 
 use futures_util::StreamExt;
+use larch_engine::{DeletedRows, HiddenRows};
 use larch_limits::OperationalSettings;
 use larch_proto::{Failure, RingDigest, StreamOutcome, WalPosition};
 use larch_telemetry::Namespace;
@@ -9,6 +10,7 @@ use larch_types::{ErrorKind, MatchOp, NodeId};
 
 use super::*;
 use crate::compile::compile_selection;
+use crate::selection::VisibleSelection;
 use crate::testing::{Line, push, selection};
 
 const APP: &str = "{app=\"a\"}";
@@ -56,7 +58,18 @@ impl Fixture {
 
     /// Each pattern as `stream level text [(start, rows)]`.
     async fn read(&self, tenant: &str, matchers: &[(&str, MatchOp, &str)], step: i64) -> Vec<String> {
-        let chosen = compile_selection(&selection(matchers, 0, i64::MAX)).unwrap();
+        self.read_without(HiddenRows::default(), tenant, matchers, step).await
+    }
+
+    async fn read_without(
+        &self,
+        hidden: HiddenRows,
+        tenant: &str,
+        matchers: &[(&str, MatchOp, &str)],
+        step: i64,
+    ) -> Vec<String> {
+        let chosen =
+            VisibleSelection::new(compile_selection(&selection(matchers, 0, i64::MAX)).unwrap(), hidden);
         let tenant = tenant.parse().unwrap();
         let mut body = self.patterns.read(&tenant, chosen, Span::from_secs(step)).await;
         let mut all = Vec::new();
@@ -187,5 +200,29 @@ fn tenants_configure_the_fields_of_json_lines() {
         let found = fixture.read("acme", &[], 10).await;
         assert!(found[0].contains(" <_>order 1 was taken<_> "), "{found:?}");
         fixture.scope.close(Duration::from_secs(1)).await.unwrap();
+    });
+}
+
+#[test]
+fn patterns_of_deleted_and_expired_rows_are_not_returned() {
+    run(1, async |world| {
+        let fixture = Fixture::start(world, LimitsSettings::default());
+        let now = Timestamp::from_nanos(fixture.now());
+        let ago = |minutes| now.minus(Span::from_mins(minutes));
+        let lines = [
+            (90, "ann has left us"),
+            (30, "the card of bob is lost"),
+            (5, "all is well that ends well here"),
+        ];
+        fixture.push("acme", &lines.map(|(minutes, line)| (APP, ago(minutes).nanos(), line)), accepted());
+        fixture.settle().await;
+        let app = &[("app", MatchOp::Equal, "a")];
+        assert_eq!(fixture.read("acme", app, 60).await.len(), 3);
+        let limits = LimitsSettings { retention_period: Span::from_hours(1), ..LimitsSettings::default() };
+        let id = larch_types::TombstoneId::from_u128(1);
+        let delete = DeletedRows::new(id, r#"{app="a"} |= "lost""#, (ago(40), ago(20))).unwrap();
+        let hidden = HiddenRows::new(larch_limits::Retention::new(&limits).ok(), now, vec![delete]);
+        let found = fixture.read_without(hidden, "acme", app, 60).await;
+        assert!(matches!(&found[..], [only] if only.contains("all is well")), "{found:?}");
     });
 }

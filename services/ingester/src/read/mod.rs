@@ -132,7 +132,7 @@ impl Reader {
     }
 
     /// `known` are delete requests that the caller knows.
-    async fn selection(
+    pub(crate) async fn selection(
         &self,
         tenant: &TenantId,
         selection: Selection,
@@ -143,13 +143,13 @@ impl Reader {
     }
 
     /// The head of an answer about rows that are read after this call.
-    pub(crate) fn head(&self) -> ReadHead {
+    pub(crate) fn head(&self, selection: &VisibleSelection) -> ReadHead {
         ReadHead {
             node: self.shared.node.id(),
             ring_digest: self.shared.node.ring_digest(),
             wal_position: self.shared.log.applied(),
             handed_over: Vec::new(),
-            tombstones_applied: Vec::new(),
+            tombstones_applied: selection.hidden.deletes().collect(),
             warnings: Vec::new(),
             readable_for: None,
         }
@@ -159,8 +159,7 @@ impl Reader {
     async fn open(&self, tenant: &TenantId, selection: &VisibleSelection) -> Result<Answer, CallError> {
         // The position is taken first, so that the rows include everything up to it. The names of uploaded segments and
         // the rows are taken together.
-        let mut head = self.head();
-        head.tombstones_applied = selection.hidden.deletes().collect();
+        let mut head = self.head(selection);
         if let Some(backups) = &self.backups {
             head.handed_over = backups.segments(tenant, selection.start, selection.end);
         }
