@@ -1,8 +1,10 @@
 //! Requests to an ingester that do not belong to a tenant.
 
+use std::time::Duration;
+
 use larch_types::TenantId;
 
-use crate::check::{list, required, tenant, to_list};
+use crate::check::{list, required, tenant, to_list, to_nanos};
 use crate::{InvalidMessage, Member, Selector, WalPosition, wire};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,6 +41,8 @@ pub struct StateResponse {
     pub rows: u64,
     pub raw_bytes: u64,
     pub uploads_waiting: u64,
+    /// The disks of the node have no rows or labels that it received longer ago than this. `None` if it does not know yet.
+    pub disk_age: Option<Duration>,
 }
 
 // === conversions ===
@@ -105,6 +109,7 @@ impl From<StateResponse> for wire::ingest::StateResponse {
             rows: state.rows,
             raw_bytes: state.raw_bytes,
             uploads_waiting: state.uploads_waiting,
+            disk_age_ns: state.disk_age.map(to_nanos),
         }
     }
 }
@@ -123,6 +128,7 @@ impl TryFrom<wire::ingest::StateResponse> for StateResponse {
             rows: state.rows,
             raw_bytes: state.raw_bytes,
             uploads_waiting: state.uploads_waiting,
+            disk_age: state.disk_age_ns.map(Duration::from_nanos),
         })
     }
 }

@@ -39,8 +39,10 @@ pub use catalog::{
     MAX_FACT_BYTES, MAX_UNFOLDED, MAX_VIEW_AGE, NewSegment, REFRESH_VIEW_AFTER, Removal, SegmentPlace,
     fuzz_fact,
 };
-pub use deletes::{DELETES_LEASE, DeleteReport, DeleteRequest, DeleteState, Deletes, NewDelete, RemovedRows};
-pub use disk_cache::{OpenCacheError, fuzz_slab};
+pub use deletes::{
+    DELETES_LEASE, DeleteReport, DeleteRequest, DeleteState, DeleteStep, Deletes, NewDelete, RemovedRows,
+};
+pub use disk_cache::{MAX_UNUSED_CACHE_AGE, OpenCacheError, fuzz_slab};
 pub use error::{Failure, Operation, StoreError};
 pub use http::fuzz_answer;
 pub use index_requests::index_requests;

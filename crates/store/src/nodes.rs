@@ -173,6 +173,8 @@ impl NodeRegistry {
     /// Stores a fact. Returns the roster of the report, with the node in its new state.
     pub async fn write(&self, fact: NodeFact, mut report: NodeReport) -> Result<Roster, RegistryError> {
         report.roster.advance(fact.node(), fact.state());
+        // Delete requests do not reach these objects, so they must have no labels. Plans only open some more footers.
+        report.uploads.values_mut().flatten().for_each(|entry| entry.label_summaries.clear());
         let roster = report.roster.clone();
         self.store.put(&fact.key(), report.encode()).await?;
         Ok(roster)

@@ -65,6 +65,8 @@ impl Role for Compactor {
             limits: frame.limits.clone(),
             max_stored_bytes: settings.max_stored_bytes,
             members: frame.members.clone(),
+            transport: Arc::clone(&frame.transport),
+            has_cluster: frame.settings.has_cluster(),
             node: frame.env.new_node_id(),
             metrics: CompactMetrics::new(&frame.metrics),
             status: Status::default(),

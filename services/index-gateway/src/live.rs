@@ -61,8 +61,9 @@ pub(crate) async fn find(
         segments.insert(entry.id, entry.clone());
     }
     for entry in scope.announced.iter().filter(|entry| selection.may_match(entry)) {
-        let is_removed = views.get(&entry.partition).is_some_and(|view| view.is_removed(entry.id));
-        if !is_removed {
+        // The entry in the catalog decides, because an announced one may lack its label summaries.
+        let knows = |view: &DayView| view.is_removed(entry.id) || view.sets().live_entry(entry.id).is_some();
+        if !views.get(&entry.partition).is_some_and(knows) {
             segments.entry(entry.id).or_insert_with(|| entry.clone());
         }
     }

@@ -30,6 +30,7 @@ use crate::segment_file::SegmentFiles;
 use crate::settings::IngesterSettings;
 use crate::shared::Shared;
 use crate::shutdown::ShutdownRequest;
+use crate::turnover::Turnover;
 use crate::upload::{UploadSettings, Uploader, check_uploads, clean_up, upload_queued};
 use crate::write::{WriteSettings, Writer, apply_committed};
 
@@ -42,6 +43,7 @@ pub(crate) struct Ingester {
     pub(crate) flusher: Arc<Flusher>,
     pub(crate) uploader: Arc<Uploader>,
     pub(crate) reader: Reader,
+    pub(crate) turnover: Arc<Turnover>,
     /// `None` if the process runs alone.
     pub(crate) cluster: Option<Arc<Cluster>>,
     pub(crate) metrics: Metrics,
@@ -115,8 +117,8 @@ impl Ingester {
             replayed.lost_since,
         );
         scope.spawn("ingester-apply", apply_committed(Arc::clone(&writer), committed));
-        let (scope, shutdown) = (scope.clone(), OnceLock::new());
-        Self { shared, writer, flusher, uploader, reader, cluster: None, metrics, scope, shutdown }
+        let (scope, shutdown, turnover) = (scope.clone(), OnceLock::new(), Arc::default());
+        Self { shared, writer, flusher, uploader, reader, turnover, cluster: None, metrics, scope, shutdown }
     }
 
     /// Adds the parts for a cluster. `is_damaged` tells whether the replay has found damage.
@@ -170,6 +172,16 @@ impl Ingester {
         let (checks, scope) = (check_uploads(Arc::clone(&self.uploader)), self.scope.clone());
         self.scope.spawn("ingester-check-uploads", async move {
             scope.until_cancelled(Box::pin(checks)).await;
+        });
+    }
+
+    /// Starts to prove that old rows leave the disks.
+    pub(crate) fn start_turnover(&self) {
+        let (turnover, shared, scope) =
+            (Arc::clone(&self.turnover), Arc::clone(&self.shared), self.scope.clone());
+        let backups = self.cluster.as_ref().map(|cluster| Arc::clone(&cluster.backups));
+        self.scope.spawn("ingester-turnover", async move {
+            scope.until_cancelled(turnover.run(&shared, backups)).await;
         });
     }
 

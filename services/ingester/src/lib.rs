@@ -2,7 +2,8 @@
 //!
 //! It has five parts. `write` takes pushes, `flush` moves rows from memory into segment files, `upload` moves the files
 //! into the object store, `read` answers queries, and `replay` restores the state after a restart. The parts share the
-//! state in `shared`; `ingester` connects them. `seal` compresses rows while they wait for their flush.
+//! state in `shared`; `ingester` connects them. `seal` compresses rows while they wait for their flush. `turnover`
+//! proves that old rows have left the disks.
 //!
 //! In a cluster, `backup` keeps copies for other ingesters, and `cluster` coordinates with them.
 
@@ -37,6 +38,7 @@ mod store_probe;
 mod tenants;
 #[cfg(test)]
 mod testing;
+mod turnover;
 mod upload;
 mod write;
 

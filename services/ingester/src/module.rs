@@ -114,6 +114,9 @@ impl IngesterModule {
         repeat_file_records(&ingester.flusher, ingester.shared.capacity.max_log_files()).await;
         ingester.start_uploads();
         ingester.start_flushes();
+        if frame.limits.is_retention_enabled() {
+            ingester.start_turnover();
+        }
         spawn_job(scope, &frame.env, Rhythm::every(FORGET_EVERY), ForgetIdle(Arc::downgrade(&ingester)));
         if let Some(patterns) = &self.patterns {
             patterns.start(scope);

@@ -250,6 +250,7 @@ fn state(ingester: &Ingester) -> StateResponse {
         rows,
         raw_bytes,
         uploads_waiting: files,
+        disk_age: ingester.turnover.disk_age(&ingester.shared.env),
     }
 }
 

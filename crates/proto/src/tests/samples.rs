@@ -331,6 +331,7 @@ pub(super) fn state_response(dice: &mut Dice<'_>) -> StateResponse {
         rows: dice.u64(),
         raw_bytes: dice.u64(),
         uploads_waiting: dice.u64(),
+        disk_age: dice.flag().then(|| std::time::Duration::from_nanos(dice.u64())),
     }
 }
 

@@ -321,6 +321,7 @@ impl Ingester for Echo {
             rows: 5,
             raw_bytes: 6,
             uploads_waiting: 7,
+            disk_age: Some(std::time::Duration::from_secs(8)),
         })
     }
 }

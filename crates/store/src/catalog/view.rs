@@ -216,10 +216,20 @@ impl Catalog {
         tenant: &TenantId,
         partition: Partition,
     ) -> Result<Option<FactName>, CatalogError> {
+        self.fold_above(tenant, partition, MAX_UNFOLDED).await
+    }
+
+    /// Like [`Catalog::fold`], with another threshold.
+    pub async fn fold_above(
+        &self,
+        tenant: &TenantId,
+        partition: Partition,
+        max_unfolded: usize,
+    ) -> Result<Option<FactName>, CatalogError> {
         let slot = self.days().used(&(tenant.clone(), partition));
         let (sets, folds, missing) = {
             let day = slot.state.lock().await;
-            if day.read.difference(&day.folded).count() <= MAX_UNFOLDED {
+            if day.read.difference(&day.folded).count() <= max_unfolded {
                 return Ok(None);
             }
             (CatalogSets::clone(&day.sets), day.read.clone(), BTreeSet::clone(&day.missing))

@@ -7,7 +7,7 @@ use std::str::FromStr;
 use larch_types::{SegmentId, TombstoneId};
 
 use super::document::NewDelete;
-use super::{DeleteRequest, DeleteState};
+use super::{DeleteRequest, DeleteState, DeleteStep};
 
 /// Kind of a document of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -17,15 +17,29 @@ pub(super) enum Part {
     Report,
     Cancelled,
     Removed(SegmentId),
+    Uploaded,
+    Erased,
 }
 
 const REMOVED: &str = "removed-";
+
+impl From<DeleteStep> for Part {
+    fn from(step: DeleteStep) -> Self {
+        match step {
+            DeleteStep::Stored => Self::Request,
+            DeleteStep::Uploaded => Self::Uploaded,
+            DeleteStep::Erased => Self::Erased,
+        }
+    }
+}
 
 impl fmt::Display for Part {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Request => f.write_str("request"),
             Self::Started => f.write_str("started"),
+            Self::Uploaded => f.write_str("uploaded"),
+            Self::Erased => f.write_str("erased"),
             Self::Report => f.write_str("report"),
             Self::Cancelled => f.write_str("cancelled"),
             Self::Removed(segment) => write!(f, "{REMOVED}{segment}"),
@@ -40,6 +54,8 @@ impl FromStr for Part {
         match name {
             "request" => Ok(Self::Request),
             "started" => Ok(Self::Started),
+            "uploaded" => Ok(Self::Uploaded),
+            "erased" => Ok(Self::Erased),
             "report" => Ok(Self::Report),
             "cancelled" => Ok(Self::Cancelled),
             name => name.strip_prefix(REMOVED).and_then(|id| id.parse().ok()).map(Self::Removed).ok_or(()),
@@ -64,7 +80,7 @@ impl KnownDeletes {
     }
 
     pub(super) fn add_mark(&mut self, id: TombstoneId, part: Part) {
-        if !matches!(part, Part::Removed(_)) {
+        if matches!(part, Part::Started | Part::Report | Part::Cancelled) {
             self.marks.entry(id).or_default().insert(part);
         }
     }

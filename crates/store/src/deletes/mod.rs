@@ -7,6 +7,8 @@
 //! <tenant>/deletes/<ulid>/cancelled           the rows are visible again
 //! <tenant>/deletes/<ulid>/started             rows may have been removed
 //! <tenant>/deletes/<ulid>/removed-<segment>   number of rows that the rewrite of a segment removed
+//! <tenant>/deletes/<ulid>/uploaded            no ingester has matching rows on its disks
+//! <tenant>/deletes/<ulid>/erased              no live segment has matching rows
 //! <tenant>/deletes/<ulid>/report              everything is removed
 //! <tenant>/deletes/log/<number>               names a new or cancelled request
 //! ```
@@ -71,6 +73,16 @@ pub enum DeleteState {
     /// All rows are removed.
     Finished,
     Cancelled,
+}
+
+/// A step on the way to the report of a request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DeleteStep {
+    Stored,
+    /// No ingester has matching rows on its disks.
+    Uploaded,
+    /// No live segment has matching rows.
+    Erased,
 }
 
 /// The delete requests of all tenants. Clones share what they know.
@@ -186,6 +198,30 @@ impl Deletes {
             Err(error) if error.is_missing() => Ok(false),
             Err(error) => Err(error.into()),
         }
+    }
+
+    /// When a request has reached a step, by the store's clock. `None` if it has not.
+    pub async fn reached(
+        &self,
+        tenant: &TenantId,
+        id: TombstoneId,
+        step: DeleteStep,
+    ) -> Result<Option<Timestamp>, CareError> {
+        match self.0.store.head(&key(tenant, id, step.into())?).await {
+            Ok(info) => Ok(Some(info.modified)),
+            Err(error) if error.is_missing() => Ok(None),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Records [`DeleteStep::Uploaded`].
+    pub async fn mark_uploaded(&self, tenant: &TenantId, id: TombstoneId) -> Result<(), CareError> {
+        self.mark(tenant, id, Part::Uploaded).await
+    }
+
+    /// Records [`DeleteStep::Erased`].
+    pub async fn mark_erased(&self, tenant: &TenantId, id: TombstoneId) -> Result<(), CareError> {
+        self.mark(tenant, id, Part::Erased).await
     }
 
     /// Records how many rows a rewrite removed.

@@ -116,9 +116,14 @@ impl Index {
         self.slabs.len()
     }
 
-    /// Removes the oldest file and its entries. Returns the used entries, up to half of the file's size and number, so
-    /// that eviction always frees space.
-    pub(super) fn take_oldest(&mut self) -> Option<EvictedSlab> {
+    /// Number of the oldest file.
+    pub(super) fn oldest(&self) -> Option<u32> {
+        self.slabs.front().map(|slab| slab.number)
+    }
+
+    /// Removes the oldest file and its entries, and returns the used ones. With `frees_space`, these are at most half of
+    /// the file's size and number.
+    pub(super) fn take_oldest(&mut self, frees_space: bool) -> Option<EvictedSlab> {
         let slab = self.slabs.pop_front()?;
         self.bytes -= on_disk(slab.bytes);
         let (mut used, mut unused) = (Vec::new(), 0);
@@ -130,7 +135,7 @@ impl Index {
             };
             self.places.remove(&digest);
             let with_it = bytes + u64::from(place.bytes) + ROW_BYTES;
-            if place.was_used && with_it <= slab.bytes / 2 && used.len() < most {
+            if place.was_used && (!frees_space || (with_it <= slab.bytes / 2 && used.len() < most)) {
                 bytes = with_it;
                 used.push((digest, place));
             } else {

@@ -12,6 +12,9 @@
 //! Eviction removes the oldest slab, and rewrites the entries that were used since they were written, up to half of the
 //! slab. So it approximates LRU and at most doubles the writes.
 //!
+//! A slab is also evicted when it is a day old, and then all of its used entries are rewritten. An unused entry therefore
+//! leaves the disk within [`MAX_UNUSED_CACHE_AGE`]. Delete requests rely on this.
+//!
 //! Footers are cached on first use, because there are few and every plan needs them. Other ranges are cached on second
 //! use. Otherwise a single query over everything would evict the data that is used daily.
 //!
@@ -47,7 +50,7 @@ use state::{Bounds, Shared};
 use writer::Writer;
 
 pub use error::OpenCacheError;
-pub use slab::fuzz_slab;
+pub use slab::{MAX_UNUSED_CACHE_AGE, fuzz_slab};
 
 /// Empty until it is opened.
 pub(crate) struct DiskCache {

@@ -11,9 +11,13 @@
 //! the 16 bytes before it. A row with 0 bytes removes a range. A file without a trailer was not finished: its
 //! entries are read in order, up to the first invalid one. Files of other versions are deleted, because this is
 //! only a cache.
+//!
+//! The number of a slab is the Unix second of its creation, or the next free number after it.
 
 use std::io;
+use std::time::Duration;
 
+use larch_types::Timestamp;
 use larch_wal::{DirFile, FileName};
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
@@ -31,6 +35,15 @@ const SUFFIX: &str = ".slab";
 /// Maximum size of a slab. Slabs are closed at 64 MiB, and their tables are smaller than their entries.
 pub(super) const MAX_SLAB_BYTES: u64 = 256 << 20;
 
+/// A slab is evicted at this age. Data that is used daily stays in the cache.
+const MAX_AGE_SECS: u32 = 24 * 3600;
+
+/// A number that is further ahead of the clock does not tell the age of its slab.
+const MAX_AHEAD_SECS: u32 = 3600;
+
+/// A running cache deletes an entry at most this long after its last use, in which the entry moves to one more slab.
+pub const MAX_UNUSED_CACHE_AGE: Duration = Duration::from_secs(2 * (MAX_AGE_SECS + MAX_AHEAD_SECS) as u64);
+
 /// Location of an entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Row {
@@ -46,6 +59,16 @@ pub(super) struct SlabContent {
     /// In the order of writing.
     pub(super) rows: Vec<Row>,
     pub(super) is_damaged: bool,
+}
+
+/// The lowest number for a slab that is created now.
+pub(super) fn number_at(now: Timestamp) -> u32 {
+    u32::try_from(now.millis() / 1000).unwrap_or(0)
+}
+
+pub(super) fn is_expired(number: u32, now: Timestamp) -> bool {
+    let now = number_at(now);
+    now.saturating_sub(number) >= MAX_AGE_SECS || number.saturating_sub(now) > MAX_AHEAD_SECS
 }
 
 /// Ten digits, so that names sort like numbers.

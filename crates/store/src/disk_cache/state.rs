@@ -16,6 +16,7 @@ use super::entry::EntryKey;
 use super::index::Index;
 use super::metrics::CacheMetrics;
 use super::seen::RecentRanges;
+use super::slab::is_expired;
 use crate::settings::DiskCacheSettings;
 
 /// Pause after a disk error: long enough to cost little, short enough to notice a repaired disk soon.
@@ -125,6 +126,10 @@ impl Shared {
             reads: Arc::new(Semaphore::new(PARALLEL_READS)),
             state: Mutex::new(state),
         }
+    }
+
+    pub(super) fn has_expired_slab(&self) -> bool {
+        self.state().index.oldest().is_some_and(|number| is_expired(number, self.env.clock.now()))
     }
 
     /// Held for short times, never during IO.

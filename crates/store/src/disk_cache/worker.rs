@@ -18,6 +18,9 @@ const BATCH_BYTES: u64 = 4 << 20;
 /// Time for writing the queue at the end. The rest is dropped.
 const LAST_WRITES: Duration = Duration::from_secs(2);
 
+/// How often an idle cache looks for files that are too old.
+const CHECK_EVERY: Duration = Duration::from_mins(1);
+
 /// Runs until the scope ends. The directory is unlocked when the task has ended.
 pub(super) async fn run(shared: Arc<Shared>, mut writer: Writer, lock: Box<dyn DirLock>, scope: Scope) {
     let mut stop_at = None;
@@ -31,12 +34,12 @@ pub(super) async fn run(shared: Arc<Shared>, mut writer: Writer, lock: Box<dyn D
             break;
         }
         let jobs = shared.state().take(BATCH_BYTES);
-        if jobs.is_empty() {
+        if jobs.is_empty() && !shared.has_expired_slab() {
             if stop_at.is_some() {
                 break;
             }
             let woken = std::pin::pin!(shared.wake.notified());
-            select(woken, std::pin::pin!(scope.cancelled())).await;
+            drop(tokio::time::timeout(CHECK_EVERY, select(woken, std::pin::pin!(scope.cancelled()))).await);
             continue;
         }
         let Some(after) = write(&shared, writer, jobs).await else { return };

@@ -10,7 +10,7 @@ use super::entry::{Head, encode_range, encode_removed};
 use super::index::EvictedSlab;
 use super::slab::{
     HEADER_BYTES, ROW_BYTES, Row, SlabContent, TRAILER_BYTES, encode_header, encode_table, find_entries,
-    number_of, slab_name,
+    number_at, number_of, slab_name,
 };
 use super::state::{Job, Shared};
 
@@ -26,7 +26,7 @@ const MAX_SLABS: usize = 4096;
 pub(super) struct Writer {
     shared: Arc<Shared>,
     active: Option<Active>,
-    /// Number of the next file.
+    /// Lowest number for the next file.
     next: u32,
 }
 
@@ -64,6 +64,7 @@ impl Writer {
             writer.next = number.saturating_add(1);
             writer.take_over(number)?;
         }
+        writer.expire()?;
         writer.make_room(0)?;
         Ok(writer)
     }
@@ -104,10 +105,29 @@ impl Writer {
 
     /// Writes wanted ranges. After an error, the file is closed and the remaining ranges are dropped.
     pub(super) fn write(&mut self, jobs: Vec<Job>) -> io::Result<()> {
+        self.expire()?;
         for job in jobs {
             self.write_one(job)?;
         }
         self.flush()
+    }
+
+    /// Evicts the files that are too old, and rewrites their used entries.
+    fn expire(&mut self) -> io::Result<()> {
+        while self.shared.has_expired_slab() {
+            let Some(evicted) = self.take_oldest(false)? else { break };
+            let used = self.read_used(&evicted);
+            self.shared.dir.remove(&slab_name(evicted.number))?;
+            if self.shared.state().index.slabs() == 0 {
+                // The numbers may have been ahead of the clock.
+                self.next = 0;
+            }
+            for (digest, entry) in used {
+                let Some(ticket) = self.shared.state().carry(digest) else { continue };
+                self.append(digest, &entry, Origin::Carried { ticket })?;
+            }
+        }
+        Ok(())
     }
 
     fn write_one(&mut self, job: Job) -> io::Result<()> {
@@ -137,7 +157,7 @@ impl Writer {
         let mut carried = Vec::new();
         let mut needed = bytes;
         while self.is_over(needed, carried.len()) {
-            let Some(evicted) = self.take_oldest()? else { break };
+            let Some(evicted) = self.take_oldest(true)? else { break };
             for (digest, entry) in self.read_used(&evicted) {
                 let Some(ticket) = self.shared.state().carry(digest) else { continue };
                 needed += entry.len() as u64 + ROW_BYTES;
@@ -162,11 +182,11 @@ impl Writer {
     }
 
     /// `None` if there is only the active file, which is finished first.
-    fn take_oldest(&mut self) -> io::Result<Option<EvictedSlab>> {
+    fn take_oldest(&mut self, frees_space: bool) -> io::Result<Option<EvictedSlab>> {
         if self.shared.state().index.slabs() <= 1 {
             self.finish()?;
         }
-        let evicted = self.shared.state().index.take_oldest();
+        let evicted = self.shared.state().index.take_oldest(frees_space);
         if let Some(evicted) = &evicted {
             self.shared.metrics.evicted.add(evicted.unused);
         }
@@ -264,7 +284,7 @@ impl Writer {
 
     /// Frees space on a full disk for others.
     pub(super) fn give_room(&mut self) -> io::Result<()> {
-        let evicted = self.shared.state().index.take_oldest();
+        let evicted = self.shared.state().index.take_oldest(true);
         let Some(evicted) = evicted else { return Ok(()) };
         self.shared.metrics.evicted.add(evicted.unused + evicted.used.len() as u64);
         self.shared.dir.remove(&slab_name(evicted.number))
@@ -272,7 +292,7 @@ impl Writer {
 }
 
 fn begin_slab(shared: &Shared, next: &mut u32) -> io::Result<Active> {
-    let number = *next;
+    let number = number_at(shared.env.clock.now()).max(*next);
     // The file may exist even if its creation failed.
     *next = number.checked_add(1).ok_or_else(|| io::Error::other("file numbers are used up"))?;
     let file = shared.dir.create(&slab_name(number))?;

@@ -5,6 +5,7 @@
 //! rules     decide which rows are removed
 //! expiry    finds expired segments
 //! erase     finds segments with deleted rows
+//! finish    reports a delete request when no object or disk has its rows
 //! run       downloads, merges, uploads, and announces the result with one swap
 //! tenant    one step of work for a tenant
 //! space     removes the oldest days if a local directory is full
@@ -18,11 +19,14 @@
 mod erase;
 mod error;
 mod expiry;
+mod finish;
+mod ingester_disks;
 mod job;
 mod plan;
 mod rules;
 mod run;
 mod space;
+mod stale_labels;
 mod tenant;
 #[cfg(test)]
 mod tests;
@@ -30,9 +34,12 @@ mod tests;
 pub(crate) use error::CompactError;
 pub(crate) use job::CompactJob;
 
+use std::sync::Arc;
+
 use larch_launch::TenantLimits;
 use larch_membership::{Members, ServiceKind};
 use larch_ring::Ring;
+use larch_rpc::Transport;
 use larch_runtime::Env;
 use larch_store::{Catalog, Deletes, Segments, Store};
 use larch_types::{ByteSize, NodeId, RingKey, Span, TenantId};
@@ -54,6 +61,9 @@ pub(crate) struct CompactContext {
     /// Maximum size of all segments; 0 means no limit.
     pub(crate) max_stored_bytes: ByteSize,
     pub(crate) members: Members,
+    pub(crate) transport: Arc<dyn Transport>,
+    /// Whether the node registry lists the ingesters.
+    pub(crate) has_cluster: bool,
     /// This compactor.
     pub(crate) node: NodeId,
     pub(crate) metrics: CompactMetrics,

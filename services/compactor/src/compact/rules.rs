@@ -7,7 +7,7 @@ use std::time::Duration;
 use larch_engine::{DeletedRows, HiddenRows};
 use larch_limits::{DeletionMode, Retention};
 use larch_store::{DeleteRequest, DeleteState};
-use larch_types::{Span, TenantId, Timestamp};
+use larch_types::{Span, TenantId, Timestamp, TombstoneId};
 use tracing::{error, info};
 
 use super::{CompactContext, CompactError};
@@ -31,10 +31,11 @@ pub(crate) struct Rules {
 }
 
 impl Rules {
-    /// Invalid retention settings expire nothing.
+    /// Invalid retention settings expire nothing. With `only`, other delete requests are left for later.
     pub(crate) async fn load(
         context: &CompactContext,
         tenant: &TenantId,
+        only: Option<&[TombstoneId]>,
         now: Timestamp,
     ) -> Result<Self, CompactError> {
         let expired_at = now.minus(CLOCK_MARGIN);
@@ -53,6 +54,7 @@ impl Rules {
         let mut deletes = Vec::new();
         if limits.deletion_mode == DeletionMode::FilterAndDelete {
             deletes = due_deletes(context, tenant, now).await?;
+            deletes.retain(|delete| only.is_none_or(|only| only.contains(&delete.id)));
         }
         let mut rows = Vec::with_capacity(deletes.len());
         for delete in &deletes {

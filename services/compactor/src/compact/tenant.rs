@@ -1,4 +1,8 @@
 //! One step of work for a tenant: removes what has expired, rewrites a segment, or merges some.
+//!
+//! A *pass* visits each day of a tenant once, with a fixed set of delete requests. It may take several rounds, but it ends
+//! under any backlog: expiry and these requests cause a finite amount of work, and merges that exceed the share of a round
+//! wait for the next pass.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -8,14 +12,16 @@ use std::time::Duration;
 use larch_merge::MergeError;
 use larch_proto::{Partition, SegmentEntry};
 use larch_store::{CareError, CatalogSets, DeleteState, Survey, partitions_of, survey, survey_tenant};
-use larch_types::{SegmentId, TenantId, Timestamp};
+use larch_types::{SegmentId, TenantId, Timestamp, TombstoneId};
 use tracing::{error, info};
 
-use super::erase::{finish_deletes, may_have_deleted_rows};
+use super::erase::may_have_deleted_rows;
 use super::expiry::{ExpiredPart, expired, expired_streams, next_expiry};
+use super::finish::Finisher;
 use super::plan::{next_merge, next_phase};
 use super::rules::Rules;
 use super::run::{Outcome, remove, replace};
+use super::stale_labels::fold_stale_labels;
 use super::{CompactContext, CompactError};
 
 /// Catalog objects that remove expired segments are sent at most this long after the decision.
@@ -32,6 +38,22 @@ pub(crate) struct ExaminedDays {
     idle: HashMap<(TenantId, Partition), Idle>,
     /// Segments without deleted rows, with the digest of the rules.
     clean: HashMap<SegmentId, u64>,
+    /// Passes that continue in the next round.
+    passes: HashMap<TenantId, Pass>,
+    finisher: Finisher,
+}
+
+#[derive(Debug)]
+struct Pass {
+    /// A time before the first listing.
+    started: Timestamp,
+    deletes: Vec<TombstoneId>,
+    /// Earlier days are done.
+    day: Option<Partition>,
+    /// Whether rows of the current day were removed.
+    has_removed_rows: bool,
+    has_failures: bool,
+    has_skipped_merges: bool,
 }
 
 #[derive(Debug)]
@@ -51,17 +73,21 @@ pub(crate) struct TenantWork {
     /// Days to examine, with the digest of their objects.
     days: BTreeMap<Partition, u64>,
     rules: Option<Arc<Rules>>,
+    pass: Option<Pass>,
     /// Unreadable segments of the current day. They are reported once per round and do not stop the others.
     broken: BTreeSet<SegmentId>,
     pub(crate) failures: u64,
     /// Merges, rewrites and removals in this round.
     changes: u32,
+    has_backlog: bool,
 }
 
 /// The remaining work of a day.
 enum RemainingWork {
-    /// There may be more to do at once.
-    More,
+    /// Expired or deleted rows were removed, and there may be more.
+    Removals,
+    /// Segments were merged, so the day has no expired or deleted rows.
+    Merges,
     Nothing {
         until: Option<Timestamp>,
     },
@@ -69,12 +95,21 @@ enum RemainingWork {
 
 impl TenantWork {
     pub(crate) fn new(tenant: TenantId) -> Self {
-        Self { tenant, days: BTreeMap::new(), rules: None, broken: BTreeSet::new(), failures: 0, changes: 0 }
+        Self {
+            tenant,
+            days: BTreeMap::new(),
+            rules: None,
+            pass: None,
+            broken: BTreeSet::new(),
+            failures: 0,
+            changes: 0,
+            has_backlog: false,
+        }
     }
 
-    /// Whether the tenant has used up its share of this round.
+    /// Whether work is left for the next round.
     pub(crate) fn has_backlog(&self) -> bool {
-        self.changes >= MAX_CHANGES_PER_ROUND
+        self.has_backlog
     }
 
     /// When each unfinished delete request was created.
@@ -90,22 +125,25 @@ impl TenantWork {
         examined: &mut ExaminedDays,
         now: Timestamp,
     ) -> Result<bool, CompactError> {
-        if self.has_backlog() {
-            return Ok(false);
-        }
-        let Some(rules) = self.rules.clone() else {
-            let rules = Rules::load(context, &self.tenant, now).await?;
-            self.days = list_days(context, &self.tenant, &rules).await?;
-            self.rules = Some(Arc::new(rules));
+        let (Some(rules), Some(pass)) = (self.rules.clone(), &mut self.pass) else {
+            self.load(context, examined, now).await?;
             return Ok(true);
         };
+        pass.has_failures |= self.failures > 0;
         let Some((partition, digest)) = self.days.first_key_value().map(|(day, digest)| (*day, *digest))
         else {
-            if self.failures == 0 {
-                finish_deletes(context, &self.tenant, &rules, now).await?;
+            self.has_backlog = pass.has_skipped_merges;
+            if !pass.has_failures {
+                examined.finisher.advance(context, &self.tenant, &rules.deletes, pass.started, now).await?;
             }
             return Ok(false);
         };
+        pass.day = Some(partition);
+        if self.changes >= MAX_CHANGES_PER_ROUND {
+            self.has_backlog = true;
+            examined.passes.extend(self.pass.take().map(|pass| (self.tenant.clone(), pass)));
+            return Ok(false);
+        }
         let key = (self.tenant.clone(), partition);
         let is_idle = |idle: &Idle| idle.digest == digest && idle.until.is_none_or(|until| rules.now < until);
         if examined.idle.get(&key).is_some_and(is_idle) {
@@ -113,9 +151,17 @@ impl TenantWork {
             return Ok(true);
         }
         match self.work_on(context, partition, &rules, &mut examined.clean).await {
-            Ok(RemainingWork::More) => {
+            Ok(RemainingWork::Removals) => {
                 self.changes += 1;
+                self.pass.iter_mut().for_each(|pass| pass.has_removed_rows = true);
                 return Ok(true);
+            }
+            Ok(RemainingWork::Merges) => {
+                self.changes += 1;
+                if self.changes < MAX_CHANGES_PER_ROUND {
+                    return Ok(true);
+                }
+                self.pass.iter_mut().for_each(|pass| pass.has_skipped_merges = true);
             }
             // Every round must fail on a broken segment, or a delete request would count as finished.
             Ok(RemainingWork::Nothing { .. }) if !self.broken.is_empty() => {}
@@ -125,10 +171,7 @@ impl TenantWork {
                 }
             }
             Err(problem) => {
-                self.failures += 1;
-                context.metrics.failures.with([problem.kind().name()]).inc();
-                error!(tenant = %self.tenant, %partition, error = %problem, "compaction failed");
-                context.status.add_failure(now, &self.tenant, Some(partition), &problem);
+                self.report(context, partition, &problem, now);
                 if let Some(id) = problem.broken_segment()
                     && self.broken.insert(id)
                 {
@@ -140,6 +183,45 @@ impl TenantWork {
         self.days.remove(&partition);
         self.broken.clear();
         Ok(true)
+    }
+
+    /// Loads the rules, and lists the days that the pass has not visited yet.
+    async fn load(
+        &mut self,
+        context: &CompactContext,
+        examined: &mut ExaminedDays,
+        now: Timestamp,
+    ) -> Result<(), CompactError> {
+        let pass = self.pass.take().or_else(|| examined.passes.remove(&self.tenant));
+        let only = pass.as_ref().map(|pass| pass.deletes.as_slice());
+        let rules = Rules::load(context, &self.tenant, only, now).await?;
+        let pass = pass.unwrap_or_else(|| Pass {
+            started: now,
+            deletes: Vec::new(),
+            day: None,
+            has_removed_rows: false,
+            has_failures: false,
+            has_skipped_merges: false,
+        });
+        self.days = list_days(context, &self.tenant, &rules).await?;
+        self.days.retain(|day, _| Some(*day) >= pass.day);
+        // A request that these rules lack must not return in this pass, because it would miss some days.
+        self.pass = Some(Pass { deletes: rules.deletes.iter().map(|delete| delete.id).collect(), ..pass });
+        self.rules = Some(Arc::new(rules));
+        Ok(())
+    }
+
+    fn report(
+        &mut self,
+        context: &CompactContext,
+        partition: Partition,
+        problem: &CompactError,
+        now: Timestamp,
+    ) {
+        self.failures += 1;
+        context.metrics.failures.with([problem.kind().name()]).inc();
+        error!(tenant = %self.tenant, %partition, error = %problem, "compaction failed");
+        context.status.add_failure(now, &self.tenant, Some(partition), problem);
     }
 
     /// Merges or rewrites segments. Returns false if a rewrite would change nothing.
@@ -169,12 +251,15 @@ impl TenantWork {
         if self.expire(context, partition, sets, rules).await?
             || self.erase(context, partition, sets, rules, clean).await?
         {
-            return Ok(RemainingWork::More);
+            return Ok(RemainingWork::Removals);
+        }
+        if self.pass.as_mut().is_some_and(|pass| std::mem::take(&mut pass.has_removed_rows)) {
+            fold_stale_labels(context, &self.tenant, partition).await?;
         }
         if let Some(entries) = next_merge(partition, sets, &self.broken, rules.now) {
             // Another merge may have been faster. Then the catalog looks different now.
             self.rewrite(context, partition, &entries, rules).await?;
-            return Ok(RemainingWork::More);
+            return Ok(RemainingWork::Merges);
         }
         let expiries = rules
             .retention

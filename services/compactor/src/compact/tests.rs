@@ -86,6 +86,8 @@ fn compactor(world: &World, keeps_all: bool, members: &Members) -> Compactor {
         limits: TenantLimits::new(limits, Default::default()).with_retention(!keeps_all),
         max_stored_bytes: ByteSize::default(),
         members: members.clone(),
+        transport: Arc::new(larch_rpc::LocalTransport::new()),
+        has_cluster: true,
         node: env.new_node_id(),
         metrics: CompactMetrics::new(&registry),
         status: Status::default(),
@@ -431,7 +433,8 @@ fn a_backlog_takes_several_rounds_and_two_rewrites() {
             let time = old.minus(Span::from_days(1 + number / 2)).nanos() + number;
             one.announce(&[(0, time, "line".to_owned())]).await.unwrap();
         }
+        // Two rounds visit all days, and a third one returns to the day that used up the share of the first.
         one.compact().await;
-        assert_eq!(one.metric("loki_boltdb_shipper_compact_tables_operation_total"), 1 + 2);
+        assert_eq!(one.metric("loki_boltdb_shipper_compact_tables_operation_total"), 1 + 3);
     });
 }

@@ -101,7 +101,10 @@ impl BackupLog {
         for settlements in settlements.chunks(RECORDS_AT_ONCE) {
             let mut writes = Vec::with_capacity(settlements.len());
             for settlement in settlements {
-                let record = BackupRecord::Settlement(settlement.clone());
+                let mut settlement = settlement.clone();
+                // A settlement can arrive at any time, also after a delete request has made sure that its labels are gone.
+                settlement.segments.iter_mut().for_each(|entry| entry.label_summaries.clear());
+                let record = BackupRecord::Settlement(settlement);
                 writes.push(self.write(encode_backup(&record), Some(record)));
             }
             try_join_all(writes).await?;
@@ -112,6 +115,15 @@ impl BackupLog {
     /// The unsettled attempts of some primaries.
     pub(crate) fn select(&self, is_wanted: impl Fn(NodeId) -> bool) -> AttemptsByOwner {
         self.index().select(is_wanted)
+    }
+
+    /// Removes the attempts that are settled or adopted by now. Returns whether any are left.
+    pub(crate) fn retain_unsettled(&self, attempts: &mut AttemptsByOwner) -> bool {
+        self.index().retain_unsettled(attempts).is_some()
+    }
+
+    pub(crate) fn has_files_before(&self, position: Position) -> bool {
+        self.log.files().first().is_some_and(|oldest| oldest.first < position)
     }
 
     /// Recently settled segments that may have rows from `start` on and before `end`.

@@ -78,6 +78,11 @@ pub(crate) fn parse_set_aside(name: &FileName) -> Option<ParsedName> {
     parse_with(name, SET_ASIDE, UNFINISHED_SET_ASIDE)
 }
 
+/// Whether it is a segment file or a file of set-aside rows, in any state.
+pub(crate) fn has_rows(name: &FileName) -> bool {
+    parse(name).is_some() || parse_set_aside(name).is_some() || name.as_str().ends_with(DAMAGED)
+}
+
 fn parse_with(name: &FileName, finished: &str, unfinished: &str) -> Option<ParsedName> {
     let name = name.as_str();
     let (rest, is_finished) = match name.strip_suffix(finished) {

@@ -17,6 +17,7 @@ mod machine;
 mod older_disks;
 mod restored_bucket;
 mod schedules;
+mod secret;
 mod silence;
 mod silent_store;
 mod tails;

@@ -253,3 +253,27 @@ async fn the_oldest_that_nobody_asks_for_goes() {
     assert!(house.has(Id::new(1, 2, 2559 * 1000, 1000)).await);
     assert!(!house.has(Id::new(1, 2, 0, 1000)).await);
 }
+
+#[tokio::test(start_paused = true)]
+async fn unused_ranges_leave_the_disk_and_used_ones_stay() {
+    let dir = SimDir::new(1);
+    let cache = TestCache::open(SMALL, &dir).await;
+    let (unused, daily) = (Id::new(0, 1, 0, 100), Id::new(0, 2, 0, 100));
+    let is_on_disk = |id: Id| {
+        dir.list().unwrap().iter().any(|name| {
+            let file = dir.open(name).unwrap();
+            let mut bytes = vec![0; file.size().unwrap() as usize];
+            file.read_at(0, &mut bytes).unwrap();
+            bytes.windows(100).any(|window| window == id.content())
+        })
+    };
+    for id in [unused, daily] {
+        cache.put(id).await;
+        assert!(cache.has(id).await && is_on_disk(id));
+    }
+    for _ in 0..2 {
+        tokio::time::sleep(super::MAX_UNUSED_CACHE_AGE / 2).await;
+        assert!(cache.has(daily).await);
+    }
+    assert!(!is_on_disk(unused));
+}

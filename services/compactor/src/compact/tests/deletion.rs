@@ -1,6 +1,8 @@
 //! Delete requests remove their rows from all objects, and their reports tell the truth.
 
-use larch_store::{DeleteReport, NewDelete};
+use larch_proto::NodeReport;
+use larch_ring::{NodeInfo, NodeState};
+use larch_store::{DeleteReport, FactKind, FactName, NewDelete, NodeFact, NodeRegistry};
 use larch_types::TombstoneId;
 
 use super::*;
@@ -38,9 +40,9 @@ impl Deletion {
         Self { one, id, all, kept }
     }
 
-    /// Works until the request is finished, for three days at most.
+    /// Works until the request is finished, for four days at most.
     async fn report(&mut self) -> Option<DeleteReport> {
-        for _ in 0..18 {
+        for _ in 0..24 {
             self.one.sweep().await;
             self.one.compact().await;
             if let Some(report) = self.one.context.deletes.report(&tenant(), self.id).await.unwrap() {
@@ -115,6 +117,66 @@ fn a_request_that_is_cancelled_during_a_round_removes_nothing() {
         test.one.context.deletes.cancel(&tenant(), test.id).await.unwrap();
         tokio::time::timeout(Duration::from_millis(500), test.one.compact()).await.expect("the round ends");
         assert!(test.one.stored().await.unwrap().keys().eq(&test.all));
+    });
+}
+
+#[test]
+fn a_lasting_backlog_does_not_hold_up_a_request() {
+    run(1, async |world: World| {
+        let mut test = Deletion::start(&world).await;
+        let old = world.env.clock.now().minus(Span::from_days(1000));
+        let limits = TenantLimits::new(LimitsSettings::default(), Default::default()).with_retention(true);
+        test.one.compact = CompactJob::new(CompactContext { limits, ..test.one.context.clone() });
+        // Each of these days needs a merge before every round, and together they exceed its share.
+        let days = i64::from(super::super::tenant::MAX_CHANGES_PER_ROUND) + 1;
+        let rounds = |one: &Compactor| {
+            let text = one.registry.encode(Format::Prometheus);
+            text.lines()
+                .filter(|line| line.starts_with("loki_boltdb_shipper_compact_tables_operation_total"))
+                .collect::<String>()
+        };
+        for round in 0..20 {
+            for number in 0..2 * days {
+                let time = old.minus(Span::from_days(number / 2)).nanos() + 100 * round + number;
+                test.one.announce(&[(0, time, "late".to_owned())]).await.unwrap();
+            }
+            test.one.sweep().await;
+            let before = rounds(&test.one);
+            while rounds(&test.one) == before {
+                test.one.compact.run_once(world.env.clock.now()).await;
+            }
+            world.env.sleep(12 * HOUR).await;
+        }
+        let report = test.one.context.deletes.report(&tenant(), test.id).await.unwrap();
+        assert_eq!(report.map(|report| report.rows_removed), Some(20));
+    });
+}
+
+#[test]
+fn the_report_waits_for_an_ingester_that_does_not_answer() {
+    run(1, async |world: World| {
+        let mut test = Deletion::start(&world).await;
+        let (node, context) = (world.env.new_node_id(), &test.one.context);
+        let registry = NodeRegistry::new(context.store.clone(), world.env.clone());
+        let mut born = NodeReport::default();
+        born.roster.add(node, NodeState::Born, &NodeInfo::default());
+        registry.write(NodeFact::Born(node), born).await.unwrap();
+        assert_eq!(test.report().await, None);
+        registry.end(node).await.unwrap();
+        assert!(test.report().await.is_some());
+    });
+}
+
+#[test]
+fn the_report_waits_for_a_fact_that_was_set_aside() {
+    run(1, async |world: World| {
+        let mut test = Deletion::start(&world).await;
+        let name = FactName { kind: FactKind::Add, id: world.env.new_fact_id() };
+        let (key, store) = (Key::set_aside(&tenant(), today(&test), name), test.one.context.store.clone());
+        store.put(&key, Bytes::from_static(b"user-42")).await.unwrap();
+        assert_eq!(test.report().await, None);
+        store.delete(&key).await.unwrap();
+        assert!(test.report().await.is_some());
     });
 }
 

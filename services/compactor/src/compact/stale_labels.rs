@@ -1,0 +1,90 @@
+//! Removes labels of deleted and expired streams from the catalog.
+//!
+//! Facts never change, so they keep the label summaries of removed segments. A snapshot has only live segments, and the
+//! sweeper deletes the facts that it folds after a week.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use larch_proto::{Partition, SegmentEntry};
+use larch_store::{CatalogError, CatalogSets, FactBody, FactKind, FactName, survey};
+use larch_types::TenantId;
+
+use super::{CompactContext, CompactError};
+
+/// Writes a snapshot if no snapshot folds a fact with a label value that no live segment has.
+pub(super) async fn fold_stale_labels(
+    context: &CompactContext,
+    tenant: &TenantId,
+    partition: Partition,
+) -> Result<(), CompactError> {
+    let mut names: BTreeSet<FactName> =
+        survey(&context.store, tenant, partition).await?.facts.into_keys().collect();
+    let view = context.catalog.view(tenant, partition, Duration::ZERO).await?;
+    let snapshots: Vec<FactName> =
+        names.iter().rev().filter(|name| name.kind == FactKind::Snap).copied().collect();
+    for name in snapshots {
+        if names.contains(&name)
+            && let Some(FactBody::Snap { folds, .. }) = read(context, tenant, partition, name).await?
+        {
+            names.retain(|name| !folds.contains(name));
+        }
+    }
+    if find_stale_fact(context, tenant, partition, view.sets(), names, |_| true).await?.is_some() {
+        context.catalog.fold_above(tenant, partition, 0).await?;
+    }
+    Ok(())
+}
+
+/// Finds a fact in which one of the wanted, removed segments has a label value that no live segment lists.
+pub(super) async fn find_stale_fact(
+    context: &CompactContext,
+    tenant: &TenantId,
+    partition: Partition,
+    sets: &CatalogSets,
+    names: BTreeSet<FactName>,
+    is_wanted: impl Fn(&SegmentEntry) -> bool,
+) -> Result<Option<FactName>, CompactError> {
+    let live: BTreeSet<(&str, &str)> = sets.live().flat_map(labels).collect();
+    for name in names {
+        let is_stale = |entry: &SegmentEntry| {
+            sets.is_removed(entry.id) && is_wanted(entry) && labels(entry).any(|label| !live.contains(&label))
+        };
+        let has_stale = match read(context, tenant, partition, name).await? {
+            Some(FactBody::Add { entries, .. } | FactBody::Swap { outputs: entries, .. }) => {
+                entries.iter().any(is_stale)
+            }
+            Some(FactBody::Snap { sets, .. }) => sets.live().any(is_stale),
+            None => false,
+        };
+        if has_stale {
+            return Ok(Some(name));
+        }
+    }
+    Ok(None)
+}
+
+/// The names and values in the summaries. An empty value stands for streams without the label.
+fn labels(entry: &SegmentEntry) -> impl Iterator<Item = (&str, &str)> {
+    entry.label_summaries.iter().flat_map(|summary| {
+        summary
+            .values
+            .iter()
+            .filter(|value| !value.is_empty())
+            .map(|value| (summary.name.as_str(), value.as_str()))
+    })
+}
+
+/// `None` if the fact was deleted after the listing.
+async fn read(
+    context: &CompactContext,
+    tenant: &TenantId,
+    partition: Partition,
+    name: FactName,
+) -> Result<Option<FactBody>, CompactError> {
+    match context.catalog.fact(tenant, partition, name).await {
+        Ok(fact) => Ok(Some(fact.body)),
+        Err(CatalogError::Store(error)) if error.is_missing() => Ok(None),
+        Err(error) => Err(error.into()),
+    }
+}
