@@ -54,9 +54,7 @@ pub(crate) enum PushError {
     MetadataName(#[from] InvalidName),
     #[error(transparent)]
     Rate(#[from] RateExceeded),
-    #[error("at least {needed} live replicas required, could only find {found}")]
-    TooFewIngesters { needed: usize, found: usize },
-    /// Error of the ingesters for the last failed stream.
+    /// Error of the ingesters for the last failed stream, or the lack of ingesters.
     #[error("{0}")]
     Ingester(CallError),
 }
@@ -81,7 +79,6 @@ impl PushError {
             Self::NoStreams => ErrorKind::Unprocessable,
             Self::MetadataName(error) => error.kind(),
             Self::Rate(_) => ErrorKind::TooMany,
-            Self::TooFewIngesters { .. } => ErrorKind::Unavailable,
             Self::Ingester(error) => error.kind(),
             Self::ContentType(_)
             | Self::ContentEncoding(_)

@@ -16,6 +16,7 @@ use larch_types::{ErrorKind, NodeId};
 use tokio::sync::oneshot;
 
 use super::ingesters::{Ingesters, check_outcomes};
+use super::shortage::Failures;
 
 /// After this time, a push tries other ingesters. A healthy primary may slow it down by half a second.
 const SLOW_AFTER: Duration = Duration::from_millis(1500);
@@ -29,7 +30,7 @@ pub(super) enum AttemptFailure {
     Final(CallError),
     Retry {
         error: CallError,
-        without: BTreeSet<NodeId>,
+        without: Failures,
     },
 }
 
@@ -50,7 +51,7 @@ pub(super) struct AttemptCall {
 struct Tally {
     outcomes: Option<Vec<StreamOutcome>>,
     stored: BTreeSet<NodeId>,
-    failed: BTreeSet<NodeId>,
+    failed: Failures,
 }
 
 impl AttemptCall {
@@ -110,7 +111,8 @@ impl AttemptCall {
             Ok(ReplicateResponse::Stored(_)) => Ok(None),
             Ok(ReplicateResponse::Fenced(fenced)) => {
                 let error = CallError::new(ErrorKind::Unavailable, "an ingester is leaving the ring");
-                return Some(Err(AttemptFailure::Retry { error, without: fenced.into_iter().collect() }));
+                let without = fenced.into_iter().map(|node| (node, error.clone())).collect();
+                return Some(Err(AttemptFailure::Retry { error, without }));
             }
             Err(error) => Err(error),
         };
@@ -125,7 +127,7 @@ impl AttemptCall {
                 Some(Err(AttemptFailure::Final(error)))
             }
             Err(error) => {
-                tally.failed.insert(node);
+                tally.failed.insert(node, error.clone());
                 let is_hopeless = is_primary || self.replicas.len() - tally.failed.len() < needed;
                 is_hopeless.then(|| Err(AttemptFailure::Retry { error, without: tally.failed.clone() }))
             }

@@ -6,9 +6,9 @@
 mod attempt;
 mod ingesters;
 mod place;
+mod shortage;
 mod tenants;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
@@ -26,6 +26,7 @@ use crate::metrics::Metrics;
 use attempt::{AttemptCall, AttemptFailure, Verdict};
 use ingesters::Ingesters;
 use place::{Part, RingBook, Share, place};
+use shortage::Failures;
 use tenants::Tenants;
 
 /// Each try rules out at least one ingester. A zone with more ingesters fails over during several pushes at once.
@@ -108,11 +109,12 @@ impl Sender {
         let size = self.shard_size(&origin.tenant, &push);
         let streams = std::mem::take(&mut push.streams).into_iter().enumerate();
         let mut parts: Vec<Part> = streams.map(|(place, stream)| Part { place, stream }).collect();
-        let (mut sent, mut failed, mut last_error) = (SendResult::default(), BTreeSet::new(), None);
+        let (mut sent, mut failed, mut last_error) = (SendResult::default(), Failures::new(), None);
         for _ in 0..MAX_TRIES {
             let round = match self.plan(origin, &push, size, &failed) {
-                Err(_) if last_error.is_some() => break,
-                round => round?,
+                Some(round) => round,
+                None if last_error.is_some() => break,
+                None => return Err(PushError::Ingester(shortage::explain(&self.frame, &failed))),
             };
             let shares =
                 place(&origin.tenant, std::mem::take(&mut parts), &self.rings.ring(&round.view), &round.sets);
@@ -142,7 +144,11 @@ impl Sender {
                 break;
             }
         }
-        if let Some(error) = last_error {
+        if let Some(mut error) = last_error.filter(|_| !parts.is_empty()) {
+            // A refusal, such as that of a full disk, keeps its status and text.
+            if error.kind().http() >= 500 {
+                error = shortage::explain(&self.frame, &failed);
+            }
             parts.iter().for_each(|part| sent.add(part.place, error.clone(), None));
         }
         sent.failed.sort_by_key(|(place, _)| *place);
@@ -168,8 +174,8 @@ impl Sender {
         origin: &'a Origin,
         push: &'a AppendRequest,
         size: usize,
-        failed: &BTreeSet<NodeId>,
-    ) -> Result<Round<'a>, PushError> {
+        failed: &Failures,
+    ) -> Option<Round<'a>> {
         let (view, settings) = (self.frame.members.view(), &self.frame.settings);
         let factor = settings.common.replication_factor;
         let doubt = |member: &Member| match member.state {
@@ -177,22 +183,21 @@ impl Sender {
             MemberState::Unhealthy => 2,
             _ => 1,
         };
-        let (needed, mut found) = (quorum(factor), 0);
+        let needed = quorum(factor);
         for max_doubt in 0..=2 {
             let mut candidates = Vec::new();
             for member in view.of(ServiceKind::Ingester) {
-                if doubt(member) <= max_doubt && !failed.contains(&member.node) {
+                if doubt(member) <= max_doubt && !failed.contains_key(&member.node) {
                     candidates.push(Candidate { node: member.node, zone: settings.zone_of(&member.process) });
                 }
             }
             let sets = shuffle_shard(&origin.tenant, &candidates, size, factor as usize);
-            found = sets.first().map_or(0, Vec::len);
-            if found >= needed {
+            if sets.first().is_some_and(|set| set.len() >= needed) {
                 let has_spare = max_doubt == 0 && candidates.len() > needed;
-                return Ok(Round { origin, push, view, sets, has_spare });
+                return Some(Round { origin, push, view, sets, has_spare });
             }
         }
-        Err(PushError::TooFewIngesters { needed, found })
+        None
     }
 
     async fn send_share(&self, round: &Round<'_>, share: Share) -> ShareResult {
