@@ -57,7 +57,6 @@ pub(crate) fn assemble(
         Arc::new(|path: &Path| OsDir::open(path).map(|dir| Arc::new(dir) as Arc<dyn Dir>));
     let local = LocalTransport::new();
     let place = find_place(&settings, env, &local)?;
-    let announcement = Announcement::new(&place, env, &program.role_names());
     let tenancy = Tenancy::new(settings.top.auth_enabled, &settings.top.no_auth_tenant)
         .map_err(|error| StartError::caused_by("read no_auth_tenant", error))?;
     let frame = Frame {
@@ -76,6 +75,7 @@ pub(crate) fn assemble(
         members: place.members,
         here: place.here,
     };
+    let announcement = Announcement::new(&frame, place.gossip.clone(), &program.role_names());
     let process = Process::new(env.clone());
     let mut roles = build_roles(program, &frame)?;
     let admin = operational_pages(&frame, &process, loaded.effective, level);

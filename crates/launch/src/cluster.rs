@@ -13,6 +13,8 @@ use larch_types::{Address, NodeId};
 
 use crate::allocator::anonymous_memory;
 use crate::build_facts;
+use crate::isolation::Isolation;
+use crate::role::Frame;
 use crate::settings::SharedSettings;
 
 /// Roles that announce themselves under their own node id.
@@ -170,17 +172,19 @@ pub(crate) struct Announcement {
     pub(crate) here: Address,
     /// Roles of this process that do not join the members themselves, each with a new id.
     pub(crate) services: Vec<(ServiceKind, NodeId)>,
+    isolation: Arc<Isolation>,
 }
 
 impl Announcement {
-    pub(crate) fn new(place: &Place, env: &Env, roles: &[&str]) -> Self {
+    pub(crate) fn new(frame: &Frame, gossip: Option<Gossip>, roles: &[&str]) -> Self {
         let is_here = |kind: &ServiceKind| roles.contains(&kind.role()) && !ANNOUNCED_BY_ROLE.contains(kind);
         let services = ServiceKind::ALL.into_iter().filter(is_here);
         Self {
-            gossip: place.gossip.clone(),
-            members: place.members.clone(),
-            here: place.here.clone(),
-            services: services.map(|kind| (kind, env.new_node_id())).collect(),
+            gossip,
+            members: frame.members.clone(),
+            here: frame.here.clone(),
+            services: services.map(|kind| (kind, frame.env.new_node_id())).collect(),
+            isolation: Arc::new(Isolation::new(frame)),
         }
     }
 }
@@ -190,15 +194,23 @@ impl Module for Announcement {
         "ring"
     }
 
-    fn start<'a>(&'a self, _: &'a Scope) -> BoxFuture<'a, Result<(), StartError>> {
+    fn start<'a>(&'a self, scope: &'a Scope) -> BoxFuture<'a, Result<(), StartError>> {
         Box::pin(async {
             for (kind, node) in &self.services {
                 self.members.join(*kind, *node, self.here.clone());
             }
             if let Some(gossip) = &self.gossip {
                 gossip.announce();
+                let (isolation, stop) = (Arc::clone(&self.isolation), scope.clone());
+                scope.spawn("isolation", async move {
+                    stop.until_cancelled(isolation.watch()).await;
+                });
             }
             Ok(())
         })
+    }
+
+    fn unready(&self) -> Option<String> {
+        self.isolation.unready()
     }
 }

@@ -20,6 +20,7 @@ mod health;
 mod home;
 mod html;
 mod idle;
+mod isolation;
 mod legacy;
 mod load;
 mod loki_flags;
