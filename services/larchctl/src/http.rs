@@ -32,6 +32,15 @@ pub(crate) fn get(server: &Server<'_>, path: &str, parameters: &[(&str, &str)]) 
     send(server, &url(server.address, path, parameters).map_err(Failure::Command)?, None)
 }
 
+/// Like [`get`], with a deadline of its own. The error is the text to show.
+pub(crate) async fn get_within(
+    server: &Server<'_>,
+    path: &str,
+    deadline: Duration,
+) -> Result<String, String> {
+    send_within(deadline, server, &url(server.address, path, &[])?, None).await
+}
+
 /// Posts a JSON document and returns the body of a successful response.
 pub(crate) fn post_json(server: &Server<'_>, path: &str, document: String) -> Result<String, Failure> {
     send(server, &url(server.address, path, &[]).map_err(Failure::Command)?, Some(document))
@@ -49,23 +58,24 @@ pub(crate) fn post_form(
 fn send(server: &Server<'_>, url: &Url, document: Option<String>) -> Result<String, Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| Failure::Command(format!("start: {error}")))?;
-    runtime.block_on(send_within_deadline(server, url, document)).map_err(Failure::Command)
+    runtime.block_on(send_within(DEADLINE, server, url, document)).map_err(Failure::Command)
 }
 
 /// Posts an empty document. The error is the text to show.
 pub(crate) async fn post(server: &Server<'_>, path: &str) -> Result<String, String> {
-    send_within_deadline(server, &url(server.address, path, &[])?, Some(String::new())).await
+    send_within(DEADLINE, server, &url(server.address, path, &[])?, Some(String::new())).await
 }
 
 /// Sends a POST request if there is a document, otherwise a GET request.
-async fn send_within_deadline(
+async fn send_within(
+    deadline: Duration,
     server: &Server<'_>,
     url: &Url,
     document: Option<String>,
 ) -> Result<String, String> {
-    let answer = match tokio::time::timeout(DEADLINE, request(url, server.tenant, document)).await {
+    let answer = match tokio::time::timeout(deadline, request(url, server.tenant, document)).await {
         Ok(answer) => answer,
-        Err(_) => Err(format!("no response within {DEADLINE:?}")),
+        Err(_) => Err(format!("no response within {deadline:?}")),
     };
     let (status, body) = answer.map_err(|error| format!("{}: {error}", server.address))?;
     let text = String::from_utf8_lossy(&body).into_owned();

@@ -27,7 +27,7 @@ usage: larchctl query|explain ADDRESS QUERY [--from TIME] [--to TIME] [--limit N
        larchctl labels ADDRESS [NAME] [--from TIME] [--to TIME]
        larchctl series ADDRESS SELECTOR [--from TIME] [--to TIME]
        larchctl check ADDRESS
-       larchctl ring status ADDRESS
+       larchctl ring status ADDRESS [--wait [--timeout 15m]]
        larchctl ring forget ADDRESS ID [--accept-loss]
        larchctl segment inspect|verify [--json] FILE
        larchctl catalog show [--json] [--tenant ID] [-config.file=FILE ...]
@@ -45,7 +45,8 @@ usage: larchctl query|explain ADDRESS QUERY [--from TIME] [--to TIME] [--limit N
 
 ADDRESS is host:port or http://host:port/prefix of a server. Commands with an ADDRESS also accept --tenant ID and --json.
 `check` pushes a line to the server and finds it again.
-`ring status` lists the ingesters and exits with 1 unless all are active. `ring forget` declares one lost. `verify` reads all stored data and exits with 1 if something is
+`ring status` lists the ingesters and exits with 1 unless all are active. With --wait, it succeeds as soon as another zone may be stopped.
+`ring forget` declares one lost. `verify` reads all stored data and exits with 1 if something is
 damaged. `catalog rebuild` restores segments that are missing from the catalog. TARGET is a directory, or the configuration
 file of another store. Commands without an ADDRESS read the same configuration file, flags and environment as a server.
 `repair` rebuilds damaged objects from the inputs of their merge, the bucket's versions or a backup, and gives up lines only with

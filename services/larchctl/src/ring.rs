@@ -1,30 +1,100 @@
 //! `ring status` and `ring forget`: show the ingesters of a cluster, and declare one lost.
 
+use std::time::Duration;
+
+use larch_types::Span;
 use serde_json::Value;
+use tokio::time::{Instant, sleep};
 
 use crate::Failure;
-use crate::http::{Server, get, post_form};
+use crate::http::{Server, get_within, post_form};
 
 const COLUMNS: [&str; 6] = ["id", "name", "zone", "state", "address", "version"];
 
+/// Enough for the takeover of a lost ingester, which begins after ten minutes by default.
+const DEFAULT_TIMEOUT: &str = "15m";
+
+/// The server itself waits up to 4 s for ingesters and the store.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
+
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+/// The response of `/ring`.
+struct Ring {
+    ingesters: Vec<Value>,
+    /// The reasons why no zone may be stopped. `None` if the server does not tell them.
+    blockers: Option<Vec<String>>,
+    has_replicas: bool,
+}
+
 pub(crate) fn run(arguments: &[&str]) -> Result<String, Failure> {
-    let (flags, words): (Vec<&str>, Vec<&str>) = arguments.iter().partition(|word| word.starts_with("--"));
-    match (&words[..], &flags[..]) {
-        (["status", address], [] | ["--json"]) => {
-            status(&Server { address, tenant: None }, !flags.is_empty())
+    let (mut flags, mut words, mut timeout) = (Vec::new(), Vec::new(), None);
+    let mut rest = arguments.iter().copied();
+    while let Some(word) = rest.next() {
+        match word.split_once('=') {
+            Some(("--timeout", time)) => timeout = Some(time),
+            None if word == "--timeout" => timeout = Some(rest.next().ok_or(Failure::Usage)?),
+            _ if word.starts_with("--") => flags.push(word),
+            _ => words.push(word),
         }
-        (["forget", address, node], [] | ["--accept-loss"]) => {
-            forget(&Server { address, tenant: None }, node, !flags.is_empty())
+    }
+    flags.sort_unstable();
+    let server = Server { address: words.get(1).ok_or(Failure::Usage)?, tenant: None };
+    let is_json = flags.contains(&"--json");
+    match (&words[..], &flags[..], timeout) {
+        (["status", _], [] | ["--json"], None) => status(&server, is_json),
+        (["status", _], ["--wait"] | ["--json", "--wait"], _) => {
+            let ring = block_on(wait(&server, timeout.unwrap_or(DEFAULT_TIMEOUT)))?;
+            Ok(show(&ring.ingesters, is_json))
         }
+        (["forget", _, node], [] | ["--accept-loss"], None) => forget(&server, node, !flags.is_empty()),
         _ => Err(Failure::Usage),
     }
 }
 
 fn status(server: &Server<'_>, is_json: bool) -> Result<String, Failure> {
-    let ingesters = ingesters(server)?;
+    let Ring { ingesters, blockers, has_replicas } = block_on(read_ring(server))?;
     let is_healthy = !ingesters.is_empty() && ingesters.iter().all(|ingester| ingester["state"] == "ACTIVE");
-    let text = if is_json { Value::from(ingesters).to_string() } else { table(&ingesters) };
+    let mut text = show(&ingesters, is_json);
+    if let Some(blockers) = blockers.filter(|blockers| has_replicas && !is_json && !blockers.is_empty()) {
+        text.push_str(&format!("\n\nDo not stop another zone:{}", list(&blockers)));
+    }
     if is_healthy { Ok(text) } else { Err(Failure::Problems(text)) }
+}
+
+/// Waits until the cluster can spare any one zone. The server may restart meanwhile.
+async fn wait(server: &Server<'_>, timeout: &str) -> Result<Ring, String> {
+    let limit = Span::parse_go(timeout).map_err(|error| format!("--timeout: {error}"))?.to_std();
+    let (begun, mut shown) = (Instant::now(), Vec::new());
+    loop {
+        let blockers = match read_ring(server).await {
+            Ok(Ring { blockers: None, .. }) => {
+                return Err("the server is not part of a cluster, or too old for --wait".to_owned());
+            }
+            Ok(Ring { has_replicas: false, .. }) => {
+                return Err("with common.replication_factor 1, no zone can be stopped safely".to_owned());
+            }
+            Ok(ring) if ring.blockers.as_ref().is_some_and(Vec::is_empty) => return Ok(ring),
+            Ok(ring) => ring.blockers.unwrap_or_default(),
+            Err(error) => vec![error],
+        };
+        if begun.elapsed() >= limit {
+            return Err(format!("after {timeout}, no other zone may be stopped yet:{}", list(&blockers)));
+        }
+        if blockers != shown {
+            eprintln!("Waiting until another zone may be stopped:{}", list(&blockers));
+            shown = blockers;
+        }
+        sleep(LOOK_EVERY).await;
+    }
+}
+
+fn list(blockers: &[String]) -> String {
+    format!("\n  {}", blockers.join("\n  "))
+}
+
+fn show(ingesters: &[Value], is_json: bool) -> String {
+    if is_json { Value::from(ingesters).to_string() } else { table(ingesters) }
 }
 
 fn table(ingesters: &[Value]) -> String {
@@ -42,7 +112,7 @@ fn table(ingesters: &[Value]) -> String {
 }
 
 fn forget(server: &Server<'_>, node: &str, accepts_loss: bool) -> Result<String, Failure> {
-    if ingesters(server)?.iter().all(|ingester| ingester["id"] != node) {
+    if block_on(read_ring(server))?.ingesters.iter().all(|ingester| ingester["id"] != node) {
         return Err(Failure::Command(format!("no ingester has the id {node}; see larchctl ring status")));
     }
     post_form(server, "/ring", &[("forget", node), ("accept_loss", &accepts_loss.to_string())])?;
@@ -51,10 +121,18 @@ fn forget(server: &Server<'_>, node: &str, accepts_loss: bool) -> Result<String,
     ))
 }
 
-fn ingesters(server: &Server<'_>) -> Result<Vec<Value>, Failure> {
-    let ring: Value = serde_json::from_str(&get(server, "/ring", &[])?).unwrap_or_default();
-    ring["shards"]
-        .as_array()
-        .cloned()
-        .ok_or_else(|| Failure::Command("the server did not return a ring".to_owned()))
+async fn read_ring(server: &Server<'_>) -> Result<Ring, String> {
+    let page: Value =
+        serde_json::from_str(&get_within(server, "/ring", REQUEST_TIMEOUT).await?).unwrap_or_default();
+    Ok(Ring {
+        ingesters: page["shards"].as_array().cloned().ok_or("the server did not return a ring")?,
+        blockers: serde_json::from_value(page["stop_blockers"].clone()).ok(),
+        has_replicas: page["replication_factor"] != 1,
+    })
+}
+
+fn block_on(task: impl Future<Output = Result<Ring, String>>) -> Result<Ring, Failure> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = runtime.map_err(|error| Failure::Command(format!("start: {error}")))?;
+    runtime.block_on(task).map_err(Failure::Command)
 }

@@ -4,23 +4,20 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use axum::response::Response;
-use futures_util::future::join_all;
 use http::StatusCode;
 use http::header::{HeaderValue, LOCATION};
 use larch_api::Form;
 use larch_membership::ServiceKind;
-use larch_proto::{NodeReport, NodeStatus};
-use larch_ring::{NodeState, Roster};
-use larch_rpc::{CallContext, CallError};
+use larch_proto::NodeReport;
+use larch_ring::NodeState;
+use larch_rpc::CallError;
 use larch_runtime::plain;
 use larch_store::{NodeFact, RegistryError};
 use larch_types::{ErrorKind, NodeId};
 use tracing::warn;
 
 use super::RingPages;
-
-/// An ingester that needs longer counts as missing.
-const TIMEOUT: Duration = Duration::from_secs(3);
+use super::survey::tell_ingesters;
 
 /// As in Loki, success is a redirect to the page, and an unknown member is no error.
 pub(super) async fn handle(pages: &RingPages, kind: ServiceKind, body: &[u8], query: &str) -> Response {
@@ -77,16 +74,4 @@ async fn forget_ingester(pages: &RingPages, node: NodeId, accepts_loss: bool) ->
     tell_ingesters(pages, &pages.registry.write(NodeFact::Gone(node), report).await.map_err(failed)?).await;
     warn!(%node, "an operator has accepted the loss of an ingester: queries go on without the rows on its disk");
     Ok(())
-}
-
-/// Returns the status of each ingester that answers.
-async fn tell_ingesters(pages: &RingPages, roster: &Roster) -> Vec<NodeStatus> {
-    let frame = &pages.frame;
-    let mut calls = Vec::new();
-    for member in frame.members.view().of(ServiceKind::Ingester) {
-        let replica = frame.transport.replica(&member.address);
-        let context = CallContext::background(frame.env.random.next_u128(), TIMEOUT);
-        calls.push(async move { replica.exchange(context, roster.clone()).await });
-    }
-    join_all(calls).await.into_iter().flatten().collect()
 }

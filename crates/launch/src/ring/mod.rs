@@ -1,13 +1,13 @@
 //! Pages with the members of each ring, as HTML and JSON.
 //!
-//! Most pages show what gossip knows. The ring of ingesters also shows the node registry, and with it the ingesters
+//! Most pages show what gossip knows. The ring of ingesters asks the ingesters themselves, and also shows those
 //! that do not run.
 
 mod forget;
+mod survey;
 mod table;
 
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, Mutex};
 
 use axum::Router;
 use axum::extract::State;
@@ -16,18 +16,22 @@ use axum::routing::{any, get};
 use http::header::ACCEPT;
 use http::{HeaderMap, StatusCode};
 use larch_limits::RateStrategy;
-use larch_membership::{Member, MemberState, ServiceKind};
-use larch_ring::{NodeState, Ring};
+use larch_membership::{Member, ServiceKind};
+use larch_ring::{Ring, Roster};
 use larch_runtime::{json, plain};
 use larch_store::NodeRegistry;
+use serde_json::Value;
 
 use crate::html::{as_html, html};
 use crate::role::Frame;
+use survey::Survey;
 use table::RingEntry;
 
 pub(crate) struct RingPages {
     frame: Frame,
     registry: NodeRegistry,
+    /// All that ingesters and the registry have told so far.
+    roster: Mutex<Roster>,
 }
 
 const RINGS: [(&str, &str, ServiceKind); 7] = [
@@ -45,12 +49,10 @@ const RINGS: [(&str, &str, ServiceKind); 7] = [
 const NO_DISTRIBUTORS: &str = "<p>Every distributor grants the whole rate (<code>ingestion_rate_strategy: \
      local</code>), so that they need not know each other, and there is no ring of them.</p>";
 
-/// A page lists the registry at most this often, and waits this long for it.
-const LISTING_TIME: Duration = Duration::from_secs(1);
-
 impl RingPages {
     pub(crate) fn new(frame: &Frame) -> Self {
-        Self { frame: frame.clone(), registry: NodeRegistry::new(frame.store.clone(), frame.env.clone()) }
+        let registry = NodeRegistry::new(frame.store.clone(), frame.env.clone());
+        Self { frame: frame.clone(), registry, roster: Mutex::default() }
     }
 
     pub(crate) fn routes(self) -> Router {
@@ -73,21 +75,35 @@ impl RingPages {
             return html(as_html(title, NO_DISTRIBUTORS));
         }
         let mut entries = self.entries(kind);
+        let mut facts = Value::Null;
         if kind == ServiceKind::Ingester {
-            self.add_registry(&mut entries).await;
+            let factor = self.frame.settings.common.replication_factor;
+            facts["replication_factor"] = factor.into();
+            if self.frame.settings.has_cluster() {
+                let survey = Survey::take(self).await;
+                survey.correct(&mut entries);
+                facts["stop_blockers"] = survey.blockers(&entries, factor).into();
+            }
             let shares = Ring::new(entries.iter().map(|entry| entry.node)).shares();
             for (entry, share) in entries.iter_mut().zip(shares) {
                 entry.share = Some(share);
             }
         }
-        self.respond(title, &entries, true, headers)
+        self.respond(title, &entries, facts, true, headers)
     }
 
-    fn respond(&self, title: &str, entries: &[RingEntry], can_forget: bool, headers: &HeaderMap) -> Response {
+    fn respond(
+        &self,
+        title: &str,
+        entries: &[RingEntry],
+        facts: Value,
+        can_forget: bool,
+        headers: &HeaderMap,
+    ) -> Response {
         let now = self.frame.env.clock.now();
         let accept = headers.get(ACCEPT).and_then(|accept| accept.to_str().ok()).unwrap_or_default();
         if accept.contains("application/json") {
-            return json(StatusCode::OK, &table::to_json(entries, now));
+            return json(StatusCode::OK, &table::to_json(entries, facts, now));
         }
         html(as_html(title, &table::to_html(entries, can_forget, now)))
     }
@@ -112,26 +128,6 @@ impl RingPages {
             ..RingEntry::missing(member.kind, member.node)
         }
     }
-
-    /// If the store does not answer, the page shows the last listing.
-    async fn add_registry(&self, entries: &mut Vec<RingEntry>) {
-        if self.frame.settings.has_cluster() {
-            drop(tokio::time::timeout(LISTING_TIME, self.registry.refresh(LISTING_TIME)).await);
-        }
-        let roster = &self.registry.view().roster;
-        for (node, known) in roster.entries().filter(|(_, known)| known.state < NodeState::Gone) {
-            if entries.iter().all(|entry| entry.node != node) {
-                let (name, zone) = (known.info.name.clone(), known.info.zone.clone());
-                entries.push(RingEntry { name, zone, ..RingEntry::missing(ServiceKind::Ingester, node) });
-            }
-        }
-        entries.retain(|entry| !roster.has_reached(entry.node, NodeState::Gone));
-        for entry in entries.iter_mut().filter(|entry| entry.state != MemberState::Leaving.name()) {
-            if roster.has_reached(entry.node, NodeState::Fenced) {
-                entry.state = "LOST";
-            }
-        }
-    }
 }
 
 async fn memberlist(State(pages): State<Arc<RingPages>>, headers: HeaderMap) -> Response {
@@ -139,5 +135,5 @@ async fn memberlist(State(pages): State<Arc<RingPages>>, headers: HeaderMap) -> 
         return plain(StatusCode::OK, "This instance doesn't use memberlist.\n");
     }
     let entries: Vec<RingEntry> = ServiceKind::ALL.into_iter().flat_map(|kind| pages.entries(kind)).collect();
-    pages.respond("Memberlist", &entries, false, &headers)
+    pages.respond("Memberlist", &entries, Value::Null, false, &headers)
 }

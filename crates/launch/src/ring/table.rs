@@ -63,7 +63,8 @@ impl RingEntry {
     }
 }
 
-pub(super) fn to_json(entries: &[RingEntry], now: Timestamp) -> Value {
+/// Adds the members to `page`, which is an object or null.
+pub(super) fn to_json(entries: &[RingEntry], mut page: Value, now: Timestamp) -> Value {
     let show = |entry: &RingEntry| {
         json!({
             "id": entry.node.to_string(),
@@ -82,7 +83,9 @@ pub(super) fn to_json(entries: &[RingEntry], now: Timestamp) -> Value {
             "memory_mb": entry.load,
         })
     };
-    json!({"shards": entries.iter().map(show).collect::<Vec<_>>(), "now": now.to_string()})
+    page["shards"] = entries.iter().map(show).collect();
+    page["now"] = now.to_string().into();
+    page
 }
 
 pub(super) fn to_html(entries: &[RingEntry], can_forget: bool, now: Timestamp) -> String {
@@ -138,7 +141,7 @@ mod tests {
 
     #[test]
     fn formats_json_as_loki_does() {
-        let shard = &to_json(&entries(), Timestamp::EPOCH)["shards"][0];
+        let shard = &to_json(&entries(), Value::Null, Timestamp::EPOCH)["shards"][0];
         assert_eq!(shard["timestamp"], "2026-10-01 00:00:22 +0000 UTC");
         assert_eq!(shard["registered_timestamp"], "1970-01-01T00:00:00Z");
         assert_eq!(shard["tokens"], json!([17, 4_294_967]));
