@@ -28,14 +28,23 @@ pub enum SocketEvent {
 impl Socket {
     /// Opens a websocket and panics if the server refuses it.
     pub fn open(address: SocketAddr, target: &str, headers: &[(&str, &str)]) -> Self {
+        Self::try_open(address, target, headers, DEADLINE).expect("a websocket")
+    }
+
+    pub fn try_open(
+        address: SocketAddr,
+        target: &str,
+        headers: &[(&str, &str)],
+        patience: Duration,
+    ) -> Result<Self, String> {
         let uri: Uri = format!("ws://{address}{target}").parse().expect(target);
         let mut request = ClientRequestBuilder::new(uri);
         for (name, value) in headers {
             request = request.with_header(*name, *value);
         }
-        let stream = open(address, DEADLINE).expect("a connection");
-        let (socket, _) = tungstenite::client(request, stream).expect("an upgrade");
-        Self(socket)
+        let stream = open(address, patience).map_err(|error| error.to_string())?;
+        let (socket, _) = tungstenite::client(request, stream).map_err(|error| error.to_string())?;
+        Ok(Self(socket))
     }
 
     /// Sets how long to wait for a message before the test fails.
@@ -45,20 +54,25 @@ impl Socket {
 
     /// Returns the next message and answers pings.
     pub fn receive(&mut self) -> SocketEvent {
+        self.try_receive().expect("the server says nothing any more")
+    }
+
+    /// Like [`Socket::receive`], but returns an error if the server stays silent or the connection breaks.
+    pub fn try_receive(&mut self) -> std::io::Result<SocketEvent> {
         loop {
             match self.0.read() {
                 Ok(Message::Text(text)) => {
-                    return SocketEvent::Frame(serde_json::from_str(&text).expect("JSON"));
+                    return Ok(SocketEvent::Frame(serde_json::from_str(&text).expect("JSON")));
                 }
-                Ok(Message::Ping(_)) => return SocketEvent::Ping,
+                Ok(Message::Ping(_)) => return Ok(SocketEvent::Ping),
                 Ok(Message::Close(frame)) => {
                     let (code, reason) =
                         frame.map_or((CloseCode::Status, String::new()), |f| (f.code, f.reason.to_string()));
-                    return SocketEvent::Closed { code: code.into(), reason };
+                    return Ok(SocketEvent::Closed { code: code.into(), reason });
                 }
                 Ok(_) => {}
-                Err(tungstenite::Error::Io(error)) => panic!("the server says nothing any more: {error}"),
-                Err(_) => return SocketEvent::Gone,
+                Err(tungstenite::Error::Io(error)) => return Err(error),
+                Err(_) => return Ok(SocketEvent::Gone),
             }
         }
     }

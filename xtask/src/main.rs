@@ -52,7 +52,9 @@ cargo xtask COMMAND
           check the Helm chart, manifests, alerts and the Terraform module with the installed tools
             --write          render k8s/ first
   soak    run long versions of the tests: segment filters, random histories of rows, many clients,
-          store outages, hostile requests
+          store outages, hostile requests, and overlapping faults in network namespaces
+            network          only the last one; it needs root, ip, nft and minio
+            network --debug  the same with debug binaries and a light load
   peers   run rules against Prometheus and Alertmanager, if they are installed, and then panels
   panels [LARCH]
           let Prometheus scrape a cluster under load, and run the query of every panel;
@@ -106,10 +108,7 @@ fn run(args: &[String]) -> Result<bool, Failure> {
         "kubernetes" => deploy::kubernetes::run(&find_root()?, rest),
         "panels" => panels::run(&find_root()?, rest),
         "deploy-check" => deploy::run(&find_root()?, rest),
-        "soak" => {
-            reject_arguments(command, rest)?;
-            soak::run(&find_root()?)
-        }
+        "soak" => soak::run(&find_root()?, rest),
         "peers" => {
             reject_arguments(command, rest)?;
             Ok(peers::run(&find_root()?)? && panels::run(&find_root()?, rest)?)

@@ -17,8 +17,20 @@ const SECONDS: &str = "60";
 /// Minimum duration of the object storage outage.
 const OUTAGE_SECONDS: &str = "10";
 
+/// Duration of the faults in network namespaces, unless the variable is set already.
+const NETWORK_SECONDS: (&str, &str) = ("LARCH_SOAK_NETWORK_SECONDS", "600");
+
 /// Returns whether all tests passed.
-pub(crate) fn run(root: &Path) -> Result<bool, Failure> {
+pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<bool, Failure> {
+    match Vec::from_iter(arguments.iter().map(String::as_str))[..] {
+        [] => all(root),
+        ["network"] => network(root, false),
+        ["network", "--debug"] => network(root, true),
+        _ => Err(Failure::new("usage: cargo xtask soak [network [--debug]]")),
+    }
+}
+
+fn all(root: &Path) -> Result<bool, Failure> {
     let mut cargo = Command::new("cargo");
     cargo
         .current_dir(root)
@@ -29,7 +41,8 @@ pub(crate) fn run(root: &Path) -> Result<bool, Failure> {
         && clients(root)?
         && outage(root)?
         && attacks(root)?
-        && cluster(root)?)
+        && cluster(root)?
+        && network(root, false)?)
 }
 
 fn histories(root: &Path) -> Result<bool, Failure> {
@@ -87,6 +100,22 @@ fn cluster(root: &Path) -> Result<bool, Failure> {
     test.current_dir(root)
         .args(["test", "--release", "--package", "larch-tests", "--test", "cluster", "replication::"])
         .env("LARCH_SOAK_CLUSTER", "1");
+    Ok(passes(build)? && passes(test)?)
+}
+
+/// Runs overlapping faults on a cluster in network namespaces. Debug binaries get a light load.
+fn network(root: &Path, is_debug: bool) -> Result<bool, Failure> {
+    let profile = if is_debug { "--profile=dev" } else { "--release" };
+    let mut build = Command::new("cargo");
+    build.current_dir(root).args(["build", profile, "-p", "larch", "-p", "larchctl"]);
+    let mut test = Command::new("cargo");
+    test.current_dir(root)
+        .args(["test", profile, "--package", "larch-tests", "--test", "cluster", "network::survives"])
+        .args(["--", "--nocapture"]);
+    let (variable, seconds) = NETWORK_SECONDS;
+    #[expect(clippy::disallowed_methods, reason = "the environment chooses the duration of a test")]
+    let chosen = std::env::var_os(variable);
+    test.env(variable, chosen.unwrap_or_else(|| seconds.into()));
     Ok(passes(build)? && passes(test)?)
 }
 

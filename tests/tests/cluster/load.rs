@@ -88,14 +88,19 @@ impl Load {
     }
 
     pub(crate) fn push(&self, client: usize) {
+        let (number, answer) = self.try_push(client);
+        assert_eq!(answer.status, 204, "push {number}: {answer:?}");
+        self.acknowledged().insert(number);
+    }
+
+    /// Returns the number of the line, and the response.
+    pub(crate) fn try_push(&self, client: usize) -> (u64, HttpResponse) {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         let time = self.begin.plus(Span::from_millis(number as i64)).nanos().to_string();
         let stream = json!({"stream": {"app": format!("load-{}", number % STREAMS)}, "values": [[time, number.to_string()]]});
         let body = json!({"streams": [stream]}).to_string();
         let headers = [("content-type", "application/json"), TENANT];
-        let answer = self.send(client, |client| client.post(PUSH, &headers, body.as_bytes()));
-        assert_eq!(answer.status, 204, "push {number}: {answer:?}");
-        self.acknowledged().insert(number);
+        (number, self.send(client, |client| client.post(PUSH, &headers, body.as_bytes())))
     }
 
     fn query(&self, client: usize) {
@@ -166,7 +171,7 @@ impl Load {
     }
 }
 
-fn counted(answer: &HttpResponse) -> u64 {
+pub(crate) fn counted(answer: &HttpResponse) -> u64 {
     assert_eq!(answer.status, 200, "{answer:?}");
     let body: Value = serde_json::from_str(&answer.body).expect("JSON");
     let value = &body["data"]["result"][0]["value"][1];
@@ -174,7 +179,7 @@ fn counted(answer: &HttpResponse) -> u64 {
 }
 
 /// Ends the load however its owner ends, or a failed test would hang.
-struct EndOnDrop<'a>(&'a AtomicBool);
+pub(crate) struct EndOnDrop<'a>(pub(crate) &'a AtomicBool);
 
 impl Drop for EndOnDrop<'_> {
     fn drop(&mut self) {

@@ -6,6 +6,7 @@ mod agreement;
 mod failures;
 mod load;
 mod membership;
+mod network;
 mod replication;
 
 use larch_testkit::process::binary;

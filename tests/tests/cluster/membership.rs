@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use larch_testkit::http::with_query;
-use larch_tests::{Cluster, Node, REPLICATED, Socket, node};
+use larch_tests::{Cluster, Node, REPLICATED, Socket, StoreMode, node};
 
 use crate::load::{Load, TENANT};
 use crate::{SPREAD, larchctl};
@@ -103,6 +103,11 @@ fn an_operator_forgets_an_ingester_without_replicas() {
     let form = [("content-type", "application/x-www-form-urlencoded")];
     assert_eq!(cluster.node("a").request("POST", "/ring", &form, &format!("forget={lost}")).status, 302);
     assert_eq!(labels().status, 200);
+    cluster.store.become_one_that(StoreMode::Refuses);
+    let status = larchctl(&["ring", "status", &address]).expect("the other ingester knows that it is gone");
+    assert!(!status.contains(&lost), "{status}");
+    let refused = larchctl(&["ring", "status", &address, "--wait"]).expect_err("there are no copies");
+    assert!(refused.contains("replication_factor 1"), "{refused}");
 }
 
 #[test]

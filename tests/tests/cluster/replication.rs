@@ -61,8 +61,17 @@ fn one_disk_after_the_other_is_wiped() {
             cluster.kill(name);
             cluster.wipe(name);
             cluster.launch(name);
+            let status = larchctl(&["ring", "status", &address]).expect_err("the old id is missing");
+            assert!(
+                status.lines().any(|line| line.starts_with(&lost) && line.contains("UNHEALTHY")),
+                "{status}"
+            );
             load.wait_for_queries(10);
+            let wait = |timeout| larchctl(&["ring", "status", &address, "--wait", "--timeout", timeout]);
+            let refused = wait("1s").expect_err("some rows have only one copy");
+            assert!(refused.contains(&format!("in zone {name} ({lost})")), "{refused}");
             larchctl(&["ring", "forget", &address, &lost]).expect("the others have all rows");
+            assert!(!wait("1m").expect("the others upload its rows").contains(&format!("\n{lost}")));
             cluster.wait_until_complete();
         }
     });
@@ -113,10 +122,31 @@ fn the_loss_of_two_zones_needs_an_operator() {
     cluster.kill("a");
     cluster.kill("b");
     assert_eq!(load.count(0).status, 503);
+    let push = load.try_push(0).1;
+    let parts =
+        ["2 live replicas required", "find 1 (zone c)", "a (zone a, 127.0.0.1:", "b (zone b, 127.0.0.1:"];
+    assert!(push.status == 503 && parts.iter().all(|part| push.body.contains(part)), "{push:?}");
     let refused = larchctl(&["ring", "forget", &address, &lost]).expect_err("rows may be lost");
     assert!(refused.contains("--accept-loss"), "{refused}");
     larchctl(&["ring", "forget", &address, &lost, "--accept-loss"]).expect("the operator decides");
     assert_eq!(load.count(0).status, 200);
+}
+
+#[test]
+fn a_zone_without_contact_to_others_is_not_ready() {
+    let (mut cluster, _) = start("10m");
+    cluster.node("b").signal(Signal::STOP);
+    cluster.kill("c");
+    for name in ["gateway", "a"] {
+        let answer = cluster.node(name).get_until("/ready", |answer| answer.status == 503);
+        assert!(answer.body.contains("no process outside zone a"), "{answer:?}");
+    }
+    // Two zones are enough, even without the store.
+    cluster.store.become_one_that(StoreMode::Refuses);
+    cluster.node("b").signal(Signal::CONT);
+    for name in ["gateway", "a", "b"] {
+        cluster.node(name).get_until("/ready", |answer| answer.status == 200);
+    }
 }
 
 #[test]

@@ -1,0 +1,142 @@
+//! Records faults, requests and violations, and prints the summary.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use larch_tests::{Node, now};
+use larch_types::{Span, Timestamp};
+
+use super::machines::STORE;
+
+/// A healed fault still counts for this long, because connections and gossip need time to notice.
+pub(super) const AFTERMATH: Span = Span::from_secs(10);
+
+/// Limit for a protected request: one to a healthy process, while at most one zone is affected and the store is well.
+const MAX_TIME: Span = Span::from_secs(15);
+
+/// Requests in flight may fail with a process. Without this limit, a cluster that only returns errors would pass.
+const MAX_FAILED_PERCENT: usize = 5;
+
+/// Printed for each kind of violation or error.
+const EXAMPLES: usize = 5;
+
+#[derive(Default)]
+pub(super) struct Report(Mutex<Records>);
+
+#[derive(Default)]
+struct Records {
+    faults: Vec<FaultRecord>,
+    /// By kind of request, and by whether they were protected.
+    requests: BTreeMap<(&'static str, bool), Tally>,
+    violations: BTreeMap<&'static str, usize>,
+    events: BTreeMap<&'static str, usize>,
+}
+
+struct FaultRecord {
+    kind: &'static str,
+    nodes: Vec<Node>,
+    /// The time at which its processes were ready again.
+    end: Option<Timestamp>,
+}
+
+#[derive(Default)]
+struct Tally {
+    requests: usize,
+    errors: usize,
+    slowest: Span,
+}
+
+impl Report {
+    /// Returns the number of the fault.
+    pub(super) fn begin_fault(&self, kind: &'static str, nodes: &[Node]) -> usize {
+        let faults = &mut self.records().faults;
+        log(&format!(
+            "fault {}: {kind} {:?}",
+            faults.len(),
+            Vec::from_iter(nodes.iter().map(|node| node.name))
+        ));
+        faults.push(FaultRecord { kind, nodes: nodes.to_vec(), end: None });
+        faults.len() - 1
+    }
+
+    pub(super) fn end_fault(&self, number: usize) {
+        log(&format!("fault {number} is healed"));
+        self.records().faults[number].end = Some(now());
+    }
+
+    /// Number of faults that affect a machine now.
+    pub(super) fn count_faults(&self, node: Node) -> usize {
+        self.records()
+            .faults
+            .iter()
+            .filter(|fault| fault.end.is_none() && fault.nodes.contains(&node))
+            .count()
+    }
+
+    /// Records a request to `entry` that has just ended.
+    pub(super) fn request(&self, kind: &'static str, entry: Node, begun: Timestamp, error: Option<&str>) {
+        let (took, mut records) = (now().since(begun), self.records());
+        let faults =
+            records.faults.iter().filter(|fault| fault.end.is_none_or(|end| end.plus(AFTERMATH) > begun));
+        let affected: Vec<Node> = faults.flat_map(|fault| fault.nodes.clone()).collect();
+        let zones: BTreeSet<&str> = affected.iter().map(|node| node.zone).collect();
+        let is_protected = zones.len() <= 1 && !affected.contains(&STORE) && !affected.contains(&entry);
+        let tally = records.requests.entry((kind, is_protected)).or_default();
+        tally.requests += 1;
+        tally.errors += usize::from(error.is_some());
+        tally.slowest = tally.slowest.max(took);
+        let is_example = error.is_some() && tally.errors <= EXAMPLES;
+        drop(records);
+        let text = || {
+            format!("{kind} at {} after {:.1} s: {}", entry.name, took.as_secs_f64(), error.unwrap_or("ok"))
+        };
+        if is_protected && took > MAX_TIME {
+            self.violation("a protected request is slow", text());
+        } else if is_protected && is_example {
+            log(&format!("a protected request has failed: {}", text()));
+        }
+    }
+
+    /// Counts something for the summary.
+    pub(super) fn count(&self, event: &'static str, number: usize) {
+        *self.records().events.entry(event).or_default() += number;
+    }
+
+    pub(super) fn violation(&self, kind: &'static str, details: String) {
+        let mut records = self.records();
+        let count = records.violations.entry(kind).or_default();
+        *count += 1;
+        if *count <= EXAMPLES {
+            log(&format!("VIOLATION: {kind}: {details}"));
+        }
+    }
+
+    /// Prints the summary. Returns whether the run has passed.
+    pub(super) fn print(&self) -> bool {
+        let mut records = self.records();
+        let Records { faults, requests, violations, events } = &mut *records;
+        println!(
+            "\nA request is protected if its process and the store are well, and at most one zone is affected."
+        );
+        println!("{:<14}{:>10}{:>10}{:>8}{:>10}", "request", "protected", "count", "errors", "slowest");
+        for ((kind, is_protected), Tally { requests, errors, slowest }) in requests {
+            println!("{kind:<14}{is_protected:>10}{requests:>10}{errors:>8}{:>8.1} s", slowest.as_secs_f64());
+            if *is_protected && *errors * 100 > *requests * MAX_FAILED_PERCENT {
+                *violations.entry("too many protected requests fail").or_default() += *errors;
+            }
+        }
+        let mut kinds: BTreeMap<&str, usize> = BTreeMap::new();
+        faults.iter().for_each(|fault| *kinds.entry(fault.kind).or_default() += 1);
+        println!("faults: {kinds:?}\nclients: {events:?}\nviolations: {violations:?}");
+        violations.is_empty()
+    }
+
+    fn records(&self) -> MutexGuard<'_, Records> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Prints the time as the logs of the servers do.
+fn log(text: &str) {
+    println!("{} {}", Timestamp::from_millis(now().millis()), text.trim_end());
+}
