@@ -16,7 +16,7 @@ use serde_json::Value;
 
 use super::ledger::{LINES, Ledger, SELECTOR, lines_of};
 use super::machines::{Machines, SERVERS};
-use super::report::Report;
+use super::report::{MEMORY_QUERY, Report};
 use super::wait_until;
 use crate::load::{EndOnDrop, TENANT, counted};
 
@@ -29,6 +29,8 @@ const QUERY_PAUSE: Duration = Duration::from_millis(if cfg!(debug_assertions) { 
 
 /// Twice the limit for a protected request.
 const TIMEOUT: Duration = Duration::from_secs(30);
+
+const LOG_QUERY: &str = "log query";
 
 /// Range of a log query.
 const WINDOW: Span = Span::from_secs(20);
@@ -92,12 +94,13 @@ impl<'a> Clients<'a> {
 
     fn query(&self, random: &mut StdRng) {
         let (entry, end) = (self.entry(random), now());
-        match random.random_range(0..4) {
-            0 | 1 => self.count_lines(entry),
-            2 => self.read_lines(entry, end.minus(WINDOW)..end),
-            _ => {
+        match (self.report.lone_hang(), random.random_range(0..4)) {
+            (Some(begin), _) => self.read_lines(MEMORY_QUERY, entry, begin..end.max(begin).plus(WINDOW)),
+            (None, 0 | 1) => self.count_lines(entry),
+            (None, 2) => self.read_lines(LOG_QUERY, entry, end.minus(WINDOW)..end),
+            (None, _) => {
                 let start = Timestamp::from_nanos(random.random_range(self.begin.nanos()..=end.nanos()));
-                self.read_lines(entry, start..start.plus(WINDOW))
+                self.read_lines(LOG_QUERY, entry, start..start.plus(WINDOW))
             }
         };
         sleep(QUERY_PAUSE);
@@ -107,21 +110,23 @@ impl<'a> Clients<'a> {
         let (mut start, mut is_answered) = (self.begin, true);
         let end = now();
         while start < end && is_answered {
-            is_answered =
-                wait_until(FINAL_TIME, || self.read_lines(self.entry(random), start..start.plus(WINDOW)));
+            is_answered = wait_until(FINAL_TIME, || {
+                self.read_lines(LOG_QUERY, self.entry(random), start..start.plus(WINDOW))
+            });
             start = start.plus(WINDOW);
         }
         if !is_answered || !SERVERS.iter().all(|node| wait_until(FINAL_TIME, || self.count_lines(*node))) {
-            self.report.violation("queries fail after all faults are healed", String::new());
+            let details = format!("no answer within {}", FINAL_TIME.to_go());
+            self.report.violation("queries fail after all faults are healed", details);
         }
     }
 
     /// Returns whether there was an answer.
-    fn read_lines(&self, entry: Node, times: Range<Timestamp>) -> bool {
+    fn read_lines(&self, kind: &'static str, entry: Node, times: Range<Timestamp>) -> bool {
         let (begun, [start, end]) = (now(), [times.start, times.end].map(|time| time.nanos().to_string()));
         let parameters = [("query", SELECTOR), ("start", &start), ("end", &end), ("limit", "1000000")];
         let path = with_query("/loki/api/v1/query_range", parameters);
-        let Some(answer) = self.send("log query", entry, |client| client.get(&path, &[TENANT])) else {
+        let Some(answer) = self.send(kind, entry, |client| client.get(&path, &[TENANT])) else {
             return false;
         };
         let body: Value = serde_json::from_str(&answer.body).expect("JSON");

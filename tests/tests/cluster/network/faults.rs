@@ -13,7 +13,7 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
 
 use super::machines::{Machines, SERVERS, STORE, ZONES};
-use super::report::{AFTERMATH, Report};
+use super::report::{AFTERMATH, LONE_HANG, Report};
 use super::{execute, wait_until};
 use crate::larchctl;
 
@@ -40,6 +40,8 @@ pub(super) enum FaultKind {
     StoreDown,
     /// The store accepts connections and never answers.
     StoreHang,
+    /// The same in a round of its own, in which requests that need no store must work.
+    StoreHangAlone,
 }
 
 #[derive(Debug)]
@@ -58,7 +60,7 @@ pub(super) struct Faults<'a> {
 
 impl FaultKind {
     /// Machines vanish twice as often, because each role notices it in its own way.
-    pub(super) const ALL: [Self; 10] = [
+    pub(super) const ALL: [Self; 11] = [
         Self::Kill,
         Self::Freeze,
         Self::Vanish,
@@ -69,6 +71,7 @@ impl FaultKind {
         Self::OldDisk,
         Self::StoreDown,
         Self::StoreHang,
+        Self::StoreHangAlone,
     ];
 
     pub(super) fn from_name(name: &str) -> Self {
@@ -87,6 +90,7 @@ impl FaultKind {
             Self::OldDisk => "old-disk",
             Self::StoreDown => "store-down",
             Self::StoreHang => "store-hang",
+            Self::StoreHangAlone => LONE_HANG,
         }
     }
 
@@ -142,7 +146,9 @@ impl Faults<'_> {
         sleep(fault.delay.to_std());
         let number = self.report.begin_fault(fault.kind.name(), &fault.nodes);
         match fault.kind {
-            FaultKind::Freeze | FaultKind::StoreHang => machines.freeze(node, last),
+            FaultKind::Freeze | FaultKind::StoreHang | FaultKind::StoreHangAlone => {
+                machines.freeze(node, last)
+            }
             FaultKind::CutMachine | FaultKind::CutZone => machines.partition(&fault.nodes, || {
                 last();
                 self.check_unready(fault, round);
@@ -195,6 +201,14 @@ impl Faults<'_> {
 
 /// Takes the first kinds from the deck that fit together. A round destroys disks only in its own zone.
 fn plan_round(random: &mut StdRng, deck: &mut Vec<FaultKind>, is_narrow: bool) -> Vec<Fault> {
+    if deck[0] == FaultKind::StoreHangAlone {
+        return vec![Fault {
+            kind: deck.remove(0),
+            nodes: vec![STORE],
+            delay: AFTERMATH,
+            duration: Span::from_secs(25),
+        }];
+    }
     let own_zone = ZONES[random.random_range(..ZONES.len())];
     let mut round: Vec<Fault> = Vec::new();
     deck.retain(|&kind| {
@@ -211,7 +225,7 @@ fn plan_round(random: &mut StdRng, deck: &mut Vec<FaultKind>, is_narrow: bool) -
             nodes = nodes.choose(random).copied().into_iter().collect();
         }
         let fits = round.len() < FAULTS_PER_ROUND && round.iter().all(|fault| fault.nodes != nodes);
-        if nodes.is_empty() || !fits {
+        if nodes.is_empty() || !fits || kind == FaultKind::StoreHangAlone {
             return true;
         }
         // The longer faults exceed `takeover_after`.

@@ -17,6 +17,10 @@ const MAX_TIME: Span = Span::from_secs(15);
 /// Requests in flight may fail with a process. Without this limit, a cluster that only returns errors would pass.
 const MAX_FAILED_PERCENT: usize = 5;
 
+/// The fault during which pushes and queries of rows in memory are protected too.
+pub(super) const LONE_HANG: &str = "store-hang-alone";
+pub(super) const MEMORY_QUERY: &str = "memory query";
+
 /// Printed for each kind of violation or error.
 const EXAMPLES: usize = 5;
 
@@ -35,6 +39,7 @@ struct Records {
 struct FaultRecord {
     kind: &'static str,
     nodes: Vec<Node>,
+    begin: Timestamp,
     /// The time at which its processes were ready again.
     end: Option<Timestamp>,
 }
@@ -55,7 +60,7 @@ impl Report {
             faults.len(),
             Vec::from_iter(nodes.iter().map(|node| node.name))
         ));
-        faults.push(FaultRecord { kind, nodes: nodes.to_vec(), end: None });
+        faults.push(FaultRecord { kind, nodes: nodes.to_vec(), begin: now(), end: None });
         faults.len() - 1
     }
 
@@ -73,11 +78,23 @@ impl Report {
             .count()
     }
 
+    /// The begin of the current [`LONE_HANG`]. Later rows cannot be in the store.
+    pub(super) fn lone_hang(&self) -> Option<Timestamp> {
+        let records = self.records();
+        records
+            .faults
+            .last()
+            .filter(|fault| fault.kind == LONE_HANG && fault.end.is_none())
+            .map(|fault| fault.begin)
+    }
+
     /// Records a request to `entry` that has just ended.
     pub(super) fn request(&self, kind: &'static str, entry: Node, begun: Timestamp, error: Option<&str>) {
         let (took, mut records) = (now().since(begun), self.records());
         let faults =
             records.faults.iter().filter(|fault| fault.end.is_none_or(|end| end.plus(AFTERMATH) > begun));
+        let needs_store = !["push", MEMORY_QUERY].contains(&kind);
+        let faults = faults.filter(|fault| needs_store || fault.kind != LONE_HANG);
         let affected: Vec<Node> = faults.flat_map(|fault| fault.nodes.clone()).collect();
         let zones: BTreeSet<&str> = affected.iter().map(|node| node.zone).collect();
         let is_protected = zones.len() <= 1 && !affected.contains(&STORE) && !affected.contains(&entry);
@@ -116,7 +133,7 @@ impl Report {
         let mut records = self.records();
         let Records { faults, requests, violations, events } = &mut *records;
         println!(
-            "\nA request is protected if its process and the store are well, and at most one zone is affected."
+            "\nProtected: its process and any store that it needs are well, and at most one zone is affected."
         );
         println!("{:<14}{:>10}{:>10}{:>8}{:>10}", "request", "protected", "count", "errors", "slowest");
         for ((kind, is_protected), Tally { requests, errors, slowest }) in requests {
