@@ -1,6 +1,7 @@
-//! Processes are killed while queries run. Clients get all answers, because others take over.
+//! Processes are killed or frozen while queries run. Clients get all answers, because others take over.
 
 use larch_tests::{Cluster, node};
+use rustix::process::Signal;
 
 use crate::load::Load;
 
@@ -28,5 +29,8 @@ fn queriers_and_frontends_may_die_during_queries() {
             cluster.launch(name);
             cluster.wait_until_complete();
         }
+        // Its connections stay open, as those of a machine that has vanished.
+        cluster.node("frontend-1").signal(Signal::STOP);
+        load.wait_for_queries(20);
     });
 }
