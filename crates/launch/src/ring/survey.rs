@@ -124,12 +124,19 @@ impl Survey {
             };
             return Some(problem.to_owned());
         };
+        let is_unasked = |other: &NodeId| {
+            *other != entry.node
+                && !status.compared.contains(other)
+                && !self.roster.has_reached(*other, NodeState::Gone)
+        };
         if entry.state != MemberState::Active.name() {
             Some(format!("is {}", entry.state))
         } else if !self.roster.can_spare(&BTreeSet::from([entry.node])) {
             Some("runs with replication factor 1, so its rows have no copies".to_owned())
         } else if status.has_failed_uploads {
             Some("cannot upload to the object store".to_owned())
+        } else if status.progress.is_some() && self.answers.keys().any(is_unasked) {
+            Some("has not compared its logs with all other ingesters yet".to_owned())
         } else {
             status.unreachable.first().map(|other| format!("does not reach the ingester {other}"))
         }
@@ -149,8 +156,15 @@ mod tests {
             let info = NodeInfo { name: String::new(), zone: (*zone).to_owned(), replication_factor: factor };
             survey.roster.add(node, NodeState::Born, &info);
             let (roster, unreachable) = Default::default();
-            let status =
-                NodeStatus { node, roster, unreachable, takes_pushes: true, has_failed_uploads: false };
+            let status = NodeStatus {
+                node,
+                roster,
+                unreachable,
+                takes_pushes: true,
+                has_failed_uploads: false,
+                progress: Some(Default::default()),
+                compared: (0..zones.len() as u128).map(NodeId::from_u128).collect(),
+            };
             survey.answers.insert(node, status);
             entries.push(RingEntry { state: "ACTIVE", ..RingEntry::missing(ServiceKind::Ingester, node) });
         }
@@ -170,12 +184,13 @@ mod tests {
             survey.answers.remove(&node);
             survey.roster.advance(node, NodeState::Fenced);
         };
-        let cases: [(Change, &str, &str); 6] = [
+        let cases: [(Change, &str, &str); 7] = [
             (|survey, node| drop(survey.answers.remove(&node)), "UNHEALTHY", "does not answer"),
             (lose, "LOST", "is lost"),
             (|survey, node| survey.roster.advance(node, NodeState::Fenced), "LEAVING", "is LEAVING"),
             (|survey, node| status(survey, node).takes_pushes = false, "JOINING", "is JOINING"),
             (|survey, node| status(survey, node).has_failed_uploads = true, "ACTIVE", "cannot upload"),
+            (|survey, node| status(survey, node).compared.clear(), "ACTIVE", "has not compared"),
             (|survey, node| status(survey, node).unreachable.push(node), "ACTIVE", "does not reach"),
         ];
         for (change, state, problem) in cases {
