@@ -69,7 +69,7 @@ pub struct Frame {
 impl Frame {
     /// Like `transport`, but connects to other processes with these settings.
     pub fn transport_with(&self, client: &GrpcClientSettings) -> Result<Arc<dyn Transport>, StartError> {
-        if !self.settings.has_cluster() {
+        if !self.settings.has_cluster() || *client == self.settings.ingester_client.grpc_client_config {
             return Ok(Arc::clone(&self.transport));
         }
         let settings = GrpcSettings::from_client(client)

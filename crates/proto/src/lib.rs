@@ -61,8 +61,9 @@ pub use read::{
     ReadRequest,
 };
 pub use replica::{
-    AdoptRequest, Attempt, AttemptId, AttemptSet, CompareRequest, CompareResponse, LogProgress, MemberFile,
-    NodeReport, NodeStatus, Receipt, ReplicateResponse, SettleRequest, Settlement, pack_rows, unpack_rows,
+    AdoptRequest, Attempt, AttemptId, AttemptSet, CompareRequest, CompareResponse, Comparison, LogProgress,
+    MemberFile, NodeReport, NodeStatus, Receipt, ReplicateResponse, SettleRequest, Settlement, pack_rows,
+    unpack_rows,
 };
 pub use result::{
     AnswerPath, EntryBatch, PatternSeries, ReportHead, ReportPart, ReportResponse, ResultEntry, ResultLabels,

@@ -1,19 +1,17 @@
 //! Read requests to ingesters, and the head of their responses.
 
 use std::num::NonZeroU32;
-use std::time::Duration;
 
 use bytes::Bytes;
 use larch_types::{NodeId, TombstoneId};
 
 use crate::check::{
-    list, minutes_per_cell, missing, node_id, required, to_id, to_list, to_nanos, to_tombstone_ids,
-    tombstone_ids,
+    list, minutes_per_cell, missing, node_id, required, to_id, to_list, to_tombstone_ids, tombstone_ids,
 };
 use crate::matching::{direction, to_direction};
 use crate::{
-    CountedLabels, Direction, HistogramBatch, InvalidMessage, LabelsQuery, NeedleGroup, Part, PlannedSegment,
-    RingDigest, RowBatch, SegmentEntry, Selection, TextBatch, WalPosition, wire,
+    Comparison, CountedLabels, Direction, HistogramBatch, InvalidMessage, LabelsQuery, NeedleGroup, Part,
+    PlannedSegment, RingDigest, RowBatch, SegmentEntry, Selection, TextBatch, WalPosition, wire,
 };
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -96,9 +94,8 @@ pub struct ReadHead {
     pub tombstones_applied: Vec<TombstoneId>,
     /// Why rows may be missing from the answer.
     pub warnings: Vec<String>,
-    /// Set after a restart in a cluster: the time since the node's backups have adopted what it lacks. Earlier answers of
-    /// the backups do not have these rows.
-    pub readable_for: Option<Duration>,
+    /// Open and recent comparisons of a node that has restarted.
+    pub comparisons: Vec<Comparison>,
 }
 
 // === conversions ===
@@ -199,7 +196,7 @@ impl From<ReadHead> for wire::ingest::ReadHead {
             wal_position: head.wal_position.0,
             handed_over: to_list(head.handed_over),
             tombstones_applied: to_tombstone_ids(&head.tombstones_applied),
-            readable_for_ns: head.readable_for.map(to_nanos),
+            comparisons: to_list(head.comparisons),
             warnings: head.warnings,
         }
     }
@@ -215,7 +212,7 @@ impl TryFrom<wire::ingest::ReadHead> for ReadHead {
             wal_position: WalPosition(head.wal_position),
             handed_over: list("handed_over", head.handed_over)?,
             tombstones_applied: tombstone_ids("tombstones_applied", &head.tombstones_applied)?,
-            readable_for: head.readable_for_ns.map(Duration::from_nanos),
+            comparisons: list("comparisons", head.comparisons)?,
             warnings: head.warnings,
         })
     }

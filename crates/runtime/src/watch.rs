@@ -1,4 +1,4 @@
-//! A value whose changes wake its subscribers in a fixed order.
+//! A value whose changes wake its subscribers in a predictable order. Each is first in turn.
 //!
 //! A watch channel of tokio wakes its receivers in random order, which no seed replays. Here each has its own channel.
 
@@ -28,6 +28,8 @@ impl<T: Clone> OrderedWatch<T> {
         let State { value, subscribers } = &mut *self.lock();
         change(value);
         subscribers.retain(|subscriber| subscriber.send(value.clone()).is_ok());
+        let first = subscribers.len().min(1);
+        subscribers.rotate_left(first);
     }
 
     pub fn subscribe(&self) -> watch::Receiver<T> {

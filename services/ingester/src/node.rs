@@ -31,6 +31,8 @@ struct Membership {
     id: NodeId,
     digest: RingDigest,
     origin: Origin,
+    /// An earlier id of this process that has lost writes.
+    with_lost_writes: Option<NodeId>,
 }
 
 impl Node {
@@ -41,7 +43,8 @@ impl Node {
         members: Members,
         origin: Origin,
     ) -> Self {
-        let membership = Mutex::new(Membership { id: log_id, digest: RingDigest(0), origin });
+        let membership =
+            Mutex::new(Membership { id: log_id, digest: RingDigest(0), origin, with_lost_writes: None });
         Self { log_id, address, started, members, has_stopped: OrderedWatch::default(), membership }
     }
 
@@ -59,11 +62,19 @@ impl Node {
         self.lock().origin
     }
 
+    pub(crate) fn note_lost_writes(&self, id: NodeId) {
+        self.lock().with_lost_writes = Some(id);
+    }
+
+    pub(crate) fn has_lost_writes(&self, id: NodeId) -> bool {
+        self.lock().with_lost_writes == Some(id)
+    }
+
     /// `now` becomes the origin if the id changes.
     pub(crate) fn set_membership(&self, id: NodeId, digest: RingDigest, now: Origin) {
         let mut membership = self.lock();
         let origin = if id == membership.id { membership.origin } else { now };
-        *membership = Membership { id, digest, origin };
+        *membership = Membership { id, digest, origin, ..*membership };
     }
 
     fn lock(&self) -> MutexGuard<'_, Membership> {

@@ -59,7 +59,7 @@ impl IngesterService {
         let Some(cluster) = &self.ingester()?.cluster else { return read.await };
         cluster.check_readable()?;
         let mut response = read.await?;
-        response.head.readable_for = cluster.check_readable()?;
+        response.head.comparisons = cluster.check_readable()?;
         Ok(response)
     }
 
@@ -200,7 +200,7 @@ impl Replica for IngesterService {
     }
 
     async fn compare(&self, _: CallContext, request: CompareRequest) -> Result<CompareResponse, CallError> {
-        self.cluster()?.compare(request).await
+        Ok(self.cluster()?.compare(request).await)
     }
 }
 

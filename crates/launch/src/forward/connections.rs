@@ -13,7 +13,7 @@ use http::{Request, Response};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
-use larch_runtime::Scope;
+use larch_runtime::{Scope, ServerSettings};
 use larch_types::Address;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
@@ -74,13 +74,13 @@ pub(super) struct Lease {
 }
 
 impl Connections {
-    pub(super) fn new(scope: Scope, tls: Option<Tls>, path_prefix: &str) -> Self {
-        let probe_path = format!("{}/ready", path_prefix.trim_end_matches('/'));
+    pub(super) fn new(scope: Scope, tls: Option<Tls>, server: &ServerSettings) -> Self {
+        let probe_path = format!("{}/ready", server.http_path_prefix.trim_end_matches('/'));
         Self(Arc::new(Inner {
             tls,
             scope,
             idle: Mutex::default(),
-            keepalive: Keepalive::default(),
+            keepalive: Keepalive::new(server),
             probe_path,
         }))
     }

@@ -5,24 +5,31 @@ use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use larch_runtime::ServerSettings;
 use larch_types::Address;
 use tokio::sync::watch;
-
-/// The defaults of gRPC connections.
-const PROBE_EVERY: Duration = Duration::from_secs(2);
-const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Failed probes until a process is forgotten. Gossip has reported it by then.
 const MAX_FAILURES: u32 = 24;
 
-/// Whether each process that is probed has failed its last probe.
-#[derive(Default)]
-pub(super) struct Keepalive(Mutex<HashMap<Address, watch::Sender<bool>>>);
+pub(super) struct Keepalive {
+    period: Duration,
+    timeout: Duration,
+    /// Whether each process that is probed has failed its last probe.
+    is_silent: Mutex<HashMap<Address, watch::Sender<bool>>>,
+}
 
 /// Keeps the probes of a process running.
 pub(super) struct Watch(watch::Receiver<bool>);
 
 impl Keepalive {
+    /// The settings for gRPC apply.
+    pub(super) fn new(server: &ServerSettings) -> Self {
+        let (period, timeout) =
+            (server.grpc_server_keepalive_time.to_std(), server.grpc_server_keepalive_timeout.to_std());
+        Self { period, timeout, is_silent: Mutex::default() }
+    }
+
     pub(super) fn is_silent(&self, address: &Address) -> bool {
         self.lock().get(address).is_some_and(|is_silent| *is_silent.borrow())
     }
@@ -45,8 +52,8 @@ impl Keepalive {
     ) {
         let (mut state, mut failures) = (S::default(), 0);
         loop {
-            tokio::time::sleep(PROBE_EVERY).await;
-            let answer = tokio::time::timeout(PROBE_TIMEOUT, probe(state)).await;
+            tokio::time::sleep(self.period).await;
+            let answer = tokio::time::timeout(self.timeout, probe(state)).await;
             failures = if answer.is_ok() { 0 } else { failures + 1 };
             state = answer.unwrap_or_default();
             let mut all = self.lock();
@@ -60,7 +67,7 @@ impl Keepalive {
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<Address, watch::Sender<bool>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.is_silent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

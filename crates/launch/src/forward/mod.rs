@@ -192,8 +192,10 @@ impl Forwarder {
             };
             match running.connections.send(&address, request).await {
                 Ok((response, lease)) => return running.respond(response, lease, client, max_silence),
-                // The client did not send its whole body.
-                Err(SendError { source, .. }) if is_user_error(&*source) => {
+                // The client did not send its whole body. hyper also blames the user for a connection that was broken here.
+                Err(SendError { source, .. })
+                    if is_user_error(&*source) && !running.connections.is_silent(&address) =>
+                {
                     return plain(StatusCode::BAD_REQUEST, format!("{}\n", chain(&*source)));
                 }
                 Err(SendError { source, unsent }) => {
@@ -268,7 +270,7 @@ impl Module for Forwarder {
 
     fn start<'a>(&'a self, scope: &'a Scope) -> BoxFuture<'a, Result<(), StartError>> {
         Box::pin(async {
-            let connections = Connections::new(scope.clone(), self.tls()?, &self.server.http_path_prefix);
+            let connections = Connections::new(scope.clone(), self.tls()?, &self.server);
             self.running.get_or_init(|| Links { connections, tunnels: scope.child() });
             Ok(())
         })

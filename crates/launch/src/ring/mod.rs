@@ -30,7 +30,7 @@ use table::RingEntry;
 pub(crate) struct RingPages {
     frame: Frame,
     registry: NodeRegistry,
-    /// All that ingesters and the registry have told so far.
+    /// Union of all rosters seen.
     roster: Mutex<Roster>,
 }
 

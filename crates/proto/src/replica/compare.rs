@@ -1,10 +1,11 @@
 //! Messages with which an ingester checks that it has kept its writes over a restart.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use larch_types::NodeId;
 
-use crate::check::{list, node_id, required, to_id, to_list};
+use crate::check::{list, node_id, required, to_id, to_list, to_nanos};
 use crate::{InvalidMessage, Settlement, WalPosition, wire};
 
 /// Positions of the last durable records in the two logs of an ingester. They never decrease while its disk is intact.
@@ -28,8 +29,17 @@ pub struct CompareResponse {
     pub node: NodeId,
     /// The node has seen the caller further ahead.
     pub has_lost_writes: bool,
-    /// Number of the caller's attempts that it did not name, and that the node has adopted.
-    pub adopted: u64,
+    /// Number of the caller's attempts that it did not name, and that the node has adopted. `None` if it cannot adopt
+    /// them now.
+    pub adopted: Option<u64>,
+}
+
+/// Answers that a backup has given before its comparison with a primary lack the rows that the primary has lost.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Comparison {
+    pub backup: NodeId,
+    /// Time since the backup has adopted these rows; zero if it has not yet.
+    pub age: Duration,
 }
 
 impl LogProgress {
@@ -111,5 +121,22 @@ impl TryFrom<wire::ingest::CompareResponse> for CompareResponse {
     fn try_from(response: wire::ingest::CompareResponse) -> Result<Self, InvalidMessage> {
         let node = node_id("node_id", &response.node_id)?;
         Ok(Self { node, has_lost_writes: response.has_lost_writes, adopted: response.adopted })
+    }
+}
+
+impl From<Comparison> for wire::ingest::Comparison {
+    fn from(comparison: Comparison) -> Self {
+        Self { backup_id: to_id(comparison.backup.as_u128()), age_ns: to_nanos(comparison.age) }
+    }
+}
+
+impl TryFrom<wire::ingest::Comparison> for Comparison {
+    type Error = InvalidMessage;
+
+    fn try_from(comparison: wire::ingest::Comparison) -> Result<Self, InvalidMessage> {
+        Ok(Self {
+            backup: node_id("backup_id", &comparison.backup_id)?,
+            age: Duration::from_nanos(comparison.age_ns),
+        })
     }
 }

@@ -9,5 +9,5 @@ mod nodes;
 pub use attempt::{AdoptRequest, Attempt, Receipt, ReplicateResponse, SettleRequest, Settlement};
 pub use attempt_set::{AttemptId, AttemptSet};
 pub use columns::{pack_rows, unpack_rows};
-pub use compare::{CompareRequest, CompareResponse, LogProgress};
+pub use compare::{CompareRequest, CompareResponse, Comparison, LogProgress};
 pub use nodes::{MemberFile, NodeReport, NodeStatus};

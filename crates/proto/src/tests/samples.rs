@@ -265,7 +265,10 @@ pub(super) fn read_batch(dice: &mut Dice<'_>) -> ReadBatch {
 
 pub(super) fn read_head(dice: &mut Dice<'_>) -> ReadHead {
     ReadHead {
-        readable_for: dice.maybe(|dice| std::time::Duration::from_nanos(dice.u64())),
+        comparisons: dice.list(|dice| crate::Comparison {
+            backup: node(dice),
+            age: std::time::Duration::from_nanos(dice.u64()),
+        }),
         node: node(dice),
         ring_digest: RingDigest(dice.u64()),
         wal_position: WalPosition(dice.u64()),

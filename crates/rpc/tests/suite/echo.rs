@@ -190,7 +190,7 @@ fn row_batch(text: &str, rows: i64) -> RowBatch {
 
 fn read_head(text: &str) -> ReadHead {
     ReadHead {
-        readable_for: None,
+        comparisons: Vec::new(),
         node: node(),
         ring_digest: RingDigest(number(text)),
         wal_position: WalPosition(number(text)),

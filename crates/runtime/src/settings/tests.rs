@@ -4,7 +4,7 @@ use larch_testkit::settings::{defaults, files, refusal, round_trip};
 use super::*;
 
 #[test]
-fn defaults_are_those_of_loki() {
+fn defaults_are_those_of_loki_except_for_the_keepalive() {
     expect![[r#"
         http_listen_address: ""
         http_listen_port: 3100

@@ -90,9 +90,10 @@ impl Catalog {
     ) -> Result<(), CatalogError> {
         let NewSegment { entry, carried } = segment;
         let given = [(entry.clone(), carried)];
-        // The offset depends on the number of earlier adds that the fact names. Its own id takes their places.
-        let mut earlier = Vec::new();
-        while earlier.len() <= MAX_EARLIER {
+        // The offset depends on the number of earlier adds that the fact names. If the process has forgotten them, the
+        // fact's own id takes their places.
+        let known = self.last_adds().earlier(tenant, entry.partition, id);
+        for earlier in [known].into_iter().chain((0..=MAX_EARLIER).map(|count| vec![id; count])) {
             let (bytes, entries) = encode_add(id, entry.partition, &given, &earlier);
             if entries.iter().all(|written| written.embedded == entry.embedded) {
                 let fact = Fact { id, partition: entry.partition, body: FactBody::Add { entries, earlier } };
@@ -100,7 +101,6 @@ impl Catalog {
                 self.learn(tenant, &fact).await;
                 return Ok(());
             }
-            earlier.push(id);
         }
         Err(CatalogError::Misplaced { id: entry.id })
     }

@@ -6,14 +6,18 @@
 //!   damaged log.
 //! - They have not seen the last seconds before a crash. So backups also adopt the node's attempts that it lacks.
 //!
-//! Until then the node answers no query. It does without the members of one zone, and compares with them when they return.
+//! Until then the node answers no query. It does without as many members as a query can spare, and compares with them when
+//! they return. Its answers name them meanwhile, so that a querier that reaches them makes them adopt.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use larch_proto::{CompareRequest, CompareResponse, LogProgress, MemberFile, NodeStatus, Settlement};
+use larch_proto::{
+    CompareRequest, CompareResponse, Comparison, LogProgress, MemberFile, NodeStatus, Settlement,
+};
+use larch_ring::NodeState;
 use larch_rpc::CallError;
 use larch_types::{ErrorKind, Monotonic, NodeId};
 use tracing::{error, warn};
@@ -23,6 +27,9 @@ use crate::backup::Owner;
 
 /// A backup adopts some gigabytes in this time. The next round goes on from there.
 const COMPARE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Answers name a comparison for this long, which is longer than queries run.
+const RECENT: Duration = Duration::from_mins(10);
 
 /// The comparisons of this process.
 pub(super) struct Comparisons {
@@ -34,9 +41,14 @@ pub(super) struct Comparisons {
 
 #[derive(Default)]
 struct State {
+    /// Members that have found no loss.
+    witnesses: BTreeSet<NodeId>,
+    /// Those of them that have also adopted what the node lacks.
     compared: BTreeSet<NodeId>,
-    /// Set once enough members have found no loss.
-    intact_since: Option<Monotonic>,
+    /// Set once there are enough witnesses.
+    is_readable: bool,
+    /// Members that may have copies from before the restart, each with the end of its comparison.
+    backups: BTreeMap<NodeId, Option<Monotonic>>,
 }
 
 impl Comparisons {
@@ -48,14 +60,13 @@ impl Comparisons {
         self.state().compared.iter().copied().collect()
     }
 
-    /// Fails while the node with this id may lack writes that it has acknowledged. Returns when that has ended, if ever it
-    /// was the case.
-    pub(super) fn check(&self, node: NodeId) -> Result<Option<Monotonic>, CallError> {
-        let since = self.state().intact_since;
-        if self.resumed != Some(node) || since.is_some() {
-            return Ok(since);
+    /// Fails while the node with this id may lack writes that it has acknowledged.
+    pub(super) fn check_readable(&self, node: NodeId) -> Result<(), CallError> {
+        if self.resumed != Some(node) || self.state().is_readable {
+            return Ok(());
         }
-        let text = "it has restarted, and too few other ingesters have confirmed that its disk is up to date";
+        let text =
+            "it has restarted, and too few other ingesters have confirmed that its disk lacks no writes";
         Err(CallError::new(ErrorKind::Unavailable, text))
     }
 
@@ -65,18 +76,26 @@ impl Comparisons {
 }
 
 impl Cluster {
-    /// Fails if an answer to a query could lack rows. Otherwise returns the value of `ReadHead::readable_for`.
-    pub(crate) fn check_readable(&self) -> Result<Option<Duration>, CallError> {
-        let since = self.comparisons.check(self.identity.get().node)?;
-        Ok(since.map(|since| self.now().since(since)))
+    /// Fails if an answer to a query could lack rows. Otherwise returns the comparisons for the head of the answer.
+    pub(crate) fn check_readable(&self) -> Result<Vec<Comparison>, CallError> {
+        let own = self.identity.get();
+        self.comparisons.check_readable(own.node)?;
+        let mut recent = Vec::new();
+        for (backup, end) in &self.comparisons.state().backups {
+            let age = end.map_or(Duration::ZERO, |end| self.now().since(end));
+            if age < RECENT && !own.roster.has_reached(*backup, NodeState::Gone) {
+                recent.push(Comparison { backup: *backup, age });
+            }
+        }
+        Ok(recent)
     }
 
     /// Answers a member that has restarted.
-    pub(crate) async fn compare(&self, request: CompareRequest) -> Result<CompareResponse, CallError> {
+    pub(crate) async fn compare(&self, request: CompareRequest) -> CompareResponse {
         let own = self.identity.get();
         let seen = own.seen.get(&request.node).copied().unwrap_or_default();
         if seen.furthest(request.progress) != request.progress {
-            return Ok(CompareResponse { node: own.node, has_lost_writes: true, adopted: 0 });
+            return CompareResponse { node: own.node, has_lost_writes: true, adopted: None };
         }
         let mut lacking = self.backups.select(|primary| primary == request.node);
         for Settlement { tenant, attempts, .. } in request.attempts {
@@ -84,9 +103,15 @@ impl Cluster {
                 copies.remove_all(&attempts);
             }
         }
-        let adopted = lacking.values().map(|attempts| attempts.count()).sum();
-        self.backups.adopt(&self.parts.writer, lacking).await?;
-        Ok(CompareResponse { node: own.node, has_lost_writes: false, adopted })
+        let count = lacking.values().map(|attempts| attempts.count()).sum();
+        let adopted = self.backups.adopt(&self.parts.writer, lacking).await;
+        if let Err(error) = &adopted {
+            warn!(primary = %request.node, %error, "cannot adopt the pushes that an ingester lacks after its restart");
+        } else if count > 0 {
+            // They may have no other copy.
+            self.parts.flusher.request_flush();
+        }
+        CompareResponse { node: own.node, has_lost_writes: false, adopted: adopted.is_ok().then_some(count) }
     }
 
     pub(super) fn progress(&self) -> LogProgress {
@@ -99,42 +124,55 @@ pub(super) async fn compare(
     cluster: &Cluster,
     answers: &BTreeMap<NodeId, NodeStatus>,
 ) -> Result<(), CallError> {
-    let own = cluster.identity.get();
-    let compared = cluster.comparisons.state().compared.clone();
-    let open: Vec<&NodeStatus> = answers.values().filter(|status| !compared.contains(&status.node)).collect();
-    let responses = join_all(open.iter().map(|status| ask(cluster, &own, status))).await;
+    let (own, comparisons) = (cluster.identity.get(), &cluster.comparisons);
+    let compared = comparisons.state().compared.clone();
+    let open = answers.values().filter(|status| !compared.contains(&status.node));
+    let responses = join_all(open.map(|status| ask(cluster, &own, status))).await;
     if let Some(witness) = responses.iter().flatten().find(|response| response.has_lost_writes) {
-        cluster.comparisons.state().intact_since = None;
-        cluster.identity.abandon(own.node).await?;
-        error!(
-            old = %own.node, new = %cluster.identity.get().node, witness = %witness.node,
-            "ingester.wal.dir lacks writes that this ingester has made, so it is an older copy or damaged: the other \
-             replicas restore the rows, and this ingester gets a new id"
-        );
-        return Ok(());
+        return abandon(cluster, own.node, witness.node).await;
     }
-    let done: BTreeSet<NodeId> = responses.iter().flatten().map(|response| response.node).collect();
+    let complete = responses.iter().flatten().filter(|response| response.adopted.is_some());
+    let done: BTreeSet<NodeId> = complete.map(|response| response.node).collect();
     let finished = done.clone();
     // On disk first, because these members then remember a progress that is ahead of the one to send.
     let stored =
         cluster.identity.update(move |file| file.to_compare.retain(|node, _| !finished.contains(node))).await;
-    let failure = responses.into_iter().find_map(Result::err);
-    let is_intact =
-        failure.is_none() && can_do_without(&own, |node| !compared.contains(&node) && !done.contains(&node));
-    let mut state = cluster.comparisons.state();
-    if is_intact {
-        state.intact_since.get_or_insert(cluster.now());
+    let state = &mut *comparisons.state();
+    state.witnesses.extend(responses.iter().flatten().map(|response| response.node));
+    if comparisons.resumed == Some(own.node) && !state.is_readable {
+        let others = other_replicas(&own);
+        state.is_readable = own.roster.can_spare(&others.difference(&state.witnesses).copied().collect());
+        for other in others {
+            state.backups.entry(other).or_default();
+        }
+    }
+    for (_, end) in state.backups.iter_mut().filter(|(backup, _)| done.contains(backup)) {
+        end.get_or_insert(cluster.now());
     }
     if stored.is_ok() {
         state.compared.extend(done);
     }
-    failure.map_or(stored, Err)
+    responses.into_iter().find_map(Result::err).map_or(stored, Err)
+}
+
+/// Leaves the id to the other ingesters, which take over its rows.
+async fn abandon(cluster: &Cluster, old: NodeId, witness: NodeId) -> Result<(), CallError> {
+    cluster.comparisons.state().is_readable = false;
+    cluster.parts.shared.node.note_lost_writes(old);
+    cluster.identity.abandon(old).await?;
+    cluster.comparisons.state().backups.clear();
+    error!(
+        %old, new = %cluster.identity.get().node, %witness,
+        "ingester.wal.dir lacks writes that this ingester has made, so it is an older copy or damaged: the other \
+         replicas restore the rows, and this ingester gets a new id"
+    );
+    Ok(())
 }
 
 async fn ask(cluster: &Cluster, own: &MemberFile, peer: &NodeStatus) -> Result<CompareResponse, CallError> {
     let absent = || CallError::new(ErrorKind::Unavailable, format!("ingester {} has stopped", peer.node));
     if peer.progress.is_none() || cluster.identity.info.replication_factor == 1 {
-        return Ok(CompareResponse { node: peer.node, has_lost_writes: false, adopted: 0 });
+        return Ok(CompareResponse { node: peer.node, has_lost_writes: false, adopted: Some(0) });
     }
     let mut attempts = Vec::new();
     for tenant in cluster.parts.shared.tenants.all() {
@@ -144,21 +182,27 @@ async fn ask(cluster: &Cluster, own: &MemberFile, peer: &NodeStatus) -> Result<C
     }
     let progress = own.to_compare.get(&peer.node).copied().unwrap_or(cluster.comparisons.at_start);
     let replica = cluster.frame.transport.replica(&cluster.address(peer.node).ok_or_else(absent)?);
-    let request = CompareRequest { node: own.node, progress, attempts };
-    let response = replica.compare(cluster.call(COMPARE_TIMEOUT), request).await?;
-    if response.adopted > 0 {
-        warn!(backup = %response.node, pushes = response.adopted, "a backup has adopted pushes that the log lacks");
+    let send = |attempts| {
+        replica.compare(cluster.call(COMPARE_TIMEOUT), CompareRequest { node: own.node, progress, attempts })
+    };
+    let response = match send(attempts).await {
+        // Without the list, the backup adopts all copies.
+        Err(error) if error.kind() == ErrorKind::TooLarge => send(Vec::new()).await?,
+        response => response?,
+    };
+    if let Some(pushes @ 1..) = response.adopted {
+        warn!(backup = %response.node, pushes, "a backup has adopted pushes that the log lacks");
     }
     if response.node == peer.node { Ok(response) } else { Err(absent()) }
 }
 
-/// Whether the members that have not been asked are few enough. Those of the own zone share no rows with this node.
-fn can_do_without(own: &MemberFile, is_unasked: impl Fn(NodeId) -> bool) -> bool {
+/// The members that can share rows with this node: those with replicas, in other zones.
+fn other_replicas(own: &MemberFile) -> BTreeSet<NodeId> {
     let shares_rows = |node: &NodeId| {
         let has_replicas = own.roster.get(*node).is_some_and(|entry| entry.info.replication_factor > 1);
         has_replicas && own.roster.count_zones(&BTreeSet::from([own.node, *node])) > 1
     };
-    own.roster.can_spare(&own.roster.members().filter(|node| is_unasked(*node)).filter(shares_rows).collect())
+    own.roster.members().filter(shares_rows).collect()
 }
 
 /// Stores how far the other members have come.

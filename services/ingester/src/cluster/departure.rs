@@ -76,7 +76,7 @@ async fn leave_once(cluster: &Cluster) -> Result<(), StepError> {
     // After a crash, the node must not take rows under an id that may be gone.
     cluster.identity.advance(own.node, NodeState::Fenced).await?;
     let report = drain(cluster).await?;
-    cluster.comparisons.check(own.node)?;
+    cluster.comparisons.check_readable(own.node)?;
     cluster.identity.merge(cluster.registry.write(NodeFact::Gone(own.node), report).await?).await?;
     info!(node = %own.node, "left the ring");
     Ok(())
@@ -89,7 +89,7 @@ async fn take_over(cluster: &Cluster, lost: NodeId, own: NodeId) -> Result<(), S
     }
     let fact = NodeFact::Fenced { node: lost, by: own };
     if registry.read(fact).await?.is_none() {
-        cluster.comparisons.check(own)?;
+        cluster.comparisons.check_readable(own)?;
         registry.write(fact, drain(cluster).await?).await?;
     }
     if let Some(report) = join_reports(cluster, lost).await? {

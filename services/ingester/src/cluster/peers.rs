@@ -19,6 +19,9 @@ use super::{CALL_TIMEOUT, CHECK_EVERY, Cluster, StepError, comparison};
 /// Gossip intervals until a new process knows the others.
 const INTERVALS_TO_LISTEN: u32 = 3;
 
+/// After this time, a node takes pushes even if too few others answer for it to become readable.
+const PUSHES_AFTER: Duration = Duration::from_secs(10);
+
 type Answers = BTreeMap<NodeId, NodeStatus>;
 
 pub(super) async fn run(cluster: Arc<Cluster>) {
@@ -29,7 +32,7 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
         .wait(CALL_TIMEOUT, cluster.registry.look_up(&BTreeSet::from([cluster.identity.get().node])))
         .await;
     let (mut rosters, mut views) = (cluster.identity.watch(), cluster.frame.members.watch());
-    let mut pause = interval;
+    let (mut pause, started) = (interval, cluster.now());
     loop {
         if let Some(address) = find_older_twin(&cluster).await {
             let text = format!(
@@ -42,11 +45,15 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
         if let Err(error) = round(&cluster).await {
             warn!(%error, "cannot update the ring");
         }
-        cluster.is_introduced.store(true, Ordering::Relaxed);
+        let own = cluster.identity.get();
+        let is_readable = cluster.comparisons.check_readable(own.node).is_ok();
+        if is_readable || cluster.now().since(started) >= PUSHES_AFTER {
+            cluster.is_introduced.store(true, Ordering::Relaxed);
+        }
         cluster.publish();
-        let is_admitted = cluster.identity.get().is_admitted;
-        pause = if is_admitted { interval } else { (pause * 2).min(cluster.period()) };
-        let limit = if is_admitted { cluster.period() } else { pause };
+        let is_in_service = own.is_admitted && is_readable;
+        pause = if is_in_service { interval } else { (pause * 2).min(cluster.period()) };
+        let limit = if is_in_service { cluster.period() } else { pause };
         let is_news =
             |now: &Arc<MemberFile>| now.roster != before.roster || now.is_admitted != before.is_admitted;
         let roster = pin!(async { drop(rosters.wait_for(is_news).await) });
@@ -55,7 +62,7 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
     }
 }
 
-/// Each write of this node is also one of another replica, whose progress the next round notes.
+/// Resolves after a write, so that the next round records the progress of the other replicas.
 async fn wait_for_writes(cluster: &Cluster, since: LogProgress) {
     cluster.frame.env.sleep(CHECK_EVERY).await;
     while cluster.progress() == since {

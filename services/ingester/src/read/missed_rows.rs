@@ -1,6 +1,7 @@
 //! Reads from the log the rows that a tail has missed while it had no connection to this node.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use larch_proto::{AppendRequest, Pair, RowBatch, TailEvent, Text, WalPosition};
@@ -11,10 +12,16 @@ use tracing::debug;
 
 use crate::record::{self, Content, PushOrigin};
 use crate::shared::Shared;
-use crate::tenants::feed::{DroppedRows, TailFilter};
+use crate::tenants::feed::TailFilter;
 
-/// Further rows are reported as dropped. A querier buffers about as much for one tail.
+/// A querier buffers about as many rows for one tail. Beyond this and the next two limits, the tail is told of a gap.
 const MAX_BYTES: usize = 4 << 20;
+
+/// The newest files of the log, up to 256 MiB, which take a few seconds to search.
+const MAX_FILES: usize = 4;
+
+/// How long a tail waits for the others. It gets no new rows meanwhile.
+const MAX_WAIT: Duration = Duration::from_secs(10);
 
 /// Rough memory of a row besides its bytes.
 const ROW_BYTES: usize = 128;
@@ -34,38 +41,37 @@ pub(super) fn unknown_rows(position: WalPosition) -> TailEvent {
 
 /// Returns events that cover the gap.
 pub(super) async fn read(shared: Arc<Shared>, gap: Gap, turns: Arc<Semaphore>) -> Vec<TailEvent> {
-    let turn = turns.acquire_owned().await;
-    let (files, node, upto) = (shared.log.files(), shared.node.id(), gap.upto);
+    let upto = gap.upto;
+    let Ok(turn) = tokio::time::timeout(MAX_WAIT, turns.acquire_owned()).await else {
+        return vec![unknown_rows(upto)];
+    };
     let range = shared.log.position_after(gap.from)..=Position(upto.0);
+    let mut files = shared.log.files();
+    files.retain(|file| file.first <= *range.end());
+    files.drain(..files.len().saturating_sub(MAX_FILES));
     let has_start = files.first().is_some_and(|file| file.first <= *range.start());
+    let node = shared.node.id();
     let read = shared.files.run(move |dir| {
         let _turn = turn;
-        let (mut events, mut bytes, mut dropped) = (Vec::new(), 0, DroppedRows::default());
-        read_records(dir, &files, &range, |position, record| {
-            let Some(push) = new_push(record, &gap.tenant, node) else { return Ok(()) };
+        let (mut events, mut bytes) = (Vec::new(), 0);
+        let scanned = read_records(dir, &files, &range, |position, record| {
             if bytes >= MAX_BYTES {
-                gap.filter.count_dropped(&push, &mut dropped);
-                return Ok(());
+                return Err(CopyError::TooLarge { most: MAX_BYTES as u64 });
             }
+            let Some(push) = new_push(record, &gap.tenant, node) else { return Ok(()) };
             let mut batch = gap.filter.rows(&[Arc::new(push)]);
             if !batch.rows.is_empty() {
                 bytes += detach(&mut batch);
                 events.push(TailEvent::Rows { batch, position: WalPosition(position.0) });
             }
             Ok(())
-        })?;
-        events.extend(dropped.into_event(upto));
-        Ok::<_, CopyError>(events)
-    });
-    match read.await {
-        Ok(Ok(events)) if has_start => events,
-        Ok(Ok(events)) => events.into_iter().chain([unknown_rows(upto)]).collect(),
-        Ok(Err(error)) => {
-            debug!(%error, "cannot read the log for a tail");
-            vec![unknown_rows(upto)]
+        });
+        if scanned.inspect_err(|error| debug!(%error, "a tail misses rows")).is_err() || !has_start {
+            events.push(unknown_rows(upto));
         }
-        Err(_) => vec![unknown_rows(upto)],
-    }
+        events
+    });
+    read.await.unwrap_or_else(|_| vec![unknown_rows(upto)])
 }
 
 /// Returns `None` for records of other kinds and tenants, and for adopted rows, which tails get from their primary.

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use futures_util::{StreamExt, TryStreamExt};
 use larch_proto::{
     Estimate, EstimateRequest, HistogramBatch, HistogramRequest, LabelsRequest, ReadBatch, ReadHead,
-    ReadRequest, Selection, SubscribeRequest, TailEvent, TailStart, TextBatch,
+    ReadRequest, SegmentEntry, Selection, SubscribeRequest, TailEvent, TailStart, TextBatch,
 };
 use larch_rpc::{CallError, StreamResponse};
 use larch_segment::{ChunkInfo, OrdinalSet};
@@ -151,7 +151,7 @@ impl Reader {
             handed_over: Vec::new(),
             tombstones_applied: selection.hidden.deletes().collect(),
             warnings: Vec::new(),
-            readable_for: None,
+            comparisons: Vec::new(),
         }
     }
 
@@ -169,7 +169,13 @@ impl Reader {
         }
         let RowsView { locations, handed_over } = tenant.map(|tenant| tenant.rows.view()).unwrap_or_default();
         for segment in handed_over {
-            if segment.entry.first < selection.end && selection.start <= segment.entry.last {
+            let SegmentEntry { id, first, last, .. } = segment.entry;
+            if first >= selection.end || selection.start > last {
+                continue;
+            }
+            if segment.is_lost() {
+                head.warnings.push(format!("rows may be missing: the object store has lost segment {id}"));
+            } else {
                 head.handed_over.push(segment.entry.clone());
             }
         }

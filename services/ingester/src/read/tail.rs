@@ -107,6 +107,10 @@ impl Subscription {
                         return TailEvent::Rows { batch, position };
                     }
                 }
+                TailRead::Nothing { position } if is_last && self.shared.node.has_lost_writes(self.node) => {
+                    self.has_ended = true;
+                    return unknown_rows(position);
+                }
                 TailRead::Nothing { position } if is_due || is_last => {
                     self.has_ended = is_last;
                     return TailEvent::Rows {

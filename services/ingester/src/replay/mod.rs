@@ -131,6 +131,8 @@ impl Replay {
                 }
                 if file_records.flushed_upto(&tenant) < position && !set_aside.contains(&position) {
                     self.apply_push(&result.tenants, &tenant, position, push, &origin);
+                } else if let PushOrigin::Primary(attempt) = &origin {
+                    result.tenants.find_or_create(&tenant).rows.note_flushed_earlier(attempt);
                 }
             }
             Ok(_) => {}

@@ -4,7 +4,7 @@
 //! in its answers until every view of the catalog has them (`ingester.keep_handed_over`).
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
 use larch_proto::{SegmentEntry, WalPosition};
 use larch_types::{Monotonic, SegmentId};
@@ -21,6 +21,8 @@ pub(crate) struct HandedOverSegment {
     is_file_removed: AtomicBool,
     /// Neither the store nor the file has its rows.
     is_lost: AtomicBool,
+    /// Failed tries to upload it again.
+    failures: AtomicU32,
 }
 
 impl HandedOverSegment {
@@ -31,7 +33,15 @@ impl HandedOverSegment {
         logged: WalPosition,
     ) -> Self {
         let (logged, is_file_removed) = (AtomicU64::new(logged.0), AtomicBool::new(false));
-        Self { file, entry, since, logged, is_file_removed, is_lost: AtomicBool::new(false) }
+        Self {
+            file,
+            entry,
+            since,
+            logged,
+            is_file_removed,
+            is_lost: AtomicBool::new(false),
+            failures: AtomicU32::new(0),
+        }
     }
 
     pub(crate) fn file_id(&self) -> SegmentId {
@@ -54,6 +64,11 @@ impl HandedOverSegment {
     /// Returns `false` if it was set already.
     pub(crate) fn set_file_removed(&self) -> bool {
         !self.is_file_removed.swap(true, Ordering::AcqRel)
+    }
+
+    /// Returns the number of failures so far.
+    pub(crate) fn add_failure(&self) -> u32 {
+        self.failures.fetch_add(1, Ordering::Relaxed) + 1
     }
 
     pub(crate) fn is_lost(&self) -> bool {

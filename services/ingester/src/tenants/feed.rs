@@ -75,9 +75,9 @@ struct Listener {
     dropped: DroppedRows,
 }
 
-/// Rows that a tail does not get.
+/// Rows that left the buffer before the listener has read them.
 #[derive(Debug, Default)]
-pub(crate) struct DroppedRows {
+struct DroppedRows {
     rows: u64,
     examples: Vec<DroppedRow>,
 }
@@ -201,8 +201,9 @@ impl Feed {
         let Some(listener) = buffer.listeners.get_mut(&listener) else {
             return TailRead::Nothing { position: dropped_upto };
         };
-        if let Some(event) = std::mem::take(&mut listener.dropped).into_event(listener.read) {
-            return TailRead::Dropped(event);
+        if listener.dropped.rows > 0 {
+            let DroppedRows { rows, examples } = std::mem::take(&mut listener.dropped);
+            return TailRead::Dropped(TailEvent::Dropped { rows, examples, position: listener.read });
         }
         let first = buffer.pushes.partition_point(|push| push.position <= listener.read);
         let (mut pushes, mut bytes) = (Vec::new(), 0);
@@ -270,15 +271,8 @@ impl FeedCount {
     }
 }
 
-impl DroppedRows {
-    /// `None` if no row was dropped.
-    pub(crate) fn into_event(self, position: WalPosition) -> Option<TailEvent> {
-        (self.rows > 0).then_some(TailEvent::Dropped { rows: self.rows, examples: self.examples, position })
-    }
-}
-
 impl TailFilter {
-    pub(crate) fn count_dropped(&self, request: &AppendRequest, dropped: &mut DroppedRows) {
+    fn count_dropped(&self, request: &AppendRequest, dropped: &mut DroppedRows) {
         for stream in self.streams(request) {
             for entry in &stream.entries {
                 if self.selection.has_time(entry.timestamp) && self.needles.match_line(&entry.line) {

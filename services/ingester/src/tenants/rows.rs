@@ -7,7 +7,7 @@
 use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use larch_proto::{AttemptSet, WalPosition};
+use larch_proto::{Attempt, AttemptSet, WalPosition};
 use larch_segment::{Arena, ArenaBudget, ArenaLimits, ArenaUsage, PushError, PushPart, RowPart, RowParts};
 use larch_types::{Monotonic, NodeId, SegmentId};
 use larch_wal::{FileName, Position};
@@ -441,7 +441,12 @@ impl TenantRows {
         uploaded
     }
 
-    /// Attempts with this backup whose rows are not uploaded, except those that earlier processes have flushed.
+    /// Notes a replayed attempt whose rows are in segments already.
+    pub(crate) fn note_flushed_earlier(&self, attempt: &Attempt) {
+        self.lock().attempts.note_flushed_earlier(attempt);
+    }
+
+    /// Attempts that the node has, and of which this backup may keep copies.
     pub(crate) fn unsettled(&self, backup: NodeId) -> Vec<AttemptSet> {
         self.lock().attempts.of_backup(backup)
     }

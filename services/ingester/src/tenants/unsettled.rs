@@ -12,6 +12,8 @@ pub(super) struct UnsettledAttempts {
     /// One for each batch of frozen rows, the oldest first.
     frozen: VecDeque<AttemptsByBackup>,
     flushed: Vec<FlushedAttempts>,
+    /// Attempts in the log that an earlier process has flushed. They are never settled, but the node does not lack them.
+    flushed_earlier: AttemptsByBackup,
 }
 
 type AttemptsByBackup = BTreeMap<NodeId, AttemptSet>;
@@ -27,9 +29,11 @@ pub(crate) struct FlushedAttempts {
 
 impl UnsettledAttempts {
     pub(super) fn apply(&mut self, attempt: &Attempt) {
-        for backup in &attempt.backups {
-            self.in_arena.entry(*backup).or_default().insert(attempt.id);
-        }
+        insert(&mut self.in_arena, attempt);
+    }
+
+    pub(super) fn note_flushed_earlier(&mut self, attempt: &Attempt) {
+        insert(&mut self.flushed_earlier, attempt);
     }
 
     pub(super) fn freeze(&mut self) {
@@ -45,7 +49,7 @@ impl UnsettledAttempts {
     /// The attempts of which this backup may keep copies.
     pub(super) fn of_backup(&self, backup: NodeId) -> Vec<AttemptSet> {
         let flushed = self.flushed.iter().map(|flush| &flush.by_backup);
-        let all = [&self.in_arena].into_iter().chain(&self.frozen).chain(flushed);
+        let all = [&self.in_arena, &self.flushed_earlier].into_iter().chain(&self.frozen).chain(flushed);
         all.filter_map(|by_backup| by_backup.get(&backup).cloned()).collect()
     }
 
@@ -56,5 +60,11 @@ impl UnsettledAttempts {
         flush.waiting.retain(|waiting| *waiting != file);
         flush.segments.push(segment.clone());
         flush.waiting.is_empty().then(|| self.flushed.remove(index))
+    }
+}
+
+fn insert(attempts: &mut AttemptsByBackup, attempt: &Attempt) {
+    for backup in &attempt.backups {
+        attempts.entry(*backup).or_default().insert(attempt.id);
     }
 }

@@ -4,12 +4,14 @@
 //! many requests. So the node takes samples, and checks all only at its start, after an outage, and when one is lost. It
 //! also checks each segment before it removes the file.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use larch_store::{Catalog, FactKind, FactName, Key, NewSegment};
 use larch_telemetry::Registry;
+use larch_types::SegmentId;
 use tracing::{error, warn};
 
 use super::Uploader;
@@ -20,21 +22,35 @@ use super::error::UploadError;
 /// The samples take up to four small requests, which cost a cent a day on S3.
 const CHECK_EVERY: Duration = Duration::from_secs(15);
 
+/// Failed tries to upload a lost segment until it is given up: an hour. Until then, its file stays.
+const MAX_FAILURES: u32 = 240;
+
+/// Result of checking some segments.
+#[derive(Default)]
+struct Findings {
+    has_new_loss: bool,
+    /// Lost segments that could not be uploaded yet.
+    failed: Vec<Entry>,
+}
+
 /// Runs for ever.
 pub(crate) async fn check_uploads(uploader: Arc<Uploader>) {
     let (env, list) = (&uploader.shared.env, &uploader.handed_over);
     let keep = uploader.settings.keep_handed_over;
-    let (mut checks_all, mut newest) = (true, None);
+    let (mut checks_all, mut newest, mut failed) = (true, None, Vec::new());
     loop {
-        let due = list.due(env.clock.monotonic(), keep);
+        let mut due = list.due(env.clock.monotonic(), keep);
         // Older than any loss since the last round, and unlikely to be in a backup.
         let previous = std::mem::replace(&mut newest, list.newest());
-        let samples = previous.into_iter().chain(list.sample(&env.random));
+        let samples = previous.into_iter().chain(list.sample(&env.random)).chain(std::mem::take(&mut failed));
         let chosen = if checks_all { list.all() } else { samples.chain(due.iter().cloned()).collect() };
         match check_all(&uploader, chosen).await {
-            Ok(has_found_loss) => {
+            Ok(findings) => {
+                failed = findings.failed;
+                let kept: BTreeSet<SegmentId> = failed.iter().map(|entry| entry.segment.file_id()).collect();
+                due.retain(|entry| !kept.contains(&entry.segment.file_id()));
                 forget(&uploader, due).await;
-                checks_all = has_found_loss && !checks_all;
+                checks_all = findings.has_new_loss && !checks_all;
                 if checks_all {
                     continue;
                 }
@@ -48,53 +64,67 @@ pub(crate) async fn check_uploads(uploader: Arc<Uploader>) {
     }
 }
 
-/// Returns whether a segment was lost.
-async fn check_all(uploader: &Uploader, entries: Vec<Entry>) -> Result<bool, UploadError> {
+/// Fails only if the store does not answer.
+async fn check_all(uploader: &Uploader, mut entries: Vec<Entry>) -> Result<Findings, UploadError> {
+    let mut findings = Findings::default();
+    entries.retain(|entry| !entry.segment.is_lost());
+    entries.sort_by_key(|entry| entry.segment.file_id());
+    entries.dedup_by_key(|entry| entry.segment.file_id());
     if entries.is_empty() {
-        return Ok(false);
+        return Ok(findings);
     }
     // The catalog of the process remembers merges that the store may have lost too.
-    let catalog = Catalog::new(uploader.store.clone(), uploader.shared.env.clone(), &Registry::default());
-    let calls = entries.into_iter().map(|entry| check(uploader, &catalog, entry));
-    let mut results = stream::iter(calls.collect::<Vec<_>>()).buffer_unordered(uploader.settings.parallel);
-    let mut has_found_loss = false;
-    while let Some(result) = results.next().await {
-        has_found_loss |= result?;
+    let catalog = &Catalog::new(uploader.store.clone(), uploader.shared.env.clone(), &Registry::default());
+    let mut calls = Vec::with_capacity(entries.len());
+    for named in entries {
+        calls.push(async move { (check(uploader, catalog, &named).await, named) });
     }
-    Ok(has_found_loss)
+    let mut results = stream::iter(calls).buffer_unordered(uploader.settings.parallel);
+    while let Some((result, named)) = results.next().await {
+        match result {
+            Ok(was_lost) => findings.has_new_loss |= was_lost,
+            Err(problem @ UploadError::Put(_)) => return Err(problem),
+            Err(problem) => {
+                let failures = count_failure(&named, &problem);
+                findings.has_new_loss |= failures == 1;
+                findings.failed.push(named);
+            }
+        }
+    }
+    Ok(findings)
 }
 
-/// Returns whether the segment was lost.
-async fn check(uploader: &Uploader, catalog: &Catalog, named: Entry) -> Result<bool, UploadError> {
+/// Returns whether the segment was lost and is uploaded again.
+async fn check(uploader: &Uploader, catalog: &Catalog, named: &Entry) -> Result<bool, UploadError> {
     let (tenant, entry) = (&named.tenant.id, &named.segment.entry);
     let add = Key::fact(tenant, entry.partition, FactName { kind: FactKind::Add, id: fact_id(entry.id) });
     let object = Key::segment(tenant, entry.partition, entry.id);
-    if named.segment.is_lost()
-        || exists(uploader, &add).await? && (entry.embedded.is_some() || exists(uploader, &object).await?)
-    {
+    if exists(uploader, &add).await? && (entry.embedded.is_some() || exists(uploader, &object).await?) {
         return Ok(false);
     }
-    let view = catalog.view(tenant, entry.partition, CHECK_EVERY).await.map_err(UploadError::Find)?;
-    if view.is_removed(entry.id) {
+    // If the catalog cannot be read, an upload does no harm: a removed segment stays removed.
+    if catalog.view(tenant, entry.partition, CHECK_EVERY).await.is_ok_and(|view| view.is_removed(entry.id)) {
         return Ok(false);
     }
-    match upload_again(uploader, &named).await {
-        Ok(()) => {
-            uploader.metrics.repeated_uploads.inc();
-            warn!(%tenant, segment = %entry.id, "the object store has lost a segment; it was uploaded again");
-        }
-        Err(problem @ (UploadError::File(_) | UploadError::Rewrite(_))) => {
-            if named.segment.is_file_removed() {
-                named.segment.set_lost();
-            }
-            error!(
-                %tenant, segment = %entry.id, first = %entry.first, last = %entry.last, rows = entry.rows,
-                error = %problem.text(), "the object store has lost a segment, and its file cannot be read: queries lack its rows"
-            );
-        }
-        Err(problem) => return Err(problem),
-    }
+    upload_again(uploader, named).await?;
+    uploader.metrics.repeated_uploads.inc();
+    warn!(%tenant, segment = %entry.id, "the object store has lost a segment; it was uploaded again");
     Ok(true)
+}
+
+/// Returns the number of failures so far.
+fn count_failure(Entry { tenant, segment }: &Entry, problem: &UploadError) -> u32 {
+    let (failures, entry, error) = (segment.add_failure(), &segment.entry, problem.text());
+    if segment.is_file_removed() || failures >= MAX_FAILURES {
+        segment.set_lost();
+        error!(
+            tenant = %tenant.id, segment = %entry.id, first = %entry.first, last = %entry.last, rows = entry.rows, error,
+            "the object store has lost a segment that cannot be uploaded again: its rows are lost"
+        );
+    } else {
+        warn!(tenant = %tenant.id, segment = %entry.id, error, "cannot upload a lost segment again yet");
+    }
+    failures
 }
 
 async fn exists(uploader: &Uploader, key: &Key) -> Result<bool, UploadError> {

@@ -5,7 +5,8 @@ use std::time::Duration;
 use futures_util::future::join;
 
 use crate::cluster::Cluster;
-use crate::schedules::{ADOPTED, B, C, MINUTE, P, READER, THREE, WRITER, schedule};
+use crate::machine::Options;
+use crate::schedules::{ADOPTED, B, C, MINUTE, P, READER, THREE, WRITER, schedule, schedule_with};
 
 impl Cluster {
     /// Pushes rows that only P and B get, waits, kills P, and puts its disks back to the time before the push.
@@ -40,12 +41,44 @@ fn a_restored_snapshot_gets_a_new_id() {
 #[test]
 fn backups_adopt_the_last_push_before_a_crash() {
     schedule(THREE, async |cluster| {
-        cluster.lose_a_push(0).await;
+        let old = cluster.ingesters[P].node();
+        cluster.write().await;
+        cluster.sleep(MINUTE).await;
+        let snapshot = cluster.ingesters[P].snapshot();
+        cluster.write().await;
+        cluster.kill(P).await;
+        cluster.ingesters[P].restore(&cluster.world, &snapshot);
         cluster.boot(P).await;
-        cluster.read().await;
         cluster.wait_until_ready().await;
+        assert!(cluster.ingesters[P].node() == old && cluster.metric(ADOPTED) > 0.0);
         cluster.read().await;
     });
+}
+
+#[test]
+fn a_querier_reaches_the_only_witness_and_the_restored_node_does_not() {
+    schedule(THREE, async |cluster| {
+        cluster.cut(P, &[C]);
+        cluster.lose_a_push(20).await;
+        cluster.cut(P, &[B]);
+        cluster.boot(P).await;
+        cluster.sleep(30).await;
+        cluster.read().await;
+    });
+}
+
+#[test]
+fn a_snapshot_is_noticed_without_zones_and_with_five_replicas() {
+    for (zones, replication_factor) in [(&["", "", ""][..], 3), (&["a", "b", "c", "d", "e"], 5)] {
+        schedule_with(Options { replication_factor, ..Options::default() }, zones, async |cluster| {
+            let old = cluster.ingesters[P].node();
+            cluster.lose_a_push(20).await;
+            cluster.boot(P).await;
+            cluster.wait_until_ready().await;
+            assert_ne!(cluster.ingesters[P].node(), old);
+            cluster.read().await;
+        });
+    }
 }
 
 #[test]

@@ -141,6 +141,23 @@ fn a_tail_gets_the_last_rows_before_a_crash() {
 }
 
 #[test]
+fn a_tail_is_told_about_an_ingester_that_returns_without_its_rows() {
+    schedule(THREE, async |cluster| {
+        let (tail, snapshot) = (Tail::open(cluster).await, cluster.ingesters[P].snapshot());
+        cluster.cut_gateway(READER, &[P]);
+        cluster.sleep(6).await;
+        cluster.write().await;
+        cluster.sleep(6).await;
+        cluster.kill(P).await;
+        cluster.ingesters[P].restore(&cluster.world, &snapshot);
+        cluster.world.net.heal_all();
+        cluster.boot(P).await;
+        cluster.sleep(MINUTE).await;
+        assert!(tail.check(cluster));
+    });
+}
+
+#[test]
 fn a_tail_is_told_about_an_ingester_that_does_not_return() {
     schedule(THREE, async |cluster| {
         let tail = Tail::open(cluster).await;

@@ -14,7 +14,7 @@ use futures_util::TryFutureExt;
 use futures_util::future::join_all;
 use larch_launch::{Frame, SharedSettings};
 use larch_membership::{Member, MemberState, Members, ServiceKind, View};
-use larch_proto::{AdoptRequest, Estimate, ReadHead};
+use larch_proto::{AdoptRequest, Comparison, Estimate, ReadHead};
 use larch_ring::{NodeInfo, NodeState, Roster};
 use larch_rpc::{CallError, Ingester, StreamResponse, TenantContext, Transport, name_wait};
 use larch_runtime::Env;
@@ -55,6 +55,8 @@ struct ReadState {
     /// All nodes that have answered have adopted the rows of these.
     adopted: BTreeSet<NodeId>,
     missed: MissedDeletes,
+    /// Primaries that answer, by the backup that must adopt their rows all the same.
+    uncompared: BTreeMap<NodeId, BTreeSet<NodeId>>,
 }
 
 pub(crate) struct Answer<T> {
@@ -144,11 +146,7 @@ impl Ingesters {
         let refresh = cluster.registry.refresh_for_query().map_err(unavailable);
         context.call.deadline.wait_for(STORE, refresh).await?;
         let (mut answers, mut failures) = (BTreeMap::<NodeId, T>::new(), BTreeMap::new());
-        let mut read = ReadState {
-            began: cluster.env.clock.monotonic(),
-            adopted: BTreeSet::new(),
-            missed: MissedDeletes::default(),
-        };
+        let mut read = ReadState::new(cluster.env.clock.monotonic());
         for _ in 0..MAX_ROUNDS {
             let (view, registered) = (self.members.view(), cluster.registry.view());
             let roster = cluster.add_unregistered(registered.roster.clone(), &view);
@@ -193,10 +191,8 @@ impl Ingesters {
                     Err(error) => drop(failures.insert(member.node, error)),
                 }
             }
-            let applied = answers
-                .iter_mut()
-                .filter_map(|(node, answer)| Some((*node, &*answer.head()?.tombstones_applied)));
-            for node in read.missed.find(&applied.collect()) {
+            let heads = answers.iter_mut().filter_map(|(node, answer)| Some((*node, &*answer.head()?)));
+            for node in read.find_outdated(&heads.collect(), cluster.env.clock.monotonic()) {
                 answers.remove(&node);
             }
         }
@@ -220,21 +216,18 @@ impl Ingesters {
             true => Ok(()),
             false => Err(unavailable(format!("another ingester runs at {} now", member.address))),
         };
-        if !read.adopted.is_empty() {
-            let request = AdoptRequest { missing: read.adopted.iter().copied().collect() };
+        let uncompared = read.uncompared.get(&member.node).into_iter().flatten();
+        let request = AdoptRequest { missing: read.adopted.iter().chain(uncompared).copied().collect() };
+        if !request.missing.is_empty() {
             check(replica.adopt(context.clone(), request).await.map_err(unavailable)?.node)?;
         }
         let ingester = self.transport.ingester(&member.address);
         read.missed.load(member.node, &*ingester, context).await?;
         let mut answer = call(ingester).await?;
-        let Some(&mut ReadHead { node, ring_digest, readable_for, .. }) = answer.head() else {
+        let Some(&mut ReadHead { node, ring_digest, .. }) = answer.head() else {
             return Ok(answer);
         };
         check(node)?;
-        // Its backups may have answered before they adopted the rows that it lacks.
-        if readable_for.is_some_and(|time| time < cluster.env.clock.monotonic().since(read.began)) {
-            return Err(unavailable("it has just restarted"));
-        }
         let known = cluster.registry.view();
         if ring_digest.0 != known.roster.digest() {
             let status = replica.exchange(context.call.clone(), known.roster.clone()).await?;
@@ -243,6 +236,34 @@ impl Ingesters {
             context.call.deadline.wait_for(STORE, learn).await?;
         }
         Ok(answer)
+    }
+}
+
+impl ReadState {
+    fn new(began: Monotonic) -> Self {
+        Self {
+            began,
+            adopted: BTreeSet::new(),
+            missed: MissedDeletes::default(),
+            uncompared: BTreeMap::new(),
+        }
+    }
+
+    /// Returns the ingesters that must answer again: they have missed a delete request, or may have rows that a primary
+    /// has lost in a restart.
+    fn find_outdated(&mut self, heads: &BTreeMap<NodeId, &ReadHead>, now: Monotonic) -> Vec<NodeId> {
+        let applied = heads.iter().map(|(node, head)| (*node, &*head.tombstones_applied));
+        let mut outdated = self.missed.find(&applied.collect());
+        for (primary, head) in heads {
+            for Comparison { backup, age } in &head.comparisons {
+                if *age <= now.since(self.began)
+                    && self.uncompared.entry(*backup).or_default().insert(*primary)
+                {
+                    outdated.push(*backup);
+                }
+            }
+        }
+        outdated
     }
 }
 
@@ -267,20 +288,27 @@ impl Cluster {
         open: &BTreeSet<NodeId>,
         failures: &BTreeMap<NodeId, CallError>,
     ) -> BTreeSet<NodeId> {
-        let (mut certain, mut likely) = (BTreeSet::new(), BTreeSet::new());
+        let (mut certain, mut silent, mut joining) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         for node in open {
             match view.find(ServiceKind::Ingester, *node).filter(|_| !failures.contains_key(node)) {
                 None => certain.insert(*node),
-                // After a restart, an ingester is joining until it has compared its logs with the others.
-                Some(Member { state: MemberState::Unhealthy | MemberState::Joining, .. }) => {
-                    likely.insert(*node)
+                Some(member)
+                    if member.state == MemberState::Unhealthy || self.watchdog.suspects.contains(*node) =>
+                {
+                    silent.insert(*node)
                 }
-                Some(_) if self.watchdog.suspects.contains(*node) => likely.insert(*node),
+                // After a restart, it refuses reads until it has compared its logs with the others.
+                Some(member) if member.state == MemberState::Joining => joining.insert(*node),
                 Some(_) => continue,
             };
         }
-        likely.extend(&certain);
-        if roster.can_spare(&likely) && likely.len() < roster.members().count() { likely } else { certain }
+        for likely in [silent, joining] {
+            let more = &certain | &likely;
+            if roster.can_spare(&more) && more.len() < roster.members().count() {
+                certain = more;
+            }
+        }
+        certain
     }
 
     /// The missing nodes may have left, and new ones may have joined.

@@ -107,7 +107,7 @@ impl FakeIngester {
             return Err(error.clone());
         }
         Ok(ReadHead {
-            readable_for: None,
+            comparisons: Vec::new(),
             node: self.node,
             ring_digest: RingDigest(0),
             wal_position: WalPosition(self.rows.lock().unwrap().len() as u64),

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use larch_proto::{Piece, PieceId, ResultPart};
 use larch_rpc::{CallError, Deadline};
-use larch_runtime::Env;
+use larch_runtime::{Env, OrderedWatch};
 use larch_types::{ErrorKind, Monotonic, NodeId};
 use tokio::sync::{mpsc, watch};
 
@@ -28,7 +28,7 @@ use state::{PullOutcome, State, Submission};
 pub(crate) struct Queue {
     state: Mutex<State>,
     /// Number of changes. It wakes pulls that wait for a piece.
-    changed: watch::Sender<u64>,
+    changed: OrderedWatch<u64>,
     env: Env,
     metrics: QueueMetrics,
 }
@@ -92,7 +92,7 @@ impl Queue {
     ) -> Arc<Self> {
         let queue = Arc::new(Self {
             state: Mutex::new(State::new(max_waiting, forget_after)),
-            changed: watch::Sender::new(0),
+            changed: OrderedWatch::new(0),
             env,
             metrics,
         });
@@ -148,7 +148,7 @@ impl Queue {
 
     fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let changed = change(&mut self.lock());
-        self.changed.send_modify(|count| *count = count.wrapping_add(1));
+        self.changed.modify(|count| *count = count.wrapping_add(1));
         changed
     }
 
