@@ -1,9 +1,9 @@
 //! Parses YAML into nodes with line numbers.
 //!
-//! Size, depth and number of nodes are limited, because aliases can expand a short file to a huge one.
+//! Depth, nodes and bytes are limited, because aliases can expand a short file to a huge one.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle};
@@ -17,6 +17,8 @@ pub const MAX_DOCUMENT_BYTES: usize = 16 << 20;
 pub const MAX_DEPTH: usize = 64;
 /// Maximum number of nodes after aliases are expanded.
 pub const MAX_NODES: usize = 1 << 20;
+/// Maximum size of all keys and values, with the copies that anchors and aliases make.
+const MAX_EXPANDED_BYTES: usize = 3 * MAX_DOCUMENT_BYTES;
 
 /// Parses one document. Empty text is an empty mapping. A second document is an error, because it would have no effect.
 pub fn parse_yaml(name: &str, text: &str) -> Result<Node, Problem> {
@@ -25,8 +27,9 @@ pub fn parse_yaml(name: &str, text: &str) -> Result<Node, Problem> {
         let text = format!("larger than {} MB", MAX_DOCUMENT_BYTES >> 20);
         return Err(Problem::new(Origin::WholeFile(name), "", text));
     }
+    let events = Parser::new_from_str(text);
     let mut builder =
-        Builder { name, events: Parser::new_from_str(text), anchors: BTreeMap::new(), nodes: 0 };
+        Builder { name, events, anchors: BTreeMap::new(), path: Vec::new(), total: Size::default() };
     builder.document()
 }
 
@@ -34,7 +37,15 @@ struct Builder<'t> {
     name: Arc<str>,
     events: Parser<'t, saphyr_parser::StrInput<'t>>,
     anchors: BTreeMap<usize, Node>,
+    /// The keys above the current node.
+    path: Vec<String>,
+    total: Size,
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+struct Size {
     nodes: usize,
+    bytes: usize,
 }
 
 impl<'t> Builder<'t> {
@@ -52,7 +63,7 @@ impl<'t> Builder<'t> {
                     return Err(self.problem(mark, "a second YAML document, only one is read"));
                 }
                 event => {
-                    let node = self.node(event, mark, 0, "")?;
+                    let node = self.node(event, mark, 0)?;
                     root = Some(if node.is_null() { Node::empty_map(node.origin) } else { node });
                 }
             }
@@ -78,9 +89,13 @@ impl<'t> Builder<'t> {
         Problem::new(self.origin(mark), "", text)
     }
 
-    fn count(&mut self, mark: Marker, depth: usize, added: usize) -> Result<(), Problem> {
-        self.nodes += added;
-        if self.nodes > MAX_NODES {
+    fn count(&mut self, mark: Marker, depth: usize, added: Size) -> Result<(), Problem> {
+        self.total.add(added);
+        if self.total.bytes > MAX_EXPANDED_BYTES {
+            let text = format!("larger than {} MB after aliases are expanded", MAX_EXPANDED_BYTES >> 20);
+            return Err(self.problem(mark, &text));
+        }
+        if self.total.nodes > MAX_NODES {
             return Err(self.problem(mark, &format!("more than {MAX_NODES} values")));
         }
         if depth > MAX_DEPTH {
@@ -89,18 +104,20 @@ impl<'t> Builder<'t> {
         Ok(())
     }
 
-    fn node(&mut self, event: Event<'t>, mark: Marker, depth: usize, path: &str) -> Result<Node, Problem> {
-        self.count(mark, depth, 1)?;
+    fn node(&mut self, event: Event<'t>, mark: Marker, depth: usize) -> Result<Node, Problem> {
+        let bytes = if let Event::Scalar(text, ..) = &event { text.len() } else { 0 };
+        self.count(mark, depth, Size { nodes: 1, bytes })?;
         let origin = self.origin(mark);
         let (value, anchor) = match event {
             Event::Scalar(text, style, anchor, _) => (scalar(text, style), anchor),
-            Event::SequenceStart(anchor, _) => (self.list(depth, path)?, anchor),
-            Event::MappingStart(anchor, _) => (self.mapping(mark, depth, path)?, anchor),
+            Event::SequenceStart(anchor, _) => (self.list(depth)?, anchor),
+            Event::MappingStart(anchor, _) => (self.mapping(depth)?, anchor),
             Event::Alias(anchor) => return self.alias(anchor, mark, depth),
             _ => return Err(self.problem(mark, "not valid YAML: a value is missing")),
         };
         let node = Node { value, origin };
         if anchor > 0 {
+            self.count(mark, depth, size_of(&node))?;
             self.anchors.insert(anchor, node.clone());
         }
         Ok(node)
@@ -110,23 +127,23 @@ impl<'t> Builder<'t> {
         let Some(node) = self.anchors.get(&anchor) else {
             return Err(self.problem(mark, "an alias to an anchor that is not complete yet"));
         };
-        let (node, size, below) = (node.clone(), size_of(node), depth_of(node));
+        let (size, below) = (size_of(node), depth_of(node));
         self.count(mark, depth + below, size)?;
-        Ok(node)
+        Ok(self.anchors[&anchor].clone())
     }
 
-    fn list(&mut self, depth: usize, path: &str) -> Result<Value, Problem> {
+    fn list(&mut self, depth: usize) -> Result<Value, Problem> {
         let mut elements = Vec::new();
         loop {
             let (event, mark) = self.next()?;
             if matches!(event, Event::SequenceEnd) {
                 return Ok(Value::List(elements));
             }
-            elements.push(self.node(event, mark, depth + 1, path)?);
+            elements.push(self.node(event, mark, depth + 1)?);
         }
     }
 
-    fn mapping(&mut self, start: Marker, depth: usize, path: &str) -> Result<Value, Problem> {
+    fn mapping(&mut self, depth: usize) -> Result<Value, Problem> {
         let mut entries: Vec<Entry> = Vec::new();
         let mut lines: BTreeMap<String, usize> = BTreeMap::new();
         let mut merged = Vec::new();
@@ -137,28 +154,36 @@ impl<'t> Builder<'t> {
                 Event::Scalar(text, ..) => text.into_owned(),
                 _ => return Err(self.problem(mark, "a key must be plain text")),
             };
-            let key_path = if path.is_empty() { key.clone() } else { format!("{path}.{key}") };
+            self.count(mark, depth, Size { nodes: 0, bytes: key.len() })?;
             let (event, value_mark) = self.next()?;
-            let node = self.node(event, value_mark, depth + 1, &key_path)?;
+            self.path.push(key.clone());
+            let node = self.node(event, value_mark, depth + 1)?;
+            self.path.pop();
             if key == "<<" {
                 merged.push((node, mark));
                 continue;
             }
             if let Some(first) = lines.insert(key.clone(), mark.line()) {
                 let text = format!("duplicate key, first set in line {first}");
-                return Err(Problem::new(self.origin(mark), key_path, text));
+                self.path.push(key);
+                return Err(Problem::new(self.origin(mark), self.path.join("."), text));
             }
             entries.push(Entry { key, origin: self.origin(mark), node });
         }
+        let mut keys: BTreeSet<String> = lines.into_keys().collect();
         for (node, mark) in merged {
-            self.merge(&mut entries, node, mark)?;
+            for entry in self.inherited(node, mark)? {
+                if keys.insert(entry.key.clone()) {
+                    entries.push(entry);
+                }
+            }
         }
-        self.count(start, depth, 0)?;
         Ok(Value::Map(entries))
     }
 
-    /// Merges `<<: *anchor`. The mapping's own keys win, then those of the first anchor.
-    fn merge(&self, entries: &mut Vec<Entry>, node: Node, mark: Marker) -> Result<(), Problem> {
+    /// The entries of `<<: *anchor`. The mapping's own keys win, then those of the first anchor.
+    fn inherited(&self, node: Node, mark: Marker) -> Result<Vec<Entry>, Problem> {
+        let mut entries = Vec::new();
         let sources = match node.value {
             Value::List(elements) => elements,
             _ => vec![node],
@@ -167,13 +192,16 @@ impl<'t> Builder<'t> {
             let Value::Map(inherited) = source.value else {
                 return Err(self.problem(mark, "<< must name a mapping or a list of mappings"));
             };
-            for entry in inherited {
-                if !entries.iter().any(|own| own.key == entry.key) {
-                    entries.push(entry);
-                }
-            }
+            entries.extend(inherited);
         }
-        Ok(())
+        Ok(entries)
+    }
+}
+
+impl Size {
+    fn add(&mut self, other: Self) {
+        self.nodes += other.nodes;
+        self.bytes += other.bytes;
     }
 }
 
@@ -184,13 +212,14 @@ fn scalar(text: Cow<'_, str>, style: ScalarStyle) -> Value {
     Value::Scalar(text.into_owned())
 }
 
-fn size_of(node: &Node) -> usize {
-    let mut size = 1;
+fn size_of(node: &Node) -> Size {
+    let mut size = Size { nodes: 1, bytes: node.text().map_or(0, str::len) };
     for element in node.elements() {
-        size += size_of(element);
+        size.add(size_of(element));
     }
-    for (_, child) in node.entries() {
-        size += size_of(child);
+    for (key, child) in node.entries() {
+        size.bytes += key.len();
+        size.add(size_of(child));
     }
     size
 }
@@ -268,6 +297,12 @@ mod tests {
             bomb.push_str(&format!("{name}: &{name} [{aliases}]\n"));
         }
         assert!(error(&bomb).contains("more than 1048576 values"));
+        let long = "x".repeat(1 << 20);
+        let aliases = format!("a: &a {{? {long} : 1}}\nb: [{}]", vec!["*a"; 60].join(", "));
+        let anchors = format!("{}{long}{}", "&a [".repeat(60), "]".repeat(60));
+        for text in [aliases, anchors] {
+            assert!(error(&text).contains("larger than 48 MB after aliases are expanded"));
+        }
         assert_eq!(error(&" ".repeat(MAX_DOCUMENT_BYTES + 1)), "f.yaml: larger than 16 MB");
     }
 }
