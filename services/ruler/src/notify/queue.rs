@@ -15,6 +15,12 @@ use super::{Notification, NotifierMetrics};
 
 /// As in Prometheus.
 const MAX_BATCH: usize = 256;
+/// A batch ends with the notification that exceeds this, so that encoding it takes milliseconds.
+const MAX_BATCH_BYTES: usize = 1 << 20;
+/// Memory for waiting notifications. Ordinary ones take 2 KB, so their number is the lower limit.
+const MAX_WAITING_BYTES: usize = 32 << 20;
+/// Memory of a label or an annotation besides its text.
+const PAIR_BYTES: usize = 64;
 /// Delay after a failed request. It doubles with each failure.
 const FIRST_DELAY: Duration = Duration::from_secs(1);
 const LONGEST_DELAY: Duration = Duration::from_secs(30);
@@ -38,6 +44,7 @@ struct Backlog {
     /// The number of the notification with these labels.
     numbers: BTreeMap<BTreeMap<String, String>, u64>,
     next: u64,
+    bytes: usize,
 }
 
 impl Queue {
@@ -52,12 +59,13 @@ impl Queue {
         Self { env, user: tenant.to_string(), target, capacity: capacity.max(1), metrics, waiting, wake }
     }
 
-    /// Replaces an older notification of the same alert. If the queue is full, the oldest one is dropped.
+    /// Replaces an older notification of the same alert. If the queue is full, the oldest ones are dropped.
     pub(super) fn push(&self, notification: Notification) {
         let mut waiting = self.lock();
         waiting.push(notification);
-        if waiting.by_number.len() > self.capacity {
-            waiting.pop();
+        while (waiting.by_number.len() > self.capacity || waiting.bytes > MAX_WAITING_BYTES)
+            && waiting.pop().is_some()
+        {
             self.metrics.dropped.with([&self.user]).inc();
         }
         self.show_length(&waiting);
@@ -69,13 +77,15 @@ impl Queue {
     fn take(&self) -> Vec<Notification> {
         let now = self.env.clock.now();
         let mut waiting = self.lock();
-        let mut batch = Vec::new();
+        let (mut batch, mut bytes) = (Vec::new(), 0);
         while batch.len() < MAX_BATCH
+            && bytes < MAX_BATCH_BYTES
             && let Some(notification) = waiting.pop()
         {
             if notification.is_over(now) {
                 self.metrics.dropped.with([&self.user]).inc();
             } else {
+                bytes += notification.bytes();
                 batch.push(notification);
             }
         }
@@ -87,8 +97,9 @@ impl Queue {
     fn put_back(&self, batch: Vec<Notification>) {
         let mut waiting = self.lock();
         for notification in batch {
-            if !waiting.numbers.contains_key(&notification.labels) && waiting.by_number.len() < self.capacity
-            {
+            let has_room = waiting.by_number.len() < self.capacity
+                && waiting.bytes + notification.bytes() <= MAX_WAITING_BYTES;
+            if has_room && !waiting.numbers.contains_key(&notification.labels) {
                 waiting.push(notification);
             }
         }
@@ -110,19 +121,28 @@ impl Backlog {
         let number = self.next;
         self.next += 1;
         if let Some(old) = self.numbers.insert(notification.labels.clone(), number) {
-            self.by_number.remove(&old);
+            self.bytes -= self.by_number.remove(&old).map_or(0, |old| old.bytes());
         }
+        self.bytes += notification.bytes();
         self.by_number.insert(number, notification);
     }
 
     fn pop(&mut self) -> Option<Notification> {
         let (_, notification) = self.by_number.pop_first()?;
         self.numbers.remove(&notification.labels);
+        self.bytes -= notification.bytes();
         Some(notification)
     }
 }
 
 impl Notification {
+    /// Its memory in the queue, which has the labels twice.
+    fn bytes(&self) -> usize {
+        let pairs = self.labels.iter().chain(&self.labels).chain(&self.annotations);
+        self.generator_url.len()
+            + pairs.map(|(name, value)| PAIR_BYTES + name.len() + value.len()).sum::<usize>()
+    }
+
     /// An Alertmanager would take a firing alert for a resolved one after its end. The ruler sends it again with a new
     /// end.
     fn is_over(&self, now: Timestamp) -> bool {
@@ -167,5 +187,33 @@ pub(super) async fn run(queue: Arc<Queue>, scope: Scope) {
             return;
         }
         delay = (delay * 2).min(LONGEST_DELAY);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use larch_telemetry::Registry;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn large_notifications_are_limited_by_their_size() {
+        let (env, tenant) = (Env::system(), "t".parse().unwrap());
+        let target = Alertmanager::new("http://a", &Default::default(), &tenant).unwrap();
+        let queue =
+            Queue::new(env.clone(), &tenant, target, 10_000, NotifierMetrics::new(&Registry::default()));
+        for number in 0..100 {
+            queue.push(Notification {
+                labels: BTreeMap::from([("number".to_owned(), (number / 2).to_string())]),
+                annotations: BTreeMap::from([("text".to_owned(), "x".repeat(1 << 20))]),
+                starts_at: env.clock.now(),
+                ends_at: env.clock.now().plus(Span::from_hours(1)),
+                is_resolved: false,
+                generator_url: String::new(),
+            });
+        }
+        assert_eq!(queue.lock().by_number.len(), 31);
+        let numbers: Vec<String> = queue.take().iter().map(|first| first.labels["number"].clone()).collect();
+        assert_eq!(numbers, ["19"]);
     }
 }

@@ -13,7 +13,7 @@ use crate::notify::Relabeling;
 
 pub(super) struct RemoteClient {
     endpoint: Endpoint,
-    /// The address without credentials.
+    /// For logs and metrics.
     url: String,
     retries_429: bool,
     relabeling: Option<Relabeling>,
@@ -29,6 +29,8 @@ pub(super) enum RemoteWriteError {
     Relabeling(#[from] crate::notify::InvalidRelabeling),
     #[error("compress the request: {0}")]
     Snappy(#[from] snap::Error),
+    #[error("encode the request: {0}")]
+    Panicked(#[from] tokio::task::JoinError),
     #[error(transparent)]
     Endpoint(#[from] EndpointError),
 }
@@ -70,15 +72,18 @@ impl RemoteClient {
         &self.url
     }
 
-    /// Sends a write request, which is not compressed yet.
-    pub(super) async fn send(&self, body: &[u8]) -> Result<(), RemoteWriteError> {
+    /// Relabels and compresses a write request. `None` if no sample is left. It blocks.
+    pub(super) fn encode(&self, body: &[u8]) -> Result<Option<Bytes>, RemoteWriteError> {
         let relabeled = self.relabeling.as_ref().map(|relabeling| relabeled(relabeling, body));
         let body = relabeled.as_deref().unwrap_or(body);
         if body.is_empty() {
-            return Ok(());
+            return Ok(None);
         }
-        let body = Bytes::from(snap::raw::Encoder::new().compress_vec(body)?);
-        Ok(self.endpoint.post(body).await?)
+        Ok(Some(Bytes::from(snap::raw::Encoder::new().compress_vec(body)?)))
+    }
+
+    pub(super) async fn send(&self, encoded: Bytes) -> Result<(), RemoteWriteError> {
+        Ok(self.endpoint.post(encoded).await?)
     }
 
     /// Whether the same samples can succeed later. They can unless the target has judged them.

@@ -4,8 +4,11 @@
 //! 0, length of the tenant, tenant, time (8 bytes), number of samples (4 bytes), write request
 //! 1, position (8 bytes): all records before it are sent
 //! ```
+//!
+//! All tenants share the log, and it can only be freed from its start. So that one tenant's unreachable target does not
+//! fill it, a record is released at the latest when half of the budget was written after it. It still waits in memory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -24,8 +27,14 @@ const SENT: u8 = 1;
 /// How often the log notes what is sent. After a crash, the samples since the last note are sent again.
 const NOTE_INTERVAL: std::time::Duration = std::time::Duration::from_secs(5);
 
-/// Disk space for samples that no target takes. More are refused.
-const BUDGET_BYTES: u64 = 1 << 30;
+/// Disk space of the log.
+pub(super) const BUDGET_BYTES: u64 = 1 << 30;
+
+/// Memory for the samples that wait for one target. If it is gone for long, the oldest ones are dropped.
+pub(super) const MAX_WAITING_BYTES: usize = 64 << 20;
+
+/// Size of a record besides its request, in memory and on disk.
+const RECORD_BYTES: usize = 200;
 
 /// Samples of one evaluation.
 #[derive(Debug, Clone)]
@@ -38,12 +47,19 @@ pub(super) struct Record {
     pub(super) request: Bytes,
 }
 
+impl Record {
+    pub(super) fn bytes(&self) -> usize {
+        RECORD_BYTES + self.request.len()
+    }
+}
+
 #[derive(Clone)]
 pub(super) struct SampleLog(Arc<Inner>);
 
 struct Inner {
     env: Env,
     log: Log<Option<Unwritten>>,
+    budget_bytes: u64,
     unsent: Mutex<Unsent>,
 }
 
@@ -54,6 +70,16 @@ struct Unsent {
     /// After the last known record.
     end: Position,
     noted: Option<Monotonic>,
+    /// Advances whenever a quarter of the budget is written. Records before the previous checkpoint are released then.
+    checkpoint: Position,
+    bytes_since_checkpoint: u64,
+}
+
+/// The newest records of a tenant during replay.
+#[derive(Default)]
+struct Newest {
+    records: VecDeque<Record>,
+    bytes: usize,
 }
 
 /// A record that has no position yet.
@@ -93,6 +119,7 @@ impl WrittenRecords {
 impl SampleLog {
     pub(super) async fn open(
         settings: &WalSettings,
+        budget_bytes: u64,
         open_dir: &OpenDir,
         metrics: LogMetrics,
         env: &Env,
@@ -106,31 +133,35 @@ impl SampleLog {
             let log_settings = LogSettings {
                 // A power failure may cost a second of samples, which is less than a missed evaluation.
                 sync: SyncMode::Interval(std::time::Duration::from_secs(1)),
-                file_bytes: 16 << 20,
-                budget_bytes: BUDGET_BYTES,
+                file_bytes: budget_bytes / 64,
+                budget_bytes,
                 ..LogSettings::default()
             };
             let mut recovery = Recovery::open(dir, log_settings, &inner_env, &metrics)
                 .map_err(|error| StartError::caused_by("recover", error))?;
-            let (mut left, mut sent) = (Vec::new(), Position::START);
+            let (mut newest, mut sent) = (BTreeMap::<TenantId, Newest>::new(), Position::START);
             let oldest = inner_env.clock.now().minus(max_age);
             recovery
                 .replay(|position, record| {
                     match read(position, record) {
-                        Some(Entry::Samples(record)) if record.time >= oldest => left.push(record),
+                        Some(Entry::Samples(record)) if record.time >= oldest => {
+                            newest.entry(record.tenant.clone()).or_default().push(record)
+                        }
                         Some(Entry::Sent(before)) => sent = before,
                         Some(Entry::Samples(_)) | None => {}
                     }
                     Ok::<_, std::convert::Infallible>(())
                 })
                 .map_err(|error| StartError::caused_by("replay", error))?;
+            let mut left: Vec<Record> = newest.into_values().flat_map(|newest| newest.records).collect();
             left.retain(|record| record.position >= sent);
+            left.sort_by_key(|record| record.position);
             Ok::<_, StartError>((recovery, left))
         });
         let opened = opened.await.map_err(|error| StartError::caused_by(failed("open"), error))?;
         let (recovery, left) = opened.map_err(|error| StartError::caused_by(failed("open"), error))?;
         let (log, outcomes) = recovery.start(scope);
-        let inner = Inner { env: env.clone(), log, unsent: Mutex::default() };
+        let inner = Inner { env: env.clone(), log, budget_bytes, unsent: Mutex::default() };
         Ok(OpenedLog { log: Self(Arc::new(inner)), left, written: WrittenRecords(outcomes) })
     }
 
@@ -155,11 +186,19 @@ impl SampleLog {
     }
 
     /// Notes how many targets get a record.
-    pub(super) fn expect(&self, position: Position, targets: usize) {
-        let mut unsent = self.lock();
+    pub(super) fn expect(&self, record: &Record, targets: usize) {
+        let (mut unsent, position) = (self.lock(), record.position);
         unsent.end = unsent.end.max(position.next());
         if targets > 0 {
             unsent.targets.insert(position, targets);
+        }
+        unsent.bytes_since_checkpoint += record.bytes() as u64;
+        if unsent.bytes_since_checkpoint > self.0.budget_bytes / 4 {
+            let previous = std::mem::replace(&mut unsent.checkpoint, position);
+            unsent.targets = unsent.targets.split_off(&previous);
+            (unsent.bytes_since_checkpoint, unsent.noted) = (0, None);
+            drop(unsent);
+            self.sent([]);
         }
     }
 
@@ -198,6 +237,18 @@ impl SampleLog {
     }
 }
 
+impl Newest {
+    fn push(&mut self, record: Record) {
+        self.bytes += record.bytes();
+        self.records.push_back(record);
+        while self.bytes > MAX_WAITING_BYTES
+            && let Some(oldest) = self.records.pop_front()
+        {
+            self.bytes -= oldest.bytes();
+        }
+    }
+}
+
 enum Entry {
     Samples(Record),
     Sent(Position),
@@ -222,5 +273,43 @@ fn read(position: Position, record: &[u8]) -> Option<Entry> {
         }
         SENT => Some(Entry::Sent(Position(u64::from_be_bytes(rest.try_into().ok()?)))),
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use larch_telemetry::Registry;
+    use larch_testkit::sim;
+
+    use super::*;
+
+    #[test]
+    fn an_unreachable_target_does_not_fill_the_log() {
+        let ((), _) = sim::run(1, |world| async move {
+            let (dir, scope) = (world.wal_dir.clone(), Scope::default());
+            let open_dir: OpenDir = Arc::new(move |_| Ok(Arc::new(dir.clone())));
+            let (settings, metrics) =
+                (WalSettings::default(), LogMetrics::of_ruler(&Registry::default(), &world.env));
+            let opened = SampleLog::open(&settings, 4 << 20, &open_dir, metrics, &world.env, &scope).await;
+            let OpenedLog { log, mut written, .. } = opened.unwrap();
+            for round in 0..400 {
+                let tenant: TenantId = if round % 2 == 0 { "stuck" } else { "healthy" }.parse().unwrap();
+                let appended = log.append(&tenant, world.env.clock.now(), 1, Bytes::from(vec![1; 20_000]));
+                assert!(appended.is_ok(), "round {round}: {appended:?}");
+                let record = loop {
+                    if let Some(record) = written.next().await.unwrap().pop() {
+                        break record;
+                    }
+                };
+                log.expect(&record, 1);
+                if tenant.as_str() == "healthy" {
+                    log.sent([record.position]);
+                }
+                world.env.sleep(Duration::from_secs(1)).await;
+            }
+            scope.close(Duration::from_secs(10)).await.unwrap();
+        });
     }
 }

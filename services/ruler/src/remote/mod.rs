@@ -28,7 +28,7 @@ use crate::group::GroupId;
 use crate::series::Series;
 use crate::settings::{RemoteWriteClients, RulerSettings, WalSettings};
 use client::RemoteClient;
-use log::{Record, SampleLog};
+use log::{BUDGET_BYTES, Record, SampleLog};
 use metrics::RemoteMetrics;
 use queue::{Queue, Target};
 
@@ -84,8 +84,15 @@ impl RemoteWrite {
         if !self.clients.enabled {
             return Ok(());
         }
-        let opened =
-            SampleLog::open(&self.wal, &self.open_dir, self.log_metrics.clone(), &self.env, scope).await?;
+        let opened = SampleLog::open(
+            &self.wal,
+            BUDGET_BYTES,
+            &self.open_dir,
+            self.log_metrics.clone(),
+            &self.env,
+            scope,
+        )
+        .await?;
         // A ruler starts once.
         drop(self.running.set(Resources { log: opened.log.clone(), scope: scope.clone() }));
         for record in opened.left {
@@ -141,7 +148,7 @@ impl RemoteWrite {
     fn queue(&self, record: Record) {
         let Some(running) = self.running.get() else { return };
         let queues = self.queues(running, &record.tenant);
-        running.log.expect(record.position, queues.len());
+        running.log.expect(&record, queues.len());
         for queue in queues {
             queue.push(record.clone());
         }

@@ -4,17 +4,15 @@ use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use bytes::Bytes;
 use larch_limits::QueueSettings;
 use larch_runtime::{Env, Scope};
 use tokio::sync::Notify;
 use tracing::warn;
 
 use super::client::{RemoteClient, RemoteWriteError};
-use super::log::{Record, SampleLog};
+use super::log::{MAX_WAITING_BYTES, Record, SampleLog};
 use super::metrics::TargetMetrics;
-
-/// Memory for waiting samples. If a target is gone for long, the oldest ones are dropped.
-const MAX_WAITING_BYTES: usize = 64 << 20;
 
 /// Typical size of a sample before compression.
 const BYTES_PER_SAMPLE: usize = 250;
@@ -69,7 +67,7 @@ impl Queue {
     pub(super) fn push(&self, record: Record) {
         self.target().metrics.highest.set(record.time.as_secs_f64());
         let mut waiting = self.lock();
-        waiting.bytes += record.request.len();
+        waiting.bytes += record.bytes();
         waiting.samples += u64::from(record.samples);
         waiting.records.push_back(record);
         let mut dropped = Vec::new();
@@ -124,10 +122,11 @@ impl Queue {
         for record in batch.iter().filter(|record| age_limit.is_zero() || record.time >= oldest) {
             body.extend_from_slice(&record.request);
         }
+        let body = Bytes::from(body);
         let mut delay = self.target().settings.min_backoff.to_std();
         while !self.is_closed() {
             let target = self.target();
-            match target.client.send(&body).await {
+            match self.send_once(&target, body.clone()).await {
                 Ok(()) => {
                     target.metrics.sent.add(count(batch));
                     target.metrics.bytes.add(body.len() as u64);
@@ -149,6 +148,14 @@ impl Queue {
         Ok(())
     }
 
+    async fn send_once(&self, target: &Arc<Target>, body: Bytes) -> Result<(), RemoteWriteError> {
+        let encoder = Arc::clone(target);
+        match self.env.compute(move || encoder.client.encode(&body)).await?? {
+            Some(encoded) => target.client.send(encoded).await,
+            None => Ok(()),
+        }
+    }
+
     fn lock(&self) -> std::sync::MutexGuard<'_, Backlog> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -157,7 +164,7 @@ impl Queue {
 impl Backlog {
     fn pop(&mut self) -> Option<Record> {
         let record = self.records.pop_front()?;
-        self.bytes -= record.request.len();
+        self.bytes -= record.bytes();
         self.samples -= u64::from(record.samples);
         Some(record)
     }
