@@ -10,7 +10,7 @@ mod settings;
 
 pub use bucket::TokenBucket;
 pub use overrides::Overrides;
-pub use published::PUBLISHED_LIMITS;
+pub use published::{PUBLISHED_LIMITS, shown_url};
 pub use retention::{InvalidRetention, Retention};
 pub use settings::{
     AlertmanagerClientSettings, AlertmanagerSettings, AttributeAction, AttributesSettings,

@@ -42,7 +42,7 @@ const TEXTS: [&str; 8] = [
 impl LimitsSettings {
     /// The named limits in alphabetical order, or all limits if there are no names. Secrets are masked.
     pub fn published(&self, names: &[String]) -> Map<String, Json> {
-        let mut limits = tree(self);
+        let mut limits = tree(&self.with_shown_urls());
         limits.retain(|name, _| names.is_empty() || names.contains(name));
         limits.sort_keys();
         if let Some(otlp) = limits.get_mut("otlp_config") {
@@ -62,6 +62,29 @@ impl LimitsSettings {
         }
         numbers
     }
+
+    fn with_shown_urls(&self) -> Self {
+        let mut limits = self.clone();
+        let targets = limits.ruler_remote_write_config.values_mut();
+        let urls = targets.flat_map(|target| [&mut target.url, &mut target.proxy_url]);
+        for url in urls.chain(&mut limits.ruler_alertmanager_config.alertmanager_url) {
+            *url = shown_url(url);
+        }
+        limits
+    }
+}
+
+/// The scheme, host and port of a URL. Each of its other parts may contain a token.
+///
+/// `https://me:secret@example.org:9093/secret?key=secret` becomes `https://example.org:9093`.
+pub fn shown_url(url: &str) -> String {
+    let (scheme, rest) = url.split_at(url.find("://").map_or(0, |at| at + "://".len()));
+    let (authority, after) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
+    // A password with a slash looks like a port and a path.
+    if after.contains('@') && !authority.contains('@') {
+        return format!("{scheme}********");
+    }
+    format!("{scheme}{}", authority.rsplit('@').next().unwrap_or_default())
 }
 
 impl Overrides {

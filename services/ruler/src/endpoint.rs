@@ -20,6 +20,9 @@ use crate::credentials::{Credentials, CredentialsError, basic_header, split_cred
 const MAX_RESPONSE_BYTES: usize = 64 << 10;
 const MAX_SHOWN_CHARS: usize = 300;
 
+/// Shorter parts of a URL are words such as `api` and `write`, not tokens.
+const MIN_TOKEN_BYTES: usize = 8;
+
 /// The limit of Go's client, and so of Prometheus.
 const MAX_REDIRECTS: usize = 10;
 
@@ -88,7 +91,16 @@ impl Endpoint {
     pub(crate) async fn post(&self, body: Bytes) -> Result<(), EndpointError> {
         let timeout = self.settings.timeout;
         let posted = tokio::time::timeout(timeout, self.follow_redirects(body)).await;
-        posted.map_err(|_| HttpClientError::Timeout(timeout))?
+        posted.map_err(|_| HttpClientError::Timeout(timeout))?.map_err(|error| match error {
+            EndpointError::Redirect { to, problem } => {
+                EndpointError::Redirect { to: masked(to, &self.url), problem }
+            }
+            EndpointError::Refused { status, text } => EndpointError::Refused {
+                status,
+                text: masked(text, &self.url).chars().take(MAX_SHOWN_CHARS).collect(),
+            },
+            other => other,
+        })
     }
 
     async fn follow_redirects(&self, body: Bytes) -> Result<(), EndpointError> {
@@ -107,8 +119,7 @@ impl Endpoint {
             if is_denied && !is_same_server(&self.url, &url) {
                 return Err(redirect_error(&url, "that is another server, which gets no credentials"));
             }
-            let text =
-                String::from_utf8_lossy(response.body()).trim().chars().take(MAX_SHOWN_CHARS).collect();
+            let text = String::from_utf8_lossy(response.body()).trim().to_owned();
             return Err(EndpointError::Refused { status, text });
         }
         Err(redirect_error(&url, "there are too many redirects"))
@@ -195,6 +206,19 @@ fn redirect_error(to: &Url, problem: &'static str) -> EndpointError {
     EndpointError::Redirect { to, problem }
 }
 
+/// Hides the parts of the URL that may be tokens. Servers repeat them in redirects and on error pages.
+fn masked(mut text: String, url: &Url) -> String {
+    let values = url
+        .query()
+        .unwrap_or_default()
+        .split('&')
+        .map(|pair| pair.split_once('=').map_or(pair, |(_, value)| value));
+    for part in url.path().split('/').chain(values).filter(|part| part.len() >= MIN_TOKEN_BYTES) {
+        text = text.replace(part, "********");
+    }
+    text
+}
+
 fn is_http(url: &Url) -> bool {
     matches!(url.scheme(), "http" | "https")
 }
@@ -209,6 +233,13 @@ fn is_same_server(configured: &Url, url: &Url) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn errors_do_not_repeat_tokens() {
+        let url = Url::parse("http://a/api/0123456789/write?key=abcdefgh==").unwrap();
+        let text = masked("Cannot POST /api/0123456789/write?key=abcdefgh==".to_owned(), &url);
+        assert_eq!(text, "Cannot POST /api/********/write?key=********");
+    }
 
     #[test]
     fn redirects_are_checked() {

@@ -10,6 +10,7 @@ mod connections;
 mod neighbor;
 mod pushes;
 mod queries;
+mod secrets;
 mod unread;
 
 use std::process::Command;

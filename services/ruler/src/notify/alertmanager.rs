@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderValue, StatusCode};
-use larch_limits::{AlertmanagerSettings, RemoteWriteTls};
+use larch_limits::{AlertmanagerSettings, RemoteWriteTls, shown_url};
 use larch_types::TenantId;
 use serde_json::{Value, json};
 
@@ -13,7 +13,7 @@ use crate::endpoint::{Endpoint, EndpointError, EndpointSettings};
 
 pub(super) struct Alertmanager {
     endpoint: Endpoint,
-    /// The address without credentials.
+    /// For logs and metrics.
     name: String,
 }
 
@@ -25,7 +25,8 @@ impl Alertmanager {
         tenant: &TenantId,
     ) -> Result<Self, EndpointError> {
         let client = &settings.alertmanager_client;
-        let (name, user) = split_credentials(url);
+        let (address, user) = split_credentials(url);
+        let (base, query) = address.split_at(address.find('?').unwrap_or(address.len()));
         let (user, password) = match (client.basic_auth_username.as_str(), user) {
             ("", Some(user)) => user,
             (name, _) => (name.to_owned(), client.basic_auth_password.clone()),
@@ -37,7 +38,7 @@ impl Alertmanager {
             headers.insert(larch_api::ORG_ID, tenant);
         }
         let endpoint = Endpoint::new(EndpointSettings {
-            url: format!("{}/api/v2/alerts", name.trim_end_matches('/')),
+            url: format!("{}/api/v2/alerts{query}", base.trim_end_matches('/')),
             headers,
             credentials: Credentials::new(&client.scheme, text, &user, SecretSource::Text(password)),
             tls: RemoteWriteTls {
@@ -51,7 +52,7 @@ impl Alertmanager {
             follows_redirects: true,
             timeout: settings.notification_timeout.to_std(),
         })?;
-        Ok(Self { endpoint, name })
+        Ok(Self { endpoint, name: shown_url(url) })
     }
 
     pub(super) fn name(&self) -> &str {

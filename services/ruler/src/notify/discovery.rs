@@ -10,6 +10,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use larch_limits::shown_url;
 use larch_runtime::Env;
 use tokio::net::UdpSocket;
 
@@ -51,9 +52,9 @@ struct Service {
 
 /// The URLs of all services at the host name of `url`, with its scheme, credentials and path.
 pub(super) async fn discover(url: &str, env: &Env) -> Result<Vec<String>, DiscoveryError> {
-    let invalid = || DiscoveryError::Name(without_user(url));
+    let invalid = || DiscoveryError::Name(shown_url(url));
     let (scheme, rest) = url.split_once("://").ok_or_else(invalid)?;
-    let end = rest.find('/').unwrap_or(rest.len());
+    let end = rest.find(['/', '?']).unwrap_or(rest.len());
     let (authority, path) = rest.split_at(end);
     let (user, host) = match authority.rsplit_once('@') {
         Some((user, host)) => (format!("{user}@"), host),
@@ -64,11 +65,6 @@ pub(super) async fn discover(url: &str, env: &Env) -> Result<Vec<String>, Discov
     let services = search(host, &ResolverSettings::parse(&settings), env).await?;
     let url = |service: &Service| format!("{scheme}://{user}{}:{}{path}", service.host, service.port);
     Ok(services.iter().map(url).collect())
-}
-
-/// Errors must not show credentials.
-fn without_user(url: &str) -> String {
-    url.rsplit('@').next().unwrap_or_default().to_owned()
 }
 
 /// The services of the first full name that has any.

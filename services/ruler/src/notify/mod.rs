@@ -13,13 +13,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use larch_launch::{Frame, TenantLimits};
-use larch_limits::AlertmanagerSettings;
+use larch_limits::{AlertmanagerSettings, shown_url};
 use larch_runtime::{Env, Scope};
 use larch_telemetry::{Counter, DURATION_BUCKETS, Family, Gauge, Histogram, Registry, Spec};
 use larch_types::{TenantId, Timestamp};
 use tracing::{error, warn};
 
-use crate::credentials::split_credentials;
 use crate::settings::RulerSettings;
 use alertmanager::Alertmanager;
 use discovery::discover;
@@ -192,7 +191,7 @@ impl Targets {
             match Alertmanager::new(url, &self.settings, &self.tenant) {
                 Ok(target) => drop(queues.insert(url.clone(), self.start(target))),
                 Err(error) => {
-                    let (url, _) = split_credentials(url);
+                    let url = shown_url(url);
                     error!(tenant = self.tenant.as_str(), url, %error, "cannot send alerts to an Alertmanager");
                 }
             }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
-use larch_limits::RemoteWriteSettings;
+use larch_limits::{RemoteWriteSettings, shown_url};
 use larch_proto::{decode_remote_write, encode_remote_write};
 use larch_types::TenantId;
 
@@ -51,7 +51,7 @@ impl RemoteClient {
         let text = SecretSource::new(&auth.credentials, &auth.credentials_file);
         let credentials = Credentials::new(&auth.scheme, text, &user, password);
         let endpoint = Endpoint::new(EndpointSettings {
-            url: url.clone(),
+            url,
             headers: headers(settings, org)?,
             credentials,
             tls: settings.tls_config.clone(),
@@ -62,7 +62,7 @@ impl RemoteClient {
         let steps = &settings.write_relabel_configs;
         Ok(Self {
             endpoint,
-            url,
+            url: shown_url(&settings.url),
             retries_429: settings.queue_config.retry_on_http_429,
             relabeling: if steps.is_empty() { None } else { Some(Relabeling::new(steps)?) },
         })

@@ -1,0 +1,39 @@
+//! A tenant that looks for tokens in the URLs of Alertmanagers and remote-write targets.
+
+use larch_testkit::process::{ServerProcess, binary, with_config};
+
+/// Nothing listens on port 1, so the log gets errors about both.
+const SETTINGS: &str = "
+auth_enabled: false
+common: {path_prefix: ./data, replication_factor: 1}
+ingester: {wal: {disk_full_threshold: 0}}
+ruler: {remote_write: {enabled: true}}
+tenant_limits_allow_publish: [ruler_alertmanager_config, ruler_remote_write_config]
+limits_config:
+  ruler_alertmanager_config: {alertmanager_url: 'http://me:hush1@127.0.0.1:1/hush2?token=hush3'}
+  ruler_remote_write_config:
+    main: {url: 'http://hush4@127.0.0.1:1/hush5?hush6', proxy_url: 'http://me:hush7@127.0.0.1:1'}
+";
+
+#[test]
+fn tokens_in_urls_are_not_shown() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let mut larch = ServerProcess::start(with_config(binary("larch"), folder.path(), SETTINGS));
+    larch.get_until("/ready", |answer| answer.status == 200);
+    let group = "{name: g, interval: 1s, rules: [{alert: A, expr: vector(1)}]}";
+    assert_eq!(larch.request("POST", "/loki/api/v1/rules/n", &[], group).status, 202);
+    for text in ["cannot send alerts", "cannot write samples"] {
+        if !larch.log.iter().any(|line| line.contains(text)) {
+            larch.wait_for_line(text);
+        }
+    }
+    let mut texts = larch.take_lines();
+    for path in ["/metrics", "/loki/api/v1/drilldown-limits", "/config/tenant/v1/limits"] {
+        let page = larch.get(path).body;
+        assert!(page.contains("127.0.0.1:1"), "{path}: {page}");
+        texts.extend(page.lines().map(str::to_owned));
+    }
+    texts.retain(|line| line.contains("hush"));
+    assert!(texts.is_empty(), "{texts:#?}");
+    larch.kill();
+}
