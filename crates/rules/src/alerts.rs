@@ -102,6 +102,11 @@ impl ActiveAlerts {
         self.0.retain(|_, alert| alert.state != AlertState::Pending);
     }
 
+    /// Frees the memory of resolved alerts, which are only kept to be sent again.
+    pub fn forget_resolved(&mut self) {
+        self.0.retain(|_, alert| alert.state != AlertState::Inactive || alert.sent_at < alert.resolved_at);
+    }
+
     /// Applies the result of the evaluation at `now`. `limit` 0 means no limit. If it is exceeded, no alerts are kept.
     pub fn update(
         &mut self,

@@ -2,17 +2,32 @@
 
 use std::collections::BTreeSet;
 
-use larch_logql::{Expr, parse};
+use larch_logql::parse;
 use larch_types::quoted;
 
+use crate::budget::{OverBudget, RuleBudget};
 use crate::group::{Rule, RuleGroup};
-use crate::templates::Text;
+use crate::templates::{Text, parse_steps};
 
-/// Returns the errors of the groups of one file or namespace, at most one for each rule.
-pub fn check(groups: &[RuleGroup]) -> Vec<String> {
+/// Names are repeated in errors, logs and alerts.
+const MAX_NAME_BYTES: usize = 1 << 10;
+
+/// Nobody reads more, and each error may quote a long text.
+const MAX_ERRORS: usize = 20;
+
+/// Parsing an expression takes a step for this many bytes.
+pub(crate) const EXPR_BYTES_PER_STEP: usize = 4;
+
+/// Returns the first errors of the groups of one file or namespace, at most one for each rule.
+pub(crate) fn check(groups: &[RuleGroup], budget: &mut RuleBudget<'_>) -> Result<Vec<String>, OverBudget> {
     let mut errors = Vec::new();
     let mut names = BTreeSet::new();
     for (index, group) in groups.iter().enumerate() {
+        let mut all_names = group.rules.iter().map(Rule::name).chain([group.name.as_str()]);
+        if all_names.any(|name| name.len() > MAX_NAME_BYTES) {
+            errors.push(format!("group {index}: a name is longer than {MAX_NAME_BYTES} bytes"));
+            continue;
+        }
         if group.name.is_empty() {
             errors.push(format!("group {index}: Groupname must not be empty"));
         }
@@ -22,22 +37,40 @@ pub fn check(groups: &[RuleGroup]) -> Vec<String> {
         if let Some(name) = group.labels.keys().find(|name| !is_label_name(name)) {
             errors.push(format!("invalid label name: {name}"));
         }
-        errors.extend(group.rules.iter().filter_map(|rule| check_rule(rule, &group.name).err()));
+        if let Some(rule) = group.rules.iter().find(|rule| rule.record.is_empty()) {
+            errors.extend(template_error(rule, group.labels.values(), budget)?);
+        }
+        for rule in &group.rules {
+            if errors.len() >= MAX_ERRORS {
+                break;
+            }
+            budget.steps(rule.expr.len() / EXPR_BYTES_PER_STEP)?;
+            if let Err(error) = check_rule(rule, &group.name) {
+                errors.push(error);
+            } else if rule.record.is_empty() {
+                errors.extend(template_error(
+                    rule,
+                    rule.labels.values().chain(rule.annotations.values()),
+                    budget,
+                )?);
+            }
+        }
     }
-    errors
+    Ok(errors)
 }
 
-/// The error of a log query, which cannot be evaluated. Files may contain such rules, as in Loki: they show their
-/// error after each evaluation. New rules are refused.
-pub fn log_query_error(group: &RuleGroup) -> Option<String> {
-    let is_log_query = |rule: &&Rule| matches!(parse(&rule.expr), Ok(Expr::Log(_)));
-    let rule = group.rules.iter().find(is_log_query)?;
-    Some(format!(
-        "the expression of '{}' in group '{}' is a log query; use a metric query such as count_over_time({}[5m])",
-        rule.name(),
-        group.name,
-        rule.expr.trim()
-    ))
+fn template_error<'t>(
+    rule: &Rule,
+    texts: impl Iterator<Item = &'t String>,
+    budget: &mut RuleBudget<'_>,
+) -> Result<Option<String>, OverBudget> {
+    for text in texts {
+        budget.steps(parse_steps(text))?;
+        if let Err(error) = Text::parse(&rule.alert, text) {
+            return Ok(Some(error));
+        }
+    }
+    Ok(None)
 }
 
 fn check_rule(rule: &Rule, group: &str) -> Result<(), String> {
@@ -64,11 +97,6 @@ fn check_rule(rule: &Rule, group: &str) -> Result<(), String> {
     }
     if let Some(name) = rule.annotations.keys().find(|name| !is_name(name, false)) {
         return Err(format!("invalid annotation name: {name}"));
-    }
-    if !is_recording {
-        for text in rule.labels.values().chain(rule.annotations.values()) {
-            Text::parse(&rule.alert, text).map_err(|error| error.to_string())?;
-        }
     }
     Ok(())
 }
@@ -105,7 +133,7 @@ mod tests {
     use crate::read::read_file;
 
     fn errors(text: &str) -> String {
-        check(&read_file("f", text).unwrap()).join(", ")
+        check(&read_file("f", text).unwrap(), &mut RuleBudget::default()).unwrap().join(", ")
     }
 
     #[test]
@@ -143,20 +171,5 @@ mod tests {
             errors("groups: [{name: ''}, {name: a}, {name: a}]"),
             "group 0: Groupname must not be empty, groupname: \"a\" is repeated in the same file"
         );
-    }
-
-    #[test]
-    fn log_queries_are_named() {
-        let group = |expr: &str| {
-            read_file("f", &format!("groups: [{{name: g, rules: [{{alert: A, expr: '{expr}'}}]}}]"))
-        };
-        let log = &group(r#"{a="b"}"#).unwrap()[0];
-        assert!(check(std::slice::from_ref(log)).is_empty());
-        assert_eq!(
-            log_query_error(log).unwrap(),
-            "the expression of 'A' in group 'g' is a log query; use a metric query such as \
-             count_over_time({a=\"b\"}[5m])"
-        );
-        assert_eq!(log_query_error(&group(r#"count_over_time({a="b"}[1m])"#).unwrap()[0]), None);
     }
 }

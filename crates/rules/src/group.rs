@@ -1,11 +1,12 @@
 //! Groups of rules, as they are written in rule files.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use larch_types::{Span, TenantId};
 
 /// Groups by namespace. A rule file is a namespace.
-pub type RuleNamespaces = BTreeMap<String, Vec<RuleGroup>>;
+pub type RuleNamespaces = BTreeMap<String, Vec<Arc<RuleGroup>>>;
 
 /// Rules that are evaluated together, in this order.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -38,6 +39,21 @@ pub struct Rule {
     pub keep_firing_for: Span,
     pub labels: BTreeMap<String, String>,
     pub annotations: BTreeMap<String, String>,
+}
+
+impl RuleGroup {
+    /// The size of its texts. It is less than that of its YAML, unless that has aliases.
+    pub fn text_bytes(&self) -> usize {
+        let pairs = |pairs: &BTreeMap<String, String>| -> usize {
+            pairs.iter().map(|(name, value)| name.len() + ": \n".len() + value.len()).sum()
+        };
+        let mut bytes = "name: ".len() + self.name.len() + pairs(&self.labels);
+        for rule in &self.rules {
+            bytes += "- expr: ".len() + rule.record.len() + rule.alert.len() + rule.expr.len();
+            bytes += pairs(&rule.labels) + pairs(&rule.annotations);
+        }
+        bytes + self.source_tenants.iter().map(|tenant| tenant.as_str().len()).sum::<usize>()
+    }
 }
 
 impl Rule {

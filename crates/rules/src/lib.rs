@@ -6,9 +6,13 @@
 //!
 //! The crate does no I/O, reads no clock and runs no queries on stored rows. Callers pass times and query results, so
 //! the same code runs in a ruler, in a command line tool and in tests. [`Trial`] runs a group over given log lines.
+//!
+//! Rules come from tenants, so all work on them pays a [`RuleBudget`].
 
 mod alerts;
+mod budget;
 mod check;
+mod expansion;
 mod group;
 mod program;
 mod read;
@@ -19,12 +23,13 @@ mod trial;
 mod write;
 
 pub use alerts::{ActiveAlert, ActiveAlerts, AlertState, AlertTiming, FoundAlert, LimitExceeded, Transition};
-pub use check::{check, log_query_error};
+pub use budget::{OverBudget, RuleBudget, sample_bytes, series_bytes};
+pub use expansion::{Expansion, Progress};
 pub use group::{Rule, RuleGroup, RuleNamespaces};
-pub use program::{DuplicateLabels, Expansion, GroupProgram, InvalidRule, Record, RuleKind, RuleProgram};
+pub use program::{GroupProgram, InvalidRule, Record, RuleError, RuleKind, RuleProgram};
 pub use read::{InvalidRules, fuzz_rules, read_file, read_group};
 pub use schedule::Schedule;
-pub use shared::{SharedLegs, share};
-pub use templates::{QueryAnswers, TemplateContext, Text};
+pub use shared::SharedLegs;
+pub use templates::TemplateContext;
 pub use trial::{LogLine, Trial, TrialRule, TrialStep};
-pub use write::{write_group, write_namespaces};
+pub use write::{fingerprint, write_group, write_namespaces};

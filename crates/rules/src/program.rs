@@ -1,14 +1,28 @@
-//! Groups that are ready to be evaluated: parsed expressions and templates.
+//! Groups that are ready to be evaluated: checked, and with parsed expressions.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use larch_logql::{Expr, LabelSet, MetricExpr, Sample, parse};
 use larch_types::Labels;
 
-use crate::alerts::{AlertTiming, FoundAlert};
-use crate::check::check;
+use crate::alerts::{ActiveAlerts, AlertTiming};
+use crate::budget::{OverBudget, RuleBudget, pair_bytes, series_bytes};
+use crate::check::{EXPR_BYTES_PER_STEP, check};
 use crate::group::{Rule, RuleGroup};
-use crate::templates::{MissingAnswer, QueryAnswers, TemplateContext, Text};
+use crate::shared::{SharedLegs, share};
+
+/// Maximum size of the labels and annotations that a rule adds to an alert. Real ones have a few kilobytes.
+pub(crate) const MAX_ALERT_BYTES: usize = 1 << 20;
+
+/// Memory of a rule besides its texts, with its state and its entry in the list of states.
+const RULE_BYTES: usize = 3 << 10;
+
+/// A filter such as `|=""` takes about 128 bytes when it is parsed.
+const TREE_BYTES_PER_BYTE: usize = 32;
+
+/// A ruler copies the texts of an alert this often: for its state, the store, notifications and the history.
+const TEXT_COPIES: usize = 4;
 
 /// A sample that a recording rule writes.
 #[derive(Debug, Clone, PartialEq)]
@@ -21,7 +35,7 @@ pub struct Record {
 /// A valid group.
 #[derive(Debug)]
 pub struct GroupProgram {
-    pub group: RuleGroup,
+    pub group: Arc<RuleGroup>,
     /// In the order of the group.
     pub rules: Vec<RuleProgram>,
 }
@@ -38,8 +52,8 @@ pub struct RuleProgram {
     pub labels: BTreeMap<String, String>,
     /// As written.
     pub annotations: BTreeMap<String, String>,
-    label_texts: Vec<(String, Text)>,
-    annotation_texts: Vec<(String, Text)>,
+    /// The queries to run instead of the expression, if another rule needs one of them too.
+    pub shared: Option<SharedLegs>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,129 +62,131 @@ pub enum RuleKind {
     Recording,
 }
 
-/// The result of expanding templates.
-#[derive(Debug, Clone, PartialEq)]
-pub enum Expansion<T> {
-    Done(T),
-    /// A template needs the result of this query.
-    Needs(String),
+/// The group cannot be evaluated.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidRule {
+    /// Joined like Loki's.
+    #[error("{}", .0.join(", "))]
+    Errors(Vec<String>),
+    #[error(transparent)]
+    OverBudget(#[from] OverBudget),
 }
 
-/// The errors of a group, joined like Loki's.
+/// The result of a rule's query cannot become alerts or samples.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{}", .0.join(", "))]
-pub struct InvalidRule(pub Vec<String>);
-
-/// Two series of a result have the same labels once those of the rule are added.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum DuplicateLabels {
+pub enum RuleError {
     #[error("vector contains metrics with the same labelset after applying alert labels")]
-    Alerts,
+    DuplicateAlerts,
     #[error("vector contains metrics with the same labelset after applying rule labels")]
-    Samples,
+    DuplicateSamples,
+    #[error("the labels and annotations of an alert exceed the limit of {MAX_ALERT_BYTES} bytes")]
+    LargeAlert,
+    #[error("{0}")]
+    Template(String),
+    #[error(transparent)]
+    OverBudget(#[from] OverBudget),
 }
 
 impl GroupProgram {
-    pub fn new(group: RuleGroup) -> Result<Self, InvalidRule> {
-        let errors = check(std::slice::from_ref(&group));
+    pub fn new(group: Arc<RuleGroup>, budget: &mut RuleBudget<'_>) -> Result<Self, InvalidRule> {
+        let errors = check(std::slice::from_ref(&*group), budget)?;
         if !errors.is_empty() {
-            return Err(InvalidRule(errors));
+            return Err(InvalidRule::Errors(errors));
         }
-        let mut rules = Vec::with_capacity(group.rules.len());
+        let group_labels = pair_bytes(&group.labels);
+        let mut rules = Vec::new();
         for rule in &group.rules {
-            rules.push(RuleProgram::new(rule, &group).map_err(|error| InvalidRule(vec![error]))?);
+            // The group has the texts too, and the labels identify the rule in the stored states.
+            let texts =
+                group_labels + pair_bytes(&rule.labels) + pair_bytes(&rule.annotations) + rule.name().len();
+            budget.bytes(RULE_BYTES + 2 * texts + TREE_BYTES_PER_BYTE * rule.expr.len())?;
+            budget.steps(rule.expr.len() / EXPR_BYTES_PER_STEP)?;
+            let mut program = RuleProgram::unparsed(rule);
+            if let Ok(Expr::Metric(metric)) = parse(&rule.expr) {
+                program.metric = Some(metric);
+            }
+            program.labels = group.labels.clone();
+            program.labels.extend(rule.labels.clone());
+            program.annotations = rule.annotations.clone();
+            rules.push(program);
+        }
+        let metrics: Vec<Option<&MetricExpr>> = rules.iter().map(|rule| rule.metric.as_ref()).collect();
+        let shared = share(&metrics, budget)?;
+        for (rule, shared) in rules.iter_mut().zip(shared) {
+            rule.shared = shared;
         }
         Ok(Self { group, rules })
+    }
+
+    /// Only the name and expression of the first rule, to show a group that is not evaluated.
+    pub fn unparsed(group: Arc<RuleGroup>) -> Self {
+        Self { rules: group.rules.iter().take(1).map(RuleProgram::unparsed).collect(), group }
+    }
+
+    /// The error of a log query, which cannot be evaluated. Files may contain such rules, as in Loki: they show their
+    /// error after each evaluation. New rules are refused.
+    pub fn log_query_error(&self) -> Option<String> {
+        let rule = self.rules.iter().find(|rule| rule.metric.is_none())?;
+        Some(format!(
+            "the expression of '{}' in group '{}' is a log query; use a metric query such as count_over_time({}[5m])",
+            rule.name,
+            self.group.name,
+            rule.expr.trim()
+        ))
+    }
+
+    /// The first group of a valid file.
+    #[cfg(test)]
+    pub(crate) fn of_file(text: &str) -> Self {
+        let group = crate::read::read_file("f", text).unwrap().remove(0);
+        Self::new(group.into(), &mut RuleBudget::default()).unwrap()
     }
 }
 
 impl RuleProgram {
-    fn new(rule: &Rule, group: &RuleGroup) -> Result<Self, String> {
-        let metric = match parse(&rule.expr).map_err(|error| error.to_string())? {
-            Expr::Metric(metric) => Some(metric),
-            Expr::Log(_) => None,
-        };
-        let mut labels = group.labels.clone();
-        labels.extend(rule.labels.clone());
-        let is_recording = !rule.record.is_empty();
-        let texts = |texts: &BTreeMap<String, String>| {
-            let mut parsed = Vec::with_capacity(texts.len());
-            for (name, text) in texts {
-                // Recording rules have no templates.
-                let text = match is_recording {
-                    true => Text::Plain(text.clone()),
-                    false => Text::parse(&rule.alert, text).map_err(|error| error.to_string())?,
-                };
-                parsed.push((name.clone(), text));
-            }
-            Ok::<_, String>(parsed)
-        };
+    fn unparsed(rule: &Rule) -> Self {
         let timing = AlertTiming { hold: rule.hold, keep_firing_for: rule.keep_firing_for };
-        Ok(Self {
+        Self {
             name: rule.name().to_owned(),
             expr: rule.expr.clone(),
-            metric,
-            kind: if is_recording { RuleKind::Recording } else { RuleKind::Alerting(timing) },
-            label_texts: texts(&labels)?,
-            annotation_texts: texts(&rule.annotations)?,
-            labels,
-            annotations: rule.annotations.clone(),
-        })
-    }
-
-    /// The alerts for the series of a result.
-    pub fn alerts(
-        &self,
-        samples: &[Sample],
-        context: &TemplateContext<'_>,
-        answers: &QueryAnswers,
-    ) -> Result<Expansion<Vec<FoundAlert>>, DuplicateLabels> {
-        let mut found = Vec::with_capacity(samples.len());
-        let mut seen = BTreeSet::new();
-        for sample in samples {
-            let expanded = self.expand(&self.label_texts, sample, context, answers).and_then(|labels| {
-                Ok((labels, self.expand(&self.annotation_texts, sample, context, answers)?))
-            });
-            let (own, annotations) = match expanded {
-                Ok(expanded) => expanded,
-                Err(MissingAnswer(query)) => return Ok(Expansion::Needs(query)),
-            };
-            let labels = overlaid(&sample.labels, own, ("alertname", &self.name));
-            if !seen.insert(labels.clone()) {
-                return Err(DuplicateLabels::Alerts);
-            }
-            found.push(FoundAlert { labels, annotations, value: sample.value });
+            metric: None,
+            kind: if rule.record.is_empty() { RuleKind::Alerting(timing) } else { RuleKind::Recording },
+            labels: BTreeMap::new(),
+            annotations: BTreeMap::new(),
+            shared: None,
         }
-        Ok(Expansion::Done(found))
     }
 
     /// The samples that a recording rule writes.
-    pub fn records(&self, samples: &[Sample]) -> Result<Vec<Record>, DuplicateLabels> {
+    pub fn records(&self, samples: &[Sample], budget: &mut RuleBudget<'_>) -> Result<Vec<Record>, RuleError> {
         let mut records = Vec::with_capacity(samples.len());
         let mut seen = BTreeSet::new();
         for sample in samples {
+            budget.steps(1 + self.labels.len())?;
             let labels = overlaid(&sample.labels, self.labels.clone(), ("__name__", &self.name));
+            budget.bytes(series_bytes(&labels))?;
             if !seen.insert(labels.clone()) {
-                return Err(DuplicateLabels::Samples);
+                return Err(RuleError::DuplicateSamples);
             }
             records.push(Record { labels, value: sample.value });
         }
         Ok(records)
     }
 
-    fn expand(
-        &self,
-        texts: &[(String, Text)],
-        sample: &Sample,
-        context: &TemplateContext<'_>,
-        answers: &QueryAnswers,
-    ) -> Result<BTreeMap<String, String>, MissingAnswer> {
-        texts.iter().map(|(name, text)| Ok((name.clone(), text.expand(sample, context, answers)?))).collect()
+    /// Estimated memory of the rule's alerts, with all copies.
+    pub fn alerts_bytes(&self, alerts: &ActiveAlerts) -> usize {
+        alerts.iter().map(|(labels, alert)| self.alert_bytes(labels, &alert.annotations)).sum()
+    }
+
+    /// The stored state of an alert repeats the labels of the rule, and its notification links to the expression.
+    pub(crate) fn alert_bytes(&self, labels: &Labels, annotations: &BTreeMap<String, String>) -> usize {
+        series_bytes(labels)
+            + TEXT_COPIES * (pair_bytes(annotations) + pair_bytes(&self.labels) + self.expr.len())
     }
 }
 
 /// Labels of a series, with those of the rule and its name over them.
-fn overlaid(series: &LabelSet, own: BTreeMap<String, String>, name: (&str, &str)) -> Labels {
+pub(crate) fn overlaid(series: &LabelSet, own: BTreeMap<String, String>, name: (&str, &str)) -> Labels {
     let mut labels: BTreeMap<String, String> = BTreeMap::new();
     for label in series.iter().filter(|label| &*label.name != "__name__") {
         labels.insert(label.name.to_string(), label.value.to_string());
@@ -183,63 +199,32 @@ fn overlaid(series: &LabelSet, own: BTreeMap<String, String>, name: (&str, &str)
 
 #[cfg(test)]
 mod tests {
-    use larch_types::Timestamp;
-
     use super::*;
-    use crate::read::read_file;
 
     fn program(rule: &str) -> GroupProgram {
-        let text = format!("groups: [{{name: g, labels: {{team: shop, tier: a}}, rules: [{{{rule}}}]}}]");
-        GroupProgram::new(read_file("f", &text).unwrap().remove(0)).unwrap()
-    }
-
-    fn sample(pairs: &[(&str, &str)], value: f64) -> Sample {
-        Sample { labels: LabelSet::from_pairs(pairs.iter().copied()).into(), value }
+        GroupProgram::of_file(&format!("groups: [{{name: g, labels: {{team: shop}}, rules: [{{{rule}}}]}}]"))
     }
 
     #[test]
-    fn labels_of_alerts_and_records() {
-        const EXPR: &str = r#"expr: 'sum by (app) (rate({a="b"}[1m]))'"#;
-        let external_labels = BTreeMap::from([("cluster".to_owned(), "eu".to_owned())]);
-        let context = TemplateContext {
-            external_labels: &external_labels,
-            external_url: "http://g",
-            now: Timestamp::EPOCH,
+    fn labels_of_records() {
+        let sample = |app| Sample {
+            labels: LabelSet::from_pairs([("__name__", "x"), ("app", app)]).into(),
+            value: 1.0,
         };
-        let alerting = program(&format!(
-            "alert: A, {EXPR}, labels: {{tier: '{{{{ $labels.app }}}}'}}, \
-             annotations: {{s: '{{{{ $value }}}} {{{{ $externalLabels.cluster }}}}'}}"
-        ));
-        let samples = [sample(&[("__name__", "x"), ("app", "web")], 2.5)];
-        let found = alerting.rules[0].alerts(&samples, &context, &QueryAnswers::new()).unwrap();
-        let Expansion::Done(found) = found else { panic!("{found:?}") };
-        assert_eq!(found[0].labels.canonical(), r#"{alertname="A", app="web", team="shop", tier="web"}"#);
-        assert_eq!(found[0].annotations["s"], "2.5 eu");
-
-        let recording = program(&format!("record: 'a:b', {EXPR}, labels: {{app: all}}"));
-        let records = recording.rules[0].records(&samples).unwrap();
-        assert_eq!(records[0].labels.canonical(), r#"{__name__="a:b", app="all", team="shop", tier="a"}"#);
-        let two = [sample(&[("app", "web")], 1.0), sample(&[("app", "db")], 1.0)];
-        assert_eq!(recording.rules[0].records(&two), Err(DuplicateLabels::Samples));
+        let recording = program("record: 'a:b', expr: vector(1), labels: {app: all}");
+        let records = |samples: &[Sample]| recording.rules[0].records(samples, &mut RuleBudget::default());
+        let one = records(&[sample("web")]).unwrap();
+        assert_eq!(one[0].labels.canonical(), r#"{__name__="a:b", app="all", team="shop"}"#);
+        assert_eq!(records(&[sample("web"), sample("db")]), Err(RuleError::DuplicateSamples));
     }
 
     #[test]
-    fn templates_wait_for_their_queries() {
-        let alerting = program(
-            r#"alert: A, expr: 'vector(1)', annotations: {s: '{{ query "x" | first | value }} {{ query "y" }}'}"#,
+    fn log_queries_are_named() {
+        assert_eq!(
+            program(r#"alert: A, expr: '{a="b"}'"#).log_query_error().unwrap(),
+            "the expression of 'A' in group 'g' is a log query; use a metric query such as \
+             count_over_time({a=\"b\"}[5m])"
         );
-        let external_labels = BTreeMap::new();
-        let context =
-            TemplateContext { external_labels: &external_labels, external_url: "", now: Timestamp::EPOCH };
-        let mut answers = QueryAnswers::new();
-        let samples = [sample(&[], 1.0)];
-        let run = |answers: &QueryAnswers| alerting.rules[0].alerts(&samples, &context, answers).unwrap();
-        assert_eq!(run(&answers), Expansion::Needs("x".to_owned()));
-        answers.insert("x".to_owned(), Ok(vec![sample(&[], 7.0)]));
-        assert_eq!(run(&answers), Expansion::Needs("y".to_owned()));
-        answers.insert("y".to_owned(), Err("refused".to_owned()));
-        let Expansion::Done(found) = run(&answers) else { panic!("a query is still missing") };
-        let text = &found[0].annotations["s"];
-        assert!(text.starts_with("<error expanding template: ") && text.contains("refused"), "{text}");
+        assert_eq!(program(r#"alert: A, expr: 'count_over_time({a="b"}[1m])'"#).log_query_error(), None);
     }
 }

@@ -8,89 +8,108 @@
 //!
 //! All rules of a group are evaluated for the same time, so a result is valid for all of them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use larch_logql::{
-    EvalError, EvalLimits, LabelSet, Merge, MetricAnswer, MetricEvaluation, MetricExpr, Sample, Steps,
-    VectorAggregation, divide,
+    EvalError, EvalLimits, LabelSet, Merge, MetricAnswer, MetricEvaluation, MetricExpr, Sample, Steps, divide,
 };
 use larch_types::{ByteSize, Timestamp};
 
-use crate::program::GroupProgram;
+use crate::budget::{OverBudget, PAIR_BYTES, RuleBudget};
 
 /// For the joined results of a rule. Results of queries are limited to some hundred series.
 const MAX_MEMORY: ByteSize = ByteSize::mib(64);
+
+/// Groupings of the same rows that are compared with each other. Real groups have a handful, and comparing all would
+/// take quadratic time.
+const MAX_GROUPINGS: usize = 32;
 
 /// The queries that answer a rule together with other rules.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SharedLegs {
     /// The legs of the expression, in its order.
-    pub queries: Vec<String>,
+    pub queries: Vec<Arc<str>>,
     /// For each leg: the labels to keep, if its query groups by more.
-    kept_labels: Vec<Option<Vec<String>>>,
+    kept_labels: Vec<Option<BTreeSet<String>>>,
 }
 
 /// A part of an expression that one query answers.
 struct Leg {
-    expr: MetricExpr,
-    /// Whether results for parts of its series can be merged exactly.
-    can_merge: bool,
+    query: Arc<str>,
+    /// The expression inside `sum by (…) (…)`, or the query if it has another form.
+    rows: Arc<str>,
+    /// The labels of `sum by`, if results for parts of its series can be merged exactly.
+    grouping: Option<BTreeSet<String>>,
 }
 
 /// For each rule: the queries to run instead of its expression, if another rule needs one of them too.
-pub fn share(program: &GroupProgram) -> Vec<Option<SharedLegs>> {
-    let legs: Vec<Vec<Leg>> =
-        program.rules.iter().map(|rule| rule.metric.as_ref().map(legs_of).unwrap_or_default()).collect();
-    let mut uses: BTreeMap<String, usize> = BTreeMap::new();
+pub(crate) fn share(
+    metrics: &[Option<&MetricExpr>],
+    budget: &mut RuleBudget<'_>,
+) -> Result<Vec<Option<SharedLegs>>, OverBudget> {
+    let mut legs = Vec::with_capacity(metrics.len());
+    for metric in metrics {
+        let of_rule = metric.map(legs_of).unwrap_or_default();
+        budget.steps(of_rule.len())?;
+        budget.bytes(of_rule.iter().map(|leg| PAIR_BYTES + 2 * leg.query.len()).sum())?;
+        legs.push(of_rule);
+    }
+    let mut by_rows: BTreeMap<&str, Vec<&Leg>> = BTreeMap::new();
+    for leg in legs.iter().flatten() {
+        let known = by_rows.entry(&leg.rows).or_default();
+        if known.len() < MAX_GROUPINGS && !known.iter().any(|other| other.query == leg.query) {
+            known.push(leg);
+        }
+    }
+    let mut uses: BTreeMap<&str, usize> = BTreeMap::new();
     let mut rules = Vec::with_capacity(legs.len());
     for of_rule in &legs {
         let mut shared = SharedLegs { queries: Vec::new(), kept_labels: Vec::new() };
         for leg in of_rule {
-            let finer = legs.iter().flatten().filter(|other| other.refines(leg));
-            let finest = finer
-                .max_by_key(|other| other.aggregation().map_or(usize::MAX, |by| by.grouping.labels.len()));
-            let query = finest.unwrap_or(leg).expr.to_string();
-            *uses.entry(query.clone()).or_default() += 1;
-            shared.queries.push(query);
-            shared.kept_labels.push(finest.and(leg.aggregation()).map(|by| by.grouping.labels.clone()));
+            let candidates = by_rows.get(&*leg.rows).map(Vec::as_slice).unwrap_or_default();
+            budget.steps(candidates.len() * leg.grouping.as_ref().map_or(0, BTreeSet::len))?;
+            let finer = candidates.iter().copied().filter(|other| other.refines(leg));
+            let finest = finer.max_by_key(|other| other.grouping.as_ref().map_or(usize::MAX, BTreeSet::len));
+            let query = &finest.unwrap_or(leg).query;
+            *uses.entry(query).or_default() += 1;
+            shared.queries.push(Arc::clone(query));
+            shared.kept_labels.push(finest.and_then(|_| leg.grouping.clone()));
         }
         rules.push(shared);
     }
-    let is_shared = |query: &String| uses.get(query).is_some_and(|uses| *uses > 1);
-    rules.into_iter().map(|rule| rule.queries.iter().any(is_shared).then_some(rule)).collect()
+    let is_shared = |query: &Arc<str>| uses.get(&**query).is_some_and(|uses| *uses > 1);
+    Ok(rules.into_iter().map(|rule| rule.queries.iter().any(is_shared).then_some(rule)).collect())
 }
 
 /// The legs of an expression; itself, if it cannot be divided.
 fn legs_of(metric: &MetricExpr) -> Vec<Leg> {
-    let Some(division) = divide(metric, None) else {
-        return vec![Leg { expr: metric.clone(), can_merge: false }];
-    };
+    let Some(division) = divide(metric, None) else { return vec![Leg::new(metric, false)] };
     let mut legs = Vec::new();
     for leg in division.legs {
-        let can_merge = leg.merge == Some(Merge::Sum);
         // Without a maximum length of pieces, each leg has one part.
-        legs.extend(leg.parts.into_iter().map(|expr| Leg { expr, can_merge }));
+        legs.extend(leg.parts.iter().map(|expr| Leg::new(expr, leg.merge == Some(Merge::Sum))));
     }
     legs
 }
 
 impl Leg {
-    /// The leg as `sum by (…) (…)`, if it has this form.
-    fn aggregation(&self) -> Option<&VectorAggregation> {
-        match &self.expr {
-            MetricExpr::Vector(vector) if self.can_merge && !vector.grouping.without => Some(vector),
-            _ => None,
+    fn new(expr: &MetricExpr, can_merge: bool) -> Self {
+        let query: Arc<str> = expr.to_string().into();
+        match expr {
+            MetricExpr::Vector(sum) if can_merge && !sum.grouping.without => {
+                let grouping = Some(sum.grouping.labels.iter().cloned().collect());
+                Self { query, rows: sum.expr.to_string().into(), grouping }
+            }
+            _ => Self { rows: Arc::clone(&query), query, grouping: None },
         }
     }
 
-    /// Whether this leg counts the same rows as the other, grouped by at least its labels. Unrelated groupings are not
+    /// Whether this leg groups by at least the labels of another one with the same rows. Unrelated groupings are not
     /// combined, because their product can have far more series.
     fn refines(&self, other: &Self) -> bool {
-        let Some(coarse) = other.aggregation() else { return false };
-        self.aggregation().map_or(self.expr == coarse.expr, |fine| {
-            let has_labels = coarse.grouping.labels.iter().all(|name| fine.grouping.labels.contains(name));
-            has_labels && fine.expr == coarse.expr
-        })
+        let Some(coarse) = &other.grouping else { return false };
+        self.grouping.as_ref().is_none_or(|fine| coarse.is_subset(fine))
     }
 }
 
@@ -109,8 +128,7 @@ impl SharedLegs {
         let mut evaluation = MetricEvaluation::of_division(&division, Steps::at(time), time, &limits)?;
         for (leg, (samples, kept)) in results.iter().zip(&self.kept_labels).enumerate() {
             for sample in *samples {
-                let is_kept =
-                    |name: &str| kept.as_ref().is_none_or(|kept| kept.iter().any(|kept| kept == name));
+                let is_kept = |name: &str| kept.as_ref().is_none_or(|kept| kept.contains(name));
                 let pairs = sample.labels.iter().map(|label| (&*label.name, &*label.value));
                 let labels = LabelSet::from_pairs(pairs.filter(|(name, _)| is_kept(name)));
                 evaluation.add_leg_series(leg, labels, [(time, sample.value)])?;
@@ -132,7 +150,7 @@ pub(crate) fn samples_of(answer: MetricAnswer) -> Vec<Sample> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::read::read_file;
+    use crate::program::GroupProgram;
     use crate::trial::{LogLine, evaluate};
     use larch_types::Labels;
 
@@ -141,7 +159,7 @@ mod tests {
         for (index, expr) in exprs.iter().enumerate() {
             text.push_str(&format!("  - alert: A{index}\n    expr: '{expr}'\n"));
         }
-        GroupProgram::new(read_file("f", &text).unwrap().remove(0)).unwrap()
+        GroupProgram::of_file(&text)
     }
 
     #[test]
@@ -154,7 +172,7 @@ mod tests {
             r#"sum by (x) (quantile_over_time(0.5, {a="d"} | unwrap y [5m]))"#,
             r#"sum by (pod) (count_over_time({a="b"}[5m]))"#,
         ]);
-        let shared = share(&program);
+        let shared: Vec<_> = program.rules.iter().map(|rule| rule.shared.clone()).collect();
         let queries =
             |index: usize| shared[index].as_ref().map(|legs| legs.queries.clone()).unwrap_or_default();
         assert_eq!(queries(0).len(), 1);
@@ -163,6 +181,14 @@ mod tests {
         assert_eq!(shared[2], None, "nobody else needs it");
         assert_eq!(queries(3), queries(4));
         assert_eq!(queries(0), queries(5), "a pod is the sum of its streams");
+    }
+
+    #[test]
+    fn many_rules_share_a_range() {
+        let exprs: Vec<String> =
+            (0..5_000).map(|label| format!("sum by (l{}) (rate({{a=`b`}}[5m]))", label / 2)).collect();
+        let program = program(&exprs.iter().map(String::as_str).collect::<Vec<_>>());
+        assert!(program.rules.iter().all(|rule| rule.shared.is_some()));
     }
 
     #[test]
@@ -185,8 +211,8 @@ mod tests {
             r#"sum by (app) (bytes_over_time({a="b"}[5m]))"#,
             r#"sum(bytes_over_time({a="b"}[5m]))"#,
         ]);
-        for (rule, shared) in program.rules.iter().zip(share(&program)) {
-            let (metric, shared) = (rule.metric.as_ref().unwrap(), shared.unwrap());
+        for rule in &program.rules {
+            let (metric, shared) = (rule.metric.as_ref().unwrap(), rule.shared.as_ref().unwrap());
             let mut results = Vec::new();
             for query in &shared.queries {
                 results.push(evaluate(&larch_logql::parse_metric(query).unwrap(), &lines, now).unwrap());

@@ -4,13 +4,25 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use larch_logql::{Sample, compile_for_template};
-use larch_template::{AlertInput, AlertSample, ParseError, Template};
+use larch_template::{AlertInput, AlertSample, AlertWork, Template};
 use larch_types::Timestamp;
+
+/// Parsing cannot be interrupted. Long templates of real rules have a few kilobytes.
+const MAX_TEMPLATE_BYTES: usize = 64 << 10;
+
+/// Queries in the templates of one rule. Each is executed once per evaluation.
+const MAX_QUERIES: usize = 20;
+
+/// The size of the variables that each template starts with.
+const PREFIX_BYTES: usize = 128;
+
+/// `{{1}}` takes about 600 bytes when it is parsed.
+const TREE_BYTES_PER_BYTE: usize = 128;
 
 /// A text of a rule. Most have no template in them.
 #[derive(Debug)]
-pub enum Text {
-    Plain(String),
+pub(crate) enum Text<'t> {
+    Plain(&'t str),
     Template { name: String, template: Box<Template> },
 }
 
@@ -25,38 +37,62 @@ pub struct TemplateContext<'a> {
 
 /// Results of the queries that templates run, by query. Templates cannot wait for a result, so they are executed again
 /// when it is there.
-pub type QueryAnswers = BTreeMap<String, Result<Vec<Sample>, String>>;
+pub(crate) type QueryAnswers = BTreeMap<String, Result<Vec<Sample>, String>>;
+
+/// The input of all templates of a rule.
+pub(crate) struct TemplateInput<'a> {
+    pub(crate) context: &'a TemplateContext<'a>,
+    pub(crate) answers: &'a QueryAnswers,
+    pub(crate) work: &'a AlertWork,
+    pub(crate) is_stopped: &'a dyn Fn() -> bool,
+}
 
 /// The text cannot be made without the result of this query.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct MissingAnswer(pub(crate) String);
 
-impl Text {
+/// The steps that [`Text::parse`] takes.
+pub(crate) fn parse_steps(text: &str) -> usize {
+    if is_template(text) { (PREFIX_BYTES + text.len().min(MAX_TEMPLATE_BYTES)) / 2 } else { 1 }
+}
+
+/// The most memory that the result of [`Text::parse`] takes.
+pub(crate) fn parsed_bytes(text: &str) -> usize {
+    if is_template(text) { (PREFIX_BYTES + text.len()) * TREE_BYTES_PER_BYTE } else { 0 }
+}
+
+fn is_template(text: &str) -> bool {
+    text.contains("{{")
+}
+
+impl<'t> Text<'t> {
     /// Errors name the alert.
-    pub fn parse(alert: &str, text: &str) -> Result<Self, ParseError> {
-        if !text.contains("{{") {
-            return Ok(Self::Plain(text.to_owned()));
+    pub(crate) fn parse(alert: &str, text: &'t str) -> Result<Self, String> {
+        if !is_template(text) {
+            return Ok(Self::Plain(text));
         }
         let name = format!("__alert_{alert}");
-        let template = Box::new(Template::parse_alert(&name, text, compile_for_template)?);
-        Ok(Self::Template { name, template })
+        if text.len() > MAX_TEMPLATE_BYTES {
+            return Err(format!("template: {name}: template is longer than {MAX_TEMPLATE_BYTES} bytes"));
+        }
+        let template = Template::parse_alert(&name, text, compile_for_template);
+        Ok(Self::Template { name, template: Box::new(template.map_err(|error| error.to_string())?) })
     }
 
     /// The text for one sample. A template that fails gives its error as text, as in Prometheus.
-    pub(crate) fn expand(
-        &self,
-        sample: &Sample,
-        context: &TemplateContext<'_>,
-        answers: &QueryAnswers,
-    ) -> Result<String, MissingAnswer> {
+    pub(crate) fn expand(&self, sample: &Sample, input: &TemplateInput<'_>) -> Result<String, MissingAnswer> {
         let (name, template) = match self {
-            Self::Plain(text) => return Ok(text.clone()),
+            Self::Plain(text) => return Ok((*text).to_owned()),
             Self::Template { name, template } => (name, template),
         };
+        let TemplateInput { context, answers, work, is_stopped } = *input;
         let missing = RefCell::new(None);
         let query = |query: &str| match answers.get(query) {
             Some(Ok(samples)) => Ok(samples.iter().map(alert_sample).collect()),
             Some(Err(error)) => Err(error.clone()),
+            None if answers.len() >= MAX_QUERIES => {
+                Err(format!("more than {MAX_QUERIES} queries in the templates of a rule"))
+            }
             None => {
                 missing.replace(Some(query.to_owned()));
                 Err("no result yet".to_owned())
@@ -75,6 +111,8 @@ impl Text {
                 value: sample.value,
                 now: context.now.nanos(),
                 query: &query,
+                is_stopped,
+                work,
             };
             template.execute_alert(&input, &mut out)
         };

@@ -8,9 +8,11 @@ use larch_logql::{
 use larch_types::{ByteSize, Labels, PushStamp, RowOrder, StreamId, Timestamp};
 
 use crate::alerts::{ActiveAlert, ActiveAlerts};
-use crate::program::{Expansion, GroupProgram, Record, RuleKind, RuleProgram};
+use crate::budget::RuleBudget;
+use crate::expansion::{Expansion, Progress};
+use crate::program::{GroupProgram, Record, RuleKind, RuleProgram};
 use crate::shared::samples_of;
-use crate::templates::{QueryAnswers, TemplateContext};
+use crate::templates::TemplateContext;
 
 /// A test has a few thousand lines.
 const MAX_MEMORY: ByteSize = ByteSize::mib(256);
@@ -72,19 +74,22 @@ impl<'a> Trial<'a> {
         let time = now.minus(group.query_offset);
         let metric = rule.metric.as_ref().ok_or("rule result is not a vector or scalar")?;
         let samples = evaluate(metric, lines, time).map_err(|error| error.to_string())?;
+        let budget = &mut RuleBudget::default();
         let RuleKind::Alerting(timing) = rule.kind else {
-            return Ok(TrialRule::Records(rule.records(&samples).map_err(|error| error.to_string())?));
+            return Ok(TrialRule::Records(
+                rule.records(&samples, budget).map_err(|error| error.to_string())?,
+            ));
         };
         let context = TemplateContext { external_labels: &self.external_labels, external_url: "", now };
-        let mut answers = QueryAnswers::new();
+        let mut expansion = Expansion::new(samples);
         let found = loop {
-            match rule.alerts(&samples, &context, &answers).map_err(|error| error.to_string())? {
-                Expansion::Done(found) => break found,
-                Expansion::Needs(query) => {
+            match expansion.advance(rule, &context, budget).map_err(|error| error.to_string())? {
+                Progress::Done(found) => break found,
+                Progress::Needs(query) => {
                     let metric = parse_metric(&query).map_err(|error| error.to_string());
                     let answer = metric
                         .and_then(|metric| evaluate(&metric, lines, now).map_err(|error| error.to_string()));
-                    answers.insert(query, answer);
+                    expansion.answer(query, answer);
                 }
             }
         };
@@ -117,7 +122,6 @@ pub(crate) fn evaluate(
 mod tests {
     use super::*;
     use crate::alerts::AlertState;
-    use crate::read::read_file;
 
     #[test]
     fn a_group_runs_over_lines() {
@@ -134,7 +138,7 @@ groups:
       - alert: Logs
         expr: '{app="shop"}'
 "#;
-        let program = GroupProgram::new(read_file("f", text).unwrap().remove(0)).unwrap();
+        let program = GroupProgram::of_file(text);
         let labels = Labels::from_pairs([("app", "shop")]).unwrap();
         let line = |seconds| LogLine {
             labels: labels.clone(),

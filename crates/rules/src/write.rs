@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use larch_types::Span;
+use larch_types::{Span, TenantId};
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::group::{Rule, RuleGroup, RuleNamespaces};
 
@@ -23,6 +24,11 @@ pub fn write_group(group: &RuleGroup) -> String {
     let mut out = String::new();
     push_group(&mut out, group, "", "");
     out
+}
+
+/// Identifies a version of a group in all processes.
+pub fn fingerprint(tenant: &TenantId, namespace: &str, group: &RuleGroup) -> u64 {
+    xxh3_64(format!("{tenant}\n{}\n{}", scalar(namespace), write_group(group)).as_bytes())
 }
 
 /// `first` starts the first line, `indent` all others.
@@ -152,7 +158,7 @@ mod tests {
             ..RuleGroup::default()
         };
         let empty = RuleGroup { name: "empty".to_owned(), ..RuleGroup::default() };
-        let namespaces = RuleNamespaces::from([("shop".to_owned(), vec![group, empty])]);
+        let namespaces = RuleNamespaces::from([("shop".to_owned(), vec![group.into(), empty.into()])]);
         expect![[r#"
             shop:
                 - name: checkout

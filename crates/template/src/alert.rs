@@ -6,9 +6,11 @@
 //! output     shop logs 1.234k errors per second
 //! ```
 
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use crate::matcher::Regex;
 use crate::value::{Text, Value};
 
 /// Prometheus puts these definitions before every template. Columns in error messages count them.
@@ -27,6 +29,30 @@ pub struct AlertInput<'a> {
     pub now: i64,
     /// Runs an instant query for the function `query`.
     pub query: &'a dyn Fn(&str) -> Result<Vec<AlertSample>, String>,
+    /// Returns whether the execution was cancelled. It is called regularly; if it returns true, the execution fails.
+    pub is_stopped: &'a dyn Fn() -> bool,
+    pub work: &'a AlertWork,
+}
+
+/// State that the executions for one rule share: compiled regexes, and the steps that they took.
+#[derive(Debug, Default)]
+pub struct AlertWork {
+    steps: Cell<usize>,
+    pub(crate) regexes: RefCell<Vec<CachedRegex>>,
+}
+
+/// With its text.
+type CachedRegex = (Box<[u8]>, Rc<Regex>);
+
+impl AlertWork {
+    /// The steps since the last call.
+    pub fn take_steps(&self) -> usize {
+        self.steps.take()
+    }
+
+    pub(crate) fn add_steps(&self, steps: usize) {
+        self.steps.set(self.steps.get() + steps);
+    }
 }
 
 /// A sample of a query result.
@@ -75,7 +101,6 @@ fn text_map<'a>(pairs: &[(&'a str, &'a str)]) -> Value<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::functions::Regex;
     use crate::{Matcher, MatcherLimits, Template};
 
     fn regex(text: &str) -> Result<Regex, String> {
@@ -91,6 +116,7 @@ mod tests {
             "none" => Ok(Vec::new()),
             other => Err(format!("cannot run {other}")),
         };
+        let work = AlertWork::default();
         let input = AlertInput {
             labels: vec![("app", "shop"), ("instance", "db-1.example.org:5432")],
             external_labels: vec![("cluster", "eu")],
@@ -98,6 +124,8 @@ mod tests {
             value,
             now: 1_790_813_221_627_000_000,
             query: &query,
+            is_stopped: &|| false,
+            work: &work,
         };
         let mut out = Vec::new();
         template.execute_alert(&input, &mut out).map_err(|error| error.to_string())?;
@@ -188,6 +216,30 @@ mod tests {
         let error = run(r#"{{ query "none" | first }}"#, 1.0).unwrap_err();
         assert!(error.contains("first() called on vector with no elements"), "{error}");
         assert!(run(r#"{{ query "x" }}"#, 1.0).unwrap_err().contains("cannot run x"));
+    }
+
+    #[test]
+    fn work_is_limited() {
+        let variables =
+            format!("{}{{{{range 9999}}}}{{{{$a := $value}}}}{{{{end}}}}", "{{$b := 1}}".repeat(2_000));
+        for (text, want) in [
+            ("{{$a := 1}}{{range 20000}}{{$a = args $a}}{{end}}", "nested deeper than 100 levels"),
+            ("{{$a := 1}}{{range 90}}{{$a = args $a $a}}{{end}}", "too many steps"),
+            (
+                "{{$m := args (printf `%999999d` 1)}}{{range 99}}{{if $m.arg0}}{{end}}{{end}}",
+                "too many steps",
+            ),
+            (
+                "{{range args (printf `%999999d` 1) | args}}{{$m := .}}{{range 99}}{{range $m}}{{end}}{{end}}{{end}}",
+                "too many steps",
+            ),
+            ("{{match `[ab]*a[ab]{999}c` (printf `%0999999d` 1)}}", "too many steps"),
+            ("{{match (printf `%99999d` 1) `a`}}", "regex is longer than"),
+            (&variables, "too many steps"),
+        ] {
+            let error = run(text, 1.0).unwrap_err();
+            assert!(error.contains(want), "{text:.80}: {error}");
+        }
     }
 
     #[test]

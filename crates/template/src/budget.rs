@@ -10,7 +10,10 @@ pub(crate) const MAX_TEXT_BYTES: usize = 4 << 20;
 /// takes about a tenth of a second.
 const MAX_STEPS: usize = 1_000_000;
 
-const BYTES_PER_STEP: usize = 64;
+pub(crate) const BYTES_PER_STEP: usize = 64;
+
+/// Maximum depth of the values that a template builds. Printing and dropping them is recursive.
+pub(crate) const MAX_VALUE_DEPTH: usize = 100;
 
 /// Number of steps between two checks for cancellation. They take less than 10 ms.
 const STEPS_BETWEEN_LOOKS: usize = 1 << 16;
@@ -21,6 +24,8 @@ pub(crate) enum OverBudget {
     Steps,
     #[error("text is too long (more than {MAX_TEXT_BYTES} bytes)")]
     Bytes,
+    #[error("value is nested deeper than {MAX_VALUE_DEPTH} levels")]
+    Depth,
     #[error("nobody waits for the output")]
     Stopped,
 }
@@ -42,14 +47,24 @@ impl<'a> Budget<'a> {
     }
 
     pub(crate) fn steps(&mut self, count: usize) -> Result<(), OverBudget> {
-        self.steps_left = self.steps_left.checked_sub(count).ok_or(OverBudget::Steps)?;
+        if count > self.steps_left {
+            self.steps_left = 0;
+            return Err(OverBudget::Steps);
+        }
+        self.steps_left -= count;
         if self.steps_left <= self.next_look {
             self.next_look = self.steps_left.saturating_sub(STEPS_BETWEEN_LOOKS);
-            if (self.is_stopped)() {
-                return Err(OverBudget::Stopped);
-            }
+            self.check_stop()?;
         }
         Ok(())
+    }
+
+    pub(crate) fn check_stop(&self) -> Result<(), OverBudget> {
+        if (self.is_stopped)() { Err(OverBudget::Stopped) } else { Ok(()) }
+    }
+
+    pub(crate) fn spent_steps(&self) -> usize {
+        MAX_STEPS - self.steps_left
     }
 
     pub(crate) fn bytes(&mut self, count: usize) -> Result<(), OverBudget> {

@@ -1,6 +1,7 @@
 //! Function calls: checks arguments, and evaluates `and` and `or`, which may skip arguments.
 
 use crate::ast::{ErrorSource, Operand, OperandKind, operand_text};
+use crate::budget::BYTES_PER_STEP;
 use crate::exec::{Exec, ExecError};
 use crate::functions::{Call, Function, Type};
 use crate::value::Value;
@@ -31,7 +32,7 @@ impl<'a> Exec<'a, '_> {
         if let Some(piped) = piped {
             values.push(self.check_type(piped, param(function, args.len()))?);
         }
-        let charged = self.budget.bytes(values.iter().map(text_len).sum());
+        let charged = self.budget.bytes(values.iter().map(size_of).sum());
         self.check_budget(charged)?;
         let mut call = Call {
             args: &values,
@@ -43,7 +44,7 @@ impl<'a> Exec<'a, '_> {
         let result = (function.run)(&mut call);
         match result {
             Ok(value) => {
-                let charged = self.budget.bytes(text_len(&value));
+                let charged = self.budget.bytes(size_of(&value));
                 self.check_budget(charged)?;
                 Ok(value)
             }
@@ -96,6 +97,7 @@ impl<'a> Exec<'a, '_> {
         operand: &'a Operand,
     ) -> Result<Value<'a>, ExecError> {
         self.set_error_source(ErrorSource::Operand(operand));
+        self.step()?;
         let value = match &operand.kind {
             OperandKind::Dot => self.copy(dot)?,
             OperandKind::Nil => {
@@ -169,9 +171,11 @@ fn callee_name<'a>(args: &[Operand], piped: Option<&Value<'a>>) -> Value<'a> {
     }
 }
 
-fn text_len(value: &Value<'_>) -> usize {
+/// The bytes that a function may read or copy. An element of a list counts as a step.
+fn size_of(value: &Value<'_>) -> usize {
     match value.inside() {
         Value::Text(text) => text.len(),
+        Value::List(items) => items.len() * BYTES_PER_STEP,
         _ => 0,
     }
 }

@@ -13,6 +13,9 @@ use crate::value::{IntType, Text, Value};
 /// again for templates that call templates.
 const MAX_EXEC_DEPTH: usize = 2 * MAX_DEPTH;
 
+/// Variables are searched one by one. Comparing this many names takes as long as a step.
+const VARIABLES_PER_STEP: usize = 16;
+
 /// Data for one execution.
 pub struct Input<'a> {
     /// Returns the value of a field.
@@ -94,8 +97,11 @@ pub(crate) fn execute<'a>(
         variables: vec![("$", root.clone())],
         depth: 0,
     };
-    exec.walk(&root, &trees.root)?;
-    Ok(())
+    let result = exec.walk(&root, &trees.root);
+    if let Some(alert) = alert {
+        alert.work.add_steps(exec.budget.spent_steps());
+    }
+    result.map(|_| ())
 }
 
 impl<'a> Exec<'a, '_> {
@@ -136,6 +142,12 @@ impl<'a> Exec<'a, '_> {
         self.check_budget(charged)
     }
 
+    /// Pays for an operation that may search the variables.
+    pub(crate) fn step(&mut self) -> Result<(), ExecError> {
+        let charged = self.budget.steps(1 + self.variables.len() / VARIABLES_PER_STEP);
+        self.check_budget(charged)
+    }
+
     fn enter(&mut self) -> Result<(), ExecError> {
         self.depth += 1;
         if self.depth > MAX_EXEC_DEPTH {
@@ -158,8 +170,7 @@ impl<'a> Exec<'a, '_> {
     }
 
     fn node(&mut self, dot: &Value<'a>, node: &'a Node) -> Result<Flow, ExecError> {
-        let step = self.budget.step();
-        self.check_budget(step)?;
+        self.step()?;
         match node {
             Node::Text(text) => self.write(text.as_bytes())?,
             Node::Action(pipe) => {
@@ -299,8 +310,9 @@ impl<'a> Exec<'a, '_> {
         index: Value<'a>,
         item: Value<'a>,
     ) -> Result<Flow, ExecError> {
-        let step = self.budget.step();
-        self.check_budget(step)?;
+        self.step()?;
+        self.charge_copy(&index)?;
+        self.charge_copy(&item)?;
         let names = &branch.pipe.variables;
         match names.len() {
             0 => {}
@@ -385,8 +397,7 @@ impl<'a> Exec<'a, '_> {
         command: &'a Command,
         piped: Option<Value<'a>>,
     ) -> Result<Value<'a>, ExecError> {
-        let step = self.budget.step();
-        self.check_budget(step)?;
+        self.step()?;
         let first = &command.args[0];
         let args = &command.args[1..];
         match &first.kind {

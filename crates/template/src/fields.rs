@@ -57,6 +57,7 @@ impl<'a> Exec<'a, '_> {
         piped: Option<Value<'a>>,
         receiver: Value<'a>,
     ) -> Result<Value<'a>, ExecError> {
+        self.step()?;
         let type_name = receiver.type_name();
         let is_element = matches!(receiver, Value::Element(_));
         let receiver = receiver.into_inside();
@@ -75,7 +76,7 @@ impl<'a> Exec<'a, '_> {
         if !args.is_empty() || piped.is_some() {
             return self.error(format!("{name} is not a method but has arguments"));
         }
-        Ok(match &receiver {
+        let value = match &receiver {
             // A missing input field is an empty string; a missing map entry is nil.
             Value::Fields => Value::Text(Text::Borrowed((self.input.get)(name).unwrap_or(b""))),
             Value::TextMap(entries) => {
@@ -86,6 +87,8 @@ impl<'a> Exec<'a, '_> {
                 Value::element(found.unwrap_or(Value::Nil))
             }
             _ => Value::Nil,
-        })
+        };
+        self.charge_copy(&value)?;
+        Ok(value)
     }
 }

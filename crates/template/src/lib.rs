@@ -29,14 +29,14 @@ mod template;
 mod time;
 mod value;
 
-pub use alert::{AlertInput, AlertSample};
+pub use alert::{AlertInput, AlertSample, AlertWork};
 pub use exec::{ExecError, Input};
-pub use functions::{Regex, RegexCompiler, expand};
+pub use functions::{RegexCompiler, expand};
 pub use go::{
     InvalidFloat, InvalidInt, InvalidSize, RegexText, Rune, decode_rune, parse_float, parse_int, parse_size,
     quote_bytes, trim_space,
 };
 pub use input_usage::InputUsage;
-pub use matcher::{Groups, Matcher, MatcherLimits};
+pub use matcher::{Groups, Matcher, MatcherLimits, Regex};
 pub use parse::ParseError;
 pub use template::{Template, fuzz};

@@ -7,7 +7,7 @@
 
 use std::ops::Range;
 
-use regex_automata::meta::{BuildError, Config, Regex};
+use regex_automata::meta::{self, BuildError, Config};
 use regex_automata::nfa::thompson::WhichCaptures;
 use regex_automata::util::{captures::Captures, syntax};
 use regex_automata::{Anchored, Input, PatternID};
@@ -27,9 +27,17 @@ pub struct MatcherLimits {
 /// A compiled regex, in the syntax of the `regex` crate.
 #[derive(Debug, Clone)]
 pub struct Matcher {
-    finder: Regex,
+    finder: meta::Regex,
     /// `None` if groups are not needed.
-    group_finder: Option<Regex>,
+    group_finder: Option<meta::Regex>,
+}
+
+/// A compiled regex of a template.
+#[derive(Debug, Clone)]
+pub struct Regex {
+    pub matcher: Matcher,
+    /// Names of the groups by number. Number 0 is the whole match and has no name.
+    pub names: Vec<Option<Box<str>>>,
 }
 
 /// The positions of a match's groups.
@@ -79,6 +87,11 @@ impl Matcher {
         Groups(groups)
     }
 
+    /// Size of the automata, without the tables of searches.
+    pub(crate) fn program_bytes(&self) -> usize {
+        self.finder.memory_usage() + self.group_finder.as_ref().map_or(0, meta::Regex::memory_usage)
+    }
+
     /// Names of the groups, by number. Group 0 is the whole match and has none.
     pub(crate) fn group_names(&self) -> Vec<Option<Box<str>>> {
         let info = self.group_finder.as_ref().unwrap_or(&self.finder).group_info();
@@ -93,9 +106,9 @@ impl Groups {
     }
 }
 
-fn build(regex: &str, config: Config) -> Result<Regex, Box<BuildError>> {
+fn build(regex: &str, config: Config) -> Result<meta::Regex, Box<BuildError>> {
     let syntax = syntax::Config::new().utf8(false).nest_limit(NEST_LIMIT);
-    Regex::builder().configure(config).syntax(syntax).build(regex).map_err(Box::new)
+    meta::Regex::builder().configure(config).syntax(syntax).build(regex).map_err(Box::new)
 }
 
 #[cfg(test)]

@@ -3,9 +3,9 @@
 use crate::alert::{AlertInput, VARIABLES};
 use crate::ast::{Node, OperandKind};
 use crate::exec::{self, ExecError, Input};
-use crate::functions::{Dialect, Regex, RegexCompiler, Regexes};
+use crate::functions::{Dialect, RegexCompiler, Regexes};
 use crate::input_usage::{self, InputUsage};
-use crate::matcher::{Matcher, MatcherLimits};
+use crate::matcher::{Matcher, MatcherLimits, Regex};
 use crate::parse::{ParseError, Trees, parse};
 
 #[derive(Debug)]
@@ -33,7 +33,10 @@ impl Template {
         compile: RegexCompiler,
     ) -> Result<Self, ParseError> {
         let trees = parse(dialect, name, text)?;
-        let regexes = Regexes::new(compile, input_usage::regex_literals(&trees));
+        // Templates of alerts compile their regexes when they run, within their budget.
+        let literals =
+            if dialect == Dialect::Alert { Vec::new() } else { input_usage::regex_literals(&trees) };
+        let regexes = Regexes::new(compile, literals);
         Ok(Self { source: text.into(), trees, regexes })
     }
 
@@ -51,7 +54,7 @@ impl Template {
             line: b"",
             timestamp: alert.now,
             now: alert.now,
-            is_stopped: &|| false,
+            is_stopped: alert.is_stopped,
         };
         exec::execute(&self.source, &self.trees, &self.regexes, &input, Some(alert), out)
     }

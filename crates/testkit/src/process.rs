@@ -109,7 +109,8 @@ impl ServerProcess {
         });
     }
 
-    fn request_until(
+    /// Like [`ServerProcess::get_until`], with headers.
+    pub fn request_until(
         &self,
         path: &str,
         headers: &[(&str, &str)],

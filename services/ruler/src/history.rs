@@ -5,60 +5,97 @@
 //! {"level":"warn","alertname":"CheckoutErrors","from":"pending","to":"firing","value":"15","labels":{…},"annotations":{…}}
 //! ```
 
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
+use larch_logql::MemoryPool;
 use larch_membership::ServiceKind;
 use larch_proto::{PushRequest, encode_loki_push};
 use larch_rpc::{CallError, Deadline};
 use larch_rules::{AlertState, Transition};
 use larch_runtime::Scope;
-use larch_types::{ErrorKind, Labels, TenantId, Timestamp};
+use larch_types::{ByteSize, ErrorKind, Labels, TenantId, Timestamp};
 use serde_json::{Map, Value, json};
-use tokio::sync::mpsc;
 use tracing::warn;
 
 use crate::group::GroupId;
 use crate::services::Services;
+use crate::work::{FairQueue, TenantMemory, Workers};
 
-/// Evaluations whose changes wait to be pushed.
-const MAX_WAITING: usize = 10_000;
+/// Memory for the waiting changes of a tenant: about 10,000 of them.
+const MAX_WAITING: ByteSize = ByteSize::mib(16);
+/// Memory of a waiting change besides its texts.
+const CHANGE_BYTES: usize = 1 << 10;
+/// A tenant gets one of them, because its pushes may be refused and repeated.
+const PARALLEL_PUSHES: usize = 16;
 const TIMEOUT: Duration = Duration::from_secs(10);
 const TRIES: u32 = 5;
 const DELAY: Duration = Duration::from_secs(1);
 
-/// The sending end of the history.
-pub(crate) struct History(mpsc::Sender<Lines>);
+pub(crate) struct History {
+    services: Services,
+    workers: Workers,
+    pushes: FairQueue,
+    memory: TenantMemory,
+    /// Set when the ruler starts.
+    scope: OnceLock<Scope>,
+}
 
 /// Lines of one stream.
-pub(crate) struct Lines {
+struct Lines {
     tenant: TenantId,
     body: Bytes,
 }
 
-/// Creates the queue of a history.
-pub(crate) fn history() -> (History, mpsc::Receiver<Lines>) {
-    let (sender, receiver) = mpsc::channel(MAX_WAITING);
-    (History(sender), receiver)
-}
-
 impl History {
-    pub(crate) fn record(&self, id: &GroupId, transitions: &[Transition]) {
-        if transitions.is_empty() {
+    pub(crate) fn new(services: Services, workers: Workers, pool: &Arc<MemoryPool>) -> Self {
+        let (pushes, memory) = (FairQueue::new(PARALLEL_PUSHES, 1), TenantMemory::new(pool, MAX_WAITING));
+        Self { services, workers, pushes, memory, scope: OnceLock::new() }
+    }
+
+    pub(crate) fn start(&self, scope: &Scope) {
+        // A ruler starts once.
+        drop(self.scope.set(scope.clone()));
+    }
+
+    /// Pushes the changes in the background.
+    pub(crate) fn record(self: &Arc<Self>, id: &GroupId, transitions: Vec<Transition>) {
+        let Some(scope) = self.scope.get().filter(|_| !transitions.is_empty()) else { return };
+        let mut memory = self.memory.of(&id.tenant);
+        if memory.take(transitions.iter().map(waiting_bytes).sum()).is_err() {
+            warn!(group = %id, "changes of alerts are missing in the history: too many wait to be stored");
             return;
         }
+        let (history, id, inner) = (Arc::clone(self), id.clone(), scope.clone());
+        scope.spawn("alert-history", async move {
+            let _memory = memory;
+            if let Some(Err(error)) = inner.until_cancelled(history.write(&id, transitions)).await {
+                warn!(group = %id, %error, "changes of alerts are missing in the history");
+            }
+        });
+    }
+
+    async fn write(&self, id: &GroupId, transitions: Vec<Transition>) -> Result<(), CallError> {
+        let _turn = self.pushes.turn(&id.tenant).await;
         let labels = Labels::from_pairs([
             ("service_name", "alert-history"),
             ("rule_namespace", &id.namespace),
             ("rule_group", &id.name),
         ]);
-        let lines: Vec<(Timestamp, String)> =
-            transitions.iter().map(|transition| (transition.at, line(transition).to_string())).collect();
-        let body = encode_loki_push(labels.unwrap_or_default().canonical(), lines);
-        if self.0.try_send(Lines { tenant: id.tenant.clone(), body: Bytes::from(body) }).is_err() {
-            warn!(group = %id, "changes of alerts are missing in the history: too many wait to be stored");
-        }
+        let body = self.workers.run(&id.tenant, move |_| {
+            let lines: Vec<(Timestamp, String)> =
+                transitions.iter().map(|transition| (transition.at, line(transition).to_string())).collect();
+            encode_loki_push(labels.unwrap_or_default().canonical(), lines)
+        });
+        let body = body.await.map_err(|error| CallError::new(ErrorKind::Internal, error.to_string()))?;
+        store(&self.services, &Lines { tenant: id.tenant.clone(), body: Bytes::from(body) }).await
     }
+}
+
+fn waiting_bytes(transition: &Transition) -> usize {
+    let annotations: usize = transition.annotations.iter().map(|(name, text)| name.len() + text.len()).sum();
+    CHANGE_BYTES + transition.labels.canonical().len() + annotations
 }
 
 fn line(transition: &Transition) -> Value {
@@ -73,16 +110,6 @@ fn line(transition: &Transition) -> Value {
         "labels": labels,
         "annotations": transition.annotations,
     })
-}
-
-/// Pushes the lines until the scope stops.
-pub(crate) async fn run(services: Services, mut lines: mpsc::Receiver<Lines>, scope: Scope) {
-    while let Some(Some(next)) = scope.until_cancelled(lines.recv()).await {
-        let Some(stored) = scope.until_cancelled(store(&services, &next)).await else { return };
-        if let Err(error) = stored {
-            warn!(tenant = next.tenant.as_str(), %error, "changes of alerts are missing in the history");
-        }
-    }
 }
 
 async fn store(services: &Services, lines: &Lines) -> Result<(), CallError> {

@@ -9,7 +9,8 @@
 //! ```
 //!
 //! `larch-rules` defines what rules mean. This crate decides when and where they are evaluated. It must not notify
-//! anybody of an alert whose state it has not tried to store.
+//! anybody of an alert whose state it has not tried to store. Work that a tenant defines must not run on the async threads:
+//! it goes through `work`.
 
 mod credentials;
 mod endpoint;
@@ -29,6 +30,7 @@ mod services;
 mod settings;
 mod store;
 mod sync;
+mod work;
 
 #[cfg(test)]
 mod tests;

@@ -12,6 +12,7 @@ pub(crate) struct GroupMetrics {
     pub(crate) iterations: Family<Counter, 2>,
     pub(crate) missed: Family<Counter, 2>,
     pub(crate) rules: Family<Gauge, 2>,
+    pub(crate) disabled: Family<Gauge, 2>,
     pub(crate) interval: Family<FloatGauge, 2>,
     pub(crate) last_duration: Family<FloatGauge, 2>,
     pub(crate) last_evaluation: Family<FloatGauge, 2>,
@@ -54,6 +55,10 @@ impl GroupMetrics {
                 "Evaluation times that passed because the evaluation before took too long.",
             )),
             rules: registry.gauge(group("loki_prometheus_rule_group_rules", "Rules of a group.")),
+            disabled: registry.gauge(group(
+                "larch_ruler_group_disabled",
+                "1 if a group is not evaluated because of crashes or limits, otherwise 0.",
+            )),
             interval: registry.float_gauge(group(
                 "loki_prometheus_rule_group_interval_seconds",
                 "Evaluation interval of a group.",
@@ -82,6 +87,7 @@ impl GroupMetrics {
             family.remove(labels);
         }
         self.rules.remove(labels);
+        self.disabled.remove(labels);
         self.last_samples.remove(labels);
     }
 }

@@ -45,7 +45,7 @@ pub(crate) async fn keep_adopting(ruler: Arc<Ruler>, scope: Scope) {
 
 /// The groups in the own files that belong to another ruler, but depend on this one. `None` if that is unknown.
 async fn find_orphans(ruler: &Ruler, tenant: &TenantId) -> Option<Vec<GroupId>> {
-    let namespaces = ruler.rules.load(tenant).await.ok()?;
+    let namespaces = ruler.load_rules(tenant, &ruler.loaders).await.ok()?;
     let others = other_groups(ruler, tenant).await;
     let others = others.inspect_err(|error| debug!(%error, "cannot compare rule files with a ruler")).ok()?;
     let mut orphans = Vec::new();

@@ -1,6 +1,6 @@
 //! Configures and builds the ruler role.
 
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use async_trait::async_trait;
 use axum::Router;
@@ -12,15 +12,15 @@ use larch_membership::ServiceKind;
 use larch_proto::GroupsResponse;
 use larch_rpc::{CallError, Rules, TenantContext};
 use larch_runtime::{Module, Scope, StartError, StopPhase};
-use tokio::sync::mpsc;
+use larch_types::ErrorKind;
 use tracing::warn;
 
-use crate::history::{self, Lines};
-use crate::http::{own_groups, routes};
+use crate::http::{routes, shown_groups};
 use crate::orphans::keep_adopting;
 use crate::ruler::Ruler;
 use crate::settings::{IDLE, IDLE_STORAGE, RulerSettings, RulerStorageSettings};
 use crate::sync::keep_synced;
+use crate::work::IsStopped;
 
 /// Configuration blocks of this role.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -70,18 +70,11 @@ impl Role for RulerRole {
         for line in idle {
             warn!("{line}");
         }
-        let (history, lines) = history::history();
-        let ruler = Arc::new(Ruler::new(frame, &self.config.ruler, &self.config.storage, history)?);
+        let ruler = Arc::new(Ruler::new(frame, &self.config.ruler, &self.config.storage)?);
         let http = if self.config.ruler.enable_api { routes(Arc::clone(&ruler)) } else { Router::new() };
         let states = Arc::new(RuleStates(Arc::clone(&ruler)));
         let grpc = frame.grpc_services().rules(Arc::clone(&states) as _).into_routes();
-        let module = RulerModule {
-            frame: frame.clone(),
-            ruler,
-            states,
-            lines: Mutex::new(Some(lines)),
-            scope: OnceLock::new(),
-        };
+        let module = RulerModule { frame: frame.clone(), ruler, states, scope: OnceLock::new() };
         Ok(Service {
             modules: vec![Arc::new(module)],
             http,
@@ -98,12 +91,16 @@ struct RuleStates(Arc<Ruler>);
 #[async_trait]
 impl Rules for RuleStates {
     async fn groups(&self, context: TenantContext) -> Result<GroupsResponse, CallError> {
-        let groups = own_groups(&self.0, &context.tenant);
+        let groups = self.0.groups_of(&context.tenant);
         if groups.is_empty() {
             // The tenant may have got its first rules through another ruler.
             self.0.touch(&context.tenant);
         }
-        Ok(GroupsResponse { groups: Bytes::from(serde_json::Value::from(groups).to_string()) })
+        let shown = move |_: IsStopped<'_>| serde_json::Value::from(shown_groups(&groups)).to_string();
+        match self.0.requests.workers.run(&context.tenant, shown).await {
+            Ok(text) => Ok(GroupsResponse { groups: Bytes::from(text) }),
+            Err(error) => Err(CallError::new(ErrorKind::Internal, error.to_string())),
+        }
     }
 }
 
@@ -112,8 +109,6 @@ struct RulerModule {
     frame: Frame,
     ruler: Arc<Ruler>,
     states: Arc<RuleStates>,
-    /// Taken at the start.
-    lines: Mutex<Option<mpsc::Receiver<Lines>>>,
     scope: OnceLock<Scope>,
 }
 
@@ -124,10 +119,7 @@ impl RulerModule {
         drop(self.scope.set(scope.clone()));
         ruler.remote.start(scope).await?;
         ruler.notifier.start(scope);
-        let lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner).take();
-        if let Some(lines) = lines.filter(|_| ruler.settings.alert_history) {
-            scope.spawn("alert-history", history::run(ruler.services.clone(), lines, scope.clone()));
-        }
+        ruler.history.start(scope);
         frame.local.add_rules(frame.here.clone(), Arc::clone(&self.states) as _);
         frame.members.join(ServiceKind::Ruler, ruler.node, frame.here.clone());
         scope.spawn("rule-sync", keep_synced(Arc::clone(ruler), scope.clone()));

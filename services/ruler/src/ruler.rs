@@ -6,14 +6,16 @@ use std::time::Duration;
 
 use larch_api::Tenancy;
 use larch_launch::{Frame, TenantLimits};
+use larch_logql::MemoryPool;
 use larch_membership::ServiceKind;
+use larch_proto::GroupsResponse;
 use larch_ring::Ring;
 use larch_rpc::{CallError, Deadline, GrpcClientSettings, Transport};
-use larch_rules::RuleGroup;
+use larch_rules::{RuleGroup, RuleNamespaces};
 use larch_runtime::{Env, StartError};
-use larch_types::{Address, ErrorKind, NodeId, Span, TenantId};
+use larch_types::{Address, ByteSize, ErrorKind, NodeId, Span, TenantId};
 use serde_json::{Value, json};
-use tokio::sync::{Notify, Semaphore};
+use tokio::sync::Notify;
 
 use crate::group::{AlertStore, GroupId, RunningGroup};
 use crate::history::History;
@@ -25,10 +27,17 @@ use crate::services::Services;
 use crate::settings::{
     EvaluationMode, RuleStoreKind, RulerBackend, RulerSettings, RulerStorageSettings, ShardingStrategy,
 };
-use crate::store::{RuleDirectory, RuleObjects, RuleStore};
+use crate::store::{RuleDirectory, RuleObjects, RuleStore, RuleStoreError};
+use crate::work::{CrashGuard, FairQueue, TenantMemory, Workers};
 
 /// Maximum number of running queries, so that rules leave room for the queries of people.
 const PARALLEL_QUERIES: usize = 64;
+
+/// Requests to the API that hold a body or a list in memory at the same time, for changes and for listings each.
+const PARALLEL_REQUESTS: usize = 32;
+
+/// Grafana asks for rules and for alerts at the same time.
+const LISTINGS_PER_TENANT: usize = 2;
 
 pub(crate) struct Ruler {
     pub(crate) env: Env,
@@ -46,9 +55,16 @@ pub(crate) struct Ruler {
     pub(crate) queries: RuleQueries,
     pub(crate) notifier: Notifier,
     pub(crate) remote: Arc<RemoteWrite>,
-    pub(crate) history: History,
+    pub(crate) history: Arc<History>,
     pub(crate) metrics: Metrics,
-    pub(crate) query_slots: Semaphore,
+    pub(crate) query_slots: FairQueue,
+    /// Each kind of work has its own threads, so that a tenant can repair rules that keep its evaluations busy.
+    pub(crate) evaluators: Workers,
+    pub(crate) loaders: Workers,
+    /// For loaded rules, their alerts and their evaluations.
+    pub(crate) memory: TenantMemory,
+    pub(crate) requests: Requests,
+    pub(crate) crashes: CrashGuard,
     /// Wakes the task that loads rules.
     pub(crate) changed: Notify,
     groups: Mutex<BTreeMap<GroupId, Arc<RunningGroup>>>,
@@ -58,12 +74,32 @@ pub(crate) struct Ruler {
     touched: Mutex<BTreeSet<TenantId>>,
 }
 
+/// The resources of the API.
+pub(crate) struct Requests {
+    pub(crate) workers: Workers,
+    /// One per tenant, so that its limits are checked against all earlier changes.
+    pub(crate) changes: FairQueue,
+    pub(crate) listings: FairQueue,
+    /// For groups that are being checked, and for responses until they are sent.
+    pub(crate) memory: TenantMemory,
+}
+
+impl Requests {
+    fn new(frame: &Frame, pool: &Arc<MemoryPool>, limit: ByteSize) -> Self {
+        Self {
+            workers: Workers::new(&frame.env),
+            changes: FairQueue::new(PARALLEL_REQUESTS, 1),
+            listings: FairQueue::new(PARALLEL_REQUESTS, LISTINGS_PER_TENANT),
+            memory: TenantMemory::new(pool, limit),
+        }
+    }
+}
+
 impl Ruler {
     pub(crate) fn new(
         frame: &Frame,
         settings: &RulerSettings,
         storage: &RulerStorageSettings,
-        history: History,
     ) -> Result<Self, StartError> {
         let settings = settings.clone();
         let services = Services {
@@ -87,23 +123,30 @@ impl Ruler {
             },
             metrics: metrics.clone(),
         };
+        let (pool, evaluators) = (MemoryPool::new(settings.max_memory), Workers::new(&frame.env));
         Ok(Self {
             env: frame.env.clone(),
             tenancy: frame.tenancy.clone(),
             limits: frame.limits.clone(),
+            history: Arc::new(History::new(services.clone(), evaluators.clone(), &pool)),
             services,
             node: frame.env.new_node_id(),
             rules: rule_store(frame, &settings, storage),
             alerts: AlertStore {
                 store: frame.store.clone(),
                 outage_tolerance: settings.for_outage_tolerance,
+                workers: evaluators.clone(),
             },
             queries,
             notifier: Notifier::new(frame, &settings),
             remote: Arc::new(RemoteWrite::new(frame, &settings)),
-            history,
             metrics,
-            query_slots: Semaphore::new(PARALLEL_QUERIES),
+            query_slots: FairQueue::new(PARALLEL_QUERIES, PARALLEL_QUERIES),
+            evaluators,
+            loaders: Workers::new(&frame.env),
+            memory: TenantMemory::new(&pool, settings.max_memory_per_tenant),
+            requests: Requests::new(frame, &pool, settings.max_memory_per_tenant),
+            crashes: CrashGuard::new(&frame.env, &settings.rule_path, &frame.open_dir),
             changed: Notify::new(),
             groups: Mutex::default(),
             adopted: Mutex::default(),
@@ -144,7 +187,24 @@ impl Ruler {
 
     /// The groups of a tenant that this ruler evaluates, sorted by namespace and name.
     pub(crate) fn groups_of(&self, tenant: &TenantId) -> Vec<Arc<RunningGroup>> {
-        self.groups().values().filter(|group| group.id.tenant == *tenant).map(Arc::clone).collect()
+        let first = GroupId { tenant: tenant.clone(), namespace: String::new(), name: String::new() };
+        let groups = self.groups();
+        groups
+            .range(first..)
+            .take_while(|(id, _)| id.tenant == *tenant)
+            .map(|(_, group)| Arc::clone(group))
+            .collect()
+    }
+
+    /// All stored groups of a tenant, parsed by these workers.
+    pub(crate) async fn load_rules(
+        &self,
+        tenant: &TenantId,
+        workers: &Workers,
+    ) -> Result<RuleNamespaces, RuleStoreError> {
+        // Changes through several rulers at once can exceed the limit, which must not stop all rules.
+        let max_bytes = self.settings.max_rules_size_per_tenant.as_u64().saturating_mul(2);
+        self.rules.load(tenant, workers, max_bytes).await
     }
 
     /// The groups of a tenant that another ruler evaluates, in the form of Prometheus' API.
@@ -154,10 +214,23 @@ impl Ruler {
         tenant: &TenantId,
         timeout: Duration,
     ) -> Result<Vec<Value>, CallError> {
-        let context = self.services.context(tenant, Deadline::after(timeout));
-        let response = self.peers.rules(address).groups(context).await?;
-        serde_json::from_slice(&response.groups)
-            .map_err(|error| CallError::new(ErrorKind::Internal, format!("invalid groups: {error}")))
+        let response = self.fetch_groups(address, tenant, timeout).await?;
+        let parsed = self
+            .requests
+            .workers
+            .run(tenant, move |_| serde_json::from_slice::<Vec<Value>>(&response.groups));
+        let parsed = parsed.await.map_err(|error| CallError::new(ErrorKind::Internal, error.to_string()))?;
+        parsed.map_err(|error| CallError::new(ErrorKind::Internal, format!("invalid groups: {error}")))
+    }
+
+    /// Like `ask_for_groups`, but leaves the answer unparsed.
+    pub(crate) async fn fetch_groups(
+        &self,
+        address: &Address,
+        tenant: &TenantId,
+        timeout: Duration,
+    ) -> Result<GroupsResponse, CallError> {
+        self.peers.rules(address).groups(self.services.context(tenant, Deadline::after(timeout))).await
     }
 
     /// Whether this ruler evaluates the group.

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 use larch_limits::{AlertmanagerClientSettings, RelabelSettings};
 use larch_rpc::GrpcClientSettings;
-use larch_types::{InvalidSetting, NamedFile, OldKey, Section, Span, ensure};
+use larch_types::{ByteSize, InvalidSetting, NamedFile, OldKey, Section, Span, ensure};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use idle::{IDLE, IDLE_STORAGE};
@@ -39,7 +39,7 @@ pub struct RulerSettings {
     pub poll_interval: Span,
     /// Rule storage in the old format.
     pub storage: RuleStoreSettings,
-    /// Accepted for Loki's configuration files. Rules need no temporary files.
+    /// Local directory in which the ruler notes which groups were running during a crash.
     pub rule_path: String,
     /// URLs of Alertmanagers. Each of them receives every alert.
     pub alertmanager_url: Vec<String>,
@@ -90,6 +90,14 @@ pub struct RulerSettings {
     /// Stores each change of an alert as a log line of its tenant, in streams with
     /// `service_name="alert-history"`.
     pub alert_history: bool,
+    /// Maximum memory for the rules and alerts of all tenants. A tenant gets at most as much as remains free.
+    pub max_memory: ByteSize,
+    /// Maximum memory for the rules and alerts of one tenant.
+    pub max_memory_per_tenant: ByteSize,
+    /// Maximum size of the text of a tenant's rule groups.
+    pub max_rules_size_per_tenant: ByteSize,
+    /// Shortest `interval` of a rule group.
+    pub min_evaluation_interval: Span,
     /// Targets for the results of recording rules.
     pub remote_write: RemoteWriteClients,
     /// Where the queries of rules are evaluated.
@@ -131,6 +139,10 @@ impl Default for RulerSettings {
             wal_cleaner: WalCleanerSettings::default(),
             source_tenants: BTreeMap::new(),
             alert_history: false,
+            max_memory: ByteSize::gib(1),
+            max_memory_per_tenant: ByteSize::mib(128),
+            max_rules_size_per_tenant: ByteSize::mib(8),
+            min_evaluation_interval: Span::from_secs(1),
             remote_write: RemoteWriteClients::default(),
             evaluation: EvaluationSettings::default(),
         }
@@ -144,6 +156,7 @@ impl Section for RulerSettings {
         self.check_notifications()?;
         for (key, span) in [
             ("evaluation_interval", self.evaluation_interval),
+            ("min_evaluation_interval", self.min_evaluation_interval),
             ("poll_interval", self.poll_interval),
             ("resend_delay", self.resend_delay),
         ] {
@@ -153,6 +166,13 @@ impl Section for RulerSettings {
             [("for_outage_tolerance", self.for_outage_tolerance), ("for_grace_period", self.for_grace_period)]
         {
             ensure(!span.is_negative(), key, "must not be negative")?;
+        }
+        for (key, size) in [
+            ("max_memory", self.max_memory),
+            ("max_memory_per_tenant", self.max_memory_per_tenant),
+            ("max_rules_size_per_tenant", self.max_rules_size_per_tenant),
+        ] {
+            ensure(size.as_u64() > 0, key, "must be above 0")?;
         }
         self.ruler_client.check_at("ruler_client.")?;
         self.storage.check_at("storage.")?;

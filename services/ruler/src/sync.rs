@@ -1,22 +1,24 @@
 //! Loads rules, and starts and stops their groups.
+//!
+//! Each tenant is loaded by a task of its own, so that large or slow rules delay no other tenant.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures_util::future::{Either, select};
-use futures_util::{StreamExt, stream};
 use larch_membership::ServiceKind;
-use larch_rules::{GroupProgram, RuleGroup, RuleNamespaces};
+use larch_rules::{RuleGroup, RuleNamespaces};
 use larch_runtime::Scope;
 use larch_types::{NodeId, TenantId};
+use tokio::sync::Semaphore;
 use tracing::{error, info, warn};
 
-use crate::evaluation::start;
+use crate::evaluation::{prepare, start};
 use crate::group::{GroupId, RunningGroup};
 use crate::ruler::Ruler;
 
-/// Tenants whose rules are loaded at the same time.
+/// Tenants whose rules are read at the same time.
 const PARALLEL_LOADS: usize = 10;
 
 /// Listing the rules of a tenant without any costs a request. So only every so many polls visit all tenants; the others
@@ -44,36 +46,45 @@ impl Reason {
     }
 }
 
-/// The tenants whose rules are polled.
+/// State that the loading tasks share.
+struct Loads {
+    ruler: Arc<Ruler>,
+    scope: Scope,
+    reads: Semaphore,
+    tenants: Mutex<Tenants>,
+}
+
 #[derive(Default)]
-struct Watched {
-    /// Tenants with groups on any ruler, and those whose rules could not be loaded.
-    tenants: BTreeSet<TenantId>,
-    /// False if all tenants must be listed.
-    is_complete: bool,
+struct Tenants {
+    /// Tenants that are polled: those with groups on any ruler, and those whose rules could not be loaded.
+    watched: BTreeSet<TenantId>,
+    /// Tenants with groups on this ruler.
+    running: BTreeSet<TenantId>,
+    /// Tenants with a loading task, and whether it must load them once more.
+    loading: BTreeMap<TenantId, bool>,
 }
 
 /// Loads rules again and again: at the start, at intervals, after changes, and when other rulers come or go.
 pub(crate) async fn keep_synced(ruler: Arc<Ruler>, scope: Scope) {
     let mut members = ruler.services.members.watch();
-    let (mut reason, mut polls, mut watched) = (Reason::Start, 0, Watched::default());
+    let reads = Semaphore::new(PARALLEL_LOADS);
+    let loads =
+        Arc::new(Loads { ruler: Arc::clone(&ruler), scope: scope.clone(), reads, tenants: Mutex::default() });
+    // `is_complete` is false if all tenants must be listed.
+    let (mut reason, mut polls, mut is_complete) = (Reason::Start, 0, false);
     let (mut rulers, mut polled) = (active_rulers(&ruler), ruler.env.clock.monotonic());
     loop {
         ruler.metrics.syncs.with([reason.name()]).inc();
         match reason {
             Reason::Poll => {
                 (polls, polled) = (polls + 1, ruler.env.clock.monotonic());
-                watched.is_complete &= !ruler.rules.is_directory() && polls % POLLS_PER_SCAN != 0;
+                is_complete &= !ruler.rules.is_directory() && polls % POLLS_PER_SCAN != 0;
             }
             // A ruler that left may have been the only one that knew a new tenant.
-            Reason::Ring => (rulers, watched.is_complete) = (active_rulers(&ruler), false),
+            Reason::Ring => (rulers, is_complete) = (active_rulers(&ruler), false),
             Reason::Start | Reason::Touch => {}
         }
-        let round = async {
-            let tenants = tenants(&ruler, reason, &mut watched).await;
-            sync(&ruler, &scope, tenants, &mut watched).await;
-        };
-        if scope.until_cancelled(round).await.is_none() {
+        if scope.until_cancelled(loads.round(reason, &mut is_complete)).await.is_none() {
             return;
         }
         let poll = async {
@@ -104,57 +115,96 @@ fn active_rulers(ruler: &Ruler) -> BTreeSet<NodeId> {
     ruler.services.members.view().active(ServiceKind::Ruler).map(|member| member.node).collect()
 }
 
-/// The tenants to load. Those that are known to have rules come first, so that their groups move without delay.
-async fn tenants(ruler: &Ruler, reason: Reason, watched: &mut Watched) -> Vec<TenantId> {
-    let (mut known, mut others) = (ruler.take_touched(), Vec::new());
-    if reason != Reason::Touch {
-        known.extend(watched.tenants.iter().cloned());
-    }
-    if !watched.is_complete {
-        match ruler.rules.tenants().await {
-            Ok(found) => (others, watched.is_complete) = (found, true),
-            Err(error) => warn!(%error, "cannot list the tenants with rules"),
+impl Loads {
+    /// Tenants that are known to have rules come first, so that their groups move without delay.
+    async fn round(self: &Arc<Self>, reason: Reason, is_complete: &mut bool) {
+        let mut known = self.ruler.take_touched();
+        if reason != Reason::Touch {
+            known.extend(self.tenants().watched.iter().cloned());
         }
-    }
-    others.retain(|tenant| !known.contains(tenant));
-    known.into_iter().chain(others).filter(|tenant| ruler.is_enabled(tenant)).collect()
-}
-
-/// Loads the rules of these tenants.
-async fn sync(ruler: &Arc<Ruler>, scope: &Scope, tenants: Vec<TenantId>, watched: &mut Watched) {
-    let load = |tenant: TenantId| async move {
-        let namespaces = ruler.rules.load(&tenant).await;
-        (tenant, namespaces)
-    };
-    let mut loaded = stream::iter(tenants).map(load).buffer_unordered(PARALLEL_LOADS);
-    while let Some((tenant, namespaces)) = loaded.next().await {
-        let name = tenant.as_str();
-        if namespaces.as_ref().is_ok_and(RuleNamespaces::is_empty) {
-            watched.tenants.remove(&tenant);
-        } else {
-            watched.tenants.insert(tenant.clone());
-        }
-        match namespaces {
-            Ok(namespaces) => {
-                apply(ruler, scope, &tenant, namespaces).await;
-                if !ruler.groups_of(&tenant).is_empty() {
-                    ruler.metrics.reload_successful.with([name]).set(1);
-                    ruler.metrics.reload_time.with([name]).set(ruler.env.clock.now().as_secs_f64());
+        known.iter().for_each(|tenant| self.start(tenant));
+        if !*is_complete {
+            match self.ruler.rules.tenants().await {
+                Ok(found) => {
+                    found
+                        .iter()
+                        .filter(|tenant| !known.contains(tenant))
+                        .for_each(|tenant| self.start(tenant));
+                    *is_complete = true;
                 }
+                Err(error) => warn!(%error, "cannot list the tenants with rules"),
             }
+        }
+    }
+
+    /// Loads the rules of a tenant in the background.
+    fn start(self: &Arc<Self>, tenant: &TenantId) {
+        if !self.ruler.is_enabled(tenant) || self.tenants().loading.insert(tenant.clone(), true).is_some() {
+            return;
+        }
+        let (loads, tenant) = (Arc::clone(self), tenant.clone());
+        self.scope.spawn("rule-load", async move {
+            while loads.take_request(&tenant)
+                && loads.scope.until_cancelled(loads.load(&tenant)).await.is_some()
+            {}
+        });
+    }
+
+    /// Returns whether the tenant must be loaded. If not, its task must end.
+    fn take_request(&self, tenant: &TenantId) -> bool {
+        let mut tenants = self.tenants();
+        let is_requested = tenants.loading.insert(tenant.clone(), false) == Some(true);
+        if !is_requested {
+            tenants.loading.remove(tenant);
+        }
+        is_requested
+    }
+
+    async fn load(&self, tenant: &TenantId) {
+        let (ruler, name) = (&self.ruler, tenant.as_str());
+        let permit = self.reads.acquire().await;
+        let namespaces = ruler.load_rules(tenant, &ruler.loaders).await;
+        drop(permit);
+        set_member(
+            &mut self.tenants().watched,
+            tenant,
+            !namespaces.as_ref().is_ok_and(RuleNamespaces::is_empty),
+        );
+        let namespaces = match namespaces {
+            Ok(namespaces) => namespaces,
             Err(error) => {
                 ruler.metrics.reload_successful.with([name]).set(0);
                 error!(tenant = name, error = %chain(&error), "cannot load rules, keeping the old ones");
+                return;
             }
+        };
+        apply(ruler, &self.scope, tenant, namespaces).await;
+        let is_running = !ruler.groups_of(tenant).is_empty();
+        if is_running {
+            ruler.metrics.reload_successful.with([name]).set(1);
+            ruler.metrics.reload_time.with([name]).set(ruler.env.clock.now().as_secs_f64());
         }
+        let mut tenants = self.tenants();
+        set_member(&mut tenants.running, tenant, is_running);
+        ruler.metrics.managers.set(i64::try_from(tenants.running.len()).unwrap_or(i64::MAX));
     }
-    let tenants: BTreeSet<TenantId> = ruler.groups().keys().map(|id| id.tenant.clone()).collect();
-    ruler.metrics.managers.set(i64::try_from(tenants.len()).unwrap_or(i64::MAX));
+
+    fn tenants(&self) -> MutexGuard<'_, Tenants> {
+        self.tenants.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn set_member(set: &mut BTreeSet<TenantId>, tenant: &TenantId, is_member: bool) {
+    if is_member {
+        set.insert(tenant.clone());
+    } else {
+        set.remove(tenant);
+    }
 }
 
 /// Starts new and changed groups of a tenant, and stops those that are gone or belong to another ruler.
 async fn apply(ruler: &Arc<Ruler>, scope: &Scope, tenant: &TenantId, namespaces: RuleNamespaces) {
-    let mut wanted: BTreeMap<GroupId, RuleGroup> = BTreeMap::new();
+    let mut wanted: BTreeMap<GroupId, Arc<RuleGroup>> = BTreeMap::new();
     for (namespace, groups) in namespaces {
         for group in groups {
             let id =
@@ -178,32 +228,43 @@ async fn apply(ruler: &Arc<Ruler>, scope: &Scope, tenant: &TenantId, namespaces:
             continue;
         }
         let running = ruler.groups().get(&id).map(Arc::clone);
-        if running.as_ref().is_some_and(|running| *running.group() == group) {
-            continue;
-        }
-        let program = match GroupProgram::new(group) {
-            Ok(program) => program,
-            Err(error) => {
-                error!(group = %id, %error, "invalid rules are not evaluated");
-                continue;
-            }
+        let is_current = |running: &Arc<RunningGroup>| {
+            let is_due =
+                running.disabled.as_ref().is_some_and(|disabled| disabled.until <= ruler.env.clock.now());
+            running.program.group == group && !is_due
         };
-        if let Some(running) = &running {
-            running.stop().await;
+        if !running.as_ref().is_some_and(is_current) {
+            replace(ruler, scope, id, group, running).await;
         }
-        ruler.notifier.prepare(tenant);
-        let started = start(ruler, scope, id.clone(), program, running.as_deref());
-        let labels = ruler.group_labels(&id);
-        let labels = [labels[0].as_str(), labels[1].as_str()];
-        ruler
-            .metrics
-            .groups
-            .rules
-            .with(labels)
-            .set(i64::try_from(started.program.rules.len()).unwrap_or(i64::MAX));
-        ruler.metrics.groups.interval.with(labels).set(started.schedule.interval().as_secs_f64());
-        ruler.groups().insert(id, started);
     }
+}
+
+/// Starts a group in place of its running version. That one stays if the new one is invalid.
+async fn replace(
+    ruler: &Arc<Ruler>,
+    scope: &Scope,
+    id: GroupId,
+    group: Arc<RuleGroup>,
+    running: Option<Arc<RunningGroup>>,
+) {
+    let prepared = match prepare(ruler, &id, group).await {
+        Ok(prepared) => prepared,
+        Err(error) => return error!(group = %id, %error, "invalid rules are not evaluated"),
+    };
+    if let Some(disabled) = &prepared.disabled {
+        error!(group = %id, reason = disabled.reason, "a rule group is not evaluated");
+    }
+    if let Some(running) = &running {
+        running.stop().await;
+    }
+    ruler.notifier.prepare(&id.tenant);
+    let started = start(ruler, scope, id.clone(), prepared, running).await;
+    let (labels, metrics) = (ruler.group_labels(&id), &ruler.metrics.groups);
+    let labels = [labels[0].as_str(), labels[1].as_str()];
+    metrics.rules.with(labels).set(i64::try_from(started.group().rules.len()).unwrap_or(i64::MAX));
+    metrics.interval.with(labels).set(started.schedule.interval().as_secs_f64());
+    metrics.disabled.with(labels).set(i64::from(started.disabled.is_some()));
+    ruler.groups().insert(id, started);
 }
 
 async fn stop(ruler: &Ruler, running: &RunningGroup, is_deleted: bool) {

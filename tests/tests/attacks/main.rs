@@ -1,6 +1,7 @@
 //! Requests that could take a server down.
 //!
-//! Each attack gets its own server. The server must stay below 1 GiB and keep answering another tenant.
+//! Each attack gets its own server. The server must stay below 1 GiB, keep answering another tenant and evaluating
+//! its alert, and start again afterwards.
 //! `cargo xtask soak` sets `LARCH_SOAK_ATTACKS=1`, which runs the attacks at full size with a strict time limit.
 
 #![allow(clippy::expect_used, reason = "a test fails by panicking")]
@@ -10,6 +11,7 @@ mod connections;
 mod neighbor;
 mod pushes;
 mod queries;
+mod rules;
 mod secrets;
 mod unread;
 
@@ -63,13 +65,18 @@ impl Scale {
     }
 }
 
-/// Starts a server, attacks it while another tenant sends queries, and checks memory and latency.
+/// Starts a server, attacks it while another tenant sends queries, checks memory and latency, and restarts it.
 fn withstand(name: &str, descriptors: Option<u64>, attack: impl FnOnce(&mut ServerProcess, Scale)) {
     let scale = Scale::of_environment();
     let folder = tempfile::tempdir().expect("a folder");
-    let command = with_limits(with_config(binary("larch"), folder.path(), SETTINGS), descriptors);
-    let mut larch = ServerProcess::start(command);
-    larch.get_until("/ready", |answer| answer.status == 200);
+    let start = || {
+        let command = with_limits(with_config(binary("larch"), folder.path(), SETTINGS), descriptors);
+        let larch = ServerProcess::start(command);
+        larch.get_until("/ready", |answer| answer.status == 200);
+        larch
+    };
+    let mut larch = start();
+    neighbor::store_alert(&larch);
     let neighbor = Neighbor::start(&larch);
     attack(&mut larch, scale);
     let slowest = neighbor.stop();
@@ -78,6 +85,12 @@ fn withstand(name: &str, descriptors: Option<u64>, attack: impl FnOnce(&mut Serv
     assert!(peak < MAX_MEMORY, "{name}: the server used {} MiB", peak >> 20);
     assert!(slowest < scale.max_latency(), "{name}: another tenant waited {slowest:?}");
     assert!(larch.get("/metrics").body.contains("\nloki_panic_total 0\n"), "{name}: a panic was counted");
+    larch.kill();
+
+    let larch = start();
+    neighbor::wait_for_alert(&larch);
+    let peak = larch.peak_memory();
+    assert!(peak < MAX_MEMORY, "{name}: the server used {} MiB after a restart", peak >> 20);
     larch.kill();
 }
 

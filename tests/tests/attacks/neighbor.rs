@@ -1,4 +1,4 @@
-//! Another tenant, which pushes a few rows and queries them continuously.
+//! Another tenant, which pushes a few rows and queries them continuously. Its alert is evaluated every second.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -9,10 +9,14 @@ use std::time::{Duration, Instant};
 use larch_testkit::http::{Client, with_query};
 use larch_testkit::process::ServerProcess;
 use larch_tests::{now, push_json};
-use serde_json::json;
+use serde_json::{Value, json};
 
 /// Pause between two requests, so that the neighbor causes no load itself.
 const PAUSE: Duration = Duration::from_millis(50);
+
+const TENANT: [(&str, &str); 1] = [("x-scope-orgid", "small")];
+const STATES: &str = "/prometheus/api/v1/rules";
+const INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) struct Neighbor {
     stop: Arc<AtomicBool>,
@@ -28,17 +32,36 @@ impl Neighbor {
         Self { stop, client }
     }
 
-    /// Returns the longest time that a request took.
+    /// Returns the longest time that a request took, or that an evaluation of the alert was late.
     pub(crate) fn stop(self) -> Duration {
         self.stop.store(true, Ordering::Relaxed);
         self.client.join().expect("the server answers the neighbor")
     }
 }
 
+pub(crate) fn store_alert(larch: &ServerProcess) {
+    let rule = "{alert: A, expr: vector(1), annotations: {a: '{{ $value }}'}}";
+    let group = format!("{{name: g, interval: 1s, rules: [{rule}]}}");
+    assert_eq!(larch.request("POST", "/loki/api/v1/rules/n", &TENANT, &group).status, 202);
+}
+
+/// Waits until this process has evaluated the alert.
+pub(crate) fn wait_for_alert(larch: &ServerProcess) {
+    larch.request_until(STATES, &TENANT, |answer| evaluated_at(&answer.body).is_some());
+}
+
+/// The time of the last evaluation, if it succeeded.
+fn evaluated_at(states: &str) -> Option<Value> {
+    let states: Value = serde_json::from_str(states).ok()?;
+    let rule = &states["data"]["groups"][0]["rules"][0];
+    (rule["health"] == "ok").then(|| rule["lastEvaluation"].clone())
+}
+
 #[expect(clippy::disallowed_methods, reason = "it measures the latency of a server")]
 fn query_until(address: SocketAddr, stop: &AtomicBool) -> Duration {
     let mut client = Client::new(address);
     let mut slowest = Duration::ZERO;
+    let (mut evaluation, mut evaluation_seen) = (None, Instant::now());
     let targets = [
         ("/loki/api/v1/query_range", r#"{app="small"} |= "row""#),
         ("/loki/api/v1/query", r#"sum(count_over_time({app="small"} | logfmt | n != "" [5m]))"#),
@@ -57,10 +80,15 @@ fn query_until(address: SocketAddr, stop: &AtomicBool) -> Duration {
             assert_eq!(pushed.expect("an answer to a push").status, 204);
         }
         let (path, query) = targets[round % targets.len()];
-        let answer = client.get(&with_query(path, [("query", query)]), &[("x-scope-orgid", "small")]);
+        let answer = client.get(&with_query(path, [("query", query)]), &TENANT);
         let answer = answer.expect("an answer to a query");
         assert_eq!(answer.status, 200, "{path} {query}: {}", answer.body);
         slowest = slowest.max(start.elapsed());
+        let latest = evaluated_at(&client.get(STATES, &TENANT).expect("the states of rules").body);
+        slowest = slowest.max(evaluation_seen.elapsed().saturating_sub(INTERVAL));
+        if latest.is_some() && latest != evaluation {
+            (evaluation, evaluation_seen) = (latest, Instant::now());
+        }
         if stop.load(Ordering::Relaxed) && round >= targets.len() {
             return slowest;
         }

@@ -133,8 +133,8 @@ fn numbers_are_nanoseconds_bytes_and_switches() {
         volume_enabled 1
         volume_max_series 1000
         retention_period 0
-        ruler_max_rules_per_rule_group 0
-        ruler_max_rule_groups_per_tenant 0
+        ruler_max_rules_per_rule_group 1000
+        ruler_max_rule_groups_per_tenant 1000
         ruler_tenant_shard_size 0
         ruler_remote_write_disabled 0
         ruler_remote_evaluation_timeout 0

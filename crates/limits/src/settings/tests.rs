@@ -99,8 +99,8 @@ fn limits_defaults_are_those_of_loki() {
         retention_period: "0s"
         retention_stream: []
         deletion_mode: "filter-and-delete"
-        ruler_max_rules_per_rule_group: 0
-        ruler_max_rule_groups_per_tenant: 0
+        ruler_max_rules_per_rule_group: 1000
+        ruler_max_rule_groups_per_tenant: 1000
         ruler_alertmanager_config.alertmanager_url: []
         ruler_alertmanager_config.enable_alertmanager_discovery: false
         ruler_alertmanager_config.alertmanager_refresh_interval: "1m"

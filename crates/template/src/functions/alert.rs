@@ -7,6 +7,7 @@ use std::rc::Rc;
 use larch_types::Span;
 
 use crate::alert::AlertSample;
+use crate::budget::{Budget, MAX_VALUE_DEPTH, OverBudget};
 use crate::functions::escape::query_escape;
 use crate::functions::regex::{Replacement, replace, with_regex};
 use crate::functions::strings::{map_chars, title};
@@ -30,7 +31,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
     fixed("reReplaceAll", &[Type::Text, Type::Text, Type::Text], re_replace_all),
     fixed("match", &[Type::Text, Type::Text], |call| {
         let (regex, text) = (call.text(0), call.text(1));
-        with_regex(call, &regex, |regex| Ok(Value::Bool(regex.matcher.is_match(&text))))
+        with_regex(call, &regex, &text, |regex, _| Ok(Value::Bool(regex.matcher.is_match(&text))))
     }),
     fixed("safeHtml", TEXT, |call| Ok(Value::Text(call.text(0)))),
     fixed("title", TEXT, |call| Ok(title(&call.text(0)))),
@@ -118,9 +119,21 @@ fn label_of<'a>(sample: &Value<'a>, name: &[u8]) -> Value<'a> {
 fn args<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
     let mut entries = BTreeMap::new();
     for (index, value) in call.args.iter().enumerate() {
-        entries.insert(Text::Owned(format!("arg{index}").into_bytes()), value.clone());
+        check_depth(value, MAX_VALUE_DEPTH - 1, call.budget)?;
+        entries.insert(Text::Owned(format!("arg{index}").into_bytes()), value.inside().clone());
     }
     Ok(Value::Map(Rc::new(entries)))
+}
+
+/// Each visit costs a step, because a value that shares its parts can have exponentially many paths.
+fn check_depth(value: &Value<'_>, levels: usize, budget: &mut Budget<'_>) -> Result<(), OverBudget> {
+    budget.step()?;
+    let mut check = |inner| check_depth(inner, levels.checked_sub(1).ok_or(OverBudget::Depth)?, budget);
+    match value.inside() {
+        Value::List(items) => items.iter().try_for_each(&mut check),
+        Value::Map(entries) => entries.values().try_for_each(&mut check),
+        _ => Ok(()),
+    }
 }
 
 fn sort_by_label<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {

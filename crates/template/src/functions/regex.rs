@@ -1,9 +1,12 @@
 //! Functions with regexes. The caller provides the regex compiler, because LogQL defines the regex syntax.
 
-use crate::budget::{OverBudget, append};
+use std::rc::Rc;
+
+use crate::alert::AlertWork;
+use crate::budget::{Budget, OverBudget, append};
 use crate::functions::{Call, CallError, CallResult, Function, Type, fixed};
 use crate::go::{RegexText, quote_bytes, runes};
-use crate::matcher::Matcher;
+use crate::matcher::Regex;
 use crate::value::Value;
 
 const THREE: &[Type] = &[Type::Text, Type::Text, Type::Text];
@@ -13,7 +16,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
     fixed("regexReplaceAllLiteral", THREE, |call| replace(call, Replacement::Literal)),
     fixed("count", &[Type::Text, Type::Text], |call| {
         let (regex, text) = (call.text(0), call.text(1));
-        let count = with_regex(call, &regex, |regex| Ok(regex.count(&text)))?;
+        let count = with_regex(call, &regex, &text, |regex, _| Ok(regex.count(&text)))?;
         Ok(Value::int(i64::try_from(count).unwrap_or(i64::MAX)))
     }),
 ];
@@ -21,14 +24,6 @@ pub(super) static FUNCTIONS: &[Function] = &[
 /// Functions whose first argument is a regex.
 pub(crate) const NAMES: [&str; 5] =
     ["regexReplaceAll", "regexReplaceAllLiteral", "count", "reReplaceAll", "match"];
-
-/// A compiled regex.
-#[derive(Debug, Clone)]
-pub struct Regex {
-    pub matcher: Matcher,
-    /// Names of the groups by number. Number 0 is the whole match and has no name.
-    pub names: Vec<Option<Box<str>>>,
-}
 
 /// Compiles a regex, or returns an error text.
 pub type RegexCompiler = fn(&str) -> Result<Regex, String>;
@@ -42,6 +37,22 @@ pub(super) enum Replacement {
 
 /// Compiling a regex takes longer than hundreds of other steps.
 const STEPS_PER_COMPILATION: usize = 2_000;
+
+/// Compiling takes a step for this many bytes of the program.
+const PROGRAM_BYTES_PER_STEP: usize = 16;
+
+/// A regex that turns out to be too large takes about 5 ms.
+const STEPS_PER_FAILURE: usize = 50_000;
+
+/// At worst, a search visits each state of the program for each byte of the text. It takes a step for this product of
+/// their sizes.
+const SEARCH_BYTES_PER_STEP: usize = 4_096;
+
+/// Parsing a longer regex would take too long between two checks for cancellation.
+const MAX_ALERT_REGEX_BYTES: usize = 16 << 10;
+
+/// Each may take 10 MB with its tables.
+const MAX_CACHED: usize = 8;
 
 struct RegexLiteral {
     text: Box<[u8]>,
@@ -77,6 +88,30 @@ impl Regexes {
     }
 }
 
+/// Compiles a regex for a template of an alert, unless an earlier execution has done so.
+fn cached_regex(
+    work: &AlertWork,
+    compile: RegexCompiler,
+    text: &[u8],
+    budget: &mut Budget<'_>,
+) -> Result<Rc<Regex>, CallError> {
+    let mut cached = work.regexes.borrow_mut();
+    if let Some((_, regex)) = cached.iter().find(|(known, _)| **known == *text) {
+        return Ok(Rc::clone(regex));
+    }
+    if text.len() > MAX_ALERT_REGEX_BYTES {
+        return Err(CallError(format!("regex is longer than {MAX_ALERT_REGEX_BYTES} bytes")));
+    }
+    let compiled = compile_bytes(compile, text);
+    let size = |regex: &Regex| regex.matcher.program_bytes() / PROGRAM_BYTES_PER_STEP;
+    budget.steps(STEPS_PER_COMPILATION + compiled.as_ref().map_or(STEPS_PER_FAILURE, size))?;
+    let regex = Rc::new(compiled.map_err(CallError)?);
+    if cached.len() < MAX_CACHED {
+        cached.push((text.into(), Rc::clone(&regex)));
+    }
+    Ok(regex)
+}
+
 fn compile_bytes(compile: RegexCompiler, text: &[u8]) -> Result<Regex, String> {
     match str::from_utf8(text) {
         Ok(text) => compile(text),
@@ -87,22 +122,31 @@ fn compile_bytes(compile: RegexCompiler, text: &[u8]) -> Result<Regex, String> {
 pub(super) fn with_regex<T>(
     call: &mut Call<'_, '_>,
     text: &[u8],
-    run: impl FnOnce(&Regex) -> Result<T, OverBudget>,
+    searched: &[u8],
+    run: impl FnOnce(&Regex, &Budget<'_>) -> Result<T, OverBudget>,
 ) -> Result<T, CallError> {
+    if let Some(alert) = call.alert {
+        let regex = cached_regex(alert.work, call.regexes.compile, text, call.budget)?;
+        // A search cannot be interrupted, so it pays first.
+        call.budget
+            .steps(searched.len().saturating_mul(regex.matcher.program_bytes()) / SEARCH_BYTES_PER_STEP)?;
+        return Ok(run(&regex, call.budget)?);
+    }
     if let Some(literal) = call.regexes.literals.iter().find(|literal| &*literal.text == text) {
         return match &literal.compiled {
-            Ok(regex) => Ok(run(regex)?),
+            Ok(regex) => Ok(run(regex, call.budget)?),
             Err(message) => Err(CallError(message.clone())),
         };
     }
     call.budget.steps(STEPS_PER_COMPILATION)?;
     let regex = compile_bytes(call.regexes.compile, text).map_err(CallError)?;
-    Ok(run(&regex)?)
+    Ok(run(&regex, call.budget)?)
 }
 
 pub(super) fn replace<'a>(call: &mut Call<'_, 'a>, replacement: Replacement) -> CallResult<'a> {
     let (regex, text, new) = (call.text(0), call.text(1), call.text(2));
-    let replaced = with_regex(call, &regex, |regex| regex.replace_all(&text, &new, replacement))?;
+    let replaced =
+        with_regex(call, &regex, &text, |regex, budget| regex.replace_all(&text, &new, replacement, budget))?;
     Ok(Value::text(replaced))
 }
 
@@ -112,11 +156,19 @@ impl Regex {
         self.matcher.find_iter(text.bytes()).filter(|found| text.is_boundary(found.start)).count()
     }
 
-    fn replace_all(&self, text: &[u8], new: &[u8], replacement: Replacement) -> Result<Vec<u8>, OverBudget> {
+    fn replace_all(
+        &self,
+        text: &[u8],
+        new: &[u8],
+        replacement: Replacement,
+        budget: &Budget<'_>,
+    ) -> Result<Vec<u8>, OverBudget> {
         let mut out = Vec::with_capacity(text.len());
         let text = RegexText::new(text);
         let mut copied = 0;
         for found in self.matcher.find_iter(text.bytes()) {
+            // Each match may have searched the whole rest of the text.
+            budget.check_stop()?;
             if !text.is_boundary(found.start) {
                 continue;
             }

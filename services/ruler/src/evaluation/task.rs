@@ -3,44 +3,54 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use larch_rules::{GroupProgram, Schedule};
+use larch_rules::Schedule;
 use larch_runtime::Scope;
 use larch_types::Timestamp;
 use tracing::warn;
 
-use super::slot::evaluate;
-use crate::group::{GroupId, GroupStatus, LastSave, RunningGroup};
+use super::slot::{Carry, evaluate};
+use crate::group::{GroupId, GroupStatus, Health, LastSave, PreparedGroup, RunningGroup};
 use crate::ruler::Ruler;
 
 /// Time in which all rulers learn of a new one. Until then, the previous owner of a group may still evaluate it.
 const HANDOVER: Duration = Duration::from_secs(3);
 
-/// Starts to evaluate a group. `before` is the same group before it was edited; otherwise its alerts are loaded.
-pub(crate) fn start(
+/// Starts to evaluate a group, unless it is disabled. `before` is the same group before it was edited; otherwise its
+/// alerts are loaded.
+pub(crate) async fn start(
     ruler: &Arc<Ruler>,
     scope: &Scope,
     id: GroupId,
-    program: GroupProgram,
-    before: Option<&RunningGroup>,
+    prepared: PreparedGroup,
+    before: Option<Arc<RunningGroup>>,
 ) -> Arc<RunningGroup> {
-    let own = program.group.interval;
-    let interval = if own.is_zero() { ruler.settings.evaluation_interval } else { own };
-    // Before its first evaluation, a group has not loaded its alerts.
-    let before = before.filter(|before| before.status().evaluated_at.is_some());
-    let known = before.map(|before| before.status().adapted(&before.program, &program));
-    let is_known = known.is_some();
-    let unknown =
-        || GroupStatus { rules: vec![Default::default(); program.rules.len()], ..GroupStatus::default() };
-    let status = known.unwrap_or_else(unknown);
+    let own = prepared.program.group.interval;
+    let shortest = ruler.settings.min_evaluation_interval;
+    let interval = if own.is_zero() { ruler.settings.evaluation_interval } else { own.max(shortest) };
     let schedule = Schedule::new(&id.tenant, &id.namespace, &id.name, interval);
-    let group = Arc::new(RunningGroup::new(id, program, schedule, status, scope.child()));
-    let task = run(Arc::clone(ruler), Arc::clone(&group), is_known);
-    group.scope.spawn("rule-group", task);
+    let status = GroupStatus::unknown(&prepared.program);
+    let group = Arc::new(RunningGroup::new(id, prepared, schedule, status, scope.child()));
+    if let Some(disabled) = &group.disabled {
+        for rule in &mut group.status().rules {
+            (rule.health, rule.last_error) = (Health::Bad, disabled.reason.clone());
+        }
+        return group;
+    }
+    let mut is_known = false;
+    // Before its first evaluation, a group has not loaded its alerts.
+    if let Some(before) = before.filter(|before| before.status().evaluated_at.is_some()) {
+        let now = Arc::clone(&group);
+        let adapted = ruler.loaders.run(&group.id.tenant, move |_| {
+            *now.status() = before.status().adapted(&before.program, &now.program);
+        });
+        is_known = adapted.await.is_ok();
+    }
+    group.scope.spawn("rule-group", run(Arc::clone(ruler), Arc::clone(&group), is_known));
     group
 }
 
 async fn run(ruler: Arc<Ruler>, group: Arc<RunningGroup>, mut is_known: bool) {
-    let mut last_save = LastSave::unknown();
+    let mut carry = Carry::new(&ruler, &group);
     let mut last = group.status().evaluated_at;
     if ruler.settings.enable_sharding && !is_known {
         group.scope.until_cancelled(ruler.env.sleep(HANDOVER)).await;
@@ -58,7 +68,7 @@ async fn run(ruler: Arc<Ruler>, group: Arc<RunningGroup>, mut is_known: bool) {
         }
         if !is_known {
             let Some(loaded) = load(&ruler, &group).await else { continue };
-            last_save = loaded;
+            carry.last_save = loaded;
             is_known = true;
             last = group.status().evaluated_at;
         }
@@ -68,7 +78,7 @@ async fn run(ruler: Arc<Ruler>, group: Arc<RunningGroup>, mut is_known: bool) {
             continue;
         }
         count_slots(&ruler, &group, last, slot);
-        evaluate(&ruler, &group, slot, &mut last_save).await;
+        evaluate(&ruler, &group, slot, &mut carry).await;
         last = Some(slot);
     }
 }
@@ -85,13 +95,11 @@ fn count_slots(ruler: &Ruler, group: &RunningGroup, last: Option<Timestamp>, slo
 
 /// Loads the saved alerts. `None` while the store is unreachable: starting without them would fire them anew, and
 /// queries need the store, too.
-async fn load(ruler: &Ruler, group: &RunningGroup) -> Option<LastSave> {
+async fn load(ruler: &Ruler, group: &Arc<RunningGroup>) -> Option<LastSave> {
     let now = ruler.env.clock.now();
-    match ruler.alerts.load(&group.id, &group.program, now).await {
-        Ok((status, last_save)) => {
-            *group.status() = status;
-            Some(last_save)
-        }
+    match ruler.alerts.load(group, now).await {
+        Ok(last_save) => Some(last_save),
+        Err(_) if group.scope.is_cancelled() => None,
         Err(error) => {
             ruler.metrics.state_failures.inc();
             warn!(group = %group.id, %error, "cannot load the states of alerts");

@@ -3,19 +3,43 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use larch_logql::Memory;
 use larch_rules::{GroupProgram, RuleGroup, Schedule};
 use larch_runtime::Scope;
+use larch_types::Timestamp;
 use tracing::warn;
 
 use super::{GroupId, GroupStatus};
 
-/// A running evaluation may take this long when the group stops: queries have a timeout of a minute.
-const STOP_BUDGET: Duration = Duration::from_secs(70);
+/// A cancelled evaluation only completes the saving of its alerts, which has a timeout of 5 s.
+const STOP_BUDGET: Duration = Duration::from_secs(15);
+
+/// A group with the results of checking it.
+#[derive(Debug)]
+pub(crate) struct PreparedGroup {
+    pub(crate) program: GroupProgram,
+    /// Identifies this version of the group after a crash.
+    pub(crate) fingerprint: u64,
+    /// Pays for the program.
+    pub(crate) memory: Memory,
+    pub(crate) disabled: Option<Disabled>,
+}
+
+/// The group is shown, but not evaluated.
+#[derive(Debug)]
+pub(crate) struct Disabled {
+    pub(crate) reason: String,
+    /// The next load after this time prepares the group again.
+    pub(crate) until: Timestamp,
+}
 
 #[derive(Debug)]
 pub(crate) struct RunningGroup {
     pub(crate) id: GroupId,
     pub(crate) program: GroupProgram,
+    pub(crate) fingerprint: u64,
+    _memory: Memory,
+    pub(crate) disabled: Option<Disabled>,
     pub(crate) schedule: Schedule,
     status: Mutex<GroupStatus>,
     /// The scope of its task.
@@ -25,12 +49,22 @@ pub(crate) struct RunningGroup {
 impl RunningGroup {
     pub(crate) fn new(
         id: GroupId,
-        program: GroupProgram,
+        prepared: PreparedGroup,
         schedule: Schedule,
         status: GroupStatus,
         scope: Scope,
     ) -> Self {
-        Self { id, program, schedule, status: Mutex::new(status), scope }
+        let PreparedGroup { program, fingerprint, memory, disabled } = prepared;
+        Self {
+            id,
+            program,
+            fingerprint,
+            _memory: memory,
+            disabled,
+            schedule,
+            status: Mutex::new(status),
+            scope,
+        }
     }
 
     pub(crate) fn status(&self) -> MutexGuard<'_, GroupStatus> {
@@ -41,7 +75,7 @@ impl RunningGroup {
         &self.program.group
     }
 
-    /// Waits for the running evaluation.
+    /// Cancels the running evaluation and waits for its end.
     pub(crate) async fn stop(&self) {
         if let Err(late) = self.scope.close(STOP_BUDGET).await {
             warn!(group = %self.id, %late, "stopped an evaluation");

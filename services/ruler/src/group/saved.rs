@@ -5,6 +5,7 @@
 //! time.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -14,7 +15,8 @@ use larch_types::{ErrorKind, Labels, Span, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::status::rule_keys;
-use super::{GroupId, GroupStatus};
+use super::{GroupId, GroupStatus, RunningGroup};
+use crate::work::{WorkError, Workers};
 
 /// Ten thousand alerts with annotations take about 5 MB.
 const MAX_BYTES: u64 = 64 << 20;
@@ -30,13 +32,14 @@ pub(crate) struct AlertStore {
     pub(crate) store: Store,
     /// After a longer outage, pending alerts start again.
     pub(crate) outage_tolerance: Span,
+    pub(crate) workers: Workers,
 }
 
 /// The alerts that were saved last.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct LastSave {
     /// Without values and annotations, which change all the time and are computed anew.
-    states: Vec<SavedState>,
+    states: Arc<[SavedState]>,
     /// `None` if no object exists.
     at: Option<Timestamp>,
 }
@@ -44,7 +47,7 @@ pub(crate) struct LastSave {
 impl LastSave {
     /// An object may exist, so the next save replaces or deletes it.
     pub(crate) fn unknown() -> Self {
-        Self { states: Vec::new(), at: Some(Timestamp::EPOCH) }
+        Self { states: Arc::default(), at: Some(Timestamp::EPOCH) }
     }
 }
 
@@ -56,14 +59,16 @@ pub(crate) enum SavedAlertsError {
     Invalid { key: String, error: String },
     #[error("the object store does not answer")]
     Timeout,
+    #[error(transparent)]
+    Work(#[from] WorkError),
 }
 
 impl SavedAlertsError {
     pub(crate) fn is_temporary(&self) -> bool {
         match self {
             Self::Store(error) => matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Timeout),
-            Self::Invalid { .. } => false,
-            Self::Timeout => true,
+            Self::Invalid { .. } | Self::Work(WorkError::Panicked) => false,
+            Self::Timeout | Self::Work(WorkError::Cancelled) => true,
         }
     }
 }
@@ -106,80 +111,62 @@ enum SavedStateName {
 
 const VERSION: u32 = 1;
 
+/// A write that brings the store up to date.
+struct Change {
+    /// `None` deletes the object.
+    document: Option<Bytes>,
+    after: LastSave,
+}
+
 impl AlertStore {
-    /// The status of a group with its saved alerts.
+    /// Replaces the status of a group by one with its saved alerts.
     pub(crate) async fn load(
         &self,
-        id: &GroupId,
-        program: &GroupProgram,
+        group: &Arc<RunningGroup>,
         now: Timestamp,
-    ) -> Result<(GroupStatus, LastSave), SavedAlertsError> {
-        let key = self.key(id)?;
-        let mut status =
-            GroupStatus { rules: vec![Default::default(); program.rules.len()], ..Default::default() };
-        let bytes = match self.store.get(&key, MAX_BYTES).await {
+    ) -> Result<LastSave, SavedAlertsError> {
+        let key = self.key(&group.id)?;
+        let read = group.scope.until_cancelled(self.store.get(&key, MAX_BYTES)).await;
+        let bytes = match read.ok_or(WorkError::Cancelled)? {
             Ok(bytes) => bytes,
-            Err(error) if error.is_missing() => return Ok((status, LastSave::default())),
+            Err(error) if error.is_missing() => {
+                *group.status() = GroupStatus::unknown(&group.program);
+                return Ok(LastSave::default());
+            }
             Err(error) => return Err(error.into()),
         };
-        let invalid = |error: String| SavedAlertsError::Invalid { key: key.to_string(), error };
-        let document: Document =
-            serde_json::from_slice(&bytes).map_err(|error| invalid(error.to_string()))?;
-        if document.version != VERSION {
-            return Err(invalid(format!("version {} is unknown", document.version)));
-        }
-        let mut by_rule: BTreeMap<String, Vec<(Labels, ActiveAlert)>> = BTreeMap::new();
-        let mut states = Vec::with_capacity(document.alerts.len());
-        for alert in document.alerts {
-            states.push(alert.state.clone());
-            let rule = alert.state.rule.clone();
-            by_rule.entry(rule).or_default().push(restored(alert).map_err(invalid)?);
-        }
-        let evaluated_at = Timestamp::from_nanos(document.evaluated_at);
-        for (rule, key) in status.rules.iter_mut().zip(rule_keys(program)) {
-            rule.alerts = ActiveAlerts::new(by_rule.remove(&key).unwrap_or_default());
-            if now.since(evaluated_at) > self.outage_tolerance {
-                rule.alerts.forget_pending();
-            }
-        }
-        status.evaluated_at = Some(evaluated_at);
-        Ok((status, LastSave { states, at: Some(evaluated_at) }))
+        let (inner, tolerance) = (Arc::clone(group), self.outage_tolerance);
+        let loaded = self.workers.run_in(&group.scope, &group.id.tenant, move |_| {
+            let (status, last) = restored_status(&bytes, &inner.program, now.minus(tolerance))?;
+            *inner.status() = status;
+            Ok(last)
+        });
+        loaded.await?.map_err(|error| SavedAlertsError::Invalid { key: key.to_string(), error })
     }
 
     /// Saves the alerts if the last save differs or is old.
     pub(crate) async fn save(
         &self,
-        id: &GroupId,
-        program: &GroupProgram,
-        status: &GroupStatus,
+        group: &Arc<RunningGroup>,
         last: &mut LastSave,
     ) -> Result<(), SavedAlertsError> {
-        let now = status.evaluated_at.unwrap_or(Timestamp::EPOCH);
-        let alerts = saved_alerts(program, status);
-        let states: Vec<SavedState> = alerts.iter().map(|alert| alert.state.clone()).collect();
-        let key = self.key(id)?;
-        if states.is_empty() {
-            if last.at.is_some() {
-                *last = LastSave::unknown();
-                in_time(self.store.delete(&key)).await?;
-                *last = LastSave::default();
-            }
-            return Ok(());
-        }
+        let key = self.key(&group.id)?;
         let interval = Span::from_nanos(self.outage_tolerance.nanos() / SAVES_PER_TOLERANCE);
-        let is_fresh = last.at.is_some_and(|at| now.since(at) < interval);
-        if is_fresh && last.states == states {
-            return Ok(());
-        }
-        let document = Document { version: VERSION, evaluated_at: now.nanos(), alerts };
+        let (inner, before) = (Arc::clone(group), last.clone());
+        let found =
+            self.workers.run_in(&group.scope, &group.id.tenant, move |_| change(&inner, &before, interval));
         let invalid = |error: serde_json::Error| SavedAlertsError::Invalid {
             key: key.to_string(),
             error: error.to_string(),
         };
+        let Some(Change { document, after }) = found.await?.map_err(invalid)? else { return Ok(()) };
         // A request that fails may still take effect.
         *last = LastSave::unknown();
-        in_time(self.store.put(&key, Bytes::from(serde_json::to_vec(&document).map_err(invalid)?))).await?;
-        *last = LastSave { states, at: Some(now) };
+        match document {
+            Some(document) => in_time(self.store.put(&key, document)).await?,
+            None => in_time(self.store.delete(&key)).await?,
+        }
+        *last = after;
         Ok(())
     }
 
@@ -196,6 +183,53 @@ impl AlertStore {
 
 async fn in_time(request: impl Future<Output = Result<(), StoreError>>) -> Result<(), SavedAlertsError> {
     Ok(tokio::time::timeout(SAVE_TIMEOUT, request).await.map_err(|_| SavedAlertsError::Timeout)??)
+}
+
+/// Unchanged alerts are saved again after `interval`.
+fn change(
+    group: &RunningGroup,
+    last: &LastSave,
+    interval: Span,
+) -> Result<Option<Change>, serde_json::Error> {
+    let status = group.status();
+    let now = status.evaluated_at.unwrap_or(Timestamp::EPOCH);
+    let alerts = saved_alerts(&group.program, &status);
+    drop(status);
+    if alerts.is_empty() {
+        return Ok(last.at.map(|_| Change { document: None, after: LastSave::default() }));
+    }
+    let states: Arc<[SavedState]> = alerts.iter().map(|alert| alert.state.clone()).collect();
+    if last.at.is_some_and(|at| now.since(at) < interval) && last.states == states {
+        return Ok(None);
+    }
+    let document = serde_json::to_vec(&Document { version: VERSION, evaluated_at: now.nanos(), alerts })?;
+    Ok(Some(Change { document: Some(Bytes::from(document)), after: LastSave { states, at: Some(now) } }))
+}
+
+/// Pending alerts that were saved before `oldest` start again.
+fn restored_status(
+    bytes: &[u8],
+    program: &GroupProgram,
+    oldest: Timestamp,
+) -> Result<(GroupStatus, LastSave), String> {
+    let document: Document = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
+    if document.version != VERSION {
+        return Err(format!("version {} is unknown", document.version));
+    }
+    let mut by_rule: BTreeMap<String, Vec<(Labels, ActiveAlert)>> = BTreeMap::new();
+    let states = document.alerts.iter().map(|alert| alert.state.clone()).collect();
+    for alert in document.alerts {
+        by_rule.entry(alert.state.rule.clone()).or_default().push(restored(alert)?);
+    }
+    let evaluated_at = Timestamp::from_nanos(document.evaluated_at);
+    let mut status = GroupStatus { evaluated_at: Some(evaluated_at), ..GroupStatus::unknown(program) };
+    for (rule, key) in status.rules.iter_mut().zip(rule_keys(program)) {
+        rule.alerts = ActiveAlerts::new(by_rule.remove(&key).unwrap_or_default());
+        if evaluated_at < oldest {
+            rule.alerts.forget_pending();
+        }
+    }
+    Ok((status, LastSave { states, at: Some(evaluated_at) }))
 }
 
 fn saved_alerts(program: &GroupProgram, status: &GroupStatus) -> Vec<SavedAlert> {

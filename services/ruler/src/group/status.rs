@@ -44,6 +44,11 @@ impl Health {
 }
 
 impl GroupStatus {
+    /// The status before the first evaluation.
+    pub(crate) fn unknown(program: &GroupProgram) -> Self {
+        Self { rules: vec![RuleStatus::default(); program.rules.len()], ..Self::default() }
+    }
+
     /// The status of a changed group. Rules that existed before keep their alerts.
     pub(crate) fn adapted(&self, before: &GroupProgram, now: &GroupProgram) -> Self {
         let mut old: BTreeMap<String, RuleStatus> =

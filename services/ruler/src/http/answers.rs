@@ -1,10 +1,14 @@
 //! Responses and errors of the API.
 
+use std::time::Duration;
+
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
 use http::header::{CONTENT_TYPE, HeaderValue};
 use http::{HeaderMap, StatusCode};
 use larch_api::TenantError;
+use larch_logql::Memory;
 use larch_runtime::{json, plain};
 use larch_types::TenantId;
 use serde_json::{Value, json as value};
@@ -12,6 +16,16 @@ use tracing::warn;
 
 use crate::ruler::Ruler;
 use crate::store::RuleStoreError;
+use crate::work::{FairQueue, Turn, WorkError};
+
+/// Limits the wait for a turn, and the time that a client may take to send a group.
+pub(super) const MAX_WAIT: Duration = Duration::from_secs(30);
+
+/// The text of a response, which counts against its tenant's memory until the client has read it.
+struct PaidText {
+    text: String,
+    _memory: Memory,
+}
 
 /// A refused request.
 #[derive(Debug)]
@@ -44,11 +58,23 @@ impl From<RuleStoreError> for Refusal {
     }
 }
 
+impl From<WorkError> for Refusal {
+    fn from(error: WorkError) -> Self {
+        Self::Text(StatusCode::INTERNAL_SERVER_ERROR, error.to_string())
+    }
+}
+
+impl AsRef<[u8]> for PaidText {
+    fn as_ref(&self) -> &[u8] {
+        self.text.as_bytes()
+    }
+}
+
 impl IntoResponse for Refusal {
     fn into_response(self) -> Response {
         match self {
             Self::Text(status, text) => plain(status, format!("{text}\n")),
-            Self::Json { status, kind, text } => json(status, &envelope("error", &Value::Null, kind, &text)),
+            Self::Json { status, kind, text } => json(status, &envelope("error", Value::Null, kind, &text)),
         }
     }
 }
@@ -62,21 +88,40 @@ pub(super) fn status(error: &TenantError) -> StatusCode {
     StatusCode::from_u16(error.kind().http()).unwrap_or(StatusCode::BAD_REQUEST)
 }
 
-pub(super) fn yaml(text: String) -> Response {
-    let mut response = Response::new(Body::from(text));
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/yaml"));
-    response
+pub(super) async fn turn(queue: &FairQueue, tenant: &TenantId) -> Result<Turn, Refusal> {
+    let text = "too many requests for rules are waiting; try again later";
+    let turn = tokio::time::timeout(MAX_WAIT, queue.turn(tenant)).await;
+    turn.map_err(|_| Refusal::Text(StatusCode::TOO_MANY_REQUESTS, text.to_owned()))
+}
+
+pub(super) fn yaml(text: String, memory: Memory) -> Result<Response, Refusal> {
+    paid(text, "application/yaml", memory)
 }
 
 /// The answer to a change.
 pub(super) fn accepted() -> Response {
-    json(StatusCode::ACCEPTED, &envelope("success", &Value::Null, "", ""))
+    json(StatusCode::ACCEPTED, &envelope("success", Value::Null, "", ""))
 }
 
-pub(super) fn success(data: &Value) -> Response {
-    json(StatusCode::OK, &envelope("success", data, "", ""))
+/// `{"status": "success", "data": {key: list}}`
+pub(super) fn success(key: &str, list: Vec<Value>, memory: Memory) -> Result<Response, Refusal> {
+    let data = Value::from_iter([(key, list)]);
+    paid(envelope("success", data, "", "").to_string(), "application/json", memory)
 }
 
-fn envelope(status: &str, data: &Value, kind: &str, error: &str) -> Value {
-    value!({"status": status, "data": data, "errorType": kind, "error": error})
+fn paid(text: String, content_type: &'static str, mut memory: Memory) -> Result<Response, Refusal> {
+    if memory.take(text.len()).is_err() {
+        let text = "the unread responses of the tenant exceed ruler.max_memory_per_tenant; try again later";
+        return Err(Refusal::Text(StatusCode::TOO_MANY_REQUESTS, text.to_owned()));
+    }
+    let mut response = Response::new(Body::from(Bytes::from_owner(PaidText { text, _memory: memory })));
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+    Ok(response)
+}
+
+fn envelope(status: &str, data: Value, kind: &str, error: &str) -> Value {
+    let mut envelope = value!({"status": status, "data": null, "errorType": kind, "error": error});
+    // The macro would copy it.
+    envelope["data"] = data;
+    envelope
 }

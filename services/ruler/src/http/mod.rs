@@ -13,7 +13,7 @@ use axum::routing::get;
 use crate::ruler::Ruler;
 use crate::store::MAX_GROUP_BYTES;
 
-pub(crate) use states::own_groups;
+pub(crate) use states::shown_groups;
 
 /// Grafana uses the older paths below `/api/prom`.
 pub(crate) fn routes(ruler: Arc<Ruler>) -> Router {

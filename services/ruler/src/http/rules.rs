@@ -1,23 +1,32 @@
 //! Reads and changes rules.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use axum::extract::{Path, RawQuery, State};
+use axum::extract::{FromRequest, Path, RawQuery, Request, State};
 use axum::response::Response;
 use bytes::Bytes;
 use http::{HeaderMap, StatusCode};
 use larch_api::Form;
+use larch_logql::Memory;
 use larch_rules::{
-    Rule, RuleGroup, RuleNamespaces, check, log_query_error, read_group, write_group, write_namespaces,
+    GroupProgram, Rule, RuleBudget, RuleGroup, RuleNamespaces, read_group, write_group, write_namespaces,
 };
 use larch_types::TenantId;
 use tracing::info;
 
-use super::answers::{Refusal, accepted, tenant, yaml};
+use super::answers::{MAX_WAIT, Refusal, accepted, tenant, turn, yaml};
 use super::states::announce;
 use crate::ruler::Ruler;
+use crate::store::{MAX_GROUP_BYTES, StoredGroup};
 
 type Answer = Result<Response, Refusal>;
+
+/// A valid group, as it is stored.
+struct CheckedGroup {
+    name: String,
+    text: String,
+}
 
 pub(super) async fn list(
     State(ruler): State<Arc<Ruler>>,
@@ -25,7 +34,7 @@ pub(super) async fn list(
     RawQuery(query): RawQuery,
 ) -> Answer {
     let tenant = tenant(&ruler, &headers)?;
-    shown(ruler.rules.load(&tenant).await?, query.as_deref())
+    listed(&ruler, &tenant, None, query).await
 }
 
 pub(super) async fn list_namespace(
@@ -36,9 +45,7 @@ pub(super) async fn list_namespace(
 ) -> Answer {
     let tenant = tenant(&ruler, &headers)?;
     check_name("namespace", &namespace)?;
-    let mut namespaces = ruler.rules.load(&tenant).await?;
-    namespaces.retain(|name, _| *name == namespace);
-    shown(namespaces, query.as_deref())
+    listed(&ruler, &tenant, Some(namespace), query).await
 }
 
 pub(super) async fn show_group(
@@ -48,29 +55,35 @@ pub(super) async fn show_group(
 ) -> Answer {
     let tenant = tenant(&ruler, &headers)?;
     check_names(&namespace, &group)?;
-    let group = ruler.rules.group(&tenant, &namespace, &group).await?;
-    Ok(yaml(write_group(&group.ok_or_else(|| Refusal::not_found("group does not exist"))?)))
+    let requests = &ruler.requests;
+    let _turn = turn(&requests.listings, &tenant).await?;
+    let group = ruler.rules.group(&tenant, &namespace, &group, &requests.workers).await?;
+    let group = group.ok_or_else(|| Refusal::not_found("group does not exist"))?;
+    yaml(requests.workers.run(&tenant, move |_| write_group(&group)).await?, requests.memory.of(&tenant))
 }
 
 pub(super) async fn set_group(
     State(ruler): State<Arc<Ruler>>,
     Path(namespace): Path<String>,
-    headers: HeaderMap,
-    body: Bytes,
+    request: Request,
 ) -> Answer {
-    let tenant = tenant(&ruler, &headers)?;
+    let tenant = tenant(&ruler, request.headers())?;
     check_name("namespace", &namespace)?;
-    let group = read_group(&String::from_utf8_lossy(&body))
-        .map_err(|error| Refusal::invalid(format!("unable to decoded rule group: {error}")))?;
-    check_name("groupname", &group.name)?;
-    let mut errors = check(std::slice::from_ref(&group));
-    errors.extend(log_query_error(&group));
-    if !errors.is_empty() {
-        return Err(Refusal::invalid(errors.join(", ")));
-    }
-    check_sources(&ruler, &tenant, &group)?;
-    check_limits(&ruler, &tenant, &namespace, &group).await?;
-    ruler.rules.set(&tenant, &namespace, &group).await?;
+    // Before the body is read, so that waiting requests take no memory.
+    let turn = turn(&ruler.requests.changes, &tenant).await?;
+    let late = |_| Refusal::Text(StatusCode::REQUEST_TIMEOUT, "the group was sent too slowly".to_owned());
+    let body = tokio::time::timeout(MAX_WAIT, Bytes::from_request(request, &())).await.map_err(late)?;
+    let body = body.map_err(|error| Refusal::Text(error.status(), error.body_text()))?;
+    let (inner, inner_tenant) = (Arc::clone(&ruler), tenant.clone());
+    let checked = ruler.requests.workers.run(&tenant, move |is_stopped| {
+        let mut budget = RuleBudget::new(inner.requests.memory.of(&inner_tenant), is_stopped);
+        checked(&inner, &inner_tenant, &body, &mut budget)
+    });
+    let group = checked.await??;
+    let stored = ruler.rules.list(&tenant, "SetRuleGroup").await?;
+    check_totals(&ruler, &tenant, &stored, &namespace, &group)?;
+    ruler.rules.set(&tenant, &namespace, &group.name, group.text).await?;
+    drop(turn);
     info!(tenant = tenant.as_str(), namespace, group = group.name, "stored a rule group");
     announce(&ruler, &tenant).await;
     Ok(accepted())
@@ -98,7 +111,8 @@ pub(super) async fn delete_namespace(
 ) -> Answer {
     let tenant = tenant(&ruler, &headers)?;
     check_name("namespace", &namespace)?;
-    let groups = ruler.rules.load(&tenant).await?.remove(&namespace).unwrap_or_default();
+    let mut groups = ruler.rules.list(&tenant, "DeleteRuleGroup").await?;
+    groups.retain(|group| group.namespace == namespace);
     if groups.is_empty() {
         return Err(Refusal::not_found("group namespace does not exist"));
     }
@@ -110,10 +124,24 @@ pub(super) async fn delete_namespace(
     Ok(accepted())
 }
 
-fn shown(mut namespaces: RuleNamespaces, query: Option<&str>) -> Answer {
+async fn listed(
+    ruler: &Ruler,
+    tenant: &TenantId,
+    namespace: Option<String>,
+    query: Option<String>,
+) -> Answer {
+    let requests = &ruler.requests;
+    let _turn = turn(&requests.listings, tenant).await?;
+    let mut namespaces = ruler.load_rules(tenant, &requests.workers).await?;
+    namespaces.retain(|name, _| namespace.as_ref().is_none_or(|wanted| name == wanted));
+    let memory = requests.memory.of(tenant);
+    requests.workers.run(tenant, move |_| shown(namespaces, query.as_deref(), memory)).await?
+}
+
+fn shown(mut namespaces: RuleNamespaces, query: Option<&str>, memory: Memory) -> Answer {
     let form =
         Form::parse(b"", query.unwrap_or_default()).map_err(|error| Refusal::invalid(error.to_string()))?;
-    let wanted: Vec<(&str, &str)> =
+    let wanted: BTreeSet<(&str, &str)> =
         form.get("labels").split(',').filter_map(|pair| pair.split_once(':')).collect();
     let has_labels = |rule: &Rule| {
         wanted.iter().all(|(name, value)| rule.labels.get(*name).is_some_and(|label| label == value))
@@ -127,7 +155,7 @@ fn shown(mut namespaces: RuleNamespaces, query: Option<&str>) -> Answer {
     if namespaces.is_empty() {
         return Err(Refusal::not_found("no rule groups found"));
     }
-    Ok(yaml(write_namespaces(&namespaces)))
+    yaml(write_namespaces(&namespaces), memory)
 }
 
 fn check_names(namespace: &str, group: &str) -> Result<(), Refusal> {
@@ -155,30 +183,77 @@ fn check_sources(ruler: &Ruler, tenant: &TenantId, group: &RuleGroup) -> Result<
     }
 }
 
-async fn check_limits(
+fn checked(
     ruler: &Ruler,
     tenant: &TenantId,
-    namespace: &str,
-    group: &RuleGroup,
-) -> Result<(), Refusal> {
-    let limits = ruler.limits.limits(tenant);
-    let (limit, actual) = (limits.ruler_max_rules_per_rule_group as usize, group.rules.len());
+    body: &[u8],
+    budget: &mut RuleBudget<'_>,
+) -> Result<CheckedGroup, Refusal> {
+    let group = read_group(&String::from_utf8_lossy(body))
+        .map_err(|error| Refusal::invalid(format!("unable to decoded rule group: {error}")))?;
+    check_name("groupname", &group.name)?;
+    check_size(group.text_bytes())?;
+    check_limits(ruler, tenant, &group)?;
+    let program =
+        GroupProgram::new(Arc::new(group), budget).map_err(|error| Refusal::invalid(error.to_string()))?;
+    if let Some(error) = program.log_query_error() {
+        return Err(Refusal::invalid(error));
+    }
+    check_sources(ruler, tenant, &program.group)?;
+    let text = write_group(&program.group);
+    check_size(text.len())?;
+    Ok(CheckedGroup { name: program.group.name.clone(), text })
+}
+
+fn check_size(bytes: usize) -> Result<(), Refusal> {
+    if bytes as u64 > MAX_GROUP_BYTES {
+        return Err(Refusal::invalid(format!(
+            "the group is larger than {} MB; split it",
+            MAX_GROUP_BYTES >> 20
+        )));
+    }
+    Ok(())
+}
+
+fn check_limits(ruler: &Ruler, tenant: &TenantId, group: &RuleGroup) -> Result<(), Refusal> {
+    let (limit, actual) =
+        (ruler.limits.limits(tenant).ruler_max_rules_per_rule_group as usize, group.rules.len());
     if limit > 0 && actual > limit {
         return Err(Refusal::invalid(format!(
             "per-user rules per rule group limit (limit: {limit} actual: {actual}) exceeded"
         )));
     }
-    let limit = limits.ruler_max_rule_groups_per_tenant as usize;
-    if limit == 0 {
-        return Ok(());
+    let (limit, actual) = (ruler.settings.min_evaluation_interval, group.interval);
+    if !actual.is_zero() && actual < limit {
+        return Err(Refusal::invalid(format!(
+            "the interval of {actual} is shorter than the limit of {limit} (ruler.min_evaluation_interval)"
+        )));
     }
-    let namespaces = ruler.rules.load(tenant).await?;
-    let is_new =
-        !namespaces.get(namespace).is_some_and(|groups| groups.iter().any(|known| known.name == group.name));
-    let actual = namespaces.values().map(Vec::len).sum::<usize>() + usize::from(is_new);
-    if actual > limit {
+    Ok(())
+}
+
+/// Checks the limits for all groups of a tenant. A tenant above them may still make its groups smaller.
+fn check_totals(
+    ruler: &Ruler,
+    tenant: &TenantId,
+    stored: &[StoredGroup],
+    namespace: &str,
+    group: &CheckedGroup,
+) -> Result<(), Refusal> {
+    let replaced = stored.iter().find(|known| known.namespace == namespace && known.name == group.name);
+    let (limit, actual) =
+        (ruler.limits.limits(tenant).ruler_max_rule_groups_per_tenant as usize, stored.len() + 1);
+    if limit > 0 && actual > limit && replaced.is_none() {
         return Err(Refusal::invalid(format!(
             "per-user rule groups limit (limit: {limit} actual: {actual}) exceeded"
+        )));
+    }
+    let growth = (group.text.len() as u64).saturating_sub(replaced.map_or(0, |known| known.info.size));
+    let limit = ruler.settings.max_rules_size_per_tenant.as_u64();
+    let actual = stored.iter().map(|known| known.info.size).sum::<u64>() + growth;
+    if actual > limit && growth > 0 {
+        return Err(Refusal::invalid(format!(
+            "all rule groups would have {actual} bytes, and the limit is {limit} (ruler.max_rules_size_per_tenant)"
         )));
     }
     Ok(())

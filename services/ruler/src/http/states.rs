@@ -1,5 +1,6 @@
 //! Rules and alerts with their states, in the form of Prometheus' API. Grafana shows them.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use larch_rules::{ActiveAlert, AlertState, RuleKind, RuleProgram};
 use larch_types::{Labels, Span, TenantId, Timestamp};
 use serde_json::{Map, Value, json};
 
-use super::answers::{Refusal, status, success};
+use super::answers::{Refusal, status, success, turn};
 use crate::group::{RuleStatus, RunningGroup};
 use crate::ruler::Ruler;
 
@@ -42,40 +43,45 @@ pub(super) async fn rules(
         other => return Err(invalid(format!("not supported value {other:?}"))),
     };
     let [files, groups, names] = ["file", "rule_group", "rule_name"].map(|name| wanted(&form, name));
-    let is_wanted = |list: &[String], value: &Value| {
-        list.is_empty() || list.iter().any(|wanted| value.as_str() == Some(wanted))
+    let is_wanted = |list: &BTreeSet<String>, value: &Value| {
+        list.is_empty() || value.as_str().is_some_and(|value| list.contains(value))
     };
-    let mut found = all_groups(&ruler, &tenant).await?;
-    found.retain(|group| is_wanted(&files, &group["file"]) && is_wanted(&groups, &group["name"]));
-    for group in &mut found {
-        if let Some(rules) = group["rules"].as_array_mut() {
-            rules.retain(|rule| {
-                is_wanted(&names, &rule["name"])
-                    && kind.is_none_or(|kind| rule["type"].as_str() == Some(kind))
-            });
+    listed(&ruler, &tenant, "groups", move |mut found| {
+        found.retain(|group| is_wanted(&files, &group["file"]) && is_wanted(&groups, &group["name"]));
+        for group in &mut found {
+            if let Some(rules) = group["rules"].as_array_mut() {
+                rules.retain(|rule| {
+                    is_wanted(&names, &rule["name"])
+                        && kind.is_none_or(|kind| rule["type"].as_str() == Some(kind))
+                });
+            }
         }
-    }
-    if kind.is_some() || !names.is_empty() {
-        found.retain(|group| group["rules"].as_array().is_some_and(|rules| !rules.is_empty()));
-    }
-    Ok(success(&json!({"groups": found})))
+        if kind.is_some() || !names.is_empty() {
+            found.retain(|group| group["rules"].as_array().is_some_and(|rules| !rules.is_empty()));
+        }
+        found
+    })
+    .await
 }
 
 pub(super) async fn alerts(State(ruler): State<Arc<Ruler>>, headers: HeaderMap) -> Result<Response, Refusal> {
     let tenant = tenant(&ruler, &headers)?;
-    let mut alerts = Vec::new();
-    for mut group in all_groups(&ruler, &tenant).await? {
-        for rule in group["rules"].as_array_mut().into_iter().flatten() {
-            if let Some(of_rule) = rule.get_mut("alerts").and_then(Value::as_array_mut) {
-                alerts.append(of_rule);
+    listed(&ruler, &tenant, "alerts", |groups| {
+        let mut alerts = Vec::new();
+        for mut group in groups {
+            for rule in group["rules"].as_array_mut().into_iter().flatten() {
+                if let Some(of_rule) = rule.get_mut("alerts").and_then(Value::as_array_mut) {
+                    alerts.append(of_rule);
+                }
             }
         }
-    }
-    Ok(success(&json!({"alerts": alerts})))
+        alerts
+    })
+    .await
 }
 
 /// Values of a repeatable parameter. Some clients append brackets to its name.
-fn wanted(form: &Form, name: &str) -> Vec<String> {
+fn wanted(form: &Form, name: &str) -> BTreeSet<String> {
     let with_brackets = format!("{name}[]");
     form.all(name).chain(form.all(&with_brackets)).map(str::to_owned).collect()
 }
@@ -87,10 +93,16 @@ fn tenant(ruler: &Ruler, headers: &HeaderMap) -> Result<TenantId, Refusal> {
     })
 }
 
-/// The groups of all rulers, sorted by file and name. Fails if a ruler does not answer, because its alerts would look
-/// resolved.
-async fn all_groups(ruler: &Ruler, tenant: &TenantId) -> Result<Vec<Value>, Refusal> {
-    let mut groups = own_groups(ruler, tenant);
+/// Answers with what `select` makes of the groups of all rulers, which are sorted by file and name. Fails if a ruler does
+/// not answer, because its alerts would look resolved.
+async fn listed(
+    ruler: &Ruler,
+    tenant: &TenantId,
+    key: &'static str,
+    select: impl FnOnce(Vec<Value>) -> Vec<Value> + Send + 'static,
+) -> Result<Response, Refusal> {
+    let _turn = turn(&ruler.requests.listings, tenant).await?;
+    let (own, mut groups) = (ruler.groups_of(tenant), Vec::new());
     // Without sharding, every ruler evaluates all groups.
     if ruler.settings.enable_sharding {
         let view = ruler.services.members.view();
@@ -104,9 +116,14 @@ async fn all_groups(ruler: &Ruler, tenant: &TenantId) -> Result<Vec<Value>, Refu
         };
         groups.extend(answers.map_err(failed)?.into_iter().flatten());
     }
-    let name = |group: &Value, key: &str| group[key].as_str().unwrap_or_default().to_owned();
-    groups.sort_by_cached_key(|group| (name(group, "file"), name(group, "name")));
-    Ok(groups)
+    let memory = ruler.requests.memory.of(tenant);
+    let answer = ruler.requests.workers.run(tenant, move |_| {
+        groups.extend(shown_groups(&own));
+        let name = |group: &Value, key: &str| group[key].as_str().unwrap_or_default().to_owned();
+        groups.sort_by_cached_key(|group| (name(group, "file"), name(group, "name")));
+        success(key, select(groups), memory)
+    });
+    answer.await?
 }
 
 /// Makes all rulers load the rules of a tenant: one that has none of its groups does so when it is asked for them. The
@@ -116,13 +133,12 @@ pub(super) async fn announce(ruler: &Ruler, tenant: &TenantId) {
     if ruler.settings.enable_sharding {
         let view = ruler.services.members.view();
         let others = view.alive(ServiceKind::Ruler).filter(|member| member.node != ruler.node);
-        join_all(others.map(|member| ruler.ask_for_groups(&member.address, tenant, ANNOUNCE_TIMEOUT))).await;
+        join_all(others.map(|member| ruler.fetch_groups(&member.address, tenant, ANNOUNCE_TIMEOUT))).await;
     }
 }
 
-/// The groups that this ruler evaluates.
-pub(crate) fn own_groups(ruler: &Ruler, tenant: &TenantId) -> Vec<Value> {
-    ruler.groups_of(tenant).iter().map(|group| shown_group(group)).collect()
+pub(crate) fn shown_groups(groups: &[Arc<RunningGroup>]) -> Vec<Value> {
+    groups.iter().map(|group| shown_group(group)).collect()
 }
 
 fn shown_group(group: &RunningGroup) -> Value {

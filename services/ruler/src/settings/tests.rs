@@ -120,6 +120,10 @@ fn ruler_defaults_are_those_of_loki() {
         wal_cleaner.period: "0s"
         source_tenants: {}
         alert_history: false
+        max_memory: "1GB"
+        max_memory_per_tenant: "128MB"
+        max_rules_size_per_tenant: "8MB"
+        min_evaluation_interval: "1s"
         remote_write.clients: {}
         remote_write.enabled: false
         remote_write.config_refresh_period: "10s"

@@ -2,11 +2,13 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-use larch_rules::{RuleNamespaces, read_file};
+use larch_rules::{RuleGroup, RuleNamespaces, read_file};
 use larch_types::TenantId;
 
 use super::RuleStoreError;
+use crate::work::Workers;
 
 #[derive(Debug)]
 pub(crate) struct RuleDirectory {
@@ -30,15 +32,26 @@ impl RuleDirectory {
         Ok(tenants)
     }
 
-    pub(super) async fn load(&self, tenant: &TenantId) -> Result<RuleNamespaces, RuleStoreError> {
+    pub(super) async fn load(
+        &self,
+        tenant: &TenantId,
+        workers: &Workers,
+        max_bytes: u64,
+    ) -> Result<RuleNamespaces, RuleStoreError> {
         let folder = self.path.join(tenant.as_str());
-        let mut namespaces = RuleNamespaces::new();
+        let (mut namespaces, mut bytes) = (RuleNamespaces::new(), 0);
         for name in names(&folder, Kind::File).await? {
             let path = folder.join(&name);
             let text = read(&path).await.map_err(|source| failed(&path, source))?;
-            let groups = read_file(&path.display().to_string(), &text);
+            let file_bytes = text.len();
+            let groups = workers.run(tenant, move |_| read_file(&path.display().to_string(), &text)).await?;
             let groups = groups.map_err(|error| RuleStoreError::Invalid(error.to_string()))?;
-            namespaces.insert(name, groups);
+            // Aliases make groups larger than their file.
+            bytes += file_bytes.max(groups.iter().map(RuleGroup::text_bytes).sum()) as u64;
+            if bytes > max_bytes {
+                return Err(RuleStoreError::TooLarge(max_bytes));
+            }
+            namespaces.insert(name, groups.into_iter().map(Arc::new).collect());
         }
         Ok(namespaces)
     }
@@ -94,16 +107,18 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let rules = RuleDirectory { path: root.path().to_owned() };
         let tenant: TenantId = "fake".parse().unwrap();
-        assert!(rules.load(&tenant).await.unwrap().is_empty());
+        let workers = Workers::new(&larch_runtime::Env::system());
+        assert!(rules.load(&tenant, &workers, 100).await.unwrap().is_empty());
         let folder = root.path().join("fake");
         std::fs::create_dir_all(folder.join("..data")).unwrap();
         std::fs::write(folder.join("shop.yaml"), "groups: [{name: a}, {name: b}]").unwrap();
         std::fs::write(folder.join(".hidden"), "no rules").unwrap();
         assert_eq!(rules.tenants().await.unwrap(), std::slice::from_ref(&tenant));
-        let namespaces = rules.load(&tenant).await.unwrap();
+        let namespaces = rules.load(&tenant, &workers, 100).await.unwrap();
         assert_eq!(namespaces["shop.yaml"].len(), 2);
+        assert!(matches!(rules.load(&tenant, &workers, 10).await, Err(RuleStoreError::TooLarge(10))));
         std::fs::write(folder.join("broken.yaml"), "groups:\n- nam: a").unwrap();
-        let error = rules.load(&tenant).await.unwrap_err().to_string();
+        let error = rules.load(&tenant, &workers, 100).await.unwrap_err().to_string();
         assert!(error.contains("broken.yaml:2: unknown key nam"), "{error}");
     }
 }

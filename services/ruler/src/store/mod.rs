@@ -3,12 +3,16 @@
 mod directory;
 mod objects;
 
+use std::sync::Arc;
+
 use larch_rules::{RuleGroup, RuleNamespaces};
 use larch_store::{InvalidKey, StoreError};
 use larch_types::TenantId;
 
+use crate::work::{WorkError, Workers};
+
 pub(crate) use directory::RuleDirectory;
-pub(crate) use objects::{MAX_GROUP_BYTES, RuleObjects};
+pub(crate) use objects::{MAX_GROUP_BYTES, RuleObjects, StoredGroup};
 
 #[derive(Debug)]
 pub(crate) enum RuleStore {
@@ -23,6 +27,12 @@ pub(crate) enum RuleStoreError {
     ReadOnly(&'static str),
     #[error("{0}")]
     Invalid(String),
+    #[error(
+        "the rules are larger than {0} bytes, twice ruler.max_rules_size_per_tenant: delete some or raise the limit"
+    )]
+    TooLarge(u64),
+    #[error(transparent)]
+    Work(#[from] WorkError),
     #[error("invalid namespace or group name")]
     Name(#[from] InvalidKey),
     #[error(transparent)]
@@ -49,11 +59,28 @@ impl RuleStore {
         }
     }
 
-    /// All groups of a tenant.
-    pub(crate) async fn load(&self, tenant: &TenantId) -> Result<RuleNamespaces, RuleStoreError> {
+    /// All groups of a tenant, unless they are larger than `max_bytes` together.
+    pub(crate) async fn load(
+        &self,
+        tenant: &TenantId,
+        workers: &Workers,
+        max_bytes: u64,
+    ) -> Result<RuleNamespaces, RuleStoreError> {
         match self {
-            Self::Directory(directory) => directory.load(tenant).await,
-            Self::Objects(objects) => objects.load(tenant).await,
+            Self::Directory(directory) => directory.load(tenant, workers, max_bytes).await,
+            Self::Objects(objects) => objects.load(tenant, workers, max_bytes).await,
+        }
+    }
+
+    /// The groups of a tenant, without reading them. `operation` is the change that needs the list.
+    pub(crate) async fn list(
+        &self,
+        tenant: &TenantId,
+        operation: &'static str,
+    ) -> Result<Vec<StoredGroup>, RuleStoreError> {
+        match self {
+            Self::Directory(_) => Err(RuleStoreError::ReadOnly(operation)),
+            Self::Objects(objects) => objects.list(tenant).await,
         }
     }
 
@@ -62,10 +89,11 @@ impl RuleStore {
         tenant: &TenantId,
         namespace: &str,
         group: &str,
-    ) -> Result<Option<RuleGroup>, RuleStoreError> {
+        workers: &Workers,
+    ) -> Result<Option<Arc<RuleGroup>>, RuleStoreError> {
         match self {
             Self::Directory(_) => Err(RuleStoreError::ReadOnly("GetRuleGroup")),
-            Self::Objects(objects) => objects.group(tenant, namespace, group).await,
+            Self::Objects(objects) => objects.read(tenant, namespace, group, workers).await,
         }
     }
 
@@ -73,11 +101,12 @@ impl RuleStore {
         &self,
         tenant: &TenantId,
         namespace: &str,
-        group: &RuleGroup,
+        group: &str,
+        text: String,
     ) -> Result<(), RuleStoreError> {
         match self {
             Self::Directory(_) => Err(RuleStoreError::ReadOnly("SetRuleGroup")),
-            Self::Objects(objects) => objects.set(tenant, namespace, group).await,
+            Self::Objects(objects) => objects.set(tenant, namespace, group, text).await,
         }
     }
 

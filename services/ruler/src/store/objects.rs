@@ -1,15 +1,16 @@
 //! Rules in the object store: one object per group, `<tenant>/rules/<namespace>/<group>`, with its YAML.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use larch_rules::{RuleGroup, RuleNamespaces, read_group, write_group};
+use larch_rules::{RuleGroup, RuleNamespaces, read_group};
 use larch_store::{DocumentKind, Folder, Key, ObjectInfo, Store, parse_document_name};
 use larch_types::TenantId;
 
 use super::RuleStoreError;
+use crate::work::Workers;
 
 /// Large generated groups have a few hundred kilobytes.
 pub(crate) const MAX_GROUP_BYTES: u64 = 4 << 20;
@@ -20,12 +21,20 @@ const PARALLEL_READS: usize = 10;
 #[derive(Debug)]
 pub(crate) struct RuleObjects {
     store: Store,
-    /// Groups that were read before, by object key. Rules are loaded every minute and rarely change.
-    known: Mutex<BTreeMap<String, (ObjectInfo, RuleGroup)>>,
+    /// The groups of the last load. Rules are loaded every minute and rarely change.
+    known: Mutex<BTreeMap<TenantId, KnownGroups>>,
 }
 
-/// Namespace and name of a group.
-type GroupName = (String, String);
+/// By namespace and name.
+type KnownGroups = BTreeMap<(String, String), (ObjectInfo, Arc<RuleGroup>)>;
+
+/// A group in a listing.
+#[derive(Debug)]
+pub(crate) struct StoredGroup {
+    pub(crate) namespace: String,
+    pub(crate) name: String,
+    pub(crate) info: ObjectInfo,
+}
 
 impl RuleObjects {
     pub(crate) fn new(store: Store) -> Self {
@@ -37,76 +46,97 @@ impl RuleObjects {
         Ok(names.iter().filter_map(|name| TenantId::from_key(name)).collect())
     }
 
-    pub(super) async fn load(&self, tenant: &TenantId) -> Result<RuleNamespaces, RuleStoreError> {
+    pub(super) async fn load(
+        &self,
+        tenant: &TenantId,
+        workers: &Workers,
+        max_bytes: u64,
+    ) -> Result<RuleNamespaces, RuleStoreError> {
         let listed = self.list(tenant).await?;
-        let read = |((namespace, name), info): (GroupName, ObjectInfo)| async move {
-            let group = self.read(tenant, &namespace, &name, Some(info)).await?;
-            Ok::<_, RuleStoreError>((namespace, group))
-        };
-        let groups: Vec<(String, Option<RuleGroup>)> =
-            stream::iter(listed).map(read).buffered(PARALLEL_READS).try_collect().await?;
-        let mut namespaces = RuleNamespaces::new();
-        for (namespace, group) in groups {
+        if listed.iter().map(|group| group.info.size).sum::<u64>() > max_bytes {
+            return Err(RuleStoreError::TooLarge(max_bytes));
+        }
+        let read = |StoredGroup { namespace, name, info }| async move {
+            let names = (namespace, name);
+            let known = self.lock().get(tenant).and_then(|known| known.get(&names)).cloned();
+            let group = match known {
+                Some((known, group)) if known == info => Some(group),
+                _ => self.read(tenant, &names.0, &names.1, workers).await?,
+            };
             // A group that was deleted after the listing is gone.
-            if let Some(group) = group {
-                namespaces.entry(namespace).or_default().push(group);
-            }
+            Ok::<_, RuleStoreError>(group.map(|group| (names, (info, group))))
+        };
+        let groups: Vec<_> = stream::iter(listed).map(read).buffered(PARALLEL_READS).try_collect().await?;
+        let (mut namespaces, mut known) = (RuleNamespaces::new(), KnownGroups::new());
+        for (names, (info, group)) in groups.into_iter().flatten() {
+            namespaces.entry(names.0.clone()).or_default().push(Arc::clone(&group));
+            known.insert(names, (info, group));
+        }
+        if known.is_empty() {
+            self.lock().remove(tenant);
+        } else {
+            self.lock().insert(tenant.clone(), known);
         }
         Ok(namespaces)
     }
 
-    pub(super) async fn group(
+    pub(super) async fn read(
         &self,
         tenant: &TenantId,
         namespace: &str,
         name: &str,
-    ) -> Result<Option<RuleGroup>, RuleStoreError> {
-        self.read(tenant, namespace, name, None).await
+        workers: &Workers,
+    ) -> Result<Option<Arc<RuleGroup>>, RuleStoreError> {
+        let key = key(tenant, namespace, name)?;
+        let bytes = match self.store.get(&key, MAX_GROUP_BYTES).await {
+            Ok(bytes) => bytes,
+            Err(error) if error.is_missing() => return Ok(None),
+            Err(error) => return Err(error.into()),
+        };
+        let group = workers.run(tenant, move |_| read_group(&String::from_utf8_lossy(&bytes))).await?;
+        Ok(Some(Arc::new(group.map_err(|error| RuleStoreError::Invalid(format!("{key}: {error}")))?)))
     }
 
     pub(super) async fn set(
         &self,
         tenant: &TenantId,
         namespace: &str,
-        group: &RuleGroup,
+        name: &str,
+        text: String,
     ) -> Result<(), RuleStoreError> {
-        let key = key(tenant, namespace, &group.name)?;
-        self.forget(&key);
-        let text = write_group(group);
-        if text.len() as u64 > MAX_GROUP_BYTES {
-            return Err(RuleStoreError::Invalid(format!(
-                "the group is larger than {} MB",
-                MAX_GROUP_BYTES >> 20
-            )));
+        let stored = self.store.put(&key(tenant, namespace, name)?, Bytes::from(text)).await;
+        // The size and time of an object may be those of its predecessor.
+        if let Some(known) = self.lock().get_mut(tenant) {
+            known.remove(&(namespace.to_owned(), name.to_owned()));
         }
-        self.store.put(&key, Bytes::from(text)).await?;
-        Ok(())
+        Ok(stored?)
     }
 
+    /// Does not read the group, so that one that cannot be read can be deleted.
     pub(super) async fn delete(
         &self,
         tenant: &TenantId,
         namespace: &str,
         name: &str,
     ) -> Result<bool, RuleStoreError> {
-        if self.read(tenant, namespace, name, None).await?.is_none() {
-            return Ok(false);
-        }
         let key = key(tenant, namespace, name)?;
-        self.store.delete(&key).await?;
-        self.forget(&key);
+        match self.store.head(&key).await {
+            Ok(_) => self.store.delete(&key).await?,
+            Err(error) if error.is_missing() => return Ok(false),
+            Err(error) => return Err(error.into()),
+        }
         Ok(true)
     }
 
-    async fn list(&self, tenant: &TenantId) -> Result<Vec<(GroupName, ObjectInfo)>, RuleStoreError> {
+    pub(super) async fn list(&self, tenant: &TenantId) -> Result<Vec<StoredGroup>, RuleStoreError> {
         let folder = Folder::documents(tenant, DocumentKind::Rules);
-        let (mut found, mut after): (Vec<(GroupName, ObjectInfo)>, Option<String>) = (Vec::new(), None);
+        let (mut found, mut after): (Vec<StoredGroup>, Option<String>) = (Vec::new(), None);
         loop {
             let page = self.store.list(&folder, after.as_deref(), PAGE).await?;
             for object in &page.objects {
                 let parts = parse_document_name(&object.name).unwrap_or_default();
                 if let Ok([namespace, name]) = <[String; 2]>::try_from(parts) {
-                    found.push(((namespace, name), object.info));
+                    found.push(StoredGroup { namespace, name, info: object.info });
                 }
             }
             after = page.objects.last().map(|last| last.name.clone());
@@ -116,42 +146,7 @@ impl RuleObjects {
         }
     }
 
-    /// Reads a group, unless the listing shows that it is the known one.
-    async fn read(
-        &self,
-        tenant: &TenantId,
-        namespace: &str,
-        name: &str,
-        listed: Option<ObjectInfo>,
-    ) -> Result<Option<RuleGroup>, RuleStoreError> {
-        let key = key(tenant, namespace, name)?;
-        let known = self.lock().get(key.as_str()).cloned();
-        if let Some((info, group)) = known
-            && listed == Some(info)
-        {
-            return Ok(Some(group));
-        }
-        let bytes = match self.store.get(&key, MAX_GROUP_BYTES).await {
-            Ok(bytes) => bytes,
-            Err(error) if error.is_missing() => {
-                self.forget(&key);
-                return Ok(None);
-            }
-            Err(error) => return Err(error.into()),
-        };
-        let group = read_group(&String::from_utf8_lossy(&bytes))
-            .map_err(|error| RuleStoreError::Invalid(format!("{key}: {error}")))?;
-        if let Some(info) = listed {
-            self.lock().insert(key.as_str().to_owned(), (info, group.clone()));
-        }
-        Ok(Some(group))
-    }
-
-    fn forget(&self, key: &Key) {
-        self.lock().remove(key.as_str());
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, BTreeMap<String, (ObjectInfo, RuleGroup)>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<TenantId, KnownGroups>> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

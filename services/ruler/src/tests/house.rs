@@ -34,7 +34,7 @@ pub(super) struct House {
     pub(super) limits: LimitsSettings,
 }
 
-/// Answers queries with prepared results.
+/// Answers queries with prepared results, but never those that contain `hangs`. Refuses pushes of the tenant `hostile`.
 #[derive(Default)]
 pub(super) struct Frontend {
     /// By query: the values of series with the label `series`. Other queries have no samples.
@@ -85,14 +85,13 @@ impl House {
     pub(super) async fn start(&self, address: &str, config: Config) -> Node {
         let (env, metrics) = (self.world.env.clone(), Registry::default());
         let catalog = Catalog::new(self.store.clone(), env.clone(), &metrics);
-        let dir = self.world.wal_dir.clone();
         let frame = Frame {
             env,
             metrics: metrics.clone(),
             settings: Arc::new(settings()),
             limits: TenantLimits::new(self.limits.clone(), Default::default()),
             tenancy: Tenancy::new(true, "fake").unwrap(),
-            open_dir: Arc::new(move |_| Ok(Arc::new(dir.clone()))),
+            open_dir: Arc::new(|_| Ok(Arc::new(sim::SimDir::new(0)))),
             segments: Segments::new(catalog.clone(), &Default::default(), &metrics),
             catalog,
             deletes: Deletes::new(self.store.clone(), self.world.env.clone()),
@@ -143,6 +142,9 @@ impl Queries for Frontend {
             return Err(CallError::new(ErrorKind::Internal, "broken"));
         }
         self.asked.lock().unwrap().push((request.query.clone(), request.time));
+        if request.query.contains("hangs") {
+            std::future::pending::<()>().await;
+        }
         let series = self.results.lock().unwrap().get(&request.query).cloned().unwrap_or_default();
         let sample = |(name, value): (String, f64)| InstantSample {
             labels: vec![Pair { name: "series".into(), value: name.into() }],
@@ -154,7 +156,10 @@ impl Queries for Frontend {
 
 #[async_trait]
 impl Pushes for Frontend {
-    async fn push(&self, _: TenantContext, request: PushRequest) -> Result<(), CallError> {
+    async fn push(&self, context: TenantContext, request: PushRequest) -> Result<(), CallError> {
+        if context.tenant.as_str() == "hostile" {
+            return Err(CallError::new(ErrorKind::TooMany, "rate limit"));
+        }
         self.pushed.lock().unwrap().push(String::from_utf8_lossy(&request.body).into_owned());
         Ok(())
     }
@@ -162,7 +167,11 @@ impl Pushes for Frontend {
 
 impl Node {
     pub(super) async fn send(&self, method: &str, path: &str, body: &str) -> Answer {
-        let request = Request::builder().method(method).uri(path).header("x-scope-orgid", "acme");
+        self.send_as("acme", method, path, body).await
+    }
+
+    pub(super) async fn send_as(&self, tenant: &str, method: &str, path: &str, body: &str) -> Answer {
+        let request = Request::builder().method(method).uri(path).header("x-scope-orgid", tenant);
         let request = request.body(Body::from(body.to_owned())).unwrap();
         let response = tower::ServiceExt::oneshot(self.router.clone(), request).await.unwrap();
         let status = response.status().as_u16();

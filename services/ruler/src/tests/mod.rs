@@ -1,5 +1,6 @@
 //! Rulers in a simulated cluster.
 
 mod api;
+mod hostile;
 mod house;
 mod surviving;

@@ -1,0 +1,215 @@
+//! Turns the result of an alerting rule into alerts, by expanding its labels and annotations for each series.
+//!
+//! Templates are parsed for each evaluation that has a result. Most rules have none, and a parsed template takes a
+//! hundred times the memory of its text.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use larch_logql::Sample;
+use larch_template::AlertWork;
+
+use crate::alerts::FoundAlert;
+use crate::budget::{PAIR_BYTES, RuleBudget};
+use crate::program::{MAX_ALERT_BYTES, RuleError, RuleProgram, overlaid};
+use crate::templates::{
+    MissingAnswer, QueryAnswers, TemplateContext, TemplateInput, Text, parse_steps, parsed_bytes,
+};
+
+/// The alerts of one evaluation of a rule. It pauses when a template needs a query, and continues with the same series.
+#[derive(Debug)]
+pub struct Expansion {
+    samples: Vec<Sample>,
+    answers: QueryAnswers,
+    /// For the first samples.
+    found: Vec<FoundAlert>,
+    /// Of the earlier calls.
+    spent_steps: usize,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub enum Progress {
+    Done(Vec<FoundAlert>),
+    /// A template needs the result of this query.
+    Needs(String),
+}
+
+/// Labels or annotations by name.
+type Texts<'r> = Vec<(&'r str, Text<'r>)>;
+
+/// Ends the expansion of a sample.
+enum Interruption {
+    Needs(String),
+    Failed(RuleError),
+}
+
+impl Expansion {
+    pub fn new(samples: Vec<Sample>) -> Self {
+        Self { samples, answers: QueryAnswers::new(), found: Vec::new(), spent_steps: 0 }
+    }
+
+    /// Provides the result that [`Progress::Needs`] asked for.
+    pub fn answer(&mut self, query: String, result: Result<Vec<Sample>, String>) {
+        self.answers.insert(query, result);
+    }
+
+    /// Expands as many samples as possible. All calls together get the steps of one budget.
+    pub fn advance(
+        &mut self,
+        rule: &RuleProgram,
+        context: &TemplateContext<'_>,
+        budget: &mut RuleBudget<'_>,
+    ) -> Result<Progress, RuleError> {
+        if self.samples.is_empty() {
+            return Ok(Progress::Done(Vec::new()));
+        }
+        budget.spent_steps = self.spent_steps;
+        let trees: usize =
+            rule.labels.values().chain(rule.annotations.values()).map(|text| parsed_bytes(text)).sum();
+        budget.bytes(trees)?;
+        let expanded = self.expand_rest(rule, context, budget);
+        budget.memory.give_back(trees);
+        self.spent_steps = budget.spent_steps;
+        match expanded {
+            Ok(()) => {}
+            Err(Interruption::Needs(query)) => {
+                budget.bytes(query.len())?;
+                return Ok(Progress::Needs(query));
+            }
+            Err(Interruption::Failed(error)) => return Err(error),
+        }
+        let mut seen = BTreeSet::new();
+        if !self.found.iter().all(|alert| seen.insert(&alert.labels)) {
+            return Err(RuleError::DuplicateAlerts);
+        }
+        Ok(Progress::Done(std::mem::take(&mut self.found)))
+    }
+
+    fn expand_rest(
+        &mut self,
+        rule: &RuleProgram,
+        context: &TemplateContext<'_>,
+        budget: &mut RuleBudget<'_>,
+    ) -> Result<(), Interruption> {
+        let (labels, annotations) =
+            (parse(rule, &rule.labels, budget)?, parse(rule, &rule.annotations, budget)?);
+        let work = AlertWork::default();
+        let input =
+            TemplateInput { context, answers: &self.answers, work: &work, is_stopped: budget.is_stopped };
+        for sample in &self.samples[self.found.len()..] {
+            let mut size = 0;
+            let own = expand(&labels, sample, &input, &mut size, budget)?;
+            let annotations = expand(&annotations, sample, &input, &mut size, budget)?;
+            let labels = overlaid(&sample.labels, own, ("alertname", &rule.name));
+            budget.bytes(rule.alert_bytes(&labels, &annotations))?;
+            self.found.push(FoundAlert { labels, annotations, value: sample.value });
+        }
+        Ok(())
+    }
+}
+
+impl<E: Into<RuleError>> From<E> for Interruption {
+    fn from(error: E) -> Self {
+        Self::Failed(error.into())
+    }
+}
+
+fn parse<'r>(
+    rule: &RuleProgram,
+    texts: &'r BTreeMap<String, String>,
+    budget: &mut RuleBudget<'_>,
+) -> Result<Texts<'r>, RuleError> {
+    let mut parsed = Vec::with_capacity(texts.len());
+    for (name, text) in texts {
+        budget.steps(parse_steps(text))?;
+        parsed.push((name.as_str(), Text::parse(&rule.name, text).map_err(RuleError::Template)?));
+    }
+    Ok(parsed)
+}
+
+/// `size` counts the bytes of the alert.
+fn expand(
+    texts: &Texts<'_>,
+    sample: &Sample,
+    input: &TemplateInput<'_>,
+    size: &mut usize,
+    budget: &mut RuleBudget<'_>,
+) -> Result<BTreeMap<String, String>, Interruption> {
+    let mut expanded = BTreeMap::new();
+    for (name, text) in texts {
+        let text = text.expand(sample, input);
+        budget.steps(1 + input.work.take_steps())?;
+        let text = text.map_err(|MissingAnswer(query)| Interruption::Needs(query))?;
+        *size += PAIR_BYTES + name.len() + text.len();
+        if *size > MAX_ALERT_BYTES {
+            return Err(RuleError::LargeAlert.into());
+        }
+        expanded.insert((*name).to_owned(), text);
+    }
+    Ok(expanded)
+}
+
+#[cfg(test)]
+mod tests {
+    use larch_logql::LabelSet;
+    use larch_types::Timestamp;
+
+    use super::*;
+    use crate::budget::OverBudget;
+    use crate::program::GroupProgram;
+
+    fn sample(app: &str, value: f64) -> Sample {
+        Sample { labels: LabelSet::from_pairs([("__name__", "x"), ("app", app)]).into(), value }
+    }
+
+    fn advance(expansion: &mut Expansion, texts: &str) -> Result<Progress, RuleError> {
+        let rule = format!("{{alert: A, expr: vector(1), {texts}}}");
+        let program =
+            GroupProgram::of_file(&format!("groups: [{{name: g, labels: {{tier: a}}, rules: [{rule}]}}]"));
+        let external_labels = BTreeMap::from([("cluster".to_owned(), "eu".to_owned())]);
+        let context =
+            TemplateContext { external_labels: &external_labels, external_url: "", now: Timestamp::EPOCH };
+        expansion.advance(&program.rules[0], &context, &mut RuleBudget::default())
+    }
+
+    #[test]
+    fn labels_and_annotations_are_templates() {
+        let texts = "labels: {tier: '{{ $labels.app }}'}, annotations: {s: '{{ $value }} {{ $externalLabels.cluster }}'}";
+        let found = advance(&mut Expansion::new(vec![sample("web", 2.5)]), texts);
+        let Ok(Progress::Done(found)) = found else { panic!("{found:?}") };
+        assert_eq!(found[0].labels.canonical(), r#"{alertname="A", app="web", tier="web"}"#);
+        assert_eq!(found[0].annotations["s"], "2.5 eu");
+        let mut two = Expansion::new(vec![sample("web", 1.0), sample("db", 1.0)]);
+        assert_eq!(advance(&mut two, "labels: {app: all}"), Err(RuleError::DuplicateAlerts));
+    }
+
+    #[test]
+    fn templates_wait_for_their_queries() {
+        let texts = r#"annotations: {s: '{{ query "x" | first | value }} {{ query "y" }}'}"#;
+        let mut expansion = Expansion::new(vec![sample("web", 1.0)]);
+        assert_eq!(advance(&mut expansion, texts), Ok(Progress::Needs("x".to_owned())));
+        expansion.answer("x".to_owned(), Ok(vec![sample("", 7.0)]));
+        assert_eq!(advance(&mut expansion, texts), Ok(Progress::Needs("y".to_owned())));
+        expansion.answer("y".to_owned(), Err("refused".to_owned()));
+        let Ok(Progress::Done(found)) = advance(&mut expansion, texts) else { panic!("a query is missing") };
+        let text = &found[0].annotations["s"];
+        assert!(text.starts_with("<error expanding template: ") && text.contains("refused"), "{text}");
+    }
+
+    #[test]
+    fn all_series_share_the_steps_and_are_expanded_once() {
+        // Copying the text takes about 60,000 steps, and is done twice for a series with a query.
+        let texts =
+            "annotations: {s: '{{ $x := printf `%999999d` 1 }}{{ $y := $x }}{{ query $labels.app }}'}";
+        for (series, fits) in [(20, true), (200, false)] {
+            let mut expansion =
+                Expansion::new((0..series).map(|app| sample(&app.to_string(), 1.0)).collect());
+            let result = loop {
+                match advance(&mut expansion, texts) {
+                    Ok(Progress::Needs(query)) => expansion.answer(query, Ok(Vec::new())),
+                    other => break other,
+                }
+            };
+            assert_eq!(result.err(), (!fits).then_some(RuleError::OverBudget(OverBudget::Steps)));
+        }
+    }
+}

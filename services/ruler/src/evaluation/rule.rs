@@ -1,0 +1,225 @@
+//! Evaluates one rule: runs its queries, and turns their results into alerts or samples.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use larch_logql::{Memory, Sample};
+use larch_rules::{
+    AlertTiming, Expansion, LimitExceeded, OverBudget, Progress, RuleBudget, RuleError, RuleKind,
+    RuleProgram, TemplateContext, Transition, sample_bytes, series_bytes,
+};
+use larch_types::Timestamp;
+
+use crate::group::RunningGroup;
+use crate::query::Asker;
+use crate::ruler::Ruler;
+use crate::series::Series;
+use crate::work::WorkError;
+
+/// The rules of a group at one evaluation time.
+pub(super) struct Evaluator<'a> {
+    ruler: &'a Arc<Ruler>,
+    group: &'a Arc<RunningGroup>,
+    now: Timestamp,
+    /// Results of queries that several rules need. `None` if the query failed.
+    answers: BTreeMap<Arc<str>, Option<Arc<[Sample]>>>,
+    /// Pays for the answers.
+    memory: Memory,
+}
+
+/// The results of a rule.
+#[derive(Debug, Default)]
+pub(super) struct Outcome {
+    pub(super) samples: usize,
+    pub(super) transitions: Vec<Transition>,
+    /// Of a recording rule.
+    pub(super) series: Vec<Series>,
+    /// Memory of the rule's alerts or series until its next evaluation.
+    pub(super) kept_bytes: usize,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum RuleFailure {
+    #[error("{0}")]
+    Query(String),
+    #[error(transparent)]
+    Rule(#[from] RuleError),
+    #[error(transparent)]
+    ManyAlerts(#[from] LimitExceeded),
+    #[error("exceeded limit of {limit} with {series} series")]
+    ManySeries { limit: u64, series: usize },
+    #[error(transparent)]
+    Work(#[from] WorkError),
+}
+
+/// The state of an alerting rule after a turn on a thread.
+enum Step {
+    Done(Outcome),
+    Needs(String, Expansion),
+}
+
+impl<'a> Evaluator<'a> {
+    pub(super) fn new(ruler: &'a Arc<Ruler>, group: &'a Arc<RunningGroup>, now: Timestamp) -> Self {
+        Self { ruler, group, now, answers: BTreeMap::new(), memory: ruler.memory.of(&group.id.tenant) }
+    }
+
+    /// `unpaid` is set if the earlier alerts of the rule exceed the budget. They may end then, but get no company.
+    pub(super) async fn evaluate(
+        &mut self,
+        index: usize,
+        unpaid: Option<OverBudget>,
+    ) -> Result<Outcome, RuleFailure> {
+        let samples = self.result(index).await?;
+        if let Some(error) = unpaid.filter(|_| !samples.is_empty()) {
+            return Err(RuleError::from(error).into());
+        }
+        let mut memory = self.ruler.memory.of(&self.group.id.tenant);
+        pay(&mut memory, &samples)?;
+        match self.group.program.rules[index].kind {
+            RuleKind::Alerting(timing) => self.alert(index, timing, samples, memory).await,
+            RuleKind::Recording => self.record(index, samples, memory).await,
+        }
+    }
+
+    /// The result of the expression, from queries that are shared with other rules if possible.
+    async fn result(&mut self, index: usize) -> Result<Vec<Sample>, RuleFailure> {
+        let group = self.group;
+        let rule = &group.program.rules[index];
+        if rule.metric.is_none() {
+            return Err(RuleFailure::Query("rule result is not a vector or scalar".to_owned()));
+        }
+        let time = self.now.minus(group.group().query_offset);
+        // A part can have too many series although the whole expression has few.
+        if let Some(results) = self.shared_results(rule, time).await {
+            let memory = self.ruler.memory.of(&group.id.tenant);
+            let joined = self.compute(memory, move |_, group, _| {
+                let rule = &group.program.rules[index];
+                let results: Vec<&[Sample]> = results.iter().map(|samples| &**samples).collect();
+                let parts = rule.shared.as_ref().zip(rule.metric.as_ref());
+                Ok(parts.and_then(|(shared, metric)| shared.join(metric, &results, time).ok()))
+            });
+            if let (Some(samples), _) = joined.await? {
+                return Ok(samples);
+            }
+        }
+        self.ask(rule, &rule.expr, time).await
+    }
+
+    async fn shared_results(&mut self, rule: &RuleProgram, time: Timestamp) -> Option<Vec<Arc<[Sample]>>> {
+        let mut results = Vec::new();
+        for query in &rule.shared.as_ref()?.queries {
+            if !self.answers.contains_key(query) {
+                let answer = self.ask(rule, query, time).await.ok();
+                let answer = answer.filter(|samples| pay(&mut self.memory, samples).is_ok());
+                self.answers.insert(Arc::clone(query), answer.map(Arc::from));
+            }
+            results.push(self.answers.get(query)?.clone()?);
+        }
+        Some(results)
+    }
+
+    async fn ask(
+        &self,
+        rule: &RuleProgram,
+        query: &str,
+        time: Timestamp,
+    ) -> Result<Vec<Sample>, RuleFailure> {
+        let (tenant, tags) = (&self.group.id.tenant, query_tags(rule));
+        let asker = Asker { tenant, sources: &self.group.group().source_tenants, tags: &tags };
+        let asked = self.group.scope.until_cancelled(async {
+            let _turn = self.ruler.query_slots.turn(tenant).await;
+            self.ruler.queries.instant(asker, query, time).await
+        });
+        asked.await.ok_or(WorkError::Cancelled)?.map_err(RuleFailure::Query)
+    }
+
+    async fn record(
+        &self,
+        index: usize,
+        samples: Vec<Sample>,
+        memory: Memory,
+    ) -> Result<Outcome, RuleFailure> {
+        let recorded = self.compute(memory, move |_, group, budget| {
+            let (records, limit) =
+                (group.program.rules[index].records(&samples, budget)?, group.group().limit);
+            if limit > 0 && records.len() as u64 > limit {
+                return Err(RuleFailure::ManySeries { limit, series: records.len() });
+            }
+            let kept_bytes = records.iter().map(|record| series_bytes(&record.labels)).sum();
+            let series =
+                records.into_iter().map(|record| Series { labels: record.labels, value: record.value });
+            Ok(Outcome {
+                samples: samples.len(),
+                transitions: Vec::new(),
+                series: series.collect(),
+                kept_bytes,
+            })
+        });
+        Ok(recorded.await?.0)
+    }
+
+    /// Expands the templates, of which some run queries, and updates the alerts.
+    async fn alert(
+        &self,
+        index: usize,
+        timing: AlertTiming,
+        samples: Vec<Sample>,
+        mut memory: Memory,
+    ) -> Result<Outcome, RuleFailure> {
+        let (now, mut expansion) = (self.now, Expansion::new(samples));
+        loop {
+            let step = self.compute(memory, move |ruler, group, budget| {
+                let (rule, settings) = (&group.program.rules[index], &ruler.settings);
+                let (external_labels, external_url) = (&settings.external_labels, &settings.external_url);
+                let context = TemplateContext { external_labels, external_url, now };
+                let found = match expansion.advance(rule, &context, budget)? {
+                    Progress::Done(found) => found,
+                    Progress::Needs(query) => return Ok(Step::Needs(query, expansion)),
+                };
+                let (samples, mut status) = (found.len(), group.status());
+                let alerts = &mut status.rules[index].alerts;
+                let transitions = alerts.update(timing, found, group.group().limit, now)?;
+                Ok(Step::Done(Outcome {
+                    samples,
+                    transitions,
+                    series: Vec::new(),
+                    kept_bytes: rule.alerts_bytes(alerts),
+                }))
+            });
+            let query;
+            (query, expansion, memory) = match step.await? {
+                (Step::Done(outcome), _) => return Ok(outcome),
+                (Step::Needs(query, expansion), memory) => (query, expansion, memory),
+            };
+            let answer = self.ask(&self.group.program.rules[index], &query, now).await;
+            pay(&mut memory, answer.as_deref().unwrap_or_default())?;
+            expansion.answer(query, answer.map_err(|error| error.to_string()));
+        }
+    }
+
+    /// Runs work on a thread. `memory` pays for it, and is returned with its result.
+    async fn compute<T: Send + 'static>(
+        &self,
+        memory: Memory,
+        work: impl FnOnce(&Ruler, &RunningGroup, &mut RuleBudget<'_>) -> Result<T, RuleFailure> + Send + 'static,
+    ) -> Result<(T, Memory), RuleFailure> {
+        let (ruler, group) = (Arc::clone(self.ruler), Arc::clone(self.group));
+        let done =
+            self.ruler.evaluators.run_in(&self.group.scope, &self.group.id.tenant, move |is_stopped| {
+                let _mark = ruler.crashes.mark(group.fingerprint);
+                let mut budget = RuleBudget::new(memory, is_stopped);
+                Ok((work(&ruler, &group, &mut budget)?, budget.memory))
+            });
+        done.await?
+    }
+}
+
+fn pay(memory: &mut Memory, samples: &[Sample]) -> Result<(), RuleError> {
+    memory.take(sample_bytes(samples)).map_err(|error| OverBudget::from(error).into())
+}
+
+fn query_tags(rule: &RuleProgram) -> String {
+    let kind = if rule.kind == RuleKind::Recording { "recording" } else { "alerting" };
+    let name: String = rule.name.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '_' }).collect();
+    format!("source=ruler,rule_name={name},rule_type={kind}")
+}

@@ -1,0 +1,70 @@
+//! A semaphore that is fair between tenants.
+//!
+//! Each tenant waits in a lane of its own, and only the first of each lane competes for a permit. A tenant may hold only
+//! as many permits as remain free: one tenant gets 32 of 64, and the next still finds 16.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+
+use larch_types::TenantId;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+
+#[derive(Debug)]
+pub(crate) struct FairQueue {
+    permits: Arc<Semaphore>,
+    per_tenant: usize,
+    lanes: Mutex<BTreeMap<TenantId, Weak<Lane>>>,
+}
+
+#[derive(Debug)]
+struct Lane {
+    first: tokio::sync::Mutex<()>,
+    /// Number of permits of the tenant.
+    held: watch::Sender<usize>,
+}
+
+/// A permit. It is released on drop.
+#[derive(Debug)]
+pub(crate) struct Turn {
+    permit: Option<OwnedSemaphorePermit>,
+    lane: Arc<Lane>,
+}
+
+impl FairQueue {
+    pub(crate) fn new(permits: usize, per_tenant: usize) -> Self {
+        Self { permits: Arc::new(Semaphore::new(permits)), per_tenant, lanes: Mutex::default() }
+    }
+
+    /// # Cancel safety
+    /// Dropping the future leaves the queue.
+    pub(crate) async fn turn(&self, tenant: &TenantId) -> Turn {
+        let lane = self.lane(tenant);
+        let _first = lane.first.lock().await;
+        let has_room =
+            |held: &usize| *held == 0 || *held < self.per_tenant.min(self.permits.available_permits());
+        // Neither can fail: the lane has the sender, and nobody closes the semaphore.
+        drop(lane.held.subscribe().wait_for(has_room).await);
+        let permit = Arc::clone(&self.permits).acquire_owned().await.ok();
+        lane.held.send_modify(|held| *held += 1);
+        Turn { permit, lane: Arc::clone(&lane) }
+    }
+
+    fn lane(&self, tenant: &TenantId) -> Arc<Lane> {
+        let mut lanes = self.lanes.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(lane) = lanes.get(tenant).and_then(Weak::upgrade) {
+            return lane;
+        }
+        lanes.retain(|_, lane| lane.strong_count() > 0);
+        let lane = Arc::new(Lane { first: tokio::sync::Mutex::new(()), held: watch::Sender::new(0) });
+        lanes.insert(tenant.clone(), Arc::downgrade(&lane));
+        lane
+    }
+}
+
+impl Drop for Turn {
+    fn drop(&mut self) {
+        // First, so that the next of the lane sees the permit as free.
+        drop(self.permit.take());
+        self.lane.held.send_modify(|held| *held -= 1);
+    }
+}
