@@ -64,6 +64,9 @@ fn expensive_yaml() {
     }
     withstand("expensive YAML", None, |larch, _| {
         refused(larch, &aliases, "after aliases are expanded");
+        refused(larch, &format!("[[{}]]", "1,".repeat(2_000_000)), "punctuation marks");
+        refused(larch, &format!("[[{}]]", "? 1 ".repeat(399_000)), "unable to decode");
+        refused(larch, &format!("[[{}]]", "- ".repeat(2_000_000)), "unable to decode");
         // These are valid, and must not take quadratic time.
         let merged = format!("name: g\nx: {{<<: {{{}}}}}", keys(100_000));
         let long_key = format!("name: g\n? {}\n: {{{}}}", "k".repeat(2 << 20), keys(150_000));
@@ -82,7 +85,7 @@ fn large_groups() {
         refused(larch, &group(&format!("a: {}", "x".repeat(500_000)), 1_000), "ruler.max_memory_per_tenant");
         refused(larch, &group("", 20_000), "rules per rule group limit");
         refused(larch, "{name: g, interval: 1ms}", "ruler.min_evaluation_interval");
-        refused(larch, &annotated(1, &"{{1}}".repeat(500_000)), "template is longer");
+        refused(larch, &annotated(1, &"{{1}}".repeat(50_000)), "template is longer");
         refused(
             larch,
             &format!("{{name: g, rules: [{{alert: {}}}]}}", "A".repeat(1 << 20)),

@@ -22,6 +22,11 @@ use crate::store::{MAX_GROUP_BYTES, StoredGroup};
 
 type Answer = Result<Response, Refusal>;
 
+/// The YAML scanner keeps all tokens of a list or mapping in brackets until its end, with up to 500 bytes for each of
+/// these characters. A group of 1,000 rules has about 60,000. Stored groups have no brackets around their rules.
+const PUNCTUATION: &[u8] = b",:[]{}?&*!#\"'";
+const MAX_PUNCTUATION: usize = 400_000;
+
 /// A valid group, as it is stored.
 struct CheckedGroup {
     name: String,
@@ -189,6 +194,11 @@ fn checked(
     body: &[u8],
     budget: &mut RuleBudget<'_>,
 ) -> Result<CheckedGroup, Refusal> {
+    if body.iter().filter(|byte| PUNCTUATION.contains(byte)).count() > MAX_PUNCTUATION {
+        return Err(Refusal::invalid(format!(
+            "the group has more than {MAX_PUNCTUATION} punctuation marks; split it"
+        )));
+    }
     let group = read_group(&String::from_utf8_lossy(body))
         .map_err(|error| Refusal::invalid(format!("unable to decoded rule group: {error}")))?;
     check_name("groupname", &group.name)?;
