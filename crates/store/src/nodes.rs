@@ -3,6 +3,7 @@
 //! | object in `.nodes/` | written when | content |
 //! |---|---|---|
 //! | `born-<id>` | the node is about to take its first row | its roster |
+//! | `progress-<id>` | the node has written rows while a member was missing; replaced every few seconds | the end of its logs |
 //! | `fenced-<id>-by-<other>` | the other node has uploaded all rows from before the fence | its roster and recent uploads |
 //! | `gone-<id>` | all rows of the node are in the object store | the same, of everybody who uploaded them |
 //! | `ended-<id>` | all views of the catalog show these uploads | nothing; the other objects are deleted |
@@ -40,6 +41,7 @@ pub enum RegistryError {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NodeFact {
     Born(NodeId),
+    Progress(NodeId),
     Fenced { node: NodeId, by: NodeId },
     Gone(NodeId),
     Ended(NodeId),
@@ -204,6 +206,7 @@ impl NodeFact {
         let node = words.get(1)?.parse().ok()?;
         match words[..] {
             ["born", _] => Some(Self::Born(node)),
+            ["progress", _] => Some(Self::Progress(node)),
             ["fenced", _, "by", by] => Some(Self::Fenced { node, by: by.parse().ok()? }),
             ["gone", _] => Some(Self::Gone(node)),
             ["ended", _] => Some(Self::Ended(node)),
@@ -214,6 +217,7 @@ impl NodeFact {
     fn key(self) -> Key {
         Key::node_fact(&match self {
             Self::Born(node) => format!("born-{node}"),
+            Self::Progress(node) => format!("progress-{node}"),
             Self::Fenced { node, by } => format!("fenced-{node}-by-{by}"),
             Self::Gone(node) => format!("gone-{node}"),
             Self::Ended(node) => format!("ended-{node}"),
@@ -222,13 +226,17 @@ impl NodeFact {
 
     const fn node(self) -> NodeId {
         match self {
-            Self::Born(node) | Self::Fenced { node, .. } | Self::Gone(node) | Self::Ended(node) => node,
+            Self::Born(node)
+            | Self::Progress(node)
+            | Self::Fenced { node, .. }
+            | Self::Gone(node)
+            | Self::Ended(node) => node,
         }
     }
 
     const fn state(self) -> NodeState {
         match self {
-            Self::Born(_) => NodeState::Born,
+            Self::Born(_) | Self::Progress(_) => NodeState::Born,
             Self::Fenced { .. } => NodeState::Fenced,
             Self::Gone(_) => NodeState::Gone,
             Self::Ended(_) => NodeState::Ended,

@@ -99,7 +99,7 @@ impl IngesterRpc for IngesterService {
         context: TenantContext,
         request: ReadRequest,
     ) -> Result<StreamResponse<ReadHead, ReadBatch>, CallError> {
-        self.answer(self.ingester()?.reader.rows(&context.tenant, request)).await
+        self.answer(self.ingester()?.reader.rows(&context, request)).await
     }
 
     async fn labels(
@@ -107,7 +107,7 @@ impl IngesterRpc for IngesterService {
         context: TenantContext,
         request: LabelsRequest,
     ) -> Result<StreamResponse<ReadHead, TextBatch>, CallError> {
-        self.answer(self.ingester()?.reader.labels(&context.tenant, request)).await
+        self.answer(self.ingester()?.reader.labels(&context, request)).await
     }
 
     async fn histogram(
@@ -115,7 +115,7 @@ impl IngesterRpc for IngesterService {
         context: TenantContext,
         request: HistogramRequest,
     ) -> Result<StreamResponse<ReadHead, HistogramBatch>, CallError> {
-        self.answer(self.ingester()?.reader.histogram(&context.tenant, request)).await
+        self.answer(self.ingester()?.reader.histogram(&context, request)).await
     }
 
     /// With `pattern_ingester` disabled the answer is 404, as in Loki.
@@ -128,7 +128,7 @@ impl IngesterRpc for IngesterService {
         let Some(patterns) = &self.patterns else {
             return Err(CallError::new(ErrorKind::NotFound, "pattern_ingester is disabled"));
         };
-        let selection = ingester.reader.selection(&context.tenant, request.selection, &[]).await?;
+        let selection = ingester.reader.selection(&context, request.selection, &[]).await?;
         let head = ingester.reader.head(&selection);
         Ok(StreamResponse { head, body: patterns.read(&context.tenant, selection, request.step).await })
     }
@@ -138,7 +138,7 @@ impl IngesterRpc for IngesterService {
         context: TenantContext,
         request: EstimateRequest,
     ) -> Result<Estimate, CallError> {
-        self.ingester()?.reader.estimate(&context.tenant, request).await
+        self.ingester()?.reader.estimate(&context, request).await
     }
 
     async fn flush(&self, _: CallContext, request: FlushRequest) -> Result<FlushResponse, CallError> {

@@ -36,6 +36,8 @@ pub struct NodeReport {
     pub roster: Roster,
     /// Recent uploads, which views of the catalog may not show yet.
     pub uploads: BTreeMap<TenantId, Vec<SegmentEntry>>,
+    /// Only in a report of progress.
+    pub progress: Option<LogProgress>,
 }
 
 /// The state of an ingester as a member of its cluster.
@@ -72,12 +74,20 @@ impl NodeReport {
                 segments: to_list(segments),
             });
         }
-        with_checksum(&wire::ingest::NodeReport { roster: Some(self.roster.into()), uploads })
+        with_checksum(&wire::ingest::NodeReport {
+            roster: Some(self.roster.into()),
+            uploads,
+            progress: self.progress.map(Into::into),
+        })
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Self, InvalidMessage> {
         let message: wire::ingest::NodeReport = verify(bytes)?;
-        let mut report = Self { roster: required("roster", message.roster)?, uploads: BTreeMap::new() };
+        let mut report = Self {
+            roster: required("roster", message.roster)?,
+            uploads: BTreeMap::new(),
+            progress: optional("progress", message.progress)?,
+        };
         for uploads in message.uploads {
             report.add_uploads(&tenant("tenant", &uploads.tenant)?, list("segments", uploads.segments)?);
         }

@@ -10,8 +10,8 @@ use larch_proto::{CountedLabels, HistogramRequest, PlanEstimateRequest, PlanScop
 use larch_rpc::{CallContext, CallError, Deadline, TenantContext};
 use larch_types::{Address, RequestId, TenantId, Timestamp, TombstoneId, TraceContext};
 
-/// Time for one try. Readers load the request from the store.
-const TIMEOUT: Duration = Duration::from_secs(5);
+/// Time for one try. Readers load the request from the store. All tries together stay below 15 s.
+const TIMEOUT: Duration = Duration::from_secs(3);
 const TRIES: u32 = 3;
 const BETWEEN_TRIES: Duration = Duration::from_secs(1);
 
@@ -35,6 +35,9 @@ pub(super) async fn confirm(frame: &Frame, tenant: &TenantId, id: TombstoneId) -
             break;
         }
     }
+    // One process can have both services.
+    missing.sort();
+    missing.dedup();
     missing
 }
 

@@ -84,7 +84,8 @@ async fn create(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Re
     } else {
         let names: Vec<String> = missing.iter().map(ToString::to_string).collect();
         let text = format!(
-            "the request is stored, but {} did not confirm it and may return the deleted lines for up to five minutes",
+            "the request is stored, but {} did not confirm it and may return the deleted lines for up to five minutes; \
+             do not send it again",
             names.join(", ")
         );
         refuse(StatusCode::SERVICE_UNAVAILABLE, text)

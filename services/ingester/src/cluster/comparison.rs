@@ -4,6 +4,7 @@
 //!
 //! - They remember how far each member's logs have come. A node that is behind this gets a new id, like one with a
 //!   damaged log.
+//! - While a member is missing, the object store remembers that too. Otherwise the only witness could be down later.
 //! - They have not seen the last seconds before a crash. So backups also adopt the node's attempts that it lacks.
 //!
 //! Until then the node answers no query. It does without as many members as a query can spare, and compares with them when
@@ -15,14 +16,15 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use larch_proto::{
-    CompareRequest, CompareResponse, Comparison, LogProgress, MemberFile, NodeStatus, Settlement,
+    CompareRequest, CompareResponse, Comparison, LogProgress, MemberFile, NodeReport, NodeStatus, Settlement,
 };
 use larch_ring::NodeState;
 use larch_rpc::CallError;
+use larch_store::NodeFact;
 use larch_types::{ErrorKind, Monotonic, NodeId};
 use tracing::{error, warn};
 
-use super::Cluster;
+use super::{CALL_TIMEOUT, Cluster};
 use crate::backup::Owner;
 
 /// A backup adopts some gigabytes in this time. The next round goes on from there.
@@ -45,6 +47,8 @@ struct State {
     witnesses: BTreeSet<NodeId>,
     /// Those of them that have also adopted what the node lacks.
     compared: BTreeSet<NodeId>,
+    /// The progress in the object store. `None` until the node has read it.
+    stored: Option<LogProgress>,
     /// Set once there are enough witnesses.
     is_readable: bool,
     /// Members that may have copies from before the restart, each with the end of its comparison.
@@ -129,7 +133,11 @@ pub(super) async fn compare(
     let open = answers.values().filter(|status| !compared.contains(&status.node));
     let responses = join_all(open.map(|status| ask(cluster, &own, status))).await;
     if let Some(witness) = responses.iter().flatten().find(|response| response.has_lost_writes) {
-        return abandon(cluster, own.node, witness.node).await;
+        return abandon(cluster, own.node, &witness.node.to_string()).await;
+    }
+    let misses_a_replica = other_replicas(&own).iter().any(|node| !answers.contains_key(node));
+    if misses_a_replica && has_lost_stored_progress(cluster, own.node).await {
+        return abandon(cluster, own.node, "the object store").await;
     }
     let complete = responses.iter().flatten().filter(|response| response.adopted.is_some());
     let done: BTreeSet<NodeId> = complete.map(|response| response.node).collect();
@@ -155,14 +163,46 @@ pub(super) async fn compare(
     responses.into_iter().find_map(Result::err).map_or(stored, Err)
 }
 
+/// Asks the object store once. If it does not answer, the next round does.
+async fn has_lost_stored_progress(cluster: &Cluster, node: NodeId) -> bool {
+    let comparisons = &cluster.comparisons;
+    if comparisons.resumed != Some(node) || comparisons.state().stored.is_some() {
+        return false;
+    }
+    let read = tokio::time::timeout(CALL_TIMEOUT, cluster.registry.read(NodeFact::Progress(node)));
+    let Ok(Ok(report)) = read.await else { return false };
+    let stored = report.and_then(|report| report.progress).unwrap_or_default();
+    let has_lost = stored.furthest(comparisons.at_start) != comparisons.at_start;
+    comparisons.state().stored = (!has_lost).then_some(stored);
+    has_lost
+}
+
+/// Stores the own progress in the object store while a member cannot see it.
+pub(super) async fn store_progress(cluster: &Cluster, answers: &BTreeMap<NodeId, NodeStatus>) {
+    let (own, progress) = (cluster.identity.get(), cluster.progress());
+    let stored = cluster.comparisons.state().stored;
+    // The object of an earlier process may show a loss.
+    let is_unread = stored.is_none() && cluster.comparisons.resumed == Some(own.node);
+    let takes_rows = own.is_admitted && !own.roster.has_reached(own.node, NodeState::Fenced);
+    let misses_a_replica = other_replicas(&own).iter().any(|node| !answers.contains_key(node));
+    if is_unread || stored == Some(progress) || !takes_rows || !misses_a_replica {
+        return;
+    }
+    let report = NodeReport { roster: own.roster.clone(), progress: Some(progress), ..NodeReport::default() };
+    let write = cluster.registry.write(NodeFact::Progress(own.node), report);
+    if let Ok(Ok(_)) = tokio::time::timeout(CALL_TIMEOUT, write).await {
+        cluster.comparisons.state().stored = Some(progress);
+    }
+}
+
 /// Leaves the id to the other ingesters, which take over its rows.
-async fn abandon(cluster: &Cluster, old: NodeId, witness: NodeId) -> Result<(), CallError> {
+async fn abandon(cluster: &Cluster, old: NodeId, witness: &str) -> Result<(), CallError> {
     cluster.comparisons.state().is_readable = false;
     cluster.parts.shared.node.note_lost_writes(old);
     cluster.identity.abandon(old).await?;
     cluster.comparisons.state().backups.clear();
     error!(
-        %old, new = %cluster.identity.get().node, %witness,
+        %old, new = %cluster.identity.get().node, witness,
         "ingester.wal.dir lacks writes that this ingester has made, so it is an older copy or damaged: the other \
          replicas restore the rows, and this ingester gets a new id"
     );

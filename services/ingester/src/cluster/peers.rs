@@ -103,6 +103,7 @@ async fn round(cluster: &Cluster) -> Result<(), StepError> {
     // A failure here must not keep the node from joining or from fencing others.
     let compared = comparison::compare(cluster, &answers).await;
     let remembered = comparison::remember_progress(cluster, own.node, &answers).await;
+    comparison::store_progress(cluster, &answers).await;
     if !own.is_admitted {
         join(cluster, own.node, &answers).await?;
     }

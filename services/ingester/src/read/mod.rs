@@ -19,7 +19,7 @@ use larch_proto::{
     Estimate, EstimateRequest, HistogramBatch, HistogramRequest, LabelsRequest, ReadBatch, ReadHead,
     ReadRequest, SegmentEntry, Selection, SubscribeRequest, TailEvent, TailStart, TextBatch,
 };
-use larch_rpc::{CallError, StreamResponse};
+use larch_rpc::{CallError, StreamResponse, TenantContext};
 use larch_segment::{ChunkInfo, OrdinalSet};
 use larch_types::{TenantId, Timestamp, TombstoneId};
 use tokio::sync::Semaphore;
@@ -79,12 +79,12 @@ impl Reader {
 
     pub(crate) async fn rows(
         &self,
-        tenant: &TenantId,
+        context: &TenantContext,
         request: ReadRequest,
     ) -> Result<StreamResponse<ReadHead, ReadBatch>, CallError> {
-        let selection = self.selection(tenant, request.selection.clone(), &request.tombstones_known).await?;
-        let Answer { head, mut sources } = self.open(tenant, &selection).await?;
-        let chunks = chunks::take(tenant, &mut sources, &request, &selection).await?;
+        let selection = self.selection(context, request.selection.clone(), &request.tombstones_known).await?;
+        let Answer { head, mut sources } = self.open(&context.tenant, &selection).await?;
+        let chunks = chunks::take(&context.tenant, &mut sources, &request, &selection).await?;
         let ReadRequest { needles, direction, limit, .. } = request;
         let rows = rows::read(sources, rows::RowsQuery { selection, needles, direction, limit }).await?;
         Ok(StreamResponse { head, body: chunks.chain(rows.map_ok(ReadBatch::Rows)).boxed() })
@@ -92,35 +92,35 @@ impl Reader {
 
     pub(crate) async fn labels(
         &self,
-        tenant: &TenantId,
+        context: &TenantContext,
         request: LabelsRequest,
     ) -> Result<StreamResponse<ReadHead, TextBatch>, CallError> {
-        let selection = self.selection(tenant, request.selection, &[]).await?;
-        let Answer { head, sources } = self.open(tenant, &selection).await?;
+        let selection = self.selection(context, request.selection, &[]).await?;
+        let Answer { head, sources } = self.open(&context.tenant, &selection).await?;
         Ok(StreamResponse { head, body: labels::read(sources, &selection, &request.query).await? })
     }
 
     pub(crate) async fn histogram(
         &self,
-        tenant: &TenantId,
+        context: &TenantContext,
         request: HistogramRequest,
     ) -> Result<StreamResponse<ReadHead, HistogramBatch>, CallError> {
         let query = histogram::HistogramQuery {
-            selection: self.selection(tenant, request.selection, &request.tombstones_known).await?,
+            selection: self.selection(context, request.selection, &request.tombstones_known).await?,
             minutes_per_cell: request.minutes_per_cell,
             labels: request.labels,
         };
-        let Answer { head, sources } = self.open(tenant, &query.selection).await?;
+        let Answer { head, sources } = self.open(&context.tenant, &query.selection).await?;
         Ok(StreamResponse { head, body: histogram::read(sources, &query, self.shared.node.log_id).await? })
     }
 
     pub(crate) async fn estimate(
         &self,
-        tenant: &TenantId,
+        context: &TenantContext,
         request: EstimateRequest,
     ) -> Result<Estimate, CallError> {
-        let selection = self.selection(tenant, request.selection, &[]).await?;
-        estimate::read(self.open(tenant, &selection).await?.sources, &selection).await
+        let selection = self.selection(context, request.selection, &[]).await?;
+        estimate::read(self.open(&context.tenant, &selection).await?.sources, &selection).await
     }
 
     pub(crate) fn subscribe(
@@ -134,11 +134,12 @@ impl Reader {
     /// `known` are delete requests that the caller knows.
     pub(crate) async fn selection(
         &self,
-        tenant: &TenantId,
+        context: &TenantContext,
         selection: Selection,
         known: &[TombstoneId],
     ) -> Result<VisibleSelection, CallError> {
-        let hidden = self.hidden.of(tenant, known).await?;
+        let hidden = self.hidden.of(&context.tenant, known);
+        let hidden = context.call.deadline.before_reply().wait_for("the object store", hidden).await?;
         Ok(VisibleSelection::new(compile_selection(&selection)?, hidden))
     }
 

@@ -58,8 +58,7 @@ fn backups_adopt_the_last_push_before_a_crash() {
 #[test]
 fn a_querier_reaches_the_only_witness_and_the_restored_node_does_not() {
     schedule(THREE, async |cluster| {
-        cluster.cut(P, &[C]);
-        cluster.lose_a_push(20).await;
+        cluster.lose_a_push(0).await;
         cluster.cut(P, &[B]);
         cluster.boot(P).await;
         cluster.sleep(30).await;
@@ -121,6 +120,22 @@ fn a_snapshot_is_noticed_while_the_other_copies_are_away() {
     schedule(THREE, async |cluster| {
         cluster.lose_a_push(MINUTE).await;
         cluster.kill(B).await;
+        cluster.boot(P).await;
+        cluster.sleep(MINUTE).await;
+        assert!(cluster.try_read().await.is_err());
+        cluster.boot(B).await;
+        cluster.wait_until_ready().await;
+        cluster.read().await;
+    });
+}
+
+#[test]
+fn a_snapshot_is_noticed_while_the_only_witness_is_down() {
+    schedule(THREE, async |cluster| {
+        cluster.kill(C).await;
+        cluster.lose_a_push(20).await;
+        cluster.kill(B).await;
+        cluster.boot(C).await;
         cluster.boot(P).await;
         cluster.sleep(MINUTE).await;
         assert!(cluster.try_read().await.is_err());

@@ -198,14 +198,12 @@ impl<'a> Feed<'a> {
             self.report_gap();
             return Ok(pipeline);
         };
-        if self.covered.get(&node).is_some_and(|covered| position(&event) <= *covered) {
-            return Ok(pipeline);
-        }
         match event {
             TailEvent::Dropped { examples, .. } if examples.is_empty() => {
                 self.report_gap();
                 Ok(pipeline)
             }
+            _ if self.covered.get(&node).is_some_and(|covered| position(&event) <= *covered) => Ok(pipeline),
             TailEvent::Rows { batch, .. } => self.add_rows(batch, pipeline).await,
             TailEvent::Dropped { examples, .. } => {
                 for row in examples {
