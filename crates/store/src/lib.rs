@@ -36,11 +36,12 @@ pub use care::{
 };
 pub use catalog::{
     Catalog, CatalogError, CatalogSets, DayView, DecodeError, EMBED_BELOW_BYTES, Fact, FactBody, Input,
-    MAX_FACT_BYTES, MAX_UNFOLDED, MAX_VIEW_AGE, NewSegment, REFRESH_VIEW_AFTER, Removal, SegmentPlace,
-    fuzz_fact,
+    LATEST_FACT, MAX_FACT_BYTES, MAX_UNFOLDED, MAX_VIEW_AGE, NewSegment, REFRESH_VIEW_AFTER, Removal,
+    SegmentPlace, embedding_add, fuzz_fact,
 };
 pub use deletes::{
-    DELETES_LEASE, DeleteReport, DeleteRequest, DeleteState, DeleteStep, Deletes, NewDelete, RemovedRows,
+    DELETES_LEASE, DeleteDocument, DeleteReport, DeleteRequest, DeleteState, DeleteStep, Deletes, NewDelete,
+    RemovedRows,
 };
 pub use disk_cache::{MAX_UNUSED_CACHE_AGE, OpenCacheError, fuzz_slab};
 pub use error::{Failure, Operation, StoreError};
@@ -53,7 +54,8 @@ pub use key::{
 pub use nodes::{NodeFact, NodeRegistry, RegistryError, RegistryView};
 pub use segments::{
     CacheBound, CompileError, FetchedPages, Needles, Overlap, SegmentCounter, SegmentError, Segments,
-    StreamIndex, StreamSelection, entry_of, estimate_rows, partition_of, plain_entry_of, possible_chunks,
+    StreamIndex, StreamSelection, entry_of, estimate_rows, needle_groups, partition_of, plain_entry_of,
+    possible_chunks,
 };
 pub use settings::{
     AzureBucketSettings, AzureEnvironment, AzureSettings, BackgroundSettings, BucketLookup, CacheSettings,

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use larch_launch::{Tool, with_store};
 use larch_store::{
-    CareError, CopyDirection, CopyPart, CopyRoute, CopyTotals, DELETES_LEASE, DeleteState, Deletes, Finding,
-    NewDelete, copy_tenant,
+    CareError, CopyDirection, CopyPart, CopyRoute, CopyTotals, DELETES_LEASE, DeleteDocument, DeleteState,
+    Deletes, Finding, NewDelete, copy_tenant,
 };
-use larch_types::{Span, TenantId, Timestamp};
+use larch_types::{Span, TenantId, Timestamp, TombstoneId};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -31,6 +31,8 @@ struct Options {
     flush: Vec<String>,
     /// Delete requests to apply after a restore, as the API lists them.
     deletes: Option<String>,
+    /// Whether a restore does without the delete requests that are damaged in the backup.
+    accepts_loss: bool,
 }
 
 /// A running backup or restore.
@@ -92,6 +94,7 @@ fn parse(direction: CopyDirection, arguments: &[&str]) -> Result<(Options, Vec<S
             ("--deletes", CopyDirection::Restore) => {
                 options.deletes = Some((*rest.next().ok_or(Failure::Usage)?).to_owned());
             }
+            ("--accept-loss", CopyDirection::Restore) => options.accepts_loss = true,
             ("--flush", CopyDirection::Backup) => {
                 options.flush.push((*rest.next().ok_or(Failure::Usage)?).to_owned());
             }
@@ -142,7 +145,7 @@ impl Transfer<'_> {
         for tenant in tenants {
             let work = async {
                 self.copy(tenant, tenant, CopyPart::Documents).await?;
-                self.copy(tenant, tenant, CopyPart::Rows).await
+                self.copy(tenant, tenant, CopyPart::Rows).await.map(drop)
             };
             match pins.hold(tenant, Some(PIN), Box::pin(work)).await {
                 Ok(Some(())) => {}
@@ -158,16 +161,13 @@ impl Transfer<'_> {
         let listed = options.deletes.as_deref().map(read_deletes).transpose()?.unwrap_or_default();
         let (mut ready, mut created) = (Vec::new(), 0);
         for tenant in tenants {
-            let (target, known) = (options.new_name.as_ref().unwrap_or(tenant), self.findings.len());
-            let documents = async {
-                self.copy(tenant, target, CopyPart::Documents).await?;
-                create_deletes(self.to, tenant, target, listed.clone()).await
-            };
-            match documents.await {
-                Ok(_) if self.findings.len() > known => self.failures.push(format!(
-                    "{tenant}: no rows were restored, because its delete requests may be incomplete"
+            let target = options.new_name.as_ref().unwrap_or(tenant);
+            match self.restore_documents(tenant, target, &listed, options.accepts_loss).await {
+                Ok(None) => self.failures.push(format!(
+                    "{tenant}: no rows were restored, because its delete requests may be incomplete; \
+                     use another backup, or add --accept-loss and name the requests with --deletes"
                 )),
-                Ok(count) => {
+                Ok(Some(count)) => {
                     created += count;
                     ready.push((tenant, target));
                 }
@@ -186,7 +186,39 @@ impl Transfer<'_> {
         Ok(())
     }
 
-    async fn copy(&mut self, tenant: &TenantId, target: &TenantId, part: CopyPart) -> Result<(), CareError> {
+    /// Returns the number of new entries in the log of delete requests. `None` if a document of the backup is damaged.
+    async fn restore_documents(
+        &mut self,
+        tenant: &TenantId,
+        target: &TenantId,
+        listed: &[NewDelete],
+        accepts_loss: bool,
+    ) -> Result<Option<u64>, CareError> {
+        let (known, deletes) =
+            (self.findings.len(), Deletes::new(self.to.store.clone(), self.to.env.clone()));
+        let requests = self.copy(tenant, target, CopyPart::Documents).await?;
+        for finding in self.findings.split_off(known) {
+            let Some(document) = DeleteDocument::of_key(&finding.object).filter(|_| accepts_loss) else {
+                self.findings.push(finding);
+                continue;
+            };
+            deletes.give_up(target, document).await?;
+            eprintln!("gave up {}, which is damaged in the backup", finding.object);
+        }
+        if self.findings.len() > known {
+            return Ok(None);
+        }
+        let logged = deletes.complete_log(target, &requests).await?;
+        Ok(Some(logged + create_deletes(self.to, tenant, target, listed.to_vec()).await?))
+    }
+
+    /// Returns the delete requests among the objects.
+    async fn copy(
+        &mut self,
+        tenant: &TenantId,
+        target: &TenantId,
+        part: CopyPart,
+    ) -> Result<Vec<TombstoneId>, CareError> {
         let route = CopyRoute {
             from: (&self.from.store, &self.from.catalog, tenant),
             to: (&self.to.store, &self.to.catalog, target),
@@ -199,7 +231,7 @@ impl Transfer<'_> {
         self.totals.copied_deletes += report.totals.copied_deletes;
         self.totals.present += report.totals.present;
         self.findings.extend(report.findings);
-        Ok(())
+        Ok(report.requests)
     }
 
     /// Records the failure of one tenant. Fails if the others would fail too.

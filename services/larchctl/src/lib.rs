@@ -36,7 +36,7 @@ usage: larchctl query|explain ADDRESS QUERY [--from TIME] [--to TIME] [--limit N
        larchctl repair [--backup TARGET]... [--accept-loss] [--json] [--tenant ID] [-config.file=FILE ...] [OBJECT]...
        larchctl retention plan [--json] [--tenant ID] [-config.file=FILE ...]
        larchctl backup [--json] [--tenant ID] [--flush ADDRESS]... [-config.file=FILE ...] TARGET
-       larchctl restore [--json] [--tenant ID [--as ID]] [--deletes FILE] [-config.file=FILE ...] TARGET
+       larchctl restore [--json] [--tenant ID [--as ID]] [--deletes FILE] [--accept-loss] [-config.file=FILE ...] TARGET
        larchctl pins list [--json] [--tenant ID] [-config.file=FILE ...]
        larchctl pins remove [-config.file=FILE ...] PIN...
        larchctl bucket create [--keep-deleted-days N] [-config.file=FILE ...]

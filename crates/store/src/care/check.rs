@@ -8,7 +8,8 @@ use larch_types::{FactId, TenantId};
 use super::content::{Content, Depth, Finding, Problem, check_bytes, problem_of};
 use super::survey::{CareError, Survey, list, partitions_of, survey};
 use crate::catalog::{Catalog, CatalogError, CatalogSets, DecodeError, Fact, NamedAdds, SegmentPlace};
-use crate::key::{DocumentKind, FactKind, FactName, Folder, Key, parse_document_name};
+use crate::deletes::{DeleteDocument, unlisted_requests};
+use crate::key::{DocumentKind, FactKind, FactName, Folder, Key};
 use crate::store::Store;
 
 /// Totals of a check.
@@ -58,7 +59,7 @@ pub async fn check_tenant(
     tell: &mut (dyn FnMut(Finding) + Send),
 ) -> Result<CheckTotals, CareError> {
     let mut checked = CheckTotals::default();
-    for (key, problem) in check_documents(store, tenant).await? {
+    for (key, _, problem) in check_documents(store, tenant).await? {
         tell(Finding { object: key.to_string(), problem });
     }
     for partition in partitions_of(store, tenant).await? {
@@ -145,17 +146,19 @@ pub async fn check_segment(
     Ok((!is_replaced).then(|| Finding { object: place.key.to_string(), problem }))
 }
 
-/// Finds damaged documents that make the queries of a tenant fail.
-pub async fn check_documents(store: &Store, tenant: &TenantId) -> Result<Vec<(Key, Problem)>, CareError> {
+/// Finds damaged and missing documents of delete requests. Most make the queries of the tenant fail.
+pub async fn check_documents(
+    store: &Store,
+    tenant: &TenantId,
+) -> Result<Vec<(Key, DeleteDocument, Problem)>, CareError> {
+    let listed = list(store, &Folder::documents(tenant, DocumentKind::Deletes)).await?;
+    let mut documents = unlisted_requests(store, tenant, &listed).await?;
+    documents.extend(listed.iter().filter_map(|object| DeleteDocument::of_name(&object.name)));
     let mut damaged = Vec::new();
-    for object in list(store, &Folder::documents(tenant, DocumentKind::Deletes)).await? {
-        let Some(parts) = parse_document_name(&object.name) else { continue };
-        let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
-        let key = Key::document(tenant, DocumentKind::Deletes, &parts).map_err(CareError::Name)?;
-        if let content @ Content::Json = Content::of_document(&key)
-            && let Err(problem) = content.read(store, &key).await?
-        {
-            damaged.push((key, problem));
+    for document in documents {
+        let key = document.key(tenant)?;
+        if let Err(problem) = Content::Delete(document).read(store, &key).await? {
+            damaged.push((key, document, problem));
         }
     }
     Ok(damaged)

@@ -3,7 +3,8 @@
 use bytes::Bytes;
 use larch_proto::{Partition, SegmentEntry};
 
-use crate::catalog::{CatalogSets, Fact, MAX_FACT_BYTES};
+use crate::catalog::{CatalogSets, Fact, MAX_FACT_BYTES, embedding_add};
+use crate::deletes::DeleteDocument;
 use crate::error::{Failure, StoreError};
 use crate::key::{FactKind, FactName, Key};
 use crate::store::Store;
@@ -53,32 +54,32 @@ pub enum Content {
     /// A segment with an object of its own.
     Segment(SegmentEntry),
     /// A fact, and the live segments that it embeds.
-    Fact { partition: Partition, name: FactName, embedded: Vec<SegmentEntry> },
-    /// A document that queries need: a delete request, or an entry of their log.
-    Json,
+    Fact {
+        partition: Partition,
+        name: FactName,
+        embedded: Vec<SegmentEntry>,
+    },
+    Delete(DeleteDocument),
     /// Any other document.
     Any,
 }
 
 impl Content {
     pub fn of_fact(partition: Partition, name: FactName, sets: &CatalogSets) -> Self {
-        let is_embedded = |entry: &&SegmentEntry| {
-            name.kind == FactKind::Add
-                && entry.embedded.is_some_and(|place| place.add_id == name.id.as_u128())
-        };
+        let is_embedded =
+            |entry: &&SegmentEntry| name.kind == FactKind::Add && embedding_add(entry) == Some(name.id);
         Self::Fact { partition, name, embedded: sets.live().filter(is_embedded).cloned().collect() }
     }
 
     pub(super) fn of_document(key: &Key) -> Self {
-        let name = key.name().strip_prefix("deletes/").unwrap_or_default();
-        if name.starts_with("log/") || name.ends_with("/request") { Self::Json } else { Self::Any }
+        DeleteDocument::of_key(key.as_str()).map_or(Self::Any, Self::Delete)
     }
 
     /// Maximum size of an intact object. Documents are far smaller than facts.
     pub fn max_bytes(&self) -> u64 {
         match self {
             Self::Segment(entry) => entry.object_bytes,
-            Self::Fact { .. } | Self::Json | Self::Any => MAX_FACT_BYTES,
+            Self::Fact { .. } | Self::Delete(_) | Self::Any => MAX_FACT_BYTES,
         }
     }
 
@@ -97,9 +98,7 @@ impl Content {
                 }
                 Ok(())
             }
-            Self::Json => serde_json::from_slice::<serde_json::Value>(bytes)
-                .map(drop)
-                .map_err(|error| error.to_string()),
+            Self::Delete(document) => document.check(bytes),
             Self::Any => Ok(()),
         }
     }

@@ -6,10 +6,12 @@
 use std::collections::HashMap;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
+use larch_types::TombstoneId;
 
 use super::content::{Content, Finding, Problem};
 use super::copy_plan::{CopyDirection, CopyPart, CopyPlan, CopyRoute, Object, plan_copy};
 use super::survey::{CareError, list};
+use crate::deletes::DeleteDocument;
 use crate::error::StoreError;
 use crate::key::Folder;
 use crate::store::ListedObject;
@@ -25,7 +27,7 @@ const MAX_PASSES: u32 = 3;
 pub struct CopyTotals {
     pub copied: u64,
     pub copied_bytes: u64,
-    /// Copied objects that tell readers of a delete request.
+    /// Copied documents of delete requests.
     pub copied_deletes: u64,
     /// Objects that the other store had already.
     pub present: u64,
@@ -39,6 +41,8 @@ pub struct CopyReport {
     pub totals: CopyTotals,
     /// Damaged objects of the source, which were not copied. Sorted by name.
     pub findings: Vec<Finding>,
+    /// The delete requests of the source, copied or not.
+    pub requests: Vec<TombstoneId>,
 }
 
 enum Outcome {
@@ -58,7 +62,7 @@ pub async fn copy_tenant(
         if !has_missing || route.direction == CopyDirection::Restore {
             break;
         }
-        let CopyReport { totals, findings } = copy_once(route, tell).await?;
+        let CopyReport { totals, findings, .. } = copy_once(route, tell).await?;
         report.totals.copied += totals.copied;
         report.totals.copied_bytes += totals.copied_bytes;
         if std::mem::replace(&mut report.findings, findings) == report.findings {
@@ -102,7 +106,11 @@ async fn copy_once(
         to.delete(&key).await?;
     }
     findings.sort_by(|one, other| one.object.cmp(&other.object));
-    Ok(CopyReport { totals, findings })
+    let request = |object: &Object| match object.content {
+        Content::Delete(DeleteDocument::Request(id)) => Some(id),
+        _ => None,
+    };
+    Ok(CopyReport { totals, findings, requests: batches.iter().flatten().filter_map(request).collect() })
 }
 
 /// `sizes` has the objects of the target.
@@ -126,7 +134,10 @@ async fn copy_object(
         Ok(Ok(bytes)) => {
             let size = bytes.len() as u64;
             to.put(&object.to, bytes).await?;
-            return Ok(Outcome::Copied { bytes: size, is_delete: matches!(object.content, Content::Json) });
+            return Ok(Outcome::Copied {
+                bytes: size,
+                is_delete: matches!(object.content, Content::Delete(_)),
+            });
         }
         Ok(Err(problem)) => problem,
         Err(error) if error.failure().is_transient() => return Err(error),

@@ -13,6 +13,7 @@ use super::check::{Facts, read_facts};
 use super::content::{Content, Finding};
 use super::survey::{CLOCK_PROBE, CareError, list, survey, survey_tenant};
 use crate::catalog::{Catalog, CatalogSets, Fact, FactBody, NamedAdds};
+use crate::deletes::unlisted_requests;
 use crate::key::{DocumentKind, FactKind, FactName, Folder, Key, parse_document_name};
 use crate::store::{ListedObject, Store};
 
@@ -166,16 +167,29 @@ fn changes(fact: &Fact, sets: &CatalogSets) -> bool {
 }
 
 /// A delete request comes after its marks, because without them a cancelled one would remove rows. The log that names
-/// the requests comes last.
+/// the requests comes last. Another tenant keeps its own log.
 async fn documents(route: CopyRoute<'_>) -> Result<CopyPlan, CareError> {
     let ((from, _, tenant), (_, _, target)) = (route.from, route.to);
     let (mut others, mut requests, mut log) = (Vec::new(), Vec::new(), Vec::new());
     for kind in [DocumentKind::Rules, DocumentKind::Deletes, DocumentKind::Usage] {
-        for ListedObject { name, info } in list(from, &Folder::documents(tenant, kind)).await? {
+        let listed = list(from, &Folder::documents(tenant, kind)).await?;
+        if kind == DocumentKind::Deletes {
+            for request in unlisted_requests(from, tenant, &listed).await? {
+                let content = Content::Delete(request);
+                requests.push(Object {
+                    from: request.key(tenant)?,
+                    to: request.key(target)?,
+                    size: 0,
+                    content,
+                });
+            }
+        }
+        for ListedObject { name, info } in listed {
             let Some(parts) = parse_document_name(&name) else { continue };
             let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
             let batch = match (kind, parts.as_slice()) {
                 (DocumentKind::Usage, _) if name.starts_with(CLOCK_PROBE) => continue,
+                (DocumentKind::Deletes, ["log", _]) if tenant != target => continue,
                 (DocumentKind::Deletes, ["log", _]) => &mut log,
                 (DocumentKind::Deletes, [_, "request"]) => &mut requests,
                 _ => &mut others,

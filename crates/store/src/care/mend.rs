@@ -2,8 +2,6 @@
 //! and the object is renamed. Everything else in a fact can be rebuilt from segments. A fact whose embedded segments
 //! cannot be separated stays until an operator accepts the loss, because queries must not miss its rows silently.
 
-use std::time::Duration;
-
 use bytes::Bytes;
 use larch_proto::{Partition, SegmentEntry};
 use larch_runtime::Env;
@@ -11,13 +9,12 @@ use larch_types::TenantId;
 use memchr::memmem;
 
 use super::survey::CareError;
-use crate::catalog::{Catalog, CatalogSets, DecodeError, MAX_FACT_BYTES, NewSegment, fact_length};
+use crate::catalog::{
+    Catalog, CatalogSets, DecodeError, LATEST_FACT, MAX_FACT_BYTES, NewSegment, fact_length,
+};
 use crate::key::{FactKind, FactName, Key};
 use crate::segments::entry_of;
 use crate::store::Store;
-
-/// Facts are written within an hour, like those of ingesters.
-pub(super) const LATEST: Duration = Duration::from_secs(3600);
 
 /// First and last bytes of every segment (docs/formats/segment.md).
 const FIRST: &[u8] = b"LARCHSEG";
@@ -78,7 +75,7 @@ pub(super) async fn mend(
     partition: Partition,
     mendable: RepairableFact,
 ) -> Result<(), CareError> {
-    let last = env.clock.monotonic().plus(LATEST);
+    let last = env.clock.monotonic().plus(LATEST_FACT);
     let mut new = Vec::new();
     for (entry, bytes) in mendable.carried {
         store.put(&Key::segment(tenant, partition, entry.id), bytes).await?;

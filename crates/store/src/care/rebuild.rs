@@ -14,9 +14,9 @@ use larch_types::{FactId, SegmentId, TenantId};
 
 use super::check::{Facts, check_segment, read_facts};
 use super::content::{Depth, Finding, Problem};
-use super::mend::{LATEST, mend, mendable};
+use super::mend::{mend, mendable};
 use super::survey::{CareError, Survey, partitions_of, survey};
-use crate::catalog::{Catalog, CatalogSets, Input, NewSegment};
+use crate::catalog::{Catalog, CatalogSets, Input, LATEST_FACT, NewSegment, embedding_add};
 use crate::key::{FactKind, FactName, Key};
 use crate::segments::entry_of;
 use crate::store::Store;
@@ -260,10 +260,6 @@ fn arrange(
     sets: &CatalogSets,
     sound: &BTreeSet<SegmentId>,
 ) -> Plan {
-    let carried: BTreeMap<SegmentId, FactId> = sets
-        .live()
-        .filter_map(|entry| entry.embedded.map(|place| (entry.id, FactId::from_u128(place.add_id))))
-        .collect();
     let (mut plan, mut done) = (Plan::default(), BTreeSet::new());
     for (id, one) in &unnamed {
         if done.contains(id) {
@@ -281,7 +277,7 @@ fn arrange(
             outputs.push(sibling.entry.clone());
             inputs.extend(sibling.provenance.inputs.iter().copied());
         }
-        let input = |id: SegmentId| Input { id, carried_by: carried.get(&id).copied() };
+        let input = |id: SegmentId| Input { id, carried_by: sets.live_entry(id).and_then(embedding_add) };
         plan.swaps.push((outputs, inputs.into_iter().map(input).collect()));
         done.extend(group);
     }
@@ -297,7 +293,7 @@ async fn give_up(
     id: FactId,
 ) -> Result<(), CareError> {
     let input = Input { id: segment_of(id), carried_by: Some(id) };
-    let last = env.clock.monotonic().plus(LATEST);
+    let last = env.clock.monotonic().plus(LATEST_FACT);
     Ok(catalog.swap(tenant, partition, catalog.new_fact_id(), Vec::new(), vec![input], last).await?)
 }
 
@@ -308,7 +304,7 @@ async fn write(
     partition: Partition,
     plan: Plan,
 ) -> Result<(), CareError> {
-    let last = env.clock.monotonic().plus(LATEST);
+    let last = env.clock.monotonic().plus(LATEST_FACT);
     for (outputs, inputs) in plan.swaps {
         let id = catalog.new_fact_id();
         catalog.swap(tenant, partition, id, outputs, inputs, last).await?;

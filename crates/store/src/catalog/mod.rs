@@ -27,4 +27,4 @@ pub use format::{DecodeError, Fact, FactBody, Input, MAX_FACT_BYTES, fuzz_fact};
 pub(crate) use named_adds::NamedAdds;
 pub use sets::{CatalogSets, Removal};
 pub use view::{Catalog, CatalogError, DayView, MAX_UNFOLDED, MAX_VIEW_AGE, REFRESH_VIEW_AFTER};
-pub use write::{EMBED_BELOW_BYTES, NewSegment, SegmentPlace};
+pub use write::{EMBED_BELOW_BYTES, LATEST_FACT, NewSegment, SegmentPlace, embedding_add};

@@ -1,6 +1,7 @@
 //! Announces segments. The object of a segment is uploaded before the fact that names it.
 
 use std::ops::Range;
+use std::time::Duration;
 
 use bytes::Bytes;
 use larch_proto::{Partition, SegmentEntry};
@@ -13,6 +14,10 @@ use crate::key::{FactKind, FactName, Key};
 
 /// Smaller segments are embedded in their add, so that a small tenant costs one request per flush instead of two.
 pub const EMBED_BELOW_BYTES: u64 = 256 << 10;
+
+/// A fact is sent at most this long after the upload of its segments started. The sweeper deletes unannounced segments
+/// after two days.
+pub const LATEST_FACT: Duration = Duration::from_secs(3600);
 
 /// A segment to announce.
 #[derive(Debug, Clone)]
@@ -49,6 +54,11 @@ impl SegmentPlace {
         let start = self.offset.checked_add(range.start)?;
         (range.start <= range.end).then_some(start..end)
     }
+}
+
+/// The add that embeds a segment. `None` if the segment has an object of its own.
+pub fn embedding_add(entry: &SegmentEntry) -> Option<FactId> {
+    entry.embedded.map(|place| FactId::from_u128(place.add_id))
 }
 
 impl Catalog {

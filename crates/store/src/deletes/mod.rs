@@ -17,6 +17,7 @@
 //! [`DELETES_LEASE`]. Because listings can lag, they ask for the next number of the log, which is one small request. Two
 //! processes that create requests at the same moment can overwrite each other's number. Listings show the lost one later.
 
+mod damage;
 mod document;
 mod known;
 
@@ -32,6 +33,8 @@ use crate::early_refresh::EarlyRefresh;
 use crate::error::{Operation, StoreError};
 use crate::key::{DocumentKind, Folder, Key, parse_document_name};
 use crate::store::Store;
+pub use damage::DeleteDocument;
+pub(crate) use damage::unlisted_requests;
 pub use document::{DeleteReport, NewDelete, RemovedRows};
 use document::{LogEntry, decode, encode};
 use known::{KnownDeletes, Part};
@@ -314,7 +317,10 @@ impl Deletes {
     async fn read_log(&self, tenant: &TenantId, state: &mut TenantState) -> Result<(), CareError> {
         while let Some(LogEntry { id, is_cancelled }) = self.log_entry(tenant, state.next).await? {
             if let Ok(id) = id.parse() {
-                self.read(tenant, id, state).await?;
+                self.read(tenant, id, state).await.map_err(|error| match error {
+                    CareError::Store(error) if error.is_missing() => damaged(error.key(), "it is missing"),
+                    error => error,
+                })?;
                 if is_cancelled {
                     state.known.add_mark(id, Part::Cancelled);
                 }
@@ -387,7 +393,7 @@ impl Deletes {
 
     async fn get_document<T: serde::de::DeserializeOwned>(&self, key: &Key) -> Result<T, CareError> {
         let bytes = self.0.store.get(key, document::MAX_BYTES).await?;
-        decode(&bytes).map_err(|problem| CareError::Document { key: key.to_string(), problem })
+        decode(&bytes).map_err(|problem| damaged(key.as_str(), &problem))
     }
 
     async fn put(
@@ -429,6 +435,10 @@ impl Slot {
         let latest = Latest { requests: Arc::new(state.known.requests()), as_of: state.as_of };
         *self.latest.lock().unwrap_or_else(PoisonError::into_inner) = latest;
     }
+}
+
+fn damaged(key: &str, problem: &str) -> CareError {
+    CareError::Document { key: key.to_owned(), problem: format!("{problem}; run `larchctl repair`") }
 }
 
 fn key(tenant: &TenantId, id: TombstoneId, part: Part) -> Result<Key, CareError> {

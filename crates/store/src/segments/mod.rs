@@ -21,7 +21,7 @@ pub use counting::SegmentCounter;
 pub use entry::{entry_of, partition_of, plain_entry_of};
 pub use error::SegmentError;
 pub use estimate::estimate_rows;
-pub use needles::{Needles, possible_chunks};
+pub use needles::{Needles, needle_groups, possible_chunks};
 pub use plan::Overlap;
 pub use reader::{FetchedPages, Segments};
 pub use selection::{CompileError, StreamIndex, StreamSelection};

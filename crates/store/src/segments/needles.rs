@@ -4,7 +4,8 @@
 //! gives the groups `["error"]` and `["user 1", "user 2"]`.
 
 use aho_corasick::AhoCorasick;
-use larch_proto::NeedleGroup;
+use larch_logql::RequiredNeedles;
+use larch_proto::{Needle, NeedleGroup};
 use larch_segment::{Lines, OrdinalSet, Probe, Segment};
 use memchr::memmem::Finder;
 
@@ -60,6 +61,15 @@ impl Needles {
         }
         candidates
     }
+}
+
+/// Converts the needles of a query to those of a plan.
+pub fn needle_groups(required: &RequiredNeedles) -> Vec<NeedleGroup> {
+    let needle = |needle: &larch_logql::Needle| Needle {
+        text: needle.bytes.to_vec().into(),
+        ignore_case: needle.ignore_ascii_case,
+    };
+    required.0.iter().map(|any| NeedleGroup { any_of: any.0.iter().map(needle).collect() }).collect()
 }
 
 /// Returns the chunks that can contain at least one needle of every group. `resolve` completes a probe with the pages
@@ -121,8 +131,6 @@ impl Group {
 
 #[cfg(test)]
 mod tests {
-    use larch_proto::Needle;
-
     use super::*;
 
     fn group(needles: &[(&'static str, bool)]) -> NeedleGroup {

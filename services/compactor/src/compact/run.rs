@@ -10,15 +10,13 @@ use larch_engine::HiddenRows;
 use larch_merge::{MergeError, MergeInput, MergeOutput, RowCounts, merge};
 use larch_proto::{Partition, SegmentEntry};
 use larch_segment::{BuiltSegment, Provenance, Segment};
-use larch_store::{Input, Key, RemovedRows, SegmentError, SegmentPlace, entry_of};
-use larch_types::{FactId, SegmentId, TenantId, TombstoneId};
+use larch_store::{
+    Input, Key, LATEST_FACT, RemovedRows, SegmentError, SegmentPlace, embedding_add, entry_of,
+};
+use larch_types::{SegmentId, TenantId, TombstoneId};
 use tracing::info;
 
 use super::{CompactContext, CompactError};
-
-/// A swap is sent at most this long after the upload of its output started. The sweeper deletes unannounced segments
-/// after two days.
-const LATEST_SWAP: Duration = Duration::from_secs(3600);
 
 const PARALLEL_DOWNLOADS: usize = 8;
 
@@ -83,7 +81,7 @@ pub(crate) async fn replace(
     // Before the swap, because after it the rows cannot be counted again.
     record_deleted(context, tenant, id, entries, &deleted).await?;
     let written: u64 = outputs.iter().map(|output| output.object_bytes).sum();
-    let last = upload_started.plus(LATEST_SWAP);
+    let last = upload_started.plus(LATEST_FACT);
     remove(context, tenant, partition, entries, outputs, last).await?;
     let read: u64 = entries.iter().map(|entry| entry.object_bytes).sum();
     let took = context.env.clock.monotonic().since(begun);
@@ -121,8 +119,7 @@ pub(crate) async fn remove(
     outputs: Vec<SegmentEntry>,
     last: larch_types::Monotonic,
 ) -> Result<(), CompactError> {
-    let carried_by = |entry: &SegmentEntry| entry.embedded.map(|place| FactId::from_u128(place.add_id));
-    let input = |entry: &SegmentEntry| Input { id: entry.id, carried_by: carried_by(entry) };
+    let input = |entry: &SegmentEntry| Input { id: entry.id, carried_by: embedding_add(entry) };
     let (id, inputs) = (context.catalog.new_fact_id(), entries.iter().map(input).collect());
     Ok(context.catalog.swap(tenant, partition, id, outputs, inputs, last).await?)
 }

@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use larch_proto::{Partition, SegmentEntry};
-use larch_store::{Catalog, CatalogError, CatalogSets, Fact, FactBody, FactKind, FactName, Survey};
+use larch_proto::Partition;
+use larch_store::{
+    Catalog, CatalogError, CatalogSets, Fact, FactBody, FactKind, FactName, Survey, embedding_add,
+};
 use larch_types::{FactId, Span, TenantId, Timestamp};
 use tracing::warn;
 
@@ -104,8 +106,4 @@ impl FactSweep<'_> {
             Err(error) => Err(error.into()),
         }
     }
-}
-
-fn embedding_add(entry: &SegmentEntry) -> Option<FactId> {
-    entry.embedded.map(|place| FactId::from_u128(place.add_id))
 }

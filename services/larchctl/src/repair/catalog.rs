@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use larch_proto::Partition;
 use larch_store::{
-    CareError, CatalogSets, Content, Depth, Fact, FactName, Facts, Finding, IntactCopy, Key, MAX_FACT_BYTES,
-    Problem, Rebuild, RebuildMode, RebuildTotals, check_documents, is_obsolete, read_facts, survey,
+    CareError, CatalogSets, Content, DeleteDocument, Deletes, Depth, Fact, FactName, Facts, Finding,
+    IntactCopy, Key, MAX_FACT_BYTES, Problem, Rebuild, RebuildMode, RebuildTotals, check_documents,
+    is_obsolete, read_facts, survey,
 };
 
 use super::Repair;
@@ -14,11 +15,16 @@ use super::outcome::{Loss, Outcome};
 
 impl Repair<'_> {
     pub(super) async fn repair_documents(&mut self) -> Result<(), CareError> {
-        for (key, problem) in check_documents(&self.tool.store, self.tenant).await? {
-            let outcome = self.put_back(&key, &Content::Json).await?.unwrap_or_else(|| {
-                let text = "there is no copy; see \"A delete request is damaged\" in docs/storage.md";
-                Outcome::Stuck(text.to_owned())
-            });
+        let deletes = Deletes::new(self.tool.store.clone(), self.tool.env.clone());
+        for (key, document, problem) in check_documents(&self.tool.store, self.tenant).await? {
+            let outcome = match self.put_back(&key, &Content::Delete(document)).await? {
+                Some(outcome) => outcome,
+                None if self.accepts_loss => {
+                    deletes.give_up(self.tenant, document).await?;
+                    Outcome::LostDocument(describe_loss(document))
+                }
+                None => Outcome::WouldLoseDocument(describe_loss(document)),
+            };
             self.outcomes.objects.push((Finding { object: key.to_string(), problem }, outcome));
         }
         Ok(())
@@ -104,6 +110,15 @@ impl Repair<'_> {
     fn lossless_rebuild(&self) -> Rebuild<'_> {
         let (store, catalog, env) = (&self.tool.store, &self.tool.catalog, &self.tool.env);
         Rebuild { store, catalog, env, tenant: self.tenant, mode: RebuildMode::Lossless }
+    }
+}
+
+const fn describe_loss(document: DeleteDocument) -> &'static str {
+    match document {
+        DeleteDocument::Request(_) => "this delete request; its lines may show until you send it again",
+        DeleteDocument::LogEntry(_) => "this entry of the log; its delete request stays in force",
+        DeleteDocument::Rewrite(..) => "this count of removed lines; the report will name too few",
+        DeleteDocument::Report(_) => "this report; the compactor writes it again after a restart",
     }
 }
 

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use larch_merge::MergeInput;
 use larch_proto::{Partition, SegmentEntry};
 use larch_store::{CareError, CatalogSets, Fact, FactBody, FactKind, FactName, Failure, Input, Key};
-use larch_types::SegmentId;
+use larch_types::{SegmentId, TenantId};
 
 use super::Repair;
 
@@ -66,10 +66,7 @@ impl Repair<'_> {
         input: Input,
         reach: Reach,
     ) -> Result<Option<MergeInput>, CareError> {
-        let key = match input.carried_by {
-            Some(id) => Key::fact(self.tenant, partition, FactName { kind: FactKind::Add, id }),
-            None => Key::segment(self.tenant, partition, input.id),
-        };
+        let key = key_of(self.tenant, partition, input);
         let stored = match self.tool.store.get(&key, MAX_INPUT_BYTES).await {
             Ok(object) => extract(object, input),
             Err(error) if matches!(error.failure(), Failure::Missing | Failure::TooLarge) => None,
@@ -80,6 +77,14 @@ impl Repair<'_> {
         }
         let copy = self.copies.find(&key, MAX_INPUT_BYTES, |object| extract(object, input)).await?;
         Ok(copy.map(|copy| copy.value))
+    }
+}
+
+/// The object that contains a removed segment.
+pub(super) fn key_of(tenant: &TenantId, partition: Partition, input: Input) -> Key {
+    match input.carried_by {
+        Some(id) => Key::fact(tenant, partition, FactName { kind: FactKind::Add, id }),
+        None => Key::segment(tenant, partition, input.id),
     }
 }
 

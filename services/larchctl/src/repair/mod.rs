@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use larch_launch::Tool;
 use larch_proto::Partition;
-use larch_store::{CareError, Copies, Depth, Key, SegmentPlace, check_segment, partitions_of};
+use larch_store::{CareError, Copies, Depth, Facts, Key, SegmentPlace, check_segment, partitions_of};
 use larch_types::{Span, TenantId};
 
 use crate::backup::open_backup;
@@ -131,6 +131,9 @@ impl Repair<'_> {
         if !facts.bad.is_empty() {
             return Ok(());
         }
+        if let Some(named) = named {
+            self.report_unknown(partition, named, &facts);
+        }
         let mut damaged = Vec::new();
         for entry in facts.sets.live() {
             if named.is_some_and(|named| !named.contains(&SegmentPlace::of(tenant, entry).key)) {
@@ -156,5 +159,21 @@ impl Repair<'_> {
             self.outcomes.objects.push((finding, outcome));
         }
         Ok(())
+    }
+
+    /// A mistyped key must not look repaired. A replaced segment is no mistake: it needs no repair any more.
+    fn report_unknown(&mut self, partition: Partition, named: &BTreeSet<Key>, facts: &Facts) {
+        let (tenant, mut unknown) = (self.tenant, named.clone());
+        let removed = facts.sets.removals().values().flat_map(|removal| &removal.inputs);
+        let known = removed
+            .map(|input| inputs::key_of(tenant, partition, *input))
+            .chain(facts.sets.live().map(|entry| SegmentPlace::of(tenant, entry).key))
+            .chain(facts.readable.iter().map(|fact| Key::fact(tenant, partition, fact.name())));
+        for key in known {
+            unknown.remove(&key);
+        }
+        unknown.retain(|key| self.outcomes.objects.iter().all(|(finding, _)| finding.object != key.as_str()));
+        let failure = |key: &Key| format!("{key}: the catalog does not name this object; check the key");
+        self.outcomes.failures.extend(unknown.iter().map(failure));
     }
 }

@@ -18,7 +18,7 @@ const MAX_SHOWN_STREAMS: usize = 20;
 pub(super) struct Outcomes {
     pub(super) objects: Vec<(Finding, Outcome)>,
     pub(super) intact_segments: u64,
-    /// Tenants that were not examined completely, each with its reason.
+    /// Tenants and named objects that were not examined completely, each with its reason.
     pub(super) failures: Vec<String>,
     /// The store's reason for not showing the versions of objects.
     pub(super) refusal: Option<String>,
@@ -33,6 +33,9 @@ pub(super) enum Outcome {
     WouldLose(Loss),
     /// Queries work again, without these rows.
     Lost(Loss),
+    /// Like [`Self::WouldLose`], for a document of a delete request. The text names the loss.
+    WouldLoseDocument(&'static str),
+    LostDocument(&'static str),
     /// The object is still damaged. The text says why.
     Stuck(String),
 }
@@ -63,8 +66,8 @@ impl Outcome {
     const fn name(&self) -> &'static str {
         match self {
             Self::Repaired(_) => "repaired",
-            Self::Lost(_) => "lost",
-            Self::WouldLose(_) | Self::Stuck(_) => "damaged",
+            Self::Lost(_) | Self::LostDocument(_) => "lost",
+            Self::WouldLose(_) | Self::WouldLoseDocument(_) | Self::Stuck(_) => "damaged",
         }
     }
 
@@ -73,6 +76,8 @@ impl Outcome {
             Self::Repaired(how) => format!("  repaired: {how}\n"),
             Self::WouldLose(loss) => format!("  not repaired: --accept-loss would give up {}", loss.text()),
             Self::Lost(loss) => format!("  gave up {}", loss.text()),
+            Self::WouldLoseDocument(loss) => format!("  not repaired: --accept-loss would give up {loss}\n"),
+            Self::LostDocument(loss) => format!("  gave up {loss}\n"),
             Self::Stuck(why) => format!("  not repaired: {why}\n"),
         }
     }
@@ -168,11 +173,16 @@ impl Outcomes {
         );
         let [repaired, lost, damaged] = ["repaired", "lost", "damaged"].map(|name| self.count(name));
         text += &format!(
-            "{} segments are good; {repaired} objects were repaired, {lost} lost lines, {damaged} are still damaged",
+            "{} segments are good; {repaired} objects were repaired without loss, {lost} with loss, \
+             {damaged} are still damaged",
             self.intact_segments
         );
-        if self.objects.iter().any(|(_, outcome)| matches!(outcome, Outcome::WouldLose(_))) {
-            text += "\nName a backup with --backup TARGET, or give up these lines with --accept-loss.";
+        if self
+            .objects
+            .iter()
+            .any(|(_, outcome)| matches!(outcome, Outcome::WouldLose(_) | Outcome::WouldLoseDocument(_)))
+        {
+            text += "\nName a backup with --backup TARGET, or accept the loss with --accept-loss.";
         }
         text
     }
@@ -184,6 +194,9 @@ impl Outcomes {
             object["result"] = outcome.name().into();
             match outcome {
                 Outcome::Repaired(text) | Outcome::Stuck(text) => object["details"] = text.as_str().into(),
+                Outcome::WouldLoseDocument(text) | Outcome::LostDocument(text) => {
+                    object["details"] = (*text).into()
+                }
                 Outcome::WouldLose(loss) | Outcome::Lost(loss) => object["loss"] = loss.json(),
             }
             objects.push(object);

@@ -20,16 +20,13 @@ use larch_proto::SegmentEntry;
 use larch_segment::{OpenError, Provenance, Segment, damaged_chunks};
 use larch_store::{
     CareError, CatalogSets, Content, DeleteState, Deletes, FactKind, FactName, Failure, Input, Key,
-    SegmentPlace, entry_of,
+    LATEST_FACT, SegmentPlace, embedding_add, entry_of,
 };
-use larch_types::{FactId, TombstoneId};
+use larch_types::TombstoneId;
 
 use super::Repair;
 use super::inputs::{FoundInputs, Reach};
 use super::outcome::{Loss, Outcome};
-
-/// A swap is sent at most this long after the upload of its output started, like that of a merge.
-const LATEST_SWAP: Duration = Duration::from_secs(3600);
 
 /// The delete requests whose rows a new segment must not contain.
 struct Deleted {
@@ -47,7 +44,7 @@ enum Remains {
 }
 
 /// A segment that is not uploaded yet.
-struct NewSegment {
+struct Replacement {
     entry: SegmentEntry,
     bytes: Bytes,
 }
@@ -75,7 +72,7 @@ impl Repair<'_> {
         if !found.is_complete {
             return self.salvage(entry, found.inputs, &deleted).await;
         }
-        match self.build(entry, &found.inputs, &deleted) {
+        match self.build(entry, &found.inputs, &deleted, true) {
             Ok(new) => self.replace(entry, new).await?,
             Err(problem) => return Ok(Outcome::Stuck(problem)),
         }
@@ -96,15 +93,16 @@ impl Repair<'_> {
             Remains::UnknownFormat => return Ok(Outcome::newer_format()),
             Remains::Chunks(segment, own) => {
                 let of_chunks = Loss::of_chunks(&segment, &own.skipped_chunks);
+                let is_whole = own.skipped_chunks.is_empty();
                 inputs.push(own);
                 // If the writer made a mistake, chunks with correct checksums can be unreadable too.
-                if let (Ok(of_chunks), Ok(new)) = (of_chunks, self.build(entry, &inputs, deleted)) {
+                if let (Ok(of_chunks), Ok(new)) = (of_chunks, self.build(entry, &inputs, deleted, is_whole)) {
                     (loss, built) = (of_chunks, Some(new));
                 }
                 inputs.pop();
             }
         }
-        let new = match built.map_or_else(|| self.build(entry, &inputs, deleted), Ok) {
+        let new = match built.map_or_else(|| self.build(entry, &inputs, deleted, false), Ok) {
             Ok(new) => new,
             Err(problem) => return Ok(Outcome::Stuck(problem)),
         };
@@ -149,7 +147,9 @@ impl Repair<'_> {
         let deletes = Deletes::new(self.tool.store.clone(), self.tool.env.clone());
         let mut rows = Vec::new();
         let mut unknown: BTreeSet<TombstoneId> = entry.tombstones_applied.iter().copied().collect();
-        for request in deletes.of(self.tenant, Duration::ZERO).await?.iter() {
+        for request in
+            deletes.of(self.tenant, Duration::ZERO).await?.iter().filter(|request| !request.is_lost())
+        {
             if unknown.remove(&request.id) || request.state == DeleteState::Finished {
                 let found = DeletedRows::new(request.id, &request.query, (request.start, request.end));
                 let key = format!("delete request {}", request.id);
@@ -162,16 +162,20 @@ impl Repair<'_> {
     }
 
     /// Merges the inputs into the replacement of a segment. `None` if no rows are left.
+    ///
+    /// Only a whole replacement names the old segment as its input. After an interruption, a rebuild would otherwise
+    /// swap the smaller one in, without anybody's consent.
     fn build(
         &self,
         old: &SegmentEntry,
         inputs: &[MergeInput],
         deleted: &Deleted,
-    ) -> Result<Option<NewSegment>, String> {
+        is_whole: bool,
+    ) -> Result<Option<Replacement>, String> {
         let applied: BTreeSet<TombstoneId> =
             deleted.rows.deletes().chain(old.tombstones_applied.iter().copied()).collect();
         let provenance = Provenance {
-            inputs: vec![old.id],
+            inputs: if is_whole { vec![old.id] } else { Vec::new() },
             tombstones: applied.into_iter().collect(),
             ..Provenance::fresh(self.tool.env.new_segment_id(), self.tool.env.new_node_id())
         };
@@ -181,14 +185,14 @@ impl Repair<'_> {
         let segment = Segment::open(&bytes, bytes.len() as u64).map_err(|error| error.to_string())?;
         let entry = entry_of(&segment, bytes.len() as u64).map_err(|error| error.to_string())?;
         // Rows of a wide partition may all be of one day.
-        Ok(Some(NewSegment { entry: SegmentEntry { partition: old.partition, ..entry }, bytes }))
+        Ok(Some(Replacement { entry: SegmentEntry { partition: old.partition, ..entry }, bytes }))
     }
 
-    async fn replace(&self, old: &SegmentEntry, new: Option<NewSegment>) -> Result<(), CareError> {
+    async fn replace(&self, old: &SegmentEntry, new: Option<Replacement>) -> Result<(), CareError> {
         let (store, catalog) = (&self.tool.store, &self.tool.catalog);
-        let last = self.tool.env.clock.monotonic().plus(LATEST_SWAP);
+        let last = self.tool.env.clock.monotonic().plus(LATEST_FACT);
         let mut outputs = Vec::new();
-        if let Some(NewSegment { entry, bytes }) = new {
+        if let Some(Replacement { entry, bytes }) = new {
             store.put(&Key::segment(self.tenant, old.partition, entry.id), bytes).await?;
             outputs.push(entry);
         }
@@ -196,18 +200,14 @@ impl Repair<'_> {
         if catalog.view(self.tenant, old.partition, Duration::ZERO).await?.is_removed(old.id) {
             return Ok(());
         }
-        let inputs = vec![Input { id: old.id, carried_by: add_of(old) }];
+        let inputs = vec![Input { id: old.id, carried_by: embedding_add(old) }];
         Ok(catalog.swap(self.tenant, old.partition, catalog.new_fact_id(), outputs, inputs, last).await?)
     }
 }
 
-fn add_of(entry: &SegmentEntry) -> Option<FactId> {
-    entry.embedded.map(|place| FactId::from_u128(place.add_id))
-}
-
 /// The expected content of the object that contains a segment.
 fn content_of(entry: &SegmentEntry, sets: &CatalogSets) -> Content {
-    match add_of(entry) {
+    match embedding_add(entry) {
         Some(id) => Content::of_fact(entry.partition, FactName { kind: FactKind::Add, id }, sets),
         None => Content::Segment(entry.clone()),
     }

@@ -80,6 +80,33 @@ fn a_restore_under_another_name_keeps_newer_delete_requests() {
     assert!(!documents.iter().any(|file| file.ends_with("report")), "its lines are not removed yet");
 }
 
+#[test]
+fn a_restore_tells_running_servers_of_its_delete_requests() {
+    let installation = Installation::with_two_segments();
+    installation.create_delete("t", 1);
+    installation.create_delete("u", 2);
+    let backup = installation.back_up();
+    installation.expect(&["restore", "--tenant", "t", "--as", "u", &backup], 0, "copied");
+    assert_eq!(installation.logged_deletes("u"), 2);
+}
+
+#[test]
+fn a_delete_request_that_the_backup_lacks_is_named_by_the_operator() {
+    let installation = Installation::with_two_segments();
+    installation.create_delete("t", 1);
+    let backup = installation.back_up();
+    fs::remove_file(installation.delete_file("backup", "/request")).unwrap();
+    fs::remove_dir_all(installation.folder.path().join("data/t")).unwrap();
+    let text = installation.expect(&["restore", &backup], 1, "missing  t/deletes/");
+    assert!(text.contains("no rows were restored") && installation.stored_seconds().is_empty(), "{text}");
+    let file = installation.folder.path().join("deletes.json");
+    fs::write(&file, r#"[{"query":"{app=\"a\"}","start_time":5,"end_time":14,"created_at":15}]"#).unwrap();
+    let arguments = ["restore", "--accept-loss", "--deletes", file.to_str().unwrap(), &backup];
+    installation.expect(&arguments, 0, "gave up t/deletes/");
+    assert_eq!((installation.stored_seconds().len(), installation.deletes_in_force("t")), (20, 1));
+    installation.expect(&["verify"], 0, "0 objects are damaged");
+}
+
 /// Answers listings like an empty bucket until the tenant is pinned. Returns the connection that it left unanswered.
 fn serve_until_pinned(listener: &TcpListener, installation: &Installation) -> TcpStream {
     listener.set_nonblocking(true).unwrap();

@@ -1,8 +1,10 @@
 //! Helpers that build histories of segments, damage them, and read their lines.
 
+use std::collections::BTreeSet;
+
 use larch_proto::SegmentEntry;
 use larch_segment::{Columns, Decoder};
-use larch_store::{DeleteReport, Deletes, NewDelete, SegmentPlace, partitions_of};
+use larch_store::{DeleteReport, DeleteState, Deletes, NewDelete, SegmentPlace, partitions_of};
 use larch_types::{TenantId, TombstoneId};
 
 use super::*;
@@ -87,17 +89,50 @@ impl Installation {
         });
     }
 
-    /// Processes a request that deletes the seconds 5 to 14 of the two segments. Segment 3 has the other rows.
-    pub(crate) fn delete_the_middle(&self) {
+    /// The document of a delete request whose name ends like this, in the folder `data` or `backup`.
+    pub(crate) fn delete_file(&self, store: &str, name: &str) -> PathBuf {
+        let files = self.files(&format!("/{store}/t/deletes/"));
+        files.into_iter().find(|file| file.to_str().unwrap().ends_with(name)).unwrap()
+    }
+
+    /// Requests to delete the seconds 5 to 14.
+    pub(crate) fn create_delete(&self, tenant: &str, id: u128) {
         self.with(async |tool: Tool| {
-            let deletes = Deletes::new(tool.store.clone(), tool.env.clone());
             let (start, end) = (Timestamp::from_secs(5), Timestamp::from_secs(15));
             let new = NewDelete { query: r#"{app="a"}"#.to_owned(), start, end, created: end };
-            deletes.create(&tenant(), DELETE, new).await.unwrap();
+            let deletes = Deletes::new(tool.store.clone(), tool.env.clone());
+            deletes.create(&tenant.parse().unwrap(), TombstoneId::from_u128(id), new).await.unwrap();
+            Ok(())
+        });
+    }
+
+    /// The number of requests that a new process applies.
+    pub(crate) fn deletes_in_force(&self, tenant: &str) -> usize {
+        let mut count = 0;
+        self.with(async |tool: Tool| {
+            let deletes = Deletes::new(tool.store.clone(), tool.env.clone());
+            let requests = deletes.of(&tenant.parse().unwrap(), Duration::ZERO).await.unwrap();
+            count = requests.iter().filter(|request| request.state != DeleteState::Cancelled).count();
+            Ok(())
+        });
+        count
+    }
+
+    /// The number of different entries in the log, from which running servers learn of requests.
+    pub(crate) fn logged_deletes(&self, tenant: &str) -> usize {
+        let files = self.files(&format!("/data/{tenant}/deletes/log/"));
+        files.iter().map(|file| fs::read(file).unwrap()).collect::<BTreeSet<_>>().len()
+    }
+
+    /// Processes a request that deletes the seconds 5 to 14 of the two segments. Segment 3 has the other rows.
+    pub(crate) fn delete_the_middle(&self) {
+        self.create_delete("t", DELETE.as_u128());
+        self.with(async |tool: Tool| {
+            let deletes = Deletes::new(tool.store.clone(), tool.env.clone());
             let report = DeleteReport {
                 segments_rewritten: 2,
                 rows_removed: 10,
-                finished: end,
+                finished: Timestamp::from_secs(15),
                 checksum: String::new(),
             };
             deletes.finish(&tenant(), DELETE, &report).await.map_err(|error| error.to_string())

@@ -108,7 +108,8 @@ fn intact_chunks_are_kept() {
         "10 of 20 lines, in:\n    {app=\"b\"} from 1970-01-01T00:00:10Z to 1970-01-01T00:00:19Z\n0 segments";
     installation.expect(&["repair"], 1, &format!("not repaired: --accept-loss would give up {gap}"));
     assert_eq!(live(&installation), [1], "nothing is given up without consent");
-    installation.expect(&["repair", "--accept-loss"], 0, &format!("gave up {gap}"));
+    let text = installation.expect(&["repair", "--accept-loss"], 0, &format!("gave up {gap}"));
+    assert!(text.contains("0 objects were repaired without loss, 1 with loss"), "{text}");
     assert_whole(&installation, 0..10);
 }
 
@@ -172,16 +173,86 @@ fn a_deleted_swap_loses_nothing() {
     assert_whole(&installation, 0..20);
 }
 
+fn replace_by_other_json(file: &Path) {
+    fs::write(file, r#"{"version":1,"quiry":"{app=\"a\"}"}"#).unwrap();
+}
+
+fn break_query(file: &Path) {
+    fs::write(file, fs::read_to_string(file).unwrap().replace("app=", "app<")).unwrap();
+}
+
 #[test]
 fn a_damaged_delete_request_returns_from_a_backup() {
+    for damage in [remove, truncate, replace_by_other_json, break_query] {
+        let installation = Installation::with_two_segments();
+        installation.delete_the_middle();
+        let backup = installation.back_up();
+        damage(&installation.delete_file("data", "/request"));
+        installation.expect(&["verify"], 1, "  t/deletes/");
+        installation.expect(&["repair"], 1, "--accept-loss would give up this delete request");
+        installation.expect(&["repair", "--backup", &backup], 0, "copied from the backup");
+        assert_eq!(installation.logged_deletes("t"), 1);
+        assert_whole(&installation, (0..5).chain(15..20));
+    }
+}
+
+#[test]
+fn documents_of_a_delete_request_are_given_up_with_consent() {
+    for (name, in_force) in [("/request", 0), ("/log/0", 1), ("/report", 1)] {
+        let installation = Installation::with_two_segments();
+        installation.delete_the_middle();
+        replace_by_other_json(&installation.delete_file("data", name));
+        installation.expect(&["repair"], 1, "--accept-loss would give up");
+        installation.expect(&["repair", "--accept-loss"], 0, "gave up");
+        assert_whole(&installation, (0..5).chain(15..20));
+        assert_eq!(installation.deletes_in_force("t"), in_force, "{name}");
+    }
+}
+
+#[test]
+fn a_lost_delete_request_can_be_sent_again() {
     let installation = Installation::with_two_segments();
-    installation.delete_the_middle();
     let backup = installation.back_up();
-    truncate(
-        &installation.files("/data/t/deletes/").into_iter().find(|file| file.ends_with("request")).unwrap(),
-    );
-    installation.expect(&["verify"], 1, "corrupt  t/deletes/");
-    installation.expect(&["repair", "--accept-loss"], 1, "there is no copy");
+    installation.delete_the_middle();
+    fs::remove_dir_all(installation.delete_file("data", "/request").parent().unwrap()).unwrap();
+    installation.expect(&["repair", "--accept-loss"], 0, "may show until you send it again");
+    installation.create_delete("t", 78);
+    assert_eq!(installation.deletes_in_force("t"), 1);
+    // Nobody can tell any more which lines of the inputs the lost request has removed.
+    remove(&installation.segment_file(3));
+    installation.expect(&["repair", "--backup", &backup], 1, "would give up 10 of 10 lines");
+}
+
+#[test]
+fn an_interrupted_loss_needs_consent_again() {
+    let installation = Installation::with_two_segments();
+    installation.swap(&[1, 2], segment(3, 0..20, &[1, 2], &[]));
+    let (backup, swaps) = (installation.back_up(), installation.files("/data/t/cat/"));
+    remove(&installation.segment_file(1));
+    remove(&installation.segment_file(3));
+    installation.expect(&["repair", "--accept-loss"], 0, "gave up 10 of 20 lines");
+    // The smaller segment is uploaded, but its swap is not.
+    installation
+        .files("/data/t/cat/")
+        .iter()
+        .filter(|file| !swaps.contains(file))
+        .for_each(|file| remove(file));
+    installation.expect(&["repair"], 1, "would give up 10 of 20 lines");
     installation.expect(&["repair", "--backup", &backup], 0, "copied from the backup");
-    assert_whole(&installation, (0..5).chain(15..20));
+    let mut seconds = installation.stored_seconds();
+    seconds.dedup();
+    assert_eq!(seconds, (0..20).collect::<Vec<_>>());
+}
+
+#[test]
+fn a_mistyped_object_is_an_error() {
+    let installation = Installation::with_two_segments();
+    installation.swap(&[1], segment(3, 0..10, &[1], &[]));
+    let add = |id| format!("t/cat/19700101/add-{}", FactId::from_u128(id));
+    for known in [segment_key(1), segment_key(3), add(1), add(2)] {
+        installation.expect(&["repair", &known], 0, "0 are still damaged");
+    }
+    for unknown in [segment_key(4), add(4), segment_key(3).replace("19700101", "19700102")] {
+        installation.expect(&["repair", &unknown], 1, &format!("{unknown}: the catalog does not name"));
+    }
 }

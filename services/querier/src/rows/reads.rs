@@ -1,8 +1,8 @@
 //! Derives from a query which rows it needs: streams, time range and texts that lines must contain.
 
-use bytes::Bytes;
-use larch_logql::{Expr, LineOp, LineOperand, LogExpr, RequiredNeedles, Scan, Stage, Steps, scans};
-use larch_proto::{Direction, Needle, NeedleGroup, Selector};
+use larch_logql::{Expr, LineOp, LineOperand, LogExpr, Scan, Stage, Steps, scans};
+use larch_proto::{Direction, NeedleGroup, Selector};
+use larch_store::needle_groups;
 use larch_types::{Span, Timestamp};
 
 /// Rows of selected streams in a time range.
@@ -41,7 +41,7 @@ pub(crate) fn log_read(
 
 pub(crate) fn log_needles(log: &LogExpr) -> Vec<NeedleGroup> {
     let expr = Expr::Log(log.clone());
-    scans(&expr).into_iter().flat_map(|scan| groups(scan.needles)).collect()
+    scans(&expr).into_iter().flat_map(|scan| needle_groups(&scan.needles)).collect()
 }
 
 /// Whether every row with the needles passes all stages.
@@ -116,22 +116,10 @@ fn window_read(scan: &Scan<'_>, steps: Steps) -> Read {
         any_of: vec![Selector { matchers: scan.matchers.to_vec() }],
         start: steps.start().minus(scan.offset).minus(scan.range).plus(NEXT),
         end: steps.end().minus(scan.offset).plus(NEXT),
-        needles: groups(scan.needles.clone()),
+        needles: needle_groups(&scan.needles),
         direction: Direction::Forward,
         limit: 0,
     }
-}
-
-fn groups(required: RequiredNeedles) -> Vec<NeedleGroup> {
-    let mut groups = Vec::with_capacity(required.0.len());
-    for any in required.0 {
-        let needle = |needle: larch_logql::Needle| Needle {
-            text: Bytes::from(needle.bytes.into_vec()),
-            ignore_case: needle.ignore_ascii_case,
-        };
-        groups.push(NeedleGroup { any_of: any.0.into_iter().map(needle).collect() });
-    }
-    groups
 }
 
 #[cfg(test)]
