@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use larch_proto::{Partition, SegmentEntry};
 use larch_store::{
-    CareError, Depth, Finding, Problem, check_documents, check_segment, partitions_of, read_facts, survey,
+    CareError, CatalogError, Depth, Failure, Finding, Problem, check_documents, check_segment, partitions_of,
+    read_facts, survey,
 };
 use larch_types::{Monotonic, TenantId};
 use tracing::{error, warn};
@@ -135,6 +136,14 @@ impl Verifier {
         let name = task.name();
         let result = match self.check(&task).await {
             Ok(result) => result,
+            // A bad sector. If the cause passes, the next check ends the alert.
+            Err(CareError::Store(error) | CareError::Catalog(CatalogError::Store(error)))
+                if error.failure() == Failure::Local =>
+            {
+                let (object, problem) = (error.key().to_owned(), Problem::Corrupt(error.to_string()));
+                let findings = vec![Finding { object, problem }];
+                TaskResult { findings, subtasks: Vec::new(), cost: MIN_REQUEST_BYTES }
+            }
             Err(error) => {
                 warn!(objects = name, %error, "cannot verify stored objects");
                 return None;
@@ -164,7 +173,7 @@ impl Verifier {
                 result.cost = MIN_REQUEST_BYTES;
             }
             Task::Tenant(tenant) => {
-                for (key, problem) in check_documents(store, tenant).await? {
+                for (key, _, problem) in check_documents(store, tenant).await? {
                     result.findings.push(Finding { object: key.to_string(), problem });
                 }
                 let days = partitions_of(store, tenant).await?;

@@ -40,6 +40,7 @@ struct Inner {
     put_at: Mutex<BTreeMap<Path, (Monotonic, Timestamp)>>,
     /// Delayed writes and the time at which they take effect.
     delayed_writes: Mutex<Vec<(Monotonic, Path, PutPayload)>>,
+    unreadable: Mutex<Vec<String>>,
     latency_ms: AtomicU64,
     hang: Pause,
     refused_per_mille: AtomicU64,
@@ -74,6 +75,7 @@ impl SimStore {
             objects: InMemory::new(),
             put_at: Mutex::default(),
             delayed_writes: Mutex::default(),
+            unreadable: Mutex::default(),
             latency_ms: AtomicU64::new(5),
             hang: Pause::default(),
             refused_per_mille: AtomicU64::new(0),
@@ -150,6 +152,11 @@ impl SimStore {
     /// Makes this many of 1000 calls fail without effect.
     pub fn refuse(&self, per_mille: u64) {
         self.0.refused_per_mille.store(per_mille, Ordering::Relaxed);
+    }
+
+    /// Makes reads of these objects fail like those of a bad sector.
+    pub fn set_unreadable(&self, keys: &[&str]) {
+        *lock(&self.0.unreadable) = keys.iter().map(ToString::to_string).collect();
     }
 
     /// Makes this many of 1000 modifying calls take effect but report an error.
@@ -317,6 +324,10 @@ impl ObjectStore for SimStore {
 
     async fn get_opts(&self, path: &Path, options: GetOptions) -> Result<GetResult> {
         self.simulate_request().await?;
+        if lock(&self.0.unreadable).iter().any(|key| key == path.as_ref()) {
+            let source = Box::new(std::io::Error::other("simulated: bad sector"));
+            return Err(object_store::Error::Generic { store: "sim", source });
+        }
         let found = self.0.objects.get_opts(path, options).await?;
         Ok(GetResult { meta: self.with_store_time(found.meta.clone()), ..found })
     }

@@ -25,6 +25,10 @@ use crate::deletes::request_id;
 /// Covers listings that lag by 20 minutes, views that are 5 minutes old, clocks that differ by 5 minutes, and queries.
 const SETTLE: Span = Span::from_hours(1);
 
+/// An awaited object may never be deleted: a repair can announce an orphan. A whole check lists all days of the request,
+/// so it runs only a few times in the two days that an orphan lives.
+const RECHECK_OBJECT: Span = Span::from_hours(6);
+
 /// Waits of requests that were cancelled, or that another compactor has finished, are dropped with all others at this
 /// number.
 const MAX_WAITS: usize = 100_000;
@@ -43,7 +47,11 @@ enum Wait {
     Caches {
         until: Timestamp,
     },
-    Object(Key),
+    Object {
+        key: Key,
+        /// Time of the next whole check.
+        until: Timestamp,
+    },
     /// A damaged fact that `larchctl` has set aside.
     Operator {
         object: String,
@@ -92,7 +100,8 @@ impl Finisher {
     ) -> Result<bool, CompactError> {
         match self.waits.get(&id) {
             Some(Wait::Caches { until }) => Ok(now < *until),
-            Some(Wait::Object(key)) => match context.store.head(key).await {
+            Some(Wait::Object { until, .. }) if now >= *until => Ok(false),
+            Some(Wait::Object { key, .. }) => match context.store.head(key).await {
                 Ok(_) => Ok(true),
                 Err(error) if error.is_missing() => Ok(false),
                 Err(error) => Err(error.into()),
@@ -161,7 +170,7 @@ impl Wait {
             Self::Ingester(reason) => reason.clone(),
             Self::Pass => "another pass over the segments".to_owned(),
             Self::Caches { until } => format!("disk caches to drop the old segments, until {until}"),
-            Self::Object(key) => format!("the deletion of {key}"),
+            Self::Object { key, .. } => format!("the deletion of {key}"),
             Self::Operator { object } => format!("an operator to delete the damaged object {object}"),
         }
     }
@@ -179,6 +188,7 @@ async fn find_leftover(
     let found = survey(&context.store, tenant, partition).await?;
     let view = context.catalog.view(tenant, partition, Duration::ZERO).await?;
     let sets = view.sets();
+    let wait_for = |key| Wait::Object { key, until: context.env.clock.now().plus(RECHECK_OBJECT) };
     // Ids begin with their time.
     let first_later_swap = FactId::new(u64::try_from(before.millis()).unwrap_or(0), 0);
     let inputs: Vec<Input> =
@@ -191,18 +201,18 @@ async fn find_leftover(
     let names = found.facts.keys().copied().collect();
     if let Some(name) = find_stale_fact(context, tenant, partition, sets, names, is_wanted).await? {
         fold_stale_labels(context, tenant, partition).await?;
-        return Ok(Some(Wait::Object(Key::fact(tenant, partition, name))));
+        return Ok(Some(wait_for(Key::fact(tenant, partition, name))));
     }
     for id in inputs.iter().filter_map(|input| input.carried_by) {
         let name = FactName { kind: FactKind::Add, id };
         if found.facts.contains_key(&name) {
-            return Ok(Some(Wait::Object(Key::fact(tenant, partition, name))));
+            return Ok(Some(wait_for(Key::fact(tenant, partition, name))));
         }
     }
     for (id, info) in &found.segments {
         let is_orphan = info.modified < before && sets.live_entry(*id).is_none() && !sets.is_removed(*id);
         if is_orphan || removed.contains(id) {
-            return Ok(Some(Wait::Object(Key::segment(tenant, partition, *id))));
+            return Ok(Some(wait_for(Key::segment(tenant, partition, *id))));
         }
     }
     // `bad-` sorts after all adds and before all other facts.

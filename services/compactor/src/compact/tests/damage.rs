@@ -90,6 +90,26 @@ fn verification_reports_damage_until_it_is_repaired() {
     });
 }
 
+#[test]
+fn verification_reports_objects_that_the_disk_cannot_read() {
+    run(1, async |world: World| {
+        let one = compactor(&world, true, &Members::default());
+        let entries = one.fill_day(1, 8).await;
+        let segment =
+            SegmentPlace::of(&tenant(), entries.iter().find(|entry| entry.embedded.is_none()).unwrap());
+        let fact = one.first_fact(one.fill_day(2, 1).await[0].partition).await;
+        world.store.set_unreadable(&[segment.key.as_str(), fact.as_str()]);
+        let test = async {
+            world.env.sleep(HOUR).await;
+            assert_eq!(one.metric(DAMAGED), 2);
+            world.store.set_unreadable(&[]);
+            world.env.sleep(HOUR / 4).await;
+            assert_eq!(one.metric(DAMAGED), 0);
+        };
+        one.verify_during(2 << 20, test).await;
+    });
+}
+
 /// A request counts as 256 KiB. The listings and 20 facts therefore take 26 minutes, and each segment one more.
 #[test]
 fn verification_keeps_its_rate() {

@@ -87,6 +87,30 @@ fn the_report_waits_for_orphans() {
 }
 
 #[test]
+fn the_report_comes_if_an_orphan_becomes_live() {
+    run(1, async |world: World| {
+        let mut test = Deletion::start(&world).await;
+        let CompactContext { store, catalog, deletes, env, .. } = test.one.context.clone();
+        // The sweeper keeps it, because its day has no catalog.
+        let start = env.clock.now().minus(Span::from_days(1));
+        let (mut builder, id) = (SegmentBuilder::new(), env.new_segment_id());
+        let stream = builder.stream(&labels(0).parse().unwrap()).unwrap();
+        builder
+            .push(stream, &Row { timestamp: start, line: b"kept", metadata: &[], level: None }, None)
+            .unwrap();
+        let built = builder.finish(Provenance::fresh(id, env.new_node_id()), Effort::Fresh).unwrap();
+        let orphan = Key::segment(&tenant(), Partition::Day(start.day()), id);
+        store.put(&orphan, built.bytes.into()).await.unwrap();
+        let (query, end) = (r#"{pod="2"}"#.to_owned(), start.plus(Span::from_millis(1)));
+        test.id = env.new_tombstone_id();
+        deletes.create(&tenant(), test.id, NewDelete { query, start, end, created: start }).await.unwrap();
+        assert_eq!(test.report().await, None);
+        larch_store::rebuild_tenant(&store, &catalog, &env, &tenant(), true, &mut |_| {}).await.unwrap();
+        assert!(test.report().await.is_some());
+    });
+}
+
+#[test]
 fn a_broken_segment_blocks_only_the_report() {
     for is_missing in [false, true] {
         run(1, async |world: World| {
