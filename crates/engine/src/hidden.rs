@@ -120,6 +120,17 @@ impl HiddenRows {
         self.deletes.iter().filter(is_open).any(|delete| delete.matches_stream(labels))
     }
 
+    /// The delete requests that need the lines of rows between these times, both inclusive, with their needles.
+    pub fn line_filters(
+        &self,
+        first: Timestamp,
+        last: Timestamp,
+    ) -> impl Iterator<Item = (TombstoneId, &RequiredNeedles)> {
+        let needs_lines =
+            move |delete: &&DeletedRows| !delete.expr.pipeline.is_empty() && delete.touches(first, last);
+        self.deletes.iter().filter(needs_lines).map(|delete| (delete.id, delete.needles()))
+    }
+
     /// Rows of the stream before this time have expired. `None` if they never do.
     pub fn expiry(&self, labels: &Labels) -> Option<Timestamp> {
         let expiry = self.expiry.as_ref()?;

@@ -81,7 +81,7 @@ async fn has_both(
     deleted: &StreamSelection,
 ) -> Result<bool, CallError> {
     let segment = segments.open(tenant, entry).await.map_err(|error| failed(&error))?;
-    let damaged = |error: Corrupt| corrupt(entry, &error);
+    let damaged = |error: Corrupt| corrupt(tenant, entry, error);
     let mut both = selection.streams(segment.index()).map_err(damaged)?;
     both.keep(&deleted.streams(segment.index()).map_err(damaged)?);
     Ok(!both.is_empty())

@@ -4,11 +4,12 @@ use larch_proto::SegmentEntry;
 use larch_rpc::CallError;
 use larch_segment::Corrupt;
 use larch_store::SegmentError;
+use larch_types::TenantId;
 
 pub(crate) fn failed(error: &SegmentError) -> CallError {
     CallError::new(error.kind(), error.to_string())
 }
 
-pub(crate) fn corrupt(entry: &SegmentEntry, error: &Corrupt) -> CallError {
-    CallError::new(error.kind(), format!("segment {}: {error}; run `larchctl repair`", entry.id))
+pub(crate) fn corrupt(tenant: &TenantId, entry: &SegmentEntry, error: Corrupt) -> CallError {
+    failed(&SegmentError::in_page(tenant, entry, error))
 }

@@ -177,8 +177,16 @@ impl GatewayPlanner {
         let retention = self.limits.retention(tenant).unwrap_or_default();
         let hidden =
             Arc::new(HiddenRows::new(retention, self.env.clock.now(), deletes::compile(&live.tombstones)?));
-        let found =
-            labels::read(&self.segments, tenant, &live.segments, &selection, &hidden, &request.query).await?;
+        let found = labels::read(
+            &self.env,
+            &self.segments,
+            tenant,
+            &live.segments,
+            &selection,
+            &hidden,
+            &request.query,
+        )
+        .await?;
         let head = Self::head(&live, found.chunks_in_range);
         Ok(StreamResponse { head, body: iter(found.batches).map(Ok).boxed() })
     }

@@ -13,7 +13,7 @@ use larch_proto::{
 };
 use larch_rpc::{CallContext, CallError, Deadline, Planner, TenantContext};
 use larch_runtime::Env;
-use larch_segment::{Effort, Provenance, Row, Segment, SegmentBuilder};
+use larch_segment::{Columns, Effort, Provenance, Row, Segment, SegmentBuilder};
 use larch_store::{
     Backing, Catalog, ChunkStoreSettings, Deletes, FactKind, FactName, Folder, Input, Key, NewDelete,
     NewSegment, Segments, Store, StoreOptions,
@@ -518,5 +518,34 @@ async fn streams_without_a_visible_row_have_no_labels() {
         };
         let mut body = fixture.planner.labels(context(), request).await.unwrap().body;
         assert_eq!(futures_util::StreamExt::next(&mut body).await.unwrap().unwrap().texts, want);
+    }
+}
+
+/// The page with the lines is damaged, so every read of it fails.
+#[tokio::test]
+async fn labels_read_lines_only_if_a_delete_request_may_match_them() {
+    for (needle, is_read) in [("id00000077", false), ("id00000007", true)] {
+        let fixture = Fixture::with(limits().with_retention(true));
+        let (bytes, entry) = build(1, day(0), &[(r#"{app="a"}"#, 5, "request id00000007")]);
+        let segment = Segment::open(&bytes, bytes.len() as u64).unwrap();
+        let (mut bytes, times) = (bytes.to_vec(), segment.pages(0, Columns::default()));
+        for page in segment.pages(0, Columns::ALL) {
+            bytes[page.range.start as usize] ^= u8::from(times.iter().all(|time| time.range != page.range));
+        }
+        let key = Key::segment(&tenant(), day(0), entry.id);
+        fixture.store.put(&key, bytes.into()).await.unwrap();
+        fixture.add(entry, None).await;
+        let (start, end) = (Timestamp::EPOCH, Timestamp::from_secs(10));
+        let new = NewDelete { query: format!(r#"{{app=~".+"}} |= "{needle}""#), start, end, created: end };
+        let deletes = Deletes::new(fixture.store.clone(), Env::system());
+        deletes.create(&tenant(), TombstoneId::from_u128(1), new).await.unwrap();
+        let scope = scope(r#"{app="a"}"#, 0, 100);
+        if is_read {
+            let request = PlanLabelsRequest { scope, query: LabelsQuery::Names };
+            let error = fixture.planner.labels(context(), request).await.err().unwrap();
+            assert!(error.text().ends_with(&format!("run `larchctl repair {key}`")), "{error}");
+        } else {
+            assert_eq!(fixture.labels(scope, LabelsQuery::Names).await, ["app"]);
+        }
     }
 }

@@ -40,7 +40,7 @@ async fn estimate_segment(
     entry: &SegmentEntry,
     selection: &VisibleSelection,
 ) -> Result<(Vec<StreamId>, Estimate), CallError> {
-    let to_call_error = |error: Corrupt| corrupt(entry, &error);
+    let to_call_error = |error: Corrupt| corrupt(tenant, entry, error);
     let segment = segments.open(tenant, entry).await.map_err(|error| failed(&error))?;
     let streams = selection.streams(segment.index()).map_err(to_call_error)?;
     estimate_rows(&segment, &streams, selection.start, selection.end).map_err(to_call_error)

@@ -62,7 +62,8 @@ pub(crate) async fn find<'e>(
         let calls: Vec<_> = next.into_iter().map(|entry| open(segments, tenant, entry, selection)).collect();
         let batch: Vec<OpenSegment<'_>> = stream::iter(calls).buffered(batch_size).try_collect().await?;
         for segment in &batch {
-            let own = order.bound(segment, limit.get()).map_err(|error| corrupt(segment.entry, &error))?;
+            let own =
+                order.bound(segment, limit.get()).map_err(|error| corrupt(tenant, segment.entry, error))?;
             bound = bound.max(own);
         }
         opened.extend(batch);
@@ -80,7 +81,7 @@ async fn open<'e>(
     selection: &VisibleSelection,
 ) -> Result<OpenSegment<'e>, CallError> {
     let segment = segments.open(tenant, entry).await.map_err(|error| failed(&error))?;
-    let streams = selection.streams(segment.index()).map_err(|error| corrupt(entry, &error))?;
+    let streams = selection.streams(segment.index()).map_err(|error| corrupt(tenant, entry, error))?;
     Ok(OpenSegment { entry, segment, streams })
 }
 

@@ -7,6 +7,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_engine::HiddenRows;
 use larch_proto::{LabelsQuery, SegmentEntry, TextBatch};
 use larch_rpc::CallError;
+use larch_runtime::Env;
 use larch_segment::{Columns, Corrupt, OrdinalSet, Presence, RowFinder, Segment};
 use larch_store::{SegmentError, Segments};
 use larch_types::{ErrorKind, TenantId, Timestamp};
@@ -29,6 +30,7 @@ pub(crate) struct LabelsResult {
 }
 
 pub(crate) async fn read(
+    env: &Env,
     segments: &Segments,
     tenant: &TenantId,
     entries: &[SegmentEntry],
@@ -36,8 +38,10 @@ pub(crate) async fn read(
     hidden: &Arc<HiddenRows>,
     query: &LabelsQuery,
 ) -> Result<LabelsResult, CallError> {
-    let calls: Vec<_> =
-        entries.iter().map(|entry| list_segment(segments, tenant, entry, selection, hidden, query)).collect();
+    let calls: Vec<_> = entries
+        .iter()
+        .map(|entry| list_segment(env, segments, tenant, entry, selection, hidden, query))
+        .collect();
     let mut found = stream::iter(calls).buffered(PARALLEL_SEGMENTS);
     let (mut texts, mut bytes, mut chunks_in_range) = (BTreeSet::new(), 0, 0);
     while let Some((segment_texts, chunks)) = found.try_next().await? {
@@ -57,6 +61,7 @@ pub(crate) async fn read(
 }
 
 async fn list_segment(
+    env: &Env,
     segments: &Segments,
     tenant: &TenantId,
     entry: &SegmentEntry,
@@ -64,14 +69,15 @@ async fn list_segment(
     hidden: &Arc<HiddenRows>,
     query: &LabelsQuery,
 ) -> Result<(Vec<String>, u64), CallError> {
-    let to_call_error = |error: &Corrupt| corrupt(entry, error);
+    let to_call_error = |error: Corrupt| corrupt(tenant, entry, error);
     let segment = segments.open(tenant, entry).await.map_err(|error| failed(&error))?;
-    let streams = selection.streams(segment.index()).map_err(|error| to_call_error(&error))?;
+    let streams = selection.streams(segment.index()).map_err(to_call_error)?;
     let (start, end) = selection.range();
-    let presence = segment.presence(&streams, start, end).map_err(|error| to_call_error(&error))?;
+    let presence = segment.presence(&streams, start, end).map_err(to_call_error)?;
     let chunks = presence.chunks;
     let mut with_rows = streams_with_rows(segments, tenant, entry, &segment, presence, selection).await?;
-    let hidden = HiddenStreams { segments, tenant, entry, segment: &segment, hidden, range: (start, end) };
+    let hidden =
+        HiddenStreams { env, segments, tenant, entry, segment: &segment, hidden, range: (start, end) };
     hidden.remove_from(&mut with_rows).await?;
     let index = segment.index();
     let texts = match query {
@@ -82,7 +88,7 @@ async fn list_segment(
             with_rows.iter().map(|stream| walk.canonical(stream)).collect()
         }
     };
-    Ok((texts.map_err(|error| to_call_error(&error))?, chunks))
+    Ok((texts.map_err(to_call_error)?, chunks))
 }
 
 /// Finds the streams with rows in the range. A stream whose first or last row in a chunk lies in the range qualifies. If a
@@ -102,7 +108,7 @@ async fn streams_with_rows(
         if open.is_empty() {
             continue;
         }
-        let rows = finder.rows(chunk, &open).map_err(|error| corrupt(entry, &error))?;
+        let rows = finder.rows(chunk, &open).map_err(|error| corrupt(tenant, entry, error))?;
         let pages = segment.pages(chunk, Columns::default());
         let ranges: Vec<_> = pages.iter().map(|page| page.range.clone()).collect();
         let fetched = segments.pages(tenant, entry, &ranges).await.map_err(|error| failed(&error))?;

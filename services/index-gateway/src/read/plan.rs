@@ -103,7 +103,7 @@ async fn open_and_plan(
     needles: &[NeedleGroup],
 ) -> Result<SegmentPlan, CallError> {
     let segment = segments.open(tenant, entry).await.map_err(|error| failed(&error))?;
-    let streams = selection.streams(segment.index()).map_err(|error| corrupt(entry, &error))?;
+    let streams = selection.streams(segment.index()).map_err(|error| corrupt(tenant, entry, error))?;
     let open = OpenSegment { entry, segment, streams };
     plan_segment(segments, tenant, &open, selection.range(), needles).await
 }
@@ -116,7 +116,8 @@ async fn plan_segment(
     needles: &[NeedleGroup],
 ) -> Result<SegmentPlan, CallError> {
     let OpenSegment { entry, segment, streams } = open;
-    let overlap = Overlap::new(segment, streams, (start, end)).map_err(|error| corrupt(entry, &error))?;
+    let overlap =
+        Overlap::new(segment, streams, (start, end)).map_err(|error| corrupt(tenant, entry, error))?;
     let in_range = overlap.chunks().len() as u64;
     let touches = segment.chunks().filter(|chunk| chunk.first_time < end && chunk.last_time >= start).count();
     let (chunks, in_time) = (segment.chunks().len() as u64, touches as u64);
