@@ -21,6 +21,7 @@ mod nodes;
 mod segments;
 mod settings;
 mod store;
+mod survey;
 mod versions;
 
 pub use backend::{Backend, OpenError, S3Access, Variables};
@@ -28,11 +29,10 @@ pub use backing::{Backing, Kind, Sse};
 pub use cache_call::cache_call;
 pub use cache_watch::CacheWatch;
 pub use care::{
-    CLOCK_PROBE, CareError, CheckTotals, Content, Copies, CopyDirection, CopyPart, CopyReport, CopyRoute,
-    CopyTotals, Depth, Facts, Finding, IntactCopy, MAX_PIN, Problem, Rebuild, RebuildMode, RebuildTotals,
-    Survey, TenantSurvey, check_documents, check_segment, check_tenant, copy_tenant, is_obsolete,
-    is_repeated, list_pins, partitions_of, pin, pin_expiry, read_facts, rebuild_tenant, sort_pins, survey,
-    survey_tenant, unpin,
+    CheckTotals, Content, Copies, CopyDirection, CopyPart, CopyReport, CopyRoute, CopyTotals, Depth, Facts,
+    Finding, IntactCopy, MAX_PIN, Problem, Rebuild, RebuildMode, RebuildTotals, check_documents,
+    check_segment, check_tenant, copy_tenant, is_obsolete, is_repeated, list_pins, pin, pin_expiry,
+    read_facts, rebuild_tenant, sort_pins, unpin,
 };
 pub use catalog::{
     Catalog, CatalogError, CatalogSets, DayView, DecodeError, EMBED_BELOW_BYTES, Fact, FactBody, Input,
@@ -69,3 +69,4 @@ pub use settings::{
 pub use store::{
     FileSource, ListedObject, Listing, ObjectInfo, Patience, Source, Store, StoreOptions, Tail, TenantSse,
 };
+pub use survey::{CLOCK_PROBE, CareError, Survey, TenantSurvey, partitions_of, survey, survey_tenant};

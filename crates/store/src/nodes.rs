@@ -17,12 +17,12 @@ use larch_ring::{NodeInfo, NodeState, Roster};
 use larch_runtime::Env;
 use larch_types::{Monotonic, NodeId, TenantId};
 
-use crate::care::{CareError, list};
 use crate::catalog::{MAX_VIEW_AGE, REFRESH_VIEW_AFTER};
 use crate::early_refresh::EarlyRefresh;
 use crate::error::StoreError;
 use crate::key::{Folder, Key};
 use crate::store::Store;
+use crate::survey::{CareError, list};
 
 /// Half an hour of uploads takes some megabytes with 10,000 tenants.
 const MAX_REPORT_BYTES: u64 = 256 << 20;

@@ -6,11 +6,11 @@ use larch_proto::{Partition, SegmentEntry};
 use larch_types::{FactId, TenantId};
 
 use super::content::{Content, Depth, Finding, Problem, check_bytes, problem_of};
-use super::survey::{CareError, Survey, list, partitions_of, survey};
 use crate::catalog::{Catalog, CatalogError, CatalogSets, DecodeError, Fact, NamedAdds, SegmentPlace};
 use crate::deletes::{DeleteDocument, unlisted_requests};
 use crate::key::{DocumentKind, FactKind, FactName, Folder, Key};
 use crate::store::Store;
+use crate::survey::{CareError, Survey, list, partitions_of, survey};
 
 /// Totals of a check.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

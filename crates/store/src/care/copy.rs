@@ -10,11 +10,11 @@ use larch_types::TombstoneId;
 
 use super::content::{Content, Finding, Problem};
 use super::copy_plan::{CopyDirection, CopyPart, CopyPlan, CopyRoute, Object, plan_copy};
-use super::survey::{CareError, list};
 use crate::deletes::DeleteDocument;
 use crate::error::StoreError;
 use crate::key::Folder;
 use crate::store::ListedObject;
+use crate::survey::{CareError, list};
 
 /// Each object is in memory while it is verified. Merged segments have up to 64 MiB.
 const PARALLEL_COPIES: usize = 4;

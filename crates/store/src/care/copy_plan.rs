@@ -11,11 +11,11 @@ use larch_types::TenantId;
 
 use super::check::{Facts, read_facts};
 use super::content::{Content, Finding};
-use super::survey::{CLOCK_PROBE, CareError, list, survey, survey_tenant};
 use crate::catalog::{Catalog, CatalogSets, Fact, FactBody, NamedAdds};
 use crate::deletes::unlisted_requests;
 use crate::key::{DocumentKind, FactKind, FactName, Folder, Key, parse_document_name};
 use crate::store::{ListedObject, Store};
+use crate::survey::{CLOCK_PROBE, CareError, list, survey, survey_tenant};
 
 /// The objects to copy. Copy documents first, so that rows never appear without their delete requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -8,13 +8,13 @@ use larch_runtime::Env;
 use larch_types::TenantId;
 use memchr::memmem;
 
-use super::survey::CareError;
 use crate::catalog::{
     Catalog, CatalogSets, DecodeError, LATEST_FACT, MAX_FACT_BYTES, NewSegment, fact_length,
 };
 use crate::key::{FactKind, FactName, Key};
 use crate::segments::entry_of;
 use crate::store::Store;
+use crate::survey::CareError;
 
 /// First and last bytes of every segment (docs/formats/segment.md).
 const FIRST: &[u8] = b"LARCHSEG";

@@ -10,7 +10,6 @@ mod mend;
 mod pins;
 mod rebuild;
 mod repeated;
-mod survey;
 
 pub use check::{CheckTotals, Facts, check_documents, check_segment, check_tenant, read_facts};
 pub use content::{Content, Depth, Finding, Problem};
@@ -20,5 +19,3 @@ pub use copy_plan::{CopyDirection, CopyPart, CopyRoute, is_obsolete};
 pub use pins::{MAX_PIN, list_pins, pin, pin_expiry, sort_pins, unpin};
 pub use rebuild::{Rebuild, RebuildMode, RebuildTotals, rebuild_tenant};
 pub use repeated::is_repeated;
-pub(crate) use survey::list;
-pub use survey::{CLOCK_PROBE, CareError, Survey, TenantSurvey, partitions_of, survey, survey_tenant};

@@ -9,9 +9,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use larch_types::{FactId, Span, TenantId, Timestamp};
 
-use super::survey::{CareError, list};
 use crate::key::{DocumentKind, Folder, Key};
 use crate::store::{ObjectInfo, Store};
+use crate::survey::{CareError, list};
 
 /// Maximum lifetime of a pin after it was written. A pin with a wrong expiry must not keep objects forever.
 pub const MAX_PIN: Duration = Duration::from_secs(31 * 86_400);

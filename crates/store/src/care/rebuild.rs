@@ -15,11 +15,11 @@ use larch_types::{FactId, SegmentId, TenantId};
 use super::check::{Facts, check_segment, read_facts};
 use super::content::{Depth, Finding, Problem};
 use super::mend::{mend, mendable};
-use super::survey::{CareError, Survey, partitions_of, survey};
 use crate::catalog::{Catalog, CatalogSets, Input, LATEST_FACT, NewSegment, embedding_add};
 use crate::key::{FactKind, FactName, Key};
 use crate::segments::entry_of;
 use crate::store::Store;
+use crate::survey::{CareError, Survey, partitions_of, survey};
 
 /// Entries per add, of some hundred bytes each.
 const ENTRIES_OF_ADD: usize = 1_000;

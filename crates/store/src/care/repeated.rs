@@ -4,10 +4,10 @@ use larch_proto::{Partition, SegmentEntry};
 use larch_segment::{OpenError, Segment, TAIL_GUESS_BYTES};
 use larch_types::{SegmentId, TenantId};
 
-use super::survey::{CareError, Survey};
 use crate::catalog::CatalogSets;
 use crate::key::Key;
 use crate::store::Store;
+use crate::survey::{CareError, Survey};
 
 /// Two kinds of segments are duplicates. If an upload was repeated under another id, a live segment has the same
 /// uploader, rows and times. If a merge was not announced, all inputs of its outputs exist or were removed by another

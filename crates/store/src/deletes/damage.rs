@@ -7,9 +7,9 @@ use larch_types::{SegmentId, TenantId, Timestamp, TombstoneId};
 use super::document::{DeleteReport, LogEntry, MAX_BYTES, NewDelete, RemovedRows, decode, encode};
 use super::known::Part;
 use super::{DeleteRequest, Deletes, key, log_key, part_of};
-use crate::care::CareError;
 use crate::key::Key;
 use crate::store::{ListedObject, Store};
+use crate::survey::CareError;
 
 /// Query of the empty request that takes the place of a lost one.
 const LOST_QUERY: &str = r#"{delete_request="lost"}"#;

@@ -28,11 +28,11 @@ use std::time::Duration;
 use larch_runtime::Env;
 use larch_types::{Monotonic, SegmentId, TenantId, Timestamp, TombstoneId};
 
-use crate::care::{CareError, list};
 use crate::early_refresh::EarlyRefresh;
 use crate::error::{Operation, StoreError};
 use crate::key::{DocumentKind, Folder, Key, parse_document_name};
 use crate::store::Store;
+use crate::survey::{CareError, list};
 pub use damage::DeleteDocument;
 pub(crate) use damage::unlisted_requests;
 pub use document::{DeleteReport, NewDelete, RemovedRows};
