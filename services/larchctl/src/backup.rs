@@ -123,10 +123,7 @@ async fn copy_all(
         post(&Server { address, tenant }, if tenant.is_some() { "/flush/tenant" } else { "/flush/all" })
             .await?;
     }
-    let tenants = match &options.tenant {
-        Some(tenant) => vec![tenant.clone()],
-        None => from.catalog.tenants().await.map_err(|error| error.to_string())?,
-    };
+    let tenants = crate::store::choose_tenants(&from.catalog, options.tenant.as_ref()).await?;
     if options.deletes.is_some() && tenants.len() > 1 {
         return Err("the file of --deletes has the requests of one tenant: name it with --tenant".to_owned());
     }

@@ -56,7 +56,10 @@ file of another store. Commands without an ADDRESS read the same configuration f
 pub fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
+    let is_help = |word: &&str| matches!(*word, "--help" | "-help" | "-h");
     let result = match words.as_slice() {
+        // No command may act while its user only asks for help.
+        [first, ..] if *first != "bucket" && words.iter().any(is_help) => Ok(USAGE.to_owned()),
         ["query", rest @ ..] => query::run(query::Command::Query, rest),
         ["explain", rest @ ..] => query::run(query::Command::Explain, rest),
         ["instant", rest @ ..] => query::run(query::Command::Instant, rest),
@@ -76,7 +79,7 @@ pub fn main() -> ExitCode {
         ["restore", rest @ ..] => backup::run(CopyDirection::Restore, rest),
         ["bucket", rest @ ..] => Err(bucket::exec(rest)),
         ["zone", node, template, file] => zone::run(node, template, file),
-        ["--help" | "-h" | "help"] => Ok(USAGE.to_owned()),
+        ["help"] => Ok(USAGE.to_owned()),
         _ => Err(Failure::Usage),
     };
     match result {

@@ -7,8 +7,8 @@ use std::fmt::Write;
 
 use larch_launch::{Tool, with_store};
 use larch_store::{
-    CareError, CatalogError, CatalogSets, CheckTotals, Finding, RebuildTotals, check_tenant, partitions_of,
-    rebuild_tenant,
+    CareError, Catalog, CatalogError, CatalogSets, CheckTotals, Finding, RebuildTotals, check_tenant,
+    partitions_of, rebuild_tenant,
 };
 use larch_types::{Span, TenantId};
 use serde_json::{Value, json};
@@ -52,10 +52,7 @@ pub(crate) fn run(command: Command, arguments: &[&str]) -> Result<String, Failur
         {
             return Err(format!("unexpected argument: {word}"));
         }
-        let tenants = match &options.tenant {
-            Some(tenant) => vec![tenant.clone()],
-            None => tool.catalog.tenants().await.map_err(|error| error.to_string())?,
-        };
+        let tenants = choose_tenants(&tool.catalog, options.tenant.as_ref()).await?;
         let failed = |error: CareError| with_causes(&error);
         match command {
             Command::Show => show(&tool, &tenants, options.is_json).await.map_err(failed),
@@ -95,6 +92,21 @@ fn parse(command: Command, arguments: &[&str]) -> Result<(Options, Vec<String>),
         }
     }
     Ok((options, settings))
+}
+
+/// The named tenant, or else all. An unknown name is an error, because a typo must not look like a success.
+pub(crate) async fn choose_tenants(
+    catalog: &Catalog,
+    named: Option<&TenantId>,
+) -> Result<Vec<TenantId>, String> {
+    let all = catalog.tenants().await.map_err(|error| error.to_string())?;
+    match named {
+        None => Ok(all),
+        Some(tenant) if all.contains(tenant) => Ok(vec![tenant.clone()]),
+        Some(tenant) => {
+            Err(format!("tenant {tenant} has no objects there: check its name and the configuration"))
+        }
+    }
 }
 
 async fn show(tool: &Tool, tenants: &[TenantId], is_json: bool) -> Result<Report, CareError> {

@@ -181,3 +181,13 @@ fn pins_are_listed_and_removed() {
     installation.expect(&["pins", "remove", pin], 0, "removed 1 pins");
     installation.expect(&["pins", "list"], 0, "0 pins");
 }
+
+#[test]
+fn neither_a_typo_nor_a_call_for_help_looks_like_work() {
+    let installation = Installation::with_two_segments();
+    let backup = installation.back_up();
+    for command in [&["backup", &backup][..], &["restore", &backup], &["repair"], &["verify"]] {
+        installation.expect(&[command, &["--tenant", "typo"]].concat(), 1, "tenant typo has no objects");
+        installation.expect(&[command, &["--help"]].concat(), 0, "larchctl ring status");
+    }
+}
