@@ -38,13 +38,14 @@ pub async fn name_wait<T>(
 
 impl Deadline {
     /// Like [`name_wait`], for work that has no deadline of its own.
-    pub async fn wait_for<T>(
+    pub fn wait_for<T>(
         self,
         party: impl Display,
         work: impl Future<Output = Result<T, CallError>>,
-    ) -> Result<T, CallError> {
-        let late = |_| Err(CallError::deadline_exceeded());
-        name_wait(party, async { timeout_at(self.instant(), work).await.unwrap_or_else(late) }).await
+    ) -> impl Future<Output = Result<T, CallError>> {
+        // Each wrapper would hold another copy of a large future.
+        let work = timeout_at(self.instant(), Box::pin(work));
+        name_wait(party, async { work.await.unwrap_or_else(|_| Err(CallError::deadline_exceeded())) })
     }
 
     /// A slightly earlier deadline, so that the caller still receives the error of a wait that times out.

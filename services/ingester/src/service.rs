@@ -99,7 +99,7 @@ impl IngesterRpc for IngesterService {
         context: TenantContext,
         request: ReadRequest,
     ) -> Result<StreamResponse<ReadHead, ReadBatch>, CallError> {
-        self.answer(self.ingester()?.reader.rows(&context, request)).await
+        self.answer(Box::pin(self.ingester()?.reader.rows(&context, request))).await
     }
 
     async fn labels(
@@ -107,7 +107,7 @@ impl IngesterRpc for IngesterService {
         context: TenantContext,
         request: LabelsRequest,
     ) -> Result<StreamResponse<ReadHead, TextBatch>, CallError> {
-        self.answer(self.ingester()?.reader.labels(&context, request)).await
+        self.answer(Box::pin(self.ingester()?.reader.labels(&context, request))).await
     }
 
     async fn histogram(
@@ -115,7 +115,7 @@ impl IngesterRpc for IngesterService {
         context: TenantContext,
         request: HistogramRequest,
     ) -> Result<StreamResponse<ReadHead, HistogramBatch>, CallError> {
-        self.answer(self.ingester()?.reader.histogram(&context, request)).await
+        self.answer(Box::pin(self.ingester()?.reader.histogram(&context, request))).await
     }
 
     /// With `pattern_ingester` disabled the answer is 404, as in Loki.

@@ -259,7 +259,10 @@ impl History {
     async fn renew_tail(&mut self) {
         self.check_tail().await;
         if !self.cluster.gateways[READER].pause.is_on() {
-            self.tail = Some(Tail::open(&self.cluster).await);
+            let tail = Tail::open(&self.cluster).await;
+            // With faults, it may still read the rows from before it.
+            let is_live = self.cluster.gateways[READER].metric("loki_querier_tail_active_streams") > 0.0;
+            self.tail = is_live.then_some(tail);
         }
     }
 
@@ -605,9 +608,9 @@ fn a_hundred_crashes_in_a_row_leave_few_segments() {
                 history.cluster.boot(ingester).await;
             }
             history.drain().await;
-            // The rows lie in two days.
+            // The rows lie in two days. Both backups adopt those that a primary has flushed and not settled before a crash.
             let segments = history.inspector.inspect().tenants[0].live_segments();
-            assert!(segments <= 2 * ZONES.len(), "seed {seed}: {segments} segments");
+            assert!(segments <= 2 * 3 * ZONES.len(), "seed {seed}: {segments} segments");
             history.compact().await;
             history.end().await;
         });

@@ -57,7 +57,7 @@ where
         CallError::new(ErrorKind::Unavailable, "no index gateway is available to find stored segments");
     for planner in planners {
         let party = format!("the index gateway at {}", planner.address);
-        match name_wait(party, call(deps.transport.planner(&planner.address))).await {
+        match name_wait(party, Box::pin(call(deps.transport.planner(&planner.address)))).await {
             Err(error) if error.kind() == ErrorKind::Unavailable => {
                 deps.planner_suspects.add(planner.node);
                 unavailable = error;

@@ -12,6 +12,8 @@
 //! The test starts itself again in new namespaces for network, mounts and processes. So it changes nothing on the host,
 //! and the kernel removes all that it has made, however it ends.
 
+#![expect(clippy::print_stdout, reason = "the run reports its progress and its results")]
+
 mod clients;
 mod faults;
 mod ledger;
