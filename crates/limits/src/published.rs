@@ -81,7 +81,7 @@ pub fn shown_url(url: &str) -> String {
     let (scheme, rest) = url.split_at(url.find("://").map_or(0, |at| at + "://".len()));
     let (authority, after) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
     // A password with a slash looks like a port and a path.
-    if after.contains('@') && !authority.contains('@') {
+    if after.contains('@') {
         return format!("{scheme}********");
     }
     format!("{scheme}{}", authority.rsplit('@').next().unwrap_or_default())

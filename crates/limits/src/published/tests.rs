@@ -166,3 +166,14 @@ fn only_numbers_that_differ_are_told_of_tenants() {
     let want = [("max_query_series", 8.0), ("query_timeout", 3e11), ("volume_enabled", 0.0)];
     assert_eq!(*numbers, want.map(|(name, number)| (name.to_owned(), number)));
 }
+
+#[test]
+fn shown_urls_have_no_part_of_a_password() {
+    for (url, shown) in [
+        ("https://me:p@ss@host:9093/a?b", "https://host:9093"),
+        ("https://me:pass/word@host", "https://********"),
+        ("https://me:p@ss/word@host", "https://********"),
+    ] {
+        assert_eq!(shown_url(url), shown);
+    }
+}
