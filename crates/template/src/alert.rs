@@ -34,15 +34,15 @@ pub struct AlertInput<'a> {
     pub work: &'a AlertWork,
 }
 
-/// State that the executions for one rule share: compiled regexes, and the steps that they took.
+/// State that the executions for one rule share: compiled regexes, results of queries, and the steps that they took.
 #[derive(Debug, Default)]
 pub struct AlertWork {
     steps: Cell<usize>,
-    pub(crate) regexes: RefCell<Vec<CachedRegex>>,
+    pub(crate) regexes: ByText<Result<Rc<Regex>, String>>,
+    pub(crate) results: ByText<Value<'static>>,
 }
 
-/// With its text.
-type CachedRegex = (Box<[u8]>, Rc<Regex>);
+type ByText<T> = RefCell<BTreeMap<Box<[u8]>, T>>;
 
 impl AlertWork {
     /// The steps since the last call.
@@ -247,5 +247,29 @@ mod tests {
         let error = run("{{ __line__ }}", 1.0).unwrap_err();
         assert_eq!(error, r#"template: __alert_A:1: function "__line__" not defined"#);
         assert_eq!(run("{{ $labels.app", 1.0).unwrap_err(), "template: __alert_A:1: unclosed action");
+    }
+
+    #[test]
+    fn the_result_of_a_query_is_paid_for_and_held_once() {
+        let text = "{{$a := query `q`}}".repeat(100);
+        let template = Template::parse_alert("__alert_A", &text, regex).unwrap();
+        let (work, copies) = (AlertWork::default(), Cell::new(0));
+        let query = |_: &str| {
+            copies.set(copies.get() + 1);
+            Ok(vec![sample("a", 1.0); 500])
+        };
+        let input = AlertInput {
+            labels: Vec::new(),
+            external_labels: Vec::new(),
+            external_url: "",
+            value: 1.0,
+            now: 0,
+            query: &query,
+            is_stopped: &|| false,
+            work: &work,
+        };
+        template.execute_alert(&input, &mut Vec::new()).unwrap();
+        assert_eq!(copies.get(), 1);
+        assert!(work.take_steps() > 500 * 20);
     }
 }

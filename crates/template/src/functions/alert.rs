@@ -17,6 +17,9 @@ use crate::print::printf;
 use crate::time::Time;
 use crate::value::{Text, Value};
 
+/// As a value, a sample takes about 1.3 KB besides its labels.
+const STEPS_PER_SAMPLE: usize = 20;
+
 const ANY: &[Type] = &[Type::Any];
 const TEXT: &[Type] = &[Type::Text];
 
@@ -83,14 +86,17 @@ pub(super) static FUNCTIONS: &[Function] = &[
 fn query<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
     let text = call.text(0);
     let Some(alert) = call.alert else { return Err(CallError::from("no queries here")) };
-    let samples = (alert.query)(&String::from_utf8_lossy(&text)).map_err(CallError)?;
-    let mut bytes = 0;
-    for sample in &samples {
-        bytes += sample.labels.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>();
+    if let Some(result) = alert.work.results.borrow().get(&*text) {
+        return Ok(result.clone());
     }
-    call.budget.steps(samples.len())?;
-    call.budget.bytes(bytes)?;
-    Ok(Value::list(samples.iter().map(AlertSample::to_value).collect()))
+    let samples = (alert.query)(&String::from_utf8_lossy(&text)).map_err(CallError)?;
+    for sample in &samples {
+        call.budget.steps(STEPS_PER_SAMPLE + sample.labels.len())?;
+        call.budget.bytes(sample.labels.iter().map(|(name, value)| name.len() + value.len()).sum())?;
+    }
+    let result = Value::list(samples.iter().map(AlertSample::to_value).collect());
+    alert.work.results.borrow_mut().insert(Box::from(&*text), result.clone());
+    Ok(result)
 }
 
 fn first<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {

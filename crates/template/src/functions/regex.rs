@@ -96,8 +96,8 @@ fn cached_regex(
     budget: &mut Budget<'_>,
 ) -> Result<Rc<Regex>, CallError> {
     let mut cached = work.regexes.borrow_mut();
-    if let Some((_, regex)) = cached.iter().find(|(known, _)| **known == *text) {
-        return Ok(Rc::clone(regex));
+    if let Some(compiled) = cached.get(text) {
+        return compiled.clone().map_err(CallError);
     }
     if text.len() > MAX_ALERT_REGEX_BYTES {
         return Err(CallError(format!("regex is longer than {MAX_ALERT_REGEX_BYTES} bytes")));
@@ -105,11 +105,12 @@ fn cached_regex(
     let compiled = compile_bytes(compile, text);
     let size = |regex: &Regex| regex.matcher.program_bytes() / PROGRAM_BYTES_PER_STEP;
     budget.steps(STEPS_PER_COMPILATION + compiled.as_ref().map_or(STEPS_PER_FAILURE, size))?;
-    let regex = Rc::new(compiled.map_err(CallError)?);
-    if cached.len() < MAX_CACHED {
-        cached.push((text.into(), Rc::clone(&regex)));
+    let compiled = compiled.map(Rc::new);
+    // The steps limit the number of failures.
+    if compiled.is_err() || cached.values().flatten().count() < MAX_CACHED {
+        cached.insert(text.into(), compiled.clone());
     }
-    Ok(regex)
+    compiled.map_err(CallError)
 }
 
 fn compile_bytes(compile: RegexCompiler, text: &[u8]) -> Result<Regex, String> {
