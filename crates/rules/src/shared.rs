@@ -187,8 +187,11 @@ mod tests {
     fn many_rules_share_a_range() {
         let exprs: Vec<String> =
             (0..5_000).map(|label| format!("sum by (l{}) (rate({{a=`b`}}[5m]))", label / 2)).collect();
-        let program = program(&exprs.iter().map(String::as_str).collect::<Vec<_>>());
-        assert!(program.rules.iter().all(|rule| rule.shared.is_some()));
+        let metrics: Vec<_> = exprs.iter().map(|expr| larch_logql::parse_metric(expr).unwrap()).collect();
+        let mut budget = RuleBudget::default();
+        let shared = share(&metrics.iter().map(Some).collect::<Vec<_>>(), &mut budget).unwrap();
+        assert!(shared.iter().all(Option::is_some));
+        assert!(budget.spent_steps < 50 * exprs.len(), "{} steps", budget.spent_steps);
     }
 
     #[test]
