@@ -4,6 +4,7 @@
 //! as many permits as remain free: one tenant gets 32 of 64, and the next still finds 16.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use larch_types::TenantId;
@@ -14,13 +15,15 @@ pub(crate) struct FairQueue {
     permits: Arc<Semaphore>,
     per_tenant: usize,
     lanes: Mutex<BTreeMap<TenantId, Weak<Lane>>>,
+    /// Signals each released permit, because it may make room for any tenant.
+    released: watch::Sender<()>,
 }
 
 #[derive(Debug)]
 struct Lane {
     first: tokio::sync::Mutex<()>,
     /// Number of permits of the tenant.
-    held: watch::Sender<usize>,
+    held: AtomicUsize,
 }
 
 /// A permit. It is released on drop.
@@ -28,11 +31,17 @@ struct Lane {
 pub(crate) struct Turn {
     permit: Option<OwnedSemaphorePermit>,
     lane: Arc<Lane>,
+    released: watch::Sender<()>,
 }
 
 impl FairQueue {
     pub(crate) fn new(permits: usize, per_tenant: usize) -> Self {
-        Self { permits: Arc::new(Semaphore::new(permits)), per_tenant, lanes: Mutex::default() }
+        Self {
+            permits: Arc::new(Semaphore::new(permits)),
+            per_tenant,
+            lanes: Mutex::default(),
+            released: watch::Sender::new(()),
+        }
     }
 
     /// # Cancel safety
@@ -40,13 +49,15 @@ impl FairQueue {
     pub(crate) async fn turn(&self, tenant: &TenantId) -> Turn {
         let lane = self.lane(tenant);
         let _first = lane.first.lock().await;
-        let has_room =
-            |held: &usize| *held == 0 || *held < self.per_tenant.min(self.permits.available_permits());
-        // Neither can fail: the lane has the sender, and nobody closes the semaphore.
-        drop(lane.held.subscribe().wait_for(has_room).await);
+        let has_room = |(): &()| {
+            let held = lane.held.load(Ordering::SeqCst);
+            held == 0 || held < self.per_tenant.min(self.permits.available_permits())
+        };
+        // Neither can fail: the queue has the sender, and nobody closes the semaphore.
+        drop(self.released.subscribe().wait_for(has_room).await);
         let permit = Arc::clone(&self.permits).acquire_owned().await.ok();
-        lane.held.send_modify(|held| *held += 1);
-        Turn { permit, lane: Arc::clone(&lane) }
+        lane.held.fetch_add(1, Ordering::SeqCst);
+        Turn { permit, lane: Arc::clone(&lane), released: self.released.clone() }
     }
 
     fn lane(&self, tenant: &TenantId) -> Arc<Lane> {
@@ -55,7 +66,7 @@ impl FairQueue {
             return lane;
         }
         lanes.retain(|_, lane| lane.strong_count() > 0);
-        let lane = Arc::new(Lane { first: tokio::sync::Mutex::new(()), held: watch::Sender::new(0) });
+        let lane = Arc::new(Lane { first: tokio::sync::Mutex::new(()), held: AtomicUsize::new(0) });
         lanes.insert(tenant.clone(), Arc::downgrade(&lane));
         lane
     }
@@ -65,6 +76,24 @@ impl Drop for Turn {
     fn drop(&mut self) {
         // First, so that the next of the lane sees the permit as free.
         drop(self.permit.take());
-        self.lane.held.send_modify(|held| *held -= 1);
+        self.lane.held.fetch_sub(1, Ordering::SeqCst);
+        self.released.send_replace(());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use super::*;
+
+    #[test]
+    fn permits_of_other_tenants_make_room() {
+        let (queue, a, b) = (FairQueue::new(4, 4), "a".parse().unwrap(), "b".parse().unwrap());
+        let [_own, other, _third] = [&a, &b, &b].map(|tenant| queue.turn(tenant).now_or_never().unwrap());
+        let mut waiting = Box::pin(queue.turn(&a));
+        assert!(waiting.as_mut().now_or_never().is_none());
+        drop(other);
+        assert!(waiting.now_or_never().is_some());
     }
 }
