@@ -55,6 +55,16 @@ impl Alertmanager {
         Ok(Self { endpoint, name: shown_url(url) })
     }
 
+    /// Appends a number to the name while `is_taken` says that another Alertmanager has it.
+    pub(super) fn with_unique_name(mut self, is_taken: impl Fn(&str) -> bool) -> Self {
+        let (host, mut number) = (self.name.clone(), 1);
+        while is_taken(&self.name) {
+            number += 1;
+            self.name = format!("{host}#{number}");
+        }
+        self
+    }
+
     pub(super) fn name(&self) -> &str {
         &self.name
     }

@@ -189,7 +189,11 @@ impl Targets {
                 continue;
             }
             match Alertmanager::new(url, &self.settings, &self.tenant) {
-                Ok(target) => drop(queues.insert(url.clone(), self.start(target))),
+                Ok(target) => {
+                    let target = target
+                        .with_unique_name(|name| queues.values().any(|other| other.queue.name() == name));
+                    queues.insert(url.clone(), self.start(target));
+                }
                 Err(error) => {
                     let url = shown_url(url);
                     error!(tenant = self.tenant.as_str(), url, %error, "cannot send alerts to an Alertmanager");
@@ -263,5 +267,28 @@ impl NotifierMetrics {
                 "Alertmanagers that get the alerts of the tenant.",
             )),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn alertmanagers_on_one_host_have_different_names() {
+        let targets = Targets {
+            env: Env::system(),
+            tenant: "t".parse().unwrap(),
+            settings: AlertmanagerSettings::default(),
+            relabeling: Relabeling::default(),
+            metrics: NotifierMetrics::new(&Registry::default()),
+            queues: Mutex::default(),
+            scope: Scope::default(),
+        };
+        targets.set_urls(&["http://a/x", "http://a/y", "http://a/z", "http://b/x"].map(str::to_owned));
+        let names: Vec<_> =
+            targets.queues().values().map(|running| running.queue.name().to_owned()).collect();
+        assert_eq!(names, ["http://a", "http://a#2", "http://a#3", "http://b"]);
+        targets.scope.cancel();
     }
 }

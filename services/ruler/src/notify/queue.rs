@@ -59,6 +59,10 @@ impl Queue {
         Self { env, user: tenant.to_string(), target, capacity: capacity.max(1), metrics, waiting, wake }
     }
 
+    pub(super) fn name(&self) -> &str {
+        self.target.name()
+    }
+
     /// Replaces an older notification of the same alert. If the queue is full, the oldest ones are dropped.
     pub(super) fn push(&self, notification: Notification) {
         let mut waiting = self.lock();
@@ -161,7 +165,7 @@ pub(super) async fn run(queue: Arc<Queue>, scope: Scope) {
             }
             continue;
         }
-        let (user, url) = (queue.user.as_str(), queue.target.name());
+        let (user, url) = (queue.user.as_str(), queue.name());
         let begun = queue.env.clock.monotonic();
         let sent = scope.until_cancelled(queue.target.send(&batch)).await;
         let took = queue.env.clock.monotonic().since(begun);
