@@ -5,7 +5,7 @@ use larch_types::{ByteSize, Labels};
 
 /// The steps of five templates at their limit, or about half a second. A rule with 500 alerts and five ordinary
 /// templates takes 100,000.
-const MAX_STEPS: usize = 5_000_000;
+pub(crate) const MAX_STEPS: usize = 5_000_000;
 
 /// Memory of a label or an annotation besides its text.
 pub(crate) const PAIR_BYTES: usize = 64;
@@ -46,6 +46,8 @@ impl From<BudgetError> for OverBudget {
 pub struct RuleBudget<'a> {
     /// Pays for the results. The caller keeps it as long as them.
     pub memory: Memory,
+    /// Bytes that the caller holds for the alerts or series of the previous evaluation. They cover the new ones.
+    pub prepaid: usize,
     pub(crate) spent_steps: usize,
     pub(crate) is_stopped: &'a dyn Fn() -> bool,
 }
@@ -53,7 +55,7 @@ pub struct RuleBudget<'a> {
 impl<'a> RuleBudget<'a> {
     /// `is_stopped` returns whether the work was cancelled or its time is over.
     pub fn new(memory: Memory, is_stopped: &'a dyn Fn() -> bool) -> Self {
-        Self { memory, spent_steps: 0, is_stopped }
+        Self { memory, prepaid: 0, spent_steps: 0, is_stopped }
     }
 
     pub(crate) fn steps(&mut self, count: usize) -> Result<(), OverBudget> {
@@ -66,6 +68,13 @@ impl<'a> RuleBudget<'a> {
 
     pub(crate) fn bytes(&mut self, count: usize) -> Result<(), OverBudget> {
         Ok(self.memory.take(count)?)
+    }
+
+    /// Pays for an alert or a series.
+    pub(crate) fn result_bytes(&mut self, count: usize) -> Result<(), OverBudget> {
+        let covered = count.min(self.prepaid);
+        self.prepaid -= covered;
+        self.bytes(count - covered)
     }
 }
 

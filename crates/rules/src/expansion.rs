@@ -9,7 +9,7 @@ use larch_logql::Sample;
 use larch_template::AlertWork;
 
 use crate::alerts::FoundAlert;
-use crate::budget::{PAIR_BYTES, RuleBudget};
+use crate::budget::{MAX_STEPS, OverBudget, PAIR_BYTES, RuleBudget};
 use crate::program::{MAX_ALERT_BYTES, RuleError, RuleProgram, overlaid};
 use crate::templates::{
     MissingAnswer, QueryAnswers, TemplateContext, TemplateInput, Text, parse_steps, parsed_bytes,
@@ -24,6 +24,8 @@ pub struct Expansion {
     found: Vec<FoundAlert>,
     /// Of the earlier calls.
     spent_steps: usize,
+    /// Counted apart, because an alert is useful without its annotations, but not without its labels.
+    annotation_steps: usize,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -44,7 +46,7 @@ enum Interruption {
 
 impl Expansion {
     pub fn new(samples: Vec<Sample>) -> Self {
-        Self { samples, answers: QueryAnswers::new(), found: Vec::new(), spent_steps: 0 }
+        Self { samples, answers: QueryAnswers::new(), found: Vec::new(), spent_steps: 0, annotation_steps: 0 }
     }
 
     /// Provides the result that [`Progress::Needs`] asked for.
@@ -97,10 +99,24 @@ impl Expansion {
             TemplateInput { context, answers: &self.answers, work: &work, is_stopped: budget.is_stopped };
         for sample in &self.samples[self.found.len()..] {
             let mut size = 0;
-            let own = expand(&labels, sample, &input, &mut size, budget)?;
-            let annotations = expand(&annotations, sample, &input, &mut size, budget)?;
+            let own = expand(&labels, &mut size, |text| {
+                let text = text.expand(sample, &input);
+                budget.steps(1 + work.take_steps())?;
+                text.map_err(|MissingAnswer(query)| Interruption::Needs(query))
+            })?;
+            let annotations = expand(&annotations, &mut size, |text| {
+                let text = match text {
+                    Text::Template { .. } if self.annotation_steps > MAX_STEPS => {
+                        Ok(format!("<error expanding template: {}>", OverBudget::Steps))
+                    }
+                    _ => text.expand(sample, &input),
+                };
+                self.annotation_steps += work.take_steps();
+                budget.steps(1)?;
+                text.map_err(|MissingAnswer(query)| Interruption::Needs(query))
+            })?;
             let labels = overlaid(&sample.labels, own, ("alertname", &rule.name));
-            budget.bytes(rule.alert_bytes(&labels, &annotations))?;
+            budget.result_bytes(rule.alert_bytes(&labels, &annotations))?;
             self.found.push(FoundAlert { labels, annotations, value: sample.value });
         }
         Ok(())
@@ -129,16 +145,12 @@ fn parse<'r>(
 /// `size` counts the bytes of the alert.
 fn expand(
     texts: &Texts<'_>,
-    sample: &Sample,
-    input: &TemplateInput<'_>,
     size: &mut usize,
-    budget: &mut RuleBudget<'_>,
+    mut expand_one: impl FnMut(&Text<'_>) -> Result<String, Interruption>,
 ) -> Result<BTreeMap<String, String>, Interruption> {
     let mut expanded = BTreeMap::new();
     for (name, text) in texts {
-        let text = text.expand(sample, input);
-        budget.steps(1 + input.work.take_steps())?;
-        let text = text.map_err(|MissingAnswer(query)| Interruption::Needs(query))?;
+        let text = expand_one(text)?;
         *size += PAIR_BYTES + name.len() + text.len();
         if *size > MAX_ALERT_BYTES {
             return Err(RuleError::LargeAlert.into());
@@ -154,7 +166,6 @@ mod tests {
     use larch_types::Timestamp;
 
     use super::*;
-    use crate::budget::OverBudget;
     use crate::program::GroupProgram;
 
     fn sample(app: &str, value: f64) -> Sample {
@@ -198,8 +209,7 @@ mod tests {
     #[test]
     fn all_series_share_the_steps_and_are_expanded_once() {
         // Copying the text takes about 60,000 steps, and is done twice for a series with a query.
-        let texts =
-            "annotations: {s: '{{ $x := printf `%999999d` 1 }}{{ $y := $x }}{{ query $labels.app }}'}";
+        let texts = "labels: {s: '{{ $x := printf `%999999d` 1 }}{{ $y := $x }}{{ query $labels.app }}'}";
         for (series, fits) in [(20, true), (200, false)] {
             let mut expansion =
                 Expansion::new((0..series).map(|app| sample(&app.to_string(), 1.0)).collect());
@@ -211,5 +221,38 @@ mod tests {
             };
             assert_eq!(result.err(), (!fits).then_some(RuleError::OverBudget(OverBudget::Steps)));
         }
+    }
+
+    /// The annotations of the alerts for 500 series.
+    fn annotations(texts: &str) -> Vec<BTreeMap<String, String>> {
+        let mut expansion = Expansion::new((0..500).map(|app| sample(&app.to_string(), 1.0)).collect());
+        loop {
+            match advance(&mut expansion, texts).unwrap() {
+                Progress::Needs(query) => expansion.answer(query, Ok(vec![sample("", 7.0); 500])),
+                Progress::Done(found) => return found.into_iter().map(|alert| alert.annotations).collect(),
+            }
+        }
+    }
+
+    #[test]
+    fn an_invalid_regex_spoils_only_its_own_text() {
+        let found = annotations("annotations: {a: '{{ match `*foo` `x` }}', b: '{{ $labels.app }}'}");
+        assert!(found[499]["a"].contains("error parsing regexp"), "{:?}", found[499]);
+        assert_eq!(found[499]["b"], "499");
+    }
+
+    #[test]
+    fn alerts_survive_annotations_without_steps() {
+        let regexes: String = (0..20).map(|number| format!("{{{{ match `a{number}` `x` }}}}")).collect();
+        let found =
+            annotations(&format!("labels: {{l: '{{{{ 1 }}}}'}}, annotations: {{a: '{regexes}', b: plain}}"));
+        assert_eq!(found[0]["a"], "false".repeat(20));
+        assert!(found[499]["a"].contains("limit of 5000000 steps"), "{:?}", found[499]);
+        assert_eq!(found[499]["b"], "plain");
+    }
+
+    #[test]
+    fn all_series_can_use_a_large_result() {
+        assert_eq!(annotations("annotations: {a: '{{ query `x` | first | value }}'}")[499]["a"], "7");
     }
 }

@@ -164,7 +164,7 @@ impl RuleProgram {
         for sample in samples {
             budget.steps(1 + self.labels.len())?;
             let labels = overlaid(&sample.labels, self.labels.clone(), ("__name__", &self.name));
-            budget.bytes(series_bytes(&labels))?;
+            budget.result_bytes(series_bytes(&labels))?;
             if !seen.insert(labels.clone()) {
                 return Err(RuleError::DuplicateSamples);
             }

@@ -63,6 +63,8 @@ pub(crate) struct Ruler {
     pub(crate) loaders: Workers,
     /// For loaded rules, their alerts and their evaluations.
     pub(crate) memory: TenantMemory,
+    /// Loaded rules count here too. They get three quarters of `memory`, so that their results find room.
+    pub(crate) program_memory: TenantMemory,
     pub(crate) requests: Requests,
     pub(crate) crashes: CrashGuard,
     /// Wakes the task that loads rules.
@@ -145,6 +147,11 @@ impl Ruler {
             evaluators,
             loaders: Workers::new(&frame.env),
             memory: TenantMemory::new(&pool, settings.max_memory_per_tenant),
+            program_memory: TenantMemory::new(
+                // `pool` counts these bytes already.
+                &MemoryPool::new(ByteSize::bytes(u64::MAX)),
+                ByteSize::bytes(settings.max_memory_per_tenant.as_u64() / 4 * 3),
+            ),
             requests: Requests::new(frame, &pool, settings.max_memory_per_tenant),
             crashes: CrashGuard::new(&frame.env, &settings.rule_path, &frame.open_dir),
             changed: Notify::new(),

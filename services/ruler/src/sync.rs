@@ -247,15 +247,21 @@ async fn replace(
     group: Arc<RuleGroup>,
     running: Option<Arc<RunningGroup>>,
 ) {
-    let prepared = match prepare(ruler, &id, group).await {
+    let mut prepared = match prepare(ruler, &id, Arc::clone(&group)).await {
         Ok(prepared) => prepared,
         Err(error) => return error!(group = %id, %error, "invalid rules are not evaluated"),
     };
-    if let Some(disabled) = &prepared.disabled {
-        error!(group = %id, reason = disabled.reason, "a rule group is not evaluated");
-    }
     if let Some(running) = &running {
         running.stop().await;
+        // The memory of the old version is free now.
+        if running.disabled.is_none()
+            && prepared.disabled.as_ref().is_some_and(|disabled| disabled.lacks_memory)
+        {
+            prepared = prepare(ruler, &id, group).await.unwrap_or(prepared);
+        }
+    }
+    if let Some(disabled) = &prepared.disabled {
+        error!(group = %id, reason = disabled.reason, "a rule group is not evaluated");
     }
     ruler.notifier.prepare(&id.tenant);
     let started = start(ruler, scope, id.clone(), prepared, running).await;

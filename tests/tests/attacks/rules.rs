@@ -36,7 +36,7 @@ fn expensive_templates() {
             (3_000, copies),
         ] {
             let rule = evaluated(larch, &annotated(count, template));
-            let error = rule["lastError"].as_str().unwrap_or_default();
+            let error = format!("{} {}", rule["lastError"], rule["alerts"][0]["annotations"]);
             assert!(error.contains("limit"), "{template:.80}: {:.300}", rule.to_string());
         }
     });

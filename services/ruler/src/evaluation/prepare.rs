@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use larch_rules::{GroupProgram, InvalidRule, RuleBudget, RuleGroup, fingerprint};
+use larch_rules::{GroupProgram, InvalidRule, OverBudget, RuleBudget, RuleGroup, fingerprint};
 
 use crate::group::{Disabled, GroupId, PreparedGroup};
 use crate::ruler::Ruler;
@@ -17,11 +17,11 @@ pub(crate) async fn prepare(
     let prepared = ruler.loaders.run(&id.tenant, move |is_stopped| {
         let (ruler, id) = (inner, inner_id);
         let fingerprint = fingerprint(&id.tenant, &id.namespace, &group);
-        let disabled = |reason: String, until| PreparedGroup {
+        let disabled = |reason: String, until, lacks_memory| PreparedGroup {
             program: GroupProgram::unparsed(Arc::clone(&group)),
             fingerprint,
-            memory: ruler.memory.of(&id.tenant),
-            disabled: Some(Disabled { reason, until }),
+            memory: Vec::new(),
+            disabled: Some(Disabled { reason, until, lacks_memory }),
         };
         if let Some(crashes) = ruler.crashes.disabling(fingerprint) {
             let (count, until) = (crashes.count, crashes.pause_end());
@@ -29,18 +29,29 @@ pub(crate) async fn prepare(
                 "the group is disabled until {until}, because it was running during {count} crashes of the ruler; any \
                  change of the group enables it at once"
             );
-            return Ok(disabled(reason, until));
+            return Ok(disabled(reason, until, false));
         }
         let _mark = ruler.crashes.mark(fingerprint);
         let mut budget = RuleBudget::new(ruler.memory.of(&id.tenant), is_stopped);
-        match GroupProgram::new(Arc::clone(&group), &mut budget) {
-            Ok(program) => Ok(PreparedGroup { program, fingerprint, memory: budget.memory, disabled: None }),
+        let until = ruler.env.clock.now().plus(ruler.settings.poll_interval);
+        let program = match GroupProgram::new(Arc::clone(&group), &mut budget) {
+            Ok(program) => program,
             Err(InvalidRule::OverBudget(error)) => {
-                let until = ruler.env.clock.now().plus(ruler.settings.poll_interval);
-                Ok(disabled(format!("the group is disabled, because {error}"), until))
+                let lacks_memory = matches!(error, OverBudget::Memory(_) | OverBudget::Pool(_));
+                return Ok(disabled(format!("the group is disabled, because {error}"), until, lacks_memory));
             }
-            Err(error) => Err(error.to_string()),
+            Err(error) => return Err(error.to_string()),
+        };
+        let mut share = ruler.program_memory.of(&id.tenant);
+        if share.take(usize::try_from(budget.memory.used()).unwrap_or(usize::MAX)).is_err() {
+            let reason = format!(
+                "the group is disabled, because the rules of the tenant must leave a quarter of its memory limit of {} \
+                 (ruler.max_memory_per_tenant) to their results: use fewer or smaller rules, labels and annotations",
+                ruler.settings.max_memory_per_tenant
+            );
+            return Ok(disabled(reason, until, true));
         }
+        Ok(PreparedGroup { program, fingerprint, memory: vec![budget.memory, share], disabled: None })
     });
     prepared.await.map_err(|error| error.to_string())?
 }

@@ -55,7 +55,8 @@ pub(super) enum RuleFailure {
 /// The state of an alerting rule after a turn on a thread.
 enum Step {
     Done(Outcome),
-    Needs(String, Expansion),
+    /// With the prepaid bytes that remain.
+    Needs(String, Expansion, usize),
 }
 
 impl<'a> Evaluator<'a> {
@@ -63,21 +64,20 @@ impl<'a> Evaluator<'a> {
         Self { ruler, group, now, answers: BTreeMap::new(), memory: ruler.memory.of(&group.id.tenant) }
     }
 
-    /// `unpaid` is set if the earlier alerts of the rule exceed the budget. They may end then, but get no company.
+    /// `paid` has the bytes that are held for the earlier results of the rule. If those exceed the budget, they may end,
+    /// but get no company.
     pub(super) async fn evaluate(
         &mut self,
         index: usize,
-        unpaid: Option<OverBudget>,
+        paid: Result<usize, OverBudget>,
     ) -> Result<Outcome, RuleFailure> {
         let samples = self.result(index).await?;
-        if let Some(error) = unpaid.filter(|_| !samples.is_empty()) {
-            return Err(RuleError::from(error).into());
-        }
+        let prepaid = if samples.is_empty() { 0 } else { paid.map_err(RuleError::from)? };
         let mut memory = self.ruler.memory.of(&self.group.id.tenant);
         pay(&mut memory, &samples)?;
         match self.group.program.rules[index].kind {
-            RuleKind::Alerting(timing) => self.alert(index, timing, samples, memory).await,
-            RuleKind::Recording => self.record(index, samples, memory).await,
+            RuleKind::Alerting(timing) => self.alert(index, timing, samples, memory, prepaid).await,
+            RuleKind::Recording => self.record(index, samples, memory, prepaid).await,
         }
     }
 
@@ -138,8 +138,10 @@ impl<'a> Evaluator<'a> {
         index: usize,
         samples: Vec<Sample>,
         memory: Memory,
+        prepaid: usize,
     ) -> Result<Outcome, RuleFailure> {
         let recorded = self.compute(memory, move |_, group, budget| {
+            budget.prepaid = prepaid;
             let (records, limit) =
                 (group.program.rules[index].records(&samples, budget)?, group.group().limit);
             if limit > 0 && records.len() as u64 > limit {
@@ -165,16 +167,18 @@ impl<'a> Evaluator<'a> {
         timing: AlertTiming,
         samples: Vec<Sample>,
         mut memory: Memory,
+        mut prepaid: usize,
     ) -> Result<Outcome, RuleFailure> {
         let (now, mut expansion) = (self.now, Expansion::new(samples));
         loop {
             let step = self.compute(memory, move |ruler, group, budget| {
+                budget.prepaid = prepaid;
                 let (rule, settings) = (&group.program.rules[index], &ruler.settings);
                 let (external_labels, external_url) = (&settings.external_labels, &settings.external_url);
                 let context = TemplateContext { external_labels, external_url, now };
                 let found = match expansion.advance(rule, &context, budget)? {
                     Progress::Done(found) => found,
-                    Progress::Needs(query) => return Ok(Step::Needs(query, expansion)),
+                    Progress::Needs(query) => return Ok(Step::Needs(query, expansion, budget.prepaid)),
                 };
                 let (samples, mut status) = (found.len(), group.status());
                 let alerts = &mut status.rules[index].alerts;
@@ -187,9 +191,9 @@ impl<'a> Evaluator<'a> {
                 }))
             });
             let query;
-            (query, expansion, memory) = match step.await? {
+            (query, expansion, prepaid, memory) = match step.await? {
                 (Step::Done(outcome), _) => return Ok(outcome),
-                (Step::Needs(query, expansion), memory) => (query, expansion, memory),
+                (Step::Needs(query, expansion, prepaid), memory) => (query, expansion, prepaid, memory),
             };
             let answer = self.ask(&self.group.program.rules[index], &query, now).await;
             pay(&mut memory, answer.as_deref().unwrap_or_default())?;

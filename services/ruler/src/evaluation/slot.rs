@@ -65,8 +65,9 @@ pub(super) async fn evaluate(
         }
         let outcome = report(ruler, group, index, now, ruler.env.clock.monotonic().since(rule_begun), result);
         kept.bytes = outcome.kept_bytes;
-        // If it fails, the next evaluation of the rule tries again.
-        kept.pay();
+        if let Err(error) = kept.pay() {
+            debug!(group = %group.id, rule = rule.name, %error, "the next evaluation must pay for the results");
+        }
         samples += outcome.samples;
         series.extend(outcome.series);
         if ruler.settings.alert_history {
@@ -82,19 +83,23 @@ pub(super) async fn evaluate(
         }
         publish(ruler, group, now, series, &mut carry.last_save).await;
         observe(ruler, group, now, took, samples);
+    } else if !ruler.owns(&group.id) {
+        // The next owner starts from the saved alerts, and records these changes itself.
+        return;
     }
     ruler.history.record(&group.id, transitions);
 }
 
 impl KeptMemory {
-    /// Returns an error if the budget is too small.
-    fn pay(&mut self) -> Option<OverBudget> {
+    /// Returns the bytes that are held now.
+    fn pay(&mut self) -> Result<usize, OverBudget> {
         let paid = usize::try_from(self.paid.used()).unwrap_or(usize::MAX);
         if self.bytes <= paid {
             self.paid.give_back(paid - self.bytes);
-            return None;
+        } else {
+            self.paid.take(self.bytes - paid)?;
         }
-        self.paid.take(self.bytes - paid).err().map(OverBudget::from)
+        Ok(self.bytes)
     }
 }
 

@@ -20,8 +20,8 @@ pub(crate) struct PreparedGroup {
     pub(crate) program: GroupProgram,
     /// Identifies this version of the group after a crash.
     pub(crate) fingerprint: u64,
-    /// Pays for the program.
-    pub(crate) memory: Memory,
+    /// Pays for the program, in each budget that it counts against.
+    pub(crate) memory: Vec<Memory>,
     pub(crate) disabled: Option<Disabled>,
 }
 
@@ -31,6 +31,7 @@ pub(crate) struct Disabled {
     pub(crate) reason: String,
     /// The next load after this time prepares the group again.
     pub(crate) until: Timestamp,
+    pub(crate) lacks_memory: bool,
 }
 
 #[derive(Debug)]
@@ -38,7 +39,7 @@ pub(crate) struct RunningGroup {
     pub(crate) id: GroupId,
     pub(crate) program: GroupProgram,
     pub(crate) fingerprint: u64,
-    _memory: Memory,
+    memory: Mutex<Vec<Memory>>,
     pub(crate) disabled: Option<Disabled>,
     pub(crate) schedule: Schedule,
     status: Mutex<GroupStatus>,
@@ -59,7 +60,7 @@ impl RunningGroup {
             id,
             program,
             fingerprint,
-            _memory: memory,
+            memory: Mutex::new(memory),
             disabled,
             schedule,
             status: Mutex::new(status),
@@ -75,10 +76,11 @@ impl RunningGroup {
         &self.program.group
     }
 
-    /// Cancels the running evaluation and waits for its end.
+    /// Cancels the running evaluation, waits for its end, and leaves the memory to other groups.
     pub(crate) async fn stop(&self) {
         if let Err(late) = self.scope.close(STOP_BUDGET).await {
             warn!(group = %self.id, %late, "stopped an evaluation");
         }
+        self.memory.lock().unwrap_or_else(PoisonError::into_inner).clear();
     }
 }

@@ -3,4 +3,5 @@
 mod api;
 mod hostile;
 mod house;
+mod memory;
 mod surviving;

@@ -131,6 +131,29 @@ fn changes_of_alerts_are_log_lines() {
     });
 }
 
+/// The next owner starts from the saved alerts, and records the same changes.
+#[test]
+fn an_evaluation_that_is_handed_over_leaves_no_history() {
+    in_house(async |house| {
+        let mut config = Config::default();
+        (config.ruler.enable_sharding, config.ruler.alert_history) = (true, true);
+        let first = house.start("ruler:1", config.clone()).await;
+        house.frontend.set("vector(1)", "web=1");
+        for number in 0..10 {
+            let rules = "{alert: A, expr: vector(1)}, {alert: B, expr: 'rate({a=`hangs`}[1m])'}";
+            let body = format!("{{name: g{number}, interval: 1s, rules: [{rules}]}}");
+            first.send("POST", "/loki/api/v1/rules/n", &body).await;
+        }
+        house.world.env.sleep(Duration::from_secs(6)).await;
+        assert_eq!(first.alerts().await.len(), 10);
+        let second = house.start("ruler:2", config).await;
+        house.world.env.sleep(Duration::from_secs(6)).await;
+        assert_eq!(house.frontend.pushed.lock().unwrap().len(), 0);
+        first.stop().await;
+        second.stop().await;
+    });
+}
+
 /// One of the two rulers has no group of the tenant. It must not need a client to tell it of the tenant.
 #[test]
 fn an_idle_ruler_takes_over_at_once() {
