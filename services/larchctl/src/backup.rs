@@ -17,6 +17,7 @@ use crate::Failure;
 use crate::http::{Server, post};
 use crate::pins::{INTERRUPTED, Pins};
 use crate::report::{Report, as_lines, finding_as_json, is_outage, with_causes};
+use crate::tenants::choose_tenants;
 
 /// Lifetime of the pin of a backup. The first copy of a large tenant can take days.
 const PIN: Span = Span::from_days(7);
@@ -123,7 +124,7 @@ async fn copy_all(
         post(&Server { address, tenant }, if tenant.is_some() { "/flush/tenant" } else { "/flush/all" })
             .await?;
     }
-    let tenants = crate::store::choose_tenants(&from.catalog, options.tenant.as_ref()).await?;
+    let tenants = choose_tenants(&from.catalog, options.tenant.as_ref()).await?;
     if options.deletes.is_some() && tenants.len() > 1 {
         return Err("the file of --deletes has the requests of one tenant: name it with --tenant".to_owned());
     }

@@ -14,6 +14,7 @@ mod retention;
 mod ring;
 mod segment;
 mod store;
+mod tenants;
 mod zone;
 
 use std::process::ExitCode;

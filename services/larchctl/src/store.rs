@@ -7,8 +7,8 @@ use std::fmt::Write;
 
 use larch_launch::{Tool, with_store};
 use larch_store::{
-    CareError, Catalog, CatalogError, CatalogSets, CheckTotals, Finding, RebuildTotals, check_tenant,
-    partitions_of, rebuild_tenant,
+    CareError, CatalogError, CatalogSets, CheckTotals, Finding, RebuildTotals, check_tenant, partitions_of,
+    rebuild_tenant,
 };
 use larch_types::{Span, TenantId};
 use serde_json::{Value, json};
@@ -17,6 +17,7 @@ use crate::Failure;
 use crate::pins::{self, INTERRUPTED, Pins};
 use crate::repair::{self, RepairOptions};
 use crate::report::{Report, as_lines, finding_as_json, with_causes};
+use crate::tenants::choose_tenants;
 
 /// Lifetime of the pin of a rebuild, which reads one tenant.
 const REBUILD_PIN: Span = Span::from_days(1);
@@ -92,21 +93,6 @@ fn parse(command: Command, arguments: &[&str]) -> Result<(Options, Vec<String>),
         }
     }
     Ok((options, settings))
-}
-
-/// The named tenant, or else all. An unknown name is an error, because a typo must not look like a success.
-pub(crate) async fn choose_tenants(
-    catalog: &Catalog,
-    named: Option<&TenantId>,
-) -> Result<Vec<TenantId>, String> {
-    let all = catalog.tenants().await.map_err(|error| error.to_string())?;
-    match named {
-        None => Ok(all),
-        Some(tenant) if all.contains(tenant) => Ok(vec![tenant.clone()]),
-        Some(tenant) => {
-            Err(format!("tenant {tenant} has no objects there: check its name and the configuration"))
-        }
-    }
 }
 
 async fn show(tool: &Tool, tenants: &[TenantId], is_json: bool) -> Result<Report, CareError> {
