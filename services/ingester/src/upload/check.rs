@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use larch_store::{Catalog, FactKind, FactName, Key, NewSegment};
+use larch_store::{Catalog, CatalogError, FactKind, FactName, Key, NewSegment};
 use larch_telemetry::Registry;
 use larch_types::SegmentId;
 use tracing::{error, warn};
@@ -64,7 +64,7 @@ pub(crate) async fn check_uploads(uploader: Arc<Uploader>) {
     }
 }
 
-/// Fails only if the store does not answer.
+/// Fails only if the store does.
 async fn check_all(uploader: &Uploader, mut entries: Vec<Entry>) -> Result<Findings, UploadError> {
     let mut findings = Findings::default();
     entries.retain(|entry| !entry.segment.is_lost());
@@ -83,7 +83,14 @@ async fn check_all(uploader: &Uploader, mut entries: Vec<Entry>) -> Result<Findi
     while let Some((result, named)) = results.next().await {
         match result {
             Ok(was_lost) => findings.has_new_loss |= was_lost,
-            Err(problem @ UploadError::Put(_)) => return Err(problem),
+            // A deleted bucket looks empty, and refuses only the upload.
+            Err(
+                problem @ (UploadError::Put(_)
+                | UploadError::Add(CatalogError::Store(_))
+                | UploadError::Timeout),
+            ) => {
+                return Err(problem);
+            }
             Err(problem) => {
                 let failures = count_failure(&named, &problem);
                 findings.has_new_loss |= failures == 1;

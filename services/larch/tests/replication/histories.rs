@@ -293,6 +293,8 @@ impl History {
         if is_unseen {
             self.snapshots[ingester] = self.cluster.ingesters[ingester].snapshot();
             self.cluster.client.push(self.cluster.gateway(0), 0, 8).await;
+            // A tail cannot notice a row that is lost before it is sent.
+            self.cluster.world.env.sleep(Duration::from_millis(10)).await;
         }
         let snapshot = self.snapshots[ingester].clone();
         let harm = |machine: &mut Machine| match kind {

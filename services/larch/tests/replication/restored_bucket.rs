@@ -6,6 +6,8 @@ use crate::cluster::Cluster;
 use crate::machine::Options;
 use crate::schedules::{B, C, MINUTE, P, READER, THREE, schedule, schedule_with};
 
+const NEVER: Duration = Duration::from_hours(10_000_000);
+
 impl Cluster {
     /// Uploads rows before and after a backup of the bucket, and restores that backup. It has no node registry.
     async fn lose_uploads(&mut self, has_restart: bool) {
@@ -51,17 +53,26 @@ fn ingesters_upload_their_recent_segments_again() {
 
 #[test]
 fn files_stay_while_the_bucket_is_away() {
-    schedule(THREE, async |cluster| {
-        cluster.world.store.set_list_lag(Duration::ZERO);
-        let backup = cluster.world.store.contents();
-        cluster.write().await;
-        cluster.flush().await;
-        cluster.sleep(MINUTE).await;
-        cluster.world.store.refuse(1000);
-        cluster.sleep(120 * MINUTE).await;
-        cluster.world.store.restore(&backup);
-        cluster.world.store.refuse(0);
-        cluster.sleep(10 * MINUTE).await;
-        cluster.read().await;
-    });
+    // A deleted bucket answers that each object is missing, and refuses only writes.
+    for is_deleted in [false, true] {
+        schedule(THREE, async |cluster| {
+            let store = &cluster.world.store;
+            store.set_list_lag(Duration::ZERO);
+            let backup = store.contents();
+            cluster.write().await;
+            cluster.flush().await;
+            cluster.sleep(MINUTE).await;
+            store.restore(&backup);
+            if is_deleted {
+                store.delay_puts(1000, NEVER)
+            } else {
+                store.refuse(1000)
+            }
+            cluster.sleep(120 * MINUTE).await;
+            store.delay_puts(0, Duration::ZERO);
+            store.refuse(0);
+            cluster.sleep(10 * MINUTE).await;
+            cluster.read().await;
+        });
+    }
 }
