@@ -470,13 +470,20 @@ impl History {
             let (one, other) = (self.pick(&TOTALS), self.pick(&TOTALS));
             for (gateway, total) in [(0, one), (1, other), (1, other)] {
                 let sum = client.total(self.cluster.gateway(gateway), tenant, total).await;
-                sums.push((total, sum.expect("the query succeeds")));
+                sums.push((gateway, total, sum.expect("the query succeeds")));
             }
             // The answers can differ in rows of failed pushes, which a backup adopts at any time.
             let after = query(1).await;
-            for (total, sum) in sums {
+            for (gateway, total, mut sum) in sums {
                 let expected = client.sum(total, before.intersection(&after).copied())
                     ..=client.sum(total, before.union(&after).copied());
+                // The second gateway may have found a segment with such rows only after its totals.
+                if gateway == 1 && sum < *expected.start() {
+                    sum = client
+                        .total(self.cluster.gateway(1), tenant, total)
+                        .await
+                        .expect("the query succeeds");
+                }
                 assert!(expected.contains(&sum), "{total:?} is {sum}, not {expected:?}");
             }
             count += after.len() as u64;
