@@ -221,6 +221,12 @@ ingester: {{wal: {{disk_full_threshold: 0}}}}
         (0..self.nodes.len()).map(|number| (Ipv4Addr::LOCALHOST, self.port(number, 0)).into()).collect()
     }
 
+    /// The addresses of the gRPC port and of gossip.
+    pub fn inner_addresses(&self, name: &str) -> [SocketAddr; 2] {
+        let number = self.nodes.iter().position(|node| node.name == name).expect(name);
+        [1, 2].map(|offset| (Ipv4Addr::LOCALHOST, self.port(number, offset)).into())
+    }
+
     /// Directory with the configuration and a directory for each process.
     pub fn folder(&self) -> &Path {
         self.folder.path()

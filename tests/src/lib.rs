@@ -9,6 +9,7 @@ mod cases;
 mod clock;
 mod cluster;
 mod encode;
+mod grpc;
 mod push;
 mod pushes;
 mod queries;
@@ -22,6 +23,7 @@ pub use cluster::{Cluster, Node, REPLICATED, node};
 pub use encode::{
     deflate, expand, from_hex, gunzip, gzip, protobuf_field, push_request, snappy_literals, varint,
 };
+pub use grpc::{call_grpc, stall_grpc};
 pub use push::{PUSH, push_json, push_protobuf};
 pub use pushes::{RECORDED_PUSHES, RECORDED_PUSHES_NOT_YET, replay_pushes};
 pub use queries::{RecordedQueries, push_batches, recorded_rows};

@@ -7,7 +7,7 @@ use axum::Router;
 use larch_api::Tenancy;
 use larch_config::Effective;
 use larch_rpc::LocalTransport;
-use larch_runtime::{AdminPages, Env, Process, Routes, Server, StartError};
+use larch_runtime::{AdminPages, Env, MemberTrust, Process, Routes, Server, StartError};
 use larch_store::{Backend, Backing, Catalog, Deletes, OpenError, Segments, Store, StoreOptions};
 use larch_telemetry::{LevelHandle, Registry};
 use larch_wal::{Dir, OsDir};
@@ -22,6 +22,7 @@ use crate::pages::ConfigPages;
 use crate::program::Program;
 use crate::ring::RingPages;
 use crate::role::{Frame, OpenDir, Service};
+use crate::secret::Secrets;
 use crate::segment_cache::SegmentCache;
 use crate::settings::{LoadedSettings, SharedSettings};
 
@@ -82,12 +83,16 @@ pub(crate) fn assemble(
     // Receivers bound the size of forwarded bodies.
     let forwarder = Forwarder::new(&frame);
     roles.http_self_bounded = roles.http_self_bounded.merge(forwarder.routes(&program.role_names()));
-    let routes = Routes { admin, data: roles.http, self_bounded: roles.http_self_bounded };
+    let routes =
+        Routes { admin, data: roles.http, self_bounded: roles.http_self_bounded, ..Routes::default() };
+    let (trust, secrets) = (member_trust(&frame), Secrets::new(&frame));
     // The HTTP server starts first, so that operators can watch the process while the other parts start.
-    process.add(Arc::new(Server::http(settings.server.clone(), env.clone(), metrics.clone(), routes)));
+    let http = Server::http(settings.server.clone(), env.clone(), metrics.clone(), routes);
+    process.add(Arc::new(http.trusting(trust.clone())));
     process.add(forwarder);
     // Gossip starts before the roles, so that they know the cluster.
     if let Some(gossip) = place.gossip {
+        process.add(Arc::new(secrets));
         process.add(Arc::new(gossip));
     }
     process.add(Arc::new(overrides));
@@ -95,12 +100,22 @@ pub(crate) fn assemble(
         process.add(module);
     }
     if settings.serves_grpc {
+        let admin = grpc_health::routes(process.clone());
         let routes =
-            Routes { admin: grpc_health::routes(process.clone()), data: roles.grpc, ..Routes::default() };
-        process.add(Arc::new(Server::grpc(settings.server.clone(), env.clone(), metrics.clone(), routes)));
+            Routes { admin, data: roles.grpc_for_clients, internal: roles.grpc, ..Routes::default() };
+        let grpc = Server::grpc(settings.server.clone(), env.clone(), metrics.clone(), routes);
+        process.add(Arc::new(grpc.trusting(trust)));
     }
     process.add(Arc::new(announcement));
     Ok(process)
+}
+
+/// A process that runs alone has no keys and accepts no certificates, so it has no members.
+fn member_trust(frame: &Frame) -> MemberTrust {
+    // Otherwise only collectors have certificates.
+    let has_certificate = !frame.settings.ingester_client.grpc_client_config.tls_cert_path.is_empty();
+    let accepts_certificates = frame.settings.has_cluster() && has_certificate;
+    MemberTrust { keyring: frame.members.keyring().clone(), accepts_certificates }
 }
 
 /// Builds all roles and joins their parts.
@@ -116,6 +131,7 @@ fn build_roles(program: &Program, frame: &Frame) -> Result<Service, StartError> 
         all.http_self_bounded = all.http_self_bounded.merge(service.http_self_bounded);
         // Only one router may handle unknown calls. The server's fallback does it for all roles.
         all.grpc = all.grpc.merge(service.grpc.reset_fallback());
+        all.grpc_for_clients = all.grpc_for_clients.merge(service.grpc_for_clients.reset_fallback());
     }
     Ok(all)
 }

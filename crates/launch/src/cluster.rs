@@ -7,7 +7,7 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use if_addrs::Interface;
 use larch_membership::{Gossip, GossipOptions, Members, ProcessInfo, ServiceKind};
-use larch_rpc::{ClusterTransport, GrpcSettings, GrpcTransport, LocalTransport, Transport};
+use larch_rpc::{ClusterTransport, LocalTransport, Transport};
 use larch_runtime::{Env, Module, Scope, StartError};
 use larch_types::{Address, NodeId};
 
@@ -61,6 +61,7 @@ pub(crate) fn find_place(
         zone: ring.instance_availability_zone.clone(),
         version: build_facts::VERSION.to_owned(),
         started: env.clock.now(),
+        is_keyless: false,
     };
     if !settings.has_cluster() {
         let here = address(name_alone(settings))?;
@@ -81,10 +82,8 @@ pub(crate) fn find_place(
     let members = Members::of_process(ProcessInfo { http, ..process });
     let mut options = GossipOptions::new(&settings.memberlist, ip, ring.heartbeat_timeout.to_std());
     options.load = || anonymous_memory() >> 20;
-    let remote = GrpcSettings::from_client(&settings.ingester_client.grpc_client_config)
-        .map_err(|error| StartError::caused_by("set up TLS of the gRPC client", error))?;
-    let transport =
-        ClusterTransport { here: here.clone(), local: local.clone(), remote: GrpcTransport::new(remote) };
+    let remote = settings.grpc_transport(&settings.ingester_client.grpc_client_config, &members)?;
+    let transport = ClusterTransport { here: here.clone(), local: local.clone(), remote };
     let gossip = Gossip::new(options, members.clone(), env.clone());
     Ok(Place { here, members, transport: Arc::new(transport), gossip: Some(gossip) })
 }

@@ -31,6 +31,7 @@ mod program;
 mod ring;
 mod role;
 mod run;
+mod secret;
 mod segment_cache;
 mod settings;
 mod targets;

@@ -9,8 +9,7 @@ use futures_util::future::BoxFuture;
 use larch_api::Tenancy;
 use larch_membership::Members;
 use larch_rpc::{
-    ClusterTransport, GrpcClientSettings, GrpcServices, GrpcSettings, GrpcTransport, LocalTransport,
-    MessageLimits, Transport,
+    ClusterTransport, GrpcClientSettings, GrpcServices, LocalTransport, MessageLimits, Transport,
 };
 use larch_runtime::{Env, Module, Scope, StartError};
 use larch_store::{Catalog, Deletes, Segments, Store};
@@ -72,10 +71,9 @@ impl Frame {
         if !self.settings.has_cluster() || *client == self.settings.ingester_client.grpc_client_config {
             return Ok(Arc::clone(&self.transport));
         }
-        let settings = GrpcSettings::from_client(client)
-            .map_err(|error| StartError::caused_by("set up TLS of a gRPC client", error))?;
+        let remote = self.settings.grpc_transport(client, &self.members)?;
         let (here, local) = (self.here.clone(), self.local.clone());
-        Ok(Arc::new(ClusterTransport { here, local, remote: GrpcTransport::new(settings) }))
+        Ok(Arc::new(ClusterTransport { here, local, remote }))
     }
 
     /// Creates an empty set of gRPC services.
@@ -102,7 +100,10 @@ pub struct Service {
     pub http: Router,
     /// HTTP routes that limit the size of request bodies themselves.
     pub http_self_bounded: Router,
+    /// gRPC services for the members of the cluster.
     pub grpc: Router,
+    /// gRPC services that anybody may call.
+    pub grpc_for_clients: Router,
 }
 
 impl Service {

@@ -2,9 +2,9 @@
 
 use larch_config::{Effective, Environment, Node, Problem};
 use larch_limits::{LimitsSettings, OperationalSettings, RuntimeConfigSettings};
-use larch_membership::MemberlistSettings;
-use larch_rpc::IngesterClientSettings;
-use larch_runtime::ServerSettings;
+use larch_membership::{MemberlistSettings, Members};
+use larch_rpc::{GrpcClientSettings, GrpcSettings, GrpcTransport, IngesterClientSettings};
+use larch_runtime::{ServerSettings, StartError};
 use larch_store::{ChunkStoreSettings, SchemaSettings, StorageSettings};
 use larch_telemetry::TracingSettings;
 
@@ -52,6 +52,21 @@ impl SharedSettings {
             serves_grpc: true,
             runs_all: false,
         }
+    }
+
+    /// Connects to other processes with the secret of the cluster, unless both sides have certificates.
+    pub(crate) fn grpc_transport(
+        &self,
+        client: &GrpcClientSettings,
+        members: &Members,
+    ) -> Result<GrpcTransport, StartError> {
+        let mut settings = GrpcSettings::from_client(client)
+            .map_err(|error| StartError::caused_by("set up TLS of a gRPC client", error))?;
+        let has_certificate = client.tls_enabled && !client.tls_cert_path.is_empty();
+        if !has_certificate || !self.server.grpc_tls_config.client_auth_type.verifies() {
+            settings.connector.keyring = Some(members.keyring().clone());
+        }
+        Ok(GrpcTransport::new(settings))
     }
 }
 

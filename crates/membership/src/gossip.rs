@@ -13,14 +13,13 @@ use chitchat::transport::Transport;
 use chitchat::{Chitchat, ChitchatConfig, ChitchatHandle, ChitchatId, FailureDetectorConfig, spawn_chitchat};
 use futures_util::future::{BoxFuture, Either, select};
 use larch_runtime::{Env, Module, Scope, StartError, StopPhase};
-use larch_types::{Address, Monotonic, Secret};
+use larch_types::{Address, Monotonic};
 use tokio::sync::watch;
-use tracing::{error, info, warn};
+use tracing::{error, info};
 
 use crate::member::Heartbeat;
 use crate::members::Members;
 use crate::record::{LOAD, Phase, decode, encode};
-use crate::seal::Seal;
 use crate::search::{SeedSearch, resolve};
 use crate::seeds::seed;
 use crate::settings::MemberlistSettings;
@@ -45,8 +44,6 @@ pub struct GossipOptions {
     pub heartbeat_timeout: Duration,
     /// Processes with another name are ignored.
     pub cluster: String,
-    /// Encrypts the messages. Empty sends them in plain text.
-    pub secret: Secret,
     /// Measures the load of this process, in MB of memory.
     pub load: fn() -> u64,
 }
@@ -65,7 +62,6 @@ impl GossipOptions {
             interval: settings.gossip_interval.to_std(),
             heartbeat_timeout,
             cluster: settings.cluster_label.clone(),
-            secret: settings.cluster_secret.clone(),
             load: || 0,
         }
     }
@@ -127,12 +123,9 @@ impl Gossip {
                 let refused = |error: io::Error| {
                     StartError::caused_by(format!("listen on {}/udp for gossip", options.listen), error)
                 };
-                let seal = Seal::new(options.secret.clone());
-                if seal.is_open() {
-                    warn!("gossip is neither encrypted nor authenticated: set memberlist.cluster_secret");
-                }
+                let keyring = self.0.members.keyring().clone();
                 let socket =
-                    SealedUdp::bind(options.listen, seal, self.0.env.clone()).await.map_err(refused)?;
+                    SealedUdp::bind(options.listen, keyring, self.0.env.clone()).await.map_err(refused)?;
                 if advertise.port() == 0 {
                     advertise.set_port(socket.port().map_err(refused)?);
                 }
@@ -264,7 +257,11 @@ impl Exchange {
                     return;
                 }
             }
-            let members = self.table.members(self.shared.env.clock.monotonic());
+            let now = self.shared.env.clock.monotonic();
+            if self.shared.transport.is_none() && self.shared.members.keyring().get().keys.is_empty() {
+                self.shared.search.miss(now);
+            }
+            let members = self.table.members(now);
             self.shared.members.set_others(members);
             let round = std::pin::pin!(self.shared.env.sleep(self.shared.options.interval));
             let phase = std::pin::pin!(phases.changed());

@@ -16,4 +16,4 @@ mod table;
 pub use gossip::{Gossip, GossipOptions};
 pub use member::{Heartbeat, Member, MemberState, ProcessInfo, ServiceKind};
 pub use members::{Members, View};
-pub use settings::{IDLE_MEMBERLIST, MemberlistSettings};
+pub use settings::{BUCKET_SECRET, IDLE_MEMBERLIST, MemberlistSettings, NO_SECRET};

@@ -91,6 +91,8 @@ pub struct ProcessInfo {
     /// Version of Larch.
     pub version: String,
     pub started: Timestamp,
+    /// Whether its version cannot protect calls with the secret of the cluster.
+    pub is_keyless: bool,
 }
 
 /// The latest sign of life of a process.

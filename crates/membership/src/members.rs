@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use larch_runtime::OrderedWatch;
+use larch_runtime::{Keyring, OrderedWatch};
 use larch_types::{Address, NodeId};
 use tokio::sync::watch;
 
@@ -31,6 +31,11 @@ impl View {
         self.of(kind).filter(|member| member.state != MemberState::Unhealthy)
     }
 
+    /// A live member whose version cannot protect calls with the secret of the cluster.
+    pub fn keyless(&self) -> Option<&Member> {
+        self.members.iter().find(|member| member.process.is_keyless && member.state != MemberState::Unhealthy)
+    }
+
     pub fn find(&self, kind: ServiceKind, node: NodeId) -> Option<&Member> {
         self.of(kind).find(|member| member.node == node)
     }
@@ -45,6 +50,7 @@ pub struct Members(Arc<Shared>);
 #[derive(Debug, Default)]
 struct Shared {
     own_process: Arc<ProcessInfo>,
+    keyring: Keyring,
     known: Mutex<MemberLists>,
     view: OrderedWatch<Arc<View>>,
 }
@@ -61,6 +67,11 @@ struct MemberLists {
 impl Members {
     pub fn of_process(own_process: ProcessInfo) -> Self {
         Self(Arc::new(Shared { own_process: Arc::new(own_process), ..Shared::default() }))
+    }
+
+    /// The secrets by which members recognize each other.
+    pub fn keyring(&self) -> &Keyring {
+        &self.0.keyring
     }
 
     pub fn view(&self) -> Arc<View> {
@@ -143,6 +154,7 @@ impl Members {
         });
         members.retain(|member| !known.forgotten.contains(&member.node));
         let view = View { members };
+        self.0.keyring.change(|keys| keys.allows_plain_calls = view.keyless().is_some());
         // Subscribers wake up only if something has changed.
         if *self.view() != view {
             self.0.view.modify(|current| *current = Arc::new(view));

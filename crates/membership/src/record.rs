@@ -1,7 +1,7 @@
 //! The keys and values that a process publishes about itself.
 //!
 //! ```text
-//! process     {"name":"node-1","http":"10.0.0.7:3100","zone":"a","version":"0.1.0","started":"…"}
+//! process     {"name":"node-1","http":"10.0.0.7:3100","zone":"a","version":"0.1.0","started":"…","keys":true}
 //! phase       ACTIVE
 //! load        215
 //! ingester    01KD… 10.0.0.7:9095 ACTIVE
@@ -52,6 +52,7 @@ struct ProcessRecord {
     zone: String,
     version: String,
     started: String,
+    keys: bool,
 }
 
 /// The state of another process.
@@ -69,6 +70,7 @@ pub(crate) fn encode(process: &ProcessInfo, phase: Phase, own: &[Member]) -> Vec
         zone: process.zone.clone(),
         version: process.version.clone(),
         started: process.started.to_string(),
+        keys: !process.is_keyless,
     };
     // A struct of strings can always be serialized.
     let record = serde_json::to_string(&record).unwrap_or_default();
@@ -91,6 +93,7 @@ pub(crate) fn decode<'a>(get: impl Fn(&str) -> Option<&'a str>) -> Option<Record
         zone: record.zone,
         version: record.version,
         started: record.started.parse().unwrap_or(Timestamp::EPOCH),
+        is_keyless: !record.keys,
     });
     let members = ServiceKind::ALL
         .into_iter()
@@ -127,6 +130,7 @@ mod tests {
             zone: "zone \"a\"".to_owned(),
             version: "0.1.0".to_owned(),
             started: Timestamp::from_secs(1_790_000_000),
+            is_keyless: false,
         };
         let member = |kind, node| Member {
             kind,

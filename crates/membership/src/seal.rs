@@ -7,6 +7,7 @@
 //! Each datagram has its own key, derived from the secret and the salt by HKDF. So no nonce can repeat, and processes
 //! need not agree on anything but the secret.
 
+use larch_runtime::Keys;
 use larch_types::Secret;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use ring::hkdf::{HKDF_SHA256, Salt};
@@ -16,8 +17,8 @@ const MAGIC: &[u8; 3] = b"LS1";
 const SALT_BYTES: usize = 32;
 const PURPOSE: &[&[u8]] = &[b"larch gossip"];
 
-/// Encrypts and checks datagrams. Without a secret, they are sent as they are.
-#[derive(Debug)]
+/// Encrypts and checks datagrams with one secret. Without a secret, they are sent as they are.
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Seal {
     secret: Secret,
 }
@@ -25,28 +26,33 @@ pub(crate) struct Seal {
 /// Why a datagram was refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Refusal {
-    #[error("it is encrypted, but memberlist.cluster_secret is not set here")]
-    NoSecretHere,
-    #[error("it is not encrypted: set memberlist.cluster_secret on its sender")]
-    NoSecretThere,
-    #[error("it has another memberlist.cluster_secret, or was changed on its way")]
+    #[error("it is not encrypted: its sender is no member, or runs a version without a default secret")]
+    Plain,
+    #[error(
+        "it has another secret: give all processes the same memberlist.cluster_secret, or else the same bucket"
+    )]
     OtherSecret,
     #[error("it is no gossip message")]
     Malformed,
 }
 
+/// The seals that a process uses and accepts, the preferred one first.
+pub(crate) fn seals(keys: &Keys) -> Vec<Seal> {
+    let mut seals: Vec<Seal> = keys.keys.iter().map(|key| Seal { secret: key.secret().clone() }).collect();
+    seals.extend(keys.allows_plain_gossip.then(Seal::default));
+    seals
+}
+
+/// Returns the message in a datagram, and the seal that it had.
+pub(crate) fn open(seals: Vec<Seal>, datagram: &[u8]) -> Result<(Vec<u8>, Seal), Refusal> {
+    let opened = seals.into_iter().find_map(|seal| Some((seal.open(datagram)?, seal)));
+    opened.ok_or(if datagram.starts_with(MAGIC) { Refusal::OtherSecret } else { Refusal::Plain })
+}
+
 impl Seal {
-    pub(crate) fn new(secret: Secret) -> Self {
-        Self { secret }
-    }
-
-    pub(crate) fn is_open(&self) -> bool {
-        self.secret.is_empty()
-    }
-
     /// `random` must not repeat.
     pub(crate) fn seal(&self, mut message: Vec<u8>, random: [u8; SALT_BYTES]) -> Vec<u8> {
-        if self.is_open() {
+        if self.secret.is_empty() {
             return message;
         }
         let mut datagram = Vec::with_capacity(MAGIC.len() + SALT_BYTES + message.len() + 16);
@@ -61,20 +67,15 @@ impl Seal {
         datagram
     }
 
-    /// Returns the message in a datagram.
-    pub(crate) fn open<'a>(&self, datagram: &'a mut [u8]) -> Result<&'a [u8], Refusal> {
-        let is_sealed = datagram.starts_with(MAGIC);
-        if self.is_open() {
-            return if is_sealed { Err(Refusal::NoSecretHere) } else { Ok(datagram) };
+    fn open(&self, datagram: &[u8]) -> Option<Vec<u8>> {
+        if self.secret.is_empty() {
+            return (!datagram.starts_with(MAGIC)).then(|| datagram.to_vec());
         }
-        if !is_sealed {
-            return Err(Refusal::NoSecretThere);
-        }
-        let body = datagram.get_mut(MAGIC.len()..).unwrap_or_default();
-        let (salt, message) = body.split_at_mut_checked(SALT_BYTES).ok_or(Refusal::Malformed)?;
-        let key = self.key(salt).ok_or(Refusal::Malformed)?;
-        let message = key.open_in_place(nonce(), Aad::empty(), message);
-        message.map(|message| &*message).map_err(|_| Refusal::OtherSecret)
+        let (salt, message) = datagram.strip_prefix(MAGIC)?.split_at_checked(SALT_BYTES)?;
+        let mut message = message.to_vec();
+        let length = self.key(salt)?.open_in_place(nonce(), Aad::empty(), &mut message).ok()?.len();
+        message.truncate(length);
+        Some(message)
     }
 
     /// The key of one datagram.
@@ -97,21 +98,23 @@ mod tests {
     const SALT: [u8; SALT_BYTES] = [7; SALT_BYTES];
 
     fn with(secret: &str) -> Seal {
-        Seal::new(Secret::new(secret))
+        Seal { secret: Secret::new(secret) }
     }
 
     #[test]
-    fn only_the_same_secret_opens_a_datagram() {
-        let message = b"hello".to_vec();
+    fn only_a_shared_secret_opens_a_datagram() {
         for (sender, receiver, want) in [
-            ("a", "a", Ok(&b"hello"[..])),
-            ("", "", Ok(b"hello")),
-            ("a", "b", Err(Refusal::OtherSecret)),
-            ("a", "", Err(Refusal::NoSecretHere)),
-            ("", "a", Err(Refusal::NoSecretThere)),
+            ("a", &["a"][..], Ok("a")),
+            ("a", &["b", "a", ""], Ok("a")),
+            ("", &["a", ""], Ok("")),
+            ("a", &["b", ""], Err(Refusal::OtherSecret)),
+            ("", &["a"], Err(Refusal::Plain)),
+            ("", &[], Err(Refusal::Plain)),
         ] {
-            let mut datagram = with(sender).seal(message.clone(), SALT);
-            assert_eq!(with(receiver).open(&mut datagram), want, "{sender} {receiver}");
+            let datagram = with(sender).seal(b"hello".to_vec(), SALT);
+            let opened = open(receiver.iter().copied().map(with).collect(), &datagram);
+            let want = want.map(|secret| (b"hello".to_vec(), Secret::new(secret)));
+            assert_eq!(opened.map(|(message, seal)| (message, seal.secret)), want, "{sender} {receiver:?}");
         }
     }
 
@@ -121,9 +124,8 @@ mod tests {
         for place in 0..datagram.len() {
             let mut changed = datagram.clone();
             changed[place] ^= 1;
-            assert!(with("a").open(&mut changed).is_err(), "byte {place}");
-            let mut short = datagram[..place].to_vec();
-            assert!(with("a").open(&mut short).is_err(), "{place} bytes");
+            assert!(with("a").open(&changed).is_none(), "byte {place}");
+            assert!(with("a").open(&datagram[..place]).is_none(), "{place} bytes");
         }
     }
 }

@@ -35,7 +35,7 @@ impl SeedSearch {
         while !self.state().has_peers && env.clock.monotonic().since(start) < DURATION {
             let mut found = resolve().await;
             if found.is_empty() {
-                self.state().last_miss = Some(env.clock.monotonic());
+                self.miss(env.clock.monotonic());
             }
             found.sort_by_cached_key(|_| env.random.next_u64());
             found.truncate(CONTACTS);
@@ -53,7 +53,11 @@ impl SeedSearch {
         std::mem::take(&mut self.state().found)
     }
 
-    /// The last time at which no seed had an address.
+    /// Notes that no seed could be contacted in this round.
+    pub(crate) fn miss(&self, now: Monotonic) {
+        self.state().last_miss = Some(now);
+    }
+
     pub(crate) fn last_miss(&self) -> Option<Monotonic> {
         self.state().last_miss
     }

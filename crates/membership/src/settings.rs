@@ -35,9 +35,11 @@ pub struct MemberlistSettings {
     pub gossip_interval: Span,
     /// Name of the cluster. Members with another name are ignored.
     pub cluster_label: String,
-    /// Encrypts gossip. Processes with another secret are refused. Empty sends plain text, which anybody can forge.
+    /// Authenticates and encrypts everything between processes. Empty uses a secret that they create in the bucket.
     pub cluster_secret: Secret,
-    /// Must stay off, as gossip uses UDP. `cluster_secret` encrypts it.
+    /// A second secret that is accepted during a rotation. `bucket` is the one in the bucket, and `none` is no secret.
+    pub previous_cluster_secret: Secret,
+    /// Must stay off: gossip uses UDP, and is always encrypted.
     pub tls_enabled: bool,
 }
 
@@ -59,15 +61,21 @@ impl Default for MemberlistSettings {
             gossip_interval: Span::from_secs(1),
             cluster_label: String::new(),
             cluster_secret: Secret::default(),
+            previous_cluster_secret: Secret::default(),
             tls_enabled: false,
         }
     }
 }
 
+/// Value of `previous_cluster_secret` that stands for the secret in the bucket.
+pub const BUCKET_SECRET: &str = "bucket";
+/// Value of `previous_cluster_secret` that lets processes without a secret join.
+pub const NO_SECRET: &str = "none";
+
 const GOSSIP: &str = "the gossip protocol has no such setting";
 const NAMES: &str = "members are identified by the id of their data directory";
 const SEEDS: &str = "join_members are resolved and contacted continuously";
-const TLS: &str = "gossip uses UDP; memberlist.cluster_secret encrypts it";
+const TLS: &str = "gossip uses UDP, and is always encrypted";
 
 /// Keys that are accepted without effect, and why.
 pub const IDLE_MEMBERLIST: [(&str, &str); 6] = [
@@ -127,6 +135,11 @@ impl Section for MemberlistSettings {
             let text = format!("{} is not an IP address", larch_types::quoted(addr));
             ensure(addr.parse::<IpAddr>().is_ok(), "bind_addr", text)?;
         }
+        ensure(
+            ![BUCKET_SECRET, NO_SECRET].contains(&self.cluster_secret.reveal()),
+            "cluster_secret",
+            "only previous_cluster_secret can be `bucket` or `none`; leave it empty for the secret in the bucket",
+        )?;
         ensure(self.gossip_interval > Span::ZERO, "gossip_interval", "must be above 0")?;
         ensure(self.min_join_backoff > Span::ZERO, "min_join_backoff", "must be above 0")?;
         ensure(
@@ -139,11 +152,7 @@ impl Section for MemberlistSettings {
         {
             ensure(!span.is_negative(), key, "must not be negative")?;
         }
-        ensure(
-            !self.tls_enabled,
-            "tls_enabled",
-            "gossip uses UDP; set it to false, and memberlist.cluster_secret to encrypt gossip",
-        )
+        ensure(!self.tls_enabled, "tls_enabled", "gossip uses UDP and is always encrypted; set it to false")
     }
 }
 
@@ -171,6 +180,7 @@ mod tests {
             gossip_interval: "1s"
             cluster_label: ""
             cluster_secret: ""
+            previous_cluster_secret: ""
             tls_enabled: false
         "#]]
         .assert_eq(&defaults::<MemberlistSettings>());
@@ -200,7 +210,7 @@ mod tests {
             (r#"{"leave_timeout": "-1s"}"#, "leave_timeout: must not be negative"),
             (
                 r#"{"tls_enabled": true}"#,
-                "tls_enabled: gossip uses UDP; set it to false, and memberlist.cluster_secret to encrypt gossip",
+                "tls_enabled: gossip uses UDP and is always encrypted; set it to false",
             ),
         ] {
             assert_eq!(refusal::<MemberlistSettings>(given), text, "{given}");

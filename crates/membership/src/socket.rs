@@ -7,12 +7,12 @@ use std::time::Duration;
 use async_trait::async_trait;
 use chitchat::transport::{Socket, Transport};
 use chitchat::{ChitchatMessage, Deserializable, Serializable};
-use larch_runtime::Env;
+use larch_runtime::{Env, Keyring};
 use larch_types::Monotonic;
 use tokio::net::UdpSocket;
 use tracing::warn;
 
-use crate::seal::{Refusal, Seal};
+use crate::seal::{Refusal, Seal, open, seals};
 
 /// The largest datagram of UDP over IPv4.
 const MAX_DATAGRAM_BYTES: usize = 65_507;
@@ -26,15 +26,15 @@ pub(crate) struct SealedUdp(Arc<Shared>);
 
 struct Shared {
     socket: UdpSocket,
-    seal: Seal,
+    keyring: Keyring,
     env: Env,
     last_warning: Mutex<Option<Monotonic>>,
 }
 
 impl SealedUdp {
-    pub(crate) async fn bind(listen: SocketAddr, seal: Seal, env: Env) -> std::io::Result<Self> {
+    pub(crate) async fn bind(listen: SocketAddr, keyring: Keyring, env: Env) -> std::io::Result<Self> {
         let socket = UdpSocket::bind(listen).await?;
-        Ok(Self(Arc::new(Shared { socket, seal, env, last_warning: Mutex::default() })))
+        Ok(Self(Arc::new(Shared { socket, keyring, env, last_warning: Mutex::default() })))
     }
 
     pub(crate) fn port(&self) -> std::io::Result<u16> {
@@ -45,24 +45,34 @@ impl SealedUdp {
 #[async_trait]
 impl Transport for SealedUdp {
     async fn open(&self, _: SocketAddr) -> anyhow::Result<Box<dyn Socket>> {
-        Ok(Box::new(SealedSocket { shared: Arc::clone(&self.0), buffer: vec![0; MAX_DATAGRAM_BYTES] }))
+        let buffer = vec![0; MAX_DATAGRAM_BYTES];
+        Ok(Box::new(SealedSocket { shared: Arc::clone(&self.0), buffer, last_accepted: None }))
     }
 }
 
 struct SealedSocket {
     shared: Arc<Shared>,
     buffer: Vec<u8>,
+    /// Sender and seal of the last message. `chitchat` answers each message before it reads the next one.
+    last_accepted: Option<(SocketAddr, Seal)>,
 }
 
 #[async_trait]
 impl Socket for SealedSocket {
+    /// An exchange begins with each seal, because the peer may know only one. Answers have the seal of the question.
     async fn send(&mut self, to: SocketAddr, message: ChitchatMessage) -> anyhow::Result<()> {
-        let Shared { socket, seal, env, .. } = &*self.shared;
-        let mut salt = [0; 32];
-        for part in salt.chunks_exact_mut(16) {
-            part.copy_from_slice(&env.random.next_u128().to_le_bytes());
+        let Shared { socket, keyring, env, .. } = &*self.shared;
+        let seals = match (&message, &self.last_accepted) {
+            (ChitchatMessage::Syn { .. }, _) | (_, None) => seals(&keyring.get()),
+            (_, Some((_, seal))) => vec![seal.clone()],
+        };
+        for seal in seals {
+            let mut salt = [0; 32];
+            for part in salt.chunks_exact_mut(16) {
+                part.copy_from_slice(&env.random.next_u128().to_le_bytes());
+            }
+            socket.send_to(&seal.seal(message.serialize_to_vec(), salt), to).await?;
         }
-        socket.send_to(&seal.seal(message.serialize_to_vec(), salt), to).await?;
         Ok(())
     }
 
@@ -70,7 +80,7 @@ impl Socket for SealedSocket {
     async fn recv(&mut self) -> anyhow::Result<(SocketAddr, ChitchatMessage)> {
         loop {
             let (length, from) = self.shared.socket.recv_from(&mut self.buffer).await?;
-            match open(&self.shared.seal, &mut self.buffer[..length]) {
+            match self.read(from, length) {
                 Ok(message) => return Ok((from, message)),
                 Err(refusal) => self.shared.report(from, refusal),
             }
@@ -78,13 +88,20 @@ impl Socket for SealedSocket {
     }
 }
 
-fn open(seal: &Seal, datagram: &mut [u8]) -> Result<ChitchatMessage, Refusal> {
-    let mut message = seal.open(datagram)?;
-    ChitchatMessage::deserialize(&mut message).map_err(|_| Refusal::Malformed)
+impl SealedSocket {
+    fn read(&mut self, from: SocketAddr, length: usize) -> Result<ChitchatMessage, Refusal> {
+        let (message, seal) = open(seals(&self.shared.keyring.get()), &self.buffer[..length])?;
+        let message = ChitchatMessage::deserialize(&mut &message[..]).map_err(|_| Refusal::Malformed)?;
+        self.last_accepted = Some((from, seal));
+        Ok(message)
+    }
 }
 
 impl Shared {
     fn report(&self, from: SocketAddr, refusal: Refusal) {
+        if refusal == Refusal::OtherSecret {
+            self.keyring.report_unknown_key();
+        }
         let now = self.env.clock.monotonic();
         let mut last = self.last_warning.lock().unwrap_or_else(PoisonError::into_inner);
         if last.is_none_or(|last| now.since(last) >= WARN_EVERY) {

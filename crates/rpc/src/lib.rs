@@ -31,7 +31,7 @@ mod work_queue;
 
 pub use context::{CallContext, Deadline, TenantContext};
 pub use error::{CallError, MAX_ERROR_TEXT_BYTES};
-pub use grpc::{GrpcServices, GrpcSettings, GrpcTls, GrpcTransport, MessageLimits};
+pub use grpc::{GrpcServices, GrpcSettings, GrpcTransport, MessageLimits};
 pub use ingester::Ingester;
 pub use local::LocalTransport;
 pub use planner::Planner;

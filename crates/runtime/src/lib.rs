@@ -29,9 +29,10 @@ pub use random::Random;
 pub use scope::{Failure, LateTasks, Scope};
 
 pub use server::{
-    AdminPages, BodyError, BoundedBody, BuildFacts, Routes, Server, json, plain, raise_descriptor_limit,
+    AdminPages, BodyError, BoundedBody, BuildFacts, MemberTrust, Routes, Server, json, plain,
+    raise_descriptor_limit,
 };
 pub use settings::{ClientAuthType, ServerSettings, ServerTlsSettings, TlsVersion, client_tls_files};
 pub use signal::Signals;
-pub use tls::{ClientTls, TlsError};
+pub use tls::{ClientCertificates, ClientTls, ClusterKey, Keyring, Keys, MemberConnector, TlsError};
 pub use watch::OrderedWatch;

@@ -86,8 +86,12 @@ async fn start(settings: ServerSettings, data: Router) -> TestServer {
     let self_bounded = Router::new().route("/mine", post(async || "as large as I like"));
     let settings =
         ServerSettings { http_listen_address: "127.0.0.1".to_owned(), http_listen_port: 0, ..settings };
-    let http =
-        Arc::new(Server::http(settings, env, metrics, Routes { admin: pages.routes(), data, self_bounded }));
+    let http = Arc::new(Server::http(
+        settings,
+        env,
+        metrics,
+        Routes { admin: pages.routes(), data, self_bounded, ..Routes::default() },
+    ));
     process.add(Arc::clone(&http) as Arc<dyn Module>);
     process.start().await.unwrap();
     let address = http.address().unwrap();

@@ -18,6 +18,7 @@ mod http;
 mod index_requests;
 mod key;
 mod nodes;
+mod secret;
 mod segments;
 mod settings;
 mod store;

@@ -50,9 +50,8 @@ impl Role for DistributorRole {
         Ok(Service {
             http: pages.routes(),
             http_self_bounded: routes(Arc::clone(&distributor)),
-            // The server itself answers requests without a route.
-            grpc: grpc::routes(distributor, max_message)
-                .merge(own.into_routes().into_axum_router().reset_fallback()),
+            grpc: own.into_routes().into_axum_router(),
+            grpc_for_clients: grpc::routes(distributor, max_message),
             modules: vec![Arc::new(module)],
         })
     }

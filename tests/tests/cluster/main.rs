@@ -8,6 +8,7 @@ mod load;
 mod membership;
 mod network;
 mod replication;
+mod strangers;
 
 use larch_testkit::process::binary;
 

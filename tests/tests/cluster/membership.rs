@@ -1,4 +1,4 @@
-//! Processes join, leave and restart. Processes that do not belong to the cluster are refused.
+//! Processes join, leave and restart.
 
 use std::process::Command;
 
@@ -119,18 +119,6 @@ fn a_single_process_forgets_its_predecessor() {
     cluster.wait_until_complete();
     larchctl(&["check", &cluster.node("a").address().to_string(), "--tenant", "t"])
         .expect("the process works");
-}
-
-#[test]
-fn another_secret_is_refused() {
-    let mut cluster =
-        Cluster::start_with(&[GATEWAY, INGESTERS[0]], "", &["-memberlist.cluster-secret=right"]);
-    cluster.add(node("stranger", "larch-querier", "a"));
-    cluster.launch_with("stranger", |command| command.arg("-memberlist.cluster-secret=wrong"));
-    let mut gateway = cluster.take("gateway");
-    gateway.wait_for_line("it has another memberlist.cluster_secret");
-    let members = gateway.get("/memberlist").body;
-    assert!(members.contains("<td>gateway</td>") && !members.contains("stranger"), "{members}");
 }
 
 #[test]

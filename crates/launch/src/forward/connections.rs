@@ -13,14 +13,9 @@ use http::{Request, Response};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
-use larch_runtime::{Scope, ServerSettings};
+use larch_runtime::{MemberConnector, Scope, ServerSettings};
 use larch_types::Address;
-use rustls::ClientConfig;
-use rustls::pki_types::ServerName;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
 use tokio::time::Instant;
-use tokio_rustls::TlsConnector;
 
 use super::headers::set_host;
 use super::keepalive::Keepalive;
@@ -39,19 +34,12 @@ const MAX_KEPT: usize = 64;
 pub(super) struct Connections(Arc<Inner>);
 
 struct Inner {
-    tls: Option<Tls>,
+    connector: MemberConnector,
     /// Connections are tasks of this scope.
     scope: Scope,
     idle: Mutex<HashMap<Address, Vec<Idle>>>,
     keepalive: Keepalive,
     probe_path: String,
-}
-
-/// TLS for connections to other processes.
-pub(super) struct Tls {
-    pub(super) config: Arc<ClientConfig>,
-    /// Name that certificates must contain. `None` means the host of the address.
-    pub(super) server_name: Option<String>,
 }
 
 struct Idle {
@@ -74,10 +62,10 @@ pub(super) struct Lease {
 }
 
 impl Connections {
-    pub(super) fn new(scope: Scope, tls: Option<Tls>, server: &ServerSettings) -> Self {
+    pub(super) fn new(scope: Scope, connector: MemberConnector, server: &ServerSettings) -> Self {
         let probe_path = format!("{}/ready", server.http_path_prefix.trim_end_matches('/'));
         Self(Arc::new(Inner {
-            tls,
+            connector,
             scope,
             idle: Mutex::default(),
             keepalive: Keepalive::new(server),
@@ -158,19 +146,7 @@ impl Connections {
         address: &Address,
         end: impl Future<Output = ()> + Send + 'static,
     ) -> Result<SendRequest<Body>, BoxError> {
-        let stream = TcpStream::connect(address.as_str()).await?;
-        stream.set_nodelay(true)?;
-        let Some(tls) = &self.0.tls else { return self.speak_http(stream, end).await };
-        let name = tls.server_name.clone().unwrap_or_else(|| address.host().to_owned());
-        let connector = TlsConnector::from(Arc::clone(&tls.config));
-        self.speak_http(connector.connect(ServerName::try_from(name)?, stream).await?, end).await
-    }
-
-    async fn speak_http(
-        &self,
-        stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-        end: impl Future<Output = ()> + Send + 'static,
-    ) -> Result<SendRequest<Body>, BoxError> {
+        let stream = self.0.connector.connect(address).await?;
         let (sender, connection) = handshake(TokioIo::new(stream)).await?;
         let scope = self.0.scope.clone();
         self.0.scope.spawn("forwarding connection", async move {

@@ -31,13 +31,13 @@ use hyper::upgrade::OnUpgrade;
 use larch_api::Tenancy;
 use larch_membership::{Members, ServiceKind};
 use larch_rpc::GrpcClientSettings;
-use larch_runtime::{ClientTls, Env, Module, Scope, ServerSettings, StartError, StopPhase, plain};
+use larch_runtime::{Env, MemberConnector, Module, Scope, ServerSettings, StartError, StopPhase, plain};
 use larch_telemetry::{Counter, Family, Spec};
 use larch_types::{Address, Span, TenantSet};
 use tracing::debug;
 
 use self::body::{RequestBody, ResponseBody};
-use self::connections::{Connections, Lease, SendError, Tls};
+use self::connections::{Connections, Lease, SendError};
 use self::routes::{ROUTES, RoleRoutes};
 use crate::health::chain;
 use crate::overrides::TenantLimits;
@@ -111,28 +111,19 @@ impl Forwarder {
         router
     }
 
-    /// The HTTP ports of a cluster either all use TLS or none does. There are no settings for clients of these ports, so
-    /// those for gRPC apply.
-    fn tls(&self) -> Result<Option<Tls>, StartError> {
-        if !self.server.http_tls_config.is_enabled() {
-            return Ok(None);
-        }
-        let client = &self.client;
-        let tls = ClientTls {
-            cert_path: &client.tls_cert_path,
-            key_path: &client.tls_key_path,
-            ca_path: &client.tls_ca_path,
-            insecure_skip_verify: client.tls_insecure_skip_verify,
-            min_version: client.tls_min_version,
-        };
-        let config = tls.config().map_err(|error| {
-            StartError::caused_by(
-                "set up TLS for forwarded requests (ingester_client.grpc_client_config)",
-                error,
-            )
-        })?;
-        let server_name = (!client.tls_server_name.is_empty()).then(|| client.tls_server_name.clone());
-        Ok(Some(Tls { config: Arc::new(config), server_name }))
+    /// There are no settings for clients of the HTTP ports, so those for gRPC apply.
+    fn connector(&self) -> Result<MemberConnector, StartError> {
+        let tls = &self.server.http_tls_config;
+        let certificates =
+            tls.is_enabled().then(|| self.client.certificates(&[])).transpose().map_err(|error| {
+                StartError::caused_by(
+                    "set up TLS for forwarded requests (ingester_client.grpc_client_config)",
+                    error,
+                )
+            })?;
+        let is_mutual = tls.client_auth_type.verifies() && !self.client.tls_cert_path.is_empty();
+        let keyring = (!is_mutual).then(|| self.members.keyring().clone());
+        Ok(MemberConnector { keyring, certificates })
     }
 
     async fn forward(&self, routes: &RoleRoutes, request: Request) -> Response {
@@ -270,7 +261,7 @@ impl Module for Forwarder {
 
     fn start<'a>(&'a self, scope: &'a Scope) -> BoxFuture<'a, Result<(), StartError>> {
         Box::pin(async {
-            let connections = Connections::new(scope.clone(), self.tls()?, &self.server);
+            let connections = Connections::new(scope.clone(), self.connector()?, &self.server);
             self.running.get_or_init(|| Links { connections, tunnels: scope.child() });
             Ok(())
         })

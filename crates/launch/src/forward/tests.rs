@@ -3,9 +3,9 @@ use std::net::SocketAddr;
 use http_body_util::BodyExt;
 use larch_limits::{LimitsSettings, OperationalSettings};
 use larch_membership::ProcessInfo;
-use larch_runtime::{Routes, Server};
+use larch_runtime::{ClusterKey, Keyring, MemberTrust, Routes, Server};
 use larch_telemetry::Registry;
-use larch_types::{NodeId, RequestId};
+use larch_types::{NodeId, RequestId, Secret};
 use tower::ServiceExt;
 
 use super::*;
@@ -26,7 +26,9 @@ impl Receiver {
         };
         let routes =
             Routes { data: Router::new().route("/loki/api/v1/push", any(echo)), ..Routes::default() };
-        let server = Server::http(settings, Env::system(), registry(), routes);
+        let trust = MemberTrust::default();
+        add_key(&trust.keyring);
+        let server = Server::http(settings, Env::system(), registry(), routes).trusting(trust);
         let scope = Scope::default();
         server.start(&scope).await.unwrap();
         Self { address: server.address().unwrap(), _scope: scope }
@@ -40,6 +42,10 @@ async fn echo(request: Request) -> Vec<u8> {
     [head.as_bytes(), &body.collect().await.unwrap().to_bytes()].concat()
 }
 
+fn add_key(keyring: &Keyring) {
+    keyring.change(|keys| keys.keys.push(ClusterKey::derive(Secret::new("shared")).unwrap()));
+}
+
 fn registry() -> Registry {
     Registry::new("loki".parse().unwrap())
 }
@@ -49,6 +55,7 @@ async fn forwarder(distributor: SocketAddr) -> Arc<Forwarder> {
     let address: Address = distributor.to_string().parse().unwrap();
     let members = Members::of_process(ProcessInfo { http: Some(address.clone()), ..ProcessInfo::default() });
     members.join(ServiceKind::Distributor, NodeId::from_u128(1), address);
+    add_key(members.keyring());
     let metrics = registry();
     let forwarder = Arc::new(Forwarder {
         env: Env::system(),
@@ -142,4 +149,16 @@ async fn a_silent_member_is_noticed_and_avoided() {
     for _ in 0..20 {
         assert_eq!(text(router.clone().oneshot(push("")).await.unwrap()).await.0, 200);
     }
+}
+
+#[tokio::test]
+async fn requests_go_only_to_a_process_with_the_secret() {
+    let receiver = Receiver::start().await;
+    let forwarder = forwarder(receiver.address).await;
+    forwarder
+        .members
+        .keyring()
+        .change(|keys| keys.keys = vec![ClusterKey::derive(Secret::new("x")).unwrap()]);
+    let (status, body) = text(forwarder.routes(&[]).oneshot(push("")).await.unwrap()).await;
+    assert!(status == 503 && body.contains("has not proved that it has the cluster's secret"), "{body}");
 }

@@ -23,7 +23,6 @@ async fn peer(env: &Env, net: &ChannelTransport, number: u8) -> Peer {
         interval: INTERVAL,
         heartbeat_timeout: Duration::from_secs(60),
         cluster: "test".to_owned(),
-        secret: Secret::default(),
         load: || 0,
     };
     let members = Members::of_process(ProcessInfo { zone: "a".to_owned(), ..ProcessInfo::default() });

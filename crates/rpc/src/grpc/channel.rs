@@ -1,19 +1,11 @@
 //! A connection to a server. It opens on first use, and again after it broke.
 
-use std::io;
-use std::sync::Arc;
-
 use hyper_util::rt::TokioIo;
 use larch_types::Address;
-use rustls::ClientConfig;
-use rustls::pki_types::ServerName;
-use tokio::net::TcpStream;
-use tokio_rustls::TlsConnector;
-use tokio_rustls::client::TlsStream;
 use tonic::transport::{Channel, Endpoint, Uri};
 use tower::service_fn;
 
-use super::settings::{GrpcSettings, GrpcTls};
+use super::settings::GrpcSettings;
 
 /// Flow control window of one stream: 2 MiB saturate a link of 10 Gbit/s with 1.6 ms latency.
 const STREAM_WINDOW_BYTES: u32 = 2 << 20;
@@ -35,42 +27,24 @@ pub(super) fn open(address: &Address, settings: &GrpcSettings) -> Channel {
         .http2_keep_alive_interval(settings.keepalive_time)
         .keep_alive_timeout(settings.keepalive_timeout)
         .keep_alive_while_idle(true)
-        .tcp_nodelay(true)
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .http2_max_header_list_size(HEADER_LIST_BYTES)
         .buffer_size(WAITING_CALLS);
-    let Some(tls) = &settings.tls else { return endpoint.connect_lazy() };
-    let connector = TlsConnector::from(for_grpc(&tls.config));
-    let (origin, address, tls) = (address.clone(), address.clone(), tls.clone());
-    let connect = service_fn(move |_| connect_tls(address.clone(), tls.clone(), connector.clone()));
+    let (connector, peer) = (settings.connector.clone(), address.clone());
+    let connect = service_fn(move |_| {
+        let (connector, peer) = (connector.clone(), peer.clone());
+        async move { connector.connect(&peer).await.map(TokioIo::new) }
+    });
     // tonic would start its own TLS for an endpoint with the scheme `https`. So the endpoint stays `http`,
     // and `origin` sets the scheme that requests contain.
-    endpoint.origin(uri("https", &origin)).connect_with_connector_lazy(connect)
+    let scheme = if settings.connector.certificates.is_some() { "https" } else { "http" };
+    endpoint.origin(uri(scheme, address)).connect_with_connector_lazy(connect)
 }
 
 #[expect(clippy::expect_used, reason = "host and port form a valid URI authority, see the test")]
 fn uri(scheme: &str, address: &Address) -> Uri {
     format!("{scheme}://{address}").parse().expect("an address forms a valid URI")
-}
-
-/// Adds HTTP/2 as application protocol (ALPN), which gRPC requires.
-fn for_grpc(config: &ClientConfig) -> Arc<ClientConfig> {
-    let mut config = config.clone();
-    config.alpn_protocols = vec![b"h2".to_vec()];
-    Arc::new(config)
-}
-
-async fn connect_tls(
-    address: Address,
-    tls: GrpcTls,
-    connector: TlsConnector,
-) -> Result<TokioIo<TlsStream<TcpStream>>, io::Error> {
-    let name = tls.server_name.unwrap_or_else(|| address.host().to_owned());
-    let name = ServerName::try_from(name).map_err(io::Error::other)?;
-    let stream = TcpStream::connect(address.as_str()).await?;
-    stream.set_nodelay(true)?;
-    Ok(TokioIo::new(connector.connect(name, stream).await?))
 }
 
 #[cfg(test)]

@@ -20,5 +20,5 @@ mod transport;
 mod work_queue;
 
 pub use server::GrpcServices;
-pub use settings::{GrpcSettings, GrpcTls, MessageLimits};
+pub use settings::{GrpcSettings, MessageLimits};
 pub use transport::GrpcTransport;

@@ -111,7 +111,7 @@ mod tests {
             keepalive_timeout: Duration::from_secs(5),
             connections_per_service: NonZeroUsize::new(connections_per_service).unwrap(),
             max_services: NonZeroUsize::new(max_services).unwrap(),
-            tls: None,
+            connector: Default::default(),
             compression: None,
             retry_delay: Duration::from_secs(1),
             max_retry_delay: Duration::from_secs(5),

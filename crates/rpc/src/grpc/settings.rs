@@ -4,9 +4,8 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
 
-use larch_runtime::{ClientTls, TlsError};
+use larch_runtime::{ClientCertificates, ClientTls, MemberConnector, TlsError};
 use larch_types::Span;
-use rustls::ClientConfig;
 use tonic::codec::CompressionEncoding;
 use tracing::warn;
 
@@ -45,15 +44,7 @@ pub struct GrpcSettings {
     pub connections_per_service: NonZeroUsize,
     /// Number of services in the connection pool. The least recently used are evicted.
     pub max_services: NonZeroUsize,
-    pub tls: Option<GrpcTls>,
-}
-
-/// TLS parameters.
-#[derive(Debug, Clone)]
-pub struct GrpcTls {
-    pub config: Arc<ClientConfig>,
-    /// Name that the server certificate must contain. `None` means the host of the address.
-    pub server_name: Option<String>,
+    pub connector: MemberConnector,
 }
 
 impl GrpcSettings {
@@ -62,35 +53,16 @@ impl GrpcSettings {
         let GrpcClientSettings {
             max_recv_msg_size,
             max_send_msg_size,
-            // Callers retry; a transport does not.
-            backoff_config: _,
             connect_backoff_base_delay,
             connect_backoff_max_delay,
-            // Windows have a fixed size.
-            initial_stream_window_size: _,
-            initial_connection_window_size: _,
             grpc_compression,
-            tls_enabled,
-            tls_cert_path,
-            tls_key_path,
-            tls_ca_path,
-            tls_server_name,
-            tls_insecure_skip_verify,
-            tls_min_version,
             connect_timeout,
             keepalive_time,
             keepalive_timeout,
+            ..
         } = client;
-        let tls = ClientTls {
-            cert_path: tls_cert_path,
-            key_path: tls_key_path,
-            ca_path: tls_ca_path,
-            insecure_skip_verify: *tls_insecure_skip_verify,
-            min_version: *tls_min_version,
-        };
-        let server_name = (!tls_server_name.is_empty()).then(|| tls_server_name.clone());
-        let tls =
-            if *tls_enabled { Some(GrpcTls { config: Arc::new(tls.config()?), server_name }) } else { None };
+        // gRPC requires HTTP/2 as application protocol.
+        let certificates = client.tls_enabled.then(|| client.certificates(&[b"h2"])).transpose()?;
         Ok(Self {
             limits: MessageLimits {
                 max_send_bytes: max_send_msg_size.as_usize(),
@@ -104,8 +76,25 @@ impl GrpcSettings {
             compression: compression(*grpc_compression),
             connections_per_service: CONNECTIONS_PER_SERVICE,
             max_services: MAX_SERVICES,
-            tls,
+            connector: MemberConnector { keyring: None, certificates },
         })
+    }
+}
+
+impl GrpcClientSettings {
+    /// Reads the TLS files. `protocols` are offered to servers (ALPN).
+    pub fn certificates(&self, protocols: &[&[u8]]) -> Result<ClientCertificates, TlsError> {
+        let tls = ClientTls {
+            cert_path: &self.tls_cert_path,
+            key_path: &self.tls_key_path,
+            ca_path: &self.tls_ca_path,
+            insecure_skip_verify: self.tls_insecure_skip_verify,
+            min_version: self.tls_min_version,
+        };
+        let mut config = tls.config()?;
+        config.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
+        let server_name = (!self.tls_server_name.is_empty()).then(|| self.tls_server_name.clone());
+        Ok(ClientCertificates { config: Arc::new(config), server_name })
     }
 }
 
@@ -150,7 +139,7 @@ mod tests {
         assert_eq!(settings.connect_timeout, Duration::from_secs(7));
         assert_eq!(settings.keepalive_time, Duration::from_secs(8));
         assert_eq!(settings.keepalive_timeout, Duration::from_secs(9));
-        assert!(settings.tls.is_none());
+        assert!(settings.connector.certificates.is_none());
     }
 
     #[test]

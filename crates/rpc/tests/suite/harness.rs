@@ -83,7 +83,7 @@ pub(crate) fn settings(limits: MessageLimits) -> GrpcSettings {
         keepalive_timeout: PATIENCE,
         connections_per_service: NonZeroUsize::MIN,
         max_services: NonZeroUsize::new(16).unwrap(),
-        tls: None,
+        connector: Default::default(),
         compression: None,
         retry_delay: Duration::from_secs(1),
         max_retry_delay: Duration::from_secs(5),

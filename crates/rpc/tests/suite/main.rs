@@ -15,6 +15,7 @@ mod harness;
 #[cfg(test)]
 mod http_listener;
 #[cfg(test)]
+mod members;
 mod metadata;
 #[cfg(test)]
 mod protocol_violations;

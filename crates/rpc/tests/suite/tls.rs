@@ -16,7 +16,7 @@ use crate::harness::{LIMITS, Port, Server, routes, settings};
 use crate::requests::{self, PATIENCE};
 
 /// Folder with a certificate authority and a server certificate signed by it.
-struct Certificates {
+pub(crate) struct Certificates {
     folder: PathBuf,
 }
 
@@ -25,7 +25,7 @@ const FOLDER: &str = "LARCH_TEST_CERTIFICATES";
 
 /// Creates the certificates once per run. A child process uses those of its parent.
 #[expect(clippy::disallowed_methods, reason = "the parent test passes the folder in the environment")]
-fn certificates() -> &'static Certificates {
+pub(crate) fn certificates() -> &'static Certificates {
     static ISSUED: OnceLock<Certificates> = OnceLock::new();
     ISSUED.get_or_init(|| match std::env::var_os(FOLDER) {
         Some(folder) => Certificates { folder: folder.into() },
@@ -50,7 +50,7 @@ fn create_certificates(folder: PathBuf) -> Certificates {
 }
 
 impl Certificates {
-    fn file(&self, name: &str) -> String {
+    pub(crate) fn file(&self, name: &str) -> String {
         self.folder.join(name).display().to_string()
     }
 }

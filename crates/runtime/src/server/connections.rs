@@ -56,6 +56,8 @@ struct ConnectionState {
 struct Usage {
     requests: usize,
     idle_since: Instant,
+    /// Whether it is closed for another client even during a request.
+    is_expendable: bool,
 }
 
 /// Marks the connection as active until the response is written.
@@ -110,17 +112,19 @@ impl Connections {
         Entry { connection, connections: self.clone(), number }
     }
 
-    /// Closes up to `count` connections without a request, starting with those that have been idle for longest.
+    /// Closes up to `count` connections that are expendable or have no request, starting with those whose last
+    /// request ended longest ago.
     fn close_idle(&self, count: usize) {
         let mut idle: Vec<(Instant, Connection)> = Vec::new();
         for connection in self.lock().connections.values() {
-            if let Some(since) = connection.idle_since() {
-                idle.push((since, connection.clone()));
+            let usage = *connection.lock();
+            if usage.requests == 0 || usage.is_expendable {
+                idle.push((usage.idle_since, connection.clone()));
             }
         }
         idle.sort_by_key(|(since, _)| *since);
         for (_, connection) in idle.into_iter().take(count) {
-            connection.0.must_close.notify_one();
+            connection.close();
         }
     }
 
@@ -137,7 +141,7 @@ impl Drop for Entry {
 
 impl Connection {
     pub(super) fn new() -> Self {
-        let usage = Mutex::new(Usage { requests: 0, idle_since: Instant::now() });
+        let usage = Mutex::new(Usage { requests: 0, idle_since: Instant::now(), is_expendable: false });
         Self(Arc::new(ConnectionState { usage, must_close: Notify::new() }))
     }
 
@@ -155,7 +159,19 @@ impl Connection {
         (usage.requests == 0).then_some(usage.idle_since)
     }
 
-    /// Resolves when the connection must close for another client.
+    pub(super) fn make_expendable(&self) {
+        self.lock().is_expendable = true;
+    }
+
+    pub(super) fn is_expendable(&self) -> bool {
+        self.lock().is_expendable
+    }
+
+    pub(super) fn close(&self) {
+        self.0.must_close.notify_one();
+    }
+
+    /// Resolves after [`Connection::close`].
     pub(super) async fn must_close(&self) {
         self.0.must_close.notified().await;
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
-use axum::middleware::{Next, from_fn_with_state};
+use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::Response;
 use http::HeaderValue;
 use larch_types::{ErrorKind, Span};
@@ -15,13 +15,13 @@ use crate::server::descriptors::{GRPC_SHARE, connection_bound};
 use crate::server::gate::Gate;
 use crate::server::http::{MAX_HEAD_BYTES, hold_with_body};
 use crate::server::io::Patience;
-use crate::server::listener::Bounds;
+use crate::server::listener::{Bounds, Caller};
 use crate::server::observe::{Observer, observe};
-use crate::server::port::Routes;
+use crate::server::port::{MAX_IN_FLIGHT, Routes};
 use crate::settings::ServerSettings;
 
 pub(super) const ALPN: &[&[u8]] = &[b"h2"];
-/// Default maximum of connections. Only Larch processes connect, each with a few connections.
+/// Default maximum of connections. Each process of the cluster needs a few.
 const DEFAULT_CONNECTIONS: usize = 4_096;
 /// Default time without a call after which a connection is closed. Clients reconnect when necessary.
 const DEFAULT_IDLE: Duration = Duration::from_secs(5 * 60);
@@ -38,6 +38,7 @@ pub(super) fn bounds(settings: &ServerSettings) -> Bounds {
         // A querier may pause reading from one ingester while it processes rows of others.
         unread: Duration::MAX,
         head_bytes: MAX_HEAD_BYTES,
+        prefers_members: true,
         http2_only: true,
         http2_streams: Some(settings.grpc_server_max_concurrent_streams).filter(|streams| *streams > 0),
         http2_keepalive: Some((settings.grpc_server_keepalive_time.to_std(), answer_within)),
@@ -50,10 +51,13 @@ pub(super) fn bounds(settings: &ServerSettings) -> Bounds {
 const UNIMPLEMENTED: i32 = 12;
 
 pub(super) fn router(routes: Routes, gate: Gate, observer: Arc<Observer>) -> Router {
-    let gated = routes.data.layer(from_fn_with_state(gate, pass_gate));
+    let public = routes.data.layer(from_fn_with_state(gate, pass_gate));
+    // Members have a gate of their own, which clients cannot fill.
+    let internal = routes.internal.layer(from_fn_with_state(Gate::new(MAX_IN_FLIGHT), pass_gate));
     routes
         .admin
-        .merge(gated)
+        .merge(public)
+        .merge(internal.layer(from_fn(refuse_strangers)))
         .fallback(async || status(UNIMPLEMENTED, "no such service"))
         .layer(from_fn_with_state(observer, observe))
 }
@@ -66,6 +70,17 @@ fn status(code: i32, text: &'static str) -> Response {
     headers.insert("grpc-status", HeaderValue::from(code));
     headers.insert("grpc-message", HeaderValue::from_static(text));
     response
+}
+
+/// A member of an older version is a stranger here until gossip has told of it. So the status asks for a retry, and the
+/// connection is closed, so that the next one is judged again.
+async fn refuse_strangers(request: Request, next: Next) -> Response {
+    match request.extensions().get::<Caller>() {
+        Some(Caller { is_member: true, .. }) => return next.run(request).await,
+        Some(stranger) => stranger.connection.close(),
+        None => {}
+    }
+    status(ErrorKind::Unavailable.grpc(), "this service is only for members of the cluster")
 }
 
 async fn pass_gate(State(gate): State<Gate>, request: Request, next: Next) -> Response {

@@ -1,6 +1,5 @@
 //! Accepts connections and serves them until the scope stops.
 
-use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
@@ -16,15 +15,14 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
 use larch_telemetry::{Registry, Spec};
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
-use tokio_rustls::TlsAcceptor;
 use tower::ServiceExt;
 use tracing::{debug, warn};
 
 use crate::Scope;
 use crate::server::body::KeepingBody;
 use crate::server::connections::{Admission, CLOSE_TIME, Connection, Connections};
+use crate::server::handshake::{Accepted, Credential, Handshake};
 use crate::server::io::{GuardedIo, Patience};
 use crate::server::path::{PathCleanup, clean};
 use crate::server::unread::UnreadAnswers;
@@ -39,6 +37,8 @@ pub(crate) struct Bounds {
     /// Interval at which unread responses are checked.
     pub(crate) unread: Duration,
     pub(crate) head_bytes: usize,
+    /// Whether connections of strangers are closed when the port is full, even during a request.
+    pub(crate) prefers_members: bool,
     pub(crate) http2_only: bool,
     pub(crate) http2_streams: Option<u32>,
     /// Time without data after which the client is pinged, and the timeout of the ping.
@@ -49,14 +49,24 @@ pub(crate) struct Bounds {
 }
 
 /// A bound socket and its settings. `protocol` is its name in metrics and logs.
-pub(crate) struct Listener {
+pub(super) struct Listener {
     pub(crate) protocol: &'static str,
     pub(crate) socket: TcpListener,
-    pub(crate) tls: Option<Arc<rustls::ServerConfig>>,
+    pub(crate) handshake: Handshake,
     pub(crate) bounds: Bounds,
     pub(crate) router: axum::Router,
     pub(crate) metrics: Registry,
 }
+
+/// The peer of a request.
+#[derive(Clone)]
+pub(super) struct Caller {
+    pub(super) is_member: bool,
+    pub(super) connection: Connection,
+}
+
+/// Time for the calls of a connection to finish after its credential has expired. Pushes need much less.
+const EXPIRY_GRACE: Duration = Duration::from_secs(10);
 
 /// Longer than a TLS handshake takes over a slow network.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -86,7 +96,7 @@ impl Listener {
 
     async fn accept(self, scope: Scope, connections: Connections) {
         let shared = Arc::new(Shared {
-            tls: self.tls.map(TlsAcceptor::from),
+            handshake: self.handshake,
             builder: builder(&self.bounds),
             bounds: self.bounds,
             router: self.router,
@@ -129,7 +139,7 @@ const CONNECTIONS_LIMIT: Spec<1> = Spec {
 
 /// State shared by all connections of a listener.
 struct Shared {
-    tls: Option<TlsAcceptor>,
+    handshake: Handshake,
     builder: auto::Builder<TokioExecutor>,
     bounds: Bounds,
     router: axum::Router,
@@ -139,6 +149,8 @@ struct Shared {
 enum CloseReason {
     Stop,
     Age,
+    /// The peer is no longer a member.
+    Expired,
     /// It was idle for too long, or another client needs its permit.
     Idle,
 }
@@ -146,6 +158,27 @@ enum CloseReason {
 type ConnectionError = Box<dyn std::error::Error + Send + Sync>;
 
 impl Shared {
+    /// Returns `None` if the connection must close before its handshake has ended.
+    async fn accept(
+        &self,
+        stream: TcpStream,
+        admission: &Admission,
+        scope: &Scope,
+    ) -> std::io::Result<Option<Accepted>> {
+        // Responses are written in large pieces, so waiting for more data would only delay them.
+        stream.set_nodelay(true)?;
+        let closed = pin!(self.asked_to_close(&admission.entry.connection, None, scope));
+        let handshake = Box::pin(async {
+            let mut first = [0];
+            stream.peek(&mut first).await?;
+            tokio::time::timeout(HANDSHAKE_TIMEOUT, self.handshake.accept(stream, first[0])).await?
+        });
+        match select(handshake, closed).await {
+            Either::Left((accepted, _)) => accepted.map(Some),
+            Either::Right(_) => Ok(None),
+        }
+    }
+
     async fn serve(
         &self,
         stream: TcpStream,
@@ -153,37 +186,18 @@ impl Shared {
         admission: Admission,
         scope: &Scope,
     ) -> Result<(), ConnectionError> {
-        // Responses are written in large pieces, so waiting for more data would only delay them.
-        stream.set_nodelay(true)?;
-        match &self.tls {
-            None => self.serve_on(stream, peer, admission, scope).await,
-            Some(acceptor) => {
-                let handshake = tokio::time::timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream));
-                match scope.until_cancelled(handshake).await {
-                    Some(Ok(Ok(stream))) => self.serve_on(stream, peer, admission, scope).await,
-                    Some(Ok(Err(error))) => Err(error.into()),
-                    Some(Err(_)) => Err(io::Error::from(io::ErrorKind::TimedOut).into()),
-                    None => Ok(()),
-                }
-            }
-        }
-    }
-
-    async fn serve_on<S>(
-        &self,
-        stream: S,
-        peer: SocketAddr,
-        admission: Admission,
-        scope: &Scope,
-    ) -> Result<(), ConnectionError>
-    where
-        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    {
+        let accepted = self.accept(stream, &admission, scope).await?;
+        let Some(Accepted { stream, credential }) = accepted else { return Ok(()) };
         let Admission { place, entry } = admission;
         let connection = entry.connection.clone();
+        let caller = Caller { is_member: credential.is_some(), connection: connection.clone() };
+        if self.bounds.prefers_members && !caller.is_member {
+            connection.make_expendable();
+        }
         let io = TokioIo::new(GuardedIo::new(stream, self.bounds.patience, connection.clone(), place));
         let unread = UnreadAnswers::default();
-        let service = service_fn(|request: Request<Incoming>| {
+        let service = service_fn(|mut request: Request<Incoming>| {
+            request.extensions_mut().insert(caller.clone());
             let (router, active, unread) = (self.router.clone(), connection.begin_request(), unread.clone());
             async move {
                 let response = answer(router, request.map(Body::new), peer).await;
@@ -193,7 +207,8 @@ impl Shared {
         });
         let mut serving = pin!(self.builder.serve_connection_with_upgrades(io, service));
         let done = pin!(async {
-            match select(serving.as_mut(), pin!(self.asked_to_close(&connection, scope))).await {
+            let asked = pin!(self.asked_to_close(&connection, credential.as_ref(), scope));
+            match select(serving.as_mut(), asked).await {
                 Either::Left((done, _)) => done,
                 Either::Right((reason, _)) => {
                     serving.as_mut().graceful_shutdown();
@@ -211,14 +226,19 @@ impl Shared {
         }
     }
 
-    async fn asked_to_close(&self, connection: &Connection, scope: &Scope) -> CloseReason {
-        let idle = pin!(connection.idle_for(self.bounds.idle));
-        let evicted = pin!(connection.must_close());
-        let aged = pin!(tokio::time::sleep(self.bounds.age));
-        match select(pin!(scope.cancelled()), select(aged, select(idle, evicted))).await {
-            Either::Left(_) => CloseReason::Stop,
-            Either::Right((Either::Left(_), _)) => CloseReason::Age,
-            Either::Right((Either::Right(_), _)) => CloseReason::Idle,
+    async fn asked_to_close(
+        &self,
+        connection: &Connection,
+        credential: Option<&Credential>,
+        scope: &Scope,
+    ) -> CloseReason {
+        tokio::select! {
+            biased;
+            () = scope.cancelled() => CloseReason::Stop,
+            () = self.handshake.expiry(credential) => CloseReason::Expired,
+            () = tokio::time::sleep(self.bounds.age) => CloseReason::Age,
+            () = connection.idle_for(self.bounds.idle) => CloseReason::Idle,
+            () = connection.must_close() => CloseReason::Idle,
         }
     }
 
@@ -228,6 +248,8 @@ impl Shared {
             // The scope ends its tasks.
             CloseReason::Stop => std::future::pending().await,
             CloseReason::Age => tokio::time::sleep(self.bounds.age_grace).await,
+            CloseReason::Expired => tokio::time::sleep(EXPIRY_GRACE).await,
+            CloseReason::Idle if connection.is_expendable() => tokio::time::sleep(CLOSE_TIME).await,
             // A request may have arrived just before.
             CloseReason::Idle => connection.idle_for(CLOSE_TIME).await,
         }

@@ -10,6 +10,7 @@ use tokio::net::TcpListener;
 use tracing::info;
 
 use crate::server::gate::Gate;
+use crate::server::handshake::{Handshake, MemberTrust};
 use crate::server::host::OwnHosts;
 use crate::server::listener::{Listener, declare};
 use crate::server::observe::{Observer, Protocol};
@@ -27,12 +28,15 @@ pub struct Routes {
     pub data: Router,
     /// Like `data`, but these routes bound the size of their bodies themselves, with error texts of their own.
     pub self_bounded: Router,
+    /// gRPC services that only members of the cluster may call.
+    pub internal: Router,
 }
 
 /// The HTTP or the gRPC port.
 pub struct Server {
     protocol: Protocol,
     settings: ServerSettings,
+    trust: MemberTrust,
     metrics: Registry,
     gate: Gate,
     observer: Arc<Observer>,
@@ -41,7 +45,7 @@ pub struct Server {
 }
 
 /// More requests in flight would only wait for memory and processors. Endpoints have lower bounds of their own.
-const MAX_IN_FLIGHT: usize = 4_096;
+pub(super) const MAX_IN_FLIGHT: usize = 4_096;
 
 impl Server {
     pub fn http(settings: ServerSettings, env: Env, metrics: Registry, routes: Routes) -> Self {
@@ -62,7 +66,13 @@ impl Server {
         declare(&metrics);
         let observer = Observer::new(env, protocol, &settings, &metrics);
         let (gate, routes) = (Gate::new(MAX_IN_FLIGHT), Mutex::new(Some(routes)));
-        Self { protocol, settings, metrics, gate, observer, routes, address: Mutex::new(None) }
+        let (trust, address) = Default::default();
+        Self { protocol, settings, trust, metrics, gate, observer, routes, address }
+    }
+
+    /// Lets the other processes of a cluster connect.
+    pub fn trusting(self, trust: MemberTrust) -> Self {
+        Self { trust, ..self }
     }
 
     /// The address that it listens on, after the start.
@@ -105,7 +115,8 @@ impl Server {
         };
         info!(%address, tls = tls.is_some(), "serving {name}");
         let protocol = self.protocol.label();
-        Listener { protocol, socket, tls, bounds, router, metrics: self.metrics.clone() }.spawn(scope);
+        let handshake = Handshake { certificate: tls, trust: self.trust.clone() };
+        Listener { protocol, socket, handshake, bounds, router, metrics: self.metrics.clone() }.spawn(scope);
         Ok(())
     }
 }

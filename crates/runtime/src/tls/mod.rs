@@ -1,6 +1,9 @@
-//! Builds TLS configurations from settings. Errors name the file that caused them.
+//! TLS with configured certificates, and with the secret of the cluster. Errors name the file that caused them.
 
 mod client;
+mod cluster_key;
+mod connector;
+mod keyring;
 mod server;
 
 use std::io;
@@ -11,10 +14,16 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::version::{TLS12, TLS13};
 use rustls::{RootCertStore, SupportedProtocolVersion};
+use tokio::io::{AsyncRead, AsyncWrite, BufReader};
+use tokio::net::TcpStream;
 
 use crate::settings::TlsVersion;
 
 pub use client::ClientTls;
+pub use cluster_key::ClusterKey;
+pub(crate) use cluster_key::KEY_DOMAIN;
+pub use connector::{ClientCertificates, MemberConnector};
+pub use keyring::{Keyring, Keys};
 pub(crate) use server::server_config;
 
 /// Reasons why TLS cannot be configured.
@@ -49,6 +58,18 @@ pub enum TlsError {
     Verifier(#[source] rustls::server::VerifierBuilderError),
     #[error("choose versions of TLS")]
     Versions(#[source] rustls::Error),
+    #[error("derive a key from the secret of the cluster")]
+    ClusterKey(#[source] rustls::Error),
+}
+
+/// A connection with or without TLS.
+pub trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
+
+impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
+
+/// rustls reads 4 KiB at a time. With room for two records, a large message takes an eighth of the system calls.
+pub(crate) fn buffered(stream: TcpStream) -> BufReader<TcpStream> {
+    BufReader::with_capacity(32 << 10, stream)
 }
 
 fn provider() -> Arc<CryptoProvider> {

@@ -1,0 +1,294 @@
+//! Fills the keyring of a process in a cluster: from the settings, or else from the bucket.
+//!
+//! Versions without a default secret gossip in plain text. So that they can be upgraded one by one, a cluster stays
+//! *open* to such gossip if its bucket has ingesters but was never closed. It closes for good once all members have keys.
+
+use std::fs::OpenOptions;
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use larch_membership::{BUCKET_SECRET, Members, NO_SECRET, ServiceKind};
+use larch_ring::NodeState;
+use larch_runtime::{ClusterKey, Env, Keyring, Module, Scope, StartError, TlsError};
+use larch_store::{NodeRegistry, RegistryError, Store, StoreError};
+use larch_telemetry::{Gauge, Spec};
+use larch_types::{Monotonic, Secret};
+use tracing::{info, warn};
+
+use crate::health::chain;
+use crate::role::Frame;
+use crate::settings::SharedSettings;
+
+/// Interval between reads of the secret. A peer with an unknown key causes a read sooner.
+const READ_EVERY: Duration = Duration::from_mins(1);
+
+/// Shortest interval between reads, however many strangers try.
+const MIN_PAUSE: Duration = Duration::from_secs(1);
+
+/// A store that takes longer delays the start no further. The process goes on with its copy of the secret.
+const FIRST_READ: Duration = Duration::from_secs(2);
+
+/// A replaced secret works for this long. All processes have read the new one by then, even after a failed attempt.
+const OVERLAP: Duration = Duration::from_mins(3);
+
+/// An open cluster closes after all members had keys for this many rounds of gossip: twice what news takes to spread.
+const ROUNDS_TO_CLOSE: u32 = 10;
+
+/// File below `common.path_prefix`. With it, a process can restart while the store is down.
+const COPY: &str = "cluster-secret";
+
+const OPEN: Spec<0> = Spec {
+    name: "larch_cluster_open",
+    help: "1 while this process accepts gossip or internal calls without the secret of the cluster.",
+    labels: [],
+};
+
+#[derive(Debug, thiserror::Error)]
+enum SecretError {
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error(transparent)]
+    Registry(#[from] RegistryError),
+    #[error(transparent)]
+    Key(#[from] TlsError),
+    #[error("the store does not return the secret that it was given")]
+    Lost,
+}
+
+/// Module that starts before gossip.
+#[derive(Clone)]
+pub(crate) struct Secrets {
+    env: Env,
+    store: Store,
+    members: Members,
+    settings: Arc<SharedSettings>,
+    open: Gauge,
+    /// Why the last read of the bucket failed.
+    problem: Arc<Mutex<String>>,
+}
+
+impl Secrets {
+    pub(crate) fn new(frame: &Frame) -> Self {
+        Self {
+            env: frame.env.clone(),
+            store: frame.store.clone(),
+            members: frame.members.clone(),
+            settings: Arc::clone(&frame.settings),
+            open: frame.metrics.gauge(OPEN).with([]),
+            problem: Arc::new(Mutex::new("the store has not answered yet".to_owned())),
+        }
+    }
+
+    async fn start(&self, scope: &Scope) -> Result<(), StartError> {
+        let settings = &self.settings.memberlist;
+        let (current, previous) = (&settings.cluster_secret, &settings.previous_cluster_secret);
+        let mut configured = Vec::new();
+        for secret in [current, previous] {
+            if !["", BUCKET_SECRET, NO_SECRET].contains(&secret.reveal()) {
+                let key = ClusterKey::derive(secret.clone());
+                configured.push(key.map_err(|error| StartError::caused_by("set up TLS", error))?);
+            }
+        }
+        let keyring = self.members.keyring();
+        keyring.change(|keys| {
+            keys.keys.clone_from(&configured);
+            keys.allows_plain_gossip = previous.reveal() == NO_SECRET;
+        });
+        let (watched, open, stop) = (keyring.clone(), self.open.clone(), scope.clone());
+        scope.spawn("report an open cluster", async move {
+            stop.until_cancelled(report_while_open(&watched, &open)).await;
+        });
+        if !current.is_empty() && previous.reveal() != BUCKET_SECRET {
+            return Ok(());
+        }
+        let mut bucket = BucketSecret::new(self.clone(), configured);
+        bucket.read_first().await;
+        let stop = scope.clone();
+        scope.spawn("read the cluster secret", async move {
+            stop.until_cancelled(Box::pin(bucket.follow())).await;
+        });
+        Ok(())
+    }
+}
+
+impl Module for Secrets {
+    fn name(&self) -> &'static str {
+        "cluster-secret"
+    }
+
+    fn start<'a>(&'a self, scope: &'a Scope) -> BoxFuture<'a, Result<(), StartError>> {
+        Box::pin(self.start(scope))
+    }
+
+    fn unready(&self) -> Option<String> {
+        self.members.keyring().get().keys.is_empty().then(|| {
+            let problem = self.problem.lock().unwrap_or_else(PoisonError::into_inner);
+            format!(
+                "Waiting for the secret of the cluster in the bucket: {problem}. Give this process access to the \
+                 bucket, or set memberlist.cluster_secret on all processes"
+            )
+        })
+    }
+}
+
+async fn report_while_open(keyring: &Keyring, open: &Gauge) {
+    loop {
+        keyring.wait_until(|keys| keys.allows_plain_gossip || keys.allows_plain_calls).await;
+        open.set(1);
+        warn!(
+            "the cluster is open to strangers while a member runs a version without keys, or \
+             memberlist.previous_cluster_secret is none"
+        );
+        keyring.wait_until(|keys| !keys.allows_plain_gossip && !keys.allows_plain_calls).await;
+        open.set(0);
+        info!("the cluster is closed: all processes need its secret");
+    }
+}
+
+/// Follows the secret in the bucket.
+struct BucketSecret {
+    module: Secrets,
+    registry: NodeRegistry,
+    configured: Vec<ClusterKey>,
+    current: Option<ClusterKey>,
+    /// Earlier secrets, each with the end of its overlap.
+    replaced: Vec<(ClusterKey, Monotonic)>,
+    /// `None` until the bucket has told.
+    is_open: Option<bool>,
+    /// Since when all members have had keys.
+    upgraded_since: Option<Monotonic>,
+}
+
+impl BucketSecret {
+    fn new(module: Secrets, configured: Vec<ClusterKey>) -> Self {
+        let registry = NodeRegistry::new(module.store.clone(), module.env.clone());
+        let (current, replaced, is_open, upgraded_since) = Default::default();
+        Self { module, registry, configured, current, replaced, is_open, upgraded_since }
+    }
+
+    async fn read_first(&mut self) {
+        if let Ok(Ok(())) = tokio::time::timeout(FIRST_READ, Box::pin(self.read())).await {
+            return;
+        }
+        let Some(path) = self.copy_path() else { return };
+        let text = tokio::fs::read_to_string(path).await.unwrap_or_default();
+        if self.current.is_none() && !text.is_empty() {
+            self.current = ClusterKey::derive(Secret::new(text)).ok();
+            self.publish();
+        }
+    }
+
+    async fn follow(mut self) {
+        let (env, keyring) = (self.module.env.clone(), self.module.members.keyring().clone());
+        let mut has_failed = false;
+        loop {
+            env.sleep(MIN_PAUSE).await;
+            if self.is_open == Some(false) && self.current.is_some() && !has_failed {
+                drop(tokio::time::timeout(READ_EVERY, keyring.unknown_key()).await);
+            }
+            let read = self.read().await;
+            if let Err(error) = &read {
+                if !has_failed {
+                    warn!(error = %chain(error), "cannot read the secret of the cluster from the bucket");
+                }
+                *self.module.problem.lock().unwrap_or_else(PoisonError::into_inner) = chain(error);
+                self.publish();
+            }
+            has_failed = read.is_err();
+        }
+    }
+
+    async fn read(&mut self) -> Result<(), SecretError> {
+        if self.is_open != Some(false) {
+            self.is_open = Some(self.stays_open().await?);
+        }
+        let secret = match self.module.store.cluster_secret().await? {
+            Some(secret) => secret,
+            None => self.create().await?,
+        };
+        let is_new = self.current.as_ref().is_none_or(|key| *key.secret() != secret);
+        if is_new && let Some(old) = self.current.replace(ClusterKey::derive(secret.clone())?) {
+            info!("the secret of the cluster has changed in the bucket");
+            self.replaced.push((old, self.module.env.clock.monotonic().plus(OVERLAP)));
+        }
+        self.publish();
+        if is_new && let Some(path) = self.copy_path() {
+            let written = tokio::task::spawn_blocking(move || write_copy(&path, &secret)).await;
+            if let Ok(Err(error)) = written {
+                info!(%error, "cannot keep a copy of the cluster's secret, so a restart needs the bucket");
+            }
+        }
+        Ok(())
+    }
+
+    /// Closes the cluster unless it may have members without keys.
+    async fn stays_open(&mut self) -> Result<bool, SecretError> {
+        let Secrets { env, members, settings, store, .. } = &self.module;
+        if store.is_cluster_closed().await? {
+            return Ok(false);
+        }
+        self.registry.refresh(READ_EVERY).await?;
+        let born: Vec<_> = self.registry.view().roster.in_state(NodeState::Born).collect();
+        // An ingester that gossip does not show may be cut off from this process, together with other members.
+        let (view, now) = (members.view(), env.clock.monotonic());
+        let is_alive = |node: &_| view.alive(ServiceKind::Ingester).any(|member| member.node == *node);
+        let is_upgraded = view.keyless().is_none() && born.iter().all(is_alive);
+        self.upgraded_since = is_upgraded.then(|| self.upgraded_since.unwrap_or(now));
+        let wait = settings.memberlist.gossip_interval.to_std() * ROUNDS_TO_CLOSE;
+        let was_never_open = (born.is_empty() && self.is_open.is_none()) || !self.configured.is_empty();
+        if was_never_open || self.upgraded_since.is_some_and(|since| now.since(since) >= wait) {
+            store.close_cluster().await?;
+            return Ok(false);
+        }
+        // The listing may show an ingester of a new cluster that has started since the first check.
+        Ok(!store.is_cluster_closed().await?)
+    }
+
+    async fn create(&self) -> Result<Secret, SecretError> {
+        let Secrets { env, store, .. } = &self.module;
+        // The bucket may have been emptied, and other processes must not take the cluster for an old one.
+        if self.is_open == Some(false) {
+            store.close_cluster().await?;
+        }
+        let text = format!("{:032x}{:032x}", env.random.next_u128(), env.random.next_u128());
+        store.put_cluster_secret(&Secret::new(text)).await?;
+        // Another process may have written its own at the same time.
+        store.cluster_secret().await?.ok_or(SecretError::Lost)
+    }
+
+    fn publish(&mut self) {
+        let now = self.module.env.clock.monotonic();
+        self.replaced.retain(|(_, end)| now < *end);
+        let replaced = self.replaced.iter().rev().map(|(key, _)| key);
+        let previous = self.module.settings.memberlist.previous_cluster_secret.reveal();
+        self.module.members.keyring().change(|keys| {
+            keys.keys = self.configured.iter().chain(&self.current).chain(replaced).cloned().collect();
+            keys.allows_plain_gossip = self.is_open == Some(true) || previous == NO_SECRET;
+        });
+    }
+
+    fn copy_path(&self) -> Option<PathBuf> {
+        let directory = &self.module.settings.common.path_prefix;
+        (!directory.is_empty()).then(|| Path::new(directory).join(COPY))
+    }
+}
+
+/// Only the owner can read the file. It is complete or missing after a crash.
+fn write_copy(path: &Path, secret: &Secret) -> io::Result<()> {
+    if let Some(directory) = path.parent() {
+        std::fs::create_dir_all(directory)?;
+    }
+    let unfinished = path.with_extension("new");
+    let mut file =
+        OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&unfinished)?;
+    file.write_all(secret.reveal().as_bytes())?;
+    file.sync_all()?;
+    std::fs::rename(unfinished, path)
+}
+
+#[cfg(test)]
+mod tests;

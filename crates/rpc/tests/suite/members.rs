@@ -1,0 +1,121 @@
+//! The gRPC port of a process serves internal calls only to members of its cluster.
+
+use larch_rpc::{GrpcClientSettings, GrpcSettings, GrpcTransport, Transport};
+use larch_runtime::{
+    ClientAuthType, ClusterKey, Env, Keyring, MemberTrust, Module, Routes, Scope, Server, ServerSettings,
+    ServerTlsSettings,
+};
+use larch_telemetry::Registry;
+use larch_types::{Address, Secret};
+
+use crate::echo::{Echo, Script};
+use crate::harness::{LIMITS, eventually, routes, settings};
+use crate::requests::{self, PATIENCE};
+use crate::tls::certificates;
+
+/// `plain` stands for a cluster in which some member cannot use keys.
+fn keyring(secrets: &[&str]) -> Keyring {
+    let keyring = Keyring::default();
+    keyring.change(|keys| {
+        for secret in secrets {
+            match *secret {
+                "plain" => keys.allows_plain_calls = true,
+                secret => keys.keys.push(ClusterKey::derive(Secret::new(secret)).unwrap()),
+            }
+        }
+    });
+    keyring
+}
+
+async fn serve(scope: &Scope, trust: MemberTrust, grpc_tls_config: ServerTlsSettings) -> Address {
+    let settings = ServerSettings {
+        grpc_listen_address: "127.0.0.1".to_owned(),
+        grpc_listen_port: 0,
+        grpc_tls_config,
+        ..ServerSettings::default()
+    };
+    let internal = routes(&Echo::new(Script::Answer), LIMITS).into_axum_router().reset_fallback();
+    let routes = Routes { internal, ..Routes::default() };
+    let server = Server::grpc(settings, Env::system(), Registry::default(), routes).trusting(trust);
+    server.start(scope).await.unwrap();
+    server.address().unwrap().to_string().parse().unwrap()
+}
+
+fn client(keyring: Option<Keyring>) -> GrpcTransport {
+    let mut settings = settings(LIMITS);
+    settings.connector.keyring = keyring;
+    GrpcTransport::new(settings)
+}
+
+async fn is_served(client: &GrpcTransport, address: &Address) -> bool {
+    client.ingester(address).state(requests::call(PATIENCE)).await.is_ok()
+}
+
+#[tokio::test]
+async fn processes_need_one_secret_in_common() {
+    for (caller, receiver, works) in [
+        (Some(&["a"][..]), &["a"][..], true),
+        (Some(&["b", "a"]), &["a"], true),
+        (Some(&["a"]), &["b", "a"], true),
+        (Some(&["b"]), &["a"], false),
+        (Some(&["b", "plain"]), &["a"], false),
+        (Some(&["a"]), &["plain"], false),
+        (Some(&["a", "plain"]), &["plain"], true),
+        (Some(&[]), &[], false),
+        (None, &["a"], false),
+        (None, &["a", "plain"], true),
+    ] {
+        let scope = Scope::default();
+        let trust = MemberTrust { keyring: keyring(receiver), accepts_certificates: true };
+        let address = serve(&scope, trust, ServerTlsSettings::default()).await;
+        assert_eq!(is_served(&client(caller.map(keyring)), &address).await, works, "{caller:?} {receiver:?}");
+    }
+}
+
+#[tokio::test]
+async fn open_connections_follow_the_keyring() {
+    for caller in [Some(keyring(&["old"])), None] {
+        let (scope, trust) = (Scope::default(), MemberTrust::default());
+        let address = serve(&scope, trust.clone(), ServerTlsSettings::default()).await;
+        let client = client(caller);
+        assert!(!is_served(&client, &address).await);
+        for (secrets, works) in [(&["old", "plain"][..], true), (&["new"], false)] {
+            trust.keyring.change(|keys| *keys = keyring(secrets).get());
+            eventually(async {
+                while is_served(&client, &address).await != works {
+                    tokio::task::yield_now().await;
+                }
+            })
+            .await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_certificate_makes_a_member_only_if_members_have_certificates() {
+    let file = |name| certificates().file(name);
+    let tls = ServerTlsSettings {
+        cert_file: file("server.pem"),
+        key_file: file("server.key"),
+        client_ca_file: file("authority.pem"),
+        client_auth_type: ClientAuthType::VerifyClientCertIfGiven,
+        ..ServerTlsSettings::default()
+    };
+    let anonymous =
+        GrpcClientSettings { tls_enabled: true, tls_ca_path: file("authority.pem"), ..Default::default() };
+    let known = GrpcClientSettings {
+        tls_cert_path: file("server.pem"),
+        tls_key_path: file("server.key"),
+        ..anonymous.clone()
+    };
+    for accepts_certificates in [true, false] {
+        let scope = Scope::default();
+        let trust = MemberTrust { keyring: keyring(&["a"]), accepts_certificates };
+        let address = serve(&scope, trust, tls.clone()).await;
+        let with = |settings| GrpcTransport::new(GrpcSettings::from_client(settings).unwrap());
+        assert_eq!(is_served(&with(&known), &address).await, accepts_certificates);
+        assert!(!is_served(&with(&anonymous), &address).await);
+        assert!(!is_served(&client(None), &address).await);
+        assert!(is_served(&client(Some(keyring(&["a"]))), &address).await);
+    }
+}

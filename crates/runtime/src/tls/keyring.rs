@@ -1,0 +1,60 @@
+//! The secrets by which the processes of a cluster recognize each other.
+//!
+//! Two processes can talk if they share any one secret. So a rotation takes two rolling restarts: from `[old]` to
+//! `[new, old]`, and then to `[new]`.
+
+use std::sync::Arc;
+
+use tokio::sync::{Notify, watch};
+
+use super::ClusterKey;
+
+/// The current keys of a process. Clones share the same state.
+#[derive(Debug, Clone, Default)]
+pub struct Keyring(Arc<Shared>);
+
+#[derive(Debug, Default)]
+struct Shared {
+    keys: watch::Sender<Keys>,
+    unknown_key: Notify,
+}
+
+/// Contents of a keyring. The default trusts nobody.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Keys {
+    /// The preferred key is first.
+    pub keys: Vec<ClusterKey>,
+    /// Whether gossip in plain text is sent and believed too.
+    pub allows_plain_gossip: bool,
+    /// Whether calls without a key are made and served, because a member runs a version that cannot use one.
+    pub allows_plain_calls: bool,
+}
+
+impl Keyring {
+    pub fn get(&self) -> Keys {
+        self.0.keys.borrow().clone()
+    }
+
+    pub fn change(&self, change: impl FnOnce(&mut Keys)) {
+        self.0.keys.send_if_modified(|keys| {
+            let before = keys.clone();
+            change(keys);
+            *keys != before
+        });
+    }
+
+    pub async fn wait_until(&self, is_reached: impl FnMut(&Keys) -> bool) {
+        // Waiting fails only without a sender, and `self` holds that.
+        drop(self.0.keys.subscribe().wait_for(is_reached).await);
+    }
+
+    /// Notes that a peer has used a key that is missing here. The secret in the bucket may have changed.
+    pub fn report_unknown_key(&self) {
+        self.0.unknown_key.notify_one();
+    }
+
+    /// Resolves after [`Keyring::report_unknown_key`]. Only one task may wait.
+    pub async fn unknown_key(&self) {
+        self.0.unknown_key.notified().await;
+    }
+}
