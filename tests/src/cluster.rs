@@ -83,17 +83,7 @@ impl Cluster {
 
     /// Like [`Cluster::start`], with flags for all processes.
     pub fn start_with(nodes: &[Node], settings: &str, flags: &[&str]) -> Self {
-        let mut cluster = Self {
-            flags: flags.iter().map(ToString::to_string).collect(),
-            nodes: nodes.to_vec(),
-            running: BTreeMap::new(),
-            ports: PortBlock::reserve(),
-            folder: tempfile::tempdir().expect("a folder"),
-            store: StoreServer::start(),
-        };
-        let configuration = cluster.configuration(settings);
-        std::fs::write(cluster.folder.path().join("larch.yaml"), configuration)
-            .expect("write the configuration");
+        let mut cluster = Self::prepare(nodes, settings, flags);
         for node in nodes {
             cluster.launch(node.name);
         }
@@ -101,9 +91,26 @@ impl Cluster {
         cluster
     }
 
+    /// Like [`Cluster::start_with`], but starts only the store.
+    pub fn prepare(nodes: &[Node], settings: &str, flags: &[&str]) -> Self {
+        let cluster = Self {
+            flags: flags.iter().map(ToString::to_string).collect(),
+            nodes: nodes.to_vec(),
+            running: BTreeMap::new(),
+            ports: PortBlock::reserve(),
+            folder: tempfile::tempdir().expect("a folder"),
+            store: StoreServer::start(),
+        };
+        for (file, seeds) in [("larch.yaml", SEEDS), ("single.yaml", 0)] {
+            let configuration = cluster.configuration(settings, seeds);
+            std::fs::write(cluster.folder.path().join(file), configuration).expect("write the configuration");
+        }
+        cluster
+    }
+
     /// All processes share one file. Flags hold the differences.
-    fn configuration(&self, settings: &str) -> String {
-        let seeds: Vec<String> = (0..self.nodes.len().min(SEEDS))
+    fn configuration(&self, settings: &str, seeds: usize) -> String {
+        let seeds: Vec<String> = (0..self.nodes.len().min(seeds))
             .map(|seed| format!("127.0.0.1:{}", self.port(seed, 2)))
             .collect();
         format!(
@@ -150,20 +157,28 @@ ingester: {{wal: {{disk_full_threshold: 0}}}}
         self.launch_with(name, |command| command);
     }
 
+    /// Starts a process without seeds.
+    pub fn launch_single(&mut self, name: &str) {
+        self.launch_from("single.yaml", name, |command| command);
+    }
+
     pub fn launch_with(&mut self, name: &str, change: impl FnOnce(&mut Command) -> &mut Command) {
+        self.launch_from("larch.yaml", name, change);
+    }
+
+    fn launch_from(&mut self, file: &str, name: &str, change: impl FnOnce(&mut Command) -> &mut Command) {
         let number = self.nodes.iter().position(|node| node.name == name).expect(name);
         let node = self.nodes[number];
         let folder = self.folder.path().join(node.name);
         std::fs::create_dir_all(&folder).expect("a folder for the process");
         let mut command = self.command(node, number, &folder);
-        change(command.args(&self.flags));
+        change(command.arg(format!("-config.file=../{file}")).args(&self.flags));
         self.running.insert(node.name, ServerProcess::start(command));
     }
 
     fn command(&self, node: Node, number: usize, folder: &Path) -> Command {
         let mut command = binary(node.binary);
         command.current_dir(folder).env_clear().args([
-            "-config.file=../larch.yaml",
             "-server.http-listen-address=127.0.0.1",
             "-server.grpc-listen-address=127.0.0.1",
             "-memberlist.bind-addr=127.0.0.1",

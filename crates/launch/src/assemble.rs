@@ -99,22 +99,22 @@ pub(crate) fn assemble(
     for module in roles.modules {
         process.add(module);
     }
-    if settings.serves_grpc {
+    if settings.serves_grpc || settings.has_cluster() {
         let admin = grpc_health::routes(process.clone());
         let routes =
             Routes { admin, data: roles.grpc_for_clients, internal: roles.grpc, ..Routes::default() };
         let grpc = Server::grpc(settings.server.clone(), env.clone(), metrics.clone(), routes);
-        process.add(Arc::new(grpc.trusting(trust)));
+        process.add(Arc::new(grpc.trusting(trust).on(place.grpc_socket)));
     }
     process.add(Arc::new(announcement));
     Ok(process)
 }
 
-/// A process that runs alone has no keys and accepts no certificates, so it has no members.
+/// A process with a local store has no keys, and one without seeds accepts no certificates.
 fn member_trust(frame: &Frame) -> MemberTrust {
     // Otherwise only collectors have certificates.
     let has_certificate = !frame.settings.ingester_client.grpc_client_config.tls_cert_path.is_empty();
-    let accepts_certificates = frame.settings.has_cluster() && has_certificate;
+    let accepts_certificates = frame.settings.has_seeds() && has_certificate;
     MemberTrust { keyring: frame.members.keyring().clone(), accepts_certificates }
 }
 

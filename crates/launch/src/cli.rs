@@ -108,9 +108,9 @@ fn start(program: &mut Program, schema: &Schema, arguments: &Arguments) -> ExitC
     run(program, loaded, &warnings, reversed)
 }
 
-/// Sets the replication factor to 1 if there is no cluster. Returns a warning if it was higher.
+/// Sets the replication factor to 1 if the process has no seeds. Returns a warning if it was higher.
 fn disable_replication(settings: &mut SharedSettings) -> Option<String> {
-    if settings.has_cluster() {
+    if settings.has_seeds() {
         return None;
     }
     let copies = std::mem::replace(&mut settings.common.replication_factor, 1);

@@ -1,7 +1,7 @@
 //! Connects this process with the others of its cluster: gossip, and addresses that others can reach.
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, TcpListener, UdpSocket};
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
@@ -9,6 +9,7 @@ use if_addrs::Interface;
 use larch_membership::{Gossip, GossipOptions, Members, ProcessInfo, ServiceKind};
 use larch_rpc::{ClusterTransport, LocalTransport, Transport};
 use larch_runtime::{Env, Module, Scope, StartError};
+use larch_store::Note;
 use larch_types::{Address, NodeId};
 
 use crate::allocator::anonymous_memory;
@@ -35,11 +36,19 @@ pub(crate) struct Place {
     pub(crate) transport: Arc<dyn Transport>,
     /// `None` if the process runs alone.
     pub(crate) gossip: Option<Gossip>,
+    /// The socket for gRPC if the system has chosen its port, because `here` must name that.
+    pub(crate) grpc_socket: Option<TcpListener>,
 }
 
 impl SharedSettings {
-    /// Whether this process is part of a cluster.
+    /// Whether this process is part of a cluster. A single process with a bucket is a cluster of one: others may use
+    /// the same bucket, and must then know that it holds rows.
     pub fn has_cluster(&self) -> bool {
+        self.has_seeds() || self.has_bucket
+    }
+
+    /// Whether this process expects others. Without seeds, it never waits for them unless the bucket names some.
+    pub fn has_seeds(&self) -> bool {
         !self.memberlist.join_members.is_empty()
     }
 
@@ -66,26 +75,47 @@ pub(crate) fn find_place(
     if !settings.has_cluster() {
         let here = address(name_alone(settings))?;
         let transport = Arc::new(local.clone());
-        return Ok(Place { here, members: Members::of_process(process), transport, gossip: None });
+        return Ok(Place {
+            here,
+            members: Members::of_process(process),
+            transport,
+            gossip: None,
+            grpc_socket: None,
+        });
     }
-    let ip = own_ip(settings)?;
+    let ip = match own_ip(settings) {
+        Err(_) if !settings.has_seeds() => Ipv4Addr::LOCALHOST.into(),
+        ip => ip?,
+    };
     let host = if ring.instance_addr.is_empty() { host_of(ip) } else { ring.instance_addr.clone() };
-    let port = if ring.instance_port == 0 { server.grpc_listen_port } else { ring.instance_port };
-    if port == 0 {
-        return Err(StartError::new(
-            "server.grpc_listen_port must not be 0 in a cluster, so that others can connect",
-        ));
-    }
+    let (port, grpc_socket) =
+        grpc_port(settings).map_err(|error| StartError::caused_by("open the gRPC port", error))?;
+    let port = if ring.instance_port == 0 { port } else { ring.instance_port };
     let here = address(format!("{host}:{port}"))?;
     // Port 0 means any port, which is not known yet.
     let http = format!("{host}:{}", server.http_listen_port).parse().ok();
     let members = Members::of_process(ProcessInfo { http, ..process });
     let mut options = GossipOptions::new(&settings.memberlist, ip, ring.heartbeat_timeout.to_std());
+    // The defaults of a single process open nothing to other machines.
+    if !settings.has_seeds() && settings.memberlist.bind_addr.is_empty() {
+        options.listen.set_ip(server.grpc_listen_address.parse().unwrap_or(options.listen.ip()));
+    }
     options.load = || anonymous_memory() >> 20;
     let remote = settings.grpc_transport(&settings.ingester_client.grpc_client_config, &members)?;
     let transport = ClusterTransport { here: here.clone(), local: local.clone(), remote };
     let gossip = Gossip::new(options, members.clone(), env.clone());
-    Ok(Place { here, members, transport: Arc::new(transport), gossip: Some(gossip) })
+    Ok(Place { here, members, transport: Arc::new(transport), gossip: Some(gossip), grpc_socket })
+}
+
+/// Returns the number of the gRPC port, and its socket if the settings leave the number to the system.
+fn grpc_port(settings: &SharedSettings) -> io::Result<(u16, Option<TcpListener>)> {
+    let server = &settings.server;
+    if settings.serves_grpc && server.grpc_listen_port != 0 {
+        return Ok((server.grpc_listen_port, None));
+    }
+    let host = if server.grpc_listen_address.is_empty() { "0.0.0.0" } else { &server.grpc_listen_address };
+    let socket = TcpListener::bind((host, 0))?;
+    Ok((socket.local_addr()?.port(), Some(socket)))
 }
 
 /// Warns if the process runs alone, but only some of the roles that pushes and queries need.
@@ -93,7 +123,7 @@ pub(crate) fn missing_roles(settings: &SharedSettings, roles: &[&str]) -> Option
     /// The roles that handle pushes and queries.
     const NEEDED: [&str; 5] = ["distributor", "ingester", "querier", "query-frontend", "index-gateway"];
     let missing: Vec<&str> = NEEDED.into_iter().filter(|role| !roles.contains(role)).collect();
-    if settings.has_cluster() || missing.is_empty() || missing.len() == NEEDED.len() {
+    if settings.has_seeds() || missing.is_empty() || missing.len() == NEEDED.len() {
         return None;
     }
     let missing = missing.join(", ");
@@ -171,6 +201,7 @@ pub(crate) struct Announcement {
     pub(crate) here: Address,
     /// Roles of this process that do not join the members themselves, each with a new id.
     pub(crate) services: Vec<(ServiceKind, NodeId)>,
+    frame: Frame,
     isolation: Arc<Isolation>,
 }
 
@@ -183,6 +214,7 @@ impl Announcement {
             members: frame.members.clone(),
             here: frame.here.clone(),
             services: services.map(|kind| (kind, frame.env.new_node_id())).collect(),
+            frame: frame.clone(),
             isolation: Arc::new(Isolation::new(frame)),
         }
     }
@@ -200,6 +232,12 @@ impl Module for Announcement {
             }
             if let Some(gossip) = &self.gossip {
                 gossip.announce();
+                let (frame, gossip, stop) = (self.frame.clone(), gossip.clone(), scope.clone());
+                scope.spawn("find a single process", async move {
+                    stop.until_cancelled(Box::pin(meet_single_process(&frame, &gossip))).await;
+                });
+            }
+            if self.frame.settings.has_seeds() {
                 let (isolation, stop) = (Arc::clone(&self.isolation), scope.clone());
                 scope.spawn("isolation", async move {
                     stop.until_cancelled(isolation.watch()).await;
@@ -211,5 +249,27 @@ impl Module for Announcement {
 
     fn unready(&self) -> Option<String> {
         self.isolation.unready()
+    }
+}
+
+/// A process without seeds leaves its address in the bucket, so that the cluster can grow without a restart of it.
+async fn meet_single_process(frame: &Frame, gossip: &Gossip) {
+    /// Another process may write its address just after this one.
+    const READS: usize = 3;
+    let mut own = gossip.address().filter(|_| !frame.settings.has_seeds());
+    let mut reads = 0;
+    while reads < READS || own.is_some() {
+        // Other tasks report a store that fails.
+        if let Ok(note) = frame.store.read_note(Note::Seed).await {
+            reads += 1;
+            let seed = note.and_then(|text| text.parse().ok());
+            seed.inspect(|seed| gossip.contact(*seed));
+            if let Some(address) = own
+                && (seed == own || frame.store.write_note(Note::Seed, &address.to_string()).await.is_ok())
+            {
+                own = None;
+            }
+        }
+        frame.env.sleep(frame.settings.memberlist.gossip_interval.to_std()).await;
     }
 }

@@ -83,7 +83,10 @@ pub(crate) fn load(
 
     let mut reader = Reader::new(schema, &tree);
     let mut blocks = Blocks::reading(&mut reader);
-    let shared = SharedSettings { serves_grpc, runs_all, ..SharedSettings::configure(&mut blocks) };
+    let mut shared = SharedSettings { serves_grpc, runs_all, ..SharedSettings::configure(&mut blocks) };
+    // Opening the store reports invalid settings.
+    let store = larch_store::Backend::choose(&shared.common.storage, &shared.storage, &shared.schema);
+    shared.has_bucket = store.is_ok_and(|store| store.is_bucket());
     // The caller reports an unknown target, after all invalid values.
     let roles = targets::select_roles(&shared.top.target, program.name, &program.role_names());
     for role in &mut program.roles {

@@ -14,7 +14,7 @@ use futures_util::future::BoxFuture;
 use larch_membership::{BUCKET_SECRET, Members, NO_SECRET, ServiceKind};
 use larch_ring::NodeState;
 use larch_runtime::{ClusterKey, Env, Keyring, Module, Scope, StartError, TlsError};
-use larch_store::{NodeRegistry, RegistryError, Store, StoreError};
+use larch_store::{NodeRegistry, Note, RegistryError, Store, StoreError};
 use larch_telemetry::{Gauge, Spec};
 use larch_types::{Monotonic, Secret};
 use tracing::{info, warn};
@@ -106,9 +106,15 @@ impl Secrets {
             return Ok(());
         }
         let mut bucket = BucketSecret::new(self.clone(), configured);
-        bucket.read_first().await;
+        // A process without seeds needs the secret only when others join it.
+        if self.settings.has_seeds() {
+            bucket.read_first().await;
+        }
         let stop = scope.clone();
         scope.spawn("read the cluster secret", async move {
+            if bucket.current.is_none() {
+                stop.until_cancelled(Box::pin(bucket.read_first())).await;
+            }
             stop.until_cancelled(Box::pin(bucket.follow())).await;
         });
         Ok(())
@@ -125,7 +131,7 @@ impl Module for Secrets {
     }
 
     fn unready(&self) -> Option<String> {
-        self.members.keyring().get().keys.is_empty().then(|| {
+        (self.settings.has_seeds() && self.members.keyring().get().keys.is_empty()).then(|| {
             let problem = self.problem.lock().unwrap_or_else(PoisonError::into_inner);
             format!(
                 "Waiting for the secret of the cluster in the bucket: {problem}. Give this process access to the \
@@ -206,8 +212,8 @@ impl BucketSecret {
         if self.is_open != Some(false) {
             self.is_open = Some(self.stays_open().await?);
         }
-        let secret = match self.module.store.cluster_secret().await? {
-            Some(secret) => secret,
+        let secret = match self.module.store.read_note(Note::Secret).await? {
+            Some(text) => Secret::new(text),
             None => self.create().await?,
         };
         let is_new = self.current.as_ref().is_none_or(|key| *key.secret() != secret);
@@ -228,7 +234,7 @@ impl BucketSecret {
     /// Closes the cluster unless it may have members without keys.
     async fn stays_open(&mut self) -> Result<bool, SecretError> {
         let Secrets { env, members, settings, store, .. } = &self.module;
-        if store.is_cluster_closed().await? {
+        if store.read_note(Note::Closed).await?.is_some() {
             return Ok(false);
         }
         self.registry.refresh(READ_EVERY).await?;
@@ -239,25 +245,27 @@ impl BucketSecret {
         let is_upgraded = view.keyless().is_none() && born.iter().all(is_alive);
         self.upgraded_since = is_upgraded.then(|| self.upgraded_since.unwrap_or(now));
         let wait = settings.memberlist.gossip_interval.to_std() * ROUNDS_TO_CLOSE;
-        let was_never_open = (born.is_empty() && self.is_open.is_none()) || !self.configured.is_empty();
+        let was_never_open = (born.is_empty() && self.is_open.is_none())
+            || !self.configured.is_empty()
+            || !settings.has_seeds();
         if was_never_open || self.upgraded_since.is_some_and(|since| now.since(since) >= wait) {
-            store.close_cluster().await?;
+            store.write_note(Note::Closed, "closed").await?;
             return Ok(false);
         }
         // The listing may show an ingester of a new cluster that has started since the first check.
-        Ok(!store.is_cluster_closed().await?)
+        Ok(store.read_note(Note::Closed).await?.is_none())
     }
 
     async fn create(&self) -> Result<Secret, SecretError> {
         let Secrets { env, store, .. } = &self.module;
         // The bucket may have been emptied, and other processes must not take the cluster for an old one.
         if self.is_open == Some(false) {
-            store.close_cluster().await?;
+            store.write_note(Note::Closed, "closed").await?;
         }
         let text = format!("{:032x}{:032x}", env.random.next_u128(), env.random.next_u128());
-        store.put_cluster_secret(&Secret::new(text)).await?;
+        store.write_note(Note::Secret, &text).await?;
         // Another process may have written its own at the same time.
-        store.cluster_secret().await?.ok_or(SecretError::Lost)
+        store.read_note(Note::Secret).await?.map(Secret::new).ok_or(SecretError::Lost)
     }
 
     fn publish(&mut self) {

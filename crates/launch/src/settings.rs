@@ -32,6 +32,8 @@ pub struct SharedSettings {
     pub serves_grpc: bool,
     /// Whether all roles run in this process.
     pub runs_all: bool,
+    /// Whether the object store is one that other machines can use too.
+    pub has_bucket: bool,
 }
 
 impl SharedSettings {
@@ -51,6 +53,7 @@ impl SharedSettings {
             ingester_client: blocks.section("ingester_client"),
             serves_grpc: true,
             runs_all: false,
+            has_bucket: false,
         }
     }
 

@@ -29,6 +29,9 @@ use crate::table::{Beat, FORGET_AFTER, Table};
 /// A change reaches all of some hundred processes in this many rounds, as each tells three others per round.
 const ROUNDS_TO_ALL: u32 = 5;
 
+/// A minute by default, as long as the search for seeds.
+const CONTACT_ROUNDS: u32 = 60;
+
 /// Wait before the gossip task is restarted.
 const RESTART_AFTER: Duration = Duration::from_secs(1);
 
@@ -79,7 +82,10 @@ struct Shared {
     phase: watch::Sender<Phase>,
     /// Replaces the UDP socket in tests.
     transport: Option<Arc<dyn Transport>>,
-    running: Mutex<bool>,
+    /// Where others reach this process. Set at the start.
+    address: OnceLock<SocketAddr>,
+    /// Addresses to contact besides the seeds, each with the number of rounds that are left.
+    contacts: Mutex<HashMap<SocketAddr, u32>>,
     announced: OnceLock<Monotonic>,
     search: SeedSearch,
 }
@@ -102,7 +108,8 @@ impl Gossip {
             env,
             phase,
             transport,
-            running: Mutex::default(),
+            address: OnceLock::new(),
+            contacts: Mutex::default(),
             announced: OnceLock::new(),
             search: SeedSearch::default(),
         }))
@@ -114,6 +121,22 @@ impl Gossip {
         self.0.announced.get_or_init(|| self.0.env.clock.monotonic());
     }
 
+    /// Where others reach this process, once it has started.
+    pub fn address(&self) -> Option<SocketAddr> {
+        self.0.address.get().copied()
+    }
+
+    /// Tries another seed for a while.
+    pub fn contact(&self, address: SocketAddr) {
+        self.0.contacts.lock().unwrap_or_else(PoisonError::into_inner).insert(address, CONTACT_ROUNDS);
+        self.0.phase.send_modify(|_| ());
+    }
+
+    /// Whether this is a single process, which has nobody to wait for.
+    fn is_alone(&self) -> bool {
+        self.0.options.seeds.is_empty() && !self.0.members.has_others()
+    }
+
     async fn start(&self, scope: &Scope) -> Result<(), StartError> {
         let options = &self.0.options;
         let mut advertise = options.advertise;
@@ -123,9 +146,16 @@ impl Gossip {
                 let refused = |error: io::Error| {
                     StartError::caused_by(format!("listen on {}/udp for gossip", options.listen), error)
                 };
-                let keyring = self.0.members.keyring().clone();
-                let socket =
-                    SealedUdp::bind(options.listen, keyring, self.0.env.clone()).await.map_err(refused)?;
+                let bind =
+                    |listen| SealedUdp::bind(listen, self.0.members.keyring().clone(), self.0.env.clone());
+                let socket = match bind(options.listen).await {
+                    // Several single processes can run on one machine. Others find them through their buckets.
+                    Err(_) if options.seeds.is_empty() => {
+                        advertise.set_port(0);
+                        bind(SocketAddr::new(options.listen.ip(), 0)).await.map_err(refused)?
+                    }
+                    socket => socket.map_err(refused)?,
+                };
                 if advertise.port() == 0 {
                     advertise.set_port(socket.port().map_err(refused)?);
                 }
@@ -133,7 +163,7 @@ impl Gossip {
             }
         };
         info!(%advertise, seeds = options.seeds.join(","), "gossip started");
-        *self.0.running.lock().unwrap_or_else(PoisonError::into_inner) = true;
+        self.0.address.get_or_init(|| advertise);
         let exchange = Exchange {
             shared: Arc::clone(&self.0),
             transport,
@@ -154,8 +184,8 @@ impl Gossip {
 
     /// Publishes a phase and waits until all others should know it.
     async fn spread(&self, phase: Phase) {
-        if *self.0.running.lock().unwrap_or_else(PoisonError::into_inner) {
-            self.0.phase.send_replace(phase);
+        self.0.phase.send_replace(phase);
+        if self.address().is_some() && !self.is_alone() {
             self.0.env.sleep(self.0.options.interval * ROUNDS_TO_ALL).await;
         }
     }
@@ -172,7 +202,7 @@ impl Module for Gossip {
 
     /// A process that is ready knows the others, and they know it. A rolling restart relies on that.
     fn unready(&self) -> Option<String> {
-        let announced = *self.0.announced.get()?;
+        let announced = *self.0.announced.get().filter(|_| !self.0.options.seeds.is_empty())?;
         let joined = self.0.search.last_miss().map_or(announced, |miss| miss.max(announced));
         let age = self.0.env.clock.monotonic().since(joined);
         (age < self.0.options.interval * ROUNDS_TO_ALL).then(|| "Joining the cluster".to_owned())
@@ -252,7 +282,7 @@ impl Exchange {
             pairs.push((LOAD.to_owned(), load.to_string()));
             handle.with_chitchat(|chitchat| publish(chitchat, &pairs)).await;
             handle.with_chitchat(|chitchat| self.observe(chitchat, load)).await;
-            for seed in self.shared.search.take_found() {
+            for seed in self.seeds_of_round() {
                 if seed != self.advertise && handle.gossip(seed).is_err() {
                     return;
                 }
@@ -271,6 +301,15 @@ impl Exchange {
                 Either::Right((Some(_), _)) => {}
             }
         }
+    }
+
+    fn seeds_of_round(&self) -> Vec<SocketAddr> {
+        let mut seeds = self.shared.search.take_found();
+        let mut contacts = self.shared.contacts.lock().unwrap_or_else(PoisonError::into_inner);
+        seeds.extend(contacts.keys());
+        contacts.values_mut().for_each(|rounds| *rounds -= 1);
+        contacts.retain(|_, rounds| *rounds > 0);
+        seeds
     }
 
     fn observe(&mut self, chitchat: &Chitchat, load: u64) {

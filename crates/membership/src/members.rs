@@ -131,6 +131,10 @@ impl Members {
         self.known().own.clone()
     }
 
+    pub(crate) fn has_others(&self) -> bool {
+        !self.known().others.is_empty()
+    }
+
     /// Replaces the services of all other processes.
     pub fn set_others(&self, others: Vec<Member>) {
         self.change(|known| known.others = others);

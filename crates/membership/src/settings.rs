@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct MemberlistSettings {
-    /// Members to join at startup, as `host`, `host:port` or `dns+host:port`. Empty runs this process alone.
+    /// Members to join at startup, as `host`, `host:port` or `dns+host:port`. Empty starts a single process.
     pub join_members: Vec<String>,
     /// Address to listen on for gossip. Empty listens on all addresses.
     pub bind_addr: Vec<String>,

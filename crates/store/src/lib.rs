@@ -18,7 +18,7 @@ mod http;
 mod index_requests;
 mod key;
 mod nodes;
-mod secret;
+mod notes;
 mod segments;
 mod settings;
 mod store;
@@ -53,6 +53,7 @@ pub use key::{
     fuzz_names, parse_document_name, parse_segment_name,
 };
 pub use nodes::{NodeFact, NodeRegistry, RegistryError, RegistryView};
+pub use notes::Note;
 pub use segments::{
     CacheBound, CompileError, FetchedPages, Needles, Overlap, SegmentCounter, SegmentError, Segments,
     StreamIndex, StreamSelection, entry_of, estimate_rows, needle_groups, partition_of, plain_entry_of,

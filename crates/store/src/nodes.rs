@@ -4,6 +4,9 @@
 //! |---|---|---|
 //! | `born-<id>` | the node is about to take its first row | its roster |
 //! | `progress-<id>` | the node has written rows while a member was missing; replaced every few seconds | the end of its logs |
+//! | `stopped-<id>-at-<time>` | the node stops, and all rows that it had as a primary are uploaded | its roster and recent uploads |
+//! | `resumed-<id>-at-<time>` | the node runs again; revokes that stop, even if its object arrives later | nothing |
+//! | `claimed-<id>` | another node is about to end this one without its help; the node deletes it to object | nothing |
 //! | `fenced-<id>-by-<other>` | the other node has uploaded all rows from before the fence | its roster and recent uploads |
 //! | `gone-<id>` | all rows of the node are in the object store | the same, of everybody who uploaded them |
 //! | `ended-<id>` | all views of the catalog show these uploads | nothing; the other objects are deleted |
@@ -15,7 +18,7 @@ use std::time::Duration;
 use larch_proto::{InvalidMessage, NodeReport, SegmentEntry};
 use larch_ring::{NodeInfo, NodeState, Roster};
 use larch_runtime::Env;
-use larch_types::{Monotonic, NodeId, TenantId};
+use larch_types::{Monotonic, NodeId, TenantId, Timestamp};
 
 use crate::catalog::{MAX_VIEW_AGE, REFRESH_VIEW_AFTER};
 use crate::early_refresh::EarlyRefresh;
@@ -42,6 +45,9 @@ pub enum RegistryError {
 pub enum NodeFact {
     Born(NodeId),
     Progress(NodeId),
+    Stopped { node: NodeId, at: Timestamp },
+    Resumed { node: NodeId, at: Timestamp },
+    Claimed(NodeId),
     Fenced { node: NodeId, by: NodeId },
     Gone(NodeId),
     Ended(NodeId),
@@ -63,10 +69,17 @@ pub struct NodeRegistry {
 #[derive(Debug, Clone, Default)]
 pub struct RegistryView {
     pub roster: Roster,
+    /// The stops in the last listing. Some may be revoked.
+    stops: BTreeSet<(NodeId, Timestamp)>,
     reports: BTreeMap<NodeId, Arc<NodeReport>>,
 }
 
 impl RegistryView {
+    /// The times of the node's listed stops, in order.
+    pub fn stops(&self, node: NodeId) -> impl Iterator<Item = Timestamp> {
+        self.stops.iter().filter(move |(stopped, _)| *stopped == node).map(|(_, at)| *at)
+    }
+
     /// Segments with rows of nodes that are gone. Plans must include them.
     pub fn uploads(&self, tenant: &TenantId) -> impl Iterator<Item = &SegmentEntry> {
         self.reports.values().filter_map(|report| report.uploads.get(tenant)).flatten()
@@ -105,9 +118,12 @@ impl NodeRegistry {
         if is_fresh() {
             return Ok(());
         }
-        let mut roster = self.view().roster.clone();
+        let (mut roster, mut stops) = (self.view().roster.clone(), BTreeSet::new());
         for fact in self.list().await? {
-            if roster.has_reached(fact.node(), fact.state()) {
+            if let NodeFact::Stopped { node, at } = fact {
+                stops.insert((node, at));
+            }
+            if fact.state() == NodeState::Joining || roster.has_reached(fact.node(), fact.state()) {
                 continue;
             }
             if let NodeFact::Ended(node) = fact {
@@ -117,6 +133,7 @@ impl NodeRegistry {
             }
         }
         self.learn(roster).await?;
+        Arc::make_mut(&mut lock(&self.view)).stops = stops;
         *lock(&self.listed) = Some(now);
         Ok(())
     }
@@ -182,13 +199,17 @@ impl NodeRegistry {
         Ok(roster)
     }
 
+    pub async fn delete(&self, fact: NodeFact) -> Result<(), RegistryError> {
+        Ok(self.store.delete(&fact.key()).await?)
+    }
+
     /// Replaces all objects about a node with an empty one.
     pub async fn end(&self, node: NodeId) -> Result<(), RegistryError> {
         let ended = NodeFact::Ended(node);
         self.write(ended, NodeReport::default()).await?;
         for fact in self.list().await? {
             if fact.node() == node && fact != ended {
-                self.store.delete(&fact.key()).await?;
+                self.delete(fact).await?;
             }
         }
         Ok(())
@@ -207,6 +228,13 @@ impl NodeFact {
         match words[..] {
             ["born", _] => Some(Self::Born(node)),
             ["progress", _] => Some(Self::Progress(node)),
+            ["stopped", _, "at", at] => {
+                Some(Self::Stopped { node, at: Timestamp::from_nanos(at.parse().ok()?) })
+            }
+            ["resumed", _, "at", at] => {
+                Some(Self::Resumed { node, at: Timestamp::from_nanos(at.parse().ok()?) })
+            }
+            ["claimed", _] => Some(Self::Claimed(node)),
             ["fenced", _, "by", by] => Some(Self::Fenced { node, by: by.parse().ok()? }),
             ["gone", _] => Some(Self::Gone(node)),
             ["ended", _] => Some(Self::Ended(node)),
@@ -218,6 +246,9 @@ impl NodeFact {
         Key::node_fact(&match self {
             Self::Born(node) => format!("born-{node}"),
             Self::Progress(node) => format!("progress-{node}"),
+            Self::Stopped { node, at } => format!("stopped-{node}-at-{}", at.nanos()),
+            Self::Resumed { node, at } => format!("resumed-{node}-at-{}", at.nanos()),
+            Self::Claimed(node) => format!("claimed-{node}"),
             Self::Fenced { node, by } => format!("fenced-{node}-by-{by}"),
             Self::Gone(node) => format!("gone-{node}"),
             Self::Ended(node) => format!("ended-{node}"),
@@ -228,14 +259,19 @@ impl NodeFact {
         match self {
             Self::Born(node)
             | Self::Progress(node)
+            | Self::Stopped { node, .. }
+            | Self::Resumed { node, .. }
+            | Self::Claimed(node)
             | Self::Fenced { node, .. }
             | Self::Gone(node)
             | Self::Ended(node) => node,
         }
     }
 
+    /// The state that the node has reached at least.
     const fn state(self) -> NodeState {
         match self {
+            Self::Stopped { .. } | Self::Resumed { .. } | Self::Claimed(_) => NodeState::Joining,
             Self::Born(_) | Self::Progress(_) => NodeState::Born,
             Self::Fenced { .. } => NodeState::Fenced,
             Self::Gone(_) => NodeState::Gone,

@@ -183,12 +183,13 @@ impl IngesterModule {
         } else if self.flushes_on_stop(ingester) {
             flush_everything(&ingester.flusher).await;
         } else if ingester.cluster.is_some() && request.is_none() {
-            // Spares the backups an adoption. The rows are safe without it, so a restart does not wait for long.
+            // Spares the backups an adoption, and makes the disk dispensable. The rows are safe without it, so a restart does not wait for long.
             let limit = self.frame.settings.server.graceful_shutdown_timeout.to_std();
             drop(tokio::time::timeout(limit, flush_everything(&ingester.flusher)).await);
         }
         if let Some(cluster) = &ingester.cluster {
             cluster.deliver_settlements().await;
+            cluster.record_stop().await;
         }
     }
 

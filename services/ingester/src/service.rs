@@ -85,13 +85,16 @@ impl IngesterRpc for IngesterService {
         context: TenantContext,
         request: AppendRequest,
     ) -> Result<AppendResponse, CallError> {
-        if self.ingester()?.cluster.is_some() {
-            return Err(CallError::new(
-                ErrorKind::Unavailable,
-                "an ingester of a cluster takes only replicated pushes",
-            ));
+        let Some(cluster) = &self.ingester()?.cluster else {
+            return self.write(&context.tenant, request, None).await;
+        };
+        let node = cluster.check_sole_copy()?;
+        let response = self.write(&context.tenant, request, None).await?;
+        // The upload after a fence covers only what was stored before it.
+        if cluster.is_fenced(node) {
+            return Err(CallError::new(ErrorKind::Unavailable, "the ingester is leaving the ring"));
         }
-        self.write(&context.tenant, request, None).await
+        Ok(response)
     }
 
     async fn read(

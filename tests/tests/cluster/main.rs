@@ -4,6 +4,7 @@
 
 mod agreement;
 mod failures;
+mod growth;
 mod load;
 mod membership;
 mod network;

@@ -17,6 +17,7 @@ fn store(world: &World) -> Store {
 
 async fn start(world: &World, scope: &Scope, current: &str, previous: &str) -> Secrets {
     let mut settings = SharedSettings::default();
+    settings.memberlist.join_members = vec!["seed".to_owned()];
     settings.memberlist.cluster_secret = Secret::new(current);
     settings.memberlist.previous_cluster_secret = Secret::new(previous);
     let secrets = Secrets {
@@ -90,7 +91,7 @@ fn a_deleted_secret_is_replaced_while_all_processes_share_a_key() {
         add_ingester(&world).await;
         assert!(!is_open(&start(&world, &scope, "", "").await), "the emptied bucket is closed again");
 
-        store(&world).put_cluster_secret(&Secret::new("chosen")).await.unwrap();
+        store(&world).write_note(Note::Secret, "chosen").await.unwrap();
         first.members.keyring().report_unknown_key();
         world.env.sleep(MIN_PAUSE * 2).await;
         assert_eq!(keys(&first)[0], "chosen");
@@ -128,7 +129,7 @@ fn settings_choose_the_keys() {
     ] {
         run(1, async |world| {
             add_ingester(&world).await;
-            store(&world).put_cluster_secret(&Secret::new("stored")).await.unwrap();
+            store(&world).write_note(Note::Secret, "stored").await.unwrap();
             let scope = Scope::default();
             let secrets = start(&world, &scope, current, previous).await;
             world.env.sleep(MIN_PAUSE).await;

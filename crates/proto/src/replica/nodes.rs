@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use larch_ring::{NodeInfo, NodeState, Roster};
-use larch_types::{NodeId, TenantId};
+use larch_types::{NodeId, TenantId, Timestamp};
 use prost::Message;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -56,6 +56,8 @@ pub struct MemberFile {
     pub seen: BTreeMap<NodeId, LogProgress>,
     /// Members that the node has to compare its logs with, each with its own progress at the first start since it last did.
     pub to_compare: BTreeMap<NodeId, LogProgress>,
+    /// Time of a clean stop that the object store may know of and that is not revoked yet.
+    pub stopped_at: Option<Timestamp>,
 }
 
 impl NodeReport {
@@ -105,6 +107,7 @@ impl MemberFile {
             unsynced_boot: self.unsynced_boot,
             seen: to_progress_list(self.seen),
             to_compare: to_progress_list(self.to_compare),
+            stopped_at: self.stopped_at.map(Timestamp::nanos),
         })
     }
 
@@ -118,6 +121,7 @@ impl MemberFile {
             unsynced_boot: file.unsynced_boot,
             seen: progress_by_node(file.seen)?,
             to_compare: progress_by_node(file.to_compare)?,
+            stopped_at: file.stopped_at.map(Timestamp::from_nanos),
         })
     }
 }

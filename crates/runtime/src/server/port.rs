@@ -37,6 +37,7 @@ pub struct Server {
     protocol: Protocol,
     settings: ServerSettings,
     trust: MemberTrust,
+    socket: Option<std::net::TcpListener>,
     metrics: Registry,
     gate: Gate,
     observer: Arc<Observer>,
@@ -66,13 +67,18 @@ impl Server {
         declare(&metrics);
         let observer = Observer::new(env, protocol, &settings, &metrics);
         let (gate, routes) = (Gate::new(MAX_IN_FLIGHT), Mutex::new(Some(routes)));
-        let (trust, address) = Default::default();
-        Self { protocol, settings, trust, metrics, gate, observer, routes, address }
+        let (trust, socket, address) = Default::default();
+        Self { protocol, settings, trust, socket, metrics, gate, observer, routes, address }
     }
 
     /// Lets the other processes of a cluster connect.
     pub fn trusting(self, trust: MemberTrust) -> Self {
         Self { trust, ..self }
+    }
+
+    /// Uses a socket that is bound already instead of the port in the settings.
+    pub fn on(self, socket: Option<std::net::TcpListener>) -> Self {
+        Self { socket, ..self }
     }
 
     /// The address that it listens on, after the start.
@@ -101,7 +107,10 @@ impl Server {
         let name = self.protocol.name();
         let tls = server_config(tls, settings.tls_min_version, alpn)
             .map_err(|error| StartError::caused_by(format!("set up TLS of the {name} port"), error))?;
-        let socket = bind(host, port).await?;
+        let socket = match &self.socket {
+            Some(socket) => adopt(socket).map_err(|error| StartError::caused_by("use the socket", error))?,
+            None => bind(host, port).await?,
+        };
         let address =
             socket.local_addr().map_err(|error| StartError::caused_by("read the address", error))?;
         *self.address.lock().unwrap_or_else(PoisonError::into_inner) = Some(address);
@@ -119,6 +128,11 @@ impl Server {
         Listener { protocol, socket, handshake, bounds, router, metrics: self.metrics.clone() }.spawn(scope);
         Ok(())
     }
+}
+
+fn adopt(socket: &std::net::TcpListener) -> std::io::Result<TcpListener> {
+    socket.set_nonblocking(true)?;
+    TcpListener::from_std(socket.try_clone()?)
 }
 
 /// Opens the socket. An empty address means all interfaces.

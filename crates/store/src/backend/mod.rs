@@ -97,6 +97,11 @@ impl Backend {
         Ok(Self { place: place.place, prefix: prefix(storage, place.block)? })
     }
 
+    /// Whether processes on other machines can use the store too.
+    pub fn is_bucket(&self) -> bool {
+        !matches!(self.place, Place::Directory { .. } | Place::Memory)
+    }
+
     /// Opens the store and creates a missing directory. `requests` counts requests to remote stores.
     pub fn open(
         &self,

@@ -67,7 +67,7 @@ impl Ingesters {
         });
     }
 
-    /// Pushes to the ingester of a process without a cluster.
+    /// Pushes to the ingester of a single process.
     pub(super) async fn append(
         &self,
         to: &Member,

@@ -179,6 +179,8 @@ impl Sender {
         let (view, settings) = (self.frame.members.view(), &self.frame.settings);
         let factor = settings.common.replication_factor;
         let doubt = |member: &Member| match member.state {
+            // The others have joined a single process, probably with a higher replication factor.
+            _ if settings.has_bucket && !settings.has_seeds() && member.address != self.frame.here => 1,
             MemberState::Active if !self.ingesters.is_suspect(member.node) => 0,
             MemberState::Unhealthy => 2,
             _ => 1,
@@ -223,7 +225,7 @@ impl Sender {
             let text = "timed out waiting for a free connection to an ingester";
             return ended(places, Err(CallError::new(ErrorKind::Timeout, text)));
         };
-        if !self.frame.settings.has_cluster() {
+        if self.is_single_process(&round.view) {
             return ended(places, self.ingesters.append(&replicas[0], context, request).await);
         }
         let (request, attempt) = match self.pack(round, request).await {
@@ -234,6 +236,14 @@ impl Sender {
         let factor = self.frame.settings.common.replication_factor;
         let call = AttemptCall { context, attempt, replicas, rows, factor, has_spare: round.has_spare };
         ShareResult { places, streams: request.streams, verdict: call.send(&self.ingesters).await }
+    }
+
+    /// Whether the only ingester is in this process, so that rows need no compression and no attempt.
+    fn is_single_process(&self, view: &View) -> bool {
+        let is_here = |member: &Member| member.address == self.frame.here;
+        let settings = &self.frame.settings;
+        !settings.has_cluster()
+            || (settings.common.replication_factor == 1 && view.of(ServiceKind::Ingester).all(is_here))
     }
 
     /// Compresses the rows once for all replicas.

@@ -298,6 +298,7 @@ fn settings() -> SharedSettings {
         chunk_store: Default::default(),
         ingester_client: Default::default(),
         serves_grpc: false,
+        has_bucket: false,
         runs_all: true,
     }
 }

@@ -94,6 +94,11 @@ impl Cluster {
         Ok(recent)
     }
 
+    pub(super) fn is_compared_with_all(&self) -> bool {
+        let own = self.identity.get();
+        other_replicas(&own).iter().all(|node| !own.to_compare.contains_key(node))
+    }
+
     /// Answers a member that has restarted.
     pub(crate) async fn compare(&self, request: CompareRequest) -> CompareResponse {
         let own = self.identity.get();
@@ -108,6 +113,10 @@ impl Cluster {
             }
         }
         let count = lacking.values().map(|attempts| attempts.count()).sum();
+        // The record of a clean stop says that this node has no rows of its own.
+        if count > 0 && self.parts.writer.is_stopped() {
+            return CompareResponse { node: own.node, has_lost_writes: false, adopted: None };
+        }
         let adopted = self.backups.adopt(&self.parts.writer, lacking).await;
         if let Err(error) = &adopted {
             warn!(primary = %request.node, %error, "cannot adopt the pushes that an ingester lacks after its restart");

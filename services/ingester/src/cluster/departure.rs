@@ -13,7 +13,7 @@ use larch_store::{MAX_VIEW_AGE, NodeFact, RegistryError};
 use larch_types::{Monotonic, NodeId};
 use tracing::{info, warn};
 
-use super::{CHECK_EVERY, Cluster, StepError};
+use super::{CHECK_EVERY, Cluster, StepError, stops};
 use crate::flush::flush_on_demand;
 
 pub(super) async fn run(cluster: Arc<Cluster>) {
@@ -55,7 +55,8 @@ async fn step(cluster: &Cluster, gone_since: &mut BTreeMap<NodeId, Monotonic>) -
         }
     }
     // The next round of `peers` merges the result.
-    Ok(cluster.registry.refresh(MAX_VIEW_AGE).await?)
+    cluster.registry.refresh(MAX_VIEW_AGE).await?;
+    stops::revoke_listed(cluster).await
 }
 
 impl Cluster {
@@ -65,6 +66,19 @@ impl Cluster {
             warn!(%error, "cannot leave the ring yet");
             self.frame.env.sleep(CHECK_EVERY).await;
         }
+    }
+
+    /// The roster, and the recent uploads that this node knows of.
+    pub(super) fn report(&self) -> NodeReport {
+        let mut report = NodeReport { roster: self.identity.get().roster.clone(), ..NodeReport::default() };
+        self.backups.report_segments(&mut report);
+        for tenant in self.parts.shared.tenants.all() {
+            report.add_uploads(
+                &tenant.id,
+                tenant.rows.handed_over().iter().map(|segment| segment.entry.clone()),
+            );
+        }
+        report
     }
 }
 
@@ -100,9 +114,10 @@ async fn take_over(cluster: &Cluster, lost: NodeId, own: NodeId) -> Result<(), S
     Ok(())
 }
 
-/// Returns `None` while the members without a report could still form a quorum. Reports can name further members.
+/// Returns `None` while the members without a report could still form a quorum, unless they all have stopped cleanly.
+/// Reports can name further members.
 async fn join_reports(cluster: &Cluster, lost: NodeId) -> Result<Option<NodeReport>, StepError> {
-    let mut joined = NodeReport { roster: cluster.identity.get().roster.clone(), ..NodeReport::default() };
+    let mut joined = stops::final_report(cluster, lost).await?;
     let (mut checked, mut without_report) = (BTreeSet::new(), BTreeSet::from([lost]));
     let next =
         |roster: &Roster, checked: &BTreeSet<NodeId>| roster.members().find(|node| !checked.contains(node));
@@ -117,7 +132,9 @@ async fn join_reports(cluster: &Cluster, lost: NodeId) -> Result<Option<NodeRepo
             joined.add_uploads(&tenant, segments);
         }
     }
-    Ok(joined.roster.can_spare(&without_report).then_some(joined))
+    let is_complete =
+        joined.roster.can_spare(&without_report) || stops::claim_stopped(cluster, &without_report).await?;
+    Ok(is_complete.then_some(joined))
 }
 
 /// Brings every row that the node has now, as a primary or as a backup, into the object store.
@@ -135,10 +152,5 @@ async fn drain(cluster: &Cluster) -> Result<NodeReport, StepError> {
     let everything = FlushRequest { tenant: None, any_of: Vec::new(), wait_for_upload: true };
     flush_on_demand(&parts.flusher, &parts.scope, everything).await?;
     cluster.deliver_settlements().await;
-    let mut report = NodeReport { roster: cluster.identity.get().roster.clone(), ..NodeReport::default() };
-    cluster.backups.report_segments(&mut report);
-    for tenant in parts.shared.tenants.all() {
-        report.add_uploads(&tenant.id, tenant.rows.handed_over().iter().map(|segment| segment.entry.clone()));
-    }
-    Ok(report)
+    Ok(cluster.report())
 }

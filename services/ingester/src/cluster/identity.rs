@@ -132,6 +132,7 @@ fn resume(stored: Option<MemberFile>, facts: &StartFacts, new_id: NodeId) -> Mem
         unsynced_boot: None,
         seen: BTreeMap::new(),
         to_compare: BTreeMap::new(),
+        stopped_at: None,
     });
     let had_power_cut =
         file.unsynced_boot.as_ref().is_some_and(|boot| boot.is_empty() || *boot != facts.boot);
@@ -165,6 +166,7 @@ fn resume(stored: Option<MemberFile>, facts: &StartFacts, new_id: NodeId) -> Mem
 fn renew(file: &mut MemberFile, id: NodeId, info: &NodeInfo) {
     file.node = id;
     file.is_admitted = false;
+    file.stopped_at = None;
     // The others compare their logs with the new id as with a stranger.
     file.seen.clear();
     file.to_compare.clear();

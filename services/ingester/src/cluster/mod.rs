@@ -6,6 +6,7 @@
 //! | `peers` | exchanges rosters with other ingesters, joins, and fences lost nodes |
 //! | `comparison` | finds out whether the disk has kept all writes over a restart |
 //! | `departure` | secures the rows of nodes that are lost or leave |
+//! | `stops` | records clean stops in the bucket, and ends nodes that cannot have the only copy of a row |
 //! | `copies` | settles attempts as a primary, and adopts or frees them as a backup |
 
 mod comparison;
@@ -14,6 +15,7 @@ mod departure;
 mod identity;
 mod metrics;
 mod peers;
+mod stops;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -51,6 +53,9 @@ pub(crate) const STALLED_AFTER: Duration = Duration::from_secs(2);
 /// Timeout of small calls to other ingesters. They may include a sync of the disk.
 const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// Enough for three requests to a cloud store. A single process waits no longer, because nobody serves meanwhile.
+const SINGLE_PATIENCE: Duration = Duration::from_millis(500);
+
 /// How often the node checks its disks and its backup log, and how often it asks the others while it takes writes.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
 
@@ -79,6 +84,8 @@ pub(crate) struct Cluster {
     registry: NodeRegistry,
     /// Members that do not answer, each with the time of its first failure.
     silent: Mutex<BTreeMap<NodeId, Monotonic>>,
+    /// Set once the node has revoked its last stop, or has given up waiting for the object store.
+    has_resumed: AtomicBool,
     /// Set once the node has compared its state with the others.
     is_introduced: AtomicBool,
     /// Held while settlements are delivered.
@@ -132,6 +139,7 @@ impl Cluster {
             parts,
             backups,
             comparisons: Comparisons::new(identity.resumed, progress),
+            has_resumed: AtomicBool::new(identity.get().stopped_at.is_none()),
             identity,
             registry: NodeRegistry::new(frame.store.clone(), frame.env.clone()),
             silent: Mutex::default(),
@@ -147,6 +155,7 @@ impl Cluster {
         }
         self.publish();
         self.spawn("ingester-publish", Arc::clone(self).publish_changes());
+        self.spawn("ingester-resume", stops::run(Arc::clone(self)));
         self.spawn("ingester-peers", peers::run(Arc::clone(self)));
         self.spawn("ingester-register", peers::stay_registered(Arc::clone(self)));
         self.spawn("ingester-departures", departure::run(Arc::clone(self)));
@@ -164,14 +173,27 @@ impl Cluster {
 
     /// Checks that this node may store the attempt, apart from fences.
     pub(crate) fn check_attempt(&self, attempt: &Attempt) -> Result<(), CallError> {
+        self.check_replicas(&attempt.replicas().collect::<Vec<_>>())
+    }
+
+    /// Checks that this node may store rows without a backup. Returns its id.
+    pub(crate) fn check_sole_copy(&self) -> Result<NodeId, CallError> {
+        let node = self.identity.get().node;
+        self.check_replicas(&[node])?;
+        // No backup would refuse rows for an id that is gone.
+        let starting = || CallError::new(ErrorKind::Unavailable, "the ingester is starting");
+        self.is_introduced.load(Ordering::Relaxed).then_some(node).ok_or_else(starting)
+    }
+
+    fn check_replicas(&self, replicas: &[NodeId]) -> Result<(), CallError> {
         let own = self.identity.get();
         let problem = if self.parts.writer.is_stopped() {
             "Ingester is shutting down"
-        } else if !own.is_admitted {
-            "the ingester has not joined the cluster yet"
-        } else if attempt.replicas().all(|node| node != own.node) {
+        } else if !own.is_admitted || !self.has_resumed.load(Ordering::Relaxed) {
+            "the ingester has not joined the cluster yet; its /ready says why"
+        } else if !replicas.contains(&own.node) {
             "another ingester runs at this address now"
-        } else if attempt.replicas().count() < quorum(self.identity.info.replication_factor) {
+        } else if replicas.len() < quorum(self.identity.info.replication_factor) {
             "the ingester has a higher replication factor than the distributor"
         } else {
             return Ok(());
@@ -180,8 +202,11 @@ impl Cluster {
     }
 
     pub(crate) fn fenced_replicas(&self, attempt: &Attempt) -> Vec<NodeId> {
-        let own = self.identity.get();
-        attempt.replicas().filter(|node| own.roster.has_reached(*node, NodeState::Fenced)).collect()
+        attempt.replicas().filter(|node| self.is_fenced(*node)).collect()
+    }
+
+    pub(crate) fn is_fenced(&self, node: NodeId) -> bool {
+        self.identity.get().roster.has_reached(node, NodeState::Fenced)
     }
 
     /// Merges the roster of a caller. If the disk fails, the caller sees that the node's roster has not changed.
@@ -201,11 +226,40 @@ impl Cluster {
 
     pub(crate) fn unready(&self) -> Option<String> {
         let reason = match self.state() {
-            MemberState::Joining => "it is joining and needs the other ingesters of most zones; see /ring",
-            MemberState::Leaving => "it uploads its rows and leaves the ring",
+            MemberState::Joining => self.reason_to_wait(),
+            MemberState::Leaving => "it uploads its rows and leaves the ring".to_owned(),
             MemberState::Active | MemberState::Stalled | MemberState::Unhealthy => return None,
         };
         Some(format!("Ingester not ready: {reason}"))
+    }
+
+    /// Why a joining node waits, and what an operator can do.
+    fn reason_to_wait(&self) -> String {
+        let own = self.identity.get();
+        let silent: Vec<NodeId> = self.silent().keys().copied().collect();
+        let (mut names, mut has_replicas) = (Vec::new(), false);
+        for (node, entry) in own.roster.entries().filter(|(node, _)| silent.contains(node)) {
+            names.push(format!("{} ({node})", entry.info.name));
+            has_replicas |= entry.info.replication_factor > 1;
+        }
+        if names.is_empty() {
+            return "it is joining, which needs the object store and a few seconds".to_owned();
+        }
+        let otherwise = match has_replicas {
+            true => {
+                "accept the loss of their newest rows with `larchctl ring forget ADDRESS ID --accept-loss`"
+                    .to_owned()
+            }
+            false => format!(
+                "they are forgotten after {}, or at once with `larchctl ring forget ADDRESS ID`",
+                self.settings.takeover_after
+            ),
+        };
+        format!(
+            "it is joining and waits for {}, which use the same bucket and may have rows that are not uploaded. Start \
+             them, and check memberlist.join_members. If their disks are gone, {otherwise}",
+            names.join(", ")
+        )
     }
 
     fn state(&self) -> MemberState {
@@ -213,7 +267,10 @@ impl Cluster {
         let running_call = self.parts.shared.log.running_call().max(self.backups.running_call());
         if self.parts.writer.is_stopped() || own.roster.has_reached(own.node, NodeState::Fenced) {
             MemberState::Leaving
-        } else if !own.is_admitted || !self.is_introduced.load(Ordering::Relaxed) {
+        } else if !own.is_admitted
+            || !self.is_introduced.load(Ordering::Relaxed)
+            || !self.has_resumed.load(Ordering::Relaxed)
+        {
             MemberState::Joining
         } else if running_call > Some(STALLED_AFTER) {
             MemberState::Stalled
@@ -265,6 +322,11 @@ impl Cluster {
     fn unreachable(&self) -> Vec<NodeId> {
         let (now, limit) = (self.now(), self.settings.takeover_after.to_std());
         self.silent().iter().filter(|(_, since)| now.since(**since) >= limit).map(|(node, _)| *node).collect()
+    }
+
+    /// How long a start waits for an object store that may be down.
+    fn patience(&self) -> Duration {
+        if self.frame.settings.has_seeds() { CALL_TIMEOUT } else { SINGLE_PATIENCE }
     }
 
     /// Time between calls to each other ingester, and between retries: 30 s by default.

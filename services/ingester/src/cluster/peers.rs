@@ -14,7 +14,7 @@ use larch_store::{MAX_VIEW_AGE, NodeFact};
 use larch_types::{Address, NodeId};
 use tracing::{error, info, warn};
 
-use super::{CALL_TIMEOUT, CHECK_EVERY, Cluster, StepError, comparison};
+use super::{CHECK_EVERY, Cluster, StepError, comparison, stops};
 
 /// Gossip intervals until a new process knows the others.
 const INTERVALS_TO_LISTEN: u32 = 3;
@@ -22,15 +22,21 @@ const INTERVALS_TO_LISTEN: u32 = 3;
 /// After this time, a node takes pushes even if too few others answer for it to become readable.
 const PUSHES_AFTER: Duration = Duration::from_secs(10);
 
+const WARN_EVERY: Duration = Duration::from_mins(1);
+
 type Answers = BTreeMap<NodeId, NodeStatus>;
 
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let interval = cluster.frame.settings.memberlist.gossip_interval.to_std();
-    cluster.frame.env.sleep(interval * INTERVALS_TO_LISTEN).await;
+    let own = cluster.identity.get();
+    if cluster.frame.settings.has_seeds() {
+        listen(&cluster).await;
+    }
     // The node may be gone by now. If the store does not answer, the other ingesters will tell.
-    cluster
-        .wait(CALL_TIMEOUT, cluster.registry.look_up(&BTreeSet::from([cluster.identity.get().node])))
-        .await;
+    if own.roster.has_reached(own.node, NodeState::Born) {
+        cluster.wait(cluster.patience(), cluster.registry.look_up(&BTreeSet::from([own.node]))).await;
+    }
+    let mut next_warning = cluster.now().plus(PUSHES_AFTER);
     let (mut rosters, mut views) = (cluster.identity.watch(), cluster.frame.members.watch());
     let (mut pause, started) = (interval, cluster.now());
     loop {
@@ -51,6 +57,10 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
             cluster.is_introduced.store(true, Ordering::Relaxed);
         }
         cluster.publish();
+        if !own.is_admitted && cluster.now() >= next_warning {
+            warn!("this ingester takes no rows: {}", cluster.reason_to_wait());
+            next_warning = cluster.now().plus(WARN_EVERY);
+        }
         let is_in_service = own.is_admitted && is_readable;
         pause = if is_in_service { interval } else { (pause * 2).min(cluster.period()) };
         let limit = if is_in_service { cluster.period() } else { pause };
@@ -164,27 +174,87 @@ async fn handle_lost(cluster: &Cluster, answers: &Answers) -> Result<(), StepErr
     let (present, missing): (BTreeSet<NodeId>, BTreeSet<NodeId>) =
         own.roster.members().partition(|node| *node == own.node || answers.contains_key(node));
     let unreachable = cluster.unreachable();
+    // No running node has rows, so waiting for nodes that have stopped cleanly keeps the whole cluster down.
+    let is_new_cluster = present.iter().all(|node| !own.roster.has_reached(*node, NodeState::Born));
     for (node, entry) in own.roster.entries().filter(|(node, _)| missing.contains(node)) {
         let (name, factor) = (&entry.info.name, entry.info.replication_factor);
         let is_lost =
             unreachable.contains(&node) && answers.values().all(|status| status.unreachable.contains(&node));
+        if factor == 1 {
+            handle_sole_copy(cluster, node, name, is_lost).await?;
+            continue;
+        }
         // Without a quorum, this node may be the one that is cut off.
         let may_fence = own.roster.can_spare(&missing) && own.roster.count_zones(&present) >= quorum(factor);
-        if factor == 1 && (is_lost || is_predecessor(cluster, &own, node, name)) {
-            let report = NodeReport { roster: own.roster.clone(), ..NodeReport::default() };
-            cluster.identity.merge(cluster.registry.write(NodeFact::Gone(node), report).await?).await?;
-            cluster.parts.metrics.forgotten.inc();
-            error!(%node, name, "an ingester without replicas is lost: queries go on without the rows on its disk");
-        } else if is_lost && may_fence && entry.state < NodeState::Fenced {
-            cluster.identity.advance(node, NodeState::Fenced).await?;
+        if entry.state >= NodeState::Fenced {
+            continue;
+        } else if is_lost && may_fence {
             warn!(%node, name, "an ingester is lost: the others take over its rows");
+        } else if (is_lost || is_new_cluster) && stops::claim_stopped(cluster, &missing).await? {
+            info!(%node, name, "an ingester has uploaded its rows and stopped: the cluster goes on without it");
+        } else {
+            continue;
         }
+        cluster.identity.advance(node, NodeState::Fenced).await?;
+    }
+    Ok(())
+}
+
+/// Ends a missing node without replicas if it has uploaded everything, or if waiting is of no use.
+async fn handle_sole_copy(
+    cluster: &Cluster,
+    node: NodeId,
+    name: &str,
+    is_lost: bool,
+) -> Result<(), StepError> {
+    let own = cluster.identity.get();
+    // A restart is over by then.
+    let is_away =
+        cluster.silent().get(&node).is_some_and(|since| cluster.now().since(*since) >= cluster.period());
+    let has_stopped =
+        (is_away || !own.is_admitted) && stops::claim_stopped(cluster, &BTreeSet::from([node])).await?;
+    if !has_stopped && !is_predecessor(cluster, node, name).await? {
+        if !is_lost {
+            return Ok(());
+        }
+        if !stops::claim_silent(cluster, node).await? {
+            cluster.silent().insert(node, cluster.now());
+            return Ok(());
+        }
+    }
+    let report = stops::final_report(cluster, node).await?;
+    cluster.identity.merge(cluster.registry.write(NodeFact::Gone(node), report).await?).await?;
+    if has_stopped {
+        info!(%node, name, "an ingester has uploaded its rows and stopped: the cluster goes on without it");
+    } else {
+        cluster.parts.metrics.forgotten.inc();
+        error!(%node, name, "an ingester without replicas is lost: queries go on without the rows on its disk");
     }
     Ok(())
 }
 
 /// Whether the cluster is a single process that has restarted on an empty disk.
-fn is_predecessor(cluster: &Cluster, own: &MemberFile, node: NodeId, name: &str) -> bool {
-    let is_alone = cluster.frame.settings.runs_all && own.roster.members().count() == 2;
-    is_alone && !own.is_admitted && name == cluster.identity.info.name && cluster.address(node).is_none()
+async fn is_predecessor(cluster: &Cluster, node: NodeId, name: &str) -> Result<bool, StepError> {
+    let (own, settings) = (cluster.identity.get(), &cluster.frame.settings);
+    if !settings.runs_all || own.roster.members().count() != 2 || own.is_admitted {
+        return Ok(false);
+    }
+    if !settings.has_seeds() {
+        listen(cluster).await;
+    }
+    if cluster.address(node).is_some() {
+        return Ok(false);
+    }
+    // Each container has another name.
+    Ok(name == cluster.identity.info.name
+        || (!settings.has_seeds() && stops::claim_silent(cluster, node).await?))
+}
+
+/// Waits until gossip has told of the other processes.
+async fn listen(cluster: &Cluster) {
+    cluster
+        .frame
+        .env
+        .sleep(cluster.frame.settings.memberlist.gossip_interval.to_std() * INTERVALS_TO_LISTEN)
+        .await;
 }

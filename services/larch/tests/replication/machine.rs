@@ -201,6 +201,10 @@ impl Machine {
                 .is_some_and(|process| process.modules.iter().all(|module| module.unready().is_none()))
     }
 
+    pub(crate) fn reason_not_to_be_ready(&self) -> String {
+        self.process().modules.iter().find_map(|module| module.unready()).unwrap_or_default()
+    }
+
     /// The id of its ingester.
     pub(crate) fn node(&self) -> Option<NodeId> {
         let own = self.process.as_ref()?.frame.members.own();

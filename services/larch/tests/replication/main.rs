@@ -1,8 +1,8 @@
 //! Replication in the simulator: ingesters in three zones, and gateways that each run a distributor, a query-frontend, a
 //! querier and a planner. Clients use the HTTP API.
 //!
-//! `schedules` has one test for each known way to lose a row; `older_disks`, `restored_bucket`, `silence` and `tails`
-//! have more of them. `histories` looks for unknown ones, while the `inspector` watches the disks and the store.
+//! `schedules` has one test for each known way to lose a row; `older_disks`, `restored_bucket`, `silence`, `stops` and
+//! `tails` have more of them. `histories` looks for unknown ones, while the `inspector` watches the disks and the store.
 
 #![allow(clippy::expect_used, reason = "a test that cannot go on says so by panicking")]
 
@@ -20,4 +20,5 @@ mod schedules;
 mod secret;
 mod silence;
 mod silent_store;
+mod stops;
 mod tails;

@@ -65,7 +65,7 @@ impl Cluster {
         &self.gateways[number].process().http
     }
 
-    async fn try_write(&self) -> bool {
+    pub(crate) async fn try_write(&self) -> bool {
         self.client.push(self.gateway(WRITER), 0, STREAMS).await
     }
 

@@ -1,0 +1,170 @@
+//! Records clean stops in the bucket, so that an installation can lose its disks afterwards without an operator.
+//!
+//! Each acknowledged row has a primary. So if every missing node has uploaded the rows that it had as a primary, and has
+//! not run since, no row depends on their disks. A node may start just while another one ends it. Each side writes before
+//! it reads, so at least one of them sees the other:
+//!
+//! | the node that starts | the node that ends it |
+//! |---|---|
+//! | writes `resumed` | writes `claimed` |
+//! | reads `claimed`, and takes a new id if it exists | reads `resumed`, and gives up if it exists |
+//!
+//! A running single process deletes claims. That keeps nodes that cannot reach it from forgetting it.
+
+use std::collections::BTreeSet;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use futures_util::future::join;
+use larch_proto::NodeReport;
+use larch_ring::NodeState;
+use larch_store::NodeFact;
+use larch_types::{NodeId, Timestamp};
+use tracing::{info, warn};
+
+use super::{CALL_TIMEOUT, CHECK_EVERY, Cluster, StepError};
+
+/// A claim stands if the node has missed this many chances to delete it.
+const CHANCES: u32 = 3;
+
+impl Cluster {
+    /// Does nothing unless all rows are uploaded. Call it after pushes have stopped.
+    pub(crate) async fn record_stop(&self) {
+        let own = self.identity.get();
+        // Until a comparison, a backup may have rows that this node has lost.
+        let may_lack_rows = self.check_readable().is_err() || !self.is_compared_with_all();
+        if may_lack_rows || self.is_fenced(own.node) || !self.parts.flusher.backlog().is_empty() {
+            return;
+        }
+        match tokio::time::timeout(CALL_TIMEOUT, Box::pin(self.write_stop())).await {
+            Ok(Ok(())) => info!("all rows are in the object store, so the disk is not needed any more"),
+            Ok(Err(error)) => warn!(%error, "cannot record the clean stop in the object store"),
+            Err(_) => warn!("cannot record the clean stop: the object store does not answer"),
+        }
+    }
+
+    async fn write_stop(&self) -> Result<(), StepError> {
+        let own = self.identity.get();
+        let has_replicas = |node| own.roster.get(node).is_some_and(|entry| entry.info.replication_factor > 1);
+        // A single process that has grown into a cluster returns under a new id. Queries need not wait for that.
+        if !has_replicas(own.node) && own.roster.members().any(has_replicas) {
+            self.leave().await;
+            return Ok(());
+        }
+        // The disk can name only one stop.
+        if let Some(earlier) = own.stopped_at {
+            resume(self, own.node, earlier).await?;
+        }
+        let at = self.frame.env.clock.now();
+        self.identity.update(move |file| file.stopped_at = Some(at)).await?;
+        self.registry.write(NodeFact::Stopped { node: own.node, at }, self.report()).await?;
+        Ok(())
+    }
+}
+
+pub(super) async fn run(cluster: Arc<Cluster>) {
+    let own = cluster.identity.get();
+    if let Some(at) = own.stopped_at {
+        let mut resumed = pin!(async {
+            while let Err(error) = resume(&cluster, own.node, at).await {
+                warn!(%error, "cannot record the start in the object store");
+                cluster.frame.env.sleep(CHECK_EVERY).await;
+            }
+        });
+        // Pushes must work while the store is down.
+        let is_late = tokio::time::timeout(cluster.patience(), &mut resumed).await.is_err();
+        cluster.has_resumed.store(true, Ordering::Relaxed);
+        cluster.publish();
+        if is_late {
+            resumed.await;
+        }
+    }
+    while !cluster.frame.settings.has_seeds() {
+        cluster.frame.env.sleep(objection_period(&cluster)).await;
+        let claim = NodeFact::Claimed(cluster.identity.get().node);
+        // The next period repeats what fails.
+        if cluster.registry.read(claim).await.is_ok_and(|claim| claim.is_some()) {
+            warn!(
+                "another process uses this bucket but cannot reach this one: check the ports for gossip and gRPC"
+            );
+            drop(cluster.registry.delete(claim).await);
+        }
+    }
+}
+
+/// Revokes a stop of this node.
+async fn resume(cluster: &Cluster, node: NodeId, at: Timestamp) -> Result<(), StepError> {
+    let registry = &cluster.registry;
+    registry.write(NodeFact::Resumed { node, at }, NodeReport::default()).await?;
+    let (claim, deleted) =
+        join(registry.read(NodeFact::Claimed(node)), registry.delete(NodeFact::Stopped { node, at })).await;
+    if claim?.is_some() {
+        cluster.identity.advance(node, NodeState::Fenced).await?;
+    }
+    deleted?;
+    Ok(cluster
+        .identity
+        .update(move |file| file.stopped_at = file.stopped_at.filter(|known| *known != at))
+        .await?)
+}
+
+/// Revokes stops that the disk does not know, because it is an older copy.
+pub(super) async fn revoke_listed(cluster: &Cluster) -> Result<(), StepError> {
+    let (node, view) = (cluster.identity.get().node, cluster.registry.view());
+    for at in view.stops(node) {
+        if !cluster.parts.writer.is_stopped() && !is_resumed(cluster, node, at).await? {
+            resume(cluster, node, at).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Whether all these nodes have stopped cleanly. If so, none of them takes rows under its id again.
+pub(super) async fn claim_stopped(cluster: &Cluster, nodes: &BTreeSet<NodeId>) -> Result<bool, StepError> {
+    cluster.registry.refresh(cluster.period()).await?;
+    let (view, mut stops) = (cluster.registry.view(), Vec::new());
+    for node in nodes {
+        match view.stops(*node).last() {
+            Some(at) if !is_resumed(cluster, *node, at).await? => stops.push((*node, at)),
+            _ => return Ok(false),
+        }
+    }
+    for (node, at) in stops {
+        cluster.registry.write(NodeFact::Claimed(node), NodeReport::default()).await?;
+        if is_resumed(cluster, node, at).await? {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// Whether a node that does not answer has no sign of life in the bucket either. Takes some seconds.
+pub(super) async fn claim_silent(cluster: &Cluster, node: NodeId) -> Result<bool, StepError> {
+    cluster.registry.write(NodeFact::Claimed(node), NodeReport::default()).await?;
+    cluster.frame.env.sleep(objection_period(cluster) * CHANCES).await;
+    Ok(cluster.registry.read(NodeFact::Claimed(node)).await?.is_some())
+}
+
+/// The roster of this node, and the uploads before a stop of the other one that plans may not show yet.
+pub(super) async fn final_report(cluster: &Cluster, node: NodeId) -> Result<NodeReport, StepError> {
+    let (view, now) = (cluster.registry.view(), cluster.frame.env.clock.now());
+    let mut report = NodeReport::default();
+    if let Some(at) = view.stops(node).last() {
+        report = cluster.registry.read(NodeFact::Stopped { node, at }).await?.unwrap_or_default();
+        if now.since(at) >= cluster.settings.keep_handed_over {
+            report.uploads.clear();
+        }
+    }
+    report.roster.merge(&cluster.identity.get().roster);
+    Ok(report)
+}
+
+async fn is_resumed(cluster: &Cluster, node: NodeId, at: Timestamp) -> Result<bool, StepError> {
+    Ok(cluster.registry.read(NodeFact::Resumed { node, at }).await?.is_some())
+}
+
+fn objection_period(cluster: &Cluster) -> Duration {
+    CHECK_EVERY.min(cluster.period())
+}
