@@ -85,7 +85,9 @@ pub(crate) fn assemble(
     roles.http_self_bounded = roles.http_self_bounded.merge(forwarder.routes(&program.role_names()));
     let routes =
         Routes { admin, data: roles.http, self_bounded: roles.http_self_bounded, ..Routes::default() };
-    let (trust, secrets) = (member_trust(&frame), Secrets::new(&frame));
+    let accepts_certificates = settings.members_have_certificates();
+    let trust = MemberTrust { keyring: frame.members.keyring().clone(), accepts_certificates };
+    let secrets = Secrets::new(&frame);
     // The HTTP server starts first, so that operators can watch the process while the other parts start.
     let http = Server::http(settings.server.clone(), env.clone(), metrics.clone(), routes);
     process.add(Arc::new(http.trusting(trust.clone())));
@@ -108,14 +110,6 @@ pub(crate) fn assemble(
     }
     process.add(Arc::new(announcement));
     Ok(process)
-}
-
-/// A process with a local store has no keys, and one without seeds accepts no certificates.
-fn member_trust(frame: &Frame) -> MemberTrust {
-    // Otherwise only collectors have certificates.
-    let has_certificate = !frame.settings.ingester_client.grpc_client_config.tls_cert_path.is_empty();
-    let accepts_certificates = frame.settings.has_seeds() && has_certificate;
-    MemberTrust { keyring: frame.members.keyring().clone(), accepts_certificates }
 }
 
 /// Builds all roles and joins their parts.

@@ -3,10 +3,11 @@
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, TcpListener, UdpSocket};
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use if_addrs::Interface;
-use larch_membership::{Gossip, GossipOptions, Members, ProcessInfo, ServiceKind};
+use larch_membership::{Gossip, GossipOptions, MemberState, Members, ProcessInfo, ServiceKind};
 use larch_rpc::{ClusterTransport, LocalTransport, Transport};
 use larch_runtime::{Env, Module, Scope, StartError};
 use larch_store::Note;
@@ -96,7 +97,7 @@ pub(crate) fn find_place(
     let http = format!("{host}:{}", server.http_listen_port).parse().ok();
     let members = Members::of_process(ProcessInfo { http, ..process });
     let mut options = GossipOptions::new(&settings.memberlist, ip, ring.heartbeat_timeout.to_std());
-    // The defaults of a single process open nothing to other machines.
+    // A single process that keeps gRPC from other machines does so with gossip too.
     if !settings.has_seeds() && settings.memberlist.bind_addr.is_empty() {
         options.listen.set_ip(server.grpc_listen_address.parse().unwrap_or(options.listen.ip()));
     }
@@ -252,24 +253,28 @@ impl Module for Announcement {
     }
 }
 
-/// A process without seeds leaves its address in the bucket, so that the cluster can grow without a restart of it.
+/// A single process leaves its address in the bucket, so that the cluster can grow without a restart of it.
 async fn meet_single_process(frame: &Frame, gossip: &Gossip) {
-    /// Another process may write its address just after this one.
-    const READS: usize = 3;
-    let mut own = gossip.address().filter(|_| !frame.settings.has_seeds());
-    let mut reads = 0;
-    while reads < READS || own.is_some() {
+    /// Another process may write its address just after this one has read it.
+    const FIRST_READS: usize = 3;
+    const READ_EVERY: Duration = Duration::from_secs(30);
+    for round in 0.. {
+        let view = frame.members.view();
+        let own = view.of(ServiceKind::Ingester).find(|member| member.address == frame.here);
+        let is_single =
+            !frame.settings.has_seeds() && own.is_some() && view.of(ServiceKind::Ingester).count() == 1;
+        let is_searching = round < FIRST_READS || own.is_some_and(|own| own.state == MemberState::Joining);
         // Other tasks report a store that fails.
-        if let Ok(note) = frame.store.read_note(Note::Seed).await {
-            reads += 1;
+        if (is_single || is_searching)
+            && let Ok(note) = frame.store.read_note(Note::Seed).await
+        {
             let seed = note.and_then(|text| text.parse().ok());
             seed.inspect(|seed| gossip.contact(*seed));
-            if let Some(address) = own
-                && (seed == own || frame.store.write_note(Note::Seed, &address.to_string()).await.is_ok())
-            {
-                own = None;
+            if let Some(address) = gossip.address().filter(|address| is_single && seed != Some(*address)) {
+                drop(frame.store.write_note(Note::Seed, &address.to_string()).await);
             }
         }
-        frame.env.sleep(frame.settings.memberlist.gossip_interval.to_std()).await;
+        let interval = frame.settings.memberlist.gossip_interval.to_std();
+        frame.env.sleep(if round + 1 < FIRST_READS { interval } else { READ_EVERY }).await;
     }
 }

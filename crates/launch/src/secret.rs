@@ -1,7 +1,8 @@
 //! Fills the keyring of a process in a cluster: from the settings, or else from the bucket.
 //!
-//! Versions without a default secret gossip in plain text. So that they can be upgraded one by one, a cluster stays
-//! *open* to such gossip if its bucket has ingesters but was never closed. It closes for good once all members have keys.
+//! Older versions use no key for calls, and none for gossip unless a secret is configured. So that they can be upgraded one
+//! by one, a cluster is *open* to them if its bucket has ingesters but was never closed. It closes for good once all
+//! members have keys.
 
 use std::fs::OpenOptions;
 use std::io::{self, Write};
@@ -13,7 +14,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use larch_membership::{BUCKET_SECRET, Members, NO_SECRET, ServiceKind};
 use larch_ring::NodeState;
-use larch_runtime::{ClusterKey, Env, Keyring, Module, Scope, StartError, TlsError};
+use larch_runtime::{ClusterKey, Env, Keys, Module, Scope, StartError, TlsError};
 use larch_store::{NodeRegistry, Note, RegistryError, Store, StoreError};
 use larch_telemetry::{Gauge, Spec};
 use larch_types::{Monotonic, Secret};
@@ -37,6 +38,9 @@ const OVERLAP: Duration = Duration::from_mins(3);
 
 /// An open cluster closes after all members had keys for this many rounds of gossip: twice what news takes to spread.
 const ROUNDS_TO_CLOSE: u32 = 10;
+
+/// Anybody who records one connection can try guesses at will.
+const MIN_SECRET_BYTES: usize = 16;
 
 /// File below `common.path_prefix`. With it, a process can restart while the store is down.
 const COPY: &str = "cluster-secret";
@@ -93,31 +97,49 @@ impl Secrets {
                 configured.push(key.map_err(|error| StartError::caused_by("set up TLS", error))?);
             }
         }
-        let keyring = self.members.keyring();
-        keyring.change(|keys| {
-            keys.keys.clone_from(&configured);
-            keys.allows_plain_gossip = previous.reveal() == NO_SECRET;
-        });
-        let (watched, open, stop) = (keyring.clone(), self.open.clone(), scope.clone());
-        scope.spawn("report an open cluster", async move {
-            stop.until_cancelled(report_while_open(&watched, &open)).await;
-        });
-        if !current.is_empty() && previous.reveal() != BUCKET_SECRET {
-            return Ok(());
+        if (1..MIN_SECRET_BYTES).contains(&current.reveal().len()) {
+            warn!("memberlist.cluster_secret is short enough to be guessed: use 32 random characters");
         }
+        let (module, stop) = (self.clone(), scope.clone());
+        scope.spawn("report an open cluster", async move {
+            stop.until_cancelled(module.report_while_open()).await;
+        });
         let mut bucket = BucketSecret::new(self.clone(), configured);
+        bucket.publish();
         // A process without seeds needs the secret only when others join it.
-        if self.settings.has_seeds() {
+        let waits = self.settings.has_seeds() && bucket.is_used();
+        if waits {
             bucket.read_first().await;
         }
         let stop = scope.clone();
         scope.spawn("read the cluster secret", async move {
-            if bucket.current.is_none() {
+            if !waits {
                 stop.until_cancelled(Box::pin(bucket.read_first())).await;
             }
             stop.until_cancelled(Box::pin(bucket.follow())).await;
         });
         Ok(())
+    }
+
+    async fn report_while_open(&self) {
+        let keyring = self.members.keyring();
+        let is_open = |keys: &Keys| keys.allows_plain_gossip || keys.allows_plain_calls();
+        loop {
+            keyring.wait_until(is_open).await;
+            self.open.set(1);
+            while is_open(&keyring.get()) {
+                let reason = match self.members.view().keyless() {
+                    Some(old) => format!("{} at {} is upgraded", old.process.name, old.address),
+                    None => {
+                        "all ingesters run, and memberlist.previous_cluster_secret is not none".to_owned()
+                    }
+                };
+                warn!("the cluster is open to strangers until {reason}");
+                drop(tokio::time::timeout(READ_EVERY, keyring.wait_until(|keys| !is_open(keys))).await);
+            }
+            self.open.set(0);
+            info!("the cluster is closed: all processes need its secret");
+        }
     }
 }
 
@@ -141,26 +163,14 @@ impl Module for Secrets {
     }
 }
 
-async fn report_while_open(keyring: &Keyring, open: &Gauge) {
-    loop {
-        keyring.wait_until(|keys| keys.allows_plain_gossip || keys.allows_plain_calls).await;
-        open.set(1);
-        warn!(
-            "the cluster is open to strangers while a member runs a version without keys, or \
-             memberlist.previous_cluster_secret is none"
-        );
-        keyring.wait_until(|keys| !keys.allows_plain_gossip && !keys.allows_plain_calls).await;
-        open.set(0);
-        info!("the cluster is closed: all processes need its secret");
-    }
-}
-
-/// Follows the secret in the bucket.
+/// Follows the secret in the bucket, and whether the cluster is closed.
 struct BucketSecret {
     module: Secrets,
     registry: NodeRegistry,
     configured: Vec<ClusterKey>,
     current: Option<ClusterKey>,
+    /// The copy on the disk, until the bucket answers. It gets no overlap, because it may be revoked long since.
+    copy: Option<ClusterKey>,
     /// Earlier secrets, each with the end of its overlap.
     replaced: Vec<(ClusterKey, Monotonic)>,
     /// `None` until the bucket has told.
@@ -172,18 +182,23 @@ struct BucketSecret {
 impl BucketSecret {
     fn new(module: Secrets, configured: Vec<ClusterKey>) -> Self {
         let registry = NodeRegistry::new(module.store.clone(), module.env.clone());
-        let (current, replaced, is_open, upgraded_since) = Default::default();
-        Self { module, registry, configured, current, replaced, is_open, upgraded_since }
+        let (current, copy, replaced, is_open, upgraded_since) = Default::default();
+        Self { module, registry, configured, current, copy, replaced, is_open, upgraded_since }
+    }
+
+    fn is_used(&self) -> bool {
+        let settings = &self.module.settings.memberlist;
+        settings.cluster_secret.is_empty() || settings.previous_cluster_secret.reveal() == BUCKET_SECRET
     }
 
     async fn read_first(&mut self) {
         if let Ok(Ok(())) = tokio::time::timeout(FIRST_READ, Box::pin(self.read())).await {
             return;
         }
-        let Some(path) = self.copy_path() else { return };
+        let Some(path) = self.copy_path().filter(|_| self.is_used()) else { return };
         let text = tokio::fs::read_to_string(path).await.unwrap_or_default();
         if self.current.is_none() && !text.is_empty() {
-            self.current = ClusterKey::derive(Secret::new(text)).ok();
+            self.copy = ClusterKey::derive(Secret::new(text)).ok();
             self.publish();
         }
     }
@@ -191,14 +206,15 @@ impl BucketSecret {
     async fn follow(mut self) {
         let (env, keyring) = (self.module.env.clone(), self.module.members.keyring().clone());
         let mut has_failed = false;
-        loop {
-            env.sleep(MIN_PAUSE).await;
+        while self.is_used() || self.is_open != Some(false) {
+            // With a configured secret, a role may have no access to the bucket.
+            env.sleep(if has_failed && !self.is_used() { READ_EVERY } else { MIN_PAUSE }).await;
             if self.is_open == Some(false) && self.current.is_some() && !has_failed {
                 drop(tokio::time::timeout(READ_EVERY, keyring.unknown_key()).await);
             }
             let read = self.read().await;
             if let Err(error) = &read {
-                if !has_failed {
+                if !has_failed && self.is_used() {
                     warn!(error = %chain(error), "cannot read the secret of the cluster from the bucket");
                 }
                 *self.module.problem.lock().unwrap_or_else(PoisonError::into_inner) = chain(error);
@@ -211,6 +227,10 @@ impl BucketSecret {
     async fn read(&mut self) -> Result<(), SecretError> {
         if self.is_open != Some(false) {
             self.is_open = Some(self.stays_open().await?);
+        }
+        if !self.is_used() {
+            self.publish();
+            return Ok(());
         }
         let secret = match self.module.store.read_note(Note::Secret).await? {
             Some(text) => Secret::new(text),
@@ -234,7 +254,7 @@ impl BucketSecret {
     /// Closes the cluster unless it may have members without keys.
     async fn stays_open(&mut self) -> Result<bool, SecretError> {
         let Secrets { env, members, settings, store, .. } = &self.module;
-        if store.read_note(Note::Closed).await?.is_some() {
+        if !settings.has_seeds() || store.read_note(Note::Closed).await?.is_some() {
             return Ok(false);
         }
         self.registry.refresh(READ_EVERY).await?;
@@ -245,10 +265,8 @@ impl BucketSecret {
         let is_upgraded = view.keyless().is_none() && born.iter().all(is_alive);
         self.upgraded_since = is_upgraded.then(|| self.upgraded_since.unwrap_or(now));
         let wait = settings.memberlist.gossip_interval.to_std() * ROUNDS_TO_CLOSE;
-        let was_never_open = (born.is_empty() && self.is_open.is_none())
-            || !self.configured.is_empty()
-            || !settings.has_seeds();
-        if was_never_open || self.upgraded_since.is_some_and(|since| now.since(since) >= wait) {
+        let is_new_cluster = born.is_empty() && self.is_open.is_none();
+        if is_new_cluster || self.upgraded_since.is_some_and(|since| now.since(since) >= wait) {
             store.write_note(Note::Closed, "closed").await?;
             return Ok(false);
         }
@@ -274,8 +292,16 @@ impl BucketSecret {
         let replaced = self.replaced.iter().rev().map(|(key, _)| key);
         let previous = self.module.settings.memberlist.previous_cluster_secret.reveal();
         self.module.members.keyring().change(|keys| {
-            keys.keys = self.configured.iter().chain(&self.current).chain(replaced).cloned().collect();
-            keys.allows_plain_gossip = self.is_open == Some(true) || previous == NO_SECRET;
+            keys.keys = self
+                .configured
+                .iter()
+                .chain(self.current.as_ref().or(self.copy.as_ref()))
+                .chain(replaced)
+                .cloned()
+                .collect();
+            let had_no_secret = self.is_open == Some(true) && self.configured.is_empty();
+            keys.allows_plain_gossip = had_no_secret || previous == NO_SECRET;
+            keys.is_closed = self.is_open == Some(false) && previous != NO_SECRET;
         });
     }
 

@@ -65,12 +65,21 @@ impl SharedSettings {
     ) -> Result<GrpcTransport, StartError> {
         let mut settings = GrpcSettings::from_client(client)
             .map_err(|error| StartError::caused_by("set up TLS of a gRPC client", error))?;
-        let has_certificate = client.tls_enabled && !client.tls_cert_path.is_empty();
-        if !has_certificate || !self.server.grpc_tls_config.client_auth_type.verifies() {
+        if !self.members_have_certificates() || !has_certificate(client) {
             settings.connector.keyring = Some(members.keyring().clone());
         }
         Ok(GrpcTransport::new(settings))
     }
+
+    /// Otherwise only collectors have certificates, if anybody does.
+    pub(crate) fn members_have_certificates(&self) -> bool {
+        let verifies = self.server.grpc_tls_config.client_auth_type.verifies();
+        self.has_seeds() && verifies && has_certificate(&self.ingester_client.grpc_client_config)
+    }
+}
+
+fn has_certificate(client: &GrpcClientSettings) -> bool {
+    client.tls_enabled && !client.tls_cert_path.is_empty()
 }
 
 /// The result of `load`.

@@ -158,7 +158,7 @@ impl Members {
         });
         members.retain(|member| !known.forgotten.contains(&member.node));
         let view = View { members };
-        self.0.keyring.change(|keys| keys.allows_plain_calls = view.keyless().is_some());
+        self.0.keyring.change(|keys| keys.has_keyless_member = view.keyless().is_some());
         // Subscribers wake up only if something has changed.
         if *self.view() != view {
             self.0.view.modify(|current| *current = Arc::new(view));

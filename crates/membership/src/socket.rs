@@ -53,8 +53,8 @@ impl Transport for SealedUdp {
 struct SealedSocket {
     shared: Arc<Shared>,
     buffer: Vec<u8>,
-    /// Sender and seal of the last message. `chitchat` answers each message before it reads the next one.
-    last_accepted: Option<(SocketAddr, Seal)>,
+    /// The seal of the last message. `chitchat` answers each message before it reads the next one.
+    last_accepted: Option<Seal>,
 }
 
 #[async_trait]
@@ -64,7 +64,7 @@ impl Socket for SealedSocket {
         let Shared { socket, keyring, env, .. } = &*self.shared;
         let seals = match (&message, &self.last_accepted) {
             (ChitchatMessage::Syn { .. }, _) | (_, None) => seals(&keyring.get()),
-            (_, Some((_, seal))) => vec![seal.clone()],
+            (_, Some(seal)) => vec![seal.clone()],
         };
         for seal in seals {
             let mut salt = [0; 32];
@@ -80,7 +80,7 @@ impl Socket for SealedSocket {
     async fn recv(&mut self) -> anyhow::Result<(SocketAddr, ChitchatMessage)> {
         loop {
             let (length, from) = self.shared.socket.recv_from(&mut self.buffer).await?;
-            match self.read(from, length) {
+            match self.read(length) {
                 Ok(message) => return Ok((from, message)),
                 Err(refusal) => self.shared.report(from, refusal),
             }
@@ -89,10 +89,10 @@ impl Socket for SealedSocket {
 }
 
 impl SealedSocket {
-    fn read(&mut self, from: SocketAddr, length: usize) -> Result<ChitchatMessage, Refusal> {
+    fn read(&mut self, length: usize) -> Result<ChitchatMessage, Refusal> {
         let (message, seal) = open(seals(&self.shared.keyring.get()), &self.buffer[..length])?;
         let message = ChitchatMessage::deserialize(&mut &message[..]).map_err(|_| Refusal::Malformed)?;
-        self.last_accepted = Some((from, seal));
+        self.last_accepted = Some(seal);
         Ok(message)
     }
 }

@@ -177,12 +177,15 @@ impl IngesterModule {
 
     async fn flush_before_stop(&self, ingester: &Ingester) {
         let request = ingester.shutdown_request();
+        // A single process takes no pushes while it waits for the store.
+        let is_futile =
+            !self.frame.settings.has_seeds() && ingester.shared.capacity.disk.has_upload_failure();
         if request.map_or_else(|| self.marker.requires_flush(), |request| request.flush) {
             ingester.evacuate().await;
             self.marker.clear_after_flush();
         } else if self.flushes_on_stop(ingester) {
             flush_everything(&ingester.flusher).await;
-        } else if ingester.cluster.is_some() && request.is_none() {
+        } else if ingester.cluster.is_some() && request.is_none() && !is_futile {
             // Spares the backups an adoption, and makes the disk dispensable. The rows are safe without it, so a restart does not wait for long.
             let limit = self.frame.settings.server.graceful_shutdown_timeout.to_std();
             drop(tokio::time::timeout(limit, flush_everything(&ingester.flusher)).await);

@@ -119,6 +119,25 @@ fn an_old_cluster_is_open_until_all_members_have_keys() {
 }
 
 #[test]
+fn recorded_gossip_does_not_reopen_a_cluster() {
+    for secret in ["", "configured"] {
+        run(1, async |world| {
+            add_ingester(&world).await;
+            let scope = Scope::default();
+            let allows_plain_calls = async |is_keyless| {
+                let secrets = start(&world, &scope, secret, "").await;
+                secrets.members.set_others(vec![ingester(is_keyless)]);
+                world.env.sleep(Duration::from_mins(1)).await;
+                secrets.members.keyring().get().allows_plain_calls()
+            };
+            assert!(allows_plain_calls(true).await, "an upgrade is going on");
+            assert!(!allows_plain_calls(false).await);
+            assert!(!allows_plain_calls(true).await);
+        });
+    }
+}
+
+#[test]
 fn settings_choose_the_keys() {
     for (current, previous, want, is_open_then) in [
         ("new", "", &["new"][..], false),

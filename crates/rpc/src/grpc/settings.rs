@@ -59,10 +59,22 @@ impl GrpcSettings {
             connect_timeout,
             keepalive_time,
             keepalive_timeout,
-            ..
+            // Callers retry; a transport does not.
+            backoff_config: _,
+            // Windows have a fixed size.
+            initial_stream_window_size: _,
+            initial_connection_window_size: _,
+            tls_enabled,
+            // `certificates` reads these.
+            tls_cert_path: _,
+            tls_key_path: _,
+            tls_ca_path: _,
+            tls_server_name: _,
+            tls_insecure_skip_verify: _,
+            tls_min_version: _,
         } = client;
         // gRPC requires HTTP/2 as application protocol.
-        let certificates = client.tls_enabled.then(|| client.certificates(&[b"h2"])).transpose()?;
+        let certificates = tls_enabled.then(|| client.certificates(&[b"h2"])).transpose()?;
         Ok(Self {
             limits: MessageLimits {
                 max_send_bytes: max_send_msg_size.as_usize(),

@@ -16,6 +16,7 @@ mod harness;
 mod http_listener;
 #[cfg(test)]
 mod members;
+#[cfg(test)]
 mod metadata;
 #[cfg(test)]
 mod protocol_violations;

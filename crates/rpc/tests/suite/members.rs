@@ -19,7 +19,7 @@ fn keyring(secrets: &[&str]) -> Keyring {
     keyring.change(|keys| {
         for secret in secrets {
             match *secret {
-                "plain" => keys.allows_plain_calls = true,
+                "plain" => keys.has_keyless_member = true,
                 secret => keys.keys.push(ClusterKey::derive(Secret::new(secret)).unwrap()),
             }
         }

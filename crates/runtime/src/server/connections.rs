@@ -56,8 +56,9 @@ struct ConnectionState {
 struct Usage {
     requests: usize,
     idle_since: Instant,
-    /// Whether it is closed for another client even during a request.
-    is_expendable: bool,
+    /// On a port for members, whether the peer has not proved to be one.
+    is_stranger: bool,
+    is_evicted: bool,
 }
 
 /// Marks the connection as active until the response is written.
@@ -91,7 +92,7 @@ impl Connections {
         loop {
             let mut permit = Arc::clone(&self.0.places).try_acquire_owned().ok();
             if permit.is_none() {
-                self.close_idle(self.0.bound.div_ceil(FREED_SHARE));
+                self.evict(self.0.bound.div_ceil(FREED_SHARE));
                 let waiting = Arc::clone(&self.0.places).acquire_owned();
                 // Other connections may become idle in the meantime, so try again after a timeout.
                 permit = tokio::time::timeout(CLOSE_TIME, waiting).await.ok().and_then(Result::ok);
@@ -112,18 +113,20 @@ impl Connections {
         Entry { connection, connections: self.clone(), number }
     }
 
-    /// Closes up to `count` connections that are expendable or have no request, starting with those whose last
-    /// request ended longest ago.
-    fn close_idle(&self, count: usize) {
-        let mut idle: Vec<(Instant, Connection)> = Vec::new();
-        for connection in self.lock().connections.values() {
-            let usage = *connection.lock();
-            if usage.requests == 0 || usage.is_expendable {
-                idle.push((usage.idle_since, connection.clone()));
-            }
-        }
-        idle.sort_by_key(|(since, _)| *since);
-        for (_, connection) in idle.into_iter().take(count) {
+    /// Closes up to `count` connections, starting with those whose last request ended longest ago: those of strangers, or
+    /// if there are none, those without a request.
+    fn evict(&self, count: usize) {
+        let mut found: Vec<(Usage, Connection)> = self
+            .lock()
+            .connections
+            .values()
+            .map(|connection| (*connection.lock(), connection.clone()))
+            .collect();
+        let has_strangers = found.iter().any(|(usage, _)| usage.is_stranger);
+        found.retain(|(usage, _)| if has_strangers { usage.is_stranger } else { usage.requests == 0 });
+        found.sort_by_key(|(usage, _)| usage.idle_since);
+        for (_, connection) in found.into_iter().take(count) {
+            connection.lock().is_evicted = true;
             connection.close();
         }
     }
@@ -141,7 +144,12 @@ impl Drop for Entry {
 
 impl Connection {
     pub(super) fn new() -> Self {
-        let usage = Mutex::new(Usage { requests: 0, idle_since: Instant::now(), is_expendable: false });
+        let usage = Mutex::new(Usage {
+            requests: 0,
+            idle_since: Instant::now(),
+            is_stranger: false,
+            is_evicted: false,
+        });
         Self(Arc::new(ConnectionState { usage, must_close: Notify::new() }))
     }
 
@@ -159,12 +167,16 @@ impl Connection {
         (usage.requests == 0).then_some(usage.idle_since)
     }
 
-    pub(super) fn make_expendable(&self) {
-        self.lock().is_expendable = true;
+    pub(super) fn set_stranger(&self, is_stranger: bool) {
+        self.lock().is_stranger = is_stranger;
     }
 
-    pub(super) fn is_expendable(&self) -> bool {
-        self.lock().is_expendable
+    pub(super) fn is_stranger(&self) -> bool {
+        self.lock().is_stranger
+    }
+
+    pub(super) fn is_evicted(&self) -> bool {
+        self.lock().is_evicted
     }
 
     pub(super) fn close(&self) {

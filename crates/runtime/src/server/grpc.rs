@@ -11,11 +11,12 @@ use axum::response::Response;
 use http::HeaderValue;
 use larch_types::{ErrorKind, Span};
 
+use crate::server::connections::Connection;
 use crate::server::descriptors::{GRPC_SHARE, connection_bound};
 use crate::server::gate::Gate;
 use crate::server::http::{MAX_HEAD_BYTES, hold_with_body};
 use crate::server::io::Patience;
-use crate::server::listener::{Bounds, Caller};
+use crate::server::listener::Bounds;
 use crate::server::observe::{Observer, observe};
 use crate::server::port::{MAX_IN_FLIGHT, Routes};
 use crate::settings::ServerSettings;
@@ -38,7 +39,7 @@ pub(super) fn bounds(settings: &ServerSettings) -> Bounds {
         // A querier may pause reading from one ingester while it processes rows of others.
         unread: Duration::MAX,
         head_bytes: MAX_HEAD_BYTES,
-        prefers_members: true,
+        has_members: true,
         http2_only: true,
         http2_streams: Some(settings.grpc_server_max_concurrent_streams).filter(|streams| *streams > 0),
         http2_keepalive: Some((settings.grpc_server_keepalive_time.to_std(), answer_within)),
@@ -75,9 +76,9 @@ fn status(code: i32, text: &'static str) -> Response {
 /// A member of an older version is a stranger here until gossip has told of it. So the status asks for a retry, and the
 /// connection is closed, so that the next one is judged again.
 async fn refuse_strangers(request: Request, next: Next) -> Response {
-    match request.extensions().get::<Caller>() {
-        Some(Caller { is_member: true, .. }) => return next.run(request).await,
-        Some(stranger) => stranger.connection.close(),
+    match request.extensions().get::<Connection>() {
+        Some(member) if !member.is_stranger() => return next.run(request).await,
+        Some(stranger) => stranger.close(),
         None => {}
     }
     status(ErrorKind::Unavailable.grpc(), "this service is only for members of the cluster")

@@ -53,7 +53,7 @@ impl Handshake {
     /// The caller must set a timeout.
     pub(super) async fn accept(&self, stream: TcpStream, first_byte: u8) -> io::Result<Accepted> {
         let keys = self.trust.keyring.get();
-        let unchecked = keys.allows_plain_calls.then_some(Credential::Unchecked);
+        let unchecked = keys.allows_plain_calls().then_some(Credential::Unchecked);
         if self.certificate.is_none() && first_byte != TLS_HANDSHAKE {
             return Ok(Accepted { stream: Box::new(stream), credential: unchecked });
         }
@@ -79,7 +79,7 @@ impl Handshake {
         let keyring = &self.trust.keyring;
         match credential {
             Some(Credential::Key(key)) => keyring.wait_until(|keys| !keys.keys.contains(key)).await,
-            Some(Credential::Unchecked) => keyring.wait_until(|keys| !keys.allows_plain_calls).await,
+            Some(Credential::Unchecked) => keyring.wait_until(|keys| !keys.allows_plain_calls()).await,
             Some(Credential::Certificate) | None => std::future::pending().await,
         }
     }

@@ -51,7 +51,7 @@ pub(super) fn bounds(settings: &ServerSettings) -> Bounds {
         idle: time_or_unbounded(settings.http_server_idle_timeout),
         unread: time_or_unbounded(settings.http_server_write_timeout),
         head_bytes: MAX_HEAD_BYTES,
-        prefers_members: false,
+        has_members: false,
         http2_only: false,
         http2_streams: Some(HTTP2_STREAMS),
         http2_keepalive: None,

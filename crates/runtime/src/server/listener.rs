@@ -37,8 +37,8 @@ pub(crate) struct Bounds {
     /// Interval at which unread responses are checked.
     pub(crate) unread: Duration,
     pub(crate) head_bytes: usize,
-    /// Whether connections of strangers are closed when the port is full, even during a request.
-    pub(crate) prefers_members: bool,
+    /// Whether the port tells members from strangers. When it is full, it closes connections of strangers at once.
+    pub(crate) has_members: bool,
     pub(crate) http2_only: bool,
     pub(crate) http2_streams: Option<u32>,
     /// Time without data after which the client is pinged, and the timeout of the ping.
@@ -58,15 +58,11 @@ pub(super) struct Listener {
     pub(crate) metrics: Registry,
 }
 
-/// The peer of a request.
-#[derive(Clone)]
-pub(super) struct Caller {
-    pub(super) is_member: bool,
-    pub(super) connection: Connection,
-}
+/// After its credential has expired, a peer has this long to move new calls to another connection.
+const EXPIRY_NOTICE: Duration = Duration::from_secs(10);
 
-/// Time for the calls of a connection to finish after its credential has expired. Pushes need much less.
-const EXPIRY_GRACE: Duration = Duration::from_secs(10);
+/// Time for its running calls to finish then: twice the default timeout of queries.
+const EXPIRY_GRACE: Duration = Duration::from_mins(2);
 
 /// Longer than a TLS handshake takes over a slow network.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -162,12 +158,12 @@ impl Shared {
     async fn accept(
         &self,
         stream: TcpStream,
-        admission: &Admission,
+        connection: &Connection,
         scope: &Scope,
     ) -> std::io::Result<Option<Accepted>> {
         // Responses are written in large pieces, so waiting for more data would only delay them.
         stream.set_nodelay(true)?;
-        let closed = pin!(self.asked_to_close(&admission.entry.connection, None, scope));
+        let closed = pin!(self.asked_to_close(connection, None, scope));
         let handshake = Box::pin(async {
             let mut first = [0];
             stream.peek(&mut first).await?;
@@ -186,18 +182,17 @@ impl Shared {
         admission: Admission,
         scope: &Scope,
     ) -> Result<(), ConnectionError> {
-        let accepted = self.accept(stream, &admission, scope).await?;
+        let connection = admission.entry.connection.clone();
+        connection.set_stranger(self.bounds.has_members);
+        let accepted = self.accept(stream, &connection, scope).await?;
         let Some(Accepted { stream, credential }) = accepted else { return Ok(()) };
-        let Admission { place, entry } = admission;
-        let connection = entry.connection.clone();
-        let caller = Caller { is_member: credential.is_some(), connection: connection.clone() };
-        if self.bounds.prefers_members && !caller.is_member {
-            connection.make_expendable();
-        }
+        let credential = credential.filter(|_| self.bounds.has_members);
+        connection.set_stranger(self.bounds.has_members && credential.is_none());
+        let Admission { place, entry: _entry } = admission;
         let io = TokioIo::new(GuardedIo::new(stream, self.bounds.patience, connection.clone(), place));
         let unread = UnreadAnswers::default();
         let service = service_fn(|mut request: Request<Incoming>| {
-            request.extensions_mut().insert(caller.clone());
+            request.extensions_mut().insert(connection.clone());
             let (router, active, unread) = (self.router.clone(), connection.begin_request(), unread.clone());
             async move {
                 let response = answer(router, request.map(Body::new), peer).await;
@@ -248,8 +243,13 @@ impl Shared {
             // The scope ends its tasks.
             CloseReason::Stop => std::future::pending().await,
             CloseReason::Age => tokio::time::sleep(self.bounds.age_grace).await,
-            CloseReason::Expired => tokio::time::sleep(EXPIRY_GRACE).await,
-            CloseReason::Idle if connection.is_expendable() => tokio::time::sleep(CLOSE_TIME).await,
+            CloseReason::Expired => {
+                tokio::time::sleep(EXPIRY_NOTICE).await;
+                connection.set_stranger(true);
+                tokio::time::sleep(EXPIRY_GRACE).await;
+            }
+            CloseReason::Idle if connection.is_stranger() && connection.is_evicted() => {}
+            CloseReason::Idle if connection.is_stranger() => tokio::time::sleep(CLOSE_TIME).await,
             // A request may have arrived just before.
             CloseReason::Idle => connection.idle_for(CLOSE_TIME).await,
         }

@@ -40,7 +40,7 @@ impl MemberConnector {
                 Err(error) => cause = error.to_string(),
             }
         }
-        if keys.allows_plain_calls {
+        if keys.allows_plain_calls() {
             return self.connect_without_key(address).await;
         }
         keyring.report_unknown_key();

@@ -26,8 +26,17 @@ pub struct Keys {
     pub keys: Vec<ClusterKey>,
     /// Whether gossip in plain text is sent and believed too.
     pub allows_plain_gossip: bool,
-    /// Whether calls without a key are made and served, because a member runs a version that cannot use one.
-    pub allows_plain_calls: bool,
+    /// Whether gossip shows a member whose version cannot use keys.
+    pub has_keyless_member: bool,
+    /// Whether such members are a thing of the past. Gossip that shows one is then a recording.
+    pub is_closed: bool,
+}
+
+impl Keys {
+    /// Whether calls without a key are made and served.
+    pub fn allows_plain_calls(&self) -> bool {
+        self.has_keyless_member && !self.is_closed
+    }
 }
 
 impl Keyring {

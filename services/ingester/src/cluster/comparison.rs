@@ -96,7 +96,19 @@ impl Cluster {
 
     pub(super) fn is_compared_with_all(&self) -> bool {
         let own = self.identity.get();
-        other_replicas(&own).iter().all(|node| !own.to_compare.contains_key(node))
+        !own.is_admitted || other_replicas(&own).iter().all(|node| !own.to_compare.contains_key(node))
+    }
+
+    /// The members whose comparison the node waits for.
+    pub(super) fn missing_witnesses(&self) -> BTreeSet<NodeId> {
+        other_replicas(&self.identity.get())
+            .difference(&self.comparisons.state().witnesses)
+            .copied()
+            .collect()
+    }
+
+    pub(super) fn do_without_witnesses(&self) {
+        self.comparisons.state().is_readable = true;
     }
 
     /// Answers a member that has restarted.

@@ -48,6 +48,11 @@ async fn step(cluster: &Cluster, gone_since: &mut BTreeMap<NodeId, Monotonic>) -
     }
     gone_since.retain(|node, _| !own.roster.has_reached(*node, NodeState::Ended));
     for node in own.roster.in_state(NodeState::Gone) {
+        // Nobody drains for a node without replicas, but it may have been a backup.
+        let is_single = own.roster.get(node).is_some_and(|entry| entry.info.replication_factor == 1);
+        if is_single && cluster.identity.info.replication_factor > 1 && !gone_since.contains_key(&node) {
+            cluster.parts.flusher.request_flush();
+        }
         let since = *gone_since.entry(node).or_insert_with(|| cluster.now());
         if cluster.now().since(since) >= cluster.settings.keep_handed_over.to_std() {
             cluster.registry.end(node).await?;
@@ -103,7 +108,7 @@ async fn take_over(cluster: &Cluster, lost: NodeId, own: NodeId) -> Result<(), S
     }
     let fact = NodeFact::Fenced { node: lost, by: own };
     if registry.read(fact).await?.is_none() {
-        cluster.comparisons.check_readable(own)?;
+        stops::check_readable(cluster).await?;
         registry.write(fact, drain(cluster).await?).await?;
     }
     if let Some(report) = join_reports(cluster, lost).await? {
@@ -117,7 +122,7 @@ async fn take_over(cluster: &Cluster, lost: NodeId, own: NodeId) -> Result<(), S
 /// Returns `None` while the members without a report could still form a quorum, unless they all have stopped cleanly.
 /// Reports can name further members.
 async fn join_reports(cluster: &Cluster, lost: NodeId) -> Result<Option<NodeReport>, StepError> {
-    let mut joined = stops::final_report(cluster, lost).await?;
+    let mut joined = NodeReport { roster: cluster.identity.get().roster.clone(), ..NodeReport::default() };
     let (mut checked, mut without_report) = (BTreeSet::new(), BTreeSet::from([lost]));
     let next =
         |roster: &Roster, checked: &BTreeSet<NodeId>| roster.members().find(|node| !checked.contains(node));
@@ -127,14 +132,20 @@ async fn join_reports(cluster: &Cluster, lost: NodeId) -> Result<Option<NodeRepo
             without_report.insert(by);
             continue;
         };
-        joined.roster.merge(&report.roster);
-        for (tenant, segments) in report.uploads {
-            joined.add_uploads(&tenant, segments);
-        }
+        add_report(&mut joined, report);
     }
-    let is_complete =
-        joined.roster.can_spare(&without_report) || stops::claim_stopped(cluster, &without_report).await?;
-    Ok(is_complete.then_some(joined))
+    if !joined.roster.can_spare(&without_report) && !stops::claim_stopped(cluster, &without_report).await? {
+        return Ok(None);
+    }
+    add_report(&mut joined, stops::final_report(cluster, lost).await?);
+    Ok(Some(joined))
+}
+
+fn add_report(joined: &mut NodeReport, report: NodeReport) {
+    joined.roster.merge(&report.roster);
+    for (tenant, segments) in report.uploads {
+        joined.add_uploads(&tenant, segments);
+    }
 }
 
 /// Brings every row that the node has now, as a primary or as a backup, into the object store.

@@ -23,7 +23,7 @@ const UNFINISHED: &str = "member.new";
 pub(super) struct Identity {
     shared: Arc<Shared>,
     pub(super) info: NodeInfo,
-    /// The id of the previous process, if this one continues under it and has replicas.
+    /// The id of the previous process, if that took rows with replicas and this one continues under it.
     pub(super) resumed: Option<NodeId>,
     current: OrderedWatch<Arc<MemberFile>>,
     writing: Mutex<()>,
@@ -49,8 +49,10 @@ impl Identity {
             shared.files.run(move |dir| write(dir, &file)).await?.map_err(failed)?;
         }
         publish(&shared, &file);
-        let resumed =
-            stored.map(|old| old.node).filter(|old| *old == file.node && facts.info.replication_factor > 1);
+        let resumed = stored
+            .filter(|old| old.is_admitted)
+            .map(|old| old.node)
+            .filter(|old| *old == file.node && facts.info.replication_factor > 1);
         let current = OrderedWatch::new(Arc::new(file));
         Ok(Arc::new(Self { shared, info: facts.info, resumed, current, writing: Mutex::default() }))
     }

@@ -86,6 +86,8 @@ pub(crate) struct Cluster {
     silent: Mutex<BTreeMap<NodeId, Monotonic>>,
     /// Set once the node has revoked its last stop, or has given up waiting for the object store.
     has_resumed: AtomicBool,
+    /// Whether no process has run between the clean stop on this disk and this one.
+    has_latest_disk: AtomicBool,
     /// Set once the node has compared its state with the others.
     is_introduced: AtomicBool,
     /// Held while settlements are delivered.
@@ -143,6 +145,7 @@ impl Cluster {
             identity,
             registry: NodeRegistry::new(frame.store.clone(), frame.env.clone()),
             silent: Mutex::default(),
+            has_latest_disk: AtomicBool::new(false),
             is_introduced: AtomicBool::new(false),
             delivering: Default::default(),
         }))

@@ -10,7 +10,7 @@ use futures_util::future::{join_all, select};
 use larch_membership::{MemberState, ServiceKind};
 use larch_proto::{LogProgress, MemberFile, NodeReport, NodeStatus};
 use larch_ring::{NodeState, Roster, quorum};
-use larch_store::{MAX_VIEW_AGE, NodeFact};
+use larch_store::{MAX_VIEW_AGE, NodeFact, Note, RegistryError};
 use larch_types::{Address, NodeId};
 use tracing::{error, info, warn};
 
@@ -30,7 +30,7 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
     let interval = cluster.frame.settings.memberlist.gossip_interval.to_std();
     let own = cluster.identity.get();
     if cluster.frame.settings.has_seeds() {
-        listen(&cluster).await;
+        cluster.frame.env.sleep(interval * INTERVALS_TO_LISTEN).await;
     }
     // The node may be gone by now. If the store does not answer, the other ingesters will tell.
     if own.roster.has_reached(own.node, NodeState::Born) {
@@ -145,6 +145,10 @@ async fn join(cluster: &Cluster, node: NodeId, answers: &Answers) -> Result<(), 
         cluster.identity.update(move |file| file.is_admitted |= file.node == node).await?;
         info!(%node, ingesters = roster.members().count(), "joined the ring");
     } else {
+        // Otherwise a process that starts later could take this for a cluster of a version without keys.
+        if roster.in_state(NodeState::Born).next().is_none() {
+            cluster.frame.store.write_note(Note::Closed, "closed").await.map_err(RegistryError::Store)?;
+        }
         cluster.registry.write(NodeFact::Born(node), NodeReport { roster, ..NodeReport::default() }).await?;
         cluster.identity.advance(node, NodeState::Born).await?;
     }
@@ -217,7 +221,7 @@ async fn handle_sole_copy(
         if !is_lost {
             return Ok(());
         }
-        if !stops::claim_silent(cluster, node).await? {
+        if !stops::claim_silent(cluster, node, cluster.period().max(stops::TIME_TO_OBJECT)).await? {
             cluster.silent().insert(node, cluster.now());
             return Ok(());
         }
@@ -239,22 +243,9 @@ async fn is_predecessor(cluster: &Cluster, node: NodeId, name: &str) -> Result<b
     if !settings.runs_all || own.roster.members().count() != 2 || own.is_admitted {
         return Ok(false);
     }
-    if !settings.has_seeds() {
-        listen(cluster).await;
+    if settings.has_seeds() {
+        return Ok(name == cluster.identity.info.name && cluster.address(node).is_none());
     }
-    if cluster.address(node).is_some() {
-        return Ok(false);
-    }
-    // Each container has another name.
-    Ok(name == cluster.identity.info.name
-        || (!settings.has_seeds() && stops::claim_silent(cluster, node).await?))
-}
-
-/// Waits until gossip has told of the other processes.
-async fn listen(cluster: &Cluster) {
-    cluster
-        .frame
-        .env
-        .sleep(cluster.frame.settings.memberlist.gossip_interval.to_std() * INTERVALS_TO_LISTEN)
-        .await;
+    // Names tell nothing here: each container has another one, and each Kubernetes the same.
+    Ok(cluster.address(node).is_none() && stops::claim_silent(cluster, node, stops::TIME_TO_OBJECT).await?)
 }

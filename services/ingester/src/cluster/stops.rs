@@ -26,33 +26,49 @@ use tracing::{info, warn};
 
 use super::{CALL_TIMEOUT, CHECK_EVERY, Cluster, StepError};
 
-/// A claim stands if the node has missed this many chances to delete it.
-const CHANCES: u32 = 3;
+/// How often a single process looks for a claim.
+const OBJECT_EVERY: Duration = Duration::from_secs(2);
+
+/// A claim stands after this time at the earliest, which gives the process three chances.
+pub(super) const TIME_TO_OBJECT: Duration = Duration::from_secs(6);
+
+/// Time for the primaries of a leaving node's copies to upload, and for its own upload.
+const LEAVE_TIMEOUT: Duration = Duration::from_mins(3);
 
 impl Cluster {
-    /// Does nothing unless all rows are uploaded. Call it after pushes have stopped.
+    /// Tells the other nodes and the operator whether the disk is still needed. Call it after pushes have stopped.
     pub(crate) async fn record_stop(&self) {
         let own = self.identity.get();
-        // Until a comparison, a backup may have rows that this node has lost.
-        let may_lack_rows = self.check_readable().is_err() || !self.is_compared_with_all();
-        if may_lack_rows || self.is_fenced(own.node) || !self.parts.flusher.backlog().is_empty() {
+        if own.roster.has_reached(own.node, NodeState::Gone) {
             return;
         }
-        match tokio::time::timeout(CALL_TIMEOUT, Box::pin(self.write_stop())).await {
-            Ok(Ok(())) => info!("all rows are in the object store, so the disk is not needed any more"),
-            Ok(Err(error)) => warn!(%error, "cannot record the clean stop in the object store"),
-            Err(_) => warn!("cannot record the clean stop: the object store does not answer"),
+        match Box::pin(self.try_to_record_stop()).await {
+            Ok(()) => info!("all rows are in the object store, so the disk is not needed any more"),
+            Err(reason) => info!("keep ingester.wal.dir for the next start: {reason}"),
         }
+    }
+
+    async fn try_to_record_stop(&self) -> Result<(), String> {
+        let own = self.identity.get();
+        if !self.parts.flusher.backlog().is_empty() || self.is_fenced(own.node) {
+            return Err("not all rows are uploaded".to_owned());
+        }
+        // Until a comparison, a backup may have rows that this node has lost.
+        if self.check_readable().is_err() || !self.is_compared_with_all() {
+            return Err("another ingester has not answered since this one started".to_owned());
+        }
+        let has_replicas = |node| own.roster.get(node).is_some_and(|entry| entry.info.replication_factor > 1);
+        // A single process that has grown into a cluster returns under a new id. Queries need not wait for that.
+        let recorded = if !has_replicas(own.node) && own.roster.members().any(has_replicas) {
+            tokio::time::timeout(LEAVE_TIMEOUT, Box::pin(self.leave())).await.map(Ok)
+        } else {
+            tokio::time::timeout(CALL_TIMEOUT, self.write_stop()).await
+        };
+        recorded.map_err(|_| "the object store is too slow".to_owned())?.map_err(|error| error.to_string())
     }
 
     async fn write_stop(&self) -> Result<(), StepError> {
         let own = self.identity.get();
-        let has_replicas = |node| own.roster.get(node).is_some_and(|entry| entry.info.replication_factor > 1);
-        // A single process that has grown into a cluster returns under a new id. Queries need not wait for that.
-        if !has_replicas(own.node) && own.roster.members().any(has_replicas) {
-            self.leave().await;
-            return Ok(());
-        }
         // The disk can name only one stop.
         if let Some(earlier) = own.stopped_at {
             resume(self, own.node, earlier).await?;
@@ -82,7 +98,7 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
         }
     }
     while !cluster.frame.settings.has_seeds() {
-        cluster.frame.env.sleep(objection_period(&cluster)).await;
+        cluster.frame.env.sleep(OBJECT_EVERY).await;
         let claim = NodeFact::Claimed(cluster.identity.get().node);
         // The next period repeats what fails.
         if cluster.registry.read(claim).await.is_ok_and(|claim| claim.is_some()) {
@@ -97,7 +113,11 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
 /// Revokes a stop of this node.
 async fn resume(cluster: &Cluster, node: NodeId, at: Timestamp) -> Result<(), StepError> {
     let registry = &cluster.registry;
-    registry.write(NodeFact::Resumed { node, at }, NodeReport::default()).await?;
+    let is_on_disk = cluster.identity.get().stopped_at == Some(at);
+    if !is_resumed(cluster, node, at).await? {
+        cluster.has_latest_disk.store(is_on_disk, Ordering::Relaxed);
+        registry.write(NodeFact::Resumed { node, at }, NodeReport::default()).await?;
+    }
     let (claim, deleted) =
         join(registry.read(NodeFact::Claimed(node)), registry.delete(NodeFact::Stopped { node, at })).await;
     if claim?.is_some() {
@@ -114,11 +134,23 @@ async fn resume(cluster: &Cluster, node: NodeId, at: Timestamp) -> Result<(), St
 pub(super) async fn revoke_listed(cluster: &Cluster) -> Result<(), StepError> {
     let (node, view) = (cluster.identity.get().node, cluster.registry.view());
     for at in view.stops(node) {
-        if !cluster.parts.writer.is_stopped() && !is_resumed(cluster, node, at).await? {
+        let is_known = cluster.identity.get().stopped_at == Some(at);
+        if !is_known && !cluster.parts.writer.is_stopped() && !is_resumed(cluster, node, at).await? {
             resume(cluster, node, at).await?;
         }
     }
     Ok(())
+}
+
+/// Fails if the node may lack rows. It needs no witnesses that have stopped cleanly, if it has done so too.
+pub(super) async fn check_readable(cluster: &Cluster) -> Result<(), StepError> {
+    if cluster.check_readable().is_err()
+        && cluster.has_latest_disk.load(Ordering::Relaxed)
+        && claim_stopped(cluster, &cluster.missing_witnesses()).await?
+    {
+        cluster.do_without_witnesses();
+    }
+    Ok(cluster.check_readable().map(drop)?)
 }
 
 /// Whether all these nodes have stopped cleanly. If so, none of them takes rows under its id again.
@@ -140,11 +172,14 @@ pub(super) async fn claim_stopped(cluster: &Cluster, nodes: &BTreeSet<NodeId>) -
     Ok(true)
 }
 
-/// Whether a node that does not answer has no sign of life in the bucket either. Takes some seconds.
-pub(super) async fn claim_silent(cluster: &Cluster, node: NodeId) -> Result<bool, StepError> {
-    cluster.registry.write(NodeFact::Claimed(node), NodeReport::default()).await?;
-    cluster.frame.env.sleep(objection_period(cluster) * CHANCES).await;
-    Ok(cluster.registry.read(NodeFact::Claimed(node)).await?.is_some())
+/// Whether a node that does not answer gives no sign of life in the bucket within this time either. If several nodes ask
+/// at once, only the last one learns that.
+pub(super) async fn claim_silent(cluster: &Cluster, node: NodeId, wait: Duration) -> Result<bool, StepError> {
+    let mut claim = NodeReport::default();
+    claim.roster.add(cluster.identity.get().node, NodeState::Joining, &cluster.identity.info);
+    let written = cluster.registry.write(NodeFact::Claimed(node), claim).await?;
+    cluster.frame.env.sleep(wait).await;
+    Ok(cluster.registry.read(NodeFact::Claimed(node)).await?.is_some_and(|found| found.roster == written))
 }
 
 /// The roster of this node, and the uploads before a stop of the other one that plans may not show yet.
@@ -153,7 +188,8 @@ pub(super) async fn final_report(cluster: &Cluster, node: NodeId) -> Result<Node
     let mut report = NodeReport::default();
     if let Some(at) = view.stops(node).last() {
         report = cluster.registry.read(NodeFact::Stopped { node, at }).await?.unwrap_or_default();
-        if now.since(at) >= cluster.settings.keep_handed_over {
+        // Old segments may be deleted by now. Twice the time allows for the clock of the other machine.
+        if now.since(at).to_std() >= cluster.settings.keep_handed_over.to_std() * 2 {
             report.uploads.clear();
         }
     }
@@ -163,8 +199,4 @@ pub(super) async fn final_report(cluster: &Cluster, node: NodeId) -> Result<Node
 
 async fn is_resumed(cluster: &Cluster, node: NodeId, at: Timestamp) -> Result<bool, StepError> {
     Ok(cluster.registry.read(NodeFact::Resumed { node, at }).await?.is_some())
-}
-
-fn objection_period(cluster: &Cluster) -> Duration {
-    CHECK_EVERY.min(cluster.period())
 }

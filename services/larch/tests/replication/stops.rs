@@ -55,6 +55,36 @@ fn a_cluster_moves_to_new_disks_after_a_clean_stop() {
 }
 
 #[test]
+fn a_new_ingester_restarts_before_it_has_joined() {
+    schedule(THREE, async |cluster| {
+        cluster.write().await;
+        cluster.stop_all().await;
+        cluster.install_again().await;
+        cluster.sleep(MINUTE).await;
+        cluster.kill(3).await;
+        cluster.boot(3).await;
+        cluster.sleep(30 * MINUTE).await;
+        cluster.write().await;
+        cluster.read().await;
+    });
+}
+
+#[test]
+fn only_one_disk_returns_after_a_clean_stop() {
+    schedule(THREE, async |cluster| {
+        cluster.write().await;
+        cluster.stop_all().await;
+        for ingester in [B, C] {
+            cluster.ingesters[ingester].replace_disks(&cluster.world);
+        }
+        cluster.boot_all().await;
+        cluster.sleep(30 * MINUTE).await;
+        cluster.write().await;
+        cluster.read().await;
+    });
+}
+
+#[test]
 fn a_restart_keeps_the_ids() {
     schedule(THREE, async |cluster| {
         let ids = |cluster: &Cluster| [P, B, C].map(|ingester| cluster.ingesters[ingester].node());
@@ -158,6 +188,17 @@ fn old_ingesters_start_while_new_ones_end_them() {
                 cluster.try_write().await;
                 drop(cluster.try_read().await);
             }
+            for (old, new) in [P, B, C].into_iter().flat_map(|old| [(old, 3), (old, 4), (old, 5)]) {
+                let (old, new) = (&cluster.ingesters[old].address, &cluster.ingesters[new].address);
+                let [writer, reader] = [WRITER, READER].map(|gateway| &cluster.gateways[gateway].address);
+                for (from, to) in [(old, new), (new, old), (writer, new), (reader, old)] {
+                    cluster.world.net.heal(from, to);
+                }
+            }
+            cluster.sleep(5 * MINUTE).await;
+            cluster.wait_until_ready().await;
+            cluster.write().await;
+            cluster.read().await;
             cluster.end().await;
         });
     }
