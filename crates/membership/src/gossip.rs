@@ -10,13 +10,14 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use chitchat::transport::Transport;
-use chitchat::{Chitchat, ChitchatConfig, ChitchatHandle, ChitchatId, FailureDetectorConfig, spawn_chitchat};
+use chitchat::{Chitchat, ChitchatConfig, ChitchatHandle, ChitchatId, FailureDetectorConfig};
 use futures_util::future::{BoxFuture, Either, select};
 use larch_runtime::{Env, Module, Scope, StartError, StopPhase};
 use larch_types::{Address, Monotonic};
 use tokio::sync::watch;
 use tracing::{error, info};
 
+use crate::gate::Gate;
 use crate::member::Heartbeat;
 use crate::members::Members;
 use crate::record::{LOAD, Phase, decode, encode};
@@ -88,6 +89,7 @@ struct Shared {
     contacts: Mutex<HashMap<SocketAddr, u32>>,
     announced: OnceLock<Monotonic>,
     search: SeedSearch,
+    gate: Gate,
 }
 
 impl Gossip {
@@ -112,6 +114,7 @@ impl Gossip {
             contacts: Mutex::default(),
             announced: OnceLock::new(),
             search: SeedSearch::default(),
+            gate: Gate::default(),
         }))
     }
 
@@ -146,8 +149,9 @@ impl Gossip {
                 let refused = |error: io::Error| {
                     StartError::caused_by(format!("listen on {}/udp for gossip", options.listen), error)
                 };
+                let Shared { members, gate, env, .. } = &*self.0;
                 let bind =
-                    |listen| SealedUdp::bind(listen, self.0.members.keyring().clone(), self.0.env.clone());
+                    |listen| SealedUdp::bind(listen, members.keyring().clone(), gate.clone(), env.clone());
                 let socket = match bind(options.listen).await {
                     // Several single processes can run on one machine. Others find them through their buckets.
                     Err(_) if options.seeds.is_empty() => {
@@ -230,10 +234,10 @@ struct Exchange {
 }
 
 impl Exchange {
-    /// Runs until the scope stops. The library's task can panic on a forged message, so it is restarted.
+    /// Runs until the scope stops. The library's task is restarted if it fails.
     async fn run(mut self, scope: Scope) {
         while !scope.is_cancelled() {
-            match spawn_chitchat(self.config(), self.own_pairs(), &*self.transport).await {
+            match self.shared.gate.spawn(self.config(), self.own_pairs(), &*self.transport).await {
                 Ok(handle) => {
                     self.exchange(&handle, &scope).await;
                     if let Err(error) = handle.shutdown().await {

@@ -2,9 +2,12 @@
 //!
 //! Gossip tells which services are alive and where. Placement of keys on members is computed by `larch-ring`.
 
+mod fuzz;
+mod gate;
 mod gossip;
 mod member;
 mod members;
+mod message;
 mod record;
 mod seal;
 mod search;
@@ -13,6 +16,7 @@ mod settings;
 mod socket;
 mod table;
 
+pub use fuzz::{fuzz_gossip, gossip_examples};
 pub use gossip::{Gossip, GossipOptions};
 pub use member::{Heartbeat, Member, MemberState, ProcessInfo, ServiceKind};
 pub use members::{Members, View};

@@ -32,8 +32,6 @@ pub(crate) enum Refusal {
         "it has another secret: give all processes the same memberlist.cluster_secret, or else the same bucket"
     )]
     OtherSecret,
-    #[error("it is no gossip message")]
-    Malformed,
 }
 
 /// The seals that a process uses and accepts, the preferred one first.

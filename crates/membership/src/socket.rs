@@ -5,13 +5,15 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use chitchat::ChitchatMessage;
 use chitchat::transport::{Socket, Transport};
-use chitchat::{ChitchatMessage, Deserializable, Serializable};
 use larch_runtime::{Env, Keyring};
 use larch_types::Monotonic;
 use tokio::net::UdpSocket;
 use tracing::warn;
 
+use crate::gate::Gate;
+use crate::message::serialize;
 use crate::seal::{Refusal, Seal, open, seals};
 
 /// The largest datagram of UDP over IPv4.
@@ -27,14 +29,20 @@ pub(crate) struct SealedUdp(Arc<Shared>);
 struct Shared {
     socket: UdpSocket,
     keyring: Keyring,
+    gate: Gate,
     env: Env,
     last_warning: Mutex<Option<Monotonic>>,
 }
 
 impl SealedUdp {
-    pub(crate) async fn bind(listen: SocketAddr, keyring: Keyring, env: Env) -> std::io::Result<Self> {
+    pub(crate) async fn bind(
+        listen: SocketAddr,
+        keyring: Keyring,
+        gate: Gate,
+        env: Env,
+    ) -> std::io::Result<Self> {
         let socket = UdpSocket::bind(listen).await?;
-        Ok(Self(Arc::new(Shared { socket, keyring, env, last_warning: Mutex::default() })))
+        Ok(Self(Arc::new(Shared { socket, keyring, gate, env, last_warning: Mutex::default() })))
     }
 
     pub(crate) fn port(&self) -> std::io::Result<u16> {
@@ -71,37 +79,36 @@ impl Socket for SealedSocket {
             for part in salt.chunks_exact_mut(16) {
                 part.copy_from_slice(&env.random.next_u128().to_le_bytes());
             }
-            socket.send_to(&seal.seal(message.serialize_to_vec(), salt), to).await?;
+            socket.send_to(&seal.seal(serialize(&message), salt), to).await?;
         }
         Ok(())
     }
 
-    /// Cancel safe: a datagram is handled without another await.
+    /// A cancelled call loses at most one datagram, as the network may.
     async fn recv(&mut self) -> anyhow::Result<(SocketAddr, ChitchatMessage)> {
         loop {
             let (length, from) = self.shared.socket.recv_from(&mut self.buffer).await?;
-            match self.read(length) {
-                Ok(message) => return Ok((from, message)),
-                Err(refusal) => self.shared.report(from, refusal),
+            let shared = &*self.shared;
+            match open(seals(&shared.keyring.get()), &self.buffer[..length]) {
+                Ok((plain, seal)) => {
+                    if let Some(message) = shared.gate.admit(&plain, |why| shared.report(from, why)).await {
+                        self.last_accepted = Some(seal);
+                        return Ok((from, message));
+                    }
+                }
+                Err(refusal) => {
+                    if refusal == Refusal::OtherSecret {
+                        shared.keyring.report_unknown_key();
+                    }
+                    shared.report(from, refusal);
+                }
             }
         }
     }
 }
 
-impl SealedSocket {
-    fn read(&mut self, length: usize) -> Result<ChitchatMessage, Refusal> {
-        let (message, seal) = open(seals(&self.shared.keyring.get()), &self.buffer[..length])?;
-        let message = ChitchatMessage::deserialize(&mut &message[..]).map_err(|_| Refusal::Malformed)?;
-        self.last_accepted = Some(seal);
-        Ok(message)
-    }
-}
-
 impl Shared {
-    fn report(&self, from: SocketAddr, refusal: Refusal) {
-        if refusal == Refusal::OtherSecret {
-            self.keyring.report_unknown_key();
-        }
+    fn report(&self, from: SocketAddr, refusal: impl std::fmt::Display) {
         let now = self.env.clock.monotonic();
         let mut last = self.last_warning.lock().unwrap_or_else(PoisonError::into_inner);
         if last.is_none_or(|last| now.since(last) >= WARN_EVERY) {
