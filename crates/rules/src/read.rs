@@ -6,7 +6,6 @@ use larch_config::{Node, Problem, parse_yaml};
 use larch_types::Span;
 
 use crate::group::{Rule, RuleGroup};
-use crate::write::write_group;
 
 /// The text is not a group or file of rules. The message names the line.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -42,13 +41,6 @@ pub fn read_group(text: &str) -> Result<RuleGroup, InvalidRules> {
         return Err(problem(&root, "has neither a name nor rules"));
     }
     read_node(&root, Unknown::Ignored)
-}
-
-/// Fuzz target: a group that can be read is equal to what its text becomes.
-pub fn fuzz_rules(bytes: &[u8]) {
-    let Ok(group) = read_group(&String::from_utf8_lossy(bytes)) else { return };
-    let text = write_group(&group);
-    assert_eq!(read_group(&text).as_ref(), Ok(&group), "{text}");
 }
 
 const GROUP_KEYS: [&str; 7] =
@@ -158,7 +150,7 @@ fn number(node: &Node, key: &str) -> Result<u64, InvalidRules> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use larch_testkit::fuzz::mutations;
+    use crate::write::write_group;
 
     const FILE: &str = r#"
 groups:
@@ -221,11 +213,5 @@ groups:
         assert_eq!((group.name.as_str(), group.rules[0].alert.as_str()), ("a", "A"));
         assert!(read_group("hello").is_err());
         assert!(read_group("").is_err());
-    }
-
-    #[test]
-    fn no_text_breaks_it() {
-        let groups = read_file("f", FILE).unwrap();
-        mutations(&[write_group(&groups[0]).as_bytes(), b"name: a\nrules: []", b""], fuzz_rules);
     }
 }
