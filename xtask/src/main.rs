@@ -11,6 +11,7 @@ mod deploy;
 mod dev;
 mod dev_cluster;
 mod failure;
+mod fuzz;
 mod load_push;
 mod panels;
 mod peers;
@@ -32,7 +33,7 @@ const HELP: &str = "\
 cargo xtask COMMAND
 
   tidy    check dependencies between crates, manifests, module docs, file sizes, module cycles,
-          banned phrases, paths in docs and metric names
+          banned phrases, paths in docs, fuzz targets and metric names
   ci      run everything that CI runs, in its order: format, clippy, tidy, deny, tests
   dev     build larch and run it with a temporary directory on a free port
             --cluster        run each role in its own processes, with a local S3 server
@@ -55,6 +56,9 @@ cargo xtask COMMAND
           store outages, hostile requests, and overlapping faults in network namespaces
             network          only the last one; it needs root, ip, nft and minio
             network --debug  the same with debug binaries and a light load
+  fuzz [TARGET]
+          run one coverage-guided fuzz target, or all; it needs cargo-fuzz and a C++ compiler
+            --seconds N      for each target, not 300
   peers   run rules against Prometheus and Alertmanager, if they are installed, and then panels
   panels [LARCH]
           let Prometheus scrape a cluster under load, and run the query of every panel;
@@ -109,6 +113,7 @@ fn run(args: &[String]) -> Result<bool, Failure> {
         "panels" => panels::run(&find_root()?, rest),
         "deploy-check" => deploy::run(&find_root()?, rest),
         "soak" => soak::run(&find_root()?, rest),
+        "fuzz" => fuzz::run(&find_root()?, rest),
         "peers" => {
             reject_arguments(command, rest)?;
             Ok(peers::run(&find_root()?)? && panels::run(&find_root()?, rest)?)

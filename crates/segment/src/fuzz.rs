@@ -32,6 +32,17 @@ pub fn fuzz_reader(data: &[u8]) {
     drop(MetadataNames::new(body, rows));
 }
 
+/// Inputs for [`fuzz_reader`] from a segment in `testdata`: the whole, and each of its pages and sections.
+pub fn segment_examples(object: &[u8]) -> Vec<Vec<u8>> {
+    let mut all = vec![object.to_vec()];
+    let parts = verify(&Bytes::copy_from_slice(object)).map(|segment| segment.parts());
+    for part in parts.unwrap_or_default() {
+        // The first byte sets the row count, here that of the largest chunk.
+        all.push([&[101], &object[part.start as usize..part.end as usize]].concat());
+    }
+    all
+}
+
 fn read_as_page(page: &[u8], rows: usize) -> Result<(), Corrupt> {
     let mut decoder = Decoder::new();
     drop(times::decode(page, rows));
@@ -121,19 +132,10 @@ mod tests {
     use crate::Effort;
     use crate::testing::{Rng, build, golden_rows};
 
-    /// A small segment, and each of its pages and sections.
     fn corpus() -> Vec<Vec<u8>> {
         let mut all = vec![Vec::new()];
         for effort in [Effort::Fresh, Effort::Merged] {
-            let object = build(&golden_rows(), effort);
-            let segment = verify(&object).unwrap();
-            for part in segment.parts() {
-                // The first byte sets the row count, here that of the largest chunk.
-                let mut bytes = vec![101];
-                bytes.extend_from_slice(&object[part.start as usize..part.end as usize]);
-                all.push(bytes);
-            }
-            all.push(object.to_vec());
+            all.extend(segment_examples(&build(&golden_rows(), effort)));
         }
         all
     }

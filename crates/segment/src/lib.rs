@@ -36,7 +36,7 @@ pub use error::{Corrupt, OpenError, ReadError, RowError, Section};
 pub use filter::{Filter, Probe};
 pub use footer::{Provenance, Totals};
 pub use format::{Column, PageRef, VERSION as FORMAT_VERSION};
-pub use fuzz::fuzz_reader;
+pub use fuzz::{fuzz_reader, segment_examples};
 pub use histogram::{Histograms, LevelCount, MinuteCount, StreamCounts};
 pub use index::{Index, LabelTest, Selector, SeriesSpan, StreamInfo, StreamWalk};
 pub use memory::arena::{ApplyOutcome, Arena, ArenaUsage, FrozenArena, PushPart};

@@ -44,7 +44,7 @@ pub use deletes::{
     DELETES_LEASE, DeleteDocument, DeleteReport, DeleteRequest, DeleteState, DeleteStep, Deletes, NewDelete,
     RemovedRows,
 };
-pub use disk_cache::{MAX_UNUSED_CACHE_AGE, OpenCacheError, fuzz_slab};
+pub use disk_cache::{MAX_UNUSED_CACHE_AGE, OpenCacheError, fuzz_slab, slab_examples};
 pub use error::{Failure, Operation, StoreError};
 pub use http::fuzz_answer;
 pub use index_requests::index_requests;

@@ -39,4 +39,4 @@ pub use go::{
 pub use input_usage::InputUsage;
 pub use matcher::{Groups, Matcher, MatcherLimits, Regex};
 pub use parse::ParseError;
-pub use template::{Template, fuzz};
+pub use template::{Template, fuzz_template};

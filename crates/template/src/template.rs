@@ -87,7 +87,7 @@ impl Template {
 }
 
 /// Fuzz target: parses arbitrary bytes as a template and executes it. It must neither panic nor take long.
-pub fn fuzz(bytes: &[u8]) {
+pub fn fuzz_template(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
     let Ok(template) = Template::parse("fuzz", &text, plain_regex) else {
         return;

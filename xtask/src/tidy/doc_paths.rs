@@ -9,12 +9,13 @@ use super::Violation;
 use crate::failure::Failure;
 use crate::tree::files;
 
-const FOLDERS: [&str; 12] = [
+const FOLDERS: [&str; 13] = [
     "bench/",
     "crates/",
     "dashboards/",
     "docker/",
     "docs/",
+    "fuzz/",
     "helm/",
     "k8s/",
     "proto/",

@@ -8,6 +8,7 @@ mod banned;
 mod budgets;
 mod circles;
 mod doc_paths;
+pub(crate) mod fuzz_targets;
 mod layers;
 mod manifests;
 pub(crate) mod metrics;
@@ -49,7 +50,7 @@ impl std::fmt::Display for Violation {
 type Check = fn(&Path) -> Result<Vec<Violation>, Failure>;
 
 /// Checks that need only the sources. The check of metric names also needs a built `larch`.
-const CHECKS: [Check; 8] = [
+const CHECKS: [Check; 9] = [
     arrows::check,
     manifests::check,
     module_docs::check,
@@ -58,6 +59,7 @@ const CHECKS: [Check; 8] = [
     banned::check,
     doc_paths::check,
     runbooks::check,
+    fuzz_targets::check,
 ];
 
 /// Runs all checks that need only the sources. Violations are sorted by file and line.

@@ -166,7 +166,6 @@ impl Segment {
     }
 
     /// Ranges of all pages and sections in the object.
-    #[cfg(test)]
     pub(crate) fn parts(&self) -> Vec<Range<u64>> {
         let pages = self.chunks.iter().flat_map(|chunk| &chunk.pages);
         let mut parts: Vec<Range<u64>> = pages.map(|page| page.offset..page.offset + page.len).collect();

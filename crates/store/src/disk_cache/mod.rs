@@ -50,7 +50,7 @@ use state::{Bounds, Shared};
 use writer::Writer;
 
 pub use error::OpenCacheError;
-pub use slab::{MAX_UNUSED_CACHE_AGE, fuzz_slab};
+pub use slab::{MAX_UNUSED_CACHE_AGE, fuzz_slab, slab_examples};
 
 /// Empty until it is opened.
 pub(crate) struct DiskCache {

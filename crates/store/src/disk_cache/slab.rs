@@ -17,11 +17,11 @@
 use std::io;
 use std::time::Duration;
 
-use larch_types::Timestamp;
+use larch_types::{SegmentId, Timestamp};
 use larch_wal::{DirFile, FileName};
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
-use super::entry::{EntryKind, Head, MAX_HEAD_BYTES, u32_at, u64_at};
+use super::entry::{EntryKey, EntryKind, Head, MAX_HEAD_BYTES, u32_at, u64_at};
 
 pub(super) const HEADER_BYTES: u64 = 24;
 pub(super) const TRAILER_BYTES: u64 = 24;
@@ -199,6 +199,17 @@ pub fn fuzz_slab(bytes: &[u8]) {
         super::entry::encode_range(&mut again, &head.key, &bytes[begin..end][inside]);
         assert_eq!(again, bytes[begin..end], "one text for one entry");
     }
+}
+
+/// Valid inputs for [`fuzz_slab`], because a fuzzer cannot guess checksums: an empty, a torn and a complete slab.
+pub fn slab_examples() -> Vec<Vec<u8>> {
+    let Ok(tenant) = "t".parse() else { return Vec::new() };
+    let Some(key) = EntryKey::of(&tenant, SegmentId::from_u128(1), &(3..9)) else { return Vec::new() };
+    let mut torn = encode_header(7);
+    super::entry::encode_range(&mut torn, &key, b"abcdef");
+    let row = Row { digest: key.digest(), offset: HEADER_BYTES as u32, bytes: key.entry_bytes() as u32 };
+    let table = encode_table(&[row, Row { bytes: 0, ..row }], torn.len() as u32);
+    vec![encode_header(7), torn.clone(), [torn, table].concat()]
 }
 
 /// A read-only file in memory.

@@ -208,14 +208,14 @@ fn mutated_templates_do_not_panic() {
                 }
             }
         }
-        fuzz(&bytes);
+        fuzz_template(&bytes);
     }
 }
 
 proptest! {
     #[test]
     fn arbitrary_text_does_not_panic(text in "\\PC{0,60}") {
-        fuzz(text.as_bytes());
+        fuzz_template(text.as_bytes());
     }
 
     #[test]

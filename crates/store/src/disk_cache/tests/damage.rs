@@ -4,7 +4,9 @@ use larch_testkit::sim::SimDir;
 use larch_wal::{Dir, FileName};
 
 use super::super::entry::{EntryKey, encode_range};
-use super::super::slab::{HEADER_BYTES, Row, encode_header, encode_table, fuzz_slab, slab_name};
+use super::super::slab::{
+    HEADER_BYTES, Row, encode_header, encode_table, fuzz_slab, slab_examples, slab_name,
+};
 use super::super::state::Bounds;
 use super::{Id, SMALL, TestCache, dir_of, files};
 use larch_testkit::fuzz::mutations;
@@ -147,13 +149,6 @@ async fn what_is_none_of_ours_stays() {
 
 #[test]
 fn any_bytes_may_be_a_slab() {
-    let tenant = "t".parse().unwrap();
-    let key = EntryKey::of(&tenant, IDS[0].segment(), &(3..9)).unwrap();
-    let mut torn = encode_header(7);
-    encode_range(&mut torn, &key, b"abcdef");
-    let bytes = key.entry_bytes() as u32;
-    let mut whole = torn.clone();
-    let row = Row { digest: key.digest(), offset: HEADER_BYTES as u32, bytes };
-    whole.extend_from_slice(&encode_table(&[row, Row { bytes: 0, ..row }], torn.len() as u32));
-    mutations(&[&torn, &whole, &encode_header(7), b""], fuzz_slab);
+    let examples = slab_examples();
+    mutations(&[&examples[0], &examples[1], &examples[2], b""], fuzz_slab);
 }
