@@ -184,6 +184,17 @@ mod tests {
     }
 
     #[test]
+    fn the_error_of_a_row_replaces_labels_with_its_names() {
+        let line = br#"__error__=mine __error_details__=mine ""#;
+        fuzz_stages(line).unwrap();
+        let (stream, mut row) = (Labels::default(), Row::new(Timestamp::EPOCH));
+        row.load(&stream, Timestamp::EPOCH, line);
+        CompiledStage::Logfmt(Logfmt::new(LogfmtFlags { strict: true, keep_empty: false }, Hints::all()))
+            .run(&mut row);
+        assert_eq!(row.labels().sorted()[0].value, b"LogfmtParserErr");
+    }
+
+    #[test]
     fn mutated_patterns_do_no_harm() {
         let mut random = Random(0x9E37_79B9_7F4A_7C15);
         for _ in 0..20_000 {

@@ -282,15 +282,20 @@ impl<'a> RowLabels<'a> {
         for entry in self.entries.iter().filter(|entry| entry.live) {
             out.push(self.label_of(entry));
         }
+        // A line or a stream can have labels with the names of the error.
+        let mut replace_label = |name: &'r str, value: &'r [u8]| {
+            out.retain(|label| label.name != name);
+            out.push(LabelRef { name, value, category: Category::Parsed });
+        };
         if !self.error.is_empty() {
-            out.push(LabelRef { name: ERROR_LABEL, value: &self.error, category: Category::Parsed });
+            replace_label(ERROR_LABEL, &self.error);
             if self.preserves_error {
-                out.push(LabelRef { name: PRESERVE_LABEL, value: b"true", category: Category::Parsed });
+                replace_label(PRESERVE_LABEL, b"true");
             }
         }
         // Leftover details of an error are hidden if nothing else of the row has changed, as in Loki.
         if !self.details.is_empty() && (self.touched || !self.error.is_empty()) {
-            out.push(LabelRef { name: DETAILS_LABEL, value: &self.details, category: Category::Parsed });
+            replace_label(DETAILS_LABEL, &self.details);
         }
         out.sort_unstable_by_key(|label| label.name);
     }
