@@ -138,12 +138,14 @@ impl Regex {
         let Some(matcher) = &self.matcher else {
             return false;
         };
-        let text = if self.sees_bad_bytes { RegexText::new(text) } else { RegexText::unchanged(text) };
+        let needs_characters = self.sees_bad_bytes || self.splits_characters;
+        let text = if needs_characters { RegexText::new(text) } else { RegexText::unchanged(text) };
         let mut from = 0;
         let found = loop {
             match matcher.find_at(text.bytes(), from) {
                 None => return false,
-                Some(found) if text.is_boundary(found.start) => break found,
+                // In an unchanged text, an invalid byte can look like the middle of a character.
+                Some(found) if !needs_characters || text.is_boundary(found.start) => break found,
                 Some(found) => from = found.start + 1,
             }
         };

@@ -153,6 +153,8 @@ fn the_leftmost_match_gives_the_groups() {
     assert_eq!(groups("(a){0}(b)", b"ab"), [some("b"), None, some("b")]);
     assert_eq!(groups("(a|ab)(c|bcd)?", b"abcd"), [some("abcd"), some("a"), some("bcd")]);
     assert_eq!(groups("a(.)b", b"xa\xffb"), [Some(b"a\xffb".to_vec()), Some(b"\xff".to_vec())]);
+    assert_eq!(groups("^", b"\xa4"), [some("")]);
+    assert_eq!(groups(r"^\B", b"\xa4"), [some("")]);
     assert_eq!(groups("nope", b"x"), []);
     let named = Regex::with_groups("(?P<a>x)(y)(?<1z>z)", Flavor::Search).unwrap();
     let names: Vec<_> = named.names().iter().map(|name| name.as_deref().unwrap_or("-")).collect();
