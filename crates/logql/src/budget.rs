@@ -50,6 +50,22 @@ impl StopFlag {
     }
 }
 
+/// Sets a flag when it is dropped. A future holds one to stop its work on another thread.
+#[derive(Debug, Default)]
+pub struct StopOnDrop(StopFlag);
+
+impl StopOnDrop {
+    pub fn flag(&self) -> StopFlag {
+        self.0.clone()
+    }
+}
+
+impl Drop for StopOnDrop {
+    fn drop(&mut self) {
+        self.0.set();
+    }
+}
+
 /// The memory of all queries of a process.
 ///
 /// A query may use at most as much memory as remains free. So the limit is never exceeded, and small queries

@@ -25,6 +25,7 @@ mod pattern;
 mod print;
 mod regex;
 mod regexes;
+mod row_filter;
 /// Its types share names with the AST nodes that they execute.
 pub mod stage;
 
@@ -34,7 +35,7 @@ pub use ast::{
     MAX_DEPTH, MAX_NESTING, MetricExpr, RangeAggregation, RangeOp, Side, Stage, Text, Unwrap,
     VectorAggregation, VectorMatching, VectorOp,
 };
-pub use budget::{BudgetError, Memory, MemoryPool, QueryBudget, StopFlag};
+pub use budget::{BudgetError, Memory, MemoryPool, QueryBudget, StopFlag, StopOnDrop};
 pub use build::build_line_filter;
 pub use check::{check_pattern_filters, check_stages};
 pub use discover::{
@@ -63,3 +64,4 @@ pub use regex::{
     compile_for_template, fuzz_regex,
 };
 pub use regexes::regex_memory;
+pub use row_filter::RowFilter;

@@ -31,6 +31,13 @@ pub fn regex_memory(expr: &Expr, threads: usize) -> u64 {
     total.program_bytes.saturating_add(searches).saturating_sub(threads.saturating_mul(UNCOUNTED_BYTES))
 }
 
+/// All memory that the regexes of a log query may take on one thread.
+pub(crate) fn log_regex_bytes(log: &LogExpr) -> u64 {
+    let mut total = Total::default();
+    visit_log(log, &mut |regex, has_groups| total.add(regex, has_groups));
+    total.program_bytes.saturating_add(total.search_bytes)
+}
+
 /// Refuses a query whose regexes together are too large to build.
 pub(crate) fn check_log_regexes(log: &LogExpr) -> Result<(), ParseError> {
     let mut total = Total::default();

@@ -6,6 +6,7 @@
 mod buffers;
 mod clock;
 mod env;
+mod fair;
 mod http_client;
 mod job;
 mod pause;
@@ -21,6 +22,7 @@ mod watch;
 pub use buffers::BufferPool;
 pub use clock::{Clock, SystemClock};
 pub use env::{Compute, Env};
+pub use fair::{FairQueue, Turn};
 pub use http_client::{Connect, ConnectError, HttpClient, HttpClientError, HttpOptions, Proxy};
 pub use job::{Job, Next, Rhythm, spawn_job};
 pub use pause::Pause;

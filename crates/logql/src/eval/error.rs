@@ -44,6 +44,9 @@ pub enum EvalError {
     RangeTooLong { range: Span, limit: Span },
     #[error("label_replace makes a value of more than {0} bytes")]
     LabelTooLong(usize),
+    /// A [`crate::RowFilter`] that is not compiled had to decide about a row.
+    #[error("{0}")]
+    Filter(String),
     #[error(transparent)]
     Budget(#[from] BudgetError),
 }

@@ -1,18 +1,17 @@
 //! Runs the work that tenants define: off the async threads, in turns, and within limits of time and memory.
 
 mod crashes;
-mod fair;
 mod memory;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use larch_logql::StopFlag;
+use larch_logql::StopOnDrop;
 use larch_runtime::{Env, Scope};
 use larch_types::TenantId;
 
 pub(crate) use crashes::CrashGuard;
-pub(crate) use fair::{FairQueue, Turn};
+pub(crate) use larch_runtime::{FairQueue, Turn};
 pub(crate) use memory::TenantMemory;
 
 /// The limit of steps ends work after about half a second. This one is for work that the steps underestimate.
@@ -38,8 +37,6 @@ pub(crate) enum WorkError {
 
 /// Returns whether the work was cancelled or its time is over.
 pub(crate) type IsStopped<'a> = &'a dyn Fn() -> bool;
-
-struct StopOnDrop(StopFlag);
 
 impl Workers {
     pub(crate) fn new(env: &Env) -> Self {
@@ -75,18 +72,12 @@ impl Workers {
         turn: Turn,
         work: impl FnOnce(IsStopped<'_>) -> T + Send + 'static,
     ) -> Result<T, WorkError> {
-        let on_drop = StopOnDrop(StopFlag::default());
-        let (stop, clock) = (on_drop.0.clone(), Arc::clone(&self.env.clock));
+        let on_drop = StopOnDrop::default();
+        let (stop, clock) = (on_drop.flag(), Arc::clone(&self.env.clock));
         let done = self.env.compute(move || {
             let (_turn, begun) = (turn, clock.monotonic());
             work(&|| stop.is_set() || clock.monotonic().since(begun) > MAX_TIME)
         });
         done.await.map_err(|error| if error.is_panic() { WorkError::Panicked } else { WorkError::Cancelled })
-    }
-}
-
-impl Drop for StopOnDrop {
-    fn drop(&mut self) {
-        self.0.set();
     }
 }

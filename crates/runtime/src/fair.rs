@@ -11,7 +11,7 @@ use larch_types::TenantId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
 #[derive(Debug)]
-pub(crate) struct FairQueue {
+pub struct FairQueue {
     permits: Arc<Semaphore>,
     per_tenant: usize,
     lanes: Mutex<BTreeMap<TenantId, Weak<Lane>>>,
@@ -28,14 +28,14 @@ struct Lane {
 
 /// A permit. It is released on drop.
 #[derive(Debug)]
-pub(crate) struct Turn {
+pub struct Turn {
     permit: Option<OwnedSemaphorePermit>,
     lane: Arc<Lane>,
     released: watch::Sender<()>,
 }
 
 impl FairQueue {
-    pub(crate) fn new(permits: usize, per_tenant: usize) -> Self {
+    pub fn new(permits: usize, per_tenant: usize) -> Self {
         Self {
             permits: Arc::new(Semaphore::new(permits)),
             per_tenant,
@@ -46,7 +46,7 @@ impl FairQueue {
 
     /// # Cancel safety
     /// Dropping the future leaves the queue.
-    pub(crate) async fn turn(&self, tenant: &TenantId) -> Turn {
+    pub async fn turn(&self, tenant: &TenantId) -> Turn {
         let lane = self.lane(tenant);
         let _first = lane.first.lock().await;
         let has_room = |(): &()| {
