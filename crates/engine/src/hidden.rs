@@ -2,15 +2,13 @@
 //!
 //! All readers use this module, and the compactor uses it to remove rows permanently. So they always agree.
 
+use std::borrow::Cow;
 use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::Arc;
 
 use larch_limits::Retention;
-use larch_logql::{
-    Expr, InputRow, LabelMatcher, LivePipeline, LogExpr, ParseError, QueryBudget, RegexError,
-    RequiredNeedles, parse_log, scans,
-};
+use larch_logql::{EvalError, InputRow, QueryBudget, RequiredNeedles, RowFilter};
 use larch_segment::{Chunk, Decoder};
 use larch_types::{ByteSize, Labels, PushStamp, RowOrder, StreamId, Timestamp, TombstoneId};
 
@@ -33,10 +31,7 @@ struct Expiry {
 #[derive(Debug)]
 pub struct DeletedRows {
     id: TombstoneId,
-    expr: LogExpr,
-    matchers: Vec<LabelMatcher>,
-    /// Texts that the line of a matching row contains.
-    needles: RequiredNeedles,
+    filter: Arc<RowFilter>,
     /// Inclusive.
     start: Timestamp,
     /// Exclusive.
@@ -45,36 +40,27 @@ pub struct DeletedRows {
 
 /// The query of a delete request is invalid.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
-pub enum InvalidDelete {
-    #[error(transparent)]
-    Query(#[from] ParseError),
-    #[error(transparent)]
-    Matcher(#[from] RegexError),
+#[error("{0}")]
+pub struct InvalidDelete(String);
+
+/// The id of a delete request in the API: eight hexadecimal digits.
+pub fn request_id(id: TombstoneId) -> String {
+    format!("{:08x}", id.as_u128() as u32)
 }
 
 impl DeletedRows {
-    /// Fails if the query is not a log query.
-    pub fn new(
-        id: TombstoneId,
-        query: &str,
-        (start, end): (Timestamp, Timestamp),
-    ) -> Result<Self, InvalidDelete> {
-        let expr = parse_log(query)?;
-        let matchers = expr.matchers.iter().map(LabelMatcher::new).collect::<Result<_, _>>()?;
-        let found = scans(&Expr::Log(expr.clone())).into_iter().next().map(|scan| scan.needles);
-        Ok(Self { id, expr, matchers, needles: found.unwrap_or_default(), start, end })
+    /// Compiles the query, whatever its size. Servers use [`DeletedRows::of`] with a cached filter.
+    pub fn new(id: TombstoneId, query: &str, range: (Timestamp, Timestamp)) -> Result<Self, InvalidDelete> {
+        let filter = RowFilter::new(query, u64::MAX);
+        if let Some(problem) = filter.problem() {
+            return Err(InvalidDelete(problem.to_owned()));
+        }
+        Ok(Self::of(id, Arc::new(filter), range))
     }
 
-    /// Texts that the line of a matching row contains.
-    pub fn needles(&self) -> &RequiredNeedles {
-        &self.needles
-    }
-
-    pub fn matches_stream(&self, labels: &Labels) -> bool {
-        let matches = |matcher: &LabelMatcher| {
-            matcher.matches(labels.get(matcher.name()).unwrap_or_default().as_bytes())
-        };
-        self.matchers.iter().all(matches)
+    /// If the filter has a problem, reading a row that it could match fails.
+    pub fn of(id: TombstoneId, filter: Arc<RowFilter>, (start, end): (Timestamp, Timestamp)) -> Self {
+        Self { id, filter, start, end }
     }
 
     fn touches(&self, first: Timestamp, last: Timestamp) -> bool {
@@ -83,7 +69,7 @@ impl DeletedRows {
 
     /// Returns false if the line proves that the row does not match.
     fn may_match(&self, line: &[u8]) -> bool {
-        self.needles.0.iter().all(|any_of| any_of.0.iter().any(|needle| needle.is_in(line)))
+        self.filter.needles().0.iter().all(|any_of| any_of.0.iter().any(|needle| needle.is_in(line)))
     }
 }
 
@@ -109,15 +95,32 @@ impl HiddenRows {
         self.deletes.iter().any(|delete| delete.touches(first, last))
     }
 
-    /// Whether a delete request that is not in `applied` may match rows of the stream between these times, both inclusive.
+    /// Whether a delete request may match rows of the stream between these times, both inclusive. Those in `applied`,
+    /// which is sorted, are skipped.
     pub fn has_delete_for(
         &self,
         labels: &Labels,
         (first, last): (Timestamp, Timestamp),
         applied: &[TombstoneId],
     ) -> bool {
-        let is_open = |delete: &&DeletedRows| delete.touches(first, last) && !applied.contains(&delete.id);
-        self.deletes.iter().filter(is_open).any(|delete| delete.matches_stream(labels))
+        let is_open =
+            |delete: &&DeletedRows| delete.touches(first, last) && applied.binary_search(&delete.id).is_err();
+        self.deletes.iter().filter(is_open).any(|delete| delete.filter.matches_stream(labels))
+    }
+
+    /// The times in which delete requests may match rows of the stream. They are sorted and do not overlap.
+    pub fn deleted_times(&self, labels: &Labels) -> Vec<Range<Timestamp>> {
+        let matching = self.deletes.iter().filter(|delete| delete.filter.matches_stream(labels));
+        let mut times: Vec<_> = matching.map(|delete| delete.start..delete.end).collect();
+        times.sort_unstable_by_key(|time| time.start);
+        times.dedup_by(|next, earlier| {
+            let overlaps = next.start <= earlier.end;
+            if overlaps {
+                earlier.end = earlier.end.max(next.end);
+            }
+            overlaps
+        });
+        times
     }
 
     /// The delete requests that need the lines of rows between these times, both inclusive, with their needles.
@@ -127,8 +130,8 @@ impl HiddenRows {
         last: Timestamp,
     ) -> impl Iterator<Item = (TombstoneId, &RequiredNeedles)> {
         let needs_lines =
-            move |delete: &&DeletedRows| !delete.expr.pipeline.is_empty() && delete.touches(first, last);
-        self.deletes.iter().filter(needs_lines).map(|delete| (delete.id, delete.needles()))
+            move |delete: &&DeletedRows| !delete.filter.matches_all_rows() && delete.touches(first, last);
+        self.deletes.iter().filter(needs_lines).map(|delete| (delete.id, delete.filter.needles()))
     }
 
     /// Rows of the stream before this time have expired. `None` if they never do.
@@ -137,13 +140,19 @@ impl HiddenRows {
         expiry.retention.expiry(labels, expiry.now)
     }
 
+    /// Indexes of the delete requests whose selector matches.
+    fn matching(&self, labels: &Labels) -> Vec<u32> {
+        let matching = (0..).zip(&self.deletes).filter(|(_, delete)| delete.filter.matches_stream(labels));
+        matching.map(|(index, _)| index).collect()
+    }
+
     /// Ids of all delete requests.
     pub fn deletes(&self) -> impl Iterator<Item = TombstoneId> {
         self.deletes.iter().map(|delete| delete.id)
     }
 }
 
-/// Memory for the rows that a delete request matches at once.
+/// Memory for the row that a delete request works on, unless the caller has a budget.
 const MATCH_MEMORY: ByteSize = ByteSize::mib(256);
 
 /// Rows that are matched at once.
@@ -152,12 +161,19 @@ const MATCH_ROWS: usize = 256;
 /// Maximum number of streams to remember. When it is exceeded, the cache is cleared.
 const MAX_STREAMS: usize = 100_000;
 
+/// The streams of a hider may name this many delete requests together, 4 bytes each. Callers keep the rules of all streams
+/// of a segment, so further streams find their requests again for each chunk.
+const MAX_STREAM_DELETES: usize = 1 << 20;
+
 /// Finds the hidden rows of chunks. It remembers the rules of each stream.
+///
+/// Tenants define this work, so it must not run on async threads.
 pub struct RowHider {
     hidden: Arc<HiddenRows>,
-    /// By the index of the delete request. Created on first use, because regexes take long to compile.
-    pipelines: Vec<Option<LivePipeline>>,
+    budget: Arc<QueryBudget>,
     streams: HashMap<StreamId, Arc<StreamRules>>,
+    stream_deletes: usize,
+    last_request: Option<TombstoneId>,
     /// Rows that were hidden by each delete request.
     deleted: Vec<u64>,
 }
@@ -168,15 +184,26 @@ pub struct StreamRules {
     id: StreamId,
     labels: Labels,
     expiry: Timestamp,
-    /// Indexes of the delete requests whose selector matches.
-    deletes: Vec<usize>,
+    /// Indexes of the delete requests whose selector matches. `None` beyond [`MAX_STREAM_DELETES`].
+    deletes: Option<Vec<u32>>,
 }
 
 impl RowHider {
     pub fn new(hidden: Arc<HiddenRows>) -> Self {
-        let pipelines = hidden.deletes.iter().map(|_| None).collect();
-        let deleted = vec![0; hidden.deletes.len()];
-        Self { hidden, pipelines, streams: HashMap::new(), deleted }
+        let (budget, deleted) = (QueryBudget::new(MATCH_MEMORY), vec![0; hidden.deletes.len()]);
+        Self { hidden, budget, streams: HashMap::new(), stream_deletes: 0, last_request: None, deleted }
+    }
+
+    /// Counts memory in this budget, and fails when it is stopped.
+    #[must_use]
+    pub fn within(mut self, budget: &Arc<QueryBudget>) -> Self {
+        self.budget = Arc::clone(budget);
+        self
+    }
+
+    /// The delete request whose filter ran last. After a failure, it is the likely cause.
+    pub fn last_request(&self) -> Option<TombstoneId> {
+        self.last_request
     }
 
     /// The number of rows that each delete request has hidden so far. A row counts for each request that matches it.
@@ -195,9 +222,9 @@ impl RowHider {
         }
         let labels = labels()?;
         let expiry = self.hidden.expiry(&labels).unwrap_or(Timestamp::MIN);
-        let deletes = self.hidden.deletes.iter().enumerate();
-        let deletes = deletes.filter(|(_, delete)| delete.matches_stream(&labels)).map(|(index, _)| index);
-        let rules = Arc::new(StreamRules { id, expiry, deletes: deletes.collect(), labels });
+        let deletes = (self.stream_deletes < MAX_STREAM_DELETES).then(|| self.hidden.matching(&labels));
+        self.stream_deletes += deletes.as_ref().map_or(0, Vec::len);
+        let rules = Arc::new(StreamRules { id, expiry, deletes, labels });
         if self.streams.len() >= MAX_STREAMS {
             self.streams.clear();
         }
@@ -206,7 +233,7 @@ impl RowHider {
     }
 
     /// Passes the visible parts of a range of rows to `found`. The rows belong to the stream and are sorted by time.
-    /// Delete requests in `applied` are skipped.
+    /// Delete requests in `applied`, which is sorted, are skipped.
     ///
     /// Needs the times of the chunk, and all columns if a delete request touches them.
     pub fn visible(
@@ -221,28 +248,27 @@ impl RowHider {
         let times = chunk.times()?.get(rows.clone()).ok_or(ReadFailure::Plan)?;
         let before = |time: Timestamp| rows.start + times.partition_point(|row| *row < time.nanos());
         let mut next = before(rules.expiry);
-        let mut deleted = Vec::new();
-        for index in &rules.deletes {
-            let delete = &self.hidden.deletes[*index];
-            if applied.contains(&delete.id) {
-                continue;
-            }
+        // By row of `rows`. Empty until a delete request touches one.
+        let mut is_deleted = Vec::new();
+        self.budget.check().map_err(EvalError::from)?;
+        let indexes = rules
+            .deletes
+            .as_deref()
+            .map_or_else(|| self.hidden.matching(&rules.labels).into(), Cow::Borrowed);
+        for index in indexes.iter().map(|index| *index as usize) {
+            let delete = &self.hidden.deletes[index];
             let range = before(delete.start).max(next)..before(delete.end);
-            if range.is_empty() {
+            if range.is_empty() || applied.binary_search(&delete.id).is_ok() {
                 continue;
             }
-            let before_delete = deleted.len();
-            if delete.expr.pipeline.is_empty() {
-                deleted.extend(range);
-            } else {
-                let pipeline = pipeline_of(&mut self.pipelines[*index], &delete.expr)?;
-                find_deleted(pipeline, delete, rules, chunk, range, decoder, &mut deleted)?;
-            }
-            self.deleted[*index] += (deleted.len() - before_delete) as u64;
+            self.budget.check().map_err(EvalError::from)?;
+            self.last_request = Some(delete.id);
+            is_deleted.resize(rows.len(), false);
+            let deleted = find_deleted(delete, rules, chunk, range, decoder, &self.budget)?;
+            self.deleted[index] += deleted.len() as u64;
+            deleted.into_iter().for_each(|row| is_deleted[row - rows.start] = true);
         }
-        deleted.sort_unstable();
-        deleted.dedup();
-        for row in deleted {
+        for (row, _) in rows.clone().zip(is_deleted).filter(|(_, is_deleted)| *is_deleted) {
             if next < row {
                 found(next..row);
             }
@@ -258,38 +284,43 @@ impl RowHider {
 impl StreamRules {
     /// Whether rows between these times, both inclusive, can be hidden.
     pub fn touches(&self, hidden: &HiddenRows, first: Timestamp, last: Timestamp) -> bool {
-        first < self.expiry || self.deletes.iter().any(|index| hidden.deletes[*index].touches(first, last))
+        let touches = |index: &u32| hidden.deletes[*index as usize].touches(first, last);
+        first < self.expiry
+            || self
+                .deletes
+                .as_ref()
+                .map_or_else(|| hidden.may_be_deleted(first, last), |all| all.iter().any(touches))
     }
 
-    /// Whether all rows between these times, both inclusive, are hidden, whatever their lines are.
+    /// Whether all rows between these times, both inclusive, are known to be hidden, whatever their lines are.
     pub fn hides_all(&self, hidden: &HiddenRows, first: Timestamp, last: Timestamp) -> bool {
-        let mut deletes = self.deletes.iter().map(|index| &hidden.deletes[*index]);
+        let mut deletes = self.deletes.iter().flatten().map(|index| &hidden.deletes[*index as usize]);
         last < self.expiry
             || deletes
-                .any(|delete| delete.expr.pipeline.is_empty() && delete.start <= first && last < delete.end)
+                .any(|delete| delete.filter.matches_all_rows() && delete.start <= first && last < delete.end)
     }
 }
 
-fn pipeline_of<'p>(
-    known: &'p mut Option<LivePipeline>,
-    expr: &LogExpr,
-) -> Result<&'p mut LivePipeline, ReadFailure> {
-    if let Some(pipeline) = known {
-        return Ok(pipeline);
-    }
-    Ok(known.insert(LivePipeline::new(expr, &QueryBudget::new(MATCH_MEMORY))?))
-}
-
-/// Adds the rows that the query of the delete request returns.
+/// The rows that the query of the delete request returns.
 fn find_deleted(
-    pipeline: &mut LivePipeline,
     delete: &DeletedRows,
     rules: &StreamRules,
     chunk: &Chunk,
     range: Range<usize>,
     decoder: &mut Decoder,
-    deleted: &mut Vec<usize>,
-) -> Result<(), ReadFailure> {
+    budget: &Arc<QueryBudget>,
+) -> Result<Vec<usize>, ReadFailure> {
+    if delete.filter.matches_all_rows() {
+        return Ok(range.collect());
+    }
+    if let Some(problem) = delete.filter.problem() {
+        let id = request_id(delete.id);
+        let text = format!(
+            "delete request {id} cannot be applied: {problem}; cancel it, or query another time range"
+        );
+        return Err(EvalError::Filter(text).into());
+    }
+    let mut deleted = Vec::new();
     let lines = chunk.lines(decoder)?;
     let candidates: Vec<usize> = range.filter(|row| delete.may_match(lines.get(*row))).collect();
     for rows in candidates.chunks(MATCH_ROWS) {
@@ -311,10 +342,10 @@ fn find_deleted(
             metadata,
             level: levels.get(*row),
         });
-        let matching = pipeline.run(input, Timestamp::from_nanos(times[rows[0]]))?;
-        deleted.extend(matching.into_iter().map(|(place, _)| rows[place]));
+        let matching = delete.filter.matching_rows(input, Timestamp::from_nanos(times[rows[0]]), budget)?;
+        deleted.extend(matching.into_iter().map(|place| rows[place]));
     }
-    Ok(())
+    Ok(deleted)
 }
 
 #[cfg(test)]

@@ -134,7 +134,7 @@ impl<'s> Cursor<'s> {
             self.rows.push_back(rows);
         };
         let done = hider.visible(rules, &chunk, rows, &self.input.applied, decoder, found);
-        done.map_err(|failure| hide_error(id, failure))?;
+        done.map_err(|failure| hide_error(id, hider, failure))?;
         *hidden += (count - visible) as u64;
         Ok(())
     }

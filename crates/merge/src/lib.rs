@@ -14,25 +14,27 @@ mod tests;
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use larch_engine::{HiddenRows, ReadFailure, RowHider};
-use larch_logql::EvalError;
+use larch_logql::{EvalError, MemoryPool, QueryBudget, StopFlag};
 use larch_segment::{
     BuiltSegment, Decoder, Effort, OpenError, Provenance, ReadError, Row, Segment, SegmentWriter, WriteError,
 };
-use larch_types::{ErrorKind, SegmentId, StreamId, Timestamp, TombstoneId};
+use larch_types::{ByteSize, ErrorKind, SegmentId, StreamId, Timestamp, TombstoneId};
 
 use cursor::{Cursor, RowRef};
 use proof::RowSum;
+
+/// Memory for the row that a delete request works on. Ingesters and planners allow the same.
+const FILTER_MEMORY: ByteSize = ByteSize::mib(128);
 
 /// A segment to merge.
 #[derive(Debug, Clone)]
 pub struct MergeInput {
     pub id: SegmentId,
     pub bytes: Bytes,
-    /// Delete requests whose rows are not in the segment any more.
+    /// Delete requests whose rows are not in the segment any more, sorted.
     pub applied: Vec<TombstoneId>,
     /// Damaged chunks whose rows a repair gives up.
     pub skipped_chunks: BTreeSet<u32>,
@@ -65,14 +67,15 @@ pub enum MergeError {
     Read(SegmentId, #[source] ReadError),
     #[error("the object of segment {wanted} contains segment {found}")]
     Other { wanted: SegmentId, found: SegmentId },
-    #[error("apply a delete request: {0}")]
-    Delete(#[from] EvalError),
+    /// The filter of this request failed, or was running when the merge was stopped.
+    #[error("apply delete request {0}: {1}")]
+    Delete(TombstoneId, #[source] EvalError),
     #[error(transparent)]
     Write(#[from] WriteError),
     /// A bug or a memory error. The output is discarded.
     #[error("the merged segment does not contain the rows of its inputs: {0}")]
     Unequal(&'static str),
-    #[error("the process stops")]
+    #[error("the merge was stopped")]
     Stopped,
 }
 
@@ -82,7 +85,7 @@ impl MergeError {
             Self::Open(_, error) => error.kind(),
             Self::Read(_, error) => error.kind(),
             Self::Other { .. } => ErrorKind::Corrupt,
-            Self::Delete(error) => error.kind(),
+            Self::Delete(_, error) => error.kind(),
             Self::Write(error) => error.kind(),
             Self::Unequal(_) => ErrorKind::Internal,
             Self::Stopped => ErrorKind::Cancelled,
@@ -103,11 +106,13 @@ pub fn merge(
     inputs: &[MergeInput],
     hidden: &Arc<HiddenRows>,
     provenance: Provenance,
-    stop: &AtomicBool,
+    stop: &StopFlag,
 ) -> Result<MergeOutput, MergeError> {
+    let budget =
+        QueryBudget::of_pool(FILTER_MEMORY, &MemoryPool::new(ByteSize::bytes(u64::MAX)), stop.clone());
     let mut merge = Merge {
         writer: SegmentWriter::new(provenance, Effort::Merged),
-        hider: RowHider::new(Arc::clone(hidden)),
+        hider: RowHider::new(Arc::clone(hidden)).within(&budget),
         decoder: Decoder::new(),
         sum: RowSum::default(),
         counts: RowCounts::default(),
@@ -129,7 +134,7 @@ pub fn merge(
         cursors.push(Cursor::new(input, segment)?);
     }
     while let Some(rank) = cursors.iter().filter_map(Cursor::rank).min().cloned() {
-        if stop.load(Ordering::Relaxed) {
+        if stop.is_set() {
             return Err(MergeError::Stopped);
         }
         let mut having: Vec<&mut Cursor<'_>> =
@@ -219,9 +224,11 @@ impl Merge {
 }
 
 /// Converts the error of [`RowHider`] for rows of a segment.
-fn hide_error(id: SegmentId, failure: ReadFailure) -> MergeError {
+fn hide_error(id: SegmentId, hider: &RowHider, failure: ReadFailure) -> MergeError {
     match failure {
-        ReadFailure::Query(error) => MergeError::Delete(error),
+        ReadFailure::Query(error) => {
+            hider.last_request().map_or(MergeError::Stopped, |request| MergeError::Delete(request, error))
+        }
         ReadFailure::Chunk(error) => MergeError::Read(id, error),
         ReadFailure::Plan => MergeError::Unequal("a chunk has fewer rows than its streams"),
     }

@@ -14,9 +14,11 @@ mod directory;
 mod disk_cache;
 mod early_refresh;
 mod error;
+mod filter_threads;
 mod http;
 mod index_requests;
 mod key;
+mod lru;
 mod nodes;
 mod notes;
 mod segments;
@@ -41,11 +43,12 @@ pub use catalog::{
     SegmentPlace, embedding_add, fuzz_fact,
 };
 pub use deletes::{
-    DELETES_LEASE, DeleteDocument, DeleteReport, DeleteRequest, DeleteState, DeleteStep, Deletes, NewDelete,
-    RemovedRows,
+    DELETES_LEASE, DeleteDocument, DeleteReport, DeleteRequest, DeleteState, DeleteStep, Deletes,
+    MAX_FILTER_BYTES, NewDelete, RemovedRows,
 };
 pub use disk_cache::{MAX_UNUSED_CACHE_AGE, OpenCacheError, fuzz_slab, slab_examples};
 pub use error::{Failure, Operation, StoreError};
+pub use filter_threads::{FilterPanic, FilterThreads};
 pub use http::fuzz_answer;
 pub use index_requests::index_requests;
 pub use key::{
@@ -56,8 +59,8 @@ pub use nodes::{NodeFact, NodeRegistry, RegistryError, RegistryView};
 pub use notes::Note;
 pub use segments::{
     CacheBound, CompileError, FetchedPages, Needles, Overlap, SegmentCounter, SegmentError, Segments,
-    StreamIndex, StreamSelection, entry_of, estimate_rows, needle_groups, partition_of, plain_entry_of,
-    possible_chunks,
+    StreamIndex, StreamSelection, entry_of, estimate_rows, filter_may_match, filter_streams, needle_groups,
+    partition_of, plain_entry_of, possible_chunks,
 };
 pub use settings::{
     AzureBucketSettings, AzureEnvironment, AzureSettings, BackgroundSettings, BucketLookup, CacheSettings,

@@ -1,19 +1,31 @@
 //! Finds the delete requests that a querier must apply to the rows of a plan.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_engine::DeletedRows;
-use larch_logql::parse_log;
-use larch_proto::{PlanScope, SegmentEntry, Selection, Selector, Tombstone};
+use larch_logql::{QueryBudget, RowFilter};
+use larch_proto::{PlanScope, SegmentEntry, Tombstone};
 use larch_rpc::CallError;
 use larch_segment::Corrupt;
-use larch_store::{DeleteState, Deletes, Segments, StreamSelection};
-use larch_types::{ErrorKind, TenantId};
+use larch_store::{DeleteRequest, DeleteState, Deletes, Segments, filter_may_match, filter_streams};
+use larch_types::{ErrorKind, TenantId, Timestamp, TombstoneId};
 
-use crate::failure::{corrupt, failed};
+use crate::failure::{corrupt, failed, panicked};
 use crate::selection::VisibleSelection;
 
-/// Segments that are opened in parallel.
+/// Segments that are examined in parallel.
 const PARALLEL_SEGMENTS: usize = 16;
+
+/// A request in the time range of the plan.
+#[derive(Clone)]
+struct Candidate {
+    id: TombstoneId,
+    start: Timestamp,
+    end: Timestamp,
+    filter: Arc<RowFilter>,
+}
 
 /// Returns requests that may match selected rows of these segments. Requests that were already applied to all of
 /// them are omitted, so that old requests do not slow down queries.
@@ -24,65 +36,84 @@ pub(crate) async fn find(
     scope: &PlanScope,
     selection: &VisibleSelection,
     entries: &[SegmentEntry],
-) -> Result<Vec<Tombstone>, CallError> {
+) -> Result<Vec<(Tombstone, DeletedRows)>, CallError> {
     let requests = deletes.with(tenant, &scope.tombstones_known).await.map_err(|error| {
         CallError::new(
             ErrorKind::Unavailable,
             format!("read the delete requests from the object store: {error}"),
         )
     })?;
-    let (start, end) = selection.range();
-    let mut found = Vec::new();
-    for request in requests.iter().filter(|request| request.state != DeleteState::Cancelled) {
-        if request.start >= end || request.end <= start {
-            continue;
+    let in_force: Vec<_> =
+        requests.iter().filter(|request| request.state != DeleteState::Cancelled).collect();
+    let queries: Vec<_> = in_force.iter().map(|request| (request.id, request.query.as_str())).collect();
+    let filters = deletes.filters(tenant, &queries).await.map_err(panicked)?;
+    let (first, end) = selection.range();
+    let mut open = Vec::new();
+    for (request, filter) in in_force.iter().zip(&filters) {
+        if request.start < end && first < request.end {
+            open.push(Candidate {
+                id: request.id,
+                start: request.start,
+                end: request.end,
+                filter: Arc::clone(filter),
+            });
         }
-        let matchers = parse_log(&request.query).map(|expr| expr.matchers).map_err(|error| {
-            let text = format!("delete request {} cannot be applied: {error}", request.id);
-            CallError::new(ErrorKind::Internal, text)
-        })?;
-        let (any_of, policy, shard) = (vec![Selector { matchers }], None, None);
-        let deleted = Selection { any_of, policy, start: request.start, end: request.end, shard };
-        let deleted = StreamSelection::new(&deleted)
-            .map_err(|error| CallError::new(error.kind(), error.to_string()))?;
-        let is_open = |entry: &&SegmentEntry| {
-            !entry.tombstones_applied.contains(&request.id) && deleted.may_match(entry)
-        };
-        let open = entries.iter().filter(is_open);
+    }
+    let mut ids = BTreeSet::new();
+    for entries in entries.chunks(PARALLEL_SEGMENTS) {
+        if open.is_empty() {
+            break;
+        }
         let calls: Vec<_> =
-            open.map(|entry| has_both(segments, tenant, entry, selection, &deleted)).collect();
-        let mut answers = stream::iter(calls).buffered(PARALLEL_SEGMENTS);
-        while let Some(has_both) = answers.try_next().await? {
-            if has_both {
-                let (id, query) = (request.id, request.query.clone());
-                found.push(Tombstone { id, query, start: request.start, end: request.end });
-                break;
-            }
-        }
+            entries.iter().map(|entry| matching(segments, tenant, entry, selection, &open)).collect();
+        let found: Vec<Vec<TombstoneId>> =
+            stream::iter(calls).buffered(PARALLEL_SEGMENTS).try_collect().await?;
+        ids.extend(found.into_iter().flatten());
+        open.retain(|candidate| !ids.contains(&candidate.id));
+    }
+    let mut found = Vec::with_capacity(ids.len());
+    for (request, filter) in
+        in_force.into_iter().zip(filters).filter(|(request, _)| ids.contains(&request.id))
+    {
+        let DeleteRequest { id, query, start, end, .. } = request.clone();
+        found.push((Tombstone { id, query, start, end }, DeletedRows::of(id, filter, (start, end))));
     }
     Ok(found)
 }
 
-pub(crate) fn compile(tombstones: &[Tombstone]) -> Result<Vec<DeletedRows>, CallError> {
-    let compile = |Tombstone { id, query, start, end }: &Tombstone| {
-        DeletedRows::new(*id, query, (*start, *end)).map_err(|error| {
-            CallError::new(ErrorKind::Internal, format!("delete request {id} cannot be applied: {error}"))
-        })
-    };
-    tombstones.iter().map(compile).collect()
-}
-
-/// Whether a stream of the segment is selected and may have deleted rows.
-async fn has_both(
+/// The requests that may match rows of a selected stream of the segment.
+async fn matching(
     segments: &Segments,
     tenant: &TenantId,
     entry: &SegmentEntry,
     selection: &VisibleSelection,
-    deleted: &StreamSelection,
-) -> Result<bool, CallError> {
+    candidates: &[Candidate],
+) -> Result<Vec<TombstoneId>, CallError> {
+    let is_open = |one: &&Candidate| {
+        one.start <= entry.last
+            && entry.first < one.end
+            && entry.tombstones_applied.binary_search(&one.id).is_err()
+    };
+    let mut open: Vec<Candidate> = candidates.iter().filter(is_open).cloned().collect();
+    let (may_be_slow, owned) = (!open.is_empty(), entry.clone());
+    let by_catalog = selection.run_if(may_be_slow, move |_, budget| {
+        open.retain(|one| !budget.is_stopped() && filter_may_match(&one.filter, &owned));
+        open
+    });
+    let open = by_catalog.await?;
+    if open.is_empty() {
+        return Ok(Vec::new());
+    }
     let segment = segments.open(tenant, entry).await.map_err(|error| failed(&error))?;
-    let damaged = |error: Corrupt| corrupt(tenant, entry, error);
-    let mut both = selection.streams(segment.index()).map_err(damaged)?;
-    both.keep(&deleted.streams(segment.index()).map_err(damaged)?);
-    Ok(!both.is_empty())
+    let selected = selection.streams(entry, &segment).await?;
+    let by_index = move |_: &VisibleSelection, budget: &Arc<QueryBudget>| -> Result<_, Corrupt> {
+        let mut found = Vec::new();
+        for one in open.iter().take_while(|_| !budget.is_stopped()) {
+            let mut both = filter_streams(&one.filter, segment.index(), budget)?;
+            both.keep(&selected);
+            found.extend((!both.is_empty()).then_some(one.id));
+        }
+        Ok(found)
+    };
+    selection.run_if(true, by_index).await?.map_err(|error| corrupt(tenant, entry, error))
 }

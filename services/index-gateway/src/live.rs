@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
+use larch_engine::DeletedRows;
 use larch_proto::{Partition, PlanScope, SegmentEntry, Tombstone};
 use larch_rpc::CallError;
 use larch_runtime::Clock;
-use larch_store::{
-    Catalog, CatalogError, DayView, MAX_UNFOLDED, MAX_VIEW_AGE, REFRESH_VIEW_AFTER, StreamSelection,
-};
+use larch_store::{Catalog, CatalogError, DayView, MAX_UNFOLDED, MAX_VIEW_AGE, REFRESH_VIEW_AFTER};
 use larch_types::{ErrorKind, SegmentId, TenantId, Timestamp};
+
+use crate::selection::VisibleSelection;
 
 /// For ranges of at least this many days, listing the existing partitions is cheaper than requesting each one.
 const MIN_DAYS_TO_LIST: u64 = 32;
@@ -35,6 +36,8 @@ pub(crate) struct LiveSegments {
     pub(crate) needs_refresh: Vec<Partition>,
     /// Delete requests that the querier must apply.
     pub(crate) tombstones: Vec<Tombstone>,
+    /// The same requests, compiled.
+    pub(crate) deleted: Vec<DeletedRows>,
 }
 
 /// Finds the live segments that can contain rows of the selection.
@@ -43,7 +46,7 @@ pub(crate) async fn find(
     clock: &dyn Clock,
     tenant: &TenantId,
     scope: &PlanScope,
-    selection: &StreamSelection,
+    selection: &VisibleSelection,
 ) -> Result<LiveSegments, CallError> {
     let mut partitions = partitions(catalog, tenant, selection.range()).await?;
     partitions.extend(scope.announced.iter().map(|entry| entry.partition));
@@ -56,17 +59,11 @@ pub(crate) async fn find(
         .buffered(PARALLEL_DAYS)
         .try_collect()
         .await?;
-    let mut segments: BTreeMap<SegmentId, SegmentEntry> = BTreeMap::new();
-    for entry in views.values().flat_map(DayView::segments).filter(|entry| selection.may_match(entry)) {
-        segments.insert(entry.id, entry.clone());
-    }
-    for entry in scope.announced.iter().filter(|entry| selection.may_match(entry)) {
-        // The entry in the catalog decides, because an announced one may lack its label summaries.
-        let knows = |view: &DayView| view.is_removed(entry.id) || view.sets().live_entry(entry.id).is_some();
-        if !views.get(&entry.partition).is_some_and(knows) {
-            segments.entry(entry.id).or_insert_with(|| entry.clone());
-        }
-    }
+    let announced = scope.announced.clone();
+    let found = selection.run_if(selection.has_regexes(), move |selection, budget| {
+        (select(&views, announced, |entry| !budget.is_stopped() && selection.may_match(entry)), views)
+    });
+    let (segments, views) = found.await?;
     let now = clock.monotonic();
     let view_age = views.values().map(|view| view.age(now)).max().unwrap_or_default();
     let is_long = |(_, view): &(&Partition, &DayView)| view.unfolded > MAX_UNFOLDED;
@@ -81,13 +78,34 @@ pub(crate) async fn find(
         ));
     }
     Ok(LiveSegments {
-        segments: segments.into_values().collect(),
+        segments,
         view_age,
         warnings,
         needs_snapshot,
         needs_refresh,
         tombstones: Vec::new(),
+        deleted: Vec::new(),
     })
+}
+
+/// The live and announced segments that may match, sorted by id.
+fn select(
+    views: &BTreeMap<Partition, DayView>,
+    announced: Vec<SegmentEntry>,
+    may_match: impl Fn(&SegmentEntry) -> bool,
+) -> Vec<SegmentEntry> {
+    let mut segments: BTreeMap<SegmentId, SegmentEntry> = BTreeMap::new();
+    for entry in views.values().flat_map(DayView::segments).filter(|entry| may_match(entry)) {
+        segments.insert(entry.id, entry.clone());
+    }
+    for entry in announced.into_iter().filter(|entry| may_match(entry)) {
+        // The entry in the catalog decides, because an announced one may lack its label summaries.
+        let knows = |view: &DayView| view.is_removed(entry.id) || view.sets().live_entry(entry.id).is_some();
+        if !views.get(&entry.partition).is_some_and(knows) {
+            segments.entry(entry.id).or_insert(entry);
+        }
+    }
+    segments.into_values().collect()
 }
 
 /// Returns the partitions for a time range, including `wide`, which can hold rows of any day.

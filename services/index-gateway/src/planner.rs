@@ -91,20 +91,20 @@ impl GatewayPlanner {
         tenant: &TenantId,
         scope: &PlanScope,
     ) -> Result<(VisibleSelection, LiveSegments), CallError> {
-        let mut selection = VisibleSelection::new(&scope.selection)?;
-        let clock = &*self.env.clock;
+        let (clock, threads) = (&*self.env.clock, self.deletes.threads());
         // Invalid settings expire nothing.
-        if let Ok(Some(retention)) = self.limits.retention(tenant) {
-            selection.expire(retention, clock.now());
-        }
+        let retention = self.limits.retention(tenant).unwrap_or_default();
+        let selection =
+            VisibleSelection::compile(scope.selection.clone(), retention, clock.now(), threads, tenant)
+                .await?;
         let mut live = live::find(self.segments.catalog(), clock, tenant, scope, &selection).await?;
         for partition in &live.needs_refresh {
             self.refreshes.request(tenant, *partition);
         }
         if self.limits.is_retention_enabled() {
-            live.tombstones =
-                deletes::find(&self.segments, &self.deletes, tenant, scope, &selection, &live.segments)
-                    .await?;
+            let found =
+                deletes::find(&self.segments, &self.deletes, tenant, scope, &selection, &live.segments);
+            (live.tombstones, live.deleted) = found.await?.into_iter().unzip();
         }
         for partition in &live.needs_snapshot {
             self.snapshots.request(tenant, *partition, clock.monotonic());
@@ -173,20 +173,12 @@ impl GatewayPlanner {
         tenant: &TenantId,
         request: &PlanLabelsRequest,
     ) -> Result<StreamResponse<PlanHead, TextBatch>, CallError> {
-        let (selection, live) = self.find(tenant, &request.scope).await?;
+        let (selection, mut live) = self.find(tenant, &request.scope).await?;
         let retention = self.limits.retention(tenant).unwrap_or_default();
         let hidden =
-            Arc::new(HiddenRows::new(retention, self.env.clock.now(), deletes::compile(&live.tombstones)?));
-        let found = labels::read(
-            &self.env,
-            &self.segments,
-            tenant,
-            &live.segments,
-            &selection,
-            &hidden,
-            &request.query,
-        )
-        .await?;
+            Arc::new(HiddenRows::new(retention, self.env.clock.now(), std::mem::take(&mut live.deleted)));
+        let found =
+            labels::read(&self.segments, tenant, &live.segments, &selection, &hidden, &request.query).await?;
         let head = Self::head(&live, found.chunks_in_range);
         Ok(StreamResponse { head, body: iter(found.batches).map(Ok).boxed() })
     }

@@ -15,6 +15,9 @@ use tracing::debug;
 /// About as many listings as one task finishes in [`REFRESH_VIEW_AFTER`]. The next plan requests a skipped one again.
 const MAX_WAITING: usize = 512;
 
+/// A query over many days must leave room for other tenants.
+const MAX_WAITING_PER_TENANT: usize = MAX_WAITING / 8;
+
 /// A dead connection must not keep the partition locked after the store is back.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -27,7 +30,8 @@ pub(crate) struct RefreshQueue {
 impl RefreshQueue {
     pub(crate) fn request(&self, tenant: &TenantId, partition: Partition) {
         let (mut waiting, target) = (self.lock(), (tenant.clone(), partition));
-        if waiting.len() < MAX_WAITING && !waiting.contains(&target) {
+        let own = waiting.iter().filter(|(other, _)| other == tenant).count();
+        if waiting.len() < MAX_WAITING && own < MAX_WAITING_PER_TENANT && !waiting.contains(&target) {
             waiting.push_back(target);
             self.requested.notify_one();
         }
@@ -51,5 +55,22 @@ impl RefreshQueue {
 
     fn lock(&self) -> MutexGuard<'_, VecDeque<(TenantId, Partition)>> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use larch_types::Timestamp;
+
+    use super::*;
+
+    #[test]
+    fn a_tenant_cannot_fill_the_queue() {
+        let (queue, other): (_, TenantId) = (RefreshQueue::default(), "b".parse().unwrap());
+        for day in 0..1000 {
+            queue.request(&"a".parse().unwrap(), Partition::Day(Timestamp::from_secs(day * 86_400).day()));
+        }
+        queue.request(&other, Partition::Wide);
+        assert_eq!(queue.lock().back(), Some(&(other, Partition::Wide)));
     }
 }

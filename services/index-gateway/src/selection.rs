@@ -1,18 +1,25 @@
 //! Selects the streams of a query, without those whose rows have all expired.
 
 use std::ops::Deref;
+use std::sync::Arc;
 
 use larch_limits::Retention;
-use larch_proto::Selection;
+use larch_logql::QueryBudget;
+use larch_proto::{SegmentEntry, Selection};
 use larch_rpc::CallError;
-use larch_segment::{Corrupt, Index, OrdinalSet};
-use larch_store::StreamSelection;
-use larch_types::Timestamp;
+use larch_segment::{Corrupt, Index, OrdinalSet, Segment};
+use larch_store::{FilterThreads, StreamSelection};
+use larch_types::{TenantId, Timestamp};
 
-#[derive(Debug)]
+use crate::failure::{corrupt, panicked};
+
+/// Cheap to clone.
+#[derive(Debug, Clone)]
 pub(crate) struct VisibleSelection {
-    selection: StreamSelection,
-    expiry: Option<Expiry>,
+    selection: Arc<StreamSelection>,
+    expiry: Option<Arc<Expiry>>,
+    threads: FilterThreads,
+    tenant: TenantId,
 }
 
 /// The retention of the tenant, for time ranges that it affects.
@@ -23,22 +30,40 @@ struct Expiry {
 }
 
 impl VisibleSelection {
-    pub(crate) fn new(selection: &Selection) -> Result<Self, CallError> {
-        let selection = StreamSelection::new(selection);
-        let selection = selection.map_err(|error| CallError::new(error.kind(), error.to_string()))?;
-        Ok(Self { selection, expiry: None })
+    /// Excludes expired rows as far as the catalog and footers can identify them. The querier removes the others.
+    pub(crate) async fn compile(
+        selection: Selection,
+        retention: Option<Retention>,
+        now: Timestamp,
+        threads: &FilterThreads,
+        tenant: &TenantId,
+    ) -> Result<Self, CallError> {
+        let may_be_slow = StreamSelection::needs_regexes(&selection);
+        let compiled = threads.run_if(may_be_slow, tenant, move |_| StreamSelection::new(&selection)).await;
+        let mut selection =
+            compiled.map_err(panicked)?.map_err(|error| CallError::new(error.kind(), error.to_string()))?;
+        let start = selection.start;
+        let retention = retention
+            .filter(|retention| retention.shortest().is_some_and(|shortest| start < now.minus(shortest)));
+        if let Some(longest) = retention.as_ref().and_then(Retention::longest) {
+            selection.start = start.max(now.minus(longest));
+        }
+        let expiry = retention.map(|retention| Arc::new(Expiry { retention, now }));
+        Ok(Self { selection: Arc::new(selection), expiry, threads: threads.clone(), tenant: tenant.clone() })
     }
 
-    /// Excludes expired rows as far as the catalog and footers can identify them. The querier removes the others.
-    pub(crate) fn expire(&mut self, retention: Retention, now: Timestamp) {
-        let start = self.selection.start;
-        if retention.shortest().is_none_or(|shortest| start >= now.minus(shortest)) {
-            return;
-        }
-        if let Some(longest) = retention.longest() {
-            self.selection.start = start.max(now.minus(longest));
-        }
-        self.expiry = Some(Expiry { retention, now });
+    /// Runs work that applies the selection or delete requests. If it may be slow, it runs on another thread, in the
+    /// tenant's turn, and dropping the future stops the budget.
+    pub(crate) async fn run_if<T: Send + 'static>(
+        &self,
+        may_be_slow: bool,
+        work: impl FnOnce(&Self, &Arc<QueryBudget>) -> T + Send + 'static,
+    ) -> Result<T, CallError> {
+        let this = self.clone();
+        self.threads
+            .run_if(may_be_slow, &self.tenant, move |budget| work(&this, budget))
+            .await
+            .map_err(panicked)
     }
 
     /// Whether some of the selected rows may have expired.
@@ -47,9 +72,22 @@ impl VisibleSelection {
     }
 
     /// The selected streams of a segment.
-    pub(crate) fn streams(&self, index: &Index) -> Result<OrdinalSet, Corrupt> {
-        let mut selected = self.selection.streams(index)?;
-        if let Some(Expiry { retention, now }) = &self.expiry
+    pub(crate) async fn streams(
+        &self,
+        entry: &SegmentEntry,
+        segment: &Arc<Segment>,
+    ) -> Result<OrdinalSet, CallError> {
+        let reads_labels = self.expiry.as_ref().is_some_and(|expiry| !expiry.retention.is_uniform());
+        let segment = Arc::clone(segment);
+        let found = self.run_if(self.has_regexes() || reads_labels, move |this, budget| {
+            this.select(segment.index(), budget)
+        });
+        found.await?.map_err(|error| corrupt(&self.tenant, entry, error))
+    }
+
+    fn select(&self, index: &Index, budget: &QueryBudget) -> Result<OrdinalSet, Corrupt> {
+        let mut selected = self.selection.streams(index, budget)?;
+        if let Some(Expiry { retention, now }) = self.expiry.as_deref()
             && !retention.is_uniform()
         {
             for stream in selected.iter().collect::<Vec<u32>>() {

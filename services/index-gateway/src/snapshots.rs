@@ -3,7 +3,7 @@
 //! A plan that reads many catalog objects of a partition requests a snapshot and does not wait for it. Several
 //! gateways may write snapshots of the same partition at once; readers combine them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -18,6 +18,9 @@ use crate::metrics::Metrics;
 
 /// Limit for waiting partitions. The next plan that reads a skipped partition requests it again.
 const MAX_WAITING: usize = 256;
+
+/// A query over many days must leave room for other tenants.
+const MAX_WAITING_PER_TENANT: usize = MAX_WAITING / 8;
 
 /// Delay before a failed snapshot is retried. Matches the maximum age of a catalog view, so a store that rejects
 /// writes does not get one from every plan.
@@ -37,7 +40,7 @@ struct SnapshotTarget {
 
 #[derive(Debug, Default)]
 struct QueueState {
-    waiting: BTreeSet<SnapshotTarget>,
+    waiting: VecDeque<SnapshotTarget>,
     /// Failed snapshots and the earliest time of their next attempt.
     retry_at: BTreeMap<SnapshotTarget, Monotonic>,
 }
@@ -48,7 +51,10 @@ impl SnapshotQueue {
         let mut state = self.lock();
         let target = SnapshotTarget { tenant: tenant.clone(), partition };
         let is_delayed = state.retry_at.get(&target).is_some_and(|retry_at| now < *retry_at);
-        if !is_delayed && state.waiting.len() < MAX_WAITING && state.waiting.insert(target) {
+        let own = state.waiting.iter().filter(|other| other.tenant == *tenant).count();
+        let has_room = state.waiting.len() < MAX_WAITING && own < MAX_WAITING_PER_TENANT;
+        if !is_delayed && has_room && !state.waiting.contains(&target) {
+            state.waiting.push_back(target);
             self.requested.notify_one();
         }
     }
@@ -78,7 +84,7 @@ impl SnapshotQueue {
 
     async fn write_waiting(&self, catalog: &Catalog, env: &Env, metrics: &Metrics) {
         loop {
-            let next = self.lock().waiting.pop_first();
+            let next = self.lock().waiting.pop_front();
             let Some(target) = next else { return };
             let SnapshotTarget { tenant, partition } = &target;
             let result = match catalog.fold(tenant, *partition).await {

@@ -7,6 +7,8 @@ use larch_runtime::Env;
 use larch_store::{DeleteState, Deletes};
 use larch_types::{ErrorKind, TenantId, TombstoneId};
 
+use crate::selection::panicked;
+
 pub(crate) struct HiddenRules {
     pub(crate) env: Env,
     pub(crate) limits: TenantLimits,
@@ -23,13 +25,13 @@ impl HiddenRules {
             let text = format!("read the delete requests from the object store: {error}");
             CallError::new(ErrorKind::Unavailable, text)
         })?;
-        let mut deletes = Vec::new();
-        for request in requests.iter().filter(|request| request.state != DeleteState::Cancelled) {
-            let rows = DeletedRows::new(request.id, &request.query, (request.start, request.end));
-            deletes.push(rows.map_err(|error| {
-                let text = format!("delete request {} cannot be applied: {error}", request.id);
-                CallError::new(ErrorKind::Internal, text)
-            })?);
+        let in_force: Vec<_> =
+            requests.iter().filter(|request| request.state != DeleteState::Cancelled).collect();
+        let queries: Vec<_> = in_force.iter().map(|request| (request.id, request.query.as_str())).collect();
+        let filters = self.deletes.filters(tenant, &queries).await.map_err(panicked)?;
+        let mut deletes = Vec::with_capacity(filters.len());
+        for (request, filter) in in_force.into_iter().zip(filters) {
+            deletes.push(DeletedRows::of(request.id, filter, (request.start, request.end)));
         }
         // Invalid settings expire nothing.
         let retention = self.limits.retention(tenant).unwrap_or_default();

@@ -4,18 +4,60 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use larch_engine::HiddenRows;
-use larch_store::StreamSelection;
+use larch_logql::QueryBudget;
+use larch_proto::Selection;
+use larch_rpc::CallError;
+use larch_store::{FilterPanic, FilterThreads, StreamSelection};
+use larch_types::{ErrorKind, TenantId};
 
-#[derive(Debug)]
+use crate::compile::compile_selection;
+
+#[derive(Debug, Clone)]
 pub(crate) struct VisibleSelection {
-    selection: StreamSelection,
+    selection: Arc<StreamSelection>,
     /// Expired and deleted rows.
     pub(crate) hidden: Arc<HiddenRows>,
+    threads: FilterThreads,
+    tenant: TenantId,
 }
 
 impl VisibleSelection {
+    pub(crate) async fn compile(
+        selection: Selection,
+        hidden: HiddenRows,
+        threads: &FilterThreads,
+        tenant: &TenantId,
+    ) -> Result<Self, CallError> {
+        let may_be_slow = StreamSelection::needs_regexes(&selection);
+        let compiled = threads.run_if(may_be_slow, tenant, move |_| compile_selection(&selection)).await;
+        let (selection, hidden) = (Arc::new(compiled.map_err(panicked)??), Arc::new(hidden));
+        Ok(Self { selection, hidden, threads: threads.clone(), tenant: tenant.clone() })
+    }
+
+    #[cfg(test)]
     pub(crate) fn new(selection: StreamSelection, hidden: HiddenRows) -> Self {
-        Self { selection, hidden: Arc::new(hidden) }
+        use larch_runtime::{Compute, Env};
+        let threads = FilterThreads::new(&Env { compute: Compute::InPlace, ..Env::system() });
+        Self {
+            selection: Arc::new(selection),
+            hidden: Arc::new(hidden),
+            threads,
+            tenant: "t".parse().unwrap(),
+        }
+    }
+
+    /// Runs work that applies the selection or delete requests. If it may be slow, it runs on another thread, in the
+    /// tenant's turn, and dropping the future stops the budget.
+    pub(crate) async fn run_if<T: Send + 'static>(
+        &self,
+        may_be_slow: bool,
+        work: impl FnOnce(&Self, &Arc<QueryBudget>) -> Result<T, CallError> + Send + 'static,
+    ) -> Result<T, CallError> {
+        let this = self.clone();
+        self.threads
+            .run_if(may_be_slow, &self.tenant, move |budget| work(&this, budget))
+            .await
+            .map_err(panicked)?
     }
 }
 
@@ -25,4 +67,8 @@ impl Deref for VisibleSelection {
     fn deref(&self) -> &StreamSelection {
         &self.selection
     }
+}
+
+pub(crate) fn panicked(error: FilterPanic) -> CallError {
+    CallError::new(ErrorKind::Internal, error.to_string())
 }

@@ -101,6 +101,14 @@ impl Source {
         totals.first_time < selection.end && selection.start <= totals.last_time
     }
 
+    /// The streams that the selection matches.
+    pub(crate) async fn selected(&self, selection: &VisibleSelection) -> Result<OrdinalSet, CallError> {
+        let source = self.clone();
+        selection
+            .run_if(selection.has_regexes(), move |selection, budget| selection.streams(&source, budget))
+            .await
+    }
+
     /// Number of streams. They are numbered from 0.
     pub(crate) fn streams(&self) -> u32 {
         match self {

@@ -8,7 +8,7 @@ use larch_logql::MemoryPool;
 use larch_membership::Members;
 use larch_rpc::Transport;
 use larch_runtime::{Env, StartError};
-use larch_store::Segments;
+use larch_store::{Deletes, Segments};
 use larch_types::ByteSize;
 use tokio::sync::Semaphore;
 
@@ -30,6 +30,8 @@ pub(crate) struct Deps {
     pub(crate) queues: Arc<dyn Transport>,
     pub(crate) limits: TenantLimits,
     pub(crate) segments: Segments,
+    /// Only compiles and runs the requests that planners name.
+    pub(crate) deletes: Deletes,
     /// How many chunks a read may prefetch.
     pub(crate) chunks_ahead: usize,
     pub(crate) shared_threads: Arc<Semaphore>,
@@ -51,6 +53,7 @@ impl Deps {
             queues: frame.transport_with(&config.worker.grpc_client_config)?,
             limits: frame.limits.clone(),
             segments: frame.segments.clone(),
+            deletes: frame.deletes.clone(),
             chunks_ahead: frame.settings.storage.max_chunk_batch_size as usize,
             shared_threads: shared_threads(),
             low_priority: LowPriority::default(),

@@ -95,3 +95,36 @@ fn ranges_without_hidden_rows_are_known() {
     assert!(!hidden.may_expire(hours(5)) && hidden.may_expire(hours(6)));
     assert!(DeletedRows::new(TombstoneId::from_u128(1), "rate({a=\"b\"}[1m])", (NOW, NOW)).is_err());
 }
+
+/// The visible rows of each stream, or the error.
+fn try_visible(filter: RowFilter, budget: &Arc<QueryBudget>) -> Vec<Result<usize, String>> {
+    let delete = DeletedRows::of(TombstoneId::from_u128(1), Arc::new(filter), (Timestamp::EPOCH, NOW));
+    let mut hider = RowHider::new(Arc::new(HiddenRows::new(None, NOW, vec![delete]))).within(budget);
+    let ((segment, bytes), mut decoder) = (segment(8), Decoder::new());
+    let chunk = segment.chunk_of(&bytes, 0, Columns::ALL).unwrap();
+    let mut found = Vec::new();
+    for run in chunk.streams(&mut decoder).unwrap().to_vec() {
+        let id = segment.index().stream_id(run.stream).unwrap();
+        let (rules, mut rows) = (hider.stream(id, || segment.index().labels(run.stream)).unwrap(), 0);
+        let done =
+            hider.visible(&rules, &chunk, run.range(), &[], &mut decoder, &mut |part| rows += part.len());
+        assert!(done.is_ok() || rows == 0);
+        found.push(done.map(|()| rows).map_err(|error| error.to_string()));
+    }
+    found.sort();
+    found
+}
+
+#[test]
+fn a_filter_without_budget_decides_about_no_row() {
+    let plenty = QueryBudget::new(MATCH_MEMORY);
+    let too_large = "delete request 00000001 cannot be applied: the delete requests of the tenant need too much memory \
+                     together; cancel it, or query another time range";
+    let failed = Err(too_large.to_owned());
+    assert_eq!(try_visible(RowFilter::new(r#"{app="a"}"#, 0), &plenty), [Ok(8), failed.clone()]);
+    assert_eq!(try_visible(RowFilter::new(r#"{app=~"a"} |= "x""#, 0), &plenty), [failed.clone(), failed]);
+    assert!(try_visible(RowFilter::new("{", u64::MAX), &plenty).iter().all(Result::is_err));
+    let long = RowFilter::new(r#"{app="a"} | line_format `{{repeat 999999 "x"}}` != "y""#, u64::MAX);
+    let found = try_visible(long, &QueryBudget::new(ByteSize::bytes(1000)));
+    assert!(matches!(&found[..], [Ok(8), Err(text)] if text.contains("needs more memory")), "{found:?}");
+}

@@ -9,7 +9,6 @@
 //! them, and `write` announces segments. `named_adds`, `last_adds` and `missing` detect deleted facts.
 
 mod cursor;
-mod days;
 mod find;
 mod format;
 mod last_adds;

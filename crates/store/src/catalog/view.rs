@@ -14,7 +14,6 @@ use larch_telemetry::{Counter, DURATION_BUCKETS, Family, Histogram, Registry, Sp
 use larch_types::{ErrorKind, FactId, Monotonic, SegmentId, TenantId};
 use tracing::debug;
 
-use super::days::Days;
 use super::format::{DecodeError, Fact, FactBody, MAX_FACT_BYTES, fact_length};
 use super::last_adds::LastAdds;
 use super::moment::Moment;
@@ -22,6 +21,7 @@ use super::named_adds::NamedAdds;
 use super::sets::CatalogSets;
 use crate::error::{StoreError, repair_advice};
 use crate::key::{FactKind, FactName, Folder, Key};
+use crate::lru::Lru;
 use crate::store::Store;
 
 /// The catalog cannot be read or written.
@@ -79,7 +79,7 @@ pub struct Catalog(Arc<Inner>);
 struct Inner {
     store: Store,
     env: Env,
-    days: Mutex<Days<Slot>>,
+    days: Mutex<Lru<(TenantId, Partition), Slot>>,
     last_adds: Mutex<LastAdds>,
     metrics: CatalogMetrics,
 }
@@ -284,7 +284,7 @@ impl Catalog {
     }
 
     /// The holder must not await.
-    fn days(&self) -> MutexGuard<'_, Days<Slot>> {
+    fn days(&self) -> MutexGuard<'_, Lru<(TenantId, Partition), Slot>> {
         self.0.days.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -19,9 +19,10 @@
 
 mod damage;
 mod document;
+mod filters;
 mod known;
 
-use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -30,13 +31,17 @@ use larch_types::{Monotonic, SegmentId, TenantId, Timestamp, TombstoneId};
 
 use crate::early_refresh::EarlyRefresh;
 use crate::error::{Operation, StoreError};
+use crate::filter_threads::FilterThreads;
 use crate::key::{DocumentKind, Folder, Key, parse_document_name};
+use crate::lru::Lru;
 use crate::store::Store;
 use crate::survey::{CareError, list};
 pub use damage::DeleteDocument;
 pub(crate) use damage::unlisted_requests;
 pub use document::{DeleteReport, NewDelete, RemovedRows};
 use document::{LogEntry, decode, encode};
+use filters::Filters;
+pub use filters::MAX_FILTER_BYTES;
 use known::{KnownDeletes, Part};
 
 /// Maximum age of the known requests of a tenant. A new request is accepted when all readers know it.
@@ -48,8 +53,8 @@ const MAX_AGE: Duration = crate::catalog::MAX_VIEW_AGE;
 /// A query waits this long for requests that it cannot do without. Its next try continues where this one has stopped.
 const MAX_LOAD_TIME: Duration = Duration::from_secs(10);
 
-/// Tenants whose requests are remembered. Beyond it, all are read again.
-const MAX_TENANTS: usize = 100_000;
+/// Memory of a known request without its query.
+const REQUEST_BYTES: usize = 512;
 
 /// Tries to write the next entry of the log. Processes seldom create requests at the same time.
 const MAX_LOG_TRIES: u32 = 20;
@@ -95,7 +100,8 @@ pub struct Deletes(Arc<Inner>);
 struct Inner {
     store: Store,
     env: Env,
-    tenants: Mutex<HashMap<TenantId, Arc<Slot>>>,
+    threads: FilterThreads,
+    tenants: Mutex<Lru<TenantId, Slot>>,
 }
 
 #[derive(Default)]
@@ -105,6 +111,8 @@ struct Slot {
     /// A copy for readers, which must not wait for that lock.
     latest: Mutex<Latest>,
     early: EarlyRefresh,
+    filters: Filters,
+    filter_bytes: AtomicU64,
 }
 
 #[derive(Default)]
@@ -126,7 +134,7 @@ struct Latest {
 
 impl Deletes {
     pub fn new(store: Store, env: Env) -> Self {
-        Self(Arc::new(Inner { store, env, tenants: Mutex::default() }))
+        Self(Arc::new(Inner { store, threads: FilterThreads::new(&env), env, tenants: Mutex::default() }))
     }
 
     /// All requests of a tenant, sorted by id, as of at most `max_age` ago.
@@ -291,7 +299,7 @@ impl Deletes {
 
     /// # Cancel safety
     /// A dropped refresh keeps the requests that it has read, for the next one.
-    async fn refresh(&self, tenant: &TenantId, slot: &Slot, max_age: Duration) -> Result<(), CareError> {
+    async fn refresh(&self, tenant: &TenantId, slot: &Arc<Slot>, max_age: Duration) -> Result<(), CareError> {
         // Taken before the lock: a refresh that another task starts meanwhile is recent enough.
         let asked = self.0.env.clock.monotonic();
         if slot.is_recent(asked, max_age) {
@@ -310,6 +318,7 @@ impl Deletes {
         }
         state.as_of = Some(begun);
         slot.publish(&state);
+        self.weigh(tenant, slot);
         Ok(())
     }
 
@@ -411,14 +420,14 @@ impl Deletes {
     }
 
     fn slot(&self, tenant: &TenantId) -> Arc<Slot> {
-        let mut tenants = self.0.tenants.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(slot) = tenants.get(tenant) {
-            return Arc::clone(slot);
-        }
-        if tenants.len() >= MAX_TENANTS {
-            tenants.clear();
-        }
-        Arc::clone(tenants.entry(tenant.clone()).or_default())
+        self.0.tenants.lock().unwrap_or_else(PoisonError::into_inner).used(tenant)
+    }
+
+    /// The state and its copy for readers both have the queries.
+    fn weigh(&self, tenant: &TenantId, slot: &Arc<Slot>) {
+        let texts: usize = slot.latest().requests.iter().map(|one| REQUEST_BYTES + 2 * one.query.len()).sum();
+        let bytes = texts as u64 + slot.filter_bytes.load(Ordering::Relaxed);
+        self.0.tenants.lock().unwrap_or_else(PoisonError::into_inner).weigh(tenant, slot, bytes);
     }
 }
 

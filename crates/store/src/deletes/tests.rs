@@ -97,3 +97,23 @@ async fn documents_of_other_versions_are_refused() {
         assert!(error.to_string().contains(problem), "{error}");
     }
 }
+
+#[tokio::test]
+async fn filters_are_compiled_once_and_within_their_memory() {
+    let (_, [deletes, _]) = processes();
+    // Each takes 10 MB, by estimate.
+    let queries: Vec<String> =
+        (0..8).map(|n| format!(r#"{{a="{n}"}}{}"#, " |~ `[ab]{9}c`".repeat(160))).collect();
+    let wanted: Vec<_> = (0..).zip(&queries).map(|(number, query)| (id(number), query.as_str())).collect();
+    let first = deletes.filters(&tenant(), &wanted).await.unwrap();
+    let compiled = first.iter().take_while(|filter| filter.problem().is_none()).count();
+    assert!((2..8).contains(&compiled), "{compiled}");
+    assert!(first[compiled..].iter().all(|filter| filter.is_too_large()));
+    assert!(first.iter().map(|filter| filter.bytes()).sum::<u64>() <= MAX_FILTER_BYTES);
+    let again = deletes.filters(&tenant(), &wanted).await.unwrap();
+    assert!(first.iter().zip(&again).all(|(first, again)| Arc::ptr_eq(first, again)));
+    // Cancelling a request makes room for the next one.
+    let fewer = deletes.filters(&tenant(), &wanted[1..]).await.unwrap();
+    assert_eq!(fewer.iter().filter(|filter| filter.problem().is_none()).count(), compiled);
+    assert!(Arc::ptr_eq(&first[1], &fewer[0]));
+}

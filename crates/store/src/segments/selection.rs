@@ -3,7 +3,7 @@
 //! Ingesters select streams in memory and in segment files, planners in stored segments. Both use the same
 //! code, so that they agree on which streams match.
 
-use larch_logql::{LabelMatcher, RegexError};
+use larch_logql::{LabelMatcher, QueryBudget, RegexError, RowFilter};
 use larch_proto::{LabelSummary, SegmentEntry, Selection, Selector};
 use larch_segment::{Corrupt, Index, LabelTest, OrdinalSet};
 use larch_types::{ErrorKind, Labels, MatchOp, Matcher, StreamId, StreamShard, Timestamp};
@@ -20,6 +20,7 @@ pub struct StreamSelection {
     /// Not included.
     pub end: Timestamp,
     shard: Option<StreamShard>,
+    has_regexes: bool,
 }
 
 /// Matchers of one selector. A stream must match all of them.
@@ -77,7 +78,26 @@ impl StreamSelection {
             start: selection.start,
             end: selection.end,
             shard: selection.shard,
+            has_regexes: Self::needs_regexes(selection),
         })
+    }
+
+    /// Whether compiling and applying the selection can take long. It must then run on [`crate::FilterThreads`].
+    pub fn needs_regexes(selection: &Selection) -> bool {
+        let selectors =
+            selection.any_of.iter().chain(selection.policy.iter().flat_map(|policy| &policy.any_of));
+        let mut matchers = selectors.flat_map(|selector| &selector.matchers);
+        // Grafana sends these two all the time, and they need no automaton.
+        matchers.any(|matcher| {
+            matches!(matcher.op, MatchOp::Regex | MatchOp::NotRegex)
+                && matcher.value != ".+"
+                && matcher.value != ".*"
+        })
+    }
+
+    /// See [`StreamSelection::needs_regexes`].
+    pub const fn has_regexes(&self) -> bool {
+        self.has_regexes
     }
 
     pub const fn range(&self) -> (Timestamp, Timestamp) {
@@ -106,15 +126,15 @@ impl StreamSelection {
             && self.policy.as_ref().is_none_or(|policy| any(policy))
     }
 
-    /// The selected streams of an index.
-    pub fn streams<I: StreamIndex>(&self, index: &I) -> Result<OrdinalSet, I::Error> {
+    /// The selected streams of an index. The result is incomplete if the budget is stopped.
+    pub fn streams<I: StreamIndex>(&self, index: &I, budget: &QueryBudget) -> Result<OrdinalSet, I::Error> {
         let mut selected = if self.any_of.is_empty() {
             OrdinalSet::all(index.streams())
         } else {
-            matching_any(&self.any_of, index)?
+            matching_any(&self.any_of, index, budget)?
         };
         if let Some(policy) = &self.policy {
-            selected.keep(&matching_any(policy, index)?);
+            selected.keep(&matching_any(policy, index, budget)?);
         }
         if let Some(shard) = self.shard {
             for stream in selected.iter().collect::<Vec<u32>>() {
@@ -139,23 +159,54 @@ fn compile(selectors: &[Selector]) -> Result<Vec<Matchers>, RegexError> {
     Ok(any_of)
 }
 
-fn matching_any<I: StreamIndex>(any_of: &[Matchers], index: &I) -> Result<OrdinalSet, I::Error> {
+/// Returns false if the catalog entry proves that the filter matches no stream of the segment.
+pub fn filter_may_match(filter: &RowFilter, entry: &SegmentEntry) -> bool {
+    may_all_match(filter.matchers(), &entry.label_summaries)
+}
+
+/// The streams that a filter matches. The result is incomplete if the budget is stopped.
+pub fn filter_streams(
+    filter: &RowFilter,
+    index: &Index,
+    budget: &QueryBudget,
+) -> Result<OrdinalSet, Corrupt> {
+    if filter.matchers().is_empty() {
+        return Ok(OrdinalSet::all(index.streams()));
+    }
+    matching_all(filter.matchers(), index, budget)
+}
+
+fn matching_any<I: StreamIndex>(
+    any_of: &[Matchers],
+    index: &I,
+    budget: &QueryBudget,
+) -> Result<OrdinalSet, I::Error> {
     let mut union = OrdinalSet::none(index.streams());
     for matchers in any_of {
-        let predicates: Vec<_> =
-            matchers.iter().map(|(_, compiled)| |value: &str| compiled.matches(value.as_bytes())).collect();
-        let mut selectors = Vec::with_capacity(matchers.len());
-        for ((matcher, _), predicate) in matchers.iter().zip(&predicates) {
-            let test = match matcher.op {
-                MatchOp::Equal => LabelTest::Is(&matcher.value),
-                MatchOp::NotEqual => LabelTest::IsNot(&matcher.value),
-                MatchOp::Regex | MatchOp::NotRegex => LabelTest::Passes(predicate),
-            };
-            selectors.push(larch_segment::Selector { name: &matcher.name, test });
-        }
-        union.add(&index.select(&selectors)?);
+        union.add(&matching_all(matchers, index, budget)?);
     }
     Ok(union)
+}
+
+fn matching_all<I: StreamIndex>(
+    matchers: &[(Matcher, LabelMatcher)],
+    index: &I,
+    budget: &QueryBudget,
+) -> Result<OrdinalSet, I::Error> {
+    let predicates: Vec<_> = matchers
+        .iter()
+        .map(|(_, compiled)| move |value: &str| !budget.is_stopped() && compiled.matches(value.as_bytes()))
+        .collect();
+    let mut selectors = Vec::with_capacity(matchers.len());
+    for ((matcher, _), predicate) in matchers.iter().zip(&predicates) {
+        let test = match matcher.op {
+            MatchOp::Equal => LabelTest::Is(&matcher.value),
+            MatchOp::NotEqual => LabelTest::IsNot(&matcher.value),
+            MatchOp::Regex | MatchOp::NotRegex => LabelTest::Passes(predicate),
+        };
+        selectors.push(larch_segment::Selector { name: &matcher.name, test });
+    }
+    index.select(&selectors)
 }
 
 fn all_match(matchers: &Matchers, labels: &Labels) -> bool {
@@ -166,7 +217,7 @@ fn all_match(matchers: &Matchers, labels: &Labels) -> bool {
 }
 
 /// Checks the values that the catalog lists for each label. Labels without a summary can have any value.
-fn may_all_match(matchers: &Matchers, summaries: &[LabelSummary]) -> bool {
+fn may_all_match(matchers: &[(Matcher, LabelMatcher)], summaries: &[LabelSummary]) -> bool {
     matchers.iter().all(|(matcher, compiled)| {
         let summary = summaries.iter().find(|summary| summary.name == matcher.name);
         summary.is_none_or(|summary| summary.values.iter().any(|value| compiled.matches(value.as_bytes())))

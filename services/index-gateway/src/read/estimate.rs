@@ -42,6 +42,6 @@ async fn estimate_segment(
 ) -> Result<(Vec<StreamId>, Estimate), CallError> {
     let to_call_error = |error: Corrupt| corrupt(tenant, entry, error);
     let segment = segments.open(tenant, entry).await.map_err(|error| failed(&error))?;
-    let streams = selection.streams(segment.index()).map_err(to_call_error)?;
+    let streams = selection.streams(entry, &segment).await?;
     estimate_rows(&segment, &streams, selection.start, selection.end).map_err(to_call_error)
 }

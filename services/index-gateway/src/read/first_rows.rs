@@ -81,7 +81,7 @@ async fn open<'e>(
     selection: &VisibleSelection,
 ) -> Result<OpenSegment<'e>, CallError> {
     let segment = segments.open(tenant, entry).await.map_err(|error| failed(&error))?;
-    let streams = selection.streams(segment.index()).map_err(|error| corrupt(tenant, entry, error))?;
+    let streams = selection.streams(entry, &segment).await?;
     Ok(OpenSegment { entry, segment, streams })
 }
 

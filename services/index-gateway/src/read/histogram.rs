@@ -34,7 +34,7 @@ pub(crate) async fn read(
     for entry in entries {
         let next = opened.try_next().await.map_err(|error| failed(&error))?;
         let Some(segment) = next else { break };
-        let streams = selection.streams(segment.index()).map_err(|error| corrupt(tenant, entry, error))?;
+        let streams = selection.streams(entry, &segment).await?;
         counting.add(&segment, entry, &streams).map_err(|error| corrupt(tenant, entry, error))?;
         if counting.gaps() > MAX_GAPS {
             let text = "too many streams have no histogram; read their rows instead";

@@ -7,7 +7,6 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_engine::HiddenRows;
 use larch_proto::{LabelsQuery, SegmentEntry, TextBatch};
 use larch_rpc::CallError;
-use larch_runtime::Env;
 use larch_segment::{Columns, Corrupt, OrdinalSet, Presence, RowFinder, Segment};
 use larch_store::{SegmentError, Segments};
 use larch_types::{ErrorKind, TenantId, Timestamp};
@@ -30,7 +29,6 @@ pub(crate) struct LabelsResult {
 }
 
 pub(crate) async fn read(
-    env: &Env,
     segments: &Segments,
     tenant: &TenantId,
     entries: &[SegmentEntry],
@@ -38,10 +36,8 @@ pub(crate) async fn read(
     hidden: &Arc<HiddenRows>,
     query: &LabelsQuery,
 ) -> Result<LabelsResult, CallError> {
-    let calls: Vec<_> = entries
-        .iter()
-        .map(|entry| list_segment(env, segments, tenant, entry, selection, hidden, query))
-        .collect();
+    let calls: Vec<_> =
+        entries.iter().map(|entry| list_segment(segments, tenant, entry, selection, hidden, query)).collect();
     let mut found = stream::iter(calls).buffered(PARALLEL_SEGMENTS);
     let (mut texts, mut bytes, mut chunks_in_range) = (BTreeSet::new(), 0, 0);
     while let Some((segment_texts, chunks)) = found.try_next().await? {
@@ -61,7 +57,6 @@ pub(crate) async fn read(
 }
 
 async fn list_segment(
-    env: &Env,
     segments: &Segments,
     tenant: &TenantId,
     entry: &SegmentEntry,
@@ -71,13 +66,12 @@ async fn list_segment(
 ) -> Result<(Vec<String>, u64), CallError> {
     let to_call_error = |error: Corrupt| corrupt(tenant, entry, error);
     let segment = segments.open(tenant, entry).await.map_err(|error| failed(&error))?;
-    let streams = selection.streams(segment.index()).map_err(to_call_error)?;
+    let streams = selection.streams(entry, &segment).await?;
     let (start, end) = selection.range();
     let presence = segment.presence(&streams, start, end).map_err(to_call_error)?;
     let chunks = presence.chunks;
     let mut with_rows = streams_with_rows(segments, tenant, entry, &segment, presence, selection).await?;
-    let hidden =
-        HiddenStreams { env, segments, tenant, entry, segment: &segment, hidden, range: (start, end) };
+    let hidden = HiddenStreams { selection, segments, tenant, entry, segment: &segment, hidden };
     hidden.remove_from(&mut with_rows).await?;
     let index = segment.index();
     let texts = match query {

@@ -103,7 +103,7 @@ async fn open_and_plan(
     needles: &[NeedleGroup],
 ) -> Result<SegmentPlan, CallError> {
     let segment = segments.open(tenant, entry).await.map_err(|error| failed(&error))?;
-    let streams = selection.streams(segment.index()).map_err(|error| corrupt(tenant, entry, error))?;
+    let streams = selection.streams(entry, &segment).await?;
     let open = OpenSegment { entry, segment, streams };
     plan_segment(segments, tenant, &open, selection.range(), needles).await
 }

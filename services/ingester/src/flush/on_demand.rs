@@ -5,11 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{Either, select};
+use larch_logql::QueryBudget;
 use larch_proto::{FlushRequest, FlushResponse, Selection};
 use larch_rpc::CallError;
 use larch_runtime::Scope;
 use larch_store::StreamSelection;
-use larch_types::{ErrorKind, Timestamp};
+use larch_types::{ByteSize, ErrorKind, Timestamp};
 use tokio::sync::oneshot;
 
 use super::Flusher;
@@ -85,10 +86,11 @@ async fn flush(flusher: &Flusher, request: &FlushRequest) -> Result<FlushRespons
 }
 
 fn has_streams_in_memory(tenant: &Tenant, selection: &StreamSelection) -> bool {
+    let unlimited = QueryBudget::new(ByteSize::bytes(u64::MAX));
     for location in tenant.rows.view().locations {
         let RowLocation::Memory(source) = location else { continue };
         // Rows in memory are always readable. If they were not, the flush would report it.
-        if selection.streams(&source).map_or(true, |streams| !streams.is_empty()) {
+        if selection.streams(&source, &unlimited).map_or(true, |streams| !streams.is_empty()) {
             return true;
         }
     }

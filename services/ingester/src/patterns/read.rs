@@ -4,11 +4,12 @@
 //! with another count is safe to show: each of its words is in all of its lines, and so in a visible one.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 use std::sync::Arc;
 
 use futures_util::stream::{StreamExt, iter, unfold};
 use larch_proto::{Pattern, PatternBatch, PatternSample};
-use larch_rpc::CallStream;
+use larch_rpc::{CallError, CallStream};
 use larch_types::{Labels, Span, StreamId, TenantId, Timestamp};
 
 use super::Patterns;
@@ -52,27 +53,26 @@ impl Patterns {
         let query = PatternQuery { selection, step: step.max(intervals.width), intervals };
         let answer = Answer { patterns, streams, messages: VecDeque::new(), query };
         unfold(answer, |mut answer| async {
-            let message = answer.next().await?;
-            Some((Ok(message), answer))
+            let message = answer.next().await.transpose()?;
+            Some((message, answer))
         })
         .boxed()
     }
 }
 
 impl Answer {
-    async fn next(&mut self) -> Option<PatternBatch> {
+    async fn next(&mut self) -> Result<Option<PatternBatch>, CallError> {
         loop {
             if let Some(message) = self.messages.pop_front() {
-                return Some(message);
+                return Ok(Some(message));
             }
-            let id = self.streams.pop_front()?;
+            let Some(id) = self.streams.pop_front() else { return Ok(None) };
+            let labels = self.patterns.lock().await.stream(id).map(|stream| stream.labels.clone());
+            let Some(labels) = labels else { continue };
+            if let Some(deleted) = self.query.deleted_times(id, labels).await?
+                && let Some(stream) = self.patterns.lock().await.stream(id)
             {
-                let patterns = self.patterns.lock().await;
-                let stream = patterns.stream(id);
-                let selection = &self.query.selection;
-                if let Some(stream) = stream.filter(|stream| selection.has_stream(&stream.labels, id)) {
-                    self.messages = self.query.messages(stream);
-                }
+                self.messages = self.query.messages(stream, &deleted);
             }
             tokio::task::yield_now().await;
         }
@@ -80,7 +80,20 @@ impl Answer {
 }
 
 impl PatternQuery {
-    fn messages(&self, stream: &Stream) -> VecDeque<PatternBatch> {
+    /// `None` if the stream is not selected.
+    async fn deleted_times(
+        &self,
+        id: StreamId,
+        labels: Labels,
+    ) -> Result<Option<Vec<Range<Timestamp>>>, CallError> {
+        let may_be_slow = self.selection.has_regexes() || self.selection.hidden.deletes().next().is_some();
+        let found = self.selection.run_if(may_be_slow, move |selection, _| {
+            Ok(selection.has_stream(&labels, id).then(|| selection.hidden.deleted_times(&labels)))
+        });
+        found.await
+    }
+
+    fn messages(&self, stream: &Stream, deleted: &[Range<Timestamp>]) -> VecDeque<PatternBatch> {
         let empty = || PatternBatch {
             streams: vec![stream.text.clone()],
             levels: stream.levels.iter().map(|level| level.name.to_string()).collect(),
@@ -89,7 +102,7 @@ impl PatternQuery {
         let (mut messages, mut message, mut bytes) = (VecDeque::new(), empty(), 0);
         for (index, level) in stream.levels.iter().enumerate() {
             for (text, samples) in level.tree.patterns() {
-                let samples = self.samples(&stream.labels, samples);
+                let samples = self.samples(&stream.labels, samples, deleted);
                 if samples.is_empty() {
                     continue;
                 }
@@ -109,13 +122,19 @@ impl PatternQuery {
 
     /// Adds up the intervals of each step. An interval belongs to the step and to the time range in which it starts, so
     /// adjacent time ranges count every row once.
-    fn samples(&self, labels: &Labels, samples: &Samples) -> Vec<PatternSample> {
+    fn samples(
+        &self,
+        labels: &Labels,
+        samples: &Samples,
+        deleted: &[Range<Timestamp>],
+    ) -> Vec<PatternSample> {
         let mut steps: BTreeMap<Timestamp, u64> = BTreeMap::new();
         let hidden = &self.selection.hidden;
         let first = self.selection.start.max(hidden.expiry(labels).unwrap_or(Timestamp::MIN));
         for (start, rows) in samples.between(first, self.selection.end, self.intervals) {
             let last = start.plus(self.intervals.width).minus(Span::from_nanos(1));
-            if hidden.has_delete_for(labels, (start, last), &[]) {
+            let next = deleted.partition_point(|times| times.end <= start);
+            if deleted.get(next).is_some_and(|times| times.start <= last) {
                 continue;
             }
             let into = start.nanos().rem_euclid(self.step.nanos().max(1));

@@ -50,7 +50,7 @@ async fn plan(
         return Ok(Vec::new());
     }
     let segment = local.segment();
-    let streams = selection.streams(segment.index()).map_err(|error| local.unreadable(error))?;
+    let streams = Source::Segment(local.clone()).selected(selection).await?;
     let overlap = Overlap::new(segment, &streams, (selection.start, selection.end));
     let overlap = overlap.map_err(|error| local.unreadable(error))?;
     let mut chunks =

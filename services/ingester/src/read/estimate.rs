@@ -1,7 +1,5 @@
 //! Estimates how much data a query would read.
 
-use std::ops::Range;
-
 use larch_proto::Estimate;
 use larch_rpc::CallError;
 use larch_segment::{Columns, Decoder, OrdinalSet};
@@ -19,7 +17,7 @@ pub(super) async fn read(sources: Vec<Source>, selection: &VisibleSelection) -> 
     let mut estimate = Estimate::default();
     let (mut decoder, mut visible) = (Decoder::new(), VisibleRows::new(selection));
     for source in sources {
-        let selected = SelectedSource::new(source, selection)?;
+        let selected = SelectedSource::new(source, selection).await?;
         if let Some(local) = selected.source.visible_segment(selection) {
             let found = estimate_rows(local.segment(), &selected.streams, selection.start, selection.end);
             let (streams, part) = found.map_err(|error| local.unreadable(error))?;
@@ -29,27 +27,13 @@ pub(super) async fn read(sources: Vec<Source>, selection: &VisibleSelection) -> 
             estimate.bytes += part.bytes;
             continue;
         }
-        let unreadable = |error| selected.source.unreadable(&error);
         let mut with_rows = OrdinalSet::none(selected.streams.count());
         for (number, info) in selected.chunks(selection) {
             let chunk = selected.source.chunk(number, visible.columns(Columns::default())).await?;
-            let is_whole = selection.has_time(info.first_time) && selection.has_time(info.last_time);
             let mut rows = 0;
-            for run in chunk.streams(&mut decoder).map_err(unreadable)? {
-                if !selected.has(run.stream) {
-                    continue;
-                }
-                let mut in_range = 0;
-                if is_whole && visible.is_all() {
-                    in_range = run.range().len();
-                } else {
-                    let found = |rows: Range<usize>| in_range += rows.len();
-                    visible.find(&selected.source, &chunk, *run, selection, &mut decoder, found)?;
-                }
-                if in_range > 0 {
-                    with_rows.insert(run.stream);
-                    rows += in_range as u64;
-                }
+            for (stream, part) in visible.find(&selected, &chunk, selection, &mut decoder, |_| true).await? {
+                with_rows.insert(stream);
+                rows += part.len() as u64;
             }
             if rows > 0 {
                 estimate.chunks += 1;

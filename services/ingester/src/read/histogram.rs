@@ -6,7 +6,6 @@
 use std::collections::HashMap;
 use std::iter::Peekable;
 use std::num::NonZeroU32;
-use std::ops::Range;
 use std::vec::IntoIter;
 
 use futures_util::stream::{StreamExt, iter};
@@ -17,7 +16,7 @@ use larch_store::SegmentCounter;
 use larch_types::{NodeId, StreamId, Timestamp};
 
 use super::SelectedSource;
-use super::visible_rows::VisibleRows;
+use super::visible_rows::{Part, VisibleRows};
 use crate::selection::VisibleSelection;
 use crate::source::Source;
 
@@ -91,8 +90,9 @@ pub(super) async fn read(
         SegmentCounter::new((selection.start, selection.end), query.minutes_per_cell, query.labels.clone());
     for source in sources {
         if let Some(local) = source.visible_segment(selection) {
+            let streams = source.selected(selection).await?;
             footers
-                .add(local.segment(), &local.entry(), &selection.streams(&source)?)
+                .add(local.segment(), &local.entry(), &streams)
                 .map_err(|error| local.unreadable(error))?;
             continue;
         }
@@ -100,7 +100,7 @@ pub(super) async fn read(
             Source::Plain(_) => None,
             Source::Segment(local) => Some(local.segment().provenance().id),
         };
-        let selected = SelectedSource::new(source, &query.selection)?;
+        let selected = SelectedSource::new(source, &query.selection).await?;
         let counts = Counter { selected: &selected, query, width }.count().await?;
         let source = HistogramSource { uploader: node, segment };
         batches.push(Batches::new(&selected.source, counts, source, width)?);
@@ -132,14 +132,12 @@ impl Counter<'_> {
         let unreadable = |error| source.unreadable(&error);
         for (number, _) in self.selected.chunks(&self.query.selection) {
             let chunk = source.chunk(number, columns).await?;
-            for run in chunk.streams(&mut decoder).map_err(unreadable)? {
-                if self.selected.has(run.stream) {
-                    let id = source.stream_id(run.stream)?;
-                    let mut parts = Vec::new();
-                    let (found, selection) = (|rows| parts.push(rows), &self.query.selection);
-                    visible.find(source, &chunk, *run, selection, &mut decoder, found)?;
-                    self.add(&chunk, (run.stream, id), parts, &mut counts).map_err(unreadable)?;
-                }
+            let parts =
+                visible.find(self.selected, &chunk, &self.query.selection, &mut decoder, |_| true).await?;
+            for parts in parts.chunk_by(|one, other| one.0 == other.0) {
+                let stream = parts[0].0;
+                self.add(&chunk, (stream, source.stream_id(stream)?), parts, &mut counts)
+                    .map_err(unreadable)?;
             }
         }
         counts.cells.sort_unstable_by_key(|cell| (cell.stream, cell.end));
@@ -158,7 +156,7 @@ impl Counter<'_> {
         &self,
         chunk: &Chunk,
         (stream, id): (u32, StreamId),
-        parts: Vec<Range<usize>>,
+        parts: &[Part],
         counts: &mut Counts,
     ) -> Result<(), ReadError> {
         let Counts { cells, levels } = counts;
@@ -168,7 +166,7 @@ impl Counter<'_> {
         let lines = chunk.lines(&mut decoder)?;
         let row_levels = if labels.has(LEVEL_LABEL) { Some(chunk.levels(&mut decoder)?) } else { None };
         let before = cells.len();
-        for row in parts.into_iter().flatten() {
+        for row in parts.iter().flat_map(|(_, rows)| rows.clone()) {
             let time = times[row];
             let Some(end) = self.cell_end(time) else { continue };
             if cells.len() == before || cells.last().is_some_and(|cell| cell.end != end) {

@@ -1,7 +1,6 @@
 //! Label names, label values and series of streams that have rows in the time range.
 
 use std::collections::BTreeSet;
-use std::ops::Range;
 
 use futures_util::stream::{StreamExt, iter};
 use larch_proto::{LabelsQuery, TextBatch};
@@ -21,7 +20,7 @@ pub(super) async fn read(
 ) -> Result<CallStream<TextBatch>, CallError> {
     let mut texts = BTreeSet::new();
     for source in sources {
-        let selected = SelectedSource::new(source, selection)?;
+        let selected = SelectedSource::new(source, selection).await?;
         let with_rows = streams_with_rows(&selected, selection).await?;
         match query {
             LabelsQuery::Names => texts.extend(selected.source.names_of(&with_rows)?),
@@ -42,28 +41,16 @@ async fn streams_with_rows(
     selection: &VisibleSelection,
 ) -> Result<OrdinalSet, CallError> {
     let mut decoder = Decoder::new();
-    let unreadable = |error| selected.source.unreadable(&error);
     let mut visible = VisibleRows::new(selection);
     let (mut with_rows, undecided) = selected.presence(selection, &visible)?;
-    for (number, info) in selected.chunks(selection) {
+    for (number, _) in selected.chunks(selection) {
         if undecided.as_ref().is_some_and(|chunks| !chunks.contains_key(&(number as u32))) {
             continue;
         }
         let chunk = selected.source.chunk(number, visible.columns(Columns::default())).await?;
-        let is_whole = selection.has_time(info.first_time) && selection.has_time(info.last_time);
-        for run in chunk.streams(&mut decoder).map_err(unreadable)? {
-            if !selected.has(run.stream) || with_rows.contains(run.stream) {
-                continue;
-            }
-            let mut has_rows = is_whole && visible.is_all();
-            if !has_rows {
-                let found = |rows: Range<usize>| has_rows |= !rows.is_empty();
-                visible.find(&selected.source, &chunk, *run, selection, &mut decoder, found)?;
-            }
-            if has_rows {
-                with_rows.insert(run.stream);
-            }
-        }
+        let is_open = |stream| !with_rows.contains(stream);
+        let parts = visible.find(selected, &chunk, selection, &mut decoder, is_open).await?;
+        parts.into_iter().for_each(|(stream, _)| with_rows.insert(stream));
     }
     Ok(with_rows)
 }

@@ -25,7 +25,6 @@ use larch_types::{TenantId, Timestamp, TombstoneId};
 use tokio::sync::Semaphore;
 
 use crate::backup::BackupLog;
-use crate::compile::compile_selection;
 use crate::hidden::HiddenRules;
 use crate::selection::VisibleSelection;
 use crate::shared::Shared;
@@ -140,7 +139,7 @@ impl Reader {
     ) -> Result<VisibleSelection, CallError> {
         let hidden = self.hidden.of(&context.tenant, known);
         let hidden = context.call.deadline.before_reply().wait_for("the object store", hidden).await?;
-        Ok(VisibleSelection::new(compile_selection(&selection)?, hidden))
+        VisibleSelection::compile(selection, hidden, self.hidden.deletes.threads(), &context.tenant).await
     }
 
     /// The head of an answer about rows that are read after this call.
@@ -211,8 +210,8 @@ struct SelectedSource {
 }
 
 impl SelectedSource {
-    fn new(source: Source, selection: &VisibleSelection) -> Result<Self, CallError> {
-        let streams = selection.streams(&source)?;
+    async fn new(source: Source, selection: &VisibleSelection) -> Result<Self, CallError> {
+        let streams = source.selected(selection).await?;
         Ok(Self { source, streams })
     }
 

@@ -5,7 +5,6 @@
 
 use std::cmp::{Ordering, Reverse};
 use std::collections::{BinaryHeap, HashMap, HashSet};
-use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -19,7 +18,7 @@ use larch_types::{StreamId, StreamOrder, Timestamp};
 use super::SelectedSource;
 use super::first_rows::FirstRows;
 use super::open_chunk::OpenChunk;
-use super::visible_rows::VisibleRows;
+use super::visible_rows::{Part, VisibleRows};
 use crate::compile::compile_needles;
 use crate::selection::VisibleSelection;
 use crate::source::Source;
@@ -130,7 +129,7 @@ impl Merge {
     async fn new(sources: Vec<Source>, query: RowsQuery) -> Result<Self, CallError> {
         let (mut selected, mut unopened) = (Vec::with_capacity(sources.len()), Vec::new());
         for (number, source) in sources.into_iter().enumerate() {
-            let source = SelectedSource::new(source, &query.selection)?;
+            let source = SelectedSource::new(source, &query.selection).await?;
             let mut chunks = source.chunks(&query.selection);
             if let Source::Segment(local) = &source.source
                 && !chunks.is_empty()
@@ -273,7 +272,9 @@ impl Merge {
                 break;
             }
             let chunk = self.sources[next.source].source.chunk(next.number, Columns::ALL).await?;
-            let matching = self.matching_rows(&chunk, next.source);
+            let (selected, selection) = (&self.sources[next.source], &self.query.selection);
+            let visible = self.visible.find(selected, &chunk, selection, &mut self.decoder, |_| true).await?;
+            let matching = self.matching_rows(&chunk, next.source, visible);
             let mut rows = matching.map_err(|error| match error {
                 MatchError::Read(error) => self.sources[next.source].source.unreadable(&error),
                 MatchError::Call(error) => error,
@@ -302,11 +303,15 @@ impl Merge {
         }
     }
 
-    fn matching_rows(&mut self, chunk: &Chunk, source: usize) -> Result<Vec<RowPlace>, MatchError> {
+    fn matching_rows(
+        &mut self,
+        chunk: &Chunk,
+        source: usize,
+        visible: Vec<Part>,
+    ) -> Result<Vec<RowPlace>, MatchError> {
         let mut matching = Vec::new();
         let selected = &self.sources[source];
-        let runs = chunk.streams(&mut self.decoder)?;
-        if !runs.iter().any(|run| selected.has(run.stream)) {
+        if visible.is_empty() {
             return Ok(matching);
         }
         let times = chunk.times()?;
@@ -317,18 +322,15 @@ impl Merge {
             (!needles.is_empty()).then(|| needles.filter_rows((0..lines.len() as u32).collect(), lines));
         // Finds the rows first and looks up only their streams: a chunk may have a million streams.
         let mut rows: Vec<(u32, u32)> = Vec::new();
-        for run in runs.iter().filter(|run| selected.has(run.stream)) {
-            let mut take = |row: usize| rows.push((run.stream, row as u32));
-            let found = |range: Range<usize>| match &with_needles {
-                None => range.for_each(&mut take),
+        for (stream, range) in visible {
+            match &with_needles {
+                None => rows.extend(range.map(|row| (stream, row as u32))),
                 Some(with_needles) => {
                     let first = with_needles.partition_point(|row| (*row as usize) < range.start);
                     let end = with_needles.partition_point(|row| (*row as usize) < range.end);
-                    with_needles[first..end].iter().for_each(|row| take(*row as usize));
+                    rows.extend(with_needles[first..end].iter().map(|row| (stream, *row)));
                 }
-            };
-            let (source, selection) = (&selected.source, &self.query.selection);
-            self.visible.find(source, chunk, *run, selection, &mut self.decoder, found)?;
+            }
         }
         self.first_rows[source].add(rows.iter().map(|(_, row)| times[*row as usize]));
         for (stream, row) in rows {

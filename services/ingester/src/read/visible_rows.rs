@@ -8,11 +8,17 @@ use larch_rpc::CallError;
 use larch_segment::{Chunk, Columns, Decoder, StreamRun};
 use larch_types::{ErrorKind, Span, Timestamp};
 
+use super::SelectedSource;
 use crate::selection::VisibleSelection;
 use crate::source::Source;
 
+/// The number of a stream, and adjacent rows of it in a chunk. It is never empty.
+pub(super) type Part = (u32, Range<usize>);
+
 pub(super) struct VisibleRows {
-    /// `None` if no row in the time range can be hidden, which is the usual case.
+    /// Whether no row in the time range can be hidden, which is the usual case.
+    is_all: bool,
+    /// Created on first use.
     hider: Option<RowHider>,
     needs_all_columns: bool,
 }
@@ -22,14 +28,15 @@ impl VisibleRows {
         let (first, last) = (selection.start, selection.end.minus(Span::from_nanos(1)));
         let hidden = &selection.hidden;
         Self {
-            hider: hidden.touches(first, last).then(|| RowHider::new(Arc::clone(hidden))),
+            is_all: !hidden.touches(first, last),
+            hider: None,
             needs_all_columns: hidden.may_be_deleted(first, last),
         }
     }
 
     /// Whether all rows in the time range are visible.
     pub(super) const fn is_all(&self) -> bool {
-        self.hider.is_none()
+        self.is_all
     }
 
     /// The columns that [`VisibleRows::find`] needs, besides those of the caller.
@@ -37,30 +44,61 @@ impl VisibleRows {
         if self.needs_all_columns { Columns::ALL } else { columns }
     }
 
-    /// Passes the visible rows of a run to `found`, in adjacent parts.
-    pub(super) fn find(
+    /// The visible rows of the selected streams for which `is_wanted` holds, in the order of the chunk.
+    pub(super) async fn find(
         &mut self,
-        source: &Source,
-        chunk: &Chunk,
-        run: StreamRun,
+        selected: &SelectedSource,
+        chunk: &Arc<Chunk>,
         selection: &VisibleSelection,
         decoder: &mut Decoder,
-        mut found: impl FnMut(Range<usize>),
-    ) -> Result<(), CallError> {
-        let times = chunk.times().map_err(|error| source.unreadable(&error))?;
-        let rows = rows_in_range(run, times, selection);
-        let Some(hider) = &mut self.hider else {
-            found(rows);
-            return Ok(());
-        };
-        let rules = hider.stream(source.stream_id(run.stream)?, || source.labels(run.stream))?;
-        let hidden = hider.visible(&rules, chunk, rows, &[], decoder, &mut found);
-        hidden.map_err(|failure| match failure {
+        is_wanted: impl Fn(u32) -> bool,
+    ) -> Result<Vec<Part>, CallError> {
+        let (source, info) = (&selected.source, chunk.info());
+        let unreadable = |error| source.unreadable(&error);
+        let is_whole = selection.has_time(info.first_time) && selection.has_time(info.last_time);
+        let mut parts = Vec::new();
+        for run in chunk.streams(decoder).map_err(unreadable)? {
+            if selected.has(run.stream) && is_wanted(run.stream) {
+                let rows = match is_whole {
+                    true => run.range(),
+                    false => rows_in_range(*run, chunk.times().map_err(unreadable)?, selection),
+                };
+                parts.extend((!rows.is_empty()).then_some((run.stream, rows)));
+            }
+        }
+        if self.is_all || parts.is_empty() || !selection.hidden.touches(info.first_time, info.last_time) {
+            return Ok(parts);
+        }
+        let hider = self.hider.take().unwrap_or_else(|| RowHider::new(Arc::clone(&selection.hidden)));
+        let (source, chunk) = (source.clone(), Arc::clone(chunk));
+        let hidden = selection.run_if(true, move |_, budget| {
+            let mut hider = hider.within(budget);
+            remove_hidden(&mut hider, &source, &chunk, parts).map(|visible| (hider, visible))
+        });
+        let (hider, visible) = hidden.await?;
+        self.hider = Some(hider);
+        Ok(visible)
+    }
+}
+
+fn remove_hidden(
+    hider: &mut RowHider,
+    source: &Source,
+    chunk: &Chunk,
+    parts: Vec<Part>,
+) -> Result<Vec<Part>, CallError> {
+    let (mut decoder, mut visible) = (Decoder::new(), Vec::new());
+    for (stream, rows) in parts {
+        let rules = hider.stream(source.stream_id(stream)?, || source.labels(stream))?;
+        let done =
+            hider.visible(&rules, chunk, rows, &[], &mut decoder, &mut |rows| visible.push((stream, rows)));
+        done.map_err(|failure| match failure {
             ReadFailure::Chunk(error) => source.unreadable(&error),
             ReadFailure::Query(error) => CallError::new(error.kind(), error.to_string()),
             ReadFailure::Plan => CallError::new(ErrorKind::Internal, failure.to_string()),
-        })
+        })?;
     }
+    Ok(visible)
 }
 
 /// The part of a stream's run that is in the time range. Rows of a run are sorted by time.

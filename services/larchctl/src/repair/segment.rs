@@ -10,11 +10,11 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use bytes::Bytes;
 use larch_engine::{DeletedRows, HiddenRows};
+use larch_logql::StopFlag;
 use larch_merge::{MergeInput, merge};
 use larch_proto::SegmentEntry;
 use larch_segment::{OpenError, Provenance, Segment, damaged_chunks};
@@ -179,7 +179,7 @@ impl Repair<'_> {
             tombstones: applied.into_iter().collect(),
             ..Provenance::fresh(self.tool.env.new_segment_id(), self.tool.env.new_node_id())
         };
-        let merged = merge(inputs, &deleted.rows, provenance, &AtomicBool::new(false));
+        let merged = merge(inputs, &deleted.rows, provenance, &StopFlag::default());
         let Some(built) = merged.map_err(|error| error.to_string())?.segment else { return Ok(None) };
         let bytes = Bytes::from(built.bytes);
         let segment = Segment::open(&bytes, bytes.len() as u64).map_err(|error| error.to_string())?;

@@ -10,11 +10,14 @@ use std::sync::Arc;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_engine::{DeletedRows, HiddenRows, ReadFailure, RowHider, StreamRules};
+use larch_logql::{EvalError, QueryBudget};
 use larch_proto::{ChunkStream, PlannedChunk, PlannedSegment, SegmentEntry, Tombstone};
 use larch_rpc::CallError;
 use larch_segment::{ChunkDirectory, Columns, Decoder};
+use larch_store::FilterThreads;
 use larch_types::{ErrorKind, Labels, Span, StreamId, TenantId, Timestamp};
 
+use super::budget::to_call_error;
 use super::chunks::{ChunkPlace, Pages, Reader, invalid_plan};
 use super::context::QueryContext;
 use super::reads::Read;
@@ -41,42 +44,46 @@ pub(super) async fn hide_rows(
     tombstones: &[Tombstone],
     plan: Vec<PlannedSegment>,
 ) -> Result<Vec<PlannedSegment>, CallError> {
-    let mut deletes = Vec::with_capacity(tombstones.len());
-    for delete in tombstones {
-        let rows = DeletedRows::new(delete.id, &delete.query, (delete.start, delete.end));
-        deletes.push(rows.map_err(|error| {
-            let text = format!("delete request {} cannot be applied: {error}", delete.id);
-            CallError::new(ErrorKind::Internal, text)
-        })?);
-    }
-    let hidden = hidden_rows(context, tenant, deletes);
-    if plan.is_empty() || !hidden.touches(read.start, read.end.minus(Span::from_nanos(1))) {
+    if plan.is_empty() {
         return Ok(plan);
     }
     let deps = &context.deps;
+    let queries: Vec<_> = tombstones.iter().map(|delete| (delete.id, delete.query.as_str())).collect();
+    let filters = deps.deletes.filters(tenant, &queries).await.map_err(internal)?;
+    let mut deletes = Vec::with_capacity(filters.len());
+    for (delete, filter) in tombstones.iter().zip(filters) {
+        deletes.push(DeletedRows::of(delete.id, filter, (delete.start, delete.end)));
+    }
+    let hidden = hidden_rows(context, tenant, deletes);
+    if !hidden.touches(read.start, read.end.minus(Span::from_nanos(1))) {
+        return Ok(plan);
+    }
     let cpu = Cpu::new(&deps.env, deps.metrics.panics.clone(), None);
     let reader =
         Reader::new(deps.segments.clone(), tenant.clone(), read, cpu, Arc::default(), context.call.deadline)?;
-    hide(&reader, hidden, plan).await
+    hide(context, tenant, &reader, hidden, plan).await
 }
 
 async fn hide(
+    context: &QueryContext,
+    tenant: &TenantId,
     reader: &Reader,
     hidden: HiddenRows,
     plan: Vec<PlannedSegment>,
 ) -> Result<Vec<PlannedSegment>, CallError> {
     let hidden = Arc::new(hidden);
-    let mut hider = RowHider::new(Arc::clone(&hidden));
+    let mut hider = RowHider::new(Arc::clone(&hidden)).within(&context.memory);
+    let threads = context.deps.deletes.threads();
     let mut visible = Vec::with_capacity(plan.len());
     for mut segment in plan {
-        let mut rules = Vec::with_capacity(segment.streams.len());
-        for text in &segment.streams {
-            let labels = || text.parse::<Labels>();
-            let known = hider.stream(StreamId::of_canonical(text), labels);
-            rules.push(known.map_err(|error| CallError::new(ErrorKind::Internal, error.to_string()))?);
-        }
-        let within =
-            Within { reader, entry: Arc::new(segment.entry.clone()), hidden: &hidden, rules: rules.into() };
+        let streams = std::mem::take(&mut segment.streams);
+        let step = threads.run(tenant, move |budget| {
+            rules_of(&mut hider, &streams, budget).map(|rules| (hider, streams, rules))
+        });
+        let rules;
+        (hider, segment.streams, rules) = step.await.map_err(internal)??;
+        let entry = Arc::new(segment.entry.clone());
+        let within = Within { threads, tenant, reader, entry, hidden: &hidden, rules };
         let chunks = std::mem::take(&mut segment.chunks);
         let calls: Vec<_> = chunks.into_iter().map(|chunk| within.fetch(chunk)).collect();
         let mut fetched = stream::iter(calls).buffered(CHUNKS_AHEAD);
@@ -96,8 +103,27 @@ async fn hide(
     Ok(visible)
 }
 
+fn rules_of(
+    hider: &mut RowHider,
+    streams: &[String],
+    budget: &QueryBudget,
+) -> Result<Arc<[Arc<StreamRules>]>, CallError> {
+    let mut rules = Vec::with_capacity(streams.len());
+    for text in streams {
+        budget.check().map_err(|error| to_call_error(&EvalError::from(error)))?;
+        rules.push(hider.stream(StreamId::of_canonical(text), || text.parse::<Labels>()).map_err(internal)?);
+    }
+    Ok(rules.into())
+}
+
+fn internal(error: impl std::fmt::Display) -> CallError {
+    CallError::new(ErrorKind::Internal, error.to_string())
+}
+
 /// A part of a plan.
 struct Within<'a> {
+    threads: &'a FilterThreads,
+    tenant: &'a TenantId,
     reader: &'a Reader,
     entry: Arc<SegmentEntry>,
     hidden: &'a HiddenRows,
@@ -141,7 +167,8 @@ impl Within<'_> {
         pages: Pages,
     ) -> Result<(RowHider, Vec<ChunkStream>), CallError> {
         let (rules, planned, at) = (Arc::clone(&self.rules), chunk.streams.clone(), Arc::clone(&place));
-        let step = self.reader.cpu.run(move |_| {
+        // The hider has the budget of the query.
+        let step = self.threads.run(self.tenant, move |_| {
             let (mut decoder, mut visible) = (Decoder::new(), Vec::new());
             let chunk = at.directory.chunk(pages);
             for part in planned {
@@ -155,10 +182,10 @@ impl Within<'_> {
             }
             Ok((hider, visible))
         });
-        match step.await? {
+        match step.await.map_err(internal)? {
             Ok(done) => Ok(done),
             Err(ReadFailure::Plan) => Err(invalid_plan()),
-            Err(ReadFailure::Query(error)) => Err(CallError::new(error.kind(), error.to_string())),
+            Err(ReadFailure::Query(error)) => Err(to_call_error(&error)),
             Err(ReadFailure::Chunk(error)) => Err(self.reader.report_unreadable(&place, error).await),
         }
     }

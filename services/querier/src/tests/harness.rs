@@ -46,6 +46,7 @@ impl Harness {
         let store = Store::new(Backing::memory(), StoreOptions::default(), env.clone(), &registry);
         let catalog = Catalog::new(store.clone(), env.clone(), &registry);
         let segments = Segments::new(catalog, &ChunkStoreSettings::default(), &registry);
+        let deletes = larch_store::Deletes::new(store.clone(), env.clone());
         let planner = Arc::new(FakePlanner::new(store, segments.clone()));
         let deps = Deps {
             planner_suspects: crate::deps::planner_suspects(&env),
@@ -56,6 +57,7 @@ impl Harness {
             queues: Arc::new(local.clone()),
             limits: TenantLimits::new(limits, OperationalSettings::default()),
             segments,
+            deletes,
             chunks_ahead: 3,
             shared_threads: shared_threads(),
             low_priority: Default::default(),

@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::iter;
+use larch_logql::QueryBudget;
 use larch_proto::{
     Estimate, HistogramBatch, LabelsQuery, Partition, PlanEstimateRequest, PlanHead, PlanHistogramRequest,
     PlanLabelsRequest, PlanRequest, PlanScope, PlannedSegment, SegmentEntry, TextBatch, Tombstone,
@@ -14,7 +15,7 @@ use larch_proto::{
 use larch_rpc::{CallError, Planner, StreamResponse, TenantContext};
 use larch_segment::{Effort, OrdinalSet, Provenance, Row, RowStamp, Segment, SegmentBuilder};
 use larch_store::{Key, Overlap, SegmentCounter, SegmentError, Segments, Store, StreamSelection};
-use larch_types::{NodeId, SegmentId, TenantId};
+use larch_types::{ByteSize, NodeId, SegmentId, TenantId};
 
 use super::fakes::PushedRow;
 
@@ -93,7 +94,7 @@ impl FakePlanner {
         let mut plans = Vec::new();
         for entry in self.entries(tenant, scope) {
             let segment = self.segments.open(tenant, &entry).await.map_err(failed)?;
-            let streams = selection.streams(segment.index()).unwrap();
+            let streams = selection.streams(segment.index(), &QueryBudget::new(ByteSize::default())).unwrap();
             let overlap = Overlap::new(&segment, &streams, selection.range()).unwrap();
             let all = OrdinalSet::all(segment.totals().chunks);
             plans.extend(overlap.plan(tenant, &entry, &all).map_err(failed)?);
@@ -183,7 +184,7 @@ impl Planner for FakePlanner {
         let entries = self.entries(&context.tenant, &request.scope);
         for entry in &entries {
             let segment = self.segments.open(&context.tenant, entry).await.map_err(failed)?;
-            let streams = selection.streams(segment.index()).unwrap();
+            let streams = selection.streams(segment.index(), &QueryBudget::new(ByteSize::default())).unwrap();
             counting.add(&segment, entry, &streams).unwrap();
         }
         let parts = counting.finish().map(Ok);

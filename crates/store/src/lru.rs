@@ -1,24 +1,19 @@
-//! Cache of partitions. Evicts the least recently used ones.
+//! Cache for the state of tenants: views of the catalog, and delete requests. Evicts the least recently used entries.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use larch_proto::Partition;
-use larch_types::TenantId;
+/// Maximum number of entries: today and `wide` of some ten thousand tenants, and the days that are queried. An empty
+/// entry takes some hundred bytes.
+const MAX_ENTRIES: usize = 100_000;
 
-pub(super) type DayKey = (TenantId, Partition);
-
-/// Maximum number of partitions: today and `wide` of some ten thousand tenants, and the days that are queried. An empty
-/// partition takes some hundred bytes.
-const MAX_DAYS: usize = 100_000;
-
-/// Maximum memory of all partitions, by estimate. The caches of segments have the same default.
+/// Maximum memory of all entries, by estimate. The caches of segments have the same default.
 const MAX_BYTES: u64 = 200 << 20;
 
-pub(super) struct Days<T> {
-    known: BTreeMap<DayKey, Slot<T>>,
+pub(crate) struct Lru<K, T> {
+    known: BTreeMap<K, Slot<T>>,
     /// The same keys, by last use.
-    by_use: BTreeMap<u64, DayKey>,
+    by_use: BTreeMap<u64, K>,
     uses: u64,
     bytes: u64,
 }
@@ -26,46 +21,48 @@ pub(super) struct Days<T> {
 struct Slot<T> {
     last_use: u64,
     bytes: u64,
-    day: Arc<T>,
+    value: Arc<T>,
 }
 
-impl<T> Default for Days<T> {
+impl<K, T> Default for Lru<K, T> {
     fn default() -> Self {
         Self { known: BTreeMap::new(), by_use: BTreeMap::new(), uses: 0, bytes: 0 }
     }
 }
 
-impl<T: Default> Days<T> {
-    /// Gets or creates a partition and marks it as used. Existing references to an evicted one stay valid.
-    pub(super) fn used(&mut self, key: &DayKey) -> Arc<T> {
+impl<K: Ord + Clone, T: Default> Lru<K, T> {
+    /// Gets or creates an entry and marks it as used. Existing references to an evicted one stay valid.
+    pub(crate) fn used(&mut self, key: &K) -> Arc<T> {
         self.uses += 1;
         let last_use = self.uses;
-        let new = || Slot { last_use, bytes: 0, day: Arc::default() };
+        let new = || Slot { last_use, bytes: 0, value: Arc::default() };
         let slot = self.known.entry(key.clone()).or_insert_with(new);
         self.by_use.remove(&slot.last_use);
         slot.last_use = last_use;
-        let day = Arc::clone(&slot.day);
+        let value = Arc::clone(&slot.value);
         self.by_use.insert(last_use, key.clone());
         self.let_go();
-        day
+        value
     }
 
-    /// Gets a cached partition without marking it as used.
-    pub(super) fn kept(&self, key: &DayKey) -> Option<Arc<T>> {
-        self.known.get(key).map(|slot| Arc::clone(&slot.day))
+    /// Gets a cached entry without marking it as used.
+    pub(crate) fn kept(&self, key: &K) -> Option<Arc<T>> {
+        self.known.get(key).map(|slot| Arc::clone(&slot.value))
     }
 
-    /// Updates the size of a partition, unless it was evicted.
-    pub(super) fn weigh(&mut self, key: &DayKey, day: &Arc<T>, bytes: u64) {
-        let Some(slot) = self.known.get_mut(key).filter(|slot| Arc::ptr_eq(&slot.day, day)) else { return };
+    /// Updates the size of an entry, unless it was evicted.
+    pub(crate) fn weigh(&mut self, key: &K, value: &Arc<T>, bytes: u64) {
+        let Some(slot) = self.known.get_mut(key).filter(|slot| Arc::ptr_eq(&slot.value, value)) else {
+            return;
+        };
         self.bytes = self.bytes.saturating_sub(slot.bytes).saturating_add(bytes);
         slot.bytes = bytes;
         self.let_go();
     }
 
-    /// Never evicts the most recently used partition.
+    /// Never evicts the most recently used entry.
     fn let_go(&mut self) {
-        while self.known.len() > 1 && (self.known.len() > MAX_DAYS || self.bytes > MAX_BYTES) {
+        while self.known.len() > 1 && (self.known.len() > MAX_ENTRIES || self.bytes > MAX_BYTES) {
             let Some((_, key)) = self.by_use.pop_first() else { return };
             if let Some(slot) = self.known.remove(&key) {
                 self.bytes = self.bytes.saturating_sub(slot.bytes);
@@ -76,7 +73,13 @@ impl<T: Default> Days<T> {
 
 #[cfg(test)]
 mod tests {
+    use larch_proto::Partition;
+    use larch_types::TenantId;
+
     use super::*;
+
+    type DayKey = (TenantId, Partition);
+    type Days<T> = Lru<DayKey, T>;
 
     fn key(number: usize) -> DayKey {
         (format!("t{number}").parse().unwrap(), Partition::Wide)
@@ -114,10 +117,10 @@ mod tests {
     #[test]
     fn days_are_bounded_in_number() {
         let mut days = Days::<u8>::default();
-        for number in 0..MAX_DAYS + 3 {
+        for number in 0..MAX_ENTRIES + 3 {
             days.used(&key(number));
         }
-        assert_eq!((days.known.len(), days.by_use.len()), (MAX_DAYS, MAX_DAYS));
+        assert_eq!((days.known.len(), days.by_use.len()), (MAX_ENTRIES, MAX_ENTRIES));
         assert_eq!(kept(&days, 0..5), [3, 4]);
     }
 }

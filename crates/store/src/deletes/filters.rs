@@ -1,0 +1,103 @@
+//! Compiles the queries of delete requests, once in each process and off the async threads.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use larch_logql::{QueryBudget, RowFilter};
+use larch_types::{TenantId, TombstoneId};
+
+use super::Deletes;
+use crate::filter_threads::{FilterPanic, FilterThreads};
+
+/// Memory of the compiled requests of a tenant, enough for 17,000 with 100 characters each. The API accepts half as much, so
+/// only requests from a backup or from an older version can exceed it.
+pub const MAX_FILTER_BYTES: u64 = 64 << 20;
+
+#[derive(Default)]
+pub(super) struct Filters {
+    known: Arc<Mutex<KnownFilters>>,
+    /// Parallel queries wait for one compilation.
+    compiling: tokio::sync::Mutex<()>,
+}
+
+type KnownFilters = BTreeMap<TombstoneId, Arc<RowFilter>>;
+
+impl Deletes {
+    /// The threads on which filters must run.
+    pub fn threads(&self) -> &FilterThreads {
+        &self.0.threads
+    }
+
+    /// One filter for each id and query. Those that follow after [`MAX_FILTER_BYTES`] have a problem.
+    ///
+    /// # Cancel safety
+    /// A dropped call keeps the filters that it has compiled, for the next one.
+    pub async fn filters(
+        &self,
+        tenant: &TenantId,
+        wanted: &[(TombstoneId, &str)],
+    ) -> Result<Vec<Arc<RowFilter>>, FilterPanic> {
+        if wanted.is_empty() {
+            return Ok(Vec::new());
+        }
+        let slot = self.slot(tenant);
+        if let Some(found) = slot.filters.cached(wanted) {
+            return Ok(found);
+        }
+        let _compiling = slot.filters.compiling.lock().await;
+        if let Some(found) = slot.filters.cached(wanted) {
+            return Ok(found);
+        }
+        let known = Arc::clone(&slot.filters.known);
+        let wanted: Vec<_> = wanted.iter().map(|(id, query)| (*id, (*query).to_owned())).collect();
+        let found = self.threads().run(tenant, move |budget| compile(&known, &wanted, budget)).await?;
+        slot.filter_bytes.store(bytes_of(&lock(&slot.filters.known)), Ordering::Relaxed);
+        self.weigh(tenant, &slot);
+        Ok(found)
+    }
+}
+
+impl Filters {
+    fn cached(&self, wanted: &[(TombstoneId, &str)]) -> Option<Vec<Arc<RowFilter>>> {
+        let (known, mut room) = (lock(&self.known), MAX_FILTER_BYTES);
+        let mut found = Vec::with_capacity(wanted.len());
+        for (id, _) in wanted {
+            let filter = known.get(id).filter(|filter| filter.is_same_with(room))?;
+            room -= filter.bytes();
+            found.push(Arc::clone(filter));
+        }
+        Some(found)
+    }
+}
+
+/// The result is incomplete if the budget is stopped, but then nobody waits for it.
+fn compile(
+    known: &Mutex<KnownFilters>,
+    wanted: &[(TombstoneId, String)],
+    budget: &QueryBudget,
+) -> Vec<Arc<RowFilter>> {
+    let (mut found, mut room) = (Vec::with_capacity(wanted.len()), MAX_FILTER_BYTES);
+    for (id, query) in wanted.iter().take_while(|_| !budget.is_stopped()) {
+        let cached = lock(known).get(id).filter(|filter| filter.is_same_with(room)).cloned();
+        let filter = cached.unwrap_or_else(|| Arc::new(RowFilter::new(query, room)));
+        room -= filter.bytes();
+        lock(known).insert(*id, Arc::clone(&filter));
+        found.push(filter);
+    }
+    // Queriers ask only for some requests, and never learn which of the others are cancelled.
+    let mut known = lock(known);
+    if bytes_of(&known) > MAX_FILTER_BYTES {
+        let ids: BTreeSet<TombstoneId> = wanted.iter().take(found.len()).map(|(id, _)| *id).collect();
+        known.retain(|id, _| ids.contains(id));
+    }
+    found
+}
+
+fn bytes_of(known: &KnownFilters) -> u64 {
+    known.values().map(|filter| filter.bytes()).sum()
+}
+
+fn lock(known: &Mutex<KnownFilters>) -> MutexGuard<'_, KnownFilters> {
+    known.lock().unwrap_or_else(PoisonError::into_inner)
+}
