@@ -149,7 +149,7 @@ const BACKLOG: Spec<0> = Spec {
 };
 const COMPACT_FAILURES: Spec<1> = Spec {
     name: "larch_compactor_failures_total",
-    help: "Tenants and days whose segments could not be merged or removed, by kind of error.",
+    help: "Tenants and days whose segments could not be merged or removed, by kind of error. With delete_request: rounds in which a tenant had requests that cannot be applied.",
     labels: ["reason"],
 };
 const SEGMENTS: Spec<1> = Spec {

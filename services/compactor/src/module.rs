@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use larch_membership::ServiceKind;
-use larch_runtime::{Module, Rhythm, Scope, StartError, StopPhase, spawn_job};
-use larch_types::Address;
+use larch_runtime::{Job, Module, Next, Rhythm, Scope, StartError, StopPhase, spawn_job};
+use larch_types::{Address, Timestamp};
 
-use crate::compact::{CompactContext, CompactJob};
+use crate::compact::{CompactContext, CompactJob, Lane};
 use crate::metrics::Metrics;
 use crate::sweep::{SweepContext, SweepJob};
 use crate::verify::{Verifier, VerifyOptions};
@@ -22,6 +22,20 @@ pub(crate) struct CompactorModule {
     pub(crate) verify: VerifyOptions,
 }
 
+/// The job of the slow lane. A step can take many minutes, so a shutdown interrupts it. That is as safe as a crash.
+struct SlowJob {
+    job: CompactJob,
+    scope: Scope,
+}
+
+impl Job for SlowJob {
+    const NAME: &'static str = "compact-slow";
+
+    async fn run_once(&mut self, now: Timestamp) -> Next {
+        self.scope.until_cancelled(Box::pin(self.job.run_once(now))).await.unwrap_or(Next::Stop)
+    }
+}
+
 impl Module for CompactorModule {
     fn name(&self) -> &'static str {
         crate::role::NAME
@@ -34,6 +48,13 @@ impl Module for CompactorModule {
             spawn_job(scope, env, Rhythm::every(self.sweep_interval), sweep);
             let compact = CompactJob::new(self.compact.clone());
             spawn_job(scope, env, Rhythm::every(self.compaction_interval), compact);
+            let job = CompactJob::new(CompactContext { lane: Lane::Slow, ..self.compact.clone() });
+            spawn_job(
+                scope,
+                env,
+                Rhythm::every(self.compaction_interval),
+                SlowJob { job, scope: scope.clone() },
+            );
             if self.verify.bytes_per_second > 0 {
                 let (verifier, inner) =
                     (Verifier::new(self.compact.clone(), self.verify.clone()), scope.clone());

@@ -8,8 +8,8 @@ use larch_store::Kind;
 use larch_types::ByteSize;
 use tracing::warn;
 
-use crate::compact::CompactContext;
-use crate::deletes::{self, DeleteApi};
+use crate::compact::{CompactContext, Lane, SlowTenants};
+use crate::deletes::{self, DeleteApi, Turns};
 use crate::metrics::{CompactMetrics, DeleteMetrics, Metrics, VerifyMetrics};
 use crate::module::CompactorModule;
 use crate::settings::{CompactorSettings, IDLE};
@@ -70,6 +70,8 @@ impl Role for Compactor {
             node: frame.env.new_node_id(),
             metrics: CompactMetrics::new(&frame.metrics),
             status: Status::default(),
+            lane: Lane::Main,
+            slow_tenants: SlowTenants::default(),
         };
         let mut http = status::routes(compact.status.clone());
         let module = CompactorModule {
@@ -97,6 +99,8 @@ impl Role for Compactor {
                 cancel_period: settings.delete_request_cancel_period,
                 max_interval: settings.delete_max_interval,
                 metrics: deletes,
+                slow_tenants: module.compact.slow_tenants.clone(),
+                turns: Turns::default(),
             })));
         }
         Ok(Service { modules: vec![Arc::new(module)], http, ..Service::default() })

@@ -1,9 +1,10 @@
 //! Reads all stored objects slowly and verifies their checksums, so that an alert reports damage before a query meets it.
 //!
 //! A pass visits tenants and their days in random order. It remembers nothing across restarts, and a fixed order would
-//! never reach its end in a large store. Damaged objects are checked again every few minutes, until they are repaired.
+//! never reach its end in a large store. Tenants take turns, so that a large one does not delay the others for days.
+//! Damaged objects are checked again every few minutes, until they are repaired.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use larch_proto::{Partition, SegmentEntry};
@@ -26,6 +27,9 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(300);
 /// Maximum number of remembered tasks with damage. More would only confirm that the store needs a repair.
 const MAX_DAMAGED: usize = 1_000;
 
+/// Tenants that take turns. Each keeps the segments of one day in memory.
+const ACTIVE_TENANTS: usize = 16;
+
 #[derive(Clone)]
 pub(crate) struct VerifyOptions {
     /// 0 turns verification off.
@@ -38,8 +42,8 @@ pub(crate) struct VerifyOptions {
 pub(crate) struct Verifier {
     context: CompactContext,
     options: VerifyOptions,
-    /// The rest of the current pass, last task first: tenants, the days of one tenant, and the segments of one day.
-    pass: Vec<Task>,
+    /// The rest of the current pass, by tenant, last task first: its days, and the segments of one day.
+    pass: VecDeque<Vec<Task>>,
     has_pass_failed: bool,
     next_pass: Option<Monotonic>,
     /// Tasks that found damage, by name, with the number of their damaged objects.
@@ -100,7 +104,7 @@ impl Verifier {
     fn start_due_work(&mut self, recheck_interval: Duration) {
         let now = self.context.env.clock.monotonic();
         if self.pass.is_empty() && self.next_pass.is_none_or(|next| now >= next) {
-            (self.pass, self.has_pass_failed) = (vec![Task::Store], false);
+            (self.pass, self.has_pass_failed) = ([vec![Task::Store]].into(), false);
             self.next_pass = Some(now.plus(self.options.interval));
         }
         if self.rechecks.is_empty() && self.next_recheck.is_none_or(|next| now >= next) {
@@ -117,13 +121,20 @@ impl Verifier {
 
     /// Returns the cost.
     async fn continue_pass(&mut self) -> u64 {
-        let Some(task) = self.pass.pop() else { return 0 };
+        let mut tasks = self.pass.pop_front().unwrap_or_default();
+        let Some(task) = tasks.pop() else { return 0 };
         let result = self.run_task(task).await;
         self.has_pass_failed |= result.is_none();
         let TaskResult { mut subtasks, cost, .. } = result.unwrap_or_default();
         while !subtasks.is_empty() {
             let index = self.context.env.random.below(subtasks.len() as u64);
-            self.pass.push(subtasks.swap_remove(index as usize));
+            match subtasks.swap_remove(index as usize) {
+                tenant @ Task::Tenant(_) => self.pass.push_back(vec![tenant]),
+                task => tasks.push(task),
+            }
+        }
+        if !tasks.is_empty() {
+            self.pass.insert(self.pass.len().min(ACTIVE_TENANTS - 1), tasks);
         }
         if self.pass.is_empty() && !self.has_pass_failed {
             self.options.metrics.last_success.set(self.context.env.clock.now().nanos() / 1_000_000_000);

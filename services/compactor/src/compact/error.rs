@@ -1,5 +1,8 @@
 //! Errors of compaction.
 
+use std::time::Duration;
+
+use larch_engine::request_id;
 use larch_merge::MergeError;
 use larch_store::{CareError, CatalogError, SegmentError, StoreError};
 use larch_types::{ErrorKind, SegmentId, TombstoneId};
@@ -16,8 +19,11 @@ pub(crate) enum CompactError {
     Merge(#[from] MergeError),
     #[error(transparent)]
     Clock(#[from] SweepError),
-    #[error("delete request {0} cannot be applied: {1}")]
-    Delete(TombstoneId, String),
+    #[error("delete request {} is set aside: {}", request_id(*.0), .1)]
+    SetAside(TombstoneId, String),
+    /// `request` was running when the time was over.
+    #[error("applying delete requests to segments took more than {}s; use cheaper filters", .limit.as_secs())]
+    Slow { limit: Duration, request: Option<TombstoneId> },
     #[error("merging panicked")]
     Panic,
 }
@@ -29,7 +35,17 @@ impl CompactError {
             Self::Segment(_, error) => error.kind(),
             Self::Merge(error) => error.kind(),
             Self::Clock(_) => ErrorKind::Unavailable,
-            Self::Delete(..) | Self::Panic => ErrorKind::Internal,
+            Self::SetAside(..) | Self::Slow { .. } => ErrorKind::Invalid,
+            Self::Panic => ErrorKind::Internal,
+        }
+    }
+
+    /// The delete request that has exceeded its time or memory, if that is the problem.
+    pub(crate) fn failed_request(&self) -> Option<TombstoneId> {
+        match self {
+            Self::Merge(MergeError::Delete(id, _)) => Some(*id),
+            Self::Slow { request, .. } => *request,
+            _ => None,
         }
     }
 

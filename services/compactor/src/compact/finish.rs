@@ -8,6 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use larch_engine::request_id;
 use larch_proto::{Partition, SegmentEntry};
 use larch_store::{
     DeleteReport, DeleteRequest, DeleteState, DeleteStep, FactKind, FactName, Folder, Input, Key,
@@ -20,7 +21,6 @@ use xxhash_rust::xxh3::xxh3_128;
 use super::ingester_disks::IngesterDisks;
 use super::stale_labels::{find_stale_fact, fold_stale_labels};
 use super::{CompactContext, CompactError};
-use crate::deletes::request_id;
 
 /// Covers listings that lag by 20 minutes, views that are 5 minutes old, clocks that differ by 5 minutes, and queries.
 const SETTLE: Span = Span::from_hours(1);

@@ -4,12 +4,12 @@ use std::collections::VecDeque;
 
 use larch_membership::ServiceKind;
 use larch_runtime::{Job, Next};
-use larch_types::{ByteSize, Span, Timestamp};
+use larch_types::{ByteSize, Span, TenantId, Timestamp};
 use tracing::{debug, warn};
 
 use super::space::free_space;
 use super::tenant::{ExaminedDays, TenantWork};
-use super::{CompactContext, CompactError};
+use super::{CompactContext, CompactError, Lane};
 use crate::status::LastRound;
 use crate::sweep::{StoreClock, read_store_clock};
 
@@ -32,6 +32,21 @@ struct Round {
     oldest_delete: Span,
 }
 
+impl Round {
+    fn new(clock: StoreClock, started: Timestamp, tenants: Vec<TenantId>, failures: u64) -> Self {
+        Self {
+            clock,
+            started,
+            tenants: tenants.len() as u64,
+            waiting: tenants.into_iter().map(TenantWork::new).collect(),
+            failures,
+            backlogged: 0,
+            pending_deletes: 0,
+            oldest_delete: Span::ZERO,
+        }
+    }
+}
+
 impl CompactJob {
     pub(crate) fn new(context: CompactContext) -> Self {
         Self { context, examined: ExaminedDays::default(), round: None }
@@ -39,6 +54,25 @@ impl CompactJob {
 
     /// Fails if the local clock differs from the store's, because it decides about expired rows.
     async fn begin(&self) -> Result<Option<Round>, CompactError> {
+        match self.context.lane {
+            Lane::Main => self.begin_main().await,
+            Lane::Slow => self.begin_slow().await,
+        }
+    }
+
+    async fn begin_slow(&self) -> Result<Option<Round>, CompactError> {
+        let CompactContext { env, store, slow_tenants, .. } = &self.context;
+        let mut tenants = slow_tenants.update(env.clock.monotonic());
+        tenants.retain(|tenant| self.context.owns(tenant));
+        let Some(first) = tenants.first() else {
+            slow_tenants.set_failures(0);
+            return Ok(None);
+        };
+        let clock = read_store_clock(store, env, first).await?;
+        Ok(Some(Round::new(clock, env.clock.now(), tenants, 0)))
+    }
+
+    async fn begin_main(&self) -> Result<Option<Round>, CompactError> {
         let CompactContext { env, store, catalog, members, node, metrics, max_stored_bytes, .. } =
             &self.context;
         let first = members.view().active(ServiceKind::Compactor).next().map(|member| member.node);
@@ -61,24 +95,16 @@ impl CompactJob {
             warn!(%error, "cannot apply compactor.max_stored_bytes");
         }
         tenants.retain(|tenant| self.context.owns(tenant));
-        let (started, count) = (env.clock.now(), tenants.len() as u64);
+        let started = env.clock.now();
         self.context.status.start_round(*node, started, tenants.clone());
-        let waiting = tenants.into_iter().map(TenantWork::new).collect();
-        Ok(Some(Round {
-            clock,
-            started,
-            waiting,
-            tenants: count,
-            failures,
-            backlogged: 0,
-            pending_deletes: 0,
-            oldest_delete: Span::ZERO,
-        }))
+        Ok(Some(Round::new(clock, started, tenants, failures)))
     }
 
     async fn step(&mut self, round: &mut Round, mut work: TenantWork) {
         let backlog = round.waiting.len() + round.backlogged + 1;
-        self.context.metrics.backlog.set(i64::try_from(backlog).unwrap_or(i64::MAX));
+        if self.context.lane == Lane::Main {
+            self.context.metrics.backlog.set(i64::try_from(backlog).unwrap_or(i64::MAX));
+        }
         let now = round.clock.now(&*self.context.env.clock).min(self.context.env.clock.now());
         match work.step(&self.context, &mut self.examined, now).await {
             Ok(true) => round.waiting.push_back(work),
@@ -86,7 +112,8 @@ impl CompactJob {
                 round.failures += work.failures;
                 round.backlogged += usize::from(work.has_backlog());
                 self.context.status.finish_tenant(&work.tenant);
-                for created in work.pending_deletes() {
+                work.report_set_aside(&self.context, now);
+                for created in work.pending_deletes {
                     round.pending_deletes += 1;
                     round.oldest_delete = round.oldest_delete.max(now.since(created));
                 }
@@ -101,13 +128,19 @@ impl CompactJob {
         }
     }
 
+    /// The main lane reports for both.
     fn finish(&self, round: &Round) {
+        if self.context.lane == Lane::Slow {
+            self.context.slow_tenants.set_failures(round.failures);
+            return;
+        }
+        let Round { started, tenants, .. } = *round;
+        let failures = round.failures + self.context.slow_tenants.failures();
         let metrics = &self.context.metrics;
         let now = self.context.env.clock.now();
         metrics.backlog.set(i64::try_from(round.backlogged).unwrap_or(i64::MAX));
         metrics.set_pending_deletes(round.pending_deletes, round.oldest_delete);
-        metrics.finish_round(round.failures == 0, now, now.since(round.started));
-        let Round { started, tenants, failures, .. } = *round;
+        metrics.finish_round(failures == 0, now, now.since(started));
         self.context.status.finish_round(LastRound { started, finished: now, tenants, failures });
         debug!(tenants, failures, "compaction round finished");
     }

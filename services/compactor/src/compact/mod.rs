@@ -10,6 +10,7 @@
 //! tenant    one step of work for a tenant
 //! space     removes the oldest days if a local directory is full
 //! job       gives each tenant its turn
+//! lane      moves tenants with slow delete requests to a second job
 //! ```
 //!
 //! A swap replaces all inputs by the output in one catalog object, so readers see each row once. The inputs stay in the
@@ -22,6 +23,7 @@ mod expiry;
 mod finish;
 mod ingester_disks;
 mod job;
+mod lane;
 mod plan;
 mod rules;
 mod run;
@@ -33,6 +35,7 @@ mod tests;
 
 pub(crate) use error::CompactError;
 pub(crate) use job::CompactJob;
+pub(crate) use lane::{Lane, SlowTenants};
 
 use std::sync::Arc;
 
@@ -68,6 +71,8 @@ pub(crate) struct CompactContext {
     pub(crate) node: NodeId,
     pub(crate) metrics: CompactMetrics,
     pub(crate) status: Status,
+    pub(crate) lane: Lane,
+    pub(crate) slow_tenants: SlowTenants,
 }
 
 impl CompactContext {

@@ -4,14 +4,14 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
 
-use larch_engine::{DeletedRows, HiddenRows};
+use larch_engine::{DeletedRows, HiddenRows, request_id};
 use larch_limits::{DeletionMode, Retention};
+use larch_proto::SegmentEntry;
 use larch_store::{DeleteRequest, DeleteState};
 use larch_types::{Span, TenantId, Timestamp, TombstoneId};
 use tracing::{error, info};
 
 use super::{CompactContext, CompactError};
-use crate::deletes::request_id;
 
 /// Expired rows are removed this much later than readers hide them, because clocks differ. No clock of a compactor that
 /// removes rows differs more from the store's.
@@ -19,11 +19,13 @@ const CLOCK_MARGIN: Span = Span::from_mins(5);
 
 #[derive(Debug, Default)]
 pub(crate) struct Rules {
-    pub(crate) retention: Option<Retention>,
+    pub(crate) retention: Option<Arc<Retention>>,
     /// Expired rows, and rows of `deletes`.
     pub(crate) hidden: Arc<HiddenRows>,
     /// Delete requests whose rows are removed.
     pub(crate) deletes: Vec<DeleteRequest>,
+    /// Due requests that cannot be applied now. They are not in `deletes`.
+    pub(crate) set_aside: Vec<(TombstoneId, String)>,
     /// Changes when the rules change.
     pub(crate) digest: u64,
     /// Rows that expired before this time are removed.
@@ -31,10 +33,12 @@ pub(crate) struct Rules {
 }
 
 impl Rules {
-    /// Invalid retention settings expire nothing. With `only`, other delete requests are left for later.
+    /// Takes all [`requests_in_force`]. Invalid retention settings expire nothing. With `only`, which is sorted,
+    /// other delete requests are left for later.
     pub(crate) async fn load(
         context: &CompactContext,
         tenant: &TenantId,
+        in_force: Vec<DeleteRequest>,
         only: Option<&[TombstoneId]>,
         now: Timestamp,
     ) -> Result<Self, CompactError> {
@@ -51,49 +55,74 @@ impl Rules {
                 None
             }
         };
-        let mut deletes = Vec::new();
-        if limits.deletion_mode == DeletionMode::FilterAndDelete {
-            deletes = due_deletes(context, tenant, now).await?;
-            deletes.retain(|delete| only.is_none_or(|only| only.contains(&delete.id)));
-        }
-        let mut rows = Vec::with_capacity(deletes.len());
-        for delete in &deletes {
-            let found = DeletedRows::new(delete.id, &delete.query, (delete.start, delete.end));
-            rows.push(found.map_err(|error| CompactError::Delete(delete.id, error.to_string()))?);
+        // All of them and in this order, so that the same ones lack memory as for readers.
+        let queries: Vec<_> = in_force.iter().map(|request| (request.id, request.query.as_str())).collect();
+        let filters = context.deletes.filters(tenant, &queries).await.map_err(|_| CompactError::Panic)?;
+        let (mut deletes, mut rows, mut set_aside) = (Vec::new(), Vec::new(), Vec::new());
+        for (request, filter) in in_force.into_iter().zip(filters) {
+            if !is_due(context, &request, now) {
+                continue;
+            }
+            let problem = filter.problem().map(str::to_owned);
+            if let Some(problem) = problem.or_else(|| context.slow_tenants.problem(tenant, request.id)) {
+                set_aside.push((request.id, problem));
+            } else if only.is_none_or(|only| only.binary_search(&request.id).is_ok())
+                && start(context, tenant, &request).await?
+            {
+                rows.push(DeletedRows::of(request.id, filter, (request.start, request.end)));
+                deletes.push(request);
+            }
         }
         let mut hasher = DefaultHasher::new();
         format!("{:?}{:?}", limits.retention_period, limits.retention_stream).hash(&mut hasher);
         deletes.iter().for_each(|delete| delete.id.as_u128().hash(&mut hasher));
         let hidden = Arc::new(HiddenRows::new(retention(), expired_at, rows));
-        Ok(Self { retention: retention(), hidden, deletes, digest: hasher.finish(), now: expired_at })
+        let retention = retention().map(Arc::new);
+        Ok(Self { retention, hidden, deletes, set_aside, digest: hasher.finish(), now: expired_at })
+    }
+
+    /// Whether a delete request for the times of the segment is not applied to it yet.
+    pub(crate) fn has_open_delete(&self, entry: &SegmentEntry) -> bool {
+        let touches = |delete: &&DeleteRequest| delete.start <= entry.last && entry.first < delete.end;
+        self.deletes
+            .iter()
+            .filter(touches)
+            .any(|delete| entry.tombstones_applied.binary_search(&delete.id).is_err())
     }
 }
 
-/// Requests that can no longer be cancelled without force. Finished ones count too, because rows of their time range can
-/// still arrive.
-async fn due_deletes(
+/// Requests that are not cancelled, sorted by id. There are none for a tenant whose rows are never removed.
+pub(crate) async fn requests_in_force(
     context: &CompactContext,
     tenant: &TenantId,
-    now: Timestamp,
 ) -> Result<Vec<DeleteRequest>, CompactError> {
-    let mut due = Vec::new();
-    for request in context.deletes.of(tenant, Duration::ZERO).await?.iter() {
-        let is_due = match request.state {
-            DeleteState::Received => now.since(request.created) >= context.cancel_period,
-            DeleteState::Started | DeleteState::Finished => true,
-            DeleteState::Cancelled => false,
-        };
-        if !is_due {
-            continue;
-        }
-        if request.state == DeleteState::Received {
-            if !context.deletes.start(tenant, request.id).await? {
-                continue;
-            }
-            let (id, query) = (request_id(request.id), &request.query);
-            info!(user = %tenant, delete_request_id = id, query, "Started processing delete request");
-        }
-        due.push(request.clone());
+    let mode = context.limits.limits(tenant).deletion_mode;
+    if !context.limits.is_retention_enabled() || mode != DeletionMode::FilterAndDelete {
+        return Ok(Vec::new());
     }
-    Ok(due)
+    let requests = context.deletes.of(tenant, Duration::ZERO).await?;
+    Ok(requests.iter().filter(|request| request.state != DeleteState::Cancelled).cloned().collect())
+}
+
+/// Whether a request in force can no longer be cancelled without force. Finished ones count too, because rows of their time
+/// range can still arrive.
+pub(crate) fn is_due(context: &CompactContext, request: &DeleteRequest, now: Timestamp) -> bool {
+    request.state != DeleteState::Received || now.since(request.created) >= context.cancel_period
+}
+
+/// Returns false if the request was just cancelled.
+async fn start(
+    context: &CompactContext,
+    tenant: &TenantId,
+    request: &DeleteRequest,
+) -> Result<bool, CompactError> {
+    if request.state != DeleteState::Received {
+        return Ok(true);
+    }
+    let is_started = context.deletes.start(tenant, request.id).await?;
+    if is_started {
+        let (id, query) = (request_id(request.id), &request.query);
+        info!(user = %tenant, delete_request_id = id, query, "Started processing delete request");
+    }
+    Ok(is_started)
 }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -16,6 +15,7 @@ use larch_store::{
 use larch_types::{SegmentId, TenantId, TombstoneId};
 use tracing::info;
 
+use super::rules::Rules;
 use super::{CompactContext, CompactError};
 
 const PARALLEL_DOWNLOADS: usize = 8;
@@ -32,22 +32,13 @@ pub(crate) enum Outcome {
     Cancelled,
 }
 
-/// Tells the merge to stop if nobody waits for it any more.
-struct StopOnDrop(Arc<AtomicBool>);
-
-impl Drop for StopOnDrop {
-    fn drop(&mut self) {
-        self.0.store(true, Ordering::Relaxed);
-    }
-}
-
 /// Replaces segments by one without hidden rows. A single segment is only replaced if it has hidden rows.
 pub(crate) async fn replace(
     context: &CompactContext,
     tenant: &TenantId,
     partition: Partition,
     entries: &[SegmentEntry],
-    hidden: &Arc<HiddenRows>,
+    rules: &Rules,
 ) -> Result<Outcome, CompactError> {
     let begun = context.env.clock.monotonic();
     let id = context.env.new_segment_id();
@@ -56,10 +47,10 @@ pub(crate) async fn replace(
         uploader: context.node,
         inputs: entries.iter().map(|entry| entry.id).collect(),
         siblings: Vec::new(),
-        tombstones: applied_deletes(entries, hidden),
+        tombstones: applied_deletes(entries, &rules.hidden),
     };
     let MergeOutput { segment, counts, deleted } =
-        merge_entries(context, tenant, entries, hidden, provenance).await?;
+        merge_entries(context, tenant, entries, rules, provenance).await?;
     if entries.len() == 1 && counts.hidden == 0 {
         return Ok(Outcome::Unchanged);
     }
@@ -128,7 +119,8 @@ pub(crate) async fn remove(
 fn applied_deletes(entries: &[SegmentEntry], hidden: &HiddenRows) -> Vec<TombstoneId> {
     let mut applied: Vec<TombstoneId> = hidden.deletes().collect();
     if let Some((first, others)) = entries.split_first() {
-        let is_in_all = |id: &&TombstoneId| others.iter().all(|entry| entry.tombstones_applied.contains(id));
+        let is_in_all =
+            |id: &&TombstoneId| others.iter().all(|entry| entry.tombstones_applied.binary_search(id).is_ok());
         applied.extend(first.tombstones_applied.iter().filter(is_in_all));
     }
     applied.sort_unstable();
@@ -140,15 +132,21 @@ async fn merge_entries(
     context: &CompactContext,
     tenant: &TenantId,
     entries: &[SegmentEntry],
-    hidden: &Arc<HiddenRows>,
+    rules: &Rules,
     provenance: Provenance,
 ) -> Result<MergeOutput, CompactError> {
     let calls: Vec<_> = entries.iter().map(|entry| download(context, tenant, entry)).collect();
     let inputs: Vec<MergeInput> = stream::iter(calls).buffered(PARALLEL_DOWNLOADS).try_collect().await?;
-    let (hidden, stop) = (Arc::clone(hidden), Arc::new(AtomicBool::new(false)));
-    let _stop = StopOnDrop(Arc::clone(&stop));
-    let merged = context.env.compute(move || merge(&inputs, &hidden, provenance, &stop)).await;
-    merged.map_err(|_| CompactError::Panic)?.map_err(|error| name_object(tenant, entries, error))
+    let is_filtered = entries.iter().any(|entry| rules.has_open_delete(entry));
+    let filtered_bytes = is_filtered.then(|| entries.iter().map(|entry| entry.raw_bytes).sum());
+    let hidden = Arc::clone(&rules.hidden);
+    let merged = context
+        .lane
+        .compute(&context.env, filtered_bytes, move |stop| merge(&inputs, &hidden, provenance, stop));
+    merged.await.map_err(|error| match error {
+        CompactError::Merge(error) => name_object(tenant, entries, error),
+        error => error,
+    })
 }
 
 /// Adds the object of a damaged input to the error.

@@ -19,10 +19,10 @@ use super::erase::may_have_deleted_rows;
 use super::expiry::{ExpiredPart, expired, expired_streams, next_expiry};
 use super::finish::Finisher;
 use super::plan::{next_merge, next_phase};
-use super::rules::Rules;
+use super::rules::{Rules, is_due, requests_in_force};
 use super::run::{Outcome, remove, replace};
 use super::stale_labels::fold_stale_labels;
-use super::{CompactContext, CompactError};
+use super::{CompactContext, CompactError, Lane};
 
 /// Catalog objects that remove expired segments are sent at most this long after the decision.
 const LATEST_REMOVAL: Duration = Duration::from_secs(600);
@@ -30,6 +30,15 @@ const LATEST_REMOVAL: Duration = Duration::from_secs(600);
 /// A tenant with more work continues in the next round. A merge takes up to ten seconds, so one tenant delays the next
 /// round of the others by about five minutes at most.
 pub(super) const MAX_CHANGES_PER_ROUND: u32 = 32;
+
+/// The same for a tenant whose steps are slow.
+const MAX_TIME_PER_ROUND: Duration = Duration::from_secs(300);
+
+/// A step ends after this time, even if it has found no segment with deleted rows yet.
+const MAX_SEARCH_TIME: Duration = Duration::from_secs(1);
+
+/// Each unfinished request takes up to six calls to the store in each round, so this many take about ten seconds.
+const MAX_PENDING_IN_MAIN_LANE: usize = 100;
 
 /// Results of earlier rounds.
 #[derive(Debug, Default)]
@@ -79,13 +88,19 @@ pub(crate) struct TenantWork {
     pub(crate) failures: u64,
     /// Merges, rewrites and removals in this round.
     changes: u32,
+    /// Time of the work on days in this round.
+    spent: Duration,
     has_backlog: bool,
+    /// When each due, unfinished delete request was created.
+    pub(crate) pending_deletes: Vec<Timestamp>,
 }
 
 /// The remaining work of a day.
 enum RemainingWork {
     /// Expired or deleted rows were removed, and there may be more.
     Removals,
+    /// Segments were searched for deleted rows without a find, and others remain.
+    Search,
     /// Segments were merged, so the day has no expired or deleted rows.
     Merges,
     Nothing {
@@ -103,6 +118,8 @@ impl TenantWork {
             broken: BTreeSet::new(),
             failures: 0,
             changes: 0,
+            spent: Duration::ZERO,
+            pending_deletes: Vec::new(),
             has_backlog: false,
         }
     }
@@ -112,10 +129,16 @@ impl TenantWork {
         self.has_backlog
     }
 
-    /// When each unfinished delete request was created.
-    pub(crate) fn pending_deletes(&self) -> impl Iterator<Item = Timestamp> {
-        let deletes = self.rules.iter().flat_map(|rules| &rules.deletes);
-        deletes.filter(|delete| delete.state != DeleteState::Finished).map(|delete| delete.created)
+    /// Reports the requests that this round has not applied. They do not make it fail, because the tenant must fix them.
+    pub(crate) fn report_set_aside(&self, context: &CompactContext, now: Timestamp) {
+        let Some(all @ [(id, problem), ..]) = self.rules.as_ref().map(|rules| rules.set_aside.as_slice())
+        else {
+            return;
+        };
+        let problem = CompactError::SetAside(*id, problem.clone());
+        context.metrics.failures.with(["delete_request"]).inc();
+        error!(tenant = %self.tenant, requests = all.len(), error = %problem, "delete requests cannot be applied");
+        context.status.add_failure(now, &self.tenant, None, &problem);
     }
 
     /// Does some work. Returns false if nothing is left to do in this round.
@@ -126,8 +149,7 @@ impl TenantWork {
         now: Timestamp,
     ) -> Result<bool, CompactError> {
         let (Some(rules), Some(pass)) = (self.rules.clone(), &mut self.pass) else {
-            self.load(context, examined, now).await?;
-            return Ok(true);
+            return self.load(context, examined, now).await;
         };
         pass.has_failures |= self.failures > 0;
         let Some((partition, digest)) = self.days.first_key_value().map(|(day, digest)| (*day, *digest))
@@ -139,7 +161,7 @@ impl TenantWork {
             return Ok(false);
         };
         pass.day = Some(partition);
-        if self.changes >= MAX_CHANGES_PER_ROUND {
+        if !self.has_share_left() {
             self.has_backlog = true;
             examined.passes.extend(self.pass.take().map(|pass| (self.tenant.clone(), pass)));
             return Ok(false);
@@ -150,16 +172,32 @@ impl TenantWork {
             self.days.remove(&partition);
             return Ok(true);
         }
-        match self.work_on(context, partition, &rules, &mut examined.clean).await {
+        Ok(self.step_in_day(context, examined, &rules, (partition, digest), now).await)
+    }
+
+    /// Like `step`, for a day that may have work.
+    async fn step_in_day(
+        &mut self,
+        context: &CompactContext,
+        examined: &mut ExaminedDays,
+        rules: &Rules,
+        (partition, digest): (Partition, u64),
+        now: Timestamp,
+    ) -> bool {
+        let (key, begun) = ((self.tenant.clone(), partition), context.env.clock.monotonic());
+        let remaining = self.work_on(context, partition, rules, &mut examined.clean).await;
+        self.spent += context.env.clock.monotonic().since(begun);
+        match remaining {
+            Ok(RemainingWork::Search) => return true,
             Ok(RemainingWork::Removals) => {
                 self.changes += 1;
                 self.pass.iter_mut().for_each(|pass| pass.has_removed_rows = true);
-                return Ok(true);
+                return true;
             }
             Ok(RemainingWork::Merges) => {
                 self.changes += 1;
-                if self.changes < MAX_CHANGES_PER_ROUND {
-                    return Ok(true);
+                if self.has_share_left() {
+                    return true;
                 }
                 self.pass.iter_mut().for_each(|pass| pass.has_skipped_merges = true);
             }
@@ -171,30 +209,68 @@ impl TenantWork {
                 }
             }
             Err(problem) => {
+                if let Some(has_work) = self.avoid_slow_request(context, &problem) {
+                    return has_work;
+                }
                 self.report(context, partition, &problem, now);
                 if let Some(id) = problem.broken_segment()
                     && self.broken.insert(id)
                 {
                     // Tries again without this segment.
-                    return Ok(true);
+                    return true;
                 }
             }
         }
         self.days.remove(&partition);
         self.broken.clear();
-        Ok(true)
+        true
     }
 
-    /// Loads the rules, and lists the days that the pass has not visited yet.
+    fn has_share_left(&self) -> bool {
+        self.changes < MAX_CHANGES_PER_ROUND && self.spent < MAX_TIME_PER_ROUND
+    }
+
+    /// Moves the tenant to the slow lane, or sets a request aside there. Returns whether this round has more work for the
+    /// tenant, or `None` if neither solves the problem.
+    fn avoid_slow_request(&mut self, context: &CompactContext, problem: &CompactError) -> Option<bool> {
+        let request = problem.failed_request();
+        if context.lane == Lane::Main && (request.is_some() || matches!(problem, CompactError::Slow { .. })) {
+            self.move_to_slow_lane(context);
+            return Some(false);
+        }
+        context.slow_tenants.set_aside(&self.tenant, request?, problem.to_string());
+        self.rules = None;
+        Some(true)
+    }
+
+    fn move_to_slow_lane(&self, context: &CompactContext) {
+        info!(tenant = %self.tenant, "the tenant moves to the slow lane, because its delete requests take long");
+        context.slow_tenants.add(&self.tenant, context.env.clock.monotonic());
+    }
+
+    /// Loads the rules, and lists the days that the pass has not visited yet. Returns false if the other lane has the tenant.
     async fn load(
         &mut self,
         context: &CompactContext,
         examined: &mut ExaminedDays,
         now: Timestamp,
-    ) -> Result<(), CompactError> {
+    ) -> Result<bool, CompactError> {
         let pass = self.pass.take().or_else(|| examined.passes.remove(&self.tenant));
+        let in_force = requests_in_force(context, &self.tenant).await?;
+        let pending =
+            in_force.iter().filter(|one| one.state != DeleteState::Finished && is_due(context, one, now));
+        self.pending_deletes = pending.map(|request| request.created).collect();
+        if context.lane == Lane::Main {
+            if context.slow_tenants.has(&self.tenant) {
+                return Ok(false);
+            }
+            if self.pending_deletes.len() > MAX_PENDING_IN_MAIN_LANE {
+                self.move_to_slow_lane(context);
+                return Ok(false);
+            }
+        }
         let only = pass.as_ref().map(|pass| pass.deletes.as_slice());
-        let rules = Rules::load(context, &self.tenant, only, now).await?;
+        let rules = Rules::load(context, &self.tenant, in_force, only, now).await?;
         let pass = pass.unwrap_or_else(|| Pass {
             started: now,
             deletes: Vec::new(),
@@ -208,7 +284,7 @@ impl TenantWork {
         // A request that these rules lack must not return in this pass, because it would miss some days.
         self.pass = Some(Pass { deletes: rules.deletes.iter().map(|delete| delete.id).collect(), ..pass });
         self.rules = Some(Arc::new(rules));
-        Ok(())
+        Ok(true)
     }
 
     fn report(
@@ -232,7 +308,7 @@ impl TenantWork {
         entries: &[SegmentEntry],
         rules: &Rules,
     ) -> Result<bool, CompactError> {
-        let outcome = replace(context, &self.tenant, partition, entries, &rules.hidden).await?;
+        let outcome = replace(context, &self.tenant, partition, entries, rules).await?;
         if outcome == Outcome::Cancelled {
             self.rules = None;
         }
@@ -248,10 +324,11 @@ impl TenantWork {
     ) -> Result<RemainingWork, CompactError> {
         let view = context.catalog.view(&self.tenant, partition, Duration::ZERO).await?;
         let sets = view.sets();
-        if self.expire(context, partition, sets, rules).await?
-            || self.erase(context, partition, sets, rules, clean).await?
-        {
+        if self.expire(context, partition, sets, rules).await? {
             return Ok(RemainingWork::Removals);
+        }
+        if let Some(remaining) = self.erase(context, partition, sets, rules, clean).await? {
+            return Ok(remaining);
         }
         if self.pass.as_mut().is_some_and(|pass| std::mem::take(&mut pass.has_removed_rows)) {
             fold_stale_labels(context, &self.tenant, partition).await?;
@@ -284,8 +361,12 @@ impl TenantWork {
                 None => {
                     let opened = context.segments.open(&self.tenant, entry).await;
                     let segment = opened.map_err(|error| CompactError::Segment(entry.id, error))?;
-                    let found = expired_streams(&segment, retention, rules.now);
-                    found.map_err(|error| MergeError::Read(entry.id, error.into()))?
+                    let (id, retention, now) = (entry.id, Arc::clone(retention), rules.now);
+                    let found = context.lane.compute(&context.env, None, move |_| {
+                        expired_streams(&segment, &retention, now)
+                            .map_err(|error| MergeError::Read(id, error.into()))
+                    });
+                    found.await?
                 }
             };
             match found {
@@ -306,7 +387,7 @@ impl TenantWork {
         self.rewrite(context, partition, &[entry], rules).await
     }
 
-    /// Rewrites one segment with deleted rows. Returns false if there is none.
+    /// Rewrites one segment with deleted rows. `None` if there is none.
     async fn erase(
         &mut self,
         context: &CompactContext,
@@ -314,30 +395,27 @@ impl TenantWork {
         sets: &CatalogSets,
         rules: &Rules,
         clean: &mut HashMap<SegmentId, u64>,
-    ) -> Result<bool, CompactError> {
+    ) -> Result<Option<RemainingWork>, CompactError> {
+        let begun = context.env.clock.monotonic();
         for entry in sets.live() {
-            let applied = &entry.tombstones_applied;
-            let is_open = rules.deletes.iter().any(|delete| {
-                delete.start <= entry.last && entry.first < delete.end && !applied.contains(&delete.id)
-            });
-            if !is_open || self.broken.contains(&entry.id) || clean.get(&entry.id) == Some(&rules.digest) {
+            let is_known = self.broken.contains(&entry.id) || clean.get(&entry.id) == Some(&rules.digest);
+            if is_known || !rules.has_open_delete(entry) {
                 continue;
             }
-            let opened = context.segments.open(&self.tenant, entry).await;
-            let segment = opened.map_err(|error| CompactError::Segment(entry.id, error))?;
-            let has_rows = may_have_deleted_rows(&segment, rules, applied);
-            if has_rows.map_err(|error| MergeError::Read(entry.id, error.into()))? {
-                let one = std::slice::from_ref(entry);
-                if self.rewrite(context, partition, one, rules).await? {
-                    return Ok(true);
-                }
+            if may_have_deleted_rows(context, &self.tenant, entry, rules).await?
+                && self.rewrite(context, partition, std::slice::from_ref(entry), rules).await?
+            {
+                return Ok(Some(RemainingWork::Removals));
             }
             if clean.len() >= MAX_EXAMINED {
                 clean.clear();
             }
             clean.insert(entry.id, rules.digest);
+            if context.env.clock.monotonic().since(begun) > MAX_SEARCH_TIME {
+                return Ok(Some(RemainingWork::Search));
+            }
         }
-        Ok(false)
+        Ok(None)
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod damage;
 mod deletion;
+mod fairness;
 mod retention;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -91,6 +92,8 @@ fn compactor(world: &World, keeps_all: bool, members: &Members) -> Compactor {
         node: env.new_node_id(),
         metrics: CompactMetrics::new(&registry),
         status: Status::default(),
+        lane: Lane::Main,
+        slow_tenants: SlowTenants::default(),
         env: env.clone(),
         store: store.clone(),
         catalog: catalog.clone(),
@@ -112,6 +115,10 @@ impl Compactor {
 
     /// Uploads rows of one day as an ingester does.
     async fn announce(&self, rows: &[TestRow]) -> Result<(), CompactError> {
+        self.announce_for(&tenant(), rows).await
+    }
+
+    async fn announce_for(&self, tenant: &TenantId, rows: &[TestRow]) -> Result<(), CompactError> {
         let mut builder = SegmentBuilder::new();
         for (stream, time, line) in rows {
             let stream = builder.stream(&labels(*stream).parse().unwrap()).unwrap();
@@ -129,13 +136,13 @@ impl Compactor {
         let (partition, last) = (entry.partition, self.in_an_hour());
         // Half of the segments are embedded in the catalog.
         let carried = if env.random.below(2) == 0 {
-            self.context.store.put(&Key::segment(&tenant(), partition, id), bytes).await?;
+            self.context.store.put(&Key::segment(tenant, partition, id), bytes).await?;
             None
         } else {
             Some(bytes)
         };
         let new = vec![NewSegment { entry, carried }];
-        catalog.add(&tenant(), partition, catalog.new_fact_id(), new, last).await?;
+        catalog.add(tenant, partition, catalog.new_fact_id(), new, last).await?;
         Ok(())
     }
 

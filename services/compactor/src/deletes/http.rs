@@ -1,6 +1,7 @@
 //! The delete API of Loki.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router;
 use axum::body::Body;
@@ -10,17 +11,21 @@ use axum::routing::get;
 use http::header::CONTENT_TYPE;
 use http::{HeaderName, HeaderValue, Request, StatusCode};
 use larch_api::Form;
+use larch_engine::request_id;
 use larch_launch::Frame;
 use larch_limits::DeletionMode;
+use larch_logql::RowFilter;
 use larch_runtime::plain;
-use larch_store::{CareError, DeleteReport, DeleteRequest, DeleteState};
-use larch_types::{Span, TenantId, TombstoneId};
+use larch_store::{CareError, DeleteReport, DeleteRequest, DeleteState, NewDelete};
+use larch_types::{Span, TenantId, Timestamp, TombstoneId};
 use serde::Serialize;
 use tracing::{error, info};
 
 use super::confirm::confirm;
+use super::limits::{MAX_COMPILED_BYTES, Refusal, Turns, check_counts, turn};
 use super::parameters::{parse, time};
-use super::progress::percentage;
+use super::progress::Progress;
+use crate::compact::SlowTenants;
 use crate::metrics::DeleteMetrics;
 
 pub(crate) struct DeleteApi {
@@ -28,6 +33,16 @@ pub(crate) struct DeleteApi {
     pub(crate) cancel_period: Span,
     pub(crate) max_interval: Span,
     pub(crate) metrics: DeleteMetrics,
+    pub(crate) slow_tenants: SlowTenants,
+    pub(crate) turns: Turns,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum Failure {
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    #[error(transparent)]
+    Store(#[from] CareError),
 }
 
 pub(crate) fn routes(api: Arc<DeleteApi>) -> Router {
@@ -50,6 +65,9 @@ struct ListedRequest {
     exact_range: [String; 2],
     #[serde(skip_serializing_if = "Option::is_none")]
     report: Option<DeleteReport>,
+    /// The reason for which the request cannot be applied.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    problem: Option<String>,
 }
 
 async fn create(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Response {
@@ -61,20 +79,9 @@ async fn create(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Re
         Ok(new) => new,
         Err(error) => return refuse(StatusCode::BAD_REQUEST, error),
     };
-    let created = async {
-        let known = api.frame.deletes.of(&tenant, std::time::Duration::ZERO).await?;
-        let id = loop {
-            let id = api.frame.env.new_tombstone_id();
-            if !known.iter().any(|other| request_id(other.id) == request_id(id)) {
-                break id;
-            }
-        };
-        api.frame.deletes.create(&tenant, id, new.clone()).await?;
-        Ok::<_, CareError>(id)
-    };
-    let id = match created.await {
+    let id = match api.store(&tenant, &new).await {
         Ok(id) => id,
-        Err(error) => return failed(&error),
+        Err(failure) => return failure.response(),
     };
     api.metrics.received.with([tenant.as_str()]).inc();
     info!(user = %tenant, delete_request_id = request_id(id), query = new.query, "delete request for user added");
@@ -102,20 +109,9 @@ async fn list(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Resp
         Err(response) => return *response,
     };
     let range = time(form.get("start")).zip(time(form.get("end")));
-    let listed = async {
-        let mut listed = Vec::new();
-        for request in api.frame.deletes.of(&tenant, std::time::Duration::ZERO).await?.iter() {
-            let is_in_range = range.is_none_or(|(start, end)| request.start <= end && request.end > start);
-            if request.state != DeleteState::Cancelled && is_in_range {
-                listed.push(api.show(&tenant, request).await?);
-            }
-        }
-        listed.sort_by_key(|request| request.created_at);
-        Ok::<_, CareError>(listed)
-    };
-    let body = match listed.await {
+    let body = match api.listed(&tenant, range).await {
         Ok(listed) => serde_json::to_vec(&listed),
-        Err(error) => return failed(&error),
+        Err(failure) => return failure.response(),
     };
     let Ok(body) = body else {
         return refuse(StatusCode::INTERNAL_SERVER_ERROR, "cannot encode the requests");
@@ -130,7 +126,7 @@ async fn cancel(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Re
         Ok(opened) => opened,
         Err(response) => return *response,
     };
-    let known = match api.frame.deletes.of(&tenant, std::time::Duration::ZERO).await {
+    let known = match api.frame.deletes.of(&tenant, Duration::ZERO).await {
         Ok(known) => known,
         Err(error) => return failed(&error),
     };
@@ -140,13 +136,14 @@ async fn cancel(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Re
     let Some(found) = known.iter().find(wanted) else {
         return refuse(StatusCode::NOT_FOUND, "could not find delete request with given id");
     };
-    if found.state == DeleteState::Finished {
+    if found.state == DeleteState::Finished && form.get("force") != "processed" {
         let text = "deletion of request which is in process or already processed is not allowed";
         return refuse(StatusCode::BAD_REQUEST, text);
     }
     let age = api.frame.env.clock.now().since(found.created);
     let is_late = !api.cancel_period.is_zero() && age > api.cancel_period;
-    if (found.state == DeleteState::Started || is_late) && form.get("force") != "true" {
+    if (found.state == DeleteState::Started || is_late) && !matches!(form.get("force"), "true" | "processed")
+    {
         let text = format!(
             "Cancellation of partially completed delete request or delete request past the deadline of {} since its \
              creation is not allowed. To force, use the ?force query parameter",
@@ -173,13 +170,79 @@ impl DeleteApi {
         Ok((tenant, form.map_err(|error| Box::new(refuse(StatusCode::BAD_REQUEST, error)))?))
     }
 
-    async fn show(&self, tenant: &TenantId, request: &DeleteRequest) -> Result<ListedRequest, CareError> {
+    /// Checks the limits, and stores a new request.
+    async fn store(&self, tenant: &TenantId, new: &NewDelete) -> Result<TombstoneId, Failure> {
+        let Frame { deletes, limits, env, .. } = &self.frame;
+        let _turn = turn(&self.turns.create, tenant).await?;
+        let known = deletes.of(tenant, Duration::ZERO).await?;
+        check_counts(&known, new, limits.limits(tenant).deletion_mode)?;
+        let used: u64 = self.in_force(tenant, &known).await?.iter().map(|(_, filter)| filter.bytes()).sum();
+        let (query, room) = (new.query.clone(), MAX_COMPILED_BYTES.saturating_sub(used));
+        let filter = deletes
+            .threads()
+            .run(tenant, move |_| RowFilter::new(&query, room))
+            .await
+            .map_err(Refusal::from)?;
+        if let Some(problem) = filter.problem() {
+            return Err(if filter.is_too_large() {
+                Refusal::Memory
+            } else {
+                Refusal::Query(problem.to_owned())
+            }
+            .into());
+        }
+        let id = loop {
+            let id = env.new_tombstone_id();
+            if !known.iter().any(|other| request_id(other.id) == request_id(id)) {
+                break id;
+            }
+        };
+        deletes.create(tenant, id, new.clone()).await?;
+        Ok(id)
+    }
+
+    async fn in_force<'r>(
+        &self,
+        tenant: &TenantId,
+        known: &'r [DeleteRequest],
+    ) -> Result<Vec<(&'r DeleteRequest, Arc<RowFilter>)>, Refusal> {
+        let in_force: Vec<_> =
+            known.iter().filter(|request| request.state != DeleteState::Cancelled).collect();
+        let queries: Vec<_> = in_force.iter().map(|request| (request.id, request.query.as_str())).collect();
+        let filters = self.frame.deletes.filters(tenant, &queries).await?;
+        Ok(in_force.into_iter().zip(filters).collect())
+    }
+
+    async fn listed(
+        &self,
+        tenant: &TenantId,
+        range: Option<(Timestamp, Timestamp)>,
+    ) -> Result<Vec<ListedRequest>, Failure> {
+        let _turn = turn(&self.turns.list, tenant).await?;
+        let known = self.frame.deletes.of(tenant, Duration::ZERO).await?;
+        let (mut listed, mut progress) = (Vec::new(), Progress::new(&self.frame.catalog, tenant));
+        for (request, filter) in self.in_force(tenant, &known).await? {
+            if range.is_none_or(|(start, end)| request.start <= end && request.end > start) {
+                listed.push(self.show(tenant, request, &filter, &mut progress).await?);
+            }
+        }
+        listed.sort_by_key(|request| request.created_at);
+        Ok(listed)
+    }
+
+    async fn show(
+        &self,
+        tenant: &TenantId,
+        request: &DeleteRequest,
+        filter: &RowFilter,
+        progress: &mut Progress<'_>,
+    ) -> Result<ListedRequest, CareError> {
         let (mut status, mut report) = ("received".to_owned(), None);
         if request.state == DeleteState::Finished {
             report = self.frame.deletes.report(tenant, request.id).await?;
             status = "processed".to_owned();
         } else if request.state == DeleteState::Started {
-            status = format!("{}% Complete", percentage(&self.frame.catalog, tenant, request).await?);
+            status = format!("{}% Complete", progress.percentage(request).await?);
         }
         let seconds = |nanos: i64| nanos.div_euclid(1_000_000_000);
         Ok(ListedRequest {
@@ -191,13 +254,24 @@ impl DeleteApi {
             created_at: seconds(request.created.nanos()),
             exact_range: [request.start, request.end.minus(Span::from_nanos(1))].map(|time| time.to_string()),
             report,
+            problem: filter
+                .problem()
+                .map(str::to_owned)
+                .or_else(|| self.slow_tenants.problem(tenant, request.id)),
         })
     }
 }
 
-/// The id in the API: eight hexadecimal digits.
-pub(crate) fn request_id(id: TombstoneId) -> String {
-    format!("{:08x}", id.as_u128() as u32)
+impl Failure {
+    fn response(&self) -> Response {
+        match self {
+            Self::Store(error) => failed(error),
+            Self::Refused(refusal) => refuse(
+                StatusCode::from_u16(refusal.kind().http()).unwrap_or(StatusCode::BAD_REQUEST),
+                refusal,
+            ),
+        }
+    }
 }
 
 fn empty() -> Response {

@@ -2,7 +2,9 @@
 
 mod confirm;
 mod http;
+mod limits;
 mod parameters;
 mod progress;
 
-pub(crate) use http::{DeleteApi, request_id, routes};
+pub(crate) use http::{DeleteApi, routes};
+pub(crate) use limits::Turns;

@@ -1,4 +1,4 @@
-//! The sweep job. Each run handles one tenant.
+//! The sweep job. Each run handles one tenant, or some days of it.
 
 use std::collections::VecDeque;
 
@@ -17,6 +17,10 @@ use super::{
 };
 use crate::metrics::Metrics;
 
+/// After this many days with work, the other tenants get their turn. The next turn lists the tenant again, because a pin may
+/// be new.
+const DAYS_PER_TURN: usize = 100;
+
 pub(crate) struct SweepJob {
     context: SweepContext,
     env: Env,
@@ -28,11 +32,19 @@ pub(crate) struct SweepJob {
 /// One round over all tenants.
 struct Round {
     clock: StoreClock,
-    tenants: VecDeque<TenantId>,
+    tenants: VecDeque<Waiting>,
     deleted: DeletedObjects,
     failures: u64,
     /// Days whose catalog may be lost.
     unannounced: u64,
+}
+
+/// A tenant that has not had its last turn in this round.
+struct Waiting {
+    tenant: TenantId,
+    /// Earlier days are done.
+    day: Option<Partition>,
+    keep_orphans: bool,
 }
 
 impl SweepJob {
@@ -41,10 +53,12 @@ impl SweepJob {
     }
 
     async fn begin(&mut self) -> Result<Option<Round>, SweepError> {
-        let tenants: VecDeque<TenantId> = self.context.catalog.tenants().await?.into();
+        let tenants = self.context.catalog.tenants().await?;
         self.history.remove_stale(self.env.clock.monotonic());
-        let Some(first) = tenants.front() else { return Ok(None) };
+        let Some(first) = tenants.first() else { return Ok(None) };
         let clock = read_store_clock(&self.context.store, &self.env, first).await?;
+        let tenants =
+            tenants.into_iter().map(|tenant| Waiting { tenant, day: None, keep_orphans: false }).collect();
         Ok(Some(Round { clock, tenants, deleted: DeletedObjects::default(), failures: 0, unannounced: 0 }))
     }
 
@@ -78,15 +92,24 @@ impl SweepJob {
     }
 
     async fn step(&mut self, round: &mut Round) -> Result<bool, SweepError> {
-        let Some(tenant) = round.tenants.pop_front() else { return Ok(false) };
-        self.metrics.tenants.inc();
-        let partitions = self.partitions(&tenant, round.clock).await?;
+        let Some(Waiting { tenant, day, mut keep_orphans }) = round.tenants.pop_front() else {
+            return Ok(false);
+        };
+        self.metrics.tenants.add(u64::from(day.is_none()));
+        let mut partitions = self.partitions(&tenant, round.clock).await?;
         let now = round.clock.now(&*self.env.clock);
         // If the catalog of one day is lost, parts of other days may be lost too.
         let lacks =
             |survey: &Option<Survey>| survey.as_ref().is_some_and(|survey| lacks_catalog(survey, now));
-        let mut keep_orphans = partitions.iter().any(|(_, survey)| lacks(survey));
+        keep_orphans |= partitions.iter().any(|(_, survey)| lacks(survey));
+        partitions.retain(|(partition, _)| Some(*partition) >= day);
+        partitions.sort_by_key(|(partition, _)| *partition);
+        let mut swept_days = 0;
         for (partition, listed) in partitions {
+            if swept_days == DAYS_PER_TURN {
+                round.tenants.push_back(Waiting { tenant, day: Some(partition), keep_orphans });
+                break;
+            }
             let at = self.env.clock.monotonic();
             let survey = match listed {
                 Some(survey) => survey,
@@ -97,6 +120,7 @@ impl SweepJob {
                 continue;
             }
             self.metrics.partitions.inc();
+            swept_days += 1;
             let now = round.clock.now(&*self.env.clock);
             let swept = sweep_partition(&self.context, &tenant, partition, &survey, now, keep_orphans).await;
             let pass = match swept {
