@@ -20,6 +20,17 @@ fn lines(larch: &ServerProcess) -> (usize, Option<String>) {
     (found, answer["data"]["result"][0]["value"][1].as_str().map(str::to_owned))
 }
 
+/// Puts a report next to each request below the folder.
+fn write_reports(folder: &std::path::Path, report: &str) {
+    for path in std::fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("an entry").path()) {
+        if path.is_dir() {
+            write_reports(&path, report);
+        } else if path.ends_with("request") {
+            std::fs::write(path.with_file_name("report"), report).expect("write a report");
+        }
+    }
+}
+
 #[test]
 fn deleted_lines_are_hidden_at_once_and_come_back() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -67,5 +78,17 @@ fn deleted_lines_are_hidden_at_once_and_come_back() {
     assert_eq!(cancel(&id).status, 204);
     assert_eq!(lines(&larch), (60, Some("60".to_owned())));
     assert_eq!(larch.get(DELETE).body, "[]");
+
+    // Processing takes days, so the test writes the report.
+    let created = larch.request("POST", &with_query(DELETE, [("query", query), ("start", &start)]), &[], "");
+    let id = created.header("x-delete-request-id").expect("an id");
+    let report = r#"{"version":1,"segments_rewritten":0,"rows_removed":0,"finished_ns":1,"checksum":""}"#;
+    write_reports(folder.path(), report);
+    for (force, status) in [("", 400), ("true", 400), ("processed", 204)] {
+        let answer =
+            larch.request("DELETE", &with_query(DELETE, [("request_id", id), ("force", force)]), &[], "");
+        assert_eq!(answer.status, status, "force={force}: {}", answer.body);
+    }
+    assert_eq!(lines(&larch).0, 60);
     larch.stop();
 }

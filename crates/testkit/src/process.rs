@@ -143,6 +143,25 @@ impl ServerProcess {
         Duration::from_millis(10 * ticks.map(|ticks| ticks.parse::<u64>().expect("a number")).sum::<u64>())
     }
 
+    /// Waits for a moment in which no thread runs or waits for a core. That does not depend on the load of the machine.
+    pub fn wait_until_idle(&self) {
+        const ROUNDS: u32 = 1200;
+        let is_running = |stat: String| stat.rsplit(')').next().is_some_and(|rest| rest.starts_with(" R"));
+        let mut running = 0;
+        for _ in 0..ROUNDS {
+            std::thread::park_timeout(DEADLINE / ROUNDS);
+            let threads =
+                std::fs::read_dir(format!("/proc/{}/task", self.child.id())).expect("list the threads");
+            // A thread may have ended since the listing.
+            let states = threads.flatten().map(|thread| std::fs::read_to_string(thread.path().join("stat")));
+            running = states.map(|stat| usize::from(stat.is_ok_and(is_running))).sum();
+            if running == 0 {
+                return;
+            }
+        }
+        panic!("the process did not become idle in time: {running} threads are running")
+    }
+
     /// Peak memory usage in bytes.
     pub fn peak_memory(&self) -> u64 {
         let path = format!("/proc/{}/status", self.child.id());

@@ -8,6 +8,7 @@
 #![allow(clippy::print_stdout, reason = "the soak shows the measurements")]
 
 mod connections;
+mod deletes;
 mod neighbor;
 mod pushes;
 mod queries;
@@ -67,10 +68,20 @@ impl Scale {
 
 /// Starts a server, attacks it while another tenant sends queries, checks memory and latency, and restarts it.
 fn withstand(name: &str, descriptors: Option<u64>, attack: impl FnOnce(&mut ServerProcess, Scale)) {
-    let scale = Scale::of_environment();
+    withstand_with(name, "", descriptors, attack);
+}
+
+/// Like `withstand`, with further blocks of settings.
+fn withstand_with(
+    name: &str,
+    settings: &str,
+    descriptors: Option<u64>,
+    attack: impl FnOnce(&mut ServerProcess, Scale),
+) {
+    let (scale, settings) = (Scale::of_environment(), format!("{SETTINGS}{settings}"));
     let folder = tempfile::tempdir().expect("a folder");
     let start = || {
-        let command = with_limits(with_config(binary("larch"), folder.path(), SETTINGS), descriptors);
+        let command = with_limits(with_config(binary("larch"), folder.path(), &settings), descriptors);
         let larch = ServerProcess::start(command);
         larch.get_until("/ready", |answer| answer.status == 200);
         larch

@@ -1,0 +1,143 @@
+//! Delete requests and selectors that take much time or memory.
+
+use std::io::Write;
+use std::time::Duration;
+
+use larch_testkit::http::{DEADLINE, HttpResponse, open, with_query};
+use larch_testkit::process::ServerProcess;
+use larch_tests::{now, push_json};
+use serde_json::{Value, json};
+
+use crate::withstand_with;
+
+const SETTINGS: &str = "compactor: {retention_enabled: true, compaction_interval: 1s}";
+const DELETE: &str = "/loki/api/v1/delete";
+const RANGE: &str = "/loki/api/v1/query_range";
+const LARGE: [(&str, &str); 1] = [("x-scope-orgid", "large")];
+
+/// Takes a tenth of a second for each line.
+const SLOW: &str = r#"{app="a"} | line_format "{{range 999999}}{{end}}" |= "zz""#;
+
+/// Pushes the lines `n=0`, `n=1` and so on, with times of a minute ago.
+fn push_lines(larch: &ServerProcess, tenant: &str, app: &str, lines: i64) {
+    let first = now().nanos() - 60_000_000_000;
+    let values: Vec<Value> = (0..lines).map(|n| json!([(first + n).to_string(), format!("n={n}")])).collect();
+    let pushed =
+        push_json(&mut larch.client(), Some(tenant), &[json!({"stream": {"app": app}, "values": values})]);
+    assert_eq!(pushed.expect("an answer").status, 204);
+}
+
+fn flush(larch: &ServerProcess, tenant: &str) {
+    assert_eq!(larch.request("POST", "/flush/tenant", &[("x-scope-orgid", tenant)], "").status, 204);
+}
+
+fn delete(larch: &ServerProcess, tenant: &str, query: &str) -> HttpResponse {
+    let start = (now().nanos() / 1_000_000_000 - 3600).to_string();
+    larch.request(
+        "POST",
+        &with_query(DELETE, [("query", query), ("start", &start)]),
+        &[("x-scope-orgid", tenant)],
+        "",
+    )
+}
+
+fn wait_for_removal(larch: &ServerProcess, tenant: &str) {
+    let line = format!("\nloki_compactor_deleted_lines{{user=\"{tenant}\"}} 1\n");
+    larch.get_until("/metrics", |metrics| metrics.body.contains(&line));
+}
+
+/// Sends queries, disconnects when they run, and waits until they have stopped.
+fn abandon(larch: &ServerProcess, path: &str, query: &str, count: usize) {
+    let (before, mut clients) = (larch.cpu_time(), Vec::new());
+    for number in 0..count {
+        let target = with_query(path, [("query", query), ("limit", &(100 + number).to_string())]);
+        let mut connection = open(larch.address(), DEADLINE).expect("a connection");
+        let request = format!("GET {target} HTTP/1.1\r\nhost: x\r\nx-scope-orgid: large\r\n\r\n");
+        connection.write_all(request.as_bytes()).expect("send a query");
+        clients.push(connection);
+    }
+    larch.get_until("/ready", |_| larch.cpu_time() >= before + Duration::from_secs(1));
+    drop(clients);
+    larch.wait_until_idle();
+}
+
+#[test]
+fn slow_filter_in_the_compactor() {
+    withstand_with("slow filter in the compactor", SETTINGS, None, |larch, _| {
+        push_lines(larch, "large", "a", 5_000);
+        flush(larch, "large");
+        assert_eq!(delete(larch, "large", SLOW).status, 204);
+        larch.wait_for_line("Started processing delete request");
+        // Requests of another tenant go on, and so do cheap ones of the same tenant.
+        push_lines(larch, "other", "a", 2);
+        flush(larch, "other");
+        for tenant in ["other", "large"] {
+            assert_eq!(delete(larch, tenant, r#"{app="a"} |~ "^n=1$""#).status, 204);
+        }
+        wait_for_removal(larch, "other");
+        wait_for_removal(larch, "large");
+        let listed: Value =
+            serde_json::from_str(&larch.request("GET", DELETE, &LARGE, "").body).expect("JSON");
+        let problem = "applying delete requests to segments took more than 10s; use cheaper filters";
+        assert_eq!((&listed[0]["problem"], &listed[0]["status"]), (&json!(problem), &json!("0% Complete")));
+        assert_eq!(listed[1]["problem"], Value::Null);
+        larch.get_until("/compactor/status", |status| status.body.contains(problem));
+    });
+}
+
+/// Clients disconnect while the ingester, the index gateway and the querier apply a slow filter for them.
+#[test]
+fn abandoned_queries_under_a_slow_filter() {
+    let settings = "compactor: {retention_enabled: true, delete_request_cancel_period: 24h}";
+    withstand_with("abandoned queries under a slow filter", settings, None, |larch, scale| {
+        push_lines(larch, "large", "stored", 5_000);
+        flush(larch, "large");
+        push_lines(larch, "large", "recent", 5_000);
+        assert_eq!(
+            delete(larch, "large", &SLOW.replace(r#"app="a""#, r#"app=~".+""#).replace("|=", "!=")).status,
+            204
+        );
+        for (path, app) in [(RANGE, "stored"), ("/loki/api/v1/labels", "stored"), (RANGE, "recent")] {
+            abandon(larch, path, &format!(r#"{{app="{app}"}}"#), scale.pick(4, 40));
+        }
+    });
+}
+
+#[test]
+fn large_regexes_in_delete_requests() {
+    withstand_with("large regexes in delete requests", SETTINGS, None, |larch, scale| {
+        push_lines(larch, "large", "b", 10);
+        let invalid = delete(larch, "large", r#"{app="a"} |~ "(""#);
+        assert!(invalid.status == 400 && invalid.body.contains("missing closing )"), "{invalid:?}");
+        let mut refused = 0;
+        for number in 0..scale.pick(10, 100) {
+            let answer = delete(larch, "large", &format!("{{app=~`\\pL{{100}}{number}|a`}}"));
+            let is_refused = answer.status == 400 && answer.body.contains("would need too much memory");
+            assert!(answer.status == 204 || is_refused, "{answer:?}");
+            refused += usize::from(is_refused);
+        }
+        assert_eq!(scale.pick(10, 100) - refused, 6);
+        assert_eq!(delete(larch, "large", r#"{app="b"} |= "n=3""#).status, 204, "a plain one still fits");
+        for _ in 0..scale.pick(5, 200) {
+            let answer = larch.request("GET", &with_query(RANGE, [("query", r#"{app="b"}"#)]), &LARGE, "");
+            assert!(answer.body.contains("n=2") && !answer.body.contains("n=3"), "{answer:?}");
+        }
+    });
+}
+
+/// The regex has too many states for a table, in both directions. The ingester applies it first, then the index gateway.
+#[test]
+fn abandoned_queries_with_a_slow_selector() {
+    withstand_with("abandoned queries with a slow selector", "", None, |larch, scale| {
+        let bits = |n: u128| format!("{:0128b}", n.wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835));
+        let value = |stream: u128| (1..=15).map(|part| bits(stream * 15 + part)).collect::<String>();
+        let row = [now().nanos().to_string(), "line".to_owned()];
+        let streams: Vec<Value> =
+            (0..500).map(|n| json!({"stream": {"bits": value(n)}, "values": [row]})).collect();
+        assert_eq!(push_json(&mut larch.client(), Some("large"), &streams).expect("an answer").status, 204);
+        let query = format!("{{{}}}", vec![r#"bits=~"[01]*0[01]{900}1[01]*""#; 50].join(","));
+        abandon(larch, RANGE, &query, scale.pick(4, 40));
+        flush(larch, "large");
+        abandon(larch, RANGE, &query, scale.pick(4, 40));
+    });
+}
