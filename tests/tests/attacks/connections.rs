@@ -1,5 +1,6 @@
-//! Connections that are opened and never used.
+//! Connections that are opened and never used, and requests that never end or invent their method.
 
+use std::io::Write;
 use std::net::SocketAddr;
 
 use larch_testkit::http::{DEADLINE, open};
@@ -27,6 +28,42 @@ fn idle_grpc_connections() {
             assert_eq!(larch.get("/ready").status, 200);
         }
         drop(idle);
+    });
+}
+
+#[test]
+fn unfinished_requests() {
+    withstand("unfinished requests", None, |larch, scale| {
+        raise_own_limit();
+        let head = "POST /loki/api/v1/push HTTP/1.1\r\nhost: localhost\r\nx-scope-orgid: hostile\r\n\
+                    content-type: application/json\r\ncontent-length: 9\r\n\r\n";
+        let mut unfinished = Vec::new();
+        // A port serves 4,096 requests at once, and a tenant gets half of them.
+        for number in 0..scale.pick(2_100, 4_200) {
+            if number % 50 == 0 {
+                // Waits for the server, because the kernel delays clients by a second when its queue is full.
+                assert_eq!(larch.get("/ready").status, 200);
+            }
+            let mut connection = open(larch.address(), DEADLINE).expect("a connection");
+            connection.write_all(head.as_bytes()).expect("send a head");
+            unfinished.push(connection);
+        }
+        let labels = |tenant| [("x-scope-orgid", tenant)];
+        let path = "/loki/api/v1/labels";
+        larch.request_until(path, &labels("hostile"), |answer| answer.status == 503);
+        assert_eq!(larch.request("GET", path, &labels("quiet"), "").status, 200);
+    });
+}
+
+#[test]
+fn invented_methods() {
+    withstand("invented methods", None, |larch, scale| {
+        let mut client = larch.client();
+        for number in 0..scale.pick(3, 10_000) {
+            let answer = client.send(&format!("INVENTED{number}"), "/ready", &[], b"").expect("an answer");
+            assert_eq!(answer.status, 405);
+        }
+        assert!(!larch.get("/metrics").body.contains("INVENTED"));
     });
 }
 

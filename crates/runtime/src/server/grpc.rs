@@ -85,7 +85,7 @@ async fn refuse_strangers(request: Request, next: Next) -> Response {
 }
 
 async fn pass_gate(State(gate): State<Gate>, request: Request, next: Next) -> Response {
-    match gate.enter() {
+    match gate.enter(request.headers()) {
         Ok(pass) => hold_with_body(next.run(request).await, pass),
         Err(_) => status(ErrorKind::Unavailable.grpc(), "too many calls in flight"),
     }

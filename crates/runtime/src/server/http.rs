@@ -127,7 +127,7 @@ async fn bound_body(request: Request, next: Next, bound: BodyBound) -> Response 
 }
 
 async fn pass_gate(State(gate): State<Gate>, request: Request, next: Next) -> Response {
-    match gate.enter() {
+    match gate.enter(request.headers()) {
         Ok(pass) => hold_with_body(next.run(request).await, pass),
         Err(error) => unavailable(&error.to_string()),
     }

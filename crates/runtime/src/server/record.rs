@@ -19,6 +19,9 @@ use tracing::{Span, debug, field, info, info_span, warn};
 use crate::server::observe::{Observer, Protocol};
 use crate::server::request_id::request_id;
 
+/// Methods that metrics name. Clients can invent others, and each would get its own series.
+const METHODS: [&str; 7] = ["GET", "POST", "PUT", "PATCH", "DELETE", "HEAD", "OPTIONS"];
+
 /// Data of one request. Writes metrics and a log line when it is dropped: after the last byte of the response, or
 /// when the client disconnects.
 pub(crate) struct Record {
@@ -53,7 +56,8 @@ impl Record {
     pub(crate) fn begin(observer: &Arc<Observer>, mut request: Request) -> (Self, Request) {
         let headers = request.headers();
         let method = match observer.protocol {
-            Protocol::Http => request.method().to_string(),
+            Protocol::Http if METHODS.contains(&request.method().as_str()) => request.method().to_string(),
+            Protocol::Http => "other".to_owned(),
             Protocol::Grpc => "gRPC".to_owned(),
         };
         let route = observer.route(&request);
