@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::without_value;
+
 /// A flag of the program, such as `-version`. All other flags are settings.
 #[derive(Debug, Clone, Copy)]
 pub struct FlagSpec {
@@ -58,14 +60,16 @@ pub fn parse_arguments(
             None => (flag, None),
         };
         if name.is_empty() || name.starts_with('-') {
-            return Err(format!("bad flag syntax: {argument}"));
+            return Err(format!("bad flag syntax: {}", without_value(argument)));
         }
         let program = own.iter().find(|spec| spec.name == name);
         let switch = program.map_or_else(|| is_switch(name), |spec| spec.switch);
         let value = match given {
             Some(value) => value,
             None if switch => "true".to_owned(),
-            None => rest.next().cloned().ok_or_else(|| format!("flag needs a value: -{name}"))?,
+            None => {
+                rest.next().cloned().ok_or_else(|| format!("flag needs a value: -{}", without_value(name)))?
+            }
         };
         if program.is_some() {
             parsed.own.insert(name.to_owned(), value);
@@ -115,6 +119,6 @@ mod tests {
         assert_eq!(parse(&["-config.file"]).unwrap_err(), "flag needs a value: -config.file");
         assert_eq!(parse(&["-"]).unwrap_err(), "bad flag syntax: -");
         assert_eq!(parse(&["---x"]).unwrap_err(), "bad flag syntax: ---x");
-        assert_eq!(parse(&["-=x"]).unwrap_err(), "bad flag syntax: -=x");
+        assert_eq!(parse(&["-=x"]).unwrap_err(), "bad flag syntax: -=********");
     }
 }

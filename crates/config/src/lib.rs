@@ -29,7 +29,7 @@ mod yaml;
 pub use arguments::{Arguments, FlagSpec, parse_arguments};
 pub use environment::Environment;
 pub use expand::expand_environment;
-pub use mask::{mask_urls, without_credentials};
+pub use mask::{mask_urls, without_credentials, without_value};
 pub use node::Node;
 pub use origin::Origin;
 pub use overlay::overlay_levels;

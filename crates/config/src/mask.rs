@@ -1,19 +1,58 @@
-//! Hides credentials in URLs before settings are shown.
+//! Hides credentials before settings or mistakes in them are shown.
 //!
 //! Settings that are secret as a whole have the type `larch_types::Secret` and hide themselves.
+
+use std::path::Path;
 
 use serde_json::Value as Json;
 
 const MASK: &str = "********";
 
+/// Keys with URLs of Alertmanagers and remote-write targets. Hosted services have tokens in their paths.
+const TARGET_KEYS: [&str; 3] = ["url", "alertmanager_url", "proxy_url"];
+
 /// Masks credentials in all strings of a tree.
 pub fn mask_urls(value: &mut Json) {
+    mask_with(value, without_credentials);
+}
+
+fn mask_with(value: &mut Json, mask: fn(&str) -> String) {
     match value {
-        Json::String(text) => *text = without_credentials(text),
-        Json::Array(elements) => elements.iter_mut().for_each(mask_urls),
-        Json::Object(fields) => fields.values_mut().for_each(mask_urls),
+        Json::String(text) => *text = mask(text),
+        Json::Array(elements) => elements.iter_mut().for_each(|element| mask_with(element, mask)),
+        Json::Object(fields) => {
+            for (key, field) in fields {
+                mask_with(field, if TARGET_KEYS.contains(&key.as_str()) { without_path } else { mask });
+            }
+        }
         Json::Null | Json::Bool(_) | Json::Number(_) => {}
     }
+}
+
+/// `http://name:secret@host/path?query` becomes `http://name:********@host/********`.
+fn without_path(text: &str) -> String {
+    let text = without_credentials(text);
+    let host = text.find("://").map_or(0, |at| at + "://".len());
+    match text[host..].find(['/', '?', '#']).map(|at| text.split_at(host + at)) {
+        Some((address, path)) if path != "/" => format!("{address}/{MASK}"),
+        _ => text,
+    }
+}
+
+/// Masks the value in text that should have been only a key: `password:secret` becomes `password:********`.
+pub fn without_value(key: &str) -> String {
+    match key.find([':', '=', ' ']) {
+        Some(at) if at + 1 < key.len() => format!("{}{MASK}", &key[..=at]),
+        _ => key.to_owned(),
+    }
+}
+
+/// Whether the path in a setting such as `password_file` may be the secret itself.
+pub(crate) fn may_be_secret(key: &str, path: &Path) -> bool {
+    let name = key.rsplit('.').next().unwrap_or_default();
+    let names_secret =
+        ["password", "credentials", "secret", "token", "key"].iter().any(|word| name.contains(word));
+    names_secret && !path.has_root() && !path.starts_with(".")
 }
 
 /// `http://name:secret@host/path?token=t` becomes `http://name:********@host/path?token=********`. Other

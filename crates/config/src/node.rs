@@ -97,10 +97,18 @@ impl Node {
     /// The value for error messages: `"text"`, `a list`, `a mapping` or `nothing`.
     pub fn describe(&self) -> String {
         match &self.value {
-            Value::Null => "nothing".to_owned(),
             Value::Scalar(text) => larch_types::quoted(text),
-            Value::List(_) => "a list".to_owned(),
-            Value::Map(_) => "a mapping".to_owned(),
+            _ => self.kind().to_owned(),
+        }
+    }
+
+    /// Like [`Node::describe`], without the text. Text in the place of a block often contains the block's credentials.
+    pub fn kind(&self) -> &'static str {
+        match &self.value {
+            Value::Null => "nothing",
+            Value::Scalar(_) => "text",
+            Value::List(_) => "a list",
+            Value::Map(_) => "a mapping",
         }
     }
 

@@ -7,7 +7,7 @@ use larch_types::Section;
 use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 
-use crate::mask::mask_urls;
+use crate::mask::{mask_urls, may_be_secret, without_value};
 use crate::nearest::nearest;
 use crate::overlay::remove_replaced;
 use crate::schema::KeyLookup;
@@ -36,7 +36,7 @@ impl<'s> Reader<'s> {
         let mut problems = Vec::new();
         for (key, origin) in tree.top_keys().filter(|(key, _)| !schema.has_top(key)) {
             let near = nearest(key, schema.top_names());
-            problems.push(Problem::new(origin.clone(), key, unknown_key(key, near, schema)));
+            problems.push(Problem::new(origin.clone(), without_value(key), unknown_key(key, near, schema)));
         }
         Self { schema, tree, settings: tree.merged(), problems, effective: Effective::default() }
     }
@@ -50,7 +50,9 @@ impl<'s> Reader<'s> {
         }
         for file in section.files() {
             if let Err(error) = File::open(&file.path) {
-                self.refuse(name, &file.key, format!("cannot read {}: {error}", file.path.display()));
+                let is_hidden = may_be_secret(&file.key, &file.path);
+                let path = if is_hidden { "the file".into() } else { file.path.to_string_lossy() };
+                self.refuse(name, &file.key, format!("cannot read {path}: {error}"));
             }
         }
         section
@@ -83,7 +85,7 @@ impl<'s> Reader<'s> {
             (_, None) => return Ok(S::default()),
             (_, Some(Typed::String(_, text))) if text.is_empty() => return Ok(S::default()),
             (_, Some(_)) => {
-                let found = tree.get(name).map(Node::describe).unwrap_or_default();
+                let found = tree.get(name).map(Node::kind).unwrap_or_default();
                 let text = format!("expected a mapping of keys, found {found}");
                 return Err(Problem::new(self.origin(&[name]), name, text));
             }
@@ -102,7 +104,7 @@ impl<'s> Reader<'s> {
                 let (above, key) = path.rsplit_once('.').unwrap_or_default();
                 let near = nearest.as_deref().and_then(|near| near.strip_prefix(above)?.strip_prefix('.'));
                 let text = unknown_key(key, near.filter(|near| !near.contains('.')), schema);
-                self.problems.push(Problem::new(origin.clone(), path.clone(), text));
+                self.problems.push(Problem::new(origin.clone(), without_value(&path), text));
             }
         }
         result.map_err(|Refusal { path, text }| {
@@ -172,7 +174,7 @@ impl UnknownKey {
                 format!("unknown key; the nearest valid key is {near}")
             }),
         };
-        Problem::new(origin, path.join("."), text)
+        Problem::new(origin, without_value(&path.join(".")), text)
     }
 }
 
@@ -193,7 +195,7 @@ pub fn read_over<T: DeserializeOwned>(
     path: &str,
 ) -> Result<(T, Vec<Problem>), Problem> {
     if !given.is_mapping() && !given.is_null() {
-        let text = format!("expected a mapping of keys, found {}", given.describe());
+        let text = format!("expected a mapping of keys, found {}", given.kind());
         return Err(Problem::new(given.origin().clone(), path, text));
     }
     let mut below = base.to_dict();

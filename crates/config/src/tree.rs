@@ -8,7 +8,7 @@ use figment::value::Dict;
 use crate::node::Value;
 use crate::schema::{KeyKind, KeyLookup};
 use crate::typed::merge;
-use crate::{Environment, Node, Origin, Problem, Problems, Schema, parse_yaml};
+use crate::{Environment, Node, Origin, Problem, Problems, Schema, parse_yaml, without_value};
 
 /// The sources to read.
 #[derive(Debug)]
@@ -40,7 +40,7 @@ impl Tree {
         let mut layers = [(); 4].map(|()| Node::empty_map(Origin::Default));
         if let Some(file) = input.file {
             if !file.is_mapping() {
-                let text = format!("expected a mapping of keys, found {}", file.describe());
+                let text = format!("expected a mapping of keys, found {}", file.kind());
                 return Err(Problem::new(file.origin, "", text).into());
             }
             layers[FILE] = file;
@@ -55,7 +55,7 @@ impl Tree {
         for (flag, value) in input.flags {
             let irregular = input.irregular_flags.iter().find(|(name, _)| name == flag);
             let path = irregular.map_or(flag.as_str(), |(_, path)| path);
-            let origin = Origin::Flag(flag.as_str().into());
+            let origin = Origin::Flag(without_value(flag).into());
             if let Err(problem) = set(&mut layers[FLAGS], schema, path, value, origin, "flag") {
                 problems.push(problem);
             }

@@ -9,7 +9,7 @@ use figment::value::{Dict, Map, Value};
 use figment::{Error, Figment, Metadata, Profile, Provider};
 use serde::de::DeserializeOwned;
 
-use crate::Node;
+use crate::{Node, without_credentials};
 
 /// Maximum number of such values per block. Real blocks have a handful. Each one deserializes the block again.
 const MAX_CONVERSIONS: usize = 1000;
@@ -70,12 +70,24 @@ pub(crate) fn read<'n, T: DeserializeOwned>(
             kind => match (converted(&kind, original(&path)), find(&mut settings, &path)) {
                 (Ok(value), Some(place)) => *place = value,
                 (Ok(_), None) => return Err(Refusal { path, text: kind.to_string() }),
+                (Err(_), _) if original(&path).is_some_and(has_credentials) => {
+                    return Err(Refusal {
+                        path,
+                        text: "a URL with credentials is not valid here".to_owned(),
+                    });
+                }
                 (Err(text), _) => return Err(Refusal { path, text }),
             },
         }
     }
     let text = format!("more than {MAX_CONVERSIONS} values need a conversion");
     Err(Refusal { path: Vec::new(), text })
+}
+
+/// Errors of types quote their text, whole or in parts.
+fn has_credentials(node: &Node) -> bool {
+    let in_text = |node: &Node| node.text().is_some_and(|text| without_credentials(text) != text);
+    in_text(node) || node.elements().iter().any(in_text)
 }
 
 /// figment would parse short fractions as 32-bit floats, and `0.1` would become `0.10000000149`.
@@ -158,6 +170,8 @@ fn converted(kind: &Kind, node: Option<&Node>) -> Result<Value, String> {
         return Ok(value);
     }
     let found = match (node, text) {
+        // Text in the place of a block often contains the block's credentials.
+        (_, Some(_)) if matches!(expected, ExpectedType::Mapping) => "text".to_owned(),
         (_, Some(text)) => larch_types::quoted(text),
         (Some(node), None) => node.describe(),
         (None, None) => found.to_string(),

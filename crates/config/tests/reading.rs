@@ -196,7 +196,7 @@ fn refusals_name_place_key_and_remedy() {
         ("server: {timeout: 0}", "c.yaml:1: server.timeout: must be above 0"),
         ("server: {mode: slow}", "c.yaml:1: server.mode: \"slow\" is not one of fast, exact"),
         ("server: {tags: {a: 1}}", "c.yaml:1: server.tags: expected a list, found a mapping"),
-        ("server: {wal: on}", "c.yaml:1: server.wal: expected a mapping of keys, found \"on\""),
+        ("server: {wal: on}", "c.yaml:1: server.wal: expected a mapping of keys, found text"),
         (
             "server: {wal: {enabled: maybe}}",
             "c.yaml:1: server.wal.enabled: expected true or false, found \"maybe\"",

@@ -69,7 +69,7 @@ fn run_without_settings(program: &Program, arguments: &Arguments) -> Option<Exit
     match words.as_slice() {
         [] | ["metrics", "list"] => None,
         _ => {
-            print_error(&format!("unexpected argument: {}\n", words.join(" ")));
+            print_error(&format!("unexpected argument: {}\n", larch_config::without_value(words[0])));
             Some(ExitCode::from(USAGE_ERROR))
         }
     }

@@ -1,4 +1,4 @@
-//! A tenant that looks for tokens in the URLs of Alertmanagers and remote-write targets.
+//! Looks for passwords and tokens in pages, logs and messages about the configuration.
 
 use larch_testkit::process::{ServerProcess, binary, with_config};
 
@@ -28,7 +28,7 @@ fn tokens_in_urls_are_not_shown() {
         }
     }
     let mut texts = larch.take_lines();
-    for path in ["/metrics", "/loki/api/v1/drilldown-limits", "/config/tenant/v1/limits"] {
+    for path in ["/metrics", "/loki/api/v1/drilldown-limits", "/config/tenant/v1/limits", "/config"] {
         let page = larch.get(path).body;
         assert!(page.contains("127.0.0.1:1"), "{path}: {page}");
         texts.extend(page.lines().map(str::to_owned));
@@ -36,4 +36,39 @@ fn tokens_in_urls_are_not_shown() {
     texts.retain(|line| line.contains("hush"));
     assert!(texts.is_empty(), "{texts:#?}");
     larch.kill();
+}
+
+#[test]
+fn mistakes_in_the_configuration_quote_no_secret() {
+    let target = |text: &str| format!("{{ruler_remote_write_config: {{a: {{url: 'http://a', {text}}}}}}}");
+    let limits = |text: &str| format!("limits_config: {}", target(text));
+    let overrides = "runtime_config: {file: overrides.yaml}".to_owned();
+    let mut leaks = Vec::new();
+    for (file, flag) in [
+        ("hush".to_owned(), "-target=all"),
+        ("memberlist: hush".to_owned(), "-target=all"),
+        ("common: {storage: {s3: 's3://key:hush@region/bucket'}}".to_owned(), "-target=all"),
+        ("common: {storage: {s3: {insecure: 's3://key:hush@region/bucket'}}}".to_owned(), "-target=all"),
+        ("memberlist: {cluster_secret:hush}".to_owned(), "-target=all"),
+        (limits("basic_auth: 'me:hush'"), "-target=all"),
+        (limits("headers: 'Authorization: Bearer hush'"), "-target=all"),
+        (limits("basic_auth: {username: me, password_file: hush}"), "-target=all"),
+        (limits("remote_timeout: 'https://a/?token=hush'"), "-target=all"),
+        (overrides, "-target=all"),
+        (String::new(), "-common.storage.s3=key:hush"),
+        (String::new(), "---memberlist.cluster_secret=hush"),
+        (String::new(), "memberlist.cluster_secret=hush"),
+    ] {
+        let folder = tempfile::tempdir().expect("a folder");
+        let overrides = format!("overrides: {{t: {}}}", target("authorization: Bearer hush"));
+        std::fs::write(folder.path().join("overrides.yaml"), overrides).expect("write a file");
+        std::fs::write(folder.path().join("larch.yaml"), &file).expect("write a file");
+        let mut larch = binary("larch");
+        larch.current_dir(folder.path()).args(["-config.file=larch.yaml", "-verify-config", flag]);
+        let output = larch.output().expect("run larch");
+        assert!(!output.status.success(), "accepted: {file} {flag}");
+        let text = String::from_utf8_lossy(&output.stderr).into_owned();
+        leaks.extend(Some(text).filter(|text| text.contains("hush")));
+    }
+    assert!(leaks.is_empty(), "{leaks:#?}");
 }

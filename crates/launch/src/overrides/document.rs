@@ -7,7 +7,7 @@
 //!   acme: {log_push_request: true}
 //! ```
 
-use larch_config::{Node, Problem, Problems, overlay_levels, parse_yaml, read_over};
+use larch_config::{Node, Problem, Problems, overlay_levels, parse_yaml, read_over, without_value};
 use larch_limits::{IDLE_SWITCHES, LimitsSettings, OperationalSettings, Overrides};
 use larch_types::{Section, TenantId};
 use serde::Serialize;
@@ -82,7 +82,7 @@ pub(crate) fn read_documents(base: &Base, files: &[NamedText]) -> Result<Documen
             }
             (name, node) => {
                 let text = "unknown key; there can be overrides, configs and multi_kv_config";
-                return Err(Problem::new(node.origin().clone(), name, text).into());
+                return Err(Problem::new(node.origin().clone(), without_value(name), text).into());
             }
         }
     }
@@ -136,7 +136,7 @@ fn expect_mapping(node: &Node, path: &str, expected: &str) -> Result<(), Problem
     if node.is_mapping() || node.is_null() {
         return Ok(());
     }
-    let text = format!("expected {expected}, found {}", node.describe());
+    let text = format!("expected {expected}, found {}", node.kind());
     Err(Problem::new(node.origin().clone(), path, text))
 }
 

@@ -210,8 +210,8 @@ fn one_invalid_tenant_rejects_all() {
             "o0.yaml:1: override: unknown key; there can be overrides, configs and multi_kv_config",
         ),
         ("overrides: [a]", "o0.yaml:1: overrides: expected a mapping of tenants, found a list"),
-        ("configs: 1", "o0.yaml:1: configs: expected a mapping of tenants, found \"1\""),
-        ("overrides: {a: 5}", "o0.yaml:1: overrides.a: expected a mapping of keys, found \"5\""),
+        ("configs: 1", "o0.yaml:1: configs: expected a mapping of tenants, found text"),
+        ("overrides: {a: 5}", "o0.yaml:1: overrides.a: expected a mapping of keys, found text"),
         (
             "overrides:\n  good: {max_query_series: 1}\n  bad: {max_query_series: many}",
             "o0.yaml:3: overrides.bad.max_query_series: expected a whole number, found \"many\"",
