@@ -2,9 +2,10 @@
 //! servers.
 
 use std::future::Future;
+use std::io::ErrorKind;
 use std::path::Path;
 
-use larch_config::Environment;
+use larch_config::{Environment, without_value};
 use larch_runtime::Env;
 use larch_store::{Catalog, S3Access, Store};
 
@@ -44,7 +45,7 @@ where
 pub fn configured_bucket(arguments: &[String]) -> Result<Option<S3Access>, String> {
     let (loaded, words) = settings(arguments, &Environment::of_process())?;
     if let Some(word) = words.first() {
-        return Err(format!("unexpected argument: {word}"));
+        return Err(format!("unexpected argument: {}", without_value(word)));
     }
     let metrics = registry(&loaded.shared)?;
     let variable = |name: &str| loaded.environment.get(name).map(str::to_owned);
@@ -79,6 +80,9 @@ fn settings(
 
 async fn open(loaded: &LoadedSettings, words: Vec<String>) -> Result<Tool, String> {
     let (metrics, env) = (registry(&loaded.shared)?, Env::system());
+    if let Some(root) = choose_store(&loaded.shared).map_err(|error| chain(&error))?.directory() {
+        refuse_links(root)?;
+    }
     let backing = open_store(loaded, &metrics).map_err(|error| chain(&error))?;
     let limits = TenantLimits::of(loaded);
     OverridesModule::new(loaded, limits.clone(), env.clone(), &metrics).load().await?;
@@ -86,4 +90,36 @@ async fn open(loaded: &LoadedSettings, words: Vec<String>) -> Result<Tool, Strin
     let store = Store::new(backing, options, env.clone(), &metrics);
     let catalog = Catalog::new(store.clone(), env.clone(), &metrics);
     Ok(Tool { env, store, catalog, limits, words })
+}
+
+/// Larch creates no symbolic links. Through a planted one, a command would copy, replace or delete its user's files.
+fn refuse_links(root: &Path) -> Result<(), String> {
+    let mut folders = vec![root.to_owned()];
+    while let Some(folder) = folders.pop() {
+        let failed = |error| format!("read {}: {error}", folder.display());
+        let entries = match std::fs::read_dir(&folder) {
+            Ok(entries) => entries,
+            // The store is new, or a server has removed an empty folder.
+            Err(error) if error.kind() == ErrorKind::NotFound => continue,
+            // No key leads into this folder of a mounted disk, which only root may read.
+            Err(_) if folder == root.join("lost+found") => continue,
+            Err(error) => return Err(failed(error)),
+        };
+        for entry in entries {
+            let entry = entry.map_err(failed)?;
+            match entry.file_type() {
+                Ok(kind) if kind.is_symlink() => {
+                    let link = entry.path();
+                    return Err(format!(
+                        "{} is a symbolic link, which may lead out of the store; remove it",
+                        link.display()
+                    ));
+                }
+                Ok(kind) if kind.is_dir() => folders.push(entry.path()),
+                Err(error) if error.kind() != ErrorKind::NotFound => return Err(failed(error)),
+                _ => {}
+            }
+        }
+    }
+    Ok(())
 }

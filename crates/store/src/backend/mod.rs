@@ -121,6 +121,11 @@ impl Backend {
         }
     }
 
+    /// `None` if the store is not a local directory.
+    pub fn directory(&self) -> Option<&std::path::Path> {
+        if let Place::Directory { path, .. } = &self.place { Some(path) } else { None }
+    }
+
     /// `None` if the store is not S3.
     pub fn s3_access(
         &self,

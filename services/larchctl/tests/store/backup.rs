@@ -191,3 +191,32 @@ fn neither_a_typo_nor_a_call_for_help_looks_like_work() {
         installation.expect(&[command, &["--help"]].concat(), 0, "larchctl ring status");
     }
 }
+
+#[test]
+fn links_out_of_a_backup_or_a_store_are_not_followed() {
+    let installation = Installation::with_two_segments();
+    let backup = installation.back_up();
+    let (data, private) =
+        (installation.folder.path().join("data"), installation.folder.path().join("private"));
+    fs::create_dir(&private).unwrap();
+    fs::write(private.join("key"), "hush").unwrap();
+    for (root, name, target, command) in [
+        (Path::new(&backup), "t/rules/n/g", private.join("key"), &["restore"][..]),
+        (Path::new(&backup), "t/rules/m", private.clone(), &["restore"]),
+        (Path::new(&backup), "t/rules/m", private.clone(), &["repair", "--backup"]),
+        (Path::new(&backup), "t/rules/m", private.clone(), &["backup"]),
+        (data.as_path(), "t/rules/m", private.clone(), &["backup"]),
+    ] {
+        let link = root.join(name);
+        fs::create_dir_all(link.parent().unwrap()).unwrap();
+        std::os::unix::fs::symlink(target, &link).unwrap();
+        let (status, text) = installation.larchctl(&[command, &[backup.as_str()]].concat());
+        assert!(status != 0 && text.contains(&format!("{name} is a symbolic link")), "{command:?}: {text}");
+        fs::remove_file(link).unwrap();
+        assert!(installation.files("/rules/").is_empty(), "{command:?}");
+    }
+    // The operator may name the backup itself by a link.
+    let latest = installation.folder.path().join("latest");
+    std::os::unix::fs::symlink(&backup, &latest).unwrap();
+    installation.expect(&["restore", latest.to_str().unwrap()], 0, "copied 0 objects");
+}
