@@ -15,7 +15,6 @@ use larch_proto::{AppendRequest, AppendStream};
 use larch_runtime::{BufferPool, Env};
 use larch_telemetry::{Throttle, outgoing_trace};
 use larch_types::{ErrorKind, RequestId, StreamId, TenantId, TraceContext};
-use tokio::task::JoinError;
 use tracing::{Span, debug, info, warn};
 
 use crate::body::read_body;
@@ -23,7 +22,7 @@ use crate::check::{AcceptedStream, AcceptedVolume, CheckedPush};
 use crate::decompress::SizeBound;
 use crate::error::PushError;
 use crate::failures::FailureLog;
-use crate::head::{Compression, Endpoint, Head};
+use crate::head::{Endpoint, Head};
 use crate::inflight::{HeldBytes, Inflight};
 use crate::label_rules::LabelValues;
 use crate::metrics::{Account, Metrics, Reason, Volume, show_ingesters};
@@ -37,6 +36,7 @@ use crate::stamp::Stamps;
 use crate::stream_rates::{PushedPart, StreamRates};
 use crate::task::PushTask;
 use crate::usage::UsageBook;
+use crate::workers::Workers;
 
 /// Result of a push that was not rejected as a whole.
 #[derive(Debug)]
@@ -68,10 +68,15 @@ pub(crate) struct Distributor {
     limits: TenantLimits,
     settings: DistributorSettings,
     inflight: Inflight,
+    /// Without tenants, there is nobody to leave room for.
+    has_tenants: bool,
+    workers: Workers,
     rules: RuleBook,
     rates: RateLimiter,
     stamps: Stamps,
     pub(crate) sender: Sender,
+    /// Time for the message of a gRPC push to arrive.
+    pub(crate) read_timeout: Duration,
     metrics: Metrics,
     buffers: BufferPool,
     usage: Arc<UsageBook>,
@@ -80,11 +85,6 @@ pub(crate) struct Distributor {
     failures: Throttle,
     refusals: FailureLog,
 }
-
-/// Larger bodies are processed on a separate thread, because they take more than a millisecond.
-const SMALL_BODY_BYTES: usize = 32 << 10;
-/// The same limit for compressed bodies.
-const SMALL_WRAPPED_BYTES: usize = 4 << 10;
 
 /// Memory kept for reuse between pushes: a few typical bodies of about a megabyte.
 const IDLE_BUFFER_BYTES: usize = 4 << 20;
@@ -109,6 +109,8 @@ impl Distributor {
                 settings.max_inflight_pushes,
                 &frame.metrics,
             ),
+            has_tenants: frame.settings.top.auth_enabled,
+            workers: Workers::new(&frame.env),
             rules: RuleBook::new(RuleDefaults {
                 policies: settings.default_policy_stream_mappings.clone(),
                 label_attributes: settings.otlp_config.default_resource_attributes_as_index_labels.clone(),
@@ -116,6 +118,7 @@ impl Distributor {
             rates: RateLimiter::new(frame.members.clone()),
             stamps: Stamps::new(&frame.env),
             sender: Sender::new(frame, metrics.clone(), settings.push_worker_count as usize),
+            read_timeout: frame.settings.server.http_server_read_timeout.to_std(),
             usage: Arc::new(UsageBook::new(&frame.metrics)),
             label_values: Arc::new(LabelValues::new(metrics.denied_labels.clone())),
             stream_rates: StreamRates::new(
@@ -153,7 +156,7 @@ impl Distributor {
         let tenant = self.tenancy.tenant(&parts.headers)?;
         let process = async {
             let head = Head::read(&parts.headers, endpoint)?;
-            let held = self.inflight.hold()?;
+            let held = self.hold(&tenant)?;
             let max = self.settings.max_recv_msg_size.as_u64();
             let body = read_body(&parts.headers, body, max, &held).await?;
             let origin = self.origin(tenant.clone(), parts.extensions.get::<RequestId>());
@@ -178,13 +181,22 @@ impl Distributor {
         let tenant = self.tenancy.tenant(headers)?;
         let process = async {
             let head = Head::read(headers, Endpoint::Pusher)?;
-            let held = self.inflight.hold()?;
+            let held = self.hold(&tenant)?;
             held.grow(message.len())?;
             let origin = self.origin(tenant.clone(), request.as_ref());
             let address = self.address(&tenant, headers, peer);
             self.process(Arrival { origin, head, body: message, address, held }).await
         };
         self.watch(&tenant, Endpoint::Pusher, process).await
+    }
+
+    /// Registers a gRPC push while its message arrives.
+    pub(crate) fn begin_message(&self, headers: &HeaderMap) -> Result<HeldBytes, PushError> {
+        self.hold(&self.tenancy.tenant(headers)?)
+    }
+
+    fn hold(&self, tenant: &TenantId) -> Result<HeldBytes, PushError> {
+        Ok(if self.has_tenants { self.inflight.hold_for(tenant) } else { self.inflight.hold() }?)
     }
 
     /// Logs failures for operators and rejections for the tenant's log.
@@ -259,13 +271,7 @@ impl Distributor {
         // Uncompressed bodies can be as large as decompressed ones.
         let largest = self.inflight.largest_push().max(self.settings.max_recv_msg_size.as_u64());
         let bound = SizeBound { max: largest.min(self.settings.max_decompressed_size.as_u64()) };
-        let is_plain = task.head.compression == Compression::None;
-        let small = if is_plain { SMALL_BODY_BYTES } else { SMALL_WRAPPED_BYTES };
-        let (task, checked) = if body.len() <= small {
-            task.run(body, bound)?
-        } else {
-            run_blocking(task, body, bound).await?
-        };
+        let (task, checked) = self.workers.run(task, body, bound).await?;
         log_push(&task, &checked);
         let latency = task.rules.limits.simulated_push_latency;
         if !latency.is_zero() {
@@ -396,7 +402,7 @@ fn demands(limits: &LimitsSettings, accepted: &[AcceptedVolume]) -> Vec<Demand> 
             own.is_some_and(|own| own.ingestion_rate_mb > 0.0)
         };
         let policy = accepted.policy.as_deref().filter(has_own_rate);
-        let (lines, bytes) = (accepted.volume.rows, accepted.volume.bytes());
+        let (lines, bytes) = (accepted.volume.rows, accepted.rate_bytes());
         match demands.iter_mut().find(|demand| demand.policy.as_deref() == policy) {
             Some(demand) => {
                 demand.lines += lines;
@@ -406,22 +412,6 @@ fn demands(limits: &LimitsSettings, accepted: &[AcceptedVolume]) -> Vec<Demand> 
         }
     }
     demands
-}
-
-/// Processes a push on a blocking thread.
-async fn run_blocking(
-    task: PushTask,
-    body: Bytes,
-    bound: SizeBound,
-) -> Result<(PushTask, CheckedPush), PushError> {
-    let span = Span::current();
-    let task = tokio::task::spawn_blocking(move || span.in_scope(|| task.run(body, bound)));
-    match task.await.map_err(JoinError::try_into_panic) {
-        Ok(done) => done,
-        Err(Ok(panic)) => std::panic::resume_unwind(panic),
-        // The runtime is shutting down.
-        Err(Err(_)) => Err(PushError::Busy),
-    }
 }
 
 /// Creates a trace context for a request without one.

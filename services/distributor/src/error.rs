@@ -129,7 +129,9 @@ impl From<DecodeError> for PushError {
         match error {
             DecodeError::Invalid(text) => Self::Undecodable(text),
             DecodeError::InflightLimitReached => Self::Busy,
-            DecodeError::TooMany { .. } | DecodeError::TooLong => Self::TooManyElements(error),
+            DecodeError::TooMany { .. } | DecodeError::TooLong | DecodeError::TooManyCopies => {
+                Self::TooManyElements(error)
+            }
         }
     }
 }

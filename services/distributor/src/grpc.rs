@@ -15,11 +15,14 @@ use axum::body::Body;
 use axum::extract::{ConnectInfo, State};
 use axum::routing::post;
 use bytes::{Buf, BufMut, Bytes};
+use futures_util::{StreamExt, TryStreamExt};
 use http::header::USER_AGENT;
 use http::{HeaderMap, HeaderValue, Request, Response};
+use http_body_util::BodyExt;
 use larch_api::ORG_ID;
 use larch_proto::PushRequest;
 use larch_rpc::{CallError, Pushes, TenantContext};
+use larch_runtime::{BodyError, BoundedBody};
 use larch_types::{ErrorKind, RequestId};
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::server::{Grpc, UnaryService};
@@ -42,9 +45,29 @@ async fn push(State(pusher): State<Pusher>, request: Request<Body>) -> Result<Re
     let headers = request.headers().clone();
     let request_id = request.extensions().get::<RequestId>().cloned();
     let peer = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|info| info.0);
+    let (parts, body) = request.into_parts();
+    let request = match count_message(&pusher.distributor, &headers, body) {
+        Ok(body) => Request::from_parts(parts, body),
+        Err(error) => return Ok(status(error.kind(), &error.to_string()).into_http()),
+    };
     let call = Call { distributor: pusher.distributor, headers, request_id, peer };
     let mut server = Grpc::new(RawCodec).max_decoding_message_size(pusher.max_message);
     Ok(server.unary(call, request).await.map(Body::new))
+}
+
+/// Applies the limits on memory and time to a message while tonic collects it.
+fn count_message(distributor: &Distributor, headers: &HeaderMap, body: Body) -> Result<Body, PushError> {
+    let held = distributor.begin_message(headers)?;
+    let count = move |data: Result<Bytes, BodyError>| -> Result<Bytes, PushError> {
+        let data = data.map_err(|error| match error {
+            BodyError::Late => PushError::BodyLate,
+            _ => PushError::BodyBroken,
+        })?;
+        held.grow(data.len())?;
+        Ok(data)
+    };
+    let pieces = BoundedBody::new(body, u64::MAX, distributor.read_timeout).into_data_stream().map(count);
+    Ok(Body::from_stream(pieces.map_err(|error| status(error.kind(), &error.to_string()))))
 }
 
 /// A call with its metadata.
@@ -100,11 +123,14 @@ fn refusal(outcome: Result<PushOutcome, PushError>) -> Option<(ErrorKind, String
 }
 
 fn answer(outcome: Result<PushOutcome, PushError>) -> Result<(), Status> {
-    let Some((kind, text)) = refusal(outcome) else { return Ok(()) };
+    refusal(outcome).map_or(Ok(()), |(kind, text)| Err(status(kind, &text)))
+}
+
+fn status(kind: ErrorKind, text: &str) -> Status {
     // Size limit for a status message. Long headers break connections.
     const MAX_TEXT_BYTES: usize = 4096;
     let text = &text[..text.floor_char_boundary(MAX_TEXT_BYTES)];
-    Err(Status::new(Code::from_i32(kind.grpc()), text))
+    Status::new(Code::from_i32(kind.grpc()), text)
 }
 
 /// Codec that passes encoded messages through.

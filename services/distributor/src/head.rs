@@ -2,6 +2,7 @@
 
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE, USER_AGENT};
 use http::{HeaderMap, HeaderName};
+use larch_telemetry::MAX_LABEL_VALUE_BYTES;
 
 use crate::decode::Dialect;
 use crate::error::{MAX_SHARD_BYTES, PushError};
@@ -15,7 +16,7 @@ pub(crate) struct Head {
     pub(crate) compression: Compression,
     /// True if the content type is the default of common HTTP clients.
     pub(crate) has_default_type: bool,
-    /// Policy for all streams of the push.
+    /// Policy for all streams of the push. It applies only if the tenant has a policy of this name.
     pub(crate) policy: Option<String>,
     /// Backfill shard. Marks all streams as backfill and disables the age limit.
     pub(crate) backfill: Option<String>,
@@ -99,7 +100,7 @@ impl Head {
             has_default_type: bytes(headers, CONTENT_TYPE) == DEFAULT_TYPE,
             policy: text(headers, &POLICY),
             backfill: backfill(headers)?,
-            user_agent: text(headers, &USER_AGENT).unwrap_or_default(),
+            user_agent: user_agent(headers),
         })
     }
 }
@@ -147,6 +148,12 @@ fn otlp_compression(headers: &HeaderMap) -> Result<Compression, PushError> {
 fn text(headers: &HeaderMap, name: &HeaderName) -> Option<String> {
     let value = String::from_utf8_lossy(headers.get(name)?.as_bytes()).into_owned();
     (!value.is_empty()).then_some(value)
+}
+
+/// Metrics and logs show only the beginning.
+fn user_agent(headers: &HeaderMap) -> String {
+    let agent = bytes(headers, USER_AGENT);
+    String::from_utf8_lossy(&agent[..agent.len().min(MAX_LABEL_VALUE_BYTES)]).into_owned()
 }
 
 fn backfill(headers: &HeaderMap) -> Result<Option<String>, PushError> {

@@ -1,9 +1,13 @@
 //! Limits the number of concurrent pushes and their memory.
+//!
+//! The pushes of a tenant get at most as much of each limit as remains free, unless the tenant has only one.
 
-use std::sync::Arc;
+use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use larch_telemetry::{Registry, Spec};
+use larch_types::TenantId;
 
 /// Counter for all pushes in the process. Clones share it.
 #[derive(Debug, Clone)]
@@ -12,9 +16,21 @@ pub(crate) struct Inflight(Arc<Inner>);
 #[derive(Debug)]
 struct Inner {
     bound: u64,
-    used: AtomicU64,
     most_pushes: u64,
-    pushes: AtomicU64,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    total: Load,
+    /// Tenants with pushes in progress.
+    tenants: HashMap<TenantId, Load>,
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+struct Load {
+    bytes: u64,
+    pushes: u64,
 }
 
 const INFLIGHT: Spec<0> =
@@ -41,7 +57,10 @@ pub(crate) struct InflightLimitReached;
 #[derive(Debug)]
 pub(crate) struct HeldBytes {
     inflight: Inflight,
+    tenant: Option<TenantId>,
     bytes: AtomicU64,
+    /// Ends when nobody waits for the push any more.
+    client: Option<Weak<()>>,
 }
 
 impl Inflight {
@@ -49,12 +68,11 @@ impl Inflight {
     pub(crate) fn new(bound: u64, most_pushes: u32, metrics: &Registry) -> Self {
         let bound = if bound == 0 { DEFAULT_BOUND } else { bound };
         let most_pushes = u64::from(if most_pushes == 0 { DEFAULT_PUSHES } else { most_pushes });
-        let (used, pushes) = (AtomicU64::new(0), AtomicU64::new(0));
-        let inflight = Self(Arc::new(Inner { bound, used, most_pushes, pushes }));
+        let inflight = Self(Arc::new(Inner { bound, most_pushes, state: Mutex::default() }));
         let shown = inflight.clone();
-        metrics.gauge_fn(INFLIGHT, move || vec![([], shown.0.used.load(Ordering::Relaxed) as f64)]);
+        metrics.gauge_fn(INFLIGHT, move || vec![([], shown.lock().total.bytes as f64)]);
         let shown = inflight.clone();
-        metrics.gauge_fn(PUSHES, move || vec![([], shown.0.pushes.load(Ordering::Relaxed) as f64)]);
+        metrics.gauge_fn(PUSHES, move || vec![([], shown.lock().total.pushes as f64)]);
         inflight
     }
 
@@ -63,12 +81,45 @@ impl Inflight {
         self.0.bound / LARGEST_PUSHES
     }
 
-    /// Registers a push, unless too many are in progress.
+    /// Registers a push that may use all of the limits, unless too many are in progress.
     pub(crate) fn hold(&self) -> Result<HeldBytes, InflightLimitReached> {
-        let before = self.0.pushes.fetch_add(1, Ordering::Relaxed);
-        // Dropping `held` releases the push, also on errors below.
-        let held = HeldBytes { inflight: self.clone(), bytes: AtomicU64::new(0) };
-        if before >= self.0.most_pushes { Err(InflightLimitReached) } else { Ok(held) }
+        self.register(None)
+    }
+
+    /// Registers a push within the share of its tenant.
+    pub(crate) fn hold_for(&self, tenant: &TenantId) -> Result<HeldBytes, InflightLimitReached> {
+        self.register(Some(tenant.clone()))
+    }
+
+    fn register(&self, tenant: Option<TenantId>) -> Result<HeldBytes, InflightLimitReached> {
+        let mut state = self.lock();
+        let own = state.load_of(tenant.as_ref()).pushes;
+        let reserved = if own == 0 { 0 } else { own + 1 };
+        if state.total.pushes + 1 + reserved > self.0.most_pushes {
+            return Err(InflightLimitReached);
+        }
+        state.change(tenant.as_ref(), |load| load.pushes += 1);
+        Ok(HeldBytes { inflight: self.clone(), tenant, bytes: AtomicU64::new(0), client: None })
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl State {
+    fn load_of(&self, tenant: Option<&TenantId>) -> Load {
+        tenant.and_then(|tenant| self.tenants.get(tenant)).copied().unwrap_or_default()
+    }
+
+    fn change(&mut self, tenant: Option<&TenantId>, change: impl Fn(&mut Load)) {
+        change(&mut self.total);
+        let Some(tenant) = tenant else { return };
+        let own = self.tenants.entry(tenant.clone()).or_default();
+        change(own);
+        if own.pushes == 0 {
+            self.tenants.remove(tenant);
+        }
     }
 }
 
@@ -76,14 +127,18 @@ impl HeldBytes {
     /// Reserves memory before it is allocated. A single push may exceed the limit, because its own limits
     /// allow it and it could otherwise never succeed.
     pub(crate) fn grow(&self, bytes: usize) -> Result<(), InflightLimitReached> {
-        let bytes = bytes as u64;
-        let Inner { bound, used, .. } = &*self.inflight.0;
-        let before = used.fetch_add(bytes, Ordering::Relaxed);
-        let is_alone = before == self.bytes.load(Ordering::Relaxed);
-        if !is_alone && before.saturating_add(bytes) > *bound {
-            used.fetch_sub(bytes, Ordering::Relaxed);
+        if self.client.as_ref().is_some_and(|client| client.strong_count() == 0) {
             return Err(InflightLimitReached);
         }
+        let (bytes, held) = (bytes as u64, self.bytes.load(Ordering::Relaxed));
+        let mut state = self.inflight.lock();
+        let own = state.load_of(self.tenant.as_ref()).bytes;
+        let reserved = if own > held { own + bytes } else { 0 };
+        let is_alone = state.total.bytes == held;
+        if !is_alone && state.total.bytes + bytes + reserved > self.inflight.0.bound {
+            return Err(InflightLimitReached);
+        }
+        state.change(self.tenant.as_ref(), |load| load.bytes += bytes);
         self.bytes.fetch_add(bytes, Ordering::Relaxed);
         Ok(())
     }
@@ -91,15 +146,25 @@ impl HeldBytes {
     /// Releases memory after it was freed.
     pub(crate) fn shrink(&self, bytes: usize) {
         let bytes = (bytes as u64).min(self.bytes.load(Ordering::Relaxed));
-        self.inflight.0.used.fetch_sub(bytes, Ordering::Relaxed);
+        self.inflight.lock().change(self.tenant.as_ref(), |load| load.bytes -= bytes);
         self.bytes.fetch_sub(bytes, Ordering::Relaxed);
+    }
+
+    /// Returns a guard. After it is dropped, the push gets no more memory, which stops its decoding.
+    pub(crate) fn stop_on_drop(&mut self) -> Arc<()> {
+        let guard = Arc::new(());
+        self.client = Some(Arc::downgrade(&guard));
+        guard
     }
 }
 
 impl Drop for HeldBytes {
     fn drop(&mut self) {
-        self.inflight.0.used.fetch_sub(*self.bytes.get_mut(), Ordering::Relaxed);
-        self.inflight.0.pushes.fetch_sub(1, Ordering::Relaxed);
+        let bytes = *self.bytes.get_mut();
+        self.inflight.lock().change(self.tenant.as_ref(), |load| {
+            load.bytes -= bytes;
+            load.pushes -= 1;
+        });
     }
 }
 
@@ -122,7 +187,7 @@ mod tests {
         assert_eq!(third.grow(6), Err(InflightLimitReached));
         assert_eq!(third.grow(5), Ok(()));
         drop((second, third));
-        assert_eq!(inflight.0.used.load(Ordering::Relaxed), 0);
+        assert_eq!(inflight.lock().total.bytes, 0);
     }
 
     #[test]
@@ -136,7 +201,7 @@ mod tests {
         let third = inflight.hold().unwrap();
         assert_eq!(inflight.hold().err(), Some(InflightLimitReached));
         drop((second, third));
-        assert_eq!(inflight.0.pushes.load(Ordering::Relaxed), 0);
+        assert_eq!(inflight.lock().total.pushes, 0);
     }
 
     #[test]
@@ -162,5 +227,17 @@ mod tests {
         assert_eq!(one.grow(1), Ok(()));
         assert_eq!(other.grow(1 << 30), Err(InflightLimitReached));
         assert_eq!(other.grow((1 << 30) - 1), Ok(()));
+    }
+
+    #[test]
+    fn an_abandoned_push_stops_and_leaves_nothing() {
+        let inflight = Inflight::new(0, 0, &Registry::default());
+        let mut held = inflight.hold_for(&"t".parse().unwrap()).unwrap();
+        let guard = held.stop_on_drop();
+        assert_eq!(held.grow(1), Ok(()));
+        drop(guard);
+        assert_eq!(held.grow(1), Err(InflightLimitReached));
+        drop(held);
+        assert!(inflight.lock().tenants.is_empty());
     }
 }

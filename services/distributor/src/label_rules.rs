@@ -45,8 +45,9 @@ impl LabelFixes<'_> {
             let new = self.new_name(&name);
             if new == name { kept.push((name, value)) } else { renamed.push((new, value)) }
         }
+        let mut known: HashSet<String> = kept.iter().map(|(name, _)| name.clone()).collect();
         for (name, value) in renamed {
-            if !kept.iter().any(|(known, _)| *known == name) {
+            if known.insert(name.clone()) {
                 kept.push((name, value));
             }
         }
@@ -117,7 +118,8 @@ pub(crate) struct LabelValues {
 #[derive(Debug)]
 struct Window {
     began: Monotonic,
-    by_name: HashMap<Box<str>, Values>,
+    /// By the hash of the name, whose length is not checked yet.
+    by_name: HashMap<u64, Values>,
 }
 
 #[derive(Debug)]
@@ -153,13 +155,14 @@ impl LabelValues {
         if now.since(window.began) >= length {
             *window = new();
         }
-        if !window.by_name.contains_key(name) {
+        let name = xxh3_64(name.as_bytes());
+        if !window.by_name.contains_key(&name) {
             if window.by_name.len() >= MAX_NAMES {
                 return false;
             }
-            window.by_name.insert(name.into(), Values::Few(HashSet::new()));
+            window.by_name.insert(name, Values::Few(HashSet::new()));
         }
-        let Some(values) = window.by_name.get_mut(name) else { return false };
+        let Some(values) = window.by_name.get_mut(&name) else { return false };
         let Values::Few(few) = values else { return true };
         few.insert(xxh3_64(value.as_bytes()));
         let exceeded = few.len() > most;

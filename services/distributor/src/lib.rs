@@ -36,6 +36,7 @@ mod stamp;
 mod stream_rates;
 mod task;
 mod usage;
+mod workers;
 
 #[cfg(test)]
 mod tests;

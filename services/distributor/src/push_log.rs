@@ -12,12 +12,15 @@ use crate::check::CheckedPush;
 use crate::metrics::Volume;
 use crate::task::PushTask;
 
+/// Longer than any IPv6 address with a port. The address is logged for each stream.
+const MAX_ADDRESS_BYTES: usize = 64;
+
 /// Returns the address of the client: the first one in the proxy headers, otherwise that of the connection.
 /// Clients can forge the headers, so use it only for logging.
 pub(crate) fn agent_address(headers: &HeaderMap, peer: Option<SocketAddr>) -> String {
     let noted = headers.get("x-forwarded-for").and_then(|value| value.to_str().ok()).unwrap_or_default();
     match noted.split(',').next().map(str::trim) {
-        Some(first) if !first.is_empty() => first.to_owned(),
+        Some(first) if !first.is_empty() => first[..first.floor_char_boundary(MAX_ADDRESS_BYTES)].to_owned(),
         _ => peer.map(|peer| peer.ip().to_canonical().to_string()).unwrap_or_default(),
     }
 }

@@ -1,6 +1,6 @@
 //! A tenant's limits, compiled for checking rows.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use larch_limits::{LimitsSettings, PriorityStream, ShardStreamsSettings};
@@ -21,6 +21,8 @@ pub(crate) struct Rules {
     pub(crate) otlp: OtlpRules,
     /// Sorted by priority, highest first, then by name.
     policies: Vec<SelectorRule<Arc<str>>>,
+    /// Policies that any setting of the tenant names.
+    policy_names: HashSet<Arc<str>>,
     /// Retention in hours, sorted by priority, highest first.
     retention: Vec<SelectorRule<Arc<str>>>,
     default_retention: Arc<str>,
@@ -34,6 +36,8 @@ struct SelectorRule<T> {
     value: T,
 }
 
+/// Matches streams without a policy in settings that refer to policies.
+pub(crate) const NO_POLICY: &str = "*";
 const NANOS_PER_HOUR: i64 = 3_600_000_000_000;
 
 impl Rules {
@@ -50,6 +54,12 @@ impl Rules {
         }
         // The sort is stable and keeps the order for equal priorities.
         policies.sort_by_key(|policy| std::cmp::Reverse(policy.priority));
+        let names = mapping
+            .keys()
+            .chain(limits.policy_override_limits.keys())
+            .chain(limits.policy_enforced_labels.keys())
+            .chain(limits.block_ingestion_policy_until.keys());
+        let policy_names = names.filter(|name| *name != NO_POLICY).map(|name| name.as_str().into()).collect();
         let mut retention = Vec::new();
         for stream in &limits.retention_stream {
             retention.extend(selected(&stream.selector, stream.priority, hours(stream.period.nanos())));
@@ -61,6 +71,7 @@ impl Rules {
             levels: looks_for_levels.then(|| LevelDetector::new(&limits.log_level_fields, depth)),
             otlp: OtlpRules::new(&limits.otlp_config, &defaults.label_attributes),
             policies,
+            policy_names,
             retention,
             default_retention: hours(limits.retention_period.nanos()),
             limits,
@@ -70,6 +81,11 @@ impl Rules {
     /// Returns the policy of a stream.
     pub(crate) fn policy(&self, labels: &Labels) -> Option<Arc<str>> {
         first_that_fits(&self.policies, labels).cloned()
+    }
+
+    /// Returns the policy of this name. Clients cannot invent policies, because each one is a label of metrics.
+    pub(crate) fn named_policy(&self, name: &str) -> Option<Arc<str>> {
+        self.policy_names.get(name).cloned()
     }
 
     /// Returns the sharding settings of a policy.

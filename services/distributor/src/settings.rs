@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 pub struct DistributorSettings {
     /// Ring of distributors, which share global rate limits.
     pub ring: DistributorRingSettings,
-    /// Maximum number of concurrent calls to ingesters.
+    /// Maximum number of concurrent calls to ingesters. A tenant gets at most as many as remain free.
     pub push_worker_count: u32,
     /// Maximum size of a push as received.
     pub max_recv_msg_size: ByteSize,

@@ -29,6 +29,8 @@ pub(crate) struct StreamRates {
 #[derive(Debug, Default)]
 struct TrackedStreams {
     streams: HashMap<(TenantId, StreamId), StreamActivity>,
+    /// Number of streams by tenant.
+    counts: HashMap<TenantId, usize>,
     /// Time of the last cleanup.
     looked: Option<Monotonic>,
 }
@@ -62,7 +64,8 @@ pub(crate) struct PushedPart {
 /// Weight of the latest interval in the moving average, as in Loki.
 const WEIGHT: f64 = 0.4;
 const REMEMBERED: Duration = Duration::from_mins(10);
-/// Maximum number of tracked streams, about 150 bytes each. Others are not split.
+/// Maximum number of tracked streams, about 150 bytes each. A tenant gets at most as many as remain free. Others
+/// are not split.
 const MAX_STREAMS: usize = 500_000;
 const LOOK_EVERY: Duration = Duration::from_mins(1);
 /// Maximum number of shards; enough for a ring with hundreds of ingesters.
@@ -104,8 +107,12 @@ impl StreamRates {
             known = lock(&self.known);
         }
         let key = (tenant.clone(), part.stream);
-        if known.streams.len() >= MAX_STREAMS && !known.streams.contains_key(&key) {
-            return 1;
+        if !known.streams.contains_key(&key) {
+            let own = known.counts.get(tenant).copied().unwrap_or(0);
+            if known.streams.len() + own >= MAX_STREAMS {
+                return 1;
+            }
+            known.counts.insert(tenant.clone(), own + 1);
         }
         let new = StreamActivity { since: now, bytes: 0, pushes: 0, last: now, rate: None, shards: 1 };
         let seen = known.streams.entry(key).or_insert(new);
@@ -122,7 +129,11 @@ impl StreamRates {
         let mut known = lock(&self.known);
         known.looked = Some(now);
         let before = known.streams.len();
-        known.streams.retain(|_, seen| now.since(seen.last) < REMEMBERED);
+        let TrackedStreams { streams, counts, .. } = &mut *known;
+        for ((tenant, _), _) in streams.extract_if(|_, seen| now.since(seen.last) >= REMEMBERED) {
+            counts.entry(tenant).and_modify(|count| *count -= 1);
+        }
+        counts.retain(|_, count| *count > 0);
         self.expired.add((before - known.streams.len()) as u64);
         let fast = |seen: &StreamActivity| seen.rate.map(|rate| (rate.bytes, seen.shards));
         let rates: Vec<(f64, u32)> = known.streams.values().filter_map(fast).collect();
@@ -327,5 +338,17 @@ mod tests {
         assert_eq!(shards(&one, 661_000, 3), 1);
         assert!(text().contains("loki_rate_store_expired_streams_total 3"));
         assert!(text().contains("loki_stream_sharding_count 1"));
+    }
+
+    #[test]
+    fn a_tenant_leaves_room_for_the_streams_of_others() {
+        let rates = StreamRates::new(Duration::from_secs(1), clock(), &Registry::default());
+        let (hostile, other, settings) = ("t".parse().unwrap(), "u".parse().unwrap(), settings(100));
+        let part = |id: usize| PushedPart { stream: StreamId::from_u128(id as u128), bytes: 1000, rows: 5 };
+        for id in 0..MAX_STREAMS {
+            rates.shards(&hostile, &settings, part(id), at(0));
+        }
+        rates.shards(&other, &settings, part(0), at(0));
+        assert_eq!(rates.shards(&other, &settings, part(0), at(1000)), 5);
     }
 }

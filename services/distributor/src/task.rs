@@ -10,7 +10,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::check::{CheckContext, CheckedPush, InvalidStream, check};
 use crate::decode::{
-    Allowance, Mapping, read_json, read_otlp_json, read_otlp_protobuf, read_protobuf, streams_of,
+    Allowance, DecodeError, Mapping, read_json, read_otlp_json, read_otlp_protobuf, read_protobuf, streams_of,
 };
 use crate::decompress::{DecompressError, SizeBound, deflate, gzip, lz4, snappy, zstd};
 use crate::error::PushError;
@@ -62,7 +62,8 @@ impl PushTask {
             self.labels_hash = Some(hash_labels(streams.iter().map(|(labels, _)| labels.text.as_str())));
         }
         let Self { tenant, head, rules, now, metrics, usage, .. } = &self;
-        let against = CheckContext { tenant, rules, head, now: *now, metrics, usage };
+        let policy = head.policy.as_deref().and_then(|name| rules.named_policy(name));
+        let against = CheckContext { tenant, rules, head, policy, now: *now, metrics, usage };
         let checked = check(&against, streams, &unreadable)?;
         if checked.streams.is_empty() {
             metrics.without_streams(tenant, PushStep::AfterCheck);
@@ -114,6 +115,7 @@ impl PushTask {
         let fixes = rules.is_active().then_some(LabelFixes { tenant, rules, values, now });
         let backfill = self.head.backfill.as_deref();
         let (mut labelled, mut unreadable) = (Vec::with_capacity(streams.len()), Vec::new());
+        let copies = Allowance::for_copies(&self.held);
         for PushedStream { labels, entries } in streams {
             let text = match (&labels, self.head.format) {
                 (PushedLabels::Text(text), BodyFormat::Message) => Some(text.clone()),
@@ -121,6 +123,7 @@ impl PushTask {
             };
             match (StreamLabels::new(labels, &limits.discover_service_name, backfill, fixes), text) {
                 (Ok(labels), _) => {
+                    self.count_copies(&labels, &entries, &copies)?;
                     self.note_discovery(&labels);
                     labelled.push((labels, entries));
                 }
@@ -133,6 +136,35 @@ impl PushTask {
             }
         }
         Ok((labelled, unreadable))
+    }
+
+    /// Counts the labels and metadata of a stream as its rows will have them. The size of the body does not limit them,
+    /// because rows get the attributes of their resource and some labels of their stream.
+    fn count_copies(
+        &self,
+        labels: &StreamLabels,
+        entries: &[PushedEntry],
+        copies: &Allowance<'_>,
+    ) -> Result<(), DecodeError> {
+        let StreamLabels { labels, text, denied, .. } = labels;
+        let level = self.rules.levels.as_ref().and_then(|levels| levels.of_stream(labels));
+        let (mut row_pairs, mut row_bytes) = (0, level.map_or(0, str::len));
+        let mut add = |name: &str, value: &str| {
+            row_pairs += 1;
+            row_bytes += name.len() + value.len();
+        };
+        denied.moved.iter().for_each(|(name, value)| add(name, value));
+        if let Some(fields) = &self.rules.fields {
+            fields.find(labels, |_| None, b"", |name, value| add(name, &value));
+        }
+        let metadata: u64 = entries.iter().map(PushedEntry::metadata_bytes).sum();
+        // Moved labels are kept also for a stream without rows.
+        let rows = entries.len().max(1);
+        // Labels are kept as pairs and as text.
+        copies.take_copies(
+            labels.len() + rows * row_pairs,
+            2 * text.len() + rows * row_bytes + metadata as usize,
+        )
     }
 
     fn note_discovery(&self, labels: &StreamLabels) {

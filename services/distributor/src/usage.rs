@@ -1,9 +1,10 @@
 //! Counts how much each tenant has pushed since the process started, for billing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-use larch_telemetry::{Counter, Family, Registry, Spec};
+use larch_telemetry::{Counter, Family, MAX_SERIES, Registry, Spec};
 use larch_types::{Labels, TenantId};
 use serde_json::{Value as Json, json};
 
@@ -15,6 +16,8 @@ pub(crate) type UsageLabel = (String, String);
 /// Usage of all tenants.
 pub(crate) struct UsageBook {
     tenants: Mutex<BTreeMap<TenantId, Usage>>,
+    /// Number of tracked label values of all tenants.
+    values: AtomicUsize,
     bytes: Family<Counter, 3>,
     lines: Family<Counter, 3>,
 }
@@ -25,11 +28,20 @@ pub(crate) struct Usage {
     discarded: BTreeMap<&'static str, Volume>,
     /// Usage by label and value.
     tracked: BTreeMap<String, BTreeMap<String, Volume>>,
+    /// Number of values in `tracked`, without [`OTHERS`].
+    values: usize,
+    /// User agents that have a series.
+    agents: BTreeSet<String>,
 }
 
-/// Maximum number of tenants. Others are counted together as [`OTHERS`], and so are excess label values.
+/// Maximum numbers of tenants, and of values per label. Further values are counted together as [`OTHERS`].
 const MAX_TENANTS: usize = 10_000;
 const MAX_VALUES: usize = 1_000;
+/// Limit for the label values of all tenants. A tenant gets at most as many as remain free. The other series of a metric
+/// are for [`OTHERS`].
+const MAX_ALL_VALUES: usize = MAX_SERIES / 5 * 4;
+/// Maximum number of user agents per tenant: a few shippers in a few versions each.
+const MAX_AGENTS: usize = 32;
 /// Name for everything beyond the limits. Real label values do not look like this.
 const OTHERS: &str = "(others)";
 /// Maximum length of a label value; longer ones are truncated.
@@ -57,7 +69,12 @@ pub(crate) fn tracked(names: &[String], labels: &Labels) -> Vec<UsageLabel> {
 
 impl UsageBook {
     pub(crate) fn new(metrics: &Registry) -> Self {
-        Self { tenants: Mutex::default(), bytes: metrics.counter(BYTES), lines: metrics.counter(LINES) }
+        Self {
+            tenants: Mutex::default(),
+            values: AtomicUsize::new(0),
+            bytes: metrics.counter(BYTES),
+            lines: metrics.counter(LINES),
+        }
     }
 
     /// Counts rows that were stored.
@@ -66,8 +83,14 @@ impl UsageBook {
             usage.accepted.add(volume);
             for (label, value) in tracked {
                 let values = usage.tracked.entry(label.clone()).or_default();
-                let known = values.contains_key(value) || values.len() < MAX_VALUES;
-                let value = if known { value.as_str() } else { OTHERS };
+                let is_new = !values.contains_key(value);
+                let has_room = values.len() < MAX_VALUES
+                    && usage.values + self.values.load(Ordering::Relaxed) < MAX_ALL_VALUES;
+                if is_new && has_room {
+                    usage.values += 1;
+                    self.values.fetch_add(1, Ordering::Relaxed);
+                }
+                let value = if !is_new || has_room { value.as_str() } else { OTHERS };
                 values.entry(value.to_owned()).or_default().add(volume);
                 let labels = [tenant.as_str(), label.as_str(), value];
                 self.bytes.with(labels).add(volume.bytes());
@@ -78,6 +101,17 @@ impl UsageBook {
 
     pub(crate) fn discarded(&self, tenant: &TenantId, reason: Reason, volume: Volume) {
         self.change(tenant, |usage| usage.discarded.entry(reason.label()).or_default().add(volume));
+    }
+
+    /// Returns the label of a user agent in metrics.
+    pub(crate) fn agent_label<'a>(&self, tenant: &TenantId, agent: &'a str) -> &'a str {
+        let mut label = OTHERS;
+        self.change(tenant, |Usage { agents, .. }| {
+            if agents.contains(agent) || (agents.len() < MAX_AGENTS && agents.insert(agent.to_owned())) {
+                label = agent;
+            }
+        });
+        label
     }
 
     fn change(&self, tenant: &TenantId, change: impl FnOnce(&mut Usage)) {

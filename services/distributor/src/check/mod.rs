@@ -30,6 +30,8 @@ pub(crate) struct CheckContext<'c> {
     pub(crate) tenant: &'c TenantId,
     pub(crate) rules: &'c Rules,
     pub(crate) head: &'c Head,
+    /// Policy that the client has chosen for all streams.
+    pub(crate) policy: Option<Arc<str>>,
     pub(crate) now: Timestamp,
     pub(crate) metrics: &'c Metrics,
     pub(crate) usage: &'c UsageBook,
@@ -68,6 +70,7 @@ pub(crate) struct AcceptedVolume {
     pub(crate) retention_hours: Arc<str>,
     pub(crate) internal: bool,
     pub(crate) volume: Volume,
+    label_bytes: u64,
 }
 
 /// An accepted stream, for metrics after it is stored.
@@ -100,17 +103,21 @@ pub(crate) fn check(
     for (labels, entries) in streams {
         checked.take_stream(against, &labels, entries)?;
     }
-    let CheckContext { tenant, head, now, metrics, .. } = against;
+    let CheckContext { tenant, head, now, metrics, usage, .. } = against;
     if checked.sanitized > 0 {
         metrics.sanitized(tenant, checked.sanitized);
     }
     if let Some(newest) = checked.newest.and_then(PushedTime::timestamp) {
         let lag = u64::try_from(now.since(newest).nanos() / NANOS_PER_MILLI).unwrap_or(0);
-        metrics.lag(tenant, &head.user_agent, head.protocol, lag);
+        metrics.lag(tenant, usage.agent_label(tenant, &head.user_agent), head.protocol, lag);
     }
     Ok(checked)
 }
 
+/// Least cost of a row for the rate limit. Real lines are longer.
+const MIN_ROW_BYTES: u64 = 8;
+/// Labels may be this many times as long as their lines before they count for the rate limit.
+const FREE_LABEL_FACTOR: u64 = 16;
 const NANOS_PER_MILLI: i64 = 1_000_000;
 
 impl CheckContext<'_> {
@@ -122,6 +129,12 @@ impl CheckContext<'_> {
 }
 
 impl AcceptedVolume {
+    /// Returns the bytes for the rate limit. Empty rows and their labels must not be free, because they cost ingesters
+    /// time and memory.
+    pub(crate) fn rate_bytes(&self) -> u64 {
+        self.volume.bytes().max(self.volume.rows * MIN_ROW_BYTES).max(self.label_bytes / FREE_LABEL_FACTOR)
+    }
+
     pub(crate) fn account<'s>(&'s self, tenant: &'s TenantId, head: &Head) -> Account<'s> {
         Account {
             tenant,

@@ -108,23 +108,28 @@ pub(crate) struct Problems {
     messages: Vec<(String, u64)>,
     places: HashMap<String, usize>,
     text_bytes: usize,
+    /// Size of all messages, including repeated ones.
+    formatted_bytes: usize,
     /// Problems beyond the size limit.
     more: u64,
 }
 
 /// Size limit for all messages. Each row can have its own message, and nobody reads thousands of them.
 const MAX_TEXT_BYTES: usize = 256 << 10;
+/// A message contains the labels of its stream and is formatted again for each row. This much takes about 20 ms.
+const MAX_FORMATTED_BYTES: usize = 16 << 20;
 /// Size limit for one message. It fits labels within Loki's limits: fifteen names of 1 KiB with values of 2
 /// KiB.
 const MAX_MESSAGE_BYTES: usize = 64 << 10;
 
 impl Problems {
     pub(crate) fn add(&mut self, problem: &Problem<'_>) {
-        if self.text_bytes >= MAX_TEXT_BYTES {
+        if self.text_bytes >= MAX_TEXT_BYTES || self.formatted_bytes >= MAX_FORMATTED_BYTES {
             self.more += 1;
             return;
         }
         let mut message = problem.to_string();
+        self.formatted_bytes += message.len();
         if message.len() > MAX_MESSAGE_BYTES {
             message.truncate(message.floor_char_boundary(MAX_MESSAGE_BYTES));
             message.push_str("...");

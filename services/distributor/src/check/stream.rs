@@ -15,11 +15,9 @@ use super::{AcceptedStream, AcceptedVolume, CheckContext, CheckedPush, Ingestion
 use crate::labels::StreamLabels;
 use crate::metrics::{Reason, Volume};
 use crate::pushed::{PushedEntry, PushedPair};
+use crate::rules::NO_POLICY;
 use crate::service_name::SERVICE_NAME;
 use crate::usage::tracked;
-
-/// Matches streams without a policy in settings that refer to policies.
-const NO_POLICY: &str = "*";
 
 impl CheckedPush {
     pub(super) fn take_stream(
@@ -32,15 +30,12 @@ impl CheckedPush {
             return Ok(());
         }
         let CheckContext { tenant, rules, head, metrics, .. } = against;
-        let policy = match &head.policy {
-            Some(forced) => Some(Arc::from(forced.as_str())),
-            None => rules.policy(&labels.labels),
-        };
         let mut accepted = AcceptedVolume {
-            policy,
+            policy: against.policy.clone().or_else(|| rules.policy(&labels.labels)),
             retention_hours: rules.retention_hours(&labels.labels),
             internal: labels.is_internal(),
             volume: Volume::default(),
+            label_bytes: labels.text.len() as u64,
         };
         let received = volume_of(&entries);
         self.received.add(received);
@@ -90,6 +85,7 @@ impl CheckedPush {
             retention_hours: Arc::clone(rules.default_retention()),
             internal: false,
             volume: Volume::default(),
+            label_bytes: 0,
         };
         let account = nothing_known.account(tenant, head);
         metrics.received(account, received);
@@ -162,6 +158,7 @@ impl CheckedPush {
         };
         if let Some(place) = self.accepted.iter().position(same) {
             self.accepted[place].volume.add(accepted.volume);
+            self.accepted[place].label_bytes += accepted.label_bytes;
             return place;
         }
         self.accepted.push(accepted);
@@ -182,14 +179,17 @@ fn volume_of(entries: &[PushedEntry]) -> Volume {
 
 /// Adds denied labels to the metadata of each row. Metadata that the client pushed takes precedence.
 fn add_moved_labels(moved: &[(String, String)], entries: &mut [PushedEntry]) {
-    for (name, value) in moved {
-        let (name, value) =
-            (Bytes::copy_from_slice(name.as_bytes()), Bytes::copy_from_slice(value.as_bytes()));
-        for entry in entries.iter_mut() {
-            if !entry.metadata.iter().any(|pair| pair.name == name) {
-                entry.metadata.push(PushedPair { name: name.clone(), value: value.clone() });
-            }
-        }
+    if moved.is_empty() {
+        return;
+    }
+    let pair = |(name, value): &(String, String)| PushedPair {
+        name: name.clone().into(),
+        value: value.clone().into(),
+    };
+    // The last pair of a name wins.
+    let pairs: Vec<PushedPair> = moved.iter().rev().map(pair).collect();
+    for entry in entries {
+        entry.metadata.splice(..0, pairs.iter().cloned());
     }
 }
 
@@ -224,10 +224,6 @@ fn stream_problem<'s>(
 ) -> Option<Problem<'s>> {
     let duplicate =
         || labels.duplicate.as_ref().map(|name| Problem::Duplicate { stream: &labels.text, name });
-    if accepted.internal {
-        // A stream with duplicate label names is always invalid, even an internal one.
-        return duplicate();
-    }
     let denied =
         || labels.denied.refused.as_ref().map(|name| Problem::DeniedLabel { stream: &labels.text, name });
     label_problem(limits, labels)

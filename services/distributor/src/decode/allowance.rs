@@ -18,6 +18,10 @@ const MAX_ELEMENTS: usize = 1 << 21;
 
 /// Memory per element during decoding and checking, measured with empty lines.
 const ELEMENT_BYTES: usize = 150;
+/// Maximum size of labels and metadata with their copies. It equals the default limit for a decompressed body.
+pub(super) const MAX_COPIED_BYTES: usize = 128 << 20;
+/// Bytes are charged in groups of about the same size as elements.
+const GROUP_BYTES: usize = 128 << 10;
 /// Elements are charged in groups, because all pushes share one counter.
 const GROUP: u32 = 1024;
 
@@ -28,6 +32,7 @@ pub(crate) struct Allowance<'h> {
     left: Cell<u32>,
     /// Decoded elements that are not charged yet.
     uncharged: Cell<u32>,
+    copied_bytes: Cell<usize>,
     held: Option<&'h HeldBytes>,
     /// The reason for stopping. It is stored here because JSON errors only carry text.
     refusal: OnceCell<DecodeError>,
@@ -51,6 +56,7 @@ impl<'h> Allowance<'h> {
             max: elements,
             left: Cell::new(elements),
             uncharged: Cell::new(0),
+            copied_bytes: Cell::new(0),
             held: None,
             refusal: OnceCell::new(),
         }
@@ -74,6 +80,23 @@ impl<'h> Allowance<'h> {
         let Some(held) = self.held else { return Ok(()) };
         let charged = held.grow(uncharged as usize * ELEMENT_BYTES);
         charged.map_err(|_| self.refuse(DecodeError::InflightLimitReached))
+    }
+
+    /// Counts labels or pairs of metadata that are about to be copied.
+    pub(crate) fn take_copies(&self, elements: usize, bytes: usize) -> Result<(), DecodeError> {
+        self.take(u32::try_from(elements).unwrap_or(u32::MAX))?;
+        let before = self.copied_bytes.get();
+        let after = before.saturating_add(bytes);
+        if after > MAX_COPIED_BYTES {
+            return Err(DecodeError::TooManyCopies);
+        }
+        self.copied_bytes.set(after);
+        match (self.held, after / GROUP_BYTES - before / GROUP_BYTES) {
+            (Some(held), groups @ 1..) => {
+                held.grow(groups * GROUP_BYTES).map_err(|_| DecodeError::InflightLimitReached)
+            }
+            _ => Ok(()),
+        }
     }
 
     fn refuse(&self, error: DecodeError) -> DecodeError {

@@ -10,6 +10,7 @@ pub(crate) mod otlp;
 mod protobuf;
 
 pub(crate) use allowance::Allowance;
+use allowance::MAX_COPIED_BYTES;
 pub(crate) use json::{Dialect, read_json};
 pub(crate) use otlp::{Mapping, ResourceLogs, read_otlp_json, read_otlp_protobuf, streams_of};
 pub(crate) use protobuf::read_protobuf;
@@ -30,6 +31,8 @@ pub(crate) enum DecodeError {
     TooMany { max: u32 },
     #[error("labels and names of nested attributes exceed {MAX_MADE_BYTES} bytes")]
     TooLong,
+    #[error("labels and metadata exceed {MAX_COPIED_BYTES} bytes when they are copied to their entries")]
+    TooManyCopies,
     #[error("the limit for the memory of concurrent pushes is reached")]
     InflightLimitReached,
 }

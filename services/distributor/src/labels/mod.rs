@@ -12,13 +12,13 @@ use crate::pushed::PushedLabels;
 use crate::service_name::SERVICE_NAME;
 
 pub(crate) use error::LabelError;
-use parse::InvalidLabelText;
 pub(crate) use parse::parse_labels;
+use parse::{InvalidLabelText, MAX_LABELS};
 
 /// Label of backfilled streams. Clients cannot set it.
 const BACKFILL: &str = "__backfill__";
 const BACKFILL_SHARD: &str = "__backfill_shard__";
-/// Labels of internal streams.
+/// Labels of the streams that Loki writes about other streams. Any client can set them, so they lift no limit.
 const INTERNAL: [&str; 2] = ["__aggregated_metric__", "__pattern__"];
 
 /// Size limit for the labels of a stream: 2^24 bytes, which Loki reports as 17 MB.
@@ -100,6 +100,9 @@ fn read_pairs(
             (pairs, false)
         }
     };
+    if pairs.len() > MAX_LABELS {
+        return Err(InvalidLabelText::at(b"", 0, format!("more than {MAX_LABELS} labels")).into());
+    }
     if let Some(fixes) = fixes {
         fixes.rename(&mut pairs);
     }

@@ -22,6 +22,8 @@ impl fmt::Display for InvalidLabelText {
     }
 }
 
+/// Limit for the labels of a stream before the limits of its tenant apply. Each one takes far more memory than its text.
+pub(super) const MAX_LABELS: usize = 1_000;
 /// Size limit for the message, which can contain arbitrarily long names.
 const MAX_REASON_BYTES: usize = 4096;
 
@@ -79,6 +81,9 @@ fn label_set(lexer: &mut Lexer<'_>) -> Result<Vec<(String, String)>, SyntaxError
         let token = lexer.next()?;
         if token.kind == Kind::Close {
             return Ok(pairs);
+        }
+        if pairs.len() >= MAX_LABELS {
+            return Err(SyntaxError { at: token.at, reason: format!("more than {MAX_LABELS} labels") });
         }
         let behind = label(lexer, token, &mut pairs)?;
         match behind.kind {

@@ -17,9 +17,8 @@ use larch_membership::{Member, MemberState, ServiceKind, View};
 use larch_proto::{AppendRequest, AppendStream, Attempt, RefusalReason, ReplicaSet, pack_rows};
 use larch_ring::{Candidate, quorum, shuffle_shard};
 use larch_rpc::{CallContext, CallError, Deadline, TenantContext};
-use larch_runtime::Scope;
+use larch_runtime::{FairQueue, Scope};
 use larch_types::{ErrorKind, NodeId, RequestId, TenantId, TraceContext};
-use tokio::sync::Semaphore;
 
 use crate::error::PushError;
 use crate::metrics::Metrics;
@@ -42,7 +41,7 @@ pub(crate) struct Sender {
     tenants: Tenants,
     rings: RingBook,
     /// Limits the attempts that clients wait for.
-    attempts: Semaphore,
+    attempts: FairQueue,
 }
 
 /// Tenant and request context of a push.
@@ -88,7 +87,7 @@ impl Sender {
             ingesters: Arc::new(Ingesters::new(frame, metrics)),
             tenants: Tenants::new(frame.env.clone()),
             rings: RingBook::default(),
-            attempts: Semaphore::new(max_attempts),
+            attempts: FairQueue::new(max_attempts, max_attempts),
         }
     }
 
@@ -220,8 +219,7 @@ impl Sender {
             streams: Vec::new(),
             verdict: result.map_err(AttemptFailure::Final),
         };
-        // The semaphore is never closed, so only the timeout can fail.
-        let Ok(Ok(_permit)) = tokio::time::timeout(timeout, self.attempts.acquire()).await else {
+        let Ok(_turn) = tokio::time::timeout(timeout, self.attempts.turn(&origin.tenant)).await else {
             let text = "timed out waiting for a free connection to an ingester";
             return ended(places, Err(CallError::new(ErrorKind::Timeout, text)));
         };

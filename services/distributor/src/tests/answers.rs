@@ -192,7 +192,7 @@ fn large_bodies_give_the_same_result() {
 
 #[test]
 fn limits_and_releases_inflight_bytes() {
-    let settings = DistributorSettings { max_inflight_bytes: ByteSize::bytes(1000), ..Default::default() };
+    let settings = DistributorSettings { max_inflight_bytes: ByteSize::bytes(1400), ..Default::default() };
     let limits = LimitsSettings { simulated_push_latency: Span::from_secs(1), ..Default::default() };
     with_distributor(TestOptions { settings, limits, ..TestOptions::default() }, async |distributor| {
         let busy = answer(503, "The server cannot accept more requests at this time.");

@@ -4,6 +4,7 @@ mod answers;
 mod extras;
 mod grpc;
 mod harness;
+mod hostile;
 mod limits;
 mod otlp;
 mod recorded;

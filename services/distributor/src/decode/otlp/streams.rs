@@ -83,7 +83,7 @@ struct Bounds<'h> {
 impl Bounds<'_> {
     fn take_bytes(&mut self, bytes: usize) -> Result<(), DecodeError> {
         self.bytes = self.bytes.checked_sub(bytes).ok_or(DecodeError::TooLong)?;
-        Ok(())
+        self.elements.take_copies(0, bytes)
     }
 }
 
