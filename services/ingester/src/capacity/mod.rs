@@ -13,13 +13,17 @@ use larch_types::ErrorKind;
 use tokio::sync::Notify;
 
 use crate::log::IngesterLog;
-use crate::tenants::Tenants;
+use crate::tenants::{Tenant, Tenants};
 
 pub(crate) use disk::DiskUsage;
 
 /// Log files that may stay because few rows of them are not flushed. If there are more, the rows of the oldest files
 /// are flushed or copied to the end of the log.
 pub(crate) const MAX_LOG_FILES: usize = 8;
+
+/// The rows of a tenant may take this many times the memory that remains free: seven eighths for a single tenant. It
+/// must be well above the half at which flushes begin.
+const TENANT_FACTOR: usize = 7;
 
 pub(crate) struct Capacity {
     tenants: Arc<Tenants>,
@@ -60,6 +64,20 @@ impl Capacity {
         if used.saturating_add(memory_bytes) > self.max_memory_bytes {
             let text = format!(
                 "the memory for rows is full ({used} of {} bytes): try again when some rows are flushed",
+                self.max_memory_bytes
+            );
+            return Err(CallError::new(ErrorKind::TooMany, text));
+        }
+        Ok(())
+    }
+
+    /// Checks that a push leaves memory for other tenants.
+    pub(crate) fn check_share(&self, tenant: &Tenant, memory_bytes: usize) -> Result<(), CallError> {
+        let free = self.max_memory_bytes.saturating_sub(self.tenants.memory_bytes() + memory_bytes);
+        let own = tenant.memory_bytes();
+        if own + memory_bytes > free.saturating_mul(TENANT_FACTOR) {
+            let text = format!(
+                "the tenant's share of the memory for rows is full ({own} of {} bytes): try again when some rows are flushed",
                 self.max_memory_bytes
             );
             return Err(CallError::new(ErrorKind::TooMany, text));

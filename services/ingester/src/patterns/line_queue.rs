@@ -19,7 +19,7 @@ const ROW_BYTES: usize = 64;
 /// Level of rows without a detected level.
 pub(super) const UNKNOWN_LEVEL: &str = "unknown";
 
-/// Labels of the streams that Larch writes itself. They are not mined.
+/// Labels of the streams that Loki writes about other streams. They are not mined.
 const INTERNAL_LABELS: [&str; 2] = ["__aggregated_metric__=", "__pattern__="];
 
 /// The lines of one push.
@@ -105,7 +105,8 @@ impl PushLines {
 
     fn bytes(&self) -> usize {
         let rows = self.streams.iter().flat_map(|stream| &stream.rows);
-        rows.map(|row| ROW_BYTES + row.line.len()).sum()
+        let texts = self.streams.iter().map(|stream| &stream.labels).chain(&self.levels);
+        rows.map(|row| ROW_BYTES + row.line.len()).chain(texts.map(String::len)).sum()
     }
 }
 
@@ -256,7 +257,7 @@ mod tests {
         assert!(queue.add(tenant(), offer()) && queue.add(tenant(), offer()));
         assert!(!queue.add(tenant(), offer()));
         assert!(queue.take().is_some());
-        let long = "x".repeat(MAX_BYTES - 2 * ROW_BYTES - 3);
+        let long = "x".repeat(MAX_BYTES - 1000);
         assert!(queue.add(tenant(), PushLines::new(&push(1, &[("{a=\"1\"}", 1, &long)]))));
         assert!(queue.take().is_some());
         assert!(!queue.add(tenant(), PushLines::new(&push(1, &[("{a=\"1\"}", 1, &long)]))));

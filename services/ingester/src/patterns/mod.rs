@@ -35,7 +35,7 @@ use tree::Rules;
 pub(crate) use line_queue::PushLines;
 
 /// Memory limit for all patterns: enough for a hundred thousand with counts of some minutes, or thirty thousand with
-/// counts of three hours.
+/// counts of three hours. A tenant gets at most as much as remains free.
 const MAX_BYTES: usize = 256 << 20;
 
 /// After this many lines the miner yields to other tasks. They take less than a millisecond.
@@ -149,21 +149,27 @@ impl Patterns {
                 for rows in rows.chunks(LINES_AT_ONCE) {
                     let rows: Vec<(&Row, &str)> =
                         rows.iter().map(|row| (row, level_of(row, &offer.levels))).collect();
-                    let mining = self.mining(&tenant, &fields);
-                    let change = mined.lock().await.add(labels, &rows, mining);
-                    self.note_change(change);
+                    let mut own = mined.lock().await;
+                    let mining = self.mining(&tenant, &fields, own.bytes());
+                    self.note_change(own.add(labels, &rows, mining));
+                    drop(own);
                     tokio::task::yield_now().await;
                 }
             }
         }
     }
 
-    fn mining<'a>(&'a self, tenant: &'a TenantId, fields: &'a [String]) -> MiningContext<'a> {
+    fn mining<'a>(
+        &'a self,
+        tenant: &'a TenantId,
+        fields: &'a [String],
+        own_bytes: usize,
+    ) -> MiningContext<'a> {
         let rules = Rules {
             max_clusters: self.settings.max_clusters as usize,
             max_eviction_ratio: self.settings.max_eviction_ratio,
             intervals: self.intervals(),
-            has_room: self.size().bytes < MAX_BYTES,
+            has_room: self.size().bytes + own_bytes < MAX_BYTES,
             now: self.env.clock.monotonic(),
         };
         let newest = self.env.clock.now().plus(AHEAD);

@@ -19,6 +19,8 @@ const STREAM_BYTES: usize = 256;
 #[derive(Debug, Default)]
 pub(super) struct TenantPatterns {
     streams: HashMap<StreamId, Stream>,
+    /// Memory of all streams.
+    bytes: usize,
 }
 
 /// Parameters that are the same for all lines of a batch.
@@ -87,7 +89,17 @@ impl TenantPatterns {
         for (row, level) in rows {
             stream.add(row, level, mining);
         }
-        SizeChange { before, after: stream.size() }
+        let after = stream.size();
+        self.resize(before, after)
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    fn resize(&mut self, before: PatternSize, after: PatternSize) -> SizeChange {
+        self.bytes = (self.bytes + after.bytes).saturating_sub(before.bytes);
+        SizeChange { before, after }
     }
 
     pub(super) fn ids(&self) -> Vec<StreamId> {
@@ -117,17 +129,19 @@ impl TenantPatterns {
         stream.levels.retain(|level| level.tree.len() > 0);
         if stream.levels.is_empty() {
             self.streams.remove(&id);
-            return SizeChange { before, after: PatternSize::default() };
+            return self.resize(before, PatternSize::default());
         }
-        SizeChange { before, after: stream.size() }
+        let after = stream.size();
+        self.resize(before, after)
     }
 }
 
 impl Stream {
     fn size(&self) -> PatternSize {
         let trees = || self.levels.iter().map(|level| &level.tree);
+        let names: usize = self.levels.iter().map(|level| level.name.len()).sum();
         PatternSize {
-            bytes: STREAM_BYTES + 2 * self.text.len() + trees().map(Tree::bytes).sum::<usize>(),
+            bytes: STREAM_BYTES + names + 2 * self.text.len() + trees().map(Tree::bytes).sum::<usize>(),
             patterns: trees().map(Tree::len).sum(),
         }
     }

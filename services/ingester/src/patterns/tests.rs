@@ -226,3 +226,21 @@ fn patterns_of_deleted_and_expired_rows_are_not_returned() {
         assert!(matches!(&found[..], [only] if only.contains("all is well")), "{found:?}");
     });
 }
+
+#[test]
+fn a_tenant_leaves_memory_for_the_patterns_of_others() {
+    run(1, async |world| {
+        let fixture = Fixture::start(world, LimitsSettings::default());
+        let free = 100_000;
+        fixture.patterns.bytes.store((MAX_BYTES - free) as isize, Ordering::Relaxed);
+        let (now, text) = (fixture.now(), "the order was accepted today");
+        for number in 0..100 {
+            let labels = format!("{{app=\"{number:01000}\"}}");
+            fixture.push("hostile", &[(&labels, now, text)], StreamOutcome::default());
+        }
+        fixture.settle().await;
+        fixture.push("other", &[(APP, now, text)], StreamOutcome::default());
+        fixture.settle().await;
+        assert!(!fixture.patterns.tenants()[&"other".parse().unwrap()].try_lock().unwrap().is_empty());
+    });
+}

@@ -28,6 +28,7 @@ const APP: &str = "{app=\"a\"}";
 
 mod cleanup;
 mod copy_forward;
+mod hostile;
 mod log_files;
 mod set_aside;
 mod shutdown;

@@ -109,7 +109,7 @@ impl Tenant {
         self.rows.is_empty() && self.feed.is_unused() && self.streams.counts().active == 0
     }
 
-    pub(super) fn memory_bytes(&self) -> usize {
+    pub(crate) fn memory_bytes(&self) -> usize {
         self.memory.load(Ordering::Relaxed)
     }
 

@@ -1,14 +1,22 @@
 //! Applies the tenant's limits on streams to a push.
 
-use larch_proto::{AppendEntry, AppendRequest, RefusalReason, StreamOutcome};
+use larch_proto::{AppendEntry, AppendRequest, AppendStream, RefusalReason, StreamOutcome};
 use larch_types::StreamId;
 use tracing::info;
 
 use super::Writer;
-use super::refusal::{too_fast, too_many_streams};
+use super::refusal::{MAX_TEXT_BYTES, over_a_limit, too_fast, too_many_streams};
 use crate::log::PendingPush;
 use crate::tenants::Tenant;
 use crate::tenants::streams::{StreamLimits, StreamPush, StreamRefusal};
+
+struct RefusedStream {
+    /// Index in the request.
+    place: usize,
+    stream: AppendStream,
+    refusal: StreamRefusal,
+    rate: u64,
+}
 
 /// Removes the streams that are over a limit from the request. Returns one outcome for each stream of the original
 /// request, in its order.
@@ -22,9 +30,10 @@ pub(super) fn apply(
     let logs_new_streams = writer.limits.operational(&tenant.id).log_stream_creation;
     let now = writer.shared.env.clock.monotonic();
     let primaries = tenant.streams.count_primaries(primaries, now);
-    let mut outcomes = Vec::with_capacity(request.streams.len());
+    let mut outcomes = vec![StreamOutcome::default(); request.streams.len()];
+    let mut refused = Vec::new();
     let mut admitted = Vec::with_capacity(request.streams.len());
-    for stream in request.streams {
+    for (place, stream) in request.streams.into_iter().enumerate() {
         let push = StreamPush {
             id: StreamId::of_canonical(&stream.labels),
             label_bytes: stream.labels.len(),
@@ -33,23 +42,33 @@ pub(super) fn apply(
         };
         let limits = StreamLimits::new(&limits, &stream.policy, primaries);
         let is_new = logs_new_streams && !tenant.streams.is_active(push.id);
-        let (refusal, reason) = match tenant.streams.admit(push, limits, now) {
-            Ok(()) => (None, None),
-            Err(StreamRefusal::TooManyStreams) => {
-                (Some(too_many_streams(&tenant.id, &stream)), Some(RefusalReason::StreamLimit))
+        match tenant.streams.admit(push, limits, now) {
+            Ok(()) => {
+                if is_new {
+                    info!(tenant = %tenant.id, stream = stream.labels, "stream created");
+                }
+                admitted.push(stream);
             }
-            Err(StreamRefusal::TooFast) => {
-                let text = too_fast(&tenant.id, &stream, limits.rate, writer.settings.max_named_rows);
-                (Some(text), Some(RefusalReason::StreamRate))
+            Err(refusal) => {
+                let rate = limits.rate;
+                refused.push(RefusedStream { place, stream, refusal, rate });
             }
-        };
-        if refusal.is_none() {
-            if is_new {
-                info!(tenant = %tenant.id, stream = stream.labels, "stream created");
-            }
-            admitted.push(stream);
         }
-        outcomes.push(StreamOutcome { refusal, reason, ..StreamOutcome::default() });
+    }
+    let mut text_bytes = 0;
+    // Backwards, because the client gets the text of the last refused stream.
+    for RefusedStream { place, stream, refusal, rate } in refused.into_iter().rev() {
+        let failure = match refusal {
+            _ if text_bytes >= MAX_TEXT_BYTES => over_a_limit(),
+            StreamRefusal::TooManyStreams => too_many_streams(&tenant.id, &stream),
+            StreamRefusal::TooFast => too_fast(&tenant.id, &stream, rate, writer.settings.max_named_rows),
+        };
+        text_bytes += failure.text.len();
+        outcomes[place].refusal = Some(failure);
+        outcomes[place].reason = Some(match refusal {
+            StreamRefusal::TooManyStreams => RefusalReason::StreamLimit,
+            StreamRefusal::TooFast => RefusalReason::StreamRate,
+        });
     }
     request.streams = admitted;
     (request, outcomes)

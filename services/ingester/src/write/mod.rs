@@ -83,9 +83,11 @@ impl Writer {
         if self.is_stopped() {
             return Err(shutting_down());
         }
-        capacity.check_memory(request.streams.iter().map(memory_bytes).sum())?;
+        let needed = request.streams.iter().map(memory_bytes).sum();
+        capacity.check_memory(needed)?;
         capacity.check_disk()?;
         let tenant = tenants.find_or_create(tenant);
+        capacity.check_share(&tenant, needed)?;
         backpressure::check_flushes(&tenant)?;
         backpressure::wait_for_flushes(env, &tenant).await;
         check_rows(&tenant, &request)?;

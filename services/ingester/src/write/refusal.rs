@@ -5,6 +5,14 @@ use std::fmt::Write;
 use larch_proto::{AppendStream, Failure};
 use larch_types::{ByteSize, ErrorKind, TenantId, Timestamp};
 
+/// Size limit for the texts of one push. Each text repeats the labels of its stream, some for each row.
+pub(super) const MAX_TEXT_BYTES: usize = 1 << 20;
+
+/// For streams whose texts exceed [`MAX_TEXT_BYTES`].
+pub(super) fn over_a_limit() -> Failure {
+    Failure { kind: ErrorKind::TooMany, text: "stream limit exceeded".to_owned() }
+}
+
 /// For a new stream of a tenant that has reached its limit of active streams.
 pub(super) fn too_many_streams(tenant: &TenantId, stream: &AppendStream) -> Failure {
     let text = format!(
@@ -22,6 +30,9 @@ pub(super) fn too_fast(tenant: &TenantId, stream: &AppendStream, rate: u64, max_
     let named = if max_named == 0 { usize::MAX } else { max_named as usize };
     let mut text = String::new();
     for entry in stream.entries.iter().take(named) {
+        if text.len() >= MAX_TEXT_BYTES {
+            break;
+        }
         let (time, size) = (go_time(entry.timestamp), ByteSize::bytes(entry.line.len() as u64));
         write_text(
             &mut text,
