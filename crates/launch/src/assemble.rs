@@ -85,12 +85,10 @@ pub(crate) fn assemble(
     roles.http_self_bounded = roles.http_self_bounded.merge(forwarder.routes(&program.role_names()));
     let routes =
         Routes { admin, data: roles.http, self_bounded: roles.http_self_bounded, ..Routes::default() };
-    let accepts_certificates = settings.members_have_certificates();
-    let trust = MemberTrust { keyring: frame.members.keyring().clone(), accepts_certificates };
     let secrets = Secrets::new(&frame);
     // The HTTP server starts first, so that operators can watch the process while the other parts start.
     let http = Server::http(settings.server.clone(), env.clone(), metrics.clone(), routes);
-    process.add(Arc::new(http.trusting(trust.clone())));
+    process.add(Arc::new(http.trusting(member_trust(&frame))));
     process.add(forwarder);
     // Gossip starts before the roles, so that they know the cluster.
     if let Some(gossip) = place.gossip {
@@ -106,10 +104,15 @@ pub(crate) fn assemble(
         let routes =
             Routes { admin, data: roles.grpc_for_clients, internal: roles.grpc, ..Routes::default() };
         let grpc = Server::grpc(settings.server.clone(), env.clone(), metrics.clone(), routes);
-        process.add(Arc::new(grpc.trusting(trust).on(place.grpc_socket)));
+        process.add(Arc::new(grpc.trusting(member_trust(&frame)).on(place.grpc_socket)));
     }
     process.add(Arc::new(announcement));
     Ok(process)
+}
+
+fn member_trust(frame: &Frame) -> MemberTrust {
+    let accepts_certificates = frame.settings.members_have_certificates();
+    MemberTrust { keyring: frame.members.keyring().clone(), accepts_certificates }
 }
 
 /// Builds all roles and joins their parts.

@@ -8,9 +8,8 @@ use larch_testkit::process::ServerProcess;
 use larch_tests::{now, push_json};
 use serde_json::{Value, json};
 
-use crate::withstand_with;
+use crate::{withstand, withstand_with};
 
-const SETTINGS: &str = "compactor: {retention_enabled: true, compaction_interval: 1s}";
 const DELETE: &str = "/loki/api/v1/delete";
 const RANGE: &str = "/loki/api/v1/query_range";
 const LARGE: [(&str, &str); 1] = [("x-scope-orgid", "large")];
@@ -63,7 +62,7 @@ fn abandon(larch: &ServerProcess, path: &str, query: &str, count: usize) {
 
 #[test]
 fn slow_filter_in_the_compactor() {
-    withstand_with("slow filter in the compactor", SETTINGS, None, |larch, _| {
+    withstand("slow filter in the compactor", None, |larch, _| {
         push_lines(larch, "large", "a", 5_000);
         flush(larch, "large");
         assert_eq!(delete(larch, "large", SLOW).status, 204);
@@ -105,7 +104,7 @@ fn abandoned_queries_under_a_slow_filter() {
 
 #[test]
 fn large_regexes_in_delete_requests() {
-    withstand_with("large regexes in delete requests", SETTINGS, None, |larch, scale| {
+    withstand("large regexes in delete requests", None, |larch, scale| {
         push_lines(larch, "large", "b", 10);
         let invalid = delete(larch, "large", r#"{app="a"} |~ "(""#);
         assert!(invalid.status == 400 && invalid.body.contains("missing closing )"), "{invalid:?}");
@@ -128,7 +127,7 @@ fn large_regexes_in_delete_requests() {
 /// The regex has too many states for a table, in both directions. The ingester applies it first, then the index gateway.
 #[test]
 fn abandoned_queries_with_a_slow_selector() {
-    withstand_with("abandoned queries with a slow selector", "", None, |larch, scale| {
+    withstand("abandoned queries with a slow selector", None, |larch, scale| {
         let bits = |n: u128| format!("{:0128b}", n.wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835));
         let value = |stream: u128| (1..=15).map(|part| bits(stream * 15 + part)).collect::<String>();
         let row = [now().nanos().to_string(), "line".to_owned()];

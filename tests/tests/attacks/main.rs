@@ -1,7 +1,7 @@
 //! Requests that could take a server down.
 //!
-//! Each attack gets its own server. The server must stay below 1 GiB, keep answering another tenant and evaluating
-//! its alert, and start again afterwards.
+//! Each attack gets its own server. The server must stay below 1 GiB, keep answering another tenant, evaluating its
+//! alert and deleting its rows, and start again afterwards.
 //! `cargo xtask soak` sets `LARCH_SOAK_ATTACKS=1`, which runs the attacks at full size with a strict time limit.
 
 #![allow(clippy::expect_used, reason = "a test fails by panicking")]
@@ -31,6 +31,8 @@ ingester: {wal: {disk_full_threshold: 0}}
 limits_config: {ingestion_rate_mb: 1000, ingestion_burst_size_mb: 1000, per_stream_rate_limit: 1GB,
   per_stream_rate_limit_burst: 1GB}
 ";
+
+const DELETES_AT_ONCE: &str = "compactor: {retention_enabled: true, compaction_interval: 1s}";
 
 /// Peak memory that the server may use.
 const MAX_MEMORY: u64 = 1 << 30;
@@ -68,10 +70,10 @@ impl Scale {
 
 /// Starts a server, attacks it while another tenant sends queries, checks memory and latency, and restarts it.
 fn withstand(name: &str, descriptors: Option<u64>, attack: impl FnOnce(&mut ServerProcess, Scale)) {
-    withstand_with(name, "", descriptors, attack);
+    withstand_with(name, DELETES_AT_ONCE, descriptors, attack);
 }
 
-/// Like `withstand`, with further blocks of settings.
+/// Like `withstand`, with other settings of the compactor.
 fn withstand_with(
     name: &str,
     settings: &str,
@@ -88,9 +90,13 @@ fn withstand_with(
     };
     let mut larch = start();
     neighbor::store_alert(&larch);
+    neighbor::store_rows_to_delete(&larch);
     let neighbor = Neighbor::start(&larch);
     attack(&mut larch, scale);
     let slowest = neighbor.stop();
+    if settings.contains(DELETES_AT_ONCE) {
+        neighbor::wait_for_removal(&larch);
+    }
     let peak = larch.peak_memory();
     println!("{name}: {} MiB peak memory, another tenant waited up to {slowest:?}", peak >> 20);
     assert!(peak < MAX_MEMORY, "{name}: the server used {} MiB", peak >> 20);

@@ -1,4 +1,5 @@
-//! Another tenant, which pushes a few rows and queries them continuously. Its alert is evaluated every second.
+//! Another tenant, which pushes a few rows and queries them continuously. Its alert is evaluated every second, and
+//! it deletes a stored row now and then.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -16,7 +17,12 @@ const PAUSE: Duration = Duration::from_millis(50);
 
 const TENANT: [(&str, &str); 1] = [("x-scope-orgid", "small")];
 const STATES: &str = "/prometheus/api/v1/rules";
+const DELETE: &str = "/loki/api/v1/delete";
 const INTERVAL: Duration = Duration::from_secs(1);
+
+/// A tenant with more than 100 pending requests is no small one.
+const DELETES: usize = 50;
+const ROUNDS_PER_DELETE: usize = 10;
 
 pub(crate) struct Neighbor {
     stop: Arc<AtomicBool>,
@@ -43,6 +49,34 @@ pub(crate) fn store_alert(larch: &ServerProcess) {
     let rule = "{alert: A, expr: vector(1), annotations: {a: '{{ $value }}'}}";
     let group = format!("{{name: g, interval: 1s, rules: [{rule}]}}");
     assert_eq!(larch.request("POST", "/loki/api/v1/rules/n", &TENANT, &group).status, 202);
+}
+
+pub(crate) fn store_rows_to_delete(larch: &ServerProcess) {
+    let first = now().nanos() - 60_000_000_000;
+    let rows: Vec<Value> =
+        (0..DELETES).map(|n| json!([(first + n as i64).to_string(), format!("<{n}>")])).collect();
+    let pushed =
+        push_json(&mut larch.client(), Some("small"), &[json!({"stream": {"app": "old"}, "values": rows})]);
+    assert_eq!(pushed.expect("an answer to a push").status, 204);
+    assert_eq!(larch.request("POST", "/flush/tenant", &TENANT, "").status, 204);
+}
+
+/// Deletes the remaining rows, and waits until the compactor has removed all from the store.
+pub(crate) fn wait_for_removal(larch: &ServerProcess) {
+    delete(&mut larch.client(), r#"{app="old"}"#);
+    let removed = format!("\nloki_compactor_deleted_lines{{user=\"small\"}} {DELETES}\n");
+    larch.get_until("/metrics", |metrics| metrics.body.contains(&removed));
+}
+
+/// Queries must lack the rows at once.
+fn delete(client: &mut Client, query: &str) {
+    let start = (now().nanos() / 1_000_000_000 - 3600).to_string();
+    let path = with_query(DELETE, [("query", query), ("start", &start)]);
+    let created = client.post(&path, &TENANT, b"").expect("an answer to a delete request");
+    assert_eq!(created.status, 204, "{}", created.body);
+    let found = client.get(&with_query("/loki/api/v1/query_range", [("query", query)]), &TENANT);
+    let found = found.expect("an answer to a query");
+    assert!(found.status == 200 && found.body.contains(r#""result":[]"#), "{}", found.body);
 }
 
 /// Waits until this process has evaluated the alert.
@@ -78,6 +112,9 @@ fn query_until(address: SocketAddr, stop: &AtomicBool) -> Duration {
                 &[json!({"stream": {"app": "small"}, "values": [row]})],
             );
             assert_eq!(pushed.expect("an answer to a push").status, 204);
+        }
+        if round % ROUNDS_PER_DELETE == 2 && round / ROUNDS_PER_DELETE < DELETES - 1 {
+            delete(&mut client, &format!(r#"{{app="old"}} |= "<{}>""#, round / ROUNDS_PER_DELETE));
         }
         let (path, query) = targets[round % targets.len()];
         let answer = client.get(&with_query(path, [("query", query)]), &TENANT);

@@ -42,7 +42,10 @@ fn a_single_process_serves_no_internal_calls() {
     let line = larch.wait_for_line("serving gRPC");
     let address = line.split(' ').find_map(|field| field.strip_prefix("address=")?.parse().ok());
     larch.get_until("/ready", |answer| answer.status == 200);
-    check_only_clients_are_served(address.expect("an address"));
+    let address = address.expect("an address");
+    check_only_clients_are_served(address);
+    call_grpc(address, "/grpc.health.v1.Health/Invented", None, b"").expect_err("no such method");
+    assert!(!larch.get("/metrics").body.contains("Invented"));
 }
 
 #[test]

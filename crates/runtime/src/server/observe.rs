@@ -19,6 +19,7 @@ use tracing::{Instrument, error};
 use crate::Env;
 use crate::scope::panic_message;
 use crate::server::answers::{method_not_allowed, plain};
+use crate::server::connections::Connection;
 use crate::server::record::{ObservedBody, Record};
 use crate::server::request_id::header_value;
 use crate::server::source::SourceFinder;
@@ -109,11 +110,21 @@ impl Observer {
     pub(crate) fn route(&self, request: &Request) -> String {
         match (self.protocol, request.extensions().get::<MatchedPath>()) {
             (_, None) => "other".to_owned(),
-            (Protocol::Grpc, Some(_)) => request.uri().path().to_owned(),
+            (Protocol::Grpc, Some(_)) => {
+                // A service matches any method, so strangers could invent names.
+                let path = request.uri().path();
+                let is_member =
+                    request.extensions().get::<Connection>().is_some_and(|peer| !peer.is_stranger());
+                let method = path.splitn(3, '/').nth(2).unwrap_or_default();
+                if is_member || CLIENT_METHODS.contains(&method) { path } else { "other" }.to_owned()
+            }
             (Protocol::Http, Some(template)) => route_name(template.as_str()),
         }
     }
 }
+
+/// The gRPC methods that clients may call.
+const CLIENT_METHODS: [&str; 3] = ["Push", "Check", "Watch"];
 
 const DURATION: Spec<4> = Spec {
     name: "loki_request_duration_seconds",
