@@ -3,10 +3,19 @@
 //! One row can take much time and memory: a template may produce 4 MB from a short line. So stages also check
 //! the budget while they work on a row.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 
-use larch_types::{ByteSize, ErrorKind};
+use larch_types::{ByteSize, ErrorKind, TenantId};
+
+/// A tenant may hold this many times as much as remains free in a pool. So the rule does not restrict four queries, which a
+/// querier runs by default.
+const TENANT_FACTOR: u64 = 4;
+
+/// The reserve of a pool is an eighth of its limit, and a tenant gets an eighth of the rest of it: 4 MB beside a full pool
+/// of 256 MB, and still 1 MB after ten tenants have taken theirs.
+const RESERVE_DIVISOR: u64 = 8;
 
 /// Reasons to end a query early.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -71,33 +80,56 @@ impl Drop for StopOnDrop {
 /// A query may use at most as much memory as remains free. So the limit is never exceeded, and small queries
 /// still find memory next to large ones. For example, one query gets at most 512 MB of 1 GB, and four
 /// concurrent queries get at most 205 MB each.
+///
+/// Many queries could still take everything. So the queries of [one tenant](QueryBudget::of_tenant) together leave a fifth
+/// free, and tenants that use little find a reserve beyond the limit.
 #[derive(Debug)]
 pub struct MemoryPool {
     used: AtomicU64,
     limit: ByteSize,
+    /// Bytes held by each tenant that has queries.
+    tenants: Mutex<BTreeMap<TenantId, Weak<AtomicU64>>>,
 }
 
 impl MemoryPool {
     pub fn new(limit: ByteSize) -> Arc<Self> {
-        Arc::new(Self { used: AtomicU64::new(0), limit })
+        Arc::new(Self { used: AtomicU64::new(0), limit, tenants: Mutex::default() })
     }
 
     pub fn used(&self) -> u64 {
         self.used.load(Ordering::Relaxed)
     }
 
-    /// `held` is the memory of the query, including these bytes.
-    fn take(&self, bytes: u64, held: u64) -> Result<(), BudgetError> {
-        let used = self.used.fetch_add(bytes, Ordering::Relaxed).saturating_add(bytes);
-        if used.saturating_add(held) > self.limit.as_u64() {
-            self.give_back(bytes);
-            return Err(BudgetError::Pool(self.limit));
+    fn counter_of(&self, tenant: &TenantId) -> Arc<AtomicU64> {
+        let mut tenants = self.tenants.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(counter) = tenants.get(tenant).and_then(Weak::upgrade) {
+            return counter;
         }
-        Ok(())
+        tenants.retain(|_, counter| counter.strong_count() > 0);
+        let counter = Arc::default();
+        tenants.insert(tenant.clone(), Arc::downgrade(&counter));
+        counter
     }
 
-    fn give_back(&self, bytes: u64) {
+    /// `held` is the memory of the query, including these bytes.
+    fn take(&self, bytes: u64, held: u64, tenant: Option<&AtomicU64>) -> Result<(), BudgetError> {
+        let add = |counter: &AtomicU64| counter.fetch_add(bytes, Ordering::Relaxed).saturating_add(bytes);
+        let (limit, used, of_tenant) = (self.limit.as_u64(), add(&self.used), tenant.map(add));
+        let free = limit.saturating_sub(used);
+        let with_reserve = limit.saturating_add(limit / RESERVE_DIVISOR).saturating_sub(used);
+        let is_small = of_tenant.is_some_and(|held| held <= with_reserve / RESERVE_DIVISOR);
+        if is_small || held.max(of_tenant.unwrap_or(0) / TENANT_FACTOR) <= free {
+            return Ok(());
+        }
+        self.give_back(bytes, tenant);
+        Err(BudgetError::Pool(self.limit))
+    }
+
+    fn give_back(&self, bytes: u64, tenant: Option<&AtomicU64>) {
         self.used.fetch_sub(bytes, Ordering::Relaxed);
+        if let Some(tenant) = tenant {
+            tenant.fetch_sub(bytes, Ordering::Relaxed);
+        }
     }
 }
 
@@ -107,13 +139,15 @@ pub struct QueryBudget {
     used: AtomicU64,
     limit: ByteSize,
     pool: Option<Arc<MemoryPool>>,
+    /// Bytes that all queries of the tenant hold in the pool.
+    tenant: Option<Arc<AtomicU64>>,
     stop: StopFlag,
 }
 
 impl QueryBudget {
     /// A budget without a shared pool, for a query that cannot be cancelled.
     pub fn new(limit: ByteSize) -> Arc<Self> {
-        Arc::new(Self { used: AtomicU64::new(0), limit, pool: None, stop: StopFlag::default() })
+        Arc::new(Self { used: AtomicU64::new(0), limit, pool: None, tenant: None, stop: StopFlag::default() })
     }
 
     pub const fn limit(&self) -> ByteSize {
@@ -121,7 +155,22 @@ impl QueryBudget {
     }
 
     pub fn of_pool(limit: ByteSize, pool: &Arc<MemoryPool>, stop: StopFlag) -> Arc<Self> {
-        Arc::new(Self { used: AtomicU64::new(0), limit, pool: Some(Arc::clone(pool)), stop })
+        Arc::new(Self { used: AtomicU64::new(0), limit, pool: Some(Arc::clone(pool)), tenant: None, stop })
+    }
+
+    /// Like [`QueryBudget::of_pool`], for one of many queries that a tenant may run.
+    pub fn of_tenant(
+        limit: ByteSize,
+        pool: &Arc<MemoryPool>,
+        tenant: &TenantId,
+        stop: StopFlag,
+    ) -> Arc<Self> {
+        let tenant = Some(pool.counter_of(tenant));
+        Arc::new(Self { used: AtomicU64::new(0), limit, pool: Some(Arc::clone(pool)), tenant, stop })
+    }
+
+    pub fn used(&self) -> u64 {
+        self.used.load(Ordering::Relaxed)
     }
 
     /// Counts bytes until they are released or the query ends.
@@ -130,7 +179,7 @@ impl QueryBudget {
         let taken = if held > self.limit.as_u64() {
             Err(BudgetError::Memory(self.limit))
         } else {
-            self.pool.as_ref().map_or(Ok(()), |pool| pool.take(bytes, held))
+            self.pool.as_ref().map_or(Ok(()), |pool| pool.take(bytes, held, self.tenant.as_deref()))
         };
         if taken.is_err() {
             self.used.fetch_sub(bytes, Ordering::Relaxed);
@@ -141,7 +190,7 @@ impl QueryBudget {
     pub fn give_back(&self, bytes: u64) {
         self.used.fetch_sub(bytes, Ordering::Relaxed);
         if let Some(pool) = &self.pool {
-            pool.give_back(bytes);
+            pool.give_back(bytes, self.tenant.as_deref());
         }
     }
 
@@ -158,7 +207,7 @@ impl QueryBudget {
 impl Drop for QueryBudget {
     fn drop(&mut self) {
         if let Some(pool) = &self.pool {
-            pool.give_back(*self.used.get_mut());
+            pool.give_back(*self.used.get_mut(), self.tenant.as_deref());
         }
     }
 }
@@ -227,6 +276,27 @@ mod tests {
         assert_eq!((first.used(), pool.used()), (400, 650));
         drop((first, second));
         assert_eq!(pool.used(), 0);
+    }
+
+    #[test]
+    fn greedy_tenants_leave_room_for_a_small_one() {
+        let pool = MemoryPool::new(ByteSize::mib(256));
+        let take = |tenant: &str, bytes: u64| {
+            let tenant = tenant.parse().unwrap();
+            let budget = QueryBudget::of_tenant(ByteSize::mib(128), &pool, &tenant, StopFlag::default());
+            budget.take(bytes).ok().map(|()| budget)
+        };
+        let mut held: Vec<_> = std::iter::from_fn(|| take("first", 1 << 20)).collect();
+        assert_eq!(held.len(), 204);
+        assert!(take("second", 25 << 20).is_some());
+        for tenant in 0..10 {
+            held.extend(std::iter::from_fn(|| take(&format!("t{tenant}"), 16 << 10)));
+        }
+        assert!(take("small", 1 << 20).is_some());
+        assert!(pool.used() < 288 << 20);
+        drop(held);
+        assert_eq!(pool.used(), 0);
+        assert!(take("first", 128 << 20).is_some());
     }
 
     #[test]

@@ -63,5 +63,5 @@ pub use regex::{
     AnyOf, Flavor, LabelMatcher, Needle, Regex, RegexError, RegexFault, RequiredNeedles,
     compile_for_template, fuzz_regex,
 };
-pub use regexes::regex_memory;
+pub use regexes::{check_matcher_regexes, needs_automaton, regex_memory};
 pub use row_filter::RowFilter;

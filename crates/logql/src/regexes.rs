@@ -52,10 +52,15 @@ pub(crate) fn check_metric_regexes(metric: &MetricExpr) -> Result<(), ParseError
     total.check()
 }
 
-/// Like `check_log_regexes`, for selectors without a query.
-pub(crate) fn check_matcher_regexes<'m>(
-    matchers: impl IntoIterator<Item = &'m Matcher>,
-) -> Result<(), ParseError> {
+/// Whether a matcher needs more than comparing texts. Compiling and applying it may then take long.
+pub fn needs_automaton(matcher: &Matcher) -> bool {
+    let mut total = Total::default();
+    visit_matcher(matcher, &mut |regex, has_groups| total.add(regex, has_groups));
+    total.program_bytes > 0
+}
+
+/// Refuses matchers whose regexes together are too large to build.
+pub fn check_matcher_regexes<'m>(matchers: impl IntoIterator<Item = &'m Matcher>) -> Result<(), ParseError> {
     let mut total = Total::default();
     for matcher in matchers {
         visit_matcher(matcher, &mut |regex, has_groups| total.add(regex, has_groups));

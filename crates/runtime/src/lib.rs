@@ -12,6 +12,7 @@ mod job;
 mod pause;
 mod process;
 mod random;
+mod read_threads;
 mod scope;
 mod server;
 mod settings;
@@ -28,6 +29,7 @@ pub use job::{Job, Next, Rhythm, spawn_job};
 pub use pause::Pause;
 pub use process::{Budgets, Module, Process, StartError, State, StopPhase};
 pub use random::Random;
+pub use read_threads::ReadThreads;
 pub use scope::{Failure, LateTasks, Scope};
 
 pub use server::{
