@@ -46,4 +46,4 @@ pub use streams::{CallStream, StreamResponse};
 pub use tail::Tail;
 pub use transport::Transport;
 pub use wait::name_wait;
-pub use work_queue::WorkQueue;
+pub use work_queue::{SPARE_SLOTS, WorkQueue};

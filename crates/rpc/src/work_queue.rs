@@ -5,6 +5,11 @@ use larch_proto::{Assignment, PullRequest, ReportHead, ReportResponse, ResultPar
 
 use crate::{CallContext, CallError, CallStream};
 
+/// Pieces that a worker runs beyond its concurrency, one for each tenant that has no other piece there. A running piece cannot
+/// be suspended, so without them a tenant would wait until the slow queries of others time out. With sixteen more threads,
+/// a query of 100 ms still takes only a second on two cores.
+pub const SPARE_SLOTS: usize = 16;
+
 /// Assigns pieces of queries to workers and receives their results.
 ///
 /// # Cancel safety
@@ -12,8 +17,8 @@ use crate::{CallContext, CallError, CallStream};
 /// workers.
 #[async_trait]
 pub trait WorkQueue: Send + Sync {
-    /// Streams pieces to the worker, never more at once than it requested. When the deadline ends the stream,
-    /// the worker pulls again and keeps its pieces.
+    /// Streams pieces to the worker, never more at once than it requested and [`SPARE_SLOTS`]. When the deadline
+    /// ends the stream, the worker pulls again and keeps its pieces.
     async fn pull(
         &self,
         context: CallContext,

@@ -5,12 +5,17 @@ use std::sync::Arc;
 
 use larch_logql::StopFlag;
 use larch_rpc::CallError;
-use larch_runtime::Env;
+use larch_runtime::{Env, ReadThreads};
 use larch_telemetry::Counter;
-use larch_types::ErrorKind;
+use larch_types::{ErrorKind, TenantId};
 use tokio::runtime::Runtime;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::Semaphore;
 use tracing::error;
+
+use crate::slots::Slot;
+
+/// A longer query may take more than a millisecond to parse, and to derive its reads from.
+pub(crate) const LONG_QUERY_BYTES: usize = 2 << 10;
 
 /// Runs the steps of one answer. Dropping it sets the stop flag of the running step.
 pub(crate) struct Cpu {
@@ -18,12 +23,20 @@ pub(crate) struct Cpu {
     stop: StopFlag,
     panics: Counter,
     /// Each running step holds a clone, so the worker's slot becomes free only when the last step has ended.
-    slot: Option<Arc<OwnedSemaphorePermit>>,
+    slot: Option<Arc<Slot>>,
+    /// Limits the threads of work that has no slot.
+    turns: Option<(ReadThreads, TenantId)>,
 }
 
 impl Cpu {
-    pub(crate) fn new(env: &Env, panics: Counter, slot: Option<OwnedSemaphorePermit>) -> Self {
-        Self { env: env.clone(), stop: StopFlag::default(), panics, slot: slot.map(Arc::new) }
+    pub(crate) fn new(env: &Env, panics: Counter, slot: Option<Slot>) -> Self {
+        Self { env: env.clone(), stop: StopFlag::default(), panics, slot: slot.map(Arc::new), turns: None }
+    }
+
+    /// Makes each step wait for a turn of the tenant.
+    pub(crate) fn in_turns(mut self, threads: &ReadThreads, tenant: &TenantId) -> Self {
+        self.turns = Some((threads.clone(), tenant.clone()));
+        self
     }
 
     /// Set when the answer is no longer needed.
@@ -47,9 +60,13 @@ impl Cpu {
         step: impl FnOnce(&StopFlag) -> T + Send + 'static,
     ) -> Result<T, CallError> {
         let (stop, slot) = (self.stop.clone(), self.slot.clone());
+        let turn = match &self.turns {
+            Some((threads, tenant)) => Some(threads.turn(tenant).await),
+            None => None,
+        };
         let work = move || {
             let output = step(&stop);
-            drop(slot);
+            drop((slot, turn));
             output
         };
         let done = match pool {

@@ -22,6 +22,7 @@ mod role;
 mod rows;
 mod scan;
 mod settings;
+mod slots;
 mod suspects;
 mod tail;
 mod task;

@@ -22,7 +22,7 @@ pub struct QuerierSettings {
     pub extra_query_delay: Span,
     /// Limits on evaluating queries.
     pub engine: EngineSettings,
-    /// Maximum number of pieces that run at the same time.
+    /// Maximum number of pieces that run at the same time. Beyond it, up to 16 tenants without a running piece may start one.
     pub max_concurrent: u32,
     /// Reads only stored segments, not ingesters.
     pub query_store_only: bool,

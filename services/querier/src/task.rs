@@ -6,7 +6,7 @@ use larch_logql::{EvalLimits, QueryBudget, StopFlag};
 use larch_proto::Piece;
 use larch_rpc::{CallContext, CallError};
 use larch_store::MAX_VIEW_AGE;
-use larch_types::{Span, Timestamp};
+use larch_types::{ErrorKind, Span, TenantId, Timestamp};
 
 use crate::cpu::Cpu;
 use crate::deps::Deps;
@@ -29,10 +29,14 @@ pub(crate) struct Task {
 }
 
 impl Task {
-    pub(crate) fn new(deps: &Arc<Deps>, piece: &Piece, call: CallContext, cpu: Cpu) -> Self {
-        if let Some(first) = piece.tenants.first() {
-            deps.low_priority.note_query(&first.tenant, deps.env.clock.monotonic());
-        }
+    pub(crate) fn new(
+        deps: &Arc<Deps>,
+        piece: &Piece,
+        call: CallContext,
+        cpu: Cpu,
+    ) -> Result<Self, CallError> {
+        let tenant = paying_tenant(piece)?;
+        deps.low_priority.note_query(tenant, deps.env.clock.monotonic());
         let max_memory = deps.config.querier.engine.max_memory;
         let max_series = match piece.max_series {
             0 => usize::MAX,
@@ -43,12 +47,12 @@ impl Task {
             call,
             tenants: piece.tenants.clone(),
             shard: piece.shard,
-            memory: QueryBudget::of_pool(max_memory, &deps.memory, cpu.stop_flag()),
+            memory: QueryBudget::of_tenant(max_memory, &deps.memory, tenant, cpu.stop_flag()),
             max_bytes: piece.max_bytes,
             max_view_age: MAX_VIEW_AGE,
             warnings: Warnings::default(),
         };
-        Self {
+        Ok(Self {
             context,
             cpu,
             range: (piece.start, piece.end),
@@ -57,7 +61,7 @@ impl Task {
             now: deps.env.clock.now(),
             is_cacheable: piece.is_cacheable && !piece.no_cache,
             cached_key: piece.cached_key,
-        }
+        })
     }
 
     /// Runs a step that reads chunks of this size, or merges their results.
@@ -69,6 +73,12 @@ impl Task {
         let deps = &self.context.deps;
         self.cpu.run_in(deps.low_priority.pool_for(&deps.env, raw_bytes), step).await
     }
+}
+
+/// The tenant whose slots, threads and memory a piece uses.
+pub(crate) fn paying_tenant(piece: &Piece) -> Result<&TenantId, CallError> {
+    let first = piece.tenants.first().map(|first| &first.tenant);
+    first.ok_or_else(|| CallError::new(ErrorKind::Invalid, "the piece has no tenant"))
 }
 
 /// The smallest limit of the tenants. Zero means no limit.

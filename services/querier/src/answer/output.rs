@@ -7,6 +7,7 @@ use larch_types::{ErrorKind, Label};
 use tokio::sync::mpsc;
 
 /// Bounded channel to the report. If the frontend receives slowly, the query waits.
+#[derive(Clone)]
 pub(crate) struct Output(mpsc::Sender<Result<ResultPart, CallError>>);
 
 /// Limits on one part. They keep messages small, and the frontend gets the next part soon.

@@ -178,6 +178,10 @@ impl QueryContext {
         reads: &'a [Read],
         chunks: Option<ChunkOffer>,
     ) -> Result<Vec<TenantRead<'a>>, CallError> {
+        if self.has_several_tenants() {
+            let bytes = reads.iter().map(Read::open_bytes).sum::<u64>() * self.tenants.len() as u64;
+            self.memory.take(bytes).map_err(|error| super::to_call_error(&error.into()))?;
+        }
         let mut calls = Vec::new();
         for tenant in &self.tenants {
             for (number, read) in reads.iter().enumerate() {

@@ -1,6 +1,6 @@
 //! Derives from a query which rows it needs: streams, time range and texts that lines must contain.
 
-use larch_logql::{Expr, LineOp, LineOperand, LogExpr, Scan, Stage, Steps, scans};
+use larch_logql::{Expr, LineOp, LineOperand, LogExpr, Scan, Stage, Steps, regex_memory, scans};
 use larch_proto::{Direction, NeedleGroup, Selector};
 use larch_store::needle_groups;
 use larch_types::{Span, Timestamp};
@@ -19,6 +19,25 @@ pub(crate) struct Read {
     pub(crate) direction: Direction,
     /// 0 means all rows.
     pub(crate) limit: u64,
+}
+
+/// Memory of an open call without its selectors.
+const CALL_BYTES: usize = 4 << 10;
+
+/// The querier keeps the selectors of an open read for the planner, and an ingester keeps them twice.
+const SELECTOR_COPIES: usize = 3;
+
+impl Read {
+    /// Memory of the read while it is open, without rows. Each tenant of a query has its own copy, also of the regexes.
+    pub(super) fn open_bytes(&self) -> u64 {
+        let matchers: Vec<_> = self.any_of.iter().flat_map(|selector| selector.matchers.clone()).collect();
+        let texts: usize =
+            matchers.iter().map(|one| size_of_val(one) + one.name.len() + one.value.len()).sum();
+        let needles = self.needles.iter().flat_map(|group| &group.any_of);
+        let needles: usize = needles.map(|one| size_of_val(one) + one.text.len()).sum();
+        let programs = regex_memory(&Expr::Log(LogExpr { matchers, pipeline: Vec::new() }), 0);
+        (CALL_BYTES + SELECTOR_COPIES * (texts + needles)) as u64 + programs
+    }
 }
 
 /// The read of a log query. It has a limit only if every row with the needles is part of the result.

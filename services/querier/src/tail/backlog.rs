@@ -48,8 +48,7 @@ impl Session {
         cpu: &Cpu,
     ) -> Result<Backlog, CallError> {
         let deps = &self.tails.deps;
-        // Never fails, because the semaphore is never closed.
-        let _permit = self.tails.backlogs.acquire().await.ok();
+        let _turn = self.tails.backlogs.turn(&self.tenant).await;
         let timeout = deps.limits.limits(&self.tenant).query_timeout.to_std();
         let max_memory = deps.config.querier.engine.max_memory;
         let mut context = QueryContext {
@@ -57,7 +56,7 @@ impl Session {
             call: self.call_context(timeout)?,
             tenants: vec![PieceTenant { tenant: self.tenant.clone(), policy: None }],
             shard: None,
-            memory: QueryBudget::of_pool(max_memory, &deps.memory, cpu.stop_flag()),
+            memory: QueryBudget::of_tenant(max_memory, &deps.memory, &self.tenant, cpu.stop_flag()),
             max_bytes: 0,
             max_view_age: MAX_VIEW_AGE,
             warnings: Warnings::default(),

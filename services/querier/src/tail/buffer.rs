@@ -23,6 +23,9 @@ const MAX_HELD: usize = 20_000;
 /// Dropped rows that are listed. Further ones are not reported.
 const MAX_DROPPED: usize = 1000;
 
+/// Their labels, which a frame repeats for each of them, get a sixteenth of the memory for rows: up to 1 MB.
+const DROPPED_DIVISOR: usize = 16;
+
 /// Bytes of lines in one frame. A frame is in memory twice: here, and as JSON that waits for the client.
 const MAX_FRAME_BYTES: usize = 128 << 10;
 
@@ -45,6 +48,8 @@ pub(super) struct Buffer {
     /// Memory of all delayed and waiting rows.
     bytes: usize,
     dropped: Vec<DroppedEntry>,
+    /// Memory of their labels.
+    dropped_bytes: usize,
 }
 
 impl Buffer {
@@ -59,6 +64,7 @@ impl Buffer {
             backlog: 0,
             bytes: 0,
             dropped: Vec::new(),
+            dropped_bytes: 0,
         }
     }
 
@@ -121,7 +127,9 @@ impl Buffer {
     }
 
     pub(super) fn drop_row(&mut self, timestamp: Timestamp, labels: Arc<LabelSet>) {
-        if self.dropped.len() < MAX_DROPPED {
+        if self.dropped.len() < MAX_DROPPED && self.dropped_bytes < self.shares.row_bytes() / DROPPED_DIVISOR
+        {
+            self.dropped_bytes += labels.bytes();
             self.dropped.push(DroppedEntry { timestamp, labels });
         }
     }
@@ -142,6 +150,7 @@ impl Buffer {
             rows.push(row);
         }
         self.backlog = self.backlog.saturating_sub(rows.len());
+        self.dropped_bytes = 0;
         (rows, std::mem::take(&mut self.dropped))
     }
 }
@@ -156,6 +165,16 @@ mod tests {
     use larch_logql::EntryLabels;
 
     use super::*;
+
+    #[test]
+    fn dropped_rows_with_large_labels_are_few() {
+        let mut buffer = Buffer::new(Duration::ZERO, Shares::default());
+        let labels = Arc::new(LabelSet::from_pairs([("a", "x".repeat(1 << 15).as_str())]));
+        for _ in 0..2 {
+            (0..MAX_DROPPED).for_each(|_| buffer.drop_row(Timestamp::EPOCH, Arc::clone(&labels)));
+            assert_eq!(buffer.take_frame().1.len(), 32);
+        }
+    }
 
     fn at(second: u64) -> Monotonic {
         Monotonic::from_start(Duration::from_secs(second))

@@ -26,6 +26,9 @@ use crate::rows::{Budget, InputRows, Streams, rows_of_batch, to_call_error};
 /// and report that.
 const EVENTS_WAITING: usize = 2;
 
+/// The calls of a backlog time out earlier, because their errors say who did not answer.
+const BACKLOG_MARGIN: Duration = Duration::from_secs(1);
+
 pub(super) struct Feed<'a> {
     session: &'a Session,
     scope: Scope,
@@ -55,13 +58,14 @@ enum Wake {
 impl<'a> Feed<'a> {
     pub(super) fn new(session: &'a Session, scope: Scope, frames: mpsc::Sender<String>) -> Self {
         let deps = &session.tails.deps;
-        let cpu = Cpu::new(&deps.env, deps.metrics.panics.clone(), None);
+        let cpu = Cpu::new(&deps.env, deps.metrics.panics.clone(), None)
+            .in_turns(&session.tails.evaluators, &session.tenant);
         let max_memory = deps.config.querier.engine.max_memory;
         Self {
             session,
             scope,
             frames,
-            memory: QueryBudget::of_pool(max_memory, &deps.memory, cpu.stop_flag()),
+            memory: QueryBudget::of_tenant(max_memory, &deps.memory, &session.tenant, cpu.stop_flag()),
             cpu,
             buffer: Buffer::new(session.request.delay.to_std(), session.tails.shares.clone()),
             seen: SeenRows::default(),
@@ -93,7 +97,13 @@ impl<'a> Feed<'a> {
         let timeout = deps.config.querier.tail_max_duration.to_std() + Duration::from_secs(60);
         let subscriber = Subscriber::new(self.session, self.session.call_context(timeout)?);
         let mut views = deps.members.watch();
-        let backlog = self.session.read_backlog(start, &subscriber, &self.cpu).await?;
+        let patience = deps.limits.limits(&self.session.tenant).query_timeout.to_std() + BACKLOG_MARGIN;
+        let backlog =
+            tokio::time::timeout(patience, self.session.read_backlog(start, &subscriber, &self.cpu));
+        let Ok(backlog) = backlog.await else {
+            return Ok("reading the lines from before the tail timed out, choose a later start".to_owned());
+        };
+        let backlog = backlog?;
         let (sender, mut events) = mpsc::channel(EVENTS_WAITING);
         self.add_backlog(backlog, &subscriber, &sender);
         self.follow_members(&Arc::clone(&views.borrow_and_update()), &subscriber, &sender);

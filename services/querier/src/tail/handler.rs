@@ -11,12 +11,13 @@ use http::{HeaderMap, StatusCode};
 use larch_api::{EncodingFlags, Form, InvalidTail, TailRequest, TailShape};
 use larch_logql::LogExpr;
 use larch_runtime::plain;
-use larch_types::{ErrorKind, RequestId, TenantId};
+use larch_types::{ErrorKind, RequestId, TenantId, Timestamp};
 use tracing::Span;
 
 use super::Tails;
 use super::serve::serve;
 use super::session::Session;
+use crate::cpu::LONG_QUERY_BYTES;
 
 /// Clients send only control frames.
 const MAX_MESSAGE_BYTES: usize = 64 << 10;
@@ -39,7 +40,7 @@ pub(super) async fn current(
     upgrade: Upgrade,
 ) -> Response {
     let shape = TailShape::Current(EncodingFlags::read(&headers));
-    begin(tails, &headers, id, query, upgrade, shape)
+    begin(tails, &headers, id, query, upgrade, shape).await
 }
 
 pub(super) async fn legacy(
@@ -49,10 +50,10 @@ pub(super) async fn legacy(
     query: RawQuery,
     upgrade: Upgrade,
 ) -> Response {
-    begin(tails, &headers, id, query, upgrade, TailShape::Legacy)
+    begin(tails, &headers, id, query, upgrade, TailShape::Legacy).await
 }
 
-fn begin(
+async fn begin(
     tails: Arc<Tails>,
     headers: &HeaderMap,
     id: Option<Extension<RequestId>>,
@@ -60,7 +61,8 @@ fn begin(
     upgrade: Upgrade,
     shape: TailShape,
 ) -> Response {
-    let (tenant, request) = match check_request(&tails, headers, query) {
+    let is_long = query.0.as_ref().is_some_and(|query| query.len() > LONG_QUERY_BYTES);
+    let (tenant, request) = match check_request(&tails, headers, query, is_long).await {
         Ok(valid) => valid,
         Err(refusal) => return refusal.into_response(),
     };
@@ -82,8 +84,10 @@ fn begin(
         .max_write_buffer_size(MAX_WAITING_BYTES)
         .on_upgrade(async move |socket| {
             // The server's task for the upgrade ends with the role's scope, not with the request.
-            let inner = scope.clone();
-            scope.spawn("tail", serve(session, socket, inner));
+            let (inner, threads, tenant) =
+                (scope.clone(), session.tails.parsers.clone(), session.tenant.clone());
+            let tail = Box::pin(serve(session, socket, inner));
+            scope.spawn("tail", async move { drop(threads.run(&tenant, || is_long, tail).await) });
         })
 }
 
@@ -106,24 +110,33 @@ impl From<InvalidTail> for Refusal {
     }
 }
 
-fn check_request(
+async fn check_request(
     tails: &Tails,
     headers: &HeaderMap,
     RawQuery(query): RawQuery,
+    is_long: bool,
 ) -> Result<(TenantId, TailRequest), Refusal> {
     let tenant = tails.tenancy.tenant(headers).map_err(|error| {
         // Loki ends this error with a line break, because its authentication middleware writes it.
         let end = if error.kind() == ErrorKind::Unauthenticated { "\n" } else { "" };
         Refusal { kind: error.kind(), text: format!("{error}{end}") }
     })?;
+    let now = tails.deps.env.clock.now();
+    let parsed =
+        tails.parsers.run(&tenant, || is_long, async move { parse_request(query.as_deref(), now) }).await;
+    let request = parsed
+        .map_err(|_| Refusal { kind: ErrorKind::Internal, text: "parsing the query failed".to_owned() })??;
+    Ok((tenant, request))
+}
+
+fn parse_request(query: Option<&str>, now: Timestamp) -> Result<TailRequest, Refusal> {
     let invalid = |text: String| Refusal { kind: ErrorKind::Invalid, text };
-    let form =
-        Form::parse(&[], query.as_deref().unwrap_or_default()).map_err(|error| invalid(error.to_string()))?;
-    let request = TailRequest::read(&form, tails.deps.env.clock.now())?;
+    let form = Form::parse(&[], query.unwrap_or_default()).map_err(|error| invalid(error.to_string()))?;
+    let request = TailRequest::read(&form, now)?;
     if names_internal_stream(&request.query) {
         return Err(invalid("internal streams can only be queried from Logs Drilldown".to_owned()));
     }
-    Ok((tenant, request))
+    Ok(request)
 }
 
 /// Whether the query selects streams that Larch writes itself.

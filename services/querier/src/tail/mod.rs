@@ -21,9 +21,8 @@ use axum::Router;
 use axum::routing::get;
 use http::StatusCode;
 use larch_api::Tenancy;
-use larch_runtime::Scope;
+use larch_runtime::{FairQueue, ReadThreads, Scope};
 use larch_types::TenantId;
-use tokio::sync::Semaphore;
 
 use self::shares::{Share, Shares};
 use crate::deps::Deps;
@@ -37,12 +36,19 @@ pub(crate) struct Tails {
     open_by_tenant: Mutex<HashMap<TenantId, u32>>,
     shares: Shares,
     /// Permits for reading a backlog.
-    backlogs: Semaphore,
+    backlogs: FairQueue,
+    /// Parse queries, and serve tails with long ones.
+    parsers: ReadThreads,
+    /// Run the stages of queries. A tail that waited for one of these threads would not notice that its client has left.
+    evaluators: ReadThreads,
 }
 
-/// How many backlogs are read at the same time. Each may use as much memory as a query, and they do not wait
+/// How many backlogs of a tenant are read at the same time. Each may use as much memory as a query, and they do not wait
 /// in the queue of the query-frontend.
-const MAX_BACKLOGS: usize = 4;
+const BACKLOGS_PER_TENANT: usize = 4;
+
+/// Seven tenants with slow backlogs still leave one free.
+const MAX_BACKLOGS: usize = 32;
 
 /// Counts as open until it is dropped.
 struct OpenTail<'a> {
@@ -55,12 +61,14 @@ struct OpenTail<'a> {
 impl Tails {
     pub(crate) fn new(deps: Arc<Deps>, tenancy: Tenancy) -> Arc<Self> {
         Arc::new(Self {
+            parsers: ReadThreads::new(&deps.env),
+            evaluators: ReadThreads::new(&deps.env),
             deps,
             tenancy,
             scope: OnceLock::new(),
             open_by_tenant: Mutex::default(),
             shares: Shares::default(),
-            backlogs: Semaphore::new(MAX_BACKLOGS),
+            backlogs: FairQueue::new(MAX_BACKLOGS, BACKLOGS_PER_TENANT),
         })
     }
 

@@ -116,6 +116,34 @@ async fn slots_bound_the_work() {
     harness.stop().await;
 }
 
+#[tokio::test]
+async fn a_tenant_without_a_running_piece_gets_a_spare_slot() {
+    let harness = Harness::new(vec![stalling()]);
+    harness.start();
+    begin(&harness, 0..4).await;
+    harness.queue.send(Assignment::Piece(Box::new(count(4)))).await;
+    let other = piece(5, &["other"], count(5).question);
+    harness.queue.send(Assignment::Piece(Box::new(other))).await;
+    let mut begun = harness.ingesters[0].begun.subscribe();
+    let fifth = tokio::time::timeout(std::time::Duration::from_secs(30), begun.wait_for(|begun| *begun >= 5));
+    assert_eq!(*fifth.await.unwrap().unwrap(), 5);
+    harness.stop().await;
+}
+
+/// Ingesters would compile the selector for each tenant, and keep it until the query ends.
+#[tokio::test]
+async fn open_reads_of_many_tenants_count_as_memory() {
+    let harness = Harness::new(vec![FakeIngester::new(1, Vec::new())]);
+    harness.start();
+    let tenants: Vec<String> = (0..100).map(|number| format!("t{number}")).collect();
+    let tenants: Vec<&str> = tenants.iter().map(String::as_str).collect();
+    let query = r#"{app="a", x!~`\pL{200}`}"#.to_owned();
+    let question = Question::Logs { query, direction: Direction::Forward, limit: 1, interval: Span::ZERO };
+    let error = harness.ask(piece(0, &tenants, question)).await.1.unwrap_err();
+    assert!(error.text().contains("more memory"), "{error}");
+    harness.stop().await;
+}
+
 /// A second queue gets half of the slots. Pieces of the first one continue.
 #[tokio::test]
 async fn queues_share_the_slots() {

@@ -9,27 +9,29 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use larch_membership::ServiceKind;
-use larch_runtime::Scope;
+use larch_runtime::{ReadThreads, Scope};
 use larch_types::{Address, NodeId};
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 
 use crate::deps::Deps;
+use crate::slots::Slots;
 
 /// Clones share the slots.
 #[derive(Clone)]
 pub(crate) struct Worker {
     deps: Arc<Deps>,
     id: NodeId,
-    /// One permit for each piece that may run, over all queues.
-    slots: Arc<Semaphore>,
+    slots: Arc<Slots>,
+    /// For pieces with long queries.
+    threads: ReadThreads,
 }
 
 impl Worker {
     pub(crate) fn new(deps: Arc<Deps>) -> Self {
         let concurrency = deps.config.querier.max_concurrent;
-        let slots = Arc::new(Semaphore::new(concurrency as usize));
+        let slots = Slots::new(concurrency as usize);
         deps.metrics.concurrency.set(i64::from(concurrency));
-        Self { id: deps.env.new_node_id(), deps, slots }
+        Self { id: deps.env.new_node_id(), threads: ReadThreads::new(&deps.env), deps, slots }
     }
 
     /// Keeps one stream open to each queue in membership, until the scope stops.

@@ -8,7 +8,7 @@ use futures_util::StreamExt;
 use futures_util::future::{Either, select};
 use futures_util::stream::{SelectAll, select_all};
 use larch_proto::{Assignment, Piece, PullRequest};
-use larch_rpc::{CallContext, CallError, CallStream, Deadline, WorkQueue};
+use larch_rpc::{CallContext, CallError, CallStream, Deadline, SPARE_SLOTS, WorkQueue};
 use larch_runtime::Scope;
 use larch_types::{Address, ErrorKind, RequestId, TraceContext};
 use tokio::sync::watch;
@@ -87,7 +87,7 @@ impl Worker {
         let in_flight = InFlight::default();
         // The queue learns earlier than this worker that a piece is done, so there can briefly be more pieces
         // than slots.
-        let max = self.deps.config.querier.max_concurrent as usize * 2;
+        let max = (self.deps.config.querier.max_concurrent as usize + SPARE_SLOTS) * 2;
         let mut streams = select_all([pieces]);
         let end = loop {
             match scope.until_cancelled(next_event(&mut streams, share)).await {

@@ -1,7 +1,6 @@
 //! Answers one piece and sends the parts of the answer while it runs.
 
 use std::pin::pin;
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -11,13 +10,14 @@ use larch_proto::{Piece, ReportHead, ResultPart, ResultSummary};
 use larch_rpc::{CallContext, CallError, CallStream, Deadline, WorkQueue};
 use larch_telemetry::join_trace;
 use larch_types::{ErrorKind, Monotonic};
-use tokio::sync::{OwnedSemaphorePermit, mpsc};
+use tokio::sync::mpsc;
 use tracing::{Instrument, debug, info, info_span};
 
 use super::Worker;
 use crate::answer::{Output, answer, question_kind, question_text};
-use crate::cpu::Cpu;
-use crate::task::Task;
+use crate::cpu::{Cpu, LONG_QUERY_BYTES};
+use crate::slots::Slot;
+use crate::task::{Task, paying_tenant};
 
 /// Number of parts that can wait for the queue.
 const WAITING_PARTS: usize = 4;
@@ -27,6 +27,9 @@ const REPORT_GRACE: Duration = Duration::from_secs(5);
 
 /// Loki also logs queries as slow from this duration.
 const SLOW: Duration = Duration::from_secs(10);
+
+/// Each piece logs its query, and a query can have thousands of pieces. The query-frontend logs more of it.
+const MAX_LOGGED_QUERY_BYTES: usize = 2 << 10;
 
 impl Worker {
     /// Waits for a free slot, then answers the piece.
@@ -40,8 +43,7 @@ impl Worker {
     async fn answer_and_report(&self, queue: &dyn WorkQueue, piece: Piece, call: CallContext) {
         let received = self.deps.env.clock.monotonic();
         let slot = call.deadline.wait_for("a free slot of a querier", async {
-            let slot = Arc::clone(&self.slots).acquire_owned().await;
-            slot.map_err(|_| CallError::new(ErrorKind::Unavailable, "the querier is stopping"))
+            Ok(self.slots.take(paying_tenant(&piece)?).await)
         });
         let slot = slot.await;
         let _in_flight = self.deps.metrics.inflight.hold(1);
@@ -79,7 +81,7 @@ impl Worker {
         &self,
         piece: &Piece,
         call: CallContext,
-        slot: Result<OwnedSemaphorePermit, CallError>,
+        slot: Result<Slot, CallError>,
         output: Output,
         received: Monotonic,
     ) {
@@ -88,15 +90,7 @@ impl Worker {
         let wait_ns = u64::try_from(begun.since(received).as_nanos()).unwrap_or(u64::MAX);
         let end = match slot {
             Err(error) => Err(error),
-            Ok(slot) => {
-                let cpu = Cpu::new(&self.deps.env, self.deps.metrics.panics.clone(), Some(slot));
-                let deadline = call.deadline;
-                // The waits inside end first, because their errors say who did not answer.
-                let call = CallContext { deadline: deadline.before_reply(), ..call };
-                let mut task = Task::new(&self.deps, piece, call, cpu);
-                // Boxed, because the future has the state of every kind of question.
-                within(deadline, Box::pin(answer(&mut task, &piece.question, &output))).await
-            }
+            Ok(slot) => self.run_task(piece, call, slot, output.clone()).await,
         };
         let end = end.map(|mut summary| {
             summary.statistics.wait_ns = wait_ns;
@@ -106,18 +100,38 @@ impl Worker {
         output.end(end.map(|summary| ResultPart::Done(Box::new(summary)))).await;
     }
 
+    async fn run_task(
+        &self,
+        piece: &Piece,
+        call: CallContext,
+        slot: Slot,
+        output: Output,
+    ) -> Result<ResultSummary, CallError> {
+        let cpu = Cpu::new(&self.deps.env, self.deps.metrics.panics.clone(), Some(slot));
+        let deadline = call.deadline;
+        // The waits inside end first, because their errors say who did not answer.
+        let call = CallContext { deadline: deadline.before_reply(), ..call };
+        let (mut task, question) = (Task::new(&self.deps, piece, call, cpu)?, piece.question.clone());
+        let is_long = question_text(&question).len() > LONG_QUERY_BYTES;
+        // Boxed, because the future has the state of every kind of question.
+        let work = Box::pin(async move { answer(&mut task, &question, &output).await });
+        let running = self.threads.run(paying_tenant(piece)?, || is_long, work);
+        let panicked = |_| CallError::new(ErrorKind::Internal, "evaluating the query failed");
+        within(deadline, async { running.await.map_err(panicked)? }).await
+    }
+
     /// Logs one line for each piece. It has the fields that dashboards and alerts for Loki's logs use.
     fn log_answer(&self, piece: &Piece, end: &Result<ResultSummary, CallError>, took: Duration) {
         let kind = question_kind(&piece.question);
         let status = end.as_ref().map_or_else(|error| error.kind().http(), |_| 200);
         self.deps.metrics.query_latency.with([kind, &status.to_string()]).observe_duration(took);
         let statistics = end.as_ref().map(|done| done.statistics).unwrap_or_default();
-        let error = end.as_ref().err().map(CallError::text);
+        let (query, error) = (question_text(&piece.question), end.as_ref().err().map(CallError::text));
         info!(
             component = "querier",
             org_id = tenants(piece),
             latency = if took > SLOW { "slow" } else { "fast" },
-            query = question_text(&piece.question),
+            query = &query[..query.floor_char_boundary(MAX_LOGGED_QUERY_BYTES)],
             query_type = kind,
             length = %piece.end.since(piece.start),
             duration = ?took,
