@@ -1,6 +1,6 @@
 //! Checks a query against the tenant's limits before anything is read.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use larch_api::{Bounds, QueryTags};
 use larch_limits::{BlockedQuery, QueryKind};
@@ -57,9 +57,9 @@ pub(crate) fn check_query(
 }
 
 fn check_labels(scan: &Scan<'_>, limits: &ReadLimits) -> Result<(), LimitError> {
-    let mut present: Vec<String> = Vec::new();
+    let (mut present, mut known) = (Vec::new(), BTreeSet::new());
     for matcher in scan.matchers {
-        if !present.contains(&matcher.name) {
+        if known.insert(&matcher.name) {
             present.push(matcher.name.clone());
         }
     }

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::hash::{BuildHasher, RandomState};
 
 use larch_api::{DetectedField, DetectedLabel, byte_text};
-use larch_logql::StopFlag;
 use larch_logql::stage::{Category, Hints, Json, Logfmt, LogfmtFlags, Row, json_fields};
+use larch_logql::{BudgetError, QueryBudget, StopFlag};
 use larch_proto::{EntryBatch, Pair, ResultLabels};
 use larch_types::{Labels, TENANT_LABEL, Timestamp};
 
@@ -20,6 +20,10 @@ const ALWAYS_SHOWN: [&str; 4] = ["cluster", "namespace", "instance", "pod"];
 const ERROR_LABELS: [&str; 3] = ["__error__", "__error_details__", "__preserve_error__"];
 /// Suffix of a parsed field whose name is also a stream label.
 const EXTRACTED: &str = "_extracted";
+/// Memory of a field, a text or a part of a path, without its bytes.
+const ENTRY_BYTES: usize = 128;
+/// Memory of a hash in a set.
+const HASH_BYTES: usize = 16;
 
 /// Counts the values of each label, fewest first. Omits labels whose values are only numbers or UUIDs,
 /// because nobody filters by them.
@@ -53,6 +57,8 @@ pub(crate) struct FieldDetector {
     fields: BTreeMap<String, FieldStatistics>,
     /// Values of the requested field.
     texts: BTreeSet<String>,
+    /// Memory that the current row has added.
+    added_bytes: usize,
     hasher: RandomState,
     json: Json,
     logfmt: Logfmt,
@@ -82,6 +88,7 @@ impl FieldDetector {
             query,
             fields: BTreeMap::new(),
             texts: BTreeSet::new(),
+            added_bytes: 0,
             hasher: RandomState::new(),
             json: Json::new(Hints::all()),
             logfmt: Logfmt::new(LogfmtFlags::default(), Hints::all()),
@@ -89,19 +96,26 @@ impl FieldDetector {
     }
 
     /// Adds the fields of all rows. Stops early if the flag is set.
-    pub(crate) fn add(&mut self, batch: &EntryBatch, stop: &StopFlag) {
+    pub(crate) fn add(
+        &mut self,
+        batch: &EntryBatch,
+        memory: &QueryBudget,
+        stop: &StopFlag,
+    ) -> Result<(), BudgetError> {
         let streams: Vec<Labels> = batch.labels.iter().map(|labels| stream_of(&labels.stream)).collect();
         let mut row = Row::new(Timestamp::EPOCH);
         for entry in &batch.entries {
             if stop.is_set() {
-                return;
+                return Ok(());
             }
             let place = usize::try_from(entry.labels).unwrap_or(usize::MAX);
             let (Some(labels), Some(stream)) = (batch.labels.get(place), streams.get(place)) else {
                 continue;
             };
             self.add_row(labels, stream, &entry.line, &mut row);
+            memory.take(std::mem::take(&mut self.added_bytes) as u64)?;
         }
+        Ok(())
     }
 
     /// Adds structured metadata, fields parsed by the query, and fields in the line.
@@ -149,10 +163,14 @@ impl FieldDetector {
             FieldQuery::Fields(_) => {}
             FieldQuery::Values(of) => {
                 if name == of && !self.texts.contains(value) {
+                    self.added_bytes += ENTRY_BYTES + value.len();
                     self.texts.insert(value.to_owned());
                 }
                 return;
             }
+        }
+        if !self.fields.contains_key(name) {
+            self.added_bytes += ENTRY_BYTES + name.len();
         }
         let field = self.fields.entry(name.to_owned()).or_insert_with(|| FieldStatistics {
             kind: FieldKind::Text,
@@ -161,7 +179,9 @@ impl FieldDetector {
             json_path: Vec::new(),
         });
         field.kind = kind_of(value);
-        field.values.insert(self.hasher.hash_one(value));
+        if field.values.insert(self.hasher.hash_one(value)) {
+            self.added_bytes += HASH_BYTES;
+        }
         if let Some(parser) = parser.filter(|parser| !field.parsers.contains(parser)) {
             field.parsers.push(parser);
         }
@@ -175,6 +195,7 @@ impl FieldDetector {
                 if let Some(field) =
                     field.filter(|field| field.json_path.is_empty() && !field.parsers.is_empty())
                 {
+                    self.added_bytes += path.iter().map(|part| ENTRY_BYTES + part.len()).sum::<usize>();
                     field.json_path.clone_from(&path);
                 }
             }

@@ -1,7 +1,7 @@
 //! Errors of the query API, with the messages that Loki's clients expect.
 
 use larch_api::{ParamError, TenantError};
-use larch_logql::{EvalError, ParseError};
+use larch_logql::{BudgetError, EvalError, ParseError};
 use larch_rpc::CallError;
 use larch_types::ErrorKind;
 
@@ -80,6 +80,12 @@ impl ReadError {
             Self::Malformed(_) | Self::Panicked => ErrorKind::Internal,
             Self::VolumeDisabled | Self::PatternsDisabled => ErrorKind::NotFound,
         }
+    }
+}
+
+impl From<BudgetError> for ReadError {
+    fn from(error: BudgetError) -> Self {
+        Self::Evaluation(error.into())
     }
 }
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use larch_api::Tenancy;
 use larch_launch::{Frame, TenantLimits};
 use larch_logql::{MemoryPool, QueryBudget, StopFlag};
-use larch_runtime::Env;
-use larch_types::{ByteSize, Span, TenantSet};
+use larch_runtime::{Env, ReadThreads};
+use larch_types::{ByteSize, Span, TenantId, TenantSet};
 
 use crate::limits::ReadLimits;
 use crate::observe::{Metrics, QueryObserver};
@@ -15,11 +15,15 @@ use crate::run::{Caches, Runner};
 use crate::settings::Config;
 use crate::sizes::RecentSizes;
 
-/// Memory for the results of all queries, until their clients have read them. Slow clients must not fill the process.
+/// Memory for all requests with their pieces and results, until their clients have read them. Slow clients must not fill the process.
 const ALL_RESULTS: ByteSize = ByteSize::mib(256);
 
-/// Memory for the results of one query: 5,000 rows of 25 KB.
+/// The same for one request: 5,000 rows of 25 KB.
 const MAX_RESULTS: ByteSize = ByteSize::mib(128);
+
+/// Memory for merging the samples of one query, the same as a querier's default for one piece. All merges may use twice as
+/// much.
+pub(crate) const MERGE_MEMORY: ByteSize = ByteSize::mib(256);
 
 pub(crate) struct Frontend {
     pub(crate) env: Env,
@@ -32,6 +36,8 @@ pub(crate) struct Frontend {
     pub(crate) caches: Caches,
     pub(crate) sizes: RecentSizes,
     pub(crate) observer: Arc<QueryObserver>,
+    pub(crate) threads: ReadThreads,
+    pub(crate) merges: Arc<MemoryPool>,
     results: Arc<MemoryPool>,
 }
 
@@ -61,13 +67,15 @@ impl Frontend {
             caches: Caches::new(&config.query_range, &frame.env, &frame.metrics),
             sizes: RecentSizes::default(),
             observer: Arc::new(observer),
+            threads: ReadThreads::new(&frame.env),
+            merges: MemoryPool::new(ByteSize::bytes(2 * MERGE_MEMORY.as_u64())),
             results: MemoryPool::new(ALL_RESULTS),
         })
     }
 
-    /// Creates the memory budget for the results of one query.
-    pub(crate) fn new_budget(&self) -> Arc<QueryBudget> {
-        QueryBudget::of_pool(MAX_RESULTS, &self.results, StopFlag::default())
+    /// Creates the memory budget of one request.
+    pub(crate) fn new_budget(&self, tenant: &TenantId) -> Arc<QueryBudget> {
+        QueryBudget::of_tenant(MAX_RESULTS, &self.results, tenant, StopFlag::default())
     }
 
     pub(crate) fn limits_of(&self, tenants: &TenantSet) -> ReadLimits {

@@ -120,6 +120,19 @@ pub(crate) fn count_points(answer: &MetricAnswer) -> u64 {
     points as u64
 }
 
+/// Estimates the memory of an answer.
+pub(crate) fn answer_bytes(answer: &MetricAnswer) -> usize {
+    match answer {
+        MetricAnswer::Matrix(all) => {
+            all.iter().map(|series| series.labels.bytes() + size_of_val(&series.points[..])).sum()
+        }
+        MetricAnswer::Vector(all) => {
+            all.iter().map(|sample| sample.labels.bytes() + size_of::<Sample>()).sum()
+        }
+        MetricAnswer::Scalar(_) => 0,
+    }
+}
+
 /// Keeps only the first series.
 pub(crate) fn truncate_series(answer: &mut MetricAnswer, max: usize) {
     match answer {

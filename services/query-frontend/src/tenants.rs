@@ -3,7 +3,7 @@
 //! Their rows have the tenant as the label `__tenant_id__`. Matchers on that label select among the tenants
 //! of the request. They are evaluated here and removed, because stored streams do not have the label.
 
-use larch_logql::{Expr, LabelMatcher, ParseError, SemanticError, parse};
+use larch_logql::{Expr, LabelMatcher, ParseError, SemanticError, check_matcher_regexes, parse, scans};
 use larch_proto::{AccessPolicy, PieceTenant};
 use larch_types::{Matcher, ORIGINAL_TENANT_LABEL, TENANT_LABEL, TenantId, TenantSet};
 
@@ -24,6 +24,8 @@ pub(crate) fn select_tenants(
     mut expr: Expr,
     text: &str,
 ) -> Result<TenantSelection, ReadError> {
+    // Selectors are compiled here, by ingesters and by planners before a querier checks the whole query.
+    check_matcher_regexes(scans(&expr).iter().flat_map(|scan| scan.matchers))?;
     if tenants.single().is_ok() {
         return Ok(TenantSelection {
             tenants: visible(tenants, tenants.as_slice()),

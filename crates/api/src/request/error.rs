@@ -40,6 +40,8 @@ pub enum ParamError {
     NegativeInterval,
     #[error("invalid aggregation option")]
     Aggregation,
+    #[error("targetLabels has more than {0} names")]
+    TargetLabels(usize),
     #[error("targetBytesPerShard must be a positive value")]
     TargetBytes,
 }

@@ -1,5 +1,7 @@
 //! Parameters of requests for labels, series, sizes and patterns.
 
+use std::collections::BTreeSet;
+
 use larch_types::{ByteSize, Span, Timestamp};
 
 use super::query::{limit, number_or, step};
@@ -73,6 +75,8 @@ pub struct DetectedFieldsRequest {
 const DEFAULT_FIELDS: i64 = 1000;
 /// Default limit of volumes.
 const DEFAULT_VOLUMES: u32 = 100;
+/// Each name takes far more memory than its text. Clients send a few.
+const MAX_TARGET_LABELS: usize = 1000;
 /// Ingesters count patterns in intervals of this length.
 const MIN_PATTERN_STEP: Span = Span::from_secs(10);
 
@@ -85,9 +89,9 @@ impl SelectorRequest {
 impl SeriesRequest {
     pub fn read(form: &Form, now: Timestamp) -> Result<Self, ParamError> {
         let bounds = Bounds::read(form, now)?.check()?;
-        let mut matches: Vec<String> = Vec::new();
+        let (mut matches, mut known): (Vec<String>, _) = (Vec::new(), BTreeSet::new());
         for text in form.all("match").chain(form.all("match[]")) {
-            if !matches.iter().any(|known| known == text) {
+            if known.insert(text) {
                 matches.push(text.to_owned());
             }
         }
@@ -115,6 +119,9 @@ impl VolumeRequest {
             _ => return Err(ParamError::Aggregation),
         };
         let target_labels = form.get("targetLabels").split(',').filter(|name| !name.is_empty());
+        if target_labels.clone().count() > MAX_TARGET_LABELS {
+            return Err(ParamError::TargetLabels(MAX_TARGET_LABELS));
+        }
         Ok(Self {
             query: form.get("query").to_owned(),
             bounds,

@@ -47,7 +47,7 @@ fn fields_of(rows: &[RowText<'_>], query: FieldQuery) -> FieldDetector {
         });
     }
     let mut fields = FieldDetector::new(query);
-    fields.add(&batch, &StopFlag::default());
+    fields.add(&batch, &QueryBudget::new(larch_types::ByteSize::mib(1)), &StopFlag::default()).unwrap();
     fields
 }
 

@@ -1,6 +1,7 @@
 //! Compresses responses with gzip.
 
 use std::io::Write;
+use std::sync::Arc;
 
 use axum::body::Body;
 use axum::extract::Request;
@@ -12,25 +13,33 @@ use flate2::write::GzEncoder;
 use futures_util::{StreamExt, stream};
 use http::HeaderMap;
 use http::header::{ACCEPT_ENCODING, CONTENT_ENCODING, CONTENT_LENGTH, HeaderValue, VARY};
+use larch_logql::QueryBudget;
 
 /// Smaller responses fit into one packet uncompressed.
 const MIN_BYTES: u64 = 1400;
 /// Bytes to compress before other tasks may run; takes about a millisecond.
 const STEP_BYTES: usize = 64 << 10;
+/// Memory of an encoder with its window, tables and buffers.
+const ENCODER_BYTES: u64 = 384 << 10;
 
 pub(super) async fn compress(request: Request, next: Next) -> Response {
     let accepts = accepts_gzip(request.headers());
     let mut response = next.run(request).await;
     response.headers_mut().insert(VARY, HeaderValue::from_static("Accept-Encoding"));
+    let memory = response.extensions_mut().remove::<Arc<QueryBudget>>();
     let size = http_body::Body::size_hint(response.body()).exact();
     // A body of unknown length is a large one.
     if !accepts || size.is_some_and(|size| size < MIN_BYTES) {
         return response;
     }
+    // Without room for an encoder, the client gets the response as it is.
+    if memory.as_ref().is_some_and(|memory| memory.take(ENCODER_BYTES).is_err()) {
+        return response;
+    }
     let (mut parts, body) = response.into_parts();
     parts.headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
     parts.headers.remove(CONTENT_LENGTH);
-    Response::from_parts(parts, gzipped(body))
+    Response::from_parts(parts, gzipped(body, memory))
 }
 
 /// Returns true if the client accepts gzip.
@@ -46,11 +55,11 @@ fn accepts_gzip(headers: &HeaderMap) -> bool {
 }
 
 /// Compresses a body as a stream, so that it is never completely in memory.
-fn gzipped(body: Body) -> Body {
+fn gzipped(body: Body, memory: Option<Arc<QueryBudget>>) -> Body {
     let encoder = GzEncoder::new(Vec::new(), Compression::fast());
-    let state = Some((encoder, body.into_data_stream(), Bytes::new()));
+    let state = Some((encoder, body.into_data_stream(), Bytes::new(), memory));
     Body::from_stream(stream::unfold(state, async |state| {
-        let (mut encoder, mut body, mut rest) = state?;
+        let (mut encoder, mut body, mut rest, memory) = state?;
         loop {
             if rest.is_empty() {
                 match body.next().await {
@@ -66,7 +75,7 @@ fn gzipped(body: Body) -> Body {
             tokio::task::yield_now().await;
             let packed = std::mem::take(encoder.get_mut());
             if !packed.is_empty() {
-                return Some((Ok(Bytes::from(packed)), Some((encoder, body, rest))));
+                return Some((Ok(Bytes::from(packed)), Some((encoder, body, rest, memory))));
             }
         }
     }))
@@ -104,7 +113,7 @@ mod tests {
                 let plain: Vec<u8> = (0..size).map(|i| (i % 251) as u8).collect();
                 let pieces: Vec<_> =
                     plain.chunks(piece).map(|piece| Ok::<_, std::io::Error>(piece.to_vec())).collect();
-                let packed = gzipped(Body::from_stream(stream::iter(pieces)));
+                let packed = gzipped(Body::from_stream(stream::iter(pieces)), None);
                 let packed = packed.collect().await.unwrap().to_bytes();
                 let mut unpacked = Vec::new();
                 flate2::read::GzDecoder::new(&packed[..]).read_to_end(&mut unpacked).unwrap();
@@ -116,6 +125,6 @@ mod tests {
     #[tokio::test]
     async fn passes_on_errors_of_the_body() {
         let pieces = [Ok(vec![b'x'; 10]), Err(std::io::Error::other("gone"))];
-        assert!(gzipped(Body::from_stream(stream::iter(pieces))).collect().await.is_err());
+        assert!(gzipped(Body::from_stream(stream::iter(pieces)), None).collect().await.is_err());
     }
 }

@@ -1,5 +1,7 @@
 //! Endpoints for detected labels and fields, which Logs Drilldown offers as filters.
 
+use std::sync::Arc;
+
 use larch_api::{
     DetectedFieldsRequest, Pieces, SelectorRequest, detected_fields, detected_labels, detected_values,
 };
@@ -96,11 +98,12 @@ async fn detect_fields(
     let query = LogQuery { tenants, expr: &expr, text: query, range, direction, limit, interval };
     let QueryResult { results, statistics, .. } = execution.run_log_query(query).await?;
     record.set_statistics(&statistics);
-    let detect = move |stop: &StopFlag| {
+    let memory = Arc::clone(&request.memory);
+    let detect = move |stop: &StopFlag| -> Result<FieldDetector, ReadError> {
         for batch in results.into_iter().flat_map(|piece| piece.entries) {
-            fields.add(&batch, stop);
+            fields.add(&batch, &memory, stop)?;
         }
-        fields
+        Ok(fields)
     };
-    compute(&frontend.env, detect).await
+    compute(frontend, &request.tenants, detect).await?
 }

@@ -4,17 +4,20 @@ mod estimate;
 mod explain;
 mod logs;
 mod metric;
+mod pieces;
 
 use std::sync::{Arc, Mutex, PoisonError};
 
 use larch_api::{Bounds, ExplainedPiece, Explanation, Statistics, explains};
-use larch_proto::{Piece, PieceTenant, Question};
+use larch_logql::Memory;
+use larch_proto::{PieceTenant, Question};
 use larch_rpc::Deadline;
 use larch_types::{Monotonic, Span};
 
 use explain::{describe_piece, explain_result};
 pub(super) use logs::LogQuery;
 pub(super) use metric::MetricQuery;
+use pieces::PieceList;
 
 use super::request::ReadRequest;
 use crate::check::{check_length, within_lookback};
@@ -26,6 +29,9 @@ use crate::plan::{PieceTemplate, Range, build_piece};
 use crate::queue::Owner;
 use crate::run::{CachePolicy, Job, PieceResult, ResultCache, Sharing};
 use crate::split::split_evenly;
+
+/// An explanation repeats each piece in the statistics, in the record of the query and in the response.
+const EXPLAINED_COPIES: u64 = 3;
 
 /// A running request.
 pub(super) struct Execution<'a> {
@@ -102,8 +108,10 @@ impl<'a> Execution<'a> {
             _ => None,
         };
         let template = self.piece_template(tenants, max_series);
-        let of_range = |range: &Range| build_piece(&template, question.clone(), *range, None);
-        let pieces: Vec<Piece> = ranges.iter().map(of_range).collect();
+        let mut pieces = self.new_pieces();
+        for range in &ranges {
+            pieces.push(build_piece(&template, question.clone(), *range, None))?;
+        }
         let results = self.run_pieces(pieces, Sharing::Shared(cache_policy)).await?;
         Ok(self.finish(results, PieceCounts { ranges: ranges.len(), shards: 0 }))
     }
@@ -145,9 +153,17 @@ impl<'a> Execution<'a> {
         }
     }
 
-    async fn run_pieces(&self, pieces: Vec<Piece>, sharing: Sharing) -> Result<Vec<PieceResult>, ReadError> {
+    fn new_pieces(&self) -> PieceList {
+        PieceList::new(Memory::of(&self.request.memory), self.limits.parallelism)
+    }
+
+    async fn run_pieces(&self, list: PieceList, sharing: Sharing) -> Result<Vec<PieceResult>, ReadError> {
+        let PieceList { pieces, memory, .. } = list;
         let described: Vec<ExplainedPiece> = match &self.explained {
-            Some(_) => pieces.iter().map(describe_piece).collect(),
+            Some(_) => {
+                self.request.memory.take(EXPLAINED_COPIES * memory.used())?;
+                pieces.iter().map(describe_piece).collect()
+            }
             None => Vec::new(),
         };
         let job = Job {

@@ -8,27 +8,41 @@ use http::StatusCode;
 use http::header::{CONTENT_TYPE, HeaderValue};
 use larch_api::{Pieces, format_answer};
 use larch_logql::{parse, pretty};
+use larch_types::TenantSet;
 
-use super::request::read_form;
+use super::request::RawRequest;
 use super::response::{error_response, json_response};
+use crate::compute::run_request;
+use crate::error::ReadError;
 use crate::frontend::Frontend;
 
 /// Lower case, unlike the other endpoints.
 const JSON: HeaderValue = HeaderValue::from_static("application/json; charset=utf-8");
 
+/// Requests without a tenant share the memory and the threads of this one.
+const NO_TENANT: &str = "anonymous";
+
 pub(super) async fn format_query(State(frontend): State<Arc<Frontend>>, request: Request) -> Response {
-    let (parts, body) = request.into_parts();
-    let max_body = frontend.config.frontend.max_body_size.as_usize();
-    let form = match read_form(&parts.method, &parts.headers, body, parts.uri.query(), max_body).await {
-        Ok(form) => form,
-        Err(error) => return error_response(&error),
-    };
-    let (status, body) = match parse(form.get("query")) {
+    receive(&frontend, request).await.unwrap_or_else(|error| error_response(&error))
+}
+
+async fn receive(frontend: &Frontend, request: Request) -> Result<Response, ReadError> {
+    let tenants = frontend.tenancy.tenants(request.headers());
+    let tenants: TenantSet = tenants.or_else(|error| NO_TENANT.parse().map_err(|_| error))?;
+    let raw = RawRequest::receive(frontend, tenants.clone(), request).await?;
+    let (memory, bytes) = (Arc::clone(&raw.memory), raw.parameter_bytes());
+    run_request(frontend, &tenants, &memory, bytes, async move { answer(&raw) }).await
+}
+
+fn answer(raw: &RawRequest) -> Result<Response, ReadError> {
+    let (status, body) = match parse(raw.form()?.get("query")) {
         Ok(expr) => (StatusCode::OK, format_answer(Ok(&pretty(&expr)))),
         Err(error) => (StatusCode::BAD_REQUEST, format_answer(Err(&error.to_string()))),
     };
-    let mut response = json_response(Pieces::whole(body), ());
-    *response.status_mut() = status;
-    response.headers_mut().insert(CONTENT_TYPE, JSON);
-    response
+    let mut response = json_response(Pieces::whole(body), Some(Arc::clone(&raw.memory)));
+    if response.status().is_success() {
+        *response.status_mut() = status;
+        response.headers_mut().insert(CONTENT_TYPE, JSON);
+    }
+    Ok(response)
 }

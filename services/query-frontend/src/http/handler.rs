@@ -9,9 +9,10 @@ use larch_api::Pieces;
 use tracing::Span;
 
 use super::endpoint::Endpoint;
-use super::request::ReadRequest;
+use super::request::{RawRequest, ReadRequest, read_tenants};
 use super::response::{error_response, json_response};
 use super::{detected, index, labels, query};
+use crate::compute::run_request;
 use crate::error::ReadError;
 use crate::frontend::Frontend;
 use crate::limits::LimitError;
@@ -20,10 +21,24 @@ use crate::observe::{Client, QueryRecord};
 const SERVER_TIMING: HeaderName = HeaderName::from_static("server-timing");
 
 pub(super) async fn handle(frontend: Arc<Frontend>, endpoint: Endpoint, request: Request) -> Response {
-    let request = match ReadRequest::read(&frontend, request).await {
-        Ok(request) => request,
-        Err(error) => return error_response(&error),
-    };
+    receive(frontend, endpoint, request).await.unwrap_or_else(|error| error_response(&error))
+}
+
+/// Like in Loki, an invalid tenant is reported before invalid parameters.
+async fn receive(
+    frontend: Arc<Frontend>,
+    endpoint: Endpoint,
+    request: Request,
+) -> Result<Response, ReadError> {
+    let tenants = read_tenants(&frontend, request.headers())?;
+    let raw = RawRequest::receive(&frontend, tenants.clone(), request).await?;
+    let (memory, bytes) = (Arc::clone(&raw.memory), raw.parameter_bytes());
+    let work = Box::pin(answer(Arc::clone(&frontend), endpoint, raw));
+    run_request(&frontend, &tenants, &memory, bytes, work).await
+}
+
+async fn answer(frontend: Arc<Frontend>, endpoint: Endpoint, raw: RawRequest) -> Result<Response, ReadError> {
+    let request = ReadRequest::parse(&frontend, raw)?;
     Span::current().record("tenant", request.user.as_str());
     let client = Client {
         user: request.user.clone(),
@@ -32,7 +47,7 @@ pub(super) async fn handle(frontend: Arc<Frontend>, endpoint: Endpoint, request:
     };
     let mut record = QueryRecord::start(&frontend.observer, endpoint.name(), client);
     let mut response = match dispatch(&frontend, &endpoint, &request, &mut record).await {
-        Ok(pieces) => json_response(pieces, request.memory),
+        Ok(pieces) => json_response(pieces, Some(request.memory)),
         Err(error) => {
             if error == ReadError::Limit(LimitError::Blocked) {
                 frontend.observer.metrics.blocked.with([&request.user]).inc();
@@ -44,7 +59,7 @@ pub(super) async fn handle(frontend: Arc<Frontend>, endpoint: Endpoint, request:
         response.headers_mut().insert(SERVER_TIMING, value);
     }
     record.finish(response.status().as_u16());
-    response
+    Ok(response)
 }
 
 async fn dispatch(

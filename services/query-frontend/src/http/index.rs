@@ -149,7 +149,7 @@ pub(super) async fn drilldown_limits(State(frontend): State<Arc<Frontend>>, requ
         Ok(tenant) => {
             let limits = frontend.limits.limits(&tenant).published(&frontend.published);
             let patterns = frontend.config.frontend.pattern_ingester_enabled;
-            json_response(Pieces::whole(limits_answer(limits, patterns, INTERFACE_VERSION)), ())
+            json_response(Pieces::whole(limits_answer(limits, patterns, INTERFACE_VERSION)), None)
         }
         Err(error) => error_response(&error.into()),
     }

@@ -14,6 +14,7 @@ use larch_types::{Span, Timestamp};
 use super::execute::{Execution, LogQuery, MetricQuery, QueryResult};
 use super::request::ReadRequest;
 use crate::check::{check_query, query_type_of};
+use crate::compute::hold_answer;
 use crate::error::ReadError;
 use crate::frontend::Frontend;
 use crate::join;
@@ -215,6 +216,7 @@ async fn evaluate_metric(
     };
     let QueryResult { mut statistics, mut warnings, .. } = result;
     let answer = limit_series(execution, answer, &mut warnings)?;
+    hold_answer(&execution.request.memory, join::answer_bytes(&answer))?;
     statistics.entries = join::count_points(&answer);
     Ok((answer, statistics, warnings))
 }

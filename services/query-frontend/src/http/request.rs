@@ -2,10 +2,13 @@
 
 use std::sync::Arc;
 
-use axum::body::{Body, to_bytes};
+use axum::body::Body;
 use axum::extract::Request;
+use futures_util::StreamExt;
 use http::header::{ACCEPT, CACHE_CONTROL, CONTENT_TYPE};
+use http::request::Parts;
 use http::{HeaderMap, HeaderName, Method};
+use http_body_util::Limited;
 use larch_api::{EncodingFlags, Form, ParamError, QueryTags};
 use larch_logql::QueryBudget;
 use larch_runtime::BodyError;
@@ -13,9 +16,19 @@ use larch_telemetry::outgoing_trace;
 use larch_types::{InvalidTenant, RequestId, TenantSet, Timestamp, TraceContext};
 use tracing::Span;
 
+use crate::compute::paying_tenant;
 use crate::error::ReadError;
 use crate::frontend::Frontend;
 use crate::limits::RequestLimits;
+
+/// A request that was received completely, but is not parsed yet.
+pub(super) struct RawRequest {
+    pub(super) tenants: TenantSet,
+    pub(super) memory: Arc<QueryBudget>,
+    parts: Parts,
+    /// Empty unless it is a form.
+    body: Vec<u8>,
+}
 
 pub(super) struct ReadRequest {
     pub(super) tenants: TenantSet,
@@ -30,20 +43,53 @@ pub(super) struct ReadRequest {
     pub(super) id: RequestId,
     pub(super) trace: TraceContext,
     pub(super) now: Timestamp,
-    /// Memory of the results, until the client has read the response.
+    /// Memory of the request and its results, until the client has read the response.
     pub(super) memory: Arc<QueryBudget>,
     /// Headers to log for slow queries, as text.
     pub(super) logged_headers: String,
 }
 
+impl RawRequest {
+    /// Receives the body. It counts as the tenant's memory while it arrives, because a client can withhold its end.
+    pub(super) async fn receive(
+        frontend: &Frontend,
+        tenants: TenantSet,
+        request: Request,
+    ) -> Result<Self, ReadError> {
+        let (parts, frames) = request.into_parts();
+        let (memory, mut body) = (frontend.new_budget(paying_tenant(&tenants)), Vec::new());
+        let content_type = read_header(&parts.headers, CONTENT_TYPE);
+        let media_type = content_type.split(';').next().unwrap_or_default().trim();
+        if parts.method == Method::POST
+            && media_type.eq_ignore_ascii_case("application/x-www-form-urlencoded")
+        {
+            let max_body = frontend.config.frontend.max_body_size.as_usize();
+            let mut frames = Body::new(Limited::new(frames, max_body)).into_data_stream();
+            while let Some(frame) = frames.next().await {
+                let frame = frame.map_err(|error| body_error(&error))?;
+                // A vector grows by doubling.
+                memory.take(2 * frame.len() as u64)?;
+                body.extend_from_slice(&frame);
+            }
+        }
+        Ok(Self { tenants, memory, parts, body })
+    }
+
+    pub(super) fn parameter_bytes(&self) -> usize {
+        self.body.len() + self.parts.uri.path_and_query().map_or(0, |target| target.as_str().len())
+    }
+
+    /// Parses the parameters of the URL and the body.
+    pub(super) fn form(&self) -> Result<Form, ReadError> {
+        Ok(Form::parse(&self.body, self.parts.uri.query().unwrap_or_default()).map_err(ParamError::Form)?)
+    }
+}
+
 impl ReadRequest {
-    /// Parses the request. Like in Loki, an invalid tenant is reported before invalid parameters.
-    pub(super) async fn read(frontend: &Frontend, request: Request) -> Result<Self, ReadError> {
-        let tenants = read_tenants(frontend, request.headers())?;
+    pub(super) fn parse(frontend: &Frontend, raw: RawRequest) -> Result<Self, ReadError> {
+        let form = raw.form()?;
+        let RawRequest { tenants, memory, parts, .. } = raw;
         let user = tenants.as_slice().iter().map(|tenant| tenant.as_str()).collect::<Vec<_>>().join("|");
-        let (parts, body) = request.into_parts();
-        let max_body = frontend.config.frontend.max_body_size.as_usize();
-        let form = read_form(&parts.method, &parts.headers, body, parts.uri.query(), max_body).await?;
         let random = &frontend.env.random;
         let allows_limits = frontend.config.frontend.per_request_limits_enabled;
         let id = parts.extensions.get::<RequestId>().cloned();
@@ -58,7 +104,7 @@ impl ReadRequest {
             id: id.unwrap_or_else(|| RequestId::from_random(random.next_u64())),
             trace: outgoing_trace(&Span::current()).unwrap_or_else(|| new_trace(random.next_u128())),
             now: frontend.env.clock.now(),
-            memory: frontend.new_budget(),
+            memory,
             logged_headers: format_logged_headers(frontend, &parts.headers),
         };
         if read_header(&parts.headers, ACCEPT).contains("application/vnd.apache.parquet") {
@@ -85,32 +131,12 @@ fn format_logged_headers(frontend: &Frontend, headers: &HeaderMap) -> String {
     out
 }
 
-fn read_tenants(frontend: &Frontend, headers: &HeaderMap) -> Result<TenantSet, ReadError> {
+pub(super) fn read_tenants(frontend: &Frontend, headers: &HeaderMap) -> Result<TenantSet, ReadError> {
     let tenants = frontend.tenancy.tenants(headers)?;
     if tenants.single().is_err() && !frontend.config.frontend.multi_tenant_queries_enabled {
         return Err(larch_api::TenantError(InvalidTenant::Several).into());
     }
     Ok(tenants)
-}
-
-/// Parses parameters from the URL, and from the body if it is a form.
-pub(super) async fn read_form(
-    method: &Method,
-    headers: &HeaderMap,
-    body: Body,
-    query: Option<&str>,
-    max_body: usize,
-) -> Result<Form, ReadError> {
-    let content_type = read_header(headers, CONTENT_TYPE);
-    let media_type = content_type.split(';').next().unwrap_or_default().trim();
-    let is_form = media_type.eq_ignore_ascii_case("application/x-www-form-urlencoded");
-    let body = if *method == Method::POST && is_form {
-        to_bytes(body, max_body).await.map_err(|error| body_error(&error))?
-    } else {
-        bytes::Bytes::new()
-    };
-    let form = Form::parse(&body, query.unwrap_or_default());
-    Ok(form.map_err(ParamError::Form)?)
 }
 
 /// Maps a read error to `BodyTooLarge` if the endpoint's or the server's size limit was reached.

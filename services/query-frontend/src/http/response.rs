@@ -1,6 +1,7 @@
 //! Builds HTTP responses from answers and errors.
 
 use std::convert::Infallible;
+use std::sync::Arc;
 
 use axum::body::Body;
 use axum::response::Response;
@@ -9,23 +10,40 @@ use futures_util::stream;
 use http::StatusCode;
 use http::header::{CONTENT_TYPE, HeaderValue, RETRY_AFTER};
 use larch_api::Pieces;
+use larch_logql::QueryBudget;
 use larch_runtime::plain;
 use larch_types::ErrorKind;
 
+use crate::compute::hold_answer;
 use crate::error::ReadError;
 
 /// Clients compare this value, including the upper case.
 const JSON: HeaderValue = HeaderValue::from_static("application/json; charset=UTF-8");
 
+/// A whole body, which counts until the server has written it.
+struct HeldBody {
+    bytes: Bytes,
+    _memory: Option<Arc<QueryBudget>>,
+}
+
+impl AsRef<[u8]> for HeldBody {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
 /// Builds a JSON response. A short body is sent with its length. A longer one is streamed, so that only the
-/// parts that the client reads are serialized. `held` is dropped when the client has read everything or has
-/// disconnected.
-pub(super) fn json_response(mut pieces: Pieces, held: impl Send + 'static) -> Response {
+/// parts that the client reads are serialized. `memory` is released when the client has read everything or has
+/// disconnected. It is also an extension of the response, for its compression.
+pub(super) fn json_response(mut pieces: Pieces, memory: Option<Arc<QueryBudget>>) -> Response {
     let first = pieces.next().unwrap_or_default();
     let body = if pieces.is_done() {
-        Body::from(first)
+        if let Some(Err(error)) = memory.as_ref().map(|memory| hold_answer(memory, first.len())) {
+            return error_response(&error);
+        }
+        Body::from(Bytes::from_owner(HeldBody { bytes: first, _memory: memory.clone() }))
     } else {
-        let state = (std::iter::once(first).chain(pieces), held);
+        let state = (std::iter::once(first).chain(pieces), memory.clone());
         Body::from_stream(stream::unfold(state, async |(mut pieces, held)| {
             // Lets other tasks run between parts.
             tokio::task::yield_now().await;
@@ -35,6 +53,9 @@ pub(super) fn json_response(mut pieces: Pieces, held: impl Send + 'static) -> Re
     };
     let mut response = Response::new(body);
     response.headers_mut().insert(CONTENT_TYPE, JSON);
+    if let Some(memory) = memory {
+        response.extensions_mut().insert(memory);
+    }
     response
 }
 

@@ -12,6 +12,8 @@ use larch_types::{TenantId, TenantSet};
 
 use super::query::samples_at;
 use super::request::ReadRequest;
+use crate::compute::{paying_tenant, run_request};
+use crate::error::ReadError;
 use crate::frontend::Frontend;
 use crate::observe::{Client, QueryRecord};
 
@@ -27,14 +29,23 @@ impl Queries for RuleQueries {
     ) -> Result<InstantResponse, CallError> {
         let frontend = &self.0;
         let read = read_request(frontend, context, &request)?;
-        let (user, tags) = (read.user.clone(), read.tags.clone());
-        let mut record =
-            QueryRecord::start(&frontend.observer, "query", Client { user, tags, headers: String::new() });
-        let found = Box::pin(samples_at(frontend, &read, &mut record, &request.query, request.time)).await;
-        record.finish(found.as_ref().map_or_else(|error| error.kind().http(), |_| 200));
-        let answer = found.map_err(|error| CallError::new(error.kind(), error.to_string()))?;
-        Ok(InstantResponse { samples: samples(answer) })
+        let (tenants, memory, bytes) = (read.tenants.clone(), Arc::clone(&read.memory), request.query.len());
+        let work = Box::pin(answer(Arc::clone(frontend), read, request));
+        let found = run_request(frontend, &tenants, &memory, bytes, work).await;
+        found.map_err(|error| CallError::new(error.kind(), error.to_string()))
     }
+}
+
+async fn answer(
+    frontend: Arc<Frontend>,
+    read: ReadRequest,
+    request: InstantRequest,
+) -> Result<InstantResponse, ReadError> {
+    let client = Client { user: read.user.clone(), tags: read.tags.clone(), headers: String::new() };
+    let mut record = QueryRecord::start(&frontend.observer, "query", client);
+    let found = Box::pin(samples_at(&frontend, &read, &mut record, &request.query, request.time)).await;
+    record.finish(found.as_ref().map_or_else(|error| error.kind().http(), |_| 200));
+    Ok(InstantResponse { samples: samples(found?) })
 }
 
 fn read_request(
@@ -56,6 +67,7 @@ fn read_request(
         headers.insert("x-query-tags", tags);
     }
     Ok(ReadRequest {
+        memory: frontend.new_budget(paying_tenant(&tenants)),
         tenants,
         user,
         form: Form::default(),
@@ -66,7 +78,6 @@ fn read_request(
         id: call.request,
         trace: call.trace,
         now: frontend.env.clock.now(),
-        memory: frontend.new_budget(),
         logged_headers: String::new(),
     })
 }

@@ -141,6 +141,8 @@ impl Queue {
     fn next_up(&self, worker: NodeId, pull: u64) -> PullOutcome {
         let next = self.lock().next_up(worker, pull, self.now());
         if let PullOutcome::Piece(_, waited) = &next {
+            // Other workers may have left pieces to this one, which could be full now.
+            self.change(|_| ());
             self.metrics.observe_wait(*waited);
         }
         next

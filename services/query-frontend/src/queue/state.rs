@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use larch_proto::{Piece, PieceId, ReportHead};
-use larch_rpc::Deadline;
+use larch_rpc::{Deadline, SPARE_SLOTS};
 use larch_types::{Monotonic, NodeId};
 use tokio::sync::mpsc;
 
@@ -28,7 +28,7 @@ pub(super) struct State {
     next_piece: u64,
     next_pull: u64,
     is_closed: bool,
-    /// Owner and time of the newest piece, and of the newest piece before it with another owner.
+    /// Owner and time of the newest piece, and of the newest piece before it with another paying tenant.
     latest: [Option<(Arc<str>, Monotonic)>; 2],
 }
 
@@ -133,7 +133,7 @@ impl State {
 
     fn record_owner(&mut self, owner: &Arc<str>, now: Monotonic) {
         let [newest, before] = &mut self.latest;
-        if newest.as_ref().is_some_and(|(known, _)| known != owner) {
+        if newest.as_ref().is_some_and(|(known, _)| paying_tenant(known) != paying_tenant(owner)) {
             *before = newest.take();
         }
         *newest = Some((Arc::clone(owner), now));
@@ -157,10 +157,6 @@ impl State {
     }
 
     pub(super) fn next_up(&mut self, node: NodeId, pull: u64, now: Monotonic) -> PullOutcome {
-        let ranked: Vec<NodeId> = match self.shares.is_empty() {
-            true => Vec::new(),
-            false => self.workers.keys().chain(self.disconnected.keys()).copied().collect(),
-        };
         let Some(worker) = self.workers.get_mut(&node).filter(|worker| worker.pull == pull) else {
             return PullOutcome::Closed;
         };
@@ -171,21 +167,7 @@ impl State {
             worker.held.remove(&id);
             return PullOutcome::Cancel(PieceId(id));
         }
-        if worker.held.len() >= worker.concurrency {
-            return PullOutcome::Wait;
-        }
-        let dominant = if worker.concurrency >= MIN_SHARED_CONCURRENCY {
-            find_dominant_owner(&worker.held, &self.pieces, worker.concurrency - RESERVED_SLOTS)
-        } else {
-            None
-        };
-        let skipped_owner = dominant.filter(|owner| is_another_active(&self.latest, owner, now));
-        let shares = &self.shares;
-        let is_allowed = |owner: &Arc<str>| {
-            let share = shares.get(owner).copied().unwrap_or_default();
-            Some(owner) != skipped_owner.as_ref() && share.includes(owner, node, &ranked)
-        };
-        while let Some(id) = self.fifo.pop(is_allowed) {
+        while let Some(id) = self.pop_for(node, now) {
             let Some(queued) = self.pieces.get_mut(&id) else { continue };
             let piece = queued.piece.take().filter(|_| !queued.deadline.has_passed());
             let Some(mut piece) = piece else {
@@ -196,11 +178,48 @@ impl State {
             // The channel is still empty, so this cannot fail for lack of space.
             queued.events.try_send(Event::Started { at: now, waited: time }).ok();
             queued.holder = Some(node);
-            worker.held.insert(id);
+            if let Some(worker) = self.workers.get_mut(&node) {
+                worker.held.insert(id);
+            }
             piece.time_left = queued.deadline.time_left();
             return PullOutcome::Piece(piece, time);
         }
         PullOutcome::Wait
+    }
+
+    /// Takes the next piece that a worker may run. If its regular slots are taken, that is a piece of a tenant that has none
+    /// there, unless another worker could run it in a regular slot.
+    fn pop_for(&mut self, node: NodeId, now: Monotonic) -> Option<u64> {
+        let Self { fifo, pieces, workers, shares, disconnected, latest, .. } = self;
+        let worker = workers.get(&node)?;
+        if worker.held.len() >= worker.concurrency.saturating_add(SPARE_SLOTS) {
+            return None;
+        }
+        let mut running: BTreeMap<&str, usize> = BTreeMap::new();
+        for queued in worker.held.iter().filter_map(|id| pieces.get(id)) {
+            *running.entry(paying_tenant(&queued.owner)).or_default() += 1;
+        }
+        let ranked: Vec<NodeId> = match shares.is_empty() {
+            true => Vec::new(),
+            false => workers.keys().chain(disconnected.keys()).copied().collect(),
+        };
+        fifo.pop(|owner| {
+            let (share, tenant) = (shares.get(owner).copied().unwrap_or_default(), paying_tenant(owner));
+            let own = running.get(tenant).copied().unwrap_or(0);
+            let has_room = if worker.has_free_slot() {
+                let is_dominant = worker.concurrency >= MIN_SHARED_CONCURRENCY
+                    && own >= worker.concurrency - RESERVED_SLOTS;
+                !(is_dominant && is_another_active(latest, tenant, now))
+            } else {
+                let is_better = |(id, other): (&NodeId, &Worker)| {
+                    other.absent_since.is_none()
+                        && other.has_free_slot()
+                        && share.includes(owner, *id, &ranked)
+                };
+                own == 0 && !workers.iter().any(is_better)
+            };
+            has_room && share.includes(owner, node, &ranked)
+        })
     }
 
     /// Ends a pull. If the worker is not expected to reconnect, its pieces are lost.
@@ -289,24 +308,19 @@ impl State {
     }
 }
 
-/// Returns an owner that holds at least `most` pieces.
-fn find_dominant_owner(
-    held: &BTreeSet<u64>,
-    pieces: &BTreeMap<u64, QueuedPiece>,
-    most: usize,
-) -> Option<Arc<str>> {
-    let mut counts: BTreeMap<&Arc<str>, usize> = BTreeMap::new();
-    for queued in held.iter().filter_map(|id| pieces.get(id)) {
-        let count = counts.entry(&queued.owner).or_default();
-        *count += 1;
-        if *count >= most {
-            return Some(Arc::clone(&queued.owner));
-        }
+impl Worker {
+    fn has_free_slot(&self) -> bool {
+        self.held.len() < self.concurrency
     }
-    None
 }
 
-/// Returns true if another owner was active recently.
-fn is_another_active(latest: &[Option<(Arc<str>, Monotonic)>; 2], owner: &Arc<str>, now: Monotonic) -> bool {
-    latest.iter().flatten().any(|(known, time)| known != owner && now.since(*time) < ACTIVE_AFTER_PIECE)
+/// The first tenant of an owner such as `a|b`. The pieces count as its own.
+fn paying_tenant(owner: &str) -> &str {
+    owner.split('|').next().unwrap_or(owner)
+}
+
+/// Returns true if another tenant was active recently.
+fn is_another_active(latest: &[Option<(Arc<str>, Monotonic)>; 2], tenant: &str, now: Monotonic) -> bool {
+    let mut owners = latest.iter().flatten();
+    owners.any(|(known, time)| paying_tenant(known) != tenant && now.since(*time) < ACTIVE_AFTER_PIECE)
 }

@@ -3,7 +3,7 @@
 use std::mem::size_of;
 use std::time::Duration;
 
-use larch_logql::{EvalError, QueryBudget};
+use larch_logql::QueryBudget;
 use larch_proto::{
     EntryBatch, Estimate, Pair, PatternSeries, ResultEntry, ResultPart, ResultSummary, SampleSeries,
 };
@@ -85,7 +85,7 @@ pub(super) async fn gather(
             Some(Event::Part(part)) => part,
         };
         let bytes = estimate_bytes(&part);
-        memory.take(bytes).map_err(|error| PieceFailure::Failed(EvalError::from(error).into()))?;
+        memory.take(bytes).map_err(|error| PieceFailure::Failed(error.into()))?;
         reserved.bytes += bytes;
         if result.add(part) {
             result.bytes = reserved.bytes;

@@ -10,7 +10,7 @@ mod series;
 use std::sync::Arc;
 
 use futures_util::{StreamExt, stream};
-use larch_logql::{EvalError, QueryBudget};
+use larch_logql::QueryBudget;
 use larch_proto::Piece;
 use larch_rpc::Deadline;
 use larch_types::Timestamp;
@@ -134,7 +134,7 @@ impl Runner {
                 Ok(shared) => {
                     // A shared or cached result also counts against the memory limit of this query.
                     if !is_own || shared.is_from_cache {
-                        memory.take(shared.bytes).map_err(EvalError::from)?;
+                        memory.take(shared.bytes)?;
                     }
                     return Ok(Arc::unwrap_or_clone(shared));
                 }

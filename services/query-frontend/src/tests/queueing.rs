@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use futures_util::future::{join_all, select};
+use futures_util::future::{Either, join_all, select};
 use futures_util::{StreamExt, stream};
 use larch_limits::LimitsSettings;
 use larch_membership::ServiceKind;
@@ -236,6 +236,34 @@ fn reserves_two_slots_for_other_tenants() {
             assert_eq!(held(), 4, "nobody has come for a while");
         };
         drop(select(std::pin::pin!(large), std::pin::pin!(looking)).await);
+    });
+}
+
+/// Sets of tenants get no more slots than their first tenant.
+#[test]
+fn a_new_tenant_gets_a_spare_slot() {
+    with_default_frontend(async |frontend| {
+        let answer = |piece: &Piece| match piece.tenants[0].tenant.as_str() {
+            "new" => Reply::Parts(vec![done()]),
+            _ => Reply::Silence,
+        };
+        let workers = [frontend.worker(1, 4, answer), frontend.worker(2, 4, answer)];
+        let held = || workers.iter().map(|worker| worker.pieces().len()).collect::<Vec<_>>();
+        let sets: Vec<String> = (0..50).map(|number| format!("a|x{number}")).collect();
+        let large = join_all(sets.iter().map(|set| ask_as(&frontend, set)));
+        let looking = async {
+            settle().await;
+            assert_eq!(held(), [4, 4]);
+            let others = join_all(["b", "b", "b", "c", "c", "c"].map(|tenant| ask_as(&frontend, tenant)));
+            let asking = async {
+                settle().await;
+                assert_eq!(held(), [6, 6]);
+                let began = tokio::time::Instant::now();
+                assert_eq!((ask_as(&frontend, "new").await.0, began.elapsed().as_secs()), (200, 0));
+            };
+            assert!(matches!(select(std::pin::pin!(others), std::pin::pin!(asking)).await, Either::Right(_)));
+        };
+        assert!(matches!(select(std::pin::pin!(large), std::pin::pin!(looking)).await, Either::Right(_)));
     });
 }
 

@@ -57,8 +57,9 @@ impl Execution<'_> {
             return Ok(bytes);
         }
         let template = self.piece_template(tenants.to_vec(), 0);
-        let estimate = build_piece(&template, Question::Estimate { any_of }, range, None);
-        let results = self.run_pieces(vec![estimate], Sharing::Shared(None)).await?;
+        let mut pieces = self.new_pieces();
+        pieces.push(build_piece(&template, Question::Estimate { any_of }, range, None))?;
+        let results = self.run_pieces(pieces, Sharing::Shared(None)).await?;
         let bytes = results.iter().fold(0, |sum: u64, piece| sum.saturating_add(piece.stats.bytes));
         sizes.insert(key, range, bytes, self.started);
         Ok(bytes)

@@ -42,10 +42,13 @@ impl Execution<'_> {
             let Some(range) = skip_interval(*range, last_shown, &query) else { continue };
             // The interval applies to rows of all streams, so shards cannot apply it separately.
             let shards = if query.interval.is_zero() { count_shards(&extent, &query, range) } else { 1 };
-            let pieces = build_log_pieces(&template, &query, range, missing, shards);
-            let is_sharded = pieces.len() > 1;
+            let mut pieces = self.new_pieces();
+            for piece in build_log_pieces(&template, &query, range, missing, shards) {
+                pieces.push(piece)?;
+            }
+            let is_sharded = shards > 1;
             counts.ranges = number + 1;
-            counts.shards += if is_sharded { pieces.len() } else { 0 };
+            counts.shards += if is_sharded { shards as usize } else { 0 };
             let mut results = self.run_pieces(pieces, self.log_sharing(&query)).await?;
             if is_sharded {
                 merge_rows(&mut results, query.direction, missing, query.tenants.len() > 1)?;
@@ -95,7 +98,7 @@ fn build_log_pieces(
     range: Range,
     limit: u32,
     shards: u32,
-) -> Vec<Piece> {
+) -> impl Iterator<Item = Piece> {
     let question = Question::Logs {
         query: query.text.clone(),
         direction: query.direction,
@@ -103,7 +106,7 @@ fn build_log_pieces(
         interval: query.interval,
     };
     let shards = list_shards(shards).into_iter();
-    shards.map(|shard| build_piece(template, question.clone(), range, shard)).collect()
+    shards.map(move |shard| build_piece(template, question.clone(), range, shard))
 }
 
 /// Returns the number of shards for one range, assuming that the bytes are spread evenly over time.

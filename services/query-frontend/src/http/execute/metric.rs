@@ -1,15 +1,18 @@
 //! Runs metric queries: splits them by time and stream, runs all pieces in parallel and merges the results.
 
+use std::sync::Arc;
+
 use larch_logql::{
-    Division, EvalLimits, Expr, MetricAnswer, MetricEvaluation, MetricExpr, Steps, StopFlag, divide, reach,
-    reads_clock,
+    Division, EvalLimits, Expr, MetricAnswer, MetricEvaluation, MetricExpr, QueryBudget, Steps, StopFlag,
+    divide, reach, reads_clock,
 };
-use larch_proto::{Piece, PieceTenant, Question};
+use larch_proto::{PieceTenant, Question};
 use larch_types::{ByteSize, Span};
 
-use super::{Execution, PieceCounts, QueryResult};
-use crate::compute::compute;
+use super::{Execution, PieceCounts, PieceList, QueryResult};
+use crate::compute::{compute, paying_tenant};
 use crate::error::ReadError;
+use crate::frontend::MERGE_MEMORY;
 use crate::join::{self, SampleOrigin};
 use crate::plan::{PieceTemplate, Range, build_piece, list_shards, row_range};
 use crate::run::Sharing;
@@ -29,9 +32,6 @@ pub(in crate::http) struct MetricQuery {
     pub(in crate::http) max_series: u32,
 }
 
-/// Memory limit for merging, the same as a querier's default for one piece.
-const MERGE_MEMORY: ByteSize = ByteSize::mib(512);
-
 /// Maximum number of time ranges if the query is split at every interval for the cache.
 const MAX_RANGES: i64 = 1000;
 
@@ -46,9 +46,8 @@ struct SplitPlan {
 }
 
 /// Pieces of a metric query.
-#[derive(Default)]
 struct MetricPieces {
-    pieces: Vec<Piece>,
+    pieces: PieceList,
     /// Origin of the samples of each piece, in the same order.
     origins: Vec<SampleOrigin>,
 }
@@ -84,9 +83,9 @@ impl Execution<'_> {
         let MetricPieces { pieces, origins } = {
             let division = division(&query.expr, &plan);
             self.check_pieces(&extent, count_ranges(&plan, division.as_ref()), plan.shards)?;
-            self.build_metric_pieces(&query, &plan, division.as_ref())
+            self.build_metric_pieces(&query, &plan, division.as_ref())?
         };
-        let shards = if plan.shards > 1 { pieces.len() } else { 0 };
+        let shards = if plan.shards > 1 { origins.len() } else { 0 };
         let counts = PieceCounts { ranges: plan.times.len(), shards };
         let caches = &self.frontend.caches;
         let cache = if query.steps.is_instant() { &caches.instant } else { &caches.results };
@@ -132,27 +131,27 @@ impl Execution<'_> {
         query: &MetricQuery,
         plan: &SplitPlan,
         division: Option<&Division<'_>>,
-    ) -> MetricPieces {
+    ) -> Result<MetricPieces, ReadError> {
         // With several legs, the limit applies only after they are combined.
         let has_one_leg = division.is_none_or(Division::is_one_leg);
         let template =
             self.piece_template(query.tenants.clone(), if has_one_leg { query.max_series } else { 0 });
-        let mut out = MetricPieces::default();
+        let mut out = MetricPieces { pieces: self.new_pieces(), origins: Vec::new() };
         for times in &plan.times {
             let Some(division) = division else {
                 let part = Part { leg: 0, expr: &query.expr, text: &query.text, shards: 1 };
-                out.add(&template, part, *times, query.step);
+                out.add(&template, part, *times, query.step)?;
                 continue;
             };
             for (number, leg) in division.legs.iter().enumerate() {
                 let shards = if leg.merge.is_some() { plan.shards } else { 1 };
                 for expr in &leg.parts {
                     let part = Part { leg: number, expr, text: &expr.to_string(), shards };
-                    out.add(&template, part, *times, query.step);
+                    out.add(&template, part, *times, query.step)?;
                 }
             }
         }
-        out
+        Ok(out)
     }
 
     async fn merge_samples(
@@ -172,15 +171,18 @@ impl Execution<'_> {
             });
         }
         let (now, plan) = (self.request.now, plan.clone());
+        let (pool, tenant) =
+            (Arc::clone(&self.frontend.merges), paying_tenant(&self.request.tenants).clone());
         // Merging thousands of steps of hundreds of series would delay other requests.
         let join = move |stop: &StopFlag| {
             // The same expression always gives the same division.
             let Some(division) = division(&query.expr, &plan) else { return Ok(None) };
             let limits = EvalLimits { max_series: usize::MAX, max_range: None, max_memory: MERGE_MEMORY };
             let whole = MetricEvaluation::of_division(&division, query.steps, now, &limits)?;
+            let whole = whole.within(&QueryBudget::of_tenant(MERGE_MEMORY, &pool, &tenant, stop.clone()));
             join::legs(whole, &mut results, &origins, step, stop)
         };
-        let joined = compute(&self.frontend.env, join).await??;
+        let joined = compute(self.frontend, &self.request.tenants, join).await??;
         joined.ok_or_else(|| ReadError::Malformed("the division of the query changed".to_owned()))
     }
 
@@ -191,7 +193,7 @@ impl Execution<'_> {
         let evaluate = move |stop: &StopFlag| {
             MetricEvaluation::new(&query.expr, query.steps, now, &limits)?.finish_while(|| !stop.is_set())
         };
-        compute(&self.frontend.env, evaluate).await??.ok_or(ReadError::Cancelled)
+        compute(self.frontend, &self.request.tenants, evaluate).await??.ok_or(ReadError::Cancelled)
     }
 }
 
@@ -211,13 +213,20 @@ fn count_ranges(plan: &SplitPlan, division: Option<&Division<'_>>) -> usize {
 
 impl MetricPieces {
     /// Adds one piece for each shard. `absent_over_time` needs a piece even if its window is empty.
-    fn add(&mut self, template: &PieceTemplate, part: Part<'_>, (first, last): Range, step: Span) {
-        let Some(rows) = row_range(part.expr, first, last) else { return };
+    fn add(
+        &mut self,
+        template: &PieceTemplate,
+        part: Part<'_>,
+        (first, last): Range,
+        step: Span,
+    ) -> Result<(), ReadError> {
+        let Some(rows) = row_range(part.expr, first, last) else { return Ok(()) };
         for shard in list_shards(part.shards) {
             let question = Question::Metric { query: part.text.to_owned(), start: first, end: last, step };
-            self.pieces.push(build_piece(template, question, rows, shard));
+            self.pieces.push(build_piece(template, question, rows, shard))?;
             self.origins.push(SampleOrigin { leg: part.leg, start: first });
         }
+        Ok(())
     }
 }
 

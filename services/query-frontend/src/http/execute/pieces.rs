@@ -1,0 +1,60 @@
+//! The pieces of a request, counted as its memory. Each has a copy of the query and of the tenants, and a short request can
+//! have thousands.
+
+use std::mem::size_of;
+
+use larch_logql::Memory;
+use larch_proto::{LabelsQuery, Piece, Question, Selector};
+use larch_types::Matcher;
+
+use crate::error::ReadError;
+
+/// Memory of a piece without its texts, with the future that runs it.
+const PIECE_BYTES: usize = 2 << 10;
+
+/// A running piece is also in its key, its flight, its retries, the queue and a message.
+const RUNNING_COPIES: usize = 6;
+
+/// Memory of a tenant or a label name in a list, without its text.
+const NAME_BYTES: usize = 64;
+
+pub(super) struct PieceList {
+    pub(super) pieces: Vec<Piece>,
+    pub(super) memory: Memory,
+    /// Number of pieces that run at the same time.
+    parallelism: usize,
+}
+
+impl PieceList {
+    pub(super) fn new(memory: Memory, parallelism: u32) -> Self {
+        Self { pieces: Vec::new(), memory, parallelism: parallelism as usize }
+    }
+
+    pub(super) fn push(&mut self, piece: Piece) -> Result<(), ReadError> {
+        let copies = if self.pieces.len() < self.parallelism { RUNNING_COPIES } else { 1 };
+        self.memory.take(PIECE_BYTES + copies * text_bytes(&piece))?;
+        self.pieces.push(piece);
+        Ok(())
+    }
+}
+
+fn text_bytes(piece: &Piece) -> usize {
+    let question = match &piece.question {
+        Question::Logs { query, .. } | Question::Metric { query, .. } => query.len(),
+        Question::Labels { query: LabelsQuery::Values(name), any_of } => name.len() + selector_bytes(any_of),
+        Question::Volume { any_of, target_labels, .. } => {
+            selector_bytes(any_of) + target_labels.iter().map(|name| NAME_BYTES + name.len()).sum::<usize>()
+        }
+        Question::Labels { any_of, .. }
+        | Question::Stats { any_of }
+        | Question::Estimate { any_of }
+        | Question::Patterns { any_of, .. } => selector_bytes(any_of),
+    };
+    let tenants: usize = piece.tenants.iter().map(|one| NAME_BYTES + one.tenant.as_str().len()).sum();
+    question + tenants + piece.query_tags.len()
+}
+
+fn selector_bytes(any_of: &[Selector]) -> usize {
+    let matchers = any_of.iter().flat_map(|selector| &selector.matchers);
+    matchers.map(|matcher| size_of::<Matcher>() + matcher.name.len() + matcher.value.len()).sum()
+}
