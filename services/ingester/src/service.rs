@@ -21,6 +21,7 @@ use crate::cluster::{Cluster, STALLED_AFTER};
 use crate::flush::flush_on_demand;
 use crate::ingester::Ingester;
 use crate::patterns::{Patterns, PushLines};
+use crate::read::is_costly;
 
 #[derive(Default)]
 pub(crate) struct IngesterService {
@@ -52,10 +53,13 @@ impl IngesterService {
     }
 
     /// Runs a read, unless its answer could miss rows.
-    async fn answer<T>(
+    async fn answer<T: Send + 'static>(
         &self,
-        read: impl Future<Output = Result<StreamResponse<ReadHead, T>, CallError>>,
+        tenant: TenantId,
+        is_costly: bool,
+        read: impl Future<Output = Result<StreamResponse<ReadHead, T>, CallError>> + Send + 'static,
     ) -> Result<StreamResponse<ReadHead, T>, CallError> {
+        let read = self.ingester()?.reader.costly.stream(tenant, is_costly, read);
         let Some(cluster) = &self.ingester()?.cluster else { return read.await };
         cluster.check_readable()?;
         let mut response = read.await?;
@@ -102,7 +106,10 @@ impl IngesterRpc for IngesterService {
         context: TenantContext,
         request: ReadRequest,
     ) -> Result<StreamResponse<ReadHead, ReadBatch>, CallError> {
-        self.answer(Box::pin(self.ingester()?.reader.rows(&context, request))).await
+        let (ingester, tenant) = (Arc::clone(self.ingester()?), context.tenant.clone());
+        let is_costly = is_costly(&request.selection, &request.needles);
+        let read = Box::pin(async move { ingester.reader.rows(&context, request).await });
+        self.answer(tenant, is_costly, read).await
     }
 
     async fn labels(
@@ -110,7 +117,10 @@ impl IngesterRpc for IngesterService {
         context: TenantContext,
         request: LabelsRequest,
     ) -> Result<StreamResponse<ReadHead, TextBatch>, CallError> {
-        self.answer(Box::pin(self.ingester()?.reader.labels(&context, request))).await
+        let (ingester, tenant) = (Arc::clone(self.ingester()?), context.tenant.clone());
+        let is_costly = is_costly(&request.selection, &[]);
+        let read = Box::pin(async move { ingester.reader.labels(&context, request).await });
+        self.answer(tenant, is_costly, read).await
     }
 
     async fn histogram(
@@ -118,7 +128,10 @@ impl IngesterRpc for IngesterService {
         context: TenantContext,
         request: HistogramRequest,
     ) -> Result<StreamResponse<ReadHead, HistogramBatch>, CallError> {
-        self.answer(Box::pin(self.ingester()?.reader.histogram(&context, request))).await
+        let (ingester, tenant) = (Arc::clone(self.ingester()?), context.tenant.clone());
+        let is_costly = is_costly(&request.selection, &[]);
+        let read = Box::pin(async move { ingester.reader.histogram(&context, request).await });
+        self.answer(tenant, is_costly, read).await
     }
 
     /// With `pattern_ingester` disabled the answer is 404, as in Loki.
@@ -127,13 +140,17 @@ impl IngesterRpc for IngesterService {
         context: TenantContext,
         request: PatternsRequest,
     ) -> Result<StreamResponse<ReadHead, PatternBatch>, CallError> {
-        let ingester = self.ingester()?;
-        let Some(patterns) = &self.patterns else {
+        let ingester = Arc::clone(self.ingester()?);
+        let Some(patterns) = self.patterns.clone() else {
             return Err(CallError::new(ErrorKind::NotFound, "pattern_ingester is disabled"));
         };
-        let selection = ingester.reader.selection(&context, request.selection, &[]).await?;
-        let head = ingester.reader.head(&selection);
-        Ok(StreamResponse { head, body: patterns.read(&context.tenant, selection, request.step).await })
+        let (tenant, is_costly) = (context.tenant.clone(), is_costly(&request.selection, &[]));
+        let read = async move {
+            let selection = ingester.reader.selection(&context, request.selection, &[]).await?;
+            let head = ingester.reader.head(&selection);
+            Ok(StreamResponse { head, body: patterns.read(&context.tenant, selection, request.step).await })
+        };
+        self.ingester()?.reader.costly.stream(tenant, is_costly, read).await
     }
 
     async fn estimate(
@@ -141,7 +158,10 @@ impl IngesterRpc for IngesterService {
         context: TenantContext,
         request: EstimateRequest,
     ) -> Result<Estimate, CallError> {
-        self.ingester()?.reader.estimate(&context, request).await
+        let (ingester, tenant) = (Arc::clone(self.ingester()?), context.tenant.clone());
+        let is_costly = is_costly(&request.selection, &[]);
+        let read = Box::pin(async move { ingester.reader.estimate(&context, request).await });
+        self.ingester()?.reader.costly.run(&tenant, is_costly, read).await
     }
 
     async fn flush(&self, _: CallContext, request: FlushRequest) -> Result<FlushResponse, CallError> {
@@ -214,7 +234,10 @@ impl Tail for IngesterService {
         context: TenantContext,
         request: SubscribeRequest,
     ) -> Result<StreamResponse<TailStart, TailEvent>, CallError> {
-        self.ingester()?.reader.subscribe(&context.tenant, request)
+        let (ingester, tenant) = (Arc::clone(self.ingester()?), context.tenant.clone());
+        let is_costly = is_costly(&request.selection, &request.needles);
+        let subscribe = async move { ingester.reader.subscribe(&context.tenant, request) };
+        self.ingester()?.reader.costly.stream(tenant, is_costly, subscribe).await
     }
 }
 

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use larch_proto::{AppendRequest, Pair, RowBatch, TailEvent, Text, WalPosition};
+use larch_runtime::FairQueue;
 use larch_types::{NodeId, TenantId};
 use larch_wal::{CopyError, Position, read_records};
-use tokio::sync::Semaphore;
 use tracing::debug;
 
 use crate::record::{self, Content, PushOrigin};
@@ -40,9 +40,9 @@ pub(super) fn unknown_rows(position: WalPosition) -> TailEvent {
 }
 
 /// Returns events that cover the gap.
-pub(super) async fn read(shared: Arc<Shared>, gap: Gap, turns: Arc<Semaphore>) -> Vec<TailEvent> {
+pub(super) async fn read(shared: Arc<Shared>, gap: Gap, turns: Arc<FairQueue>) -> Vec<TailEvent> {
     let upto = gap.upto;
-    let Ok(turn) = tokio::time::timeout(MAX_WAIT, turns.acquire_owned()).await else {
+    let Ok(turn) = tokio::time::timeout(MAX_WAIT, turns.turn(&gap.tenant)).await else {
         return vec![unknown_rows(upto)];
     };
     let range = shared.log.position_after(gap.from)..=Position(upto.0);

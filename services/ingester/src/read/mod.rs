@@ -1,6 +1,7 @@
 //! Answers queries about the rows that this node has: in memory and in segment files that are not uploaded.
 
 mod chunks;
+mod costly;
 mod estimate;
 mod first_rows;
 mod histogram;
@@ -20,9 +21,9 @@ use larch_proto::{
     ReadRequest, SegmentEntry, Selection, SubscribeRequest, TailEvent, TailStart, TextBatch,
 };
 use larch_rpc::{CallError, StreamResponse, TenantContext};
+use larch_runtime::FairQueue;
 use larch_segment::{ChunkInfo, OrdinalSet};
 use larch_types::{TenantId, Timestamp, TombstoneId};
-use tokio::sync::Semaphore;
 
 use crate::backup::BackupLog;
 use crate::hidden::HiddenRules;
@@ -30,6 +31,7 @@ use crate::selection::VisibleSelection;
 use crate::shared::Shared;
 use crate::source::{LocalSegment, Source};
 use crate::tenants::rows::{RowLocation, RowsView};
+pub(crate) use costly::{CostlyReads, is_costly};
 use visible_rows::VisibleRows;
 
 /// Size of a message with labels or chunks: large enough to be worth sending, small enough to be buffered.
@@ -44,7 +46,8 @@ pub(crate) struct Reader {
     lost_since: Option<Timestamp>,
     backups: Option<Arc<BackupLog>>,
     /// Lets one tail at a time read the log, because all of them return together.
-    log_reads: Arc<Semaphore>,
+    log_reads: Arc<FairQueue>,
+    pub(crate) costly: CostlyReads,
 }
 
 /// The head of an answer, and the places with the rows that it describes.
@@ -61,12 +64,13 @@ impl Reader {
         lost_since: Option<Timestamp>,
     ) -> Self {
         Self {
+            costly: CostlyReads::new(&shared.env),
             shared,
             hidden,
             max_dropped,
             lost_since,
             backups: None,
-            log_reads: Arc::new(Semaphore::new(1)),
+            log_reads: Arc::new(FairQueue::new(1, 1)),
         }
     }
 

@@ -8,9 +8,11 @@ use futures_util::future::{Either, select};
 use futures_util::stream::{self, Stream, StreamExt};
 use larch_proto::{RowBatch, SubscribeRequest, TailEvent, TailStart, WalPosition};
 use larch_rpc::{CallError, StreamResponse};
+use larch_runtime::FairQueue;
 use larch_types::{Monotonic, NodeId, TenantId};
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 
+use super::costly::is_costly;
 use super::missed_rows::{self, Gap, unknown_rows};
 use crate::compile::{compile_needles, compile_selection};
 use crate::shared::Shared;
@@ -28,13 +30,14 @@ pub(super) fn subscribe(
     tenant: &TenantId,
     request: SubscribeRequest,
     max_dropped: usize,
-    log_reads: &Arc<Semaphore>,
+    log_reads: &Arc<FairQueue>,
 ) -> Result<StreamResponse<TailStart, TailEvent>, CallError> {
     let (node, now) = (shared.node.id(), shared.env.clock.monotonic());
     let filter = Arc::new(TailFilter {
         selection: compile_selection(&request.selection)?,
         needles: compile_needles(&request.needles)?,
         max_examples: max_dropped,
+        is_costly: is_costly(&request.selection, &request.needles),
     });
     let tenant = shared.tenants.find_or_create(tenant);
     let is_missed = |time: Monotonic| request.missed_for.is_some_and(|missed| now.since(time) <= missed);

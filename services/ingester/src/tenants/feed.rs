@@ -80,6 +80,8 @@ struct Listener {
 struct DroppedRows {
     rows: u64,
     examples: Vec<DroppedRow>,
+    /// Whether pushes have left whose rows were not counted.
+    has_gap: bool,
 }
 
 /// The rows that a tail asks for.
@@ -89,6 +91,8 @@ pub(crate) struct TailFilter {
     pub(crate) needles: Needles,
     /// How many dropped rows are reported by name; the others are only counted.
     pub(crate) max_examples: usize,
+    /// Pushes drop rows from the buffer, and must not wait for a costly filter. Its tail is only told of a gap.
+    pub(crate) is_costly: bool,
 }
 
 /// Result of one read of the buffer.
@@ -201,8 +205,8 @@ impl Feed {
         let Some(listener) = buffer.listeners.get_mut(&listener) else {
             return TailRead::Nothing { position: dropped_upto };
         };
-        if listener.dropped.rows > 0 {
-            let DroppedRows { rows, examples } = std::mem::take(&mut listener.dropped);
+        if listener.dropped.rows > 0 || listener.dropped.has_gap {
+            let DroppedRows { rows, examples, .. } = std::mem::take(&mut listener.dropped);
             return TailRead::Dropped(TailEvent::Dropped { rows, examples, position: listener.read });
         }
         let first = buffer.pushes.partition_point(|push| push.position <= listener.read);
@@ -273,6 +277,10 @@ impl FeedCount {
 
 impl TailFilter {
     fn count_dropped(&self, request: &AppendRequest, dropped: &mut DroppedRows) {
+        if self.is_costly {
+            dropped.has_gap = true;
+            return;
+        }
         for stream in self.streams(request) {
             for entry in &stream.entries {
                 if self.selection.has_time(entry.timestamp) && self.needles.match_line(&entry.line) {

@@ -18,6 +18,7 @@ fn filter() -> Arc<TailFilter> {
         selection: compile_selection(&selection(&[("app", MatchOp::Equal, "a")], 0, 100)).unwrap(),
         needles: compile_needles(&[needle("x")]).unwrap(),
         max_examples: 2,
+        is_costly: false,
     })
 }
 
@@ -86,6 +87,18 @@ fn a_slow_tail_gets_the_number_of_dropped_rows() {
     assert_eq!(lines(feed.read(slow, usize::MAX), &filter), (vec![big.clone(); 3], 6));
     let TailRead::Dropped(TailEvent::Dropped { rows, .. }) = feed.read(other, usize::MAX) else { panic!() };
     assert_eq!(rows, 1, "it had read two of the three dropped pushes");
+}
+
+#[test]
+fn pushes_do_not_run_a_costly_filter() {
+    let filter = TailFilter { is_costly: true, ..Arc::into_inner(filter()).unwrap() };
+    let feed = Feed::new(FeedCount::default());
+    let (slow, _) = feed.listen(Arc::new(filter), None, WalPosition(0));
+    feed.offer(&push(1, &[(A, 1, &"x".repeat(BUFFER_BYTES))]), WalPosition(1), at(0));
+    let TailRead::Dropped(TailEvent::Dropped { rows, examples, .. }) = feed.read(slow, 1) else {
+        panic!("no gap")
+    };
+    assert_eq!((rows, examples.len()), (0, 0));
 }
 
 #[test]
