@@ -12,6 +12,7 @@ mod deletes;
 mod neighbor;
 mod pushes;
 mod queries;
+mod requests;
 mod rules;
 mod secrets;
 mod unread;

@@ -20,12 +20,12 @@ fn unread_responses() {
         push_rows(larch, "large", ROWS, 10);
         // Responses of 250 MB, all at once. Each exceeds the limit of a single query.
         let mut unread: Vec<TcpStream> =
-            (0..scale.pick(2, 40)).map(|number| send_query(larch, number, 50_000)).collect();
+            (0..scale.pick(2, 40)).map(|number| send_query(larch, "large", number, 50_000)).collect();
         assert!(!unread.iter().any(is_successful));
         // Responses of 50 MB, one after the other. Only their sum exceeds a limit.
         let (queries, mut successes) = (scale.pick(12, 40), 0);
         for number in 0..queries {
-            let connection = send_query(larch, number, 10_000);
+            let connection = send_query(larch, "large", number, 10_000);
             successes += usize::from(is_successful(&connection));
             unread.push(connection);
         }
@@ -33,13 +33,26 @@ fn unread_responses() {
     });
 }
 
+/// One tenant must leave room for a response that is as large as its own.
+#[test]
+fn many_unread_responses() {
+    withstand("many unread responses", None, |larch, _| {
+        push_rows(larch, "large", ROWS, 10);
+        push_rows(larch, "quiet", ROWS, 10);
+        let queries = (0..30).map(|number| send_query(larch, "large", number, 2_600));
+        let unread: Vec<TcpStream> = queries.take_while(is_successful).collect();
+        assert!((10..30).contains(&unread.len()), "{} queries succeeded", unread.len());
+        assert!(is_successful(&send_query(larch, "quiet", 0, 2_600)), "another tenant is refused");
+    });
+}
+
 /// Queries with different numbers do not share a response.
-fn send_query(larch: &ServerProcess, number: usize, line_bytes: usize) -> TcpStream {
+fn send_query(larch: &ServerProcess, tenant: &str, number: usize, line_bytes: usize) -> TcpStream {
     let query = format!(r#"{{app="a"}} | line_format "{{{{repeat {line_bytes} \"x\"}}}}""#);
     let limit = (ROWS - number).to_string();
     let target = with_query("/loki/api/v1/query_range", [("query", query.as_str()), ("limit", &limit)]);
     let mut connection = open(larch.address(), DEADLINE).expect("a connection");
-    let request = format!("GET {target} HTTP/1.1\r\nhost: x\r\nx-scope-orgid: large\r\n\r\n");
+    let request = format!("GET {target} HTTP/1.1\r\nhost: x\r\nx-scope-orgid: {tenant}\r\n\r\n");
     connection.write_all(request.as_bytes()).expect("send a query");
     connection
 }
