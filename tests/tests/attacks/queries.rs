@@ -184,10 +184,10 @@ fn slow_selectors() {
         let streams: Vec<Value> = (0..2_000).map(stream).collect();
         let tenants: Vec<String> = (0..scale.pick(2, 4)).map(|number| format!("t{number}")).collect();
         for tenant in &tenants {
-            assert_eq!(
-                push_json(&mut larch.client(), Some(tenant), &streams).expect("an answer").status,
-                204
-            );
+            for streams in streams.chunks(100) {
+                let pushed = push_json(&mut larch.client(), Some(tenant), streams).expect("an answer");
+                assert_eq!(pushed.status, 204, "{}", pushed.body);
+            }
         }
         let query = r#"{bits=~"[01]*1[01]{900}[01]*0[01]{900}[2-9]"}"#;
         let cpu_before = cpu_seconds(&larch.get("/metrics"));
