@@ -32,8 +32,12 @@ pub(super) async fn answer(
         limit: 1,
         ..read.clone()
     };
-    let reads: Vec<Read> = reads.iter().map(any_row).collect();
-    let OpenRows { mut rows, heads } = task.context.open(&reads).await?;
+    // A single read, because ingesters hold chunks for each.
+    let union = reads.iter().map(any_row).reduce(|mut all, read| {
+        all.any_of.extend(read.any_of);
+        Read { start: all.start.min(read.start), end: all.end.max(read.end), ..all }
+    });
+    let OpenRows { mut rows, heads } = task.context.open(union.as_slice()).await?;
     if rows.next_batch().await?.is_some_and(|batch| !batch.is_empty()) {
         return Err(to_call_error(error));
     }

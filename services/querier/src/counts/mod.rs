@@ -90,6 +90,9 @@ impl Counts {
 /// If more than one row in this many is uncounted, all rows are read instead.
 const MAX_UNCOUNTED: u64 = 4;
 
+/// If the reads of uncounted rows would take more than a quarter of a query's memory, one read of all rows is better.
+const READ_SHARE: u64 = 4;
+
 /// Why a query cannot be answered from counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum CountRefusal {
@@ -109,6 +112,11 @@ pub(crate) async fn count(
     query: &CountQuery,
 ) -> Result<Result<CountResult, CountRefusal>, CallError> {
     let Some(cells) = query.borders.cells() else { return Ok(Err(CountRefusal::Borders)) };
+    if uncounted::partial_read_bytes(&query.any_of, &cells.partial)
+        > context.memory.limit().as_u64() / READ_SHARE
+    {
+        return Ok(Err(CountRefusal::Borders));
+    }
     let Some((mut table, mut heads)) = ask::ask(context, query, &cells).await? else {
         return Ok(Err(CountRefusal::NoCounts));
     };

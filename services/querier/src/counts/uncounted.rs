@@ -53,6 +53,14 @@ pub(super) fn plan_reads(any_of: &[Selector], partial: &[(i64, i64)], gaps: &[St
     reads
 }
 
+/// Memory of the reads for minutes with a border inside. They are all open at once, and each has its own selectors.
+pub(super) fn partial_read_bytes(any_of: &[Selector], partial: &[(i64, i64)]) -> u64 {
+    match partial.len() {
+        0..=MAX_READS => 0,
+        reads => reads as u64 * read(any_of.to_vec(), 0, 0).open_bytes(),
+    }
+}
+
 fn read(any_of: Vec<Selector>, start: i64, end: i64) -> Read {
     Read {
         any_of,

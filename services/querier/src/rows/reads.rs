@@ -29,7 +29,7 @@ const SELECTOR_COPIES: usize = 3;
 
 impl Read {
     /// Memory of the read while it is open, without rows. Each tenant of a query has its own copy, also of the regexes.
-    pub(super) fn open_bytes(&self) -> u64 {
+    pub(crate) fn open_bytes(&self) -> u64 {
         let matchers: Vec<_> = self.any_of.iter().flat_map(|selector| selector.matchers.clone()).collect();
         let texts: usize =
             matchers.iter().map(|one| size_of_val(one) + one.name.len() + one.value.len()).sum();

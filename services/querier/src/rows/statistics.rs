@@ -69,6 +69,14 @@ impl RowTotals {
     }
 }
 
+impl ReadCounters {
+    fn all(&self) -> [&AtomicU64; 6] {
+        let Self { chunks, pages, page_bytes, decompressed_bytes, pages_from_cache, page_bytes_from_cache } =
+            self;
+        [chunks, pages, page_bytes, decompressed_bytes, pages_from_cache, page_bytes_from_cache]
+    }
+}
+
 impl PlanExtent {
     pub(super) fn add(&mut self, other: Self) {
         self.segments += other.segments;
@@ -79,6 +87,17 @@ impl PlanExtent {
 }
 
 impl SegmentTotals {
+    /// Adds the totals of reads that have ended.
+    pub(crate) fn add(&mut self, other: &Self) {
+        self.segments += other.segments;
+        self.chunks += other.chunks;
+        self.in_range.add(other.in_range);
+        self.plan_ns += other.plan_ns;
+        for (sum, part) in self.counters.all().into_iter().zip(other.counters.all()) {
+            sum.fetch_add(part.load(Ordering::Relaxed), Ordering::Relaxed);
+        }
+    }
+
     /// Returns the numbers of segments and of chunks in the plans.
     pub(super) fn add_planned(&mut self, plans: &[PlannedSegment]) -> (u64, u64) {
         let segments = plans.iter().map(|plan| plan.entry.id).collect::<BTreeSet<_>>().len() as u64;

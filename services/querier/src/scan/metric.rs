@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_engine::{
@@ -16,13 +17,17 @@ use super::ingester_rows::{RowTarget, add_all};
 use super::plan::{KnownStreams, PlannedUnit, ReadPlan};
 use super::threads::{Thread, Threads};
 use crate::rows::{
-    AnswerHead, ChunkPlace, OpenSources, Pages, RangeRead, Read, ReadSources, RowTotals, SegmentTotals,
-    invalid_plan, refuse_bytes, to_call_error,
+    AnswerHead, ChunkPlace, Pages, RangeRead, Read, ReadSources, RowTotals, SegmentTotals, invalid_plan,
+    refuse_bytes, to_call_error,
 };
 use crate::task::Task;
 
 /// How many units are fetched while all threads are busy.
 const PREFETCHED_UNITS: usize = 2;
+
+/// Reads that are open at the same time. Ingesters hold decoded chunks for each, and a query can have a thousand selectors.
+/// Most have one or two.
+const OPEN_READS: usize = 4;
 
 /// Result of scanning all rows of a metric query.
 pub(crate) struct MetricScan {
@@ -40,10 +45,7 @@ pub(crate) async fn scan_metric(
     query: MetricQuery,
     range_reads: Vec<RangeRead>,
 ) -> Result<MetricScan, CallError> {
-    let reads: Vec<Read> = range_reads.iter().map(|one| one.read.clone()).collect();
-    let OpenSources { reads: sources, heads, segments } = task.context.open_sources(&reads).await?;
     let clock = &task.context.deps.env.clock;
-    let begun = clock.monotonic();
     let mut scan = Scan {
         task,
         threads: Arc::new(Threads::new(&task.context.deps.shared_threads, || query.new_accumulator())),
@@ -53,13 +55,22 @@ pub(crate) async fn scan_metric(
         ingester_totals: RowTotals::default(),
         chunk_totals: Arc::default(),
     };
-    for (RangeRead { read, ranges }, sources) in range_reads.iter().zip(sources) {
-        scan.read(read, ranges, sources).await?;
+    let (mut heads, mut segments, mut fetching) = (Vec::new(), SegmentTotals::default(), Duration::ZERO);
+    for group in range_reads.chunks(OPEN_READS) {
+        let reads: Vec<Read> = group.iter().map(|one| one.read.clone()).collect();
+        let open = task.context.open_sources(&reads).await?;
+        let begun = clock.monotonic();
+        for (RangeRead { read, ranges }, sources) in group.iter().zip(open.reads) {
+            scan.read(read, ranges, sources).await?;
+        }
+        fetching += clock.monotonic().since(begun);
+        heads.extend(open.heads);
+        segments.add(&open.segments);
     }
     let mut rows = scan.ingester_totals;
     rows.rows += scan.chunk_totals.rows.load(Ordering::Relaxed);
     rows.line_bytes += scan.chunk_totals.bytes.load(Ordering::Relaxed);
-    rows.fetch_ns = u64::try_from(clock.monotonic().since(begun).as_nanos()).unwrap_or(u64::MAX);
+    rows.fetch_ns = u64::try_from(fetching.as_nanos()).unwrap_or(u64::MAX);
     let accumulators = scan.threads.take_results();
     Ok(MetricScan { query: scan.query, accumulators, streams: scan.streams.table, heads, rows, segments })
 }

@@ -1,12 +1,13 @@
 //! Cancelled work stops and releases its reads. The tests count reads and batches instead of measuring time.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use larch_limits::LimitsSettings;
 use larch_membership::ServiceKind;
 use larch_proto::{Assignment, Direction, Piece, PieceId, Question};
 use larch_rpc::CallError;
-use larch_types::{Address, ErrorKind, NodeId, Span};
+use larch_types::{Address, ErrorKind, NodeId, Span, Timestamp};
 
 use super::fakes::{FakeIngester, FakeQueue, PushedRow};
 use super::harness::{Harness, QUEUE, piece};
@@ -125,7 +126,7 @@ async fn a_tenant_without_a_running_piece_gets_a_spare_slot() {
     let other = piece(5, &["other"], count(5).question);
     harness.queue.send(Assignment::Piece(Box::new(other))).await;
     let mut begun = harness.ingesters[0].begun.subscribe();
-    let fifth = tokio::time::timeout(std::time::Duration::from_secs(30), begun.wait_for(|begun| *begun >= 5));
+    let fifth = tokio::time::timeout(Duration::from_secs(30), begun.wait_for(|begun| *begun >= 5));
     assert_eq!(*fifth.await.unwrap().unwrap(), 5);
     harness.stop().await;
 }
@@ -141,6 +142,32 @@ async fn open_reads_of_many_tenants_count_as_memory() {
     let question = Question::Logs { query, direction: Direction::Forward, limit: 1, interval: Span::ZERO };
     let error = harness.ask(piece(0, &tenants, question)).await.1.unwrap_err();
     assert!(error.text().contains("more memory"), "{error}");
+    harness.stop().await;
+}
+
+#[tokio::test]
+async fn a_query_with_many_selectors_opens_few_reads_at_once() {
+    let harness = Harness::new(vec![stalling()]);
+    harness.start();
+    let part = |number| format!(r#"count_over_time({{app="a", x!="{number}"}} != "x" [1h])"#);
+    let (query, time) = ((0..20).map(part).collect::<Vec<_>>().join("+"), Timestamp::from_secs(100));
+    let mut piece = piece(0, &["t"], Question::Metric { query, start: time, end: time, step: Span::ZERO });
+    piece.time_left = Duration::from_secs(1);
+    assert_eq!(harness.ask(piece).await.1.unwrap_err().kind(), ErrorKind::Timeout);
+    assert!(*harness.ingesters[0].begun.subscribe().borrow() <= 4);
+    harness.stop().await;
+}
+
+/// Histograms would leave 100 minutes to read, and ingesters would compile the regex for each.
+#[tokio::test]
+async fn a_large_regex_is_not_read_minute_by_minute() {
+    let harness = Harness::new(vec![FakeIngester::new(1, Vec::new())]);
+    harness.start();
+    let query = r#"sum(count_over_time({app="a", x!~`\pL{100}`}[6001s]))"#.to_owned();
+    let (start, end) = (Timestamp::from_secs(6001), Timestamp::from_secs(6001 * 100));
+    let question = Question::Metric { query, start, end, step: Span::from_secs(6001) };
+    let reasons = harness.ask(piece(0, &["t"], question)).await.1.unwrap().reasons;
+    assert!(reasons.iter().any(|reason| reason.contains("too many windows")), "{reasons:?}");
     harness.stop().await;
 }
 
