@@ -1,6 +1,6 @@
 //! Queries that need much time or memory for a single row, and queries whose client is gone.
 
-use std::io::Write;
+use std::io::{ErrorKind, Write};
 use std::net::TcpStream;
 
 use larch_testkit::http::{Client, DEADLINE, HttpResponse, open, with_query};
@@ -199,6 +199,21 @@ fn slow_selectors() {
     });
 }
 
+/// An ingester holds decoded chunks for each open read.
+#[test]
+fn many_selectors() {
+    withstand("many selectors", None, |larch, scale| {
+        let line = |n: u64| format!("n={}", format!("{:x}", n.wrapping_mul(MIXER)).repeat(30));
+        push_lines(larch, &(0..scale.pick(20_000, 80_000) as u64).map(line).collect::<Vec<_>>());
+        let part = |n: usize| format!(r#"sum(count_over_time({{app="a", x!="{n}"}} |= "n" [5m]))"#);
+        let query = (0..500).map(part).collect::<Vec<_>>().join("+");
+        let client = send_query(larch, "large", &query, 0);
+        wait_for_work(larch, 8.0, std::slice::from_ref(&client));
+        let mut status = [0; 12];
+        assert!(client.peek(&mut status).is_err() || &status == b"HTTP/1.1 200", "the query was refused");
+    });
+}
+
 /// Every line adds fields whose names take 1 MB.
 #[test]
 fn many_detected_fields() {
@@ -213,7 +228,16 @@ fn many_detected_fields() {
     });
 }
 
-pub(crate) fn cpu_seconds(metrics: &HttpResponse) -> f64 {
+/// Waits until the server has computed for this long, or has answered all clients. These no longer block afterwards.
+pub(crate) fn wait_for_work(larch: &ServerProcess, seconds: f64, clients: &[TcpStream]) {
+    let until = cpu_seconds(&larch.get("/metrics")) + seconds;
+    clients.iter().for_each(|client| client.set_nonblocking(true).expect("a socket"));
+    let waits =
+        |client: &TcpStream| client.peek(&mut [0]).is_err_and(|error| error.kind() == ErrorKind::WouldBlock);
+    larch.get_until("/metrics", |metrics| cpu_seconds(metrics) >= until || !clients.iter().any(waits));
+}
+
+fn cpu_seconds(metrics: &HttpResponse) -> f64 {
     value(metrics, "process_cpu_seconds_total")
 }
 

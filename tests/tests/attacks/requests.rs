@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use larch_testkit::http::{DEADLINE, HttpResponse, open, percent_encode};
 use larch_testkit::process::ServerProcess;
 
-use crate::queries::{cpu_seconds, push_lines_as};
+use crate::queries::{push_lines_as, wait_for_work};
 use crate::withstand;
 
 const FORM: &str = "application/x-www-form-urlencoded";
@@ -47,11 +47,10 @@ fn slow_parsing() {
     withstand("slow parsing", None, |larch, scale| {
         let selector = |n: usize| format!("&match[]={{n=`{n}`{}}}", ",a=~`(?i)a|b{9}`".repeat(6_000));
         let form: String = (0..60).map(selector).collect();
-        let cpu_before = cpu_seconds(&larch.get("/metrics"));
         let forms = (0..scale.pick(16, 64)).map(|_| send_form(larch, "/loki/api/v1/series", &form, 1));
         let mut connections: Vec<TcpStream> = forms.collect();
         connections.iter_mut().for_each(|connection| drop(connection.write_all(b"}")));
-        larch.get_until("/metrics", |metrics| cpu_seconds(metrics) >= cpu_before + 1.0);
+        wait_for_work(larch, 1.0, &connections);
     });
 }
 
