@@ -211,6 +211,7 @@ fn many_selectors() {
         wait_for_work(larch, 8.0, std::slice::from_ref(&client));
         let mut status = [0; 12];
         assert!(client.peek(&mut status).is_err() || &status == b"HTTP/1.1 200", "the query was refused");
+        assert!(larch.peak_memory() < 400 << 20, "one query took {} MiB", larch.peak_memory() >> 20);
     });
 }
 
