@@ -4,13 +4,15 @@ use larch_config::{Arguments, FlagSpec, Schema, parse_arguments};
 
 use crate::loki_flags::LOKI_FLAGS;
 
-const FLAGS: [FlagSpec; 12] = [
+const FLAGS: [FlagSpec; 14] = [
     flag("config.file"),
     switch("config.expand-env"),
     switch("verify-config"),
     switch("print-config-stderr"),
     switch("log-config-reverse-order"),
     switch("list-targets"),
+    switch("list-ignored-settings"),
+    switch("legacy-read-mode"),
     switch("version"),
     switch("health"),
     flag("health.url"),

@@ -25,6 +25,7 @@ use crate::role::{Frame, OpenDir, Service};
 use crate::secret::Secrets;
 use crate::segment_cache::SegmentCache;
 use crate::settings::{LoadedSettings, SharedSettings};
+use crate::store_change::StoreCheck;
 
 /// The kind of object store in the settings.
 pub(crate) fn choose_store(settings: &SharedSettings) -> Result<Backend, OpenError> {
@@ -78,6 +79,7 @@ pub(crate) fn assemble(
     };
     let announcement = Announcement::new(&frame, place.gossip.clone(), &program.role_names());
     let process = Process::new(env.clone());
+    let store_check = StoreCheck::new(program, &frame, loaded.config_file)?;
     let mut roles = build_roles(program, &frame)?;
     let admin = operational_pages(&frame, &process, loaded.effective, level);
     // Receivers bound the size of forwarded bodies.
@@ -89,6 +91,10 @@ pub(crate) fn assemble(
     // The HTTP server starts first, so that operators can watch the process while the other parts start.
     let http = Server::http(settings.server.clone(), env.clone(), metrics.clone(), routes);
     process.add(Arc::new(http.trusting(member_trust(&frame))));
+    // Before all modules that use the store.
+    if let Some(check) = store_check {
+        process.add(Arc::new(check));
+    }
     process.add(forwarder);
     // Gossip starts before the roles, so that they know the cluster.
     if let Some(gossip) = place.gossip {

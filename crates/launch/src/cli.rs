@@ -3,21 +3,22 @@
 use std::process::ExitCode;
 
 use larch_config::{Arguments, Environment, Schema, to_yaml};
+use larch_limits::LimitsSettings;
 
 use crate::allocator::release_memory_sooner;
 use crate::arguments;
-use crate::assemble::choose_store;
 use crate::build_facts::version_text;
 use crate::cluster::missing_roles;
 use crate::console::{print, print_error};
 use crate::health;
+use crate::idle::shared_idle_settings;
 use crate::load::{load, schema};
 use crate::metrics_list;
-use crate::overrides::check_files;
 use crate::program::Program;
 use crate::run::run;
-use crate::settings::{LoadedSettings, SharedSettings};
+use crate::settings::SharedSettings;
 use crate::targets;
+use crate::verify::verify;
 
 /// The exit code of Go programs for invalid arguments.
 const USAGE_ERROR: u8 = 2;
@@ -65,6 +66,13 @@ fn run_without_settings(program: &Program, arguments: &Arguments) -> Option<Exit
         print(&format!("{}\n", targets::names(&program.role_names()).join("\n")));
         return Some(ExitCode::SUCCESS);
     }
+    if arguments.switch("list-ignored-settings") {
+        let of_roles = program.roles.iter().flat_map(|role| role.idle_settings());
+        for (path, why) in shared_idle_settings(&LimitsSettings::default()).into_iter().chain(of_roles) {
+            print(&format!("{path}: {why}\n"));
+        }
+        return Some(ExitCode::SUCCESS);
+    }
     let words: Vec<&str> = arguments.words.iter().map(String::as_str).collect();
     match words.as_slice() {
         [] | ["metrics", "list"] => None,
@@ -95,15 +103,19 @@ fn start(program: &mut Program, schema: &Schema, arguments: &Arguments) -> ExitC
     if arguments.switch("print-config-stderr") {
         print_error(&to_yaml(&loaded.effective.settings));
     }
-    if arguments.switch("verify-config") {
-        return verify(&loaded, &warnings);
-    }
     program.roles.retain(|role| selection.roles.contains(&role.name()));
     if arguments.words.first().is_some_and(|word| word == "metrics") {
         return metrics_list::show(program, loaded, arguments.switch("json"));
     }
     warnings.extend(disable_replication(&mut loaded.shared));
     warnings.extend(missing_roles(&loaded.shared, &selection.roles));
+    warnings.extend(program.roles.iter().flat_map(|role| role.warnings()));
+    if arguments.value("legacy-read-mode").is_some() {
+        warnings.push("-legacy-read-mode has no effect: name the roles in -target".to_owned());
+    }
+    if arguments.switch("verify-config") {
+        return verify(program, loaded, &warnings);
+    }
     let reversed = arguments.switch("log-config-reverse-order");
     run(program, loaded, &warnings, reversed)
 }
@@ -119,29 +131,6 @@ fn disable_replication(settings: &mut SharedSettings) -> Option<String> {
     })
 }
 
-/// Runs `-verify-config`. The settings were already checked when they were loaded; this checks the overrides
-/// files and the object store.
-fn verify(loaded: &LoadedSettings, warnings: &[String]) -> ExitCode {
-    for warning in warnings {
-        print_error(&format!("warning: {warning}\n"));
-    }
-    let overrides = check_files(loaded).map_err(|problems| problems.to_string());
-    let store = || choose_store(&loaded.shared).map_err(|error| error.to_string());
-    match overrides.and_then(|ignored| store().map(|_| ignored)) {
-        Ok(ignored) => {
-            for problem in ignored {
-                print_error(&format!("warning: {problem}\n"));
-            }
-            print_error("config is valid\n");
-            ExitCode::SUCCESS
-        }
-        Err(problem) => {
-            print_error(&format!("failed parsing config: {problem}\n"));
-            ExitCode::FAILURE
-        }
-    }
-}
-
 fn help(program: &Program) -> String {
     format!(
         "{name}: a multi-tenant log database that speaks Loki's APIs.\n\n\
@@ -154,6 +143,7 @@ fn help(program: &Program) -> String {
          \u{20}  -config.expand-env            replace ${{VAR}} and ${{VAR:-default}} in it\n\
          \u{20}  -target ROLE[,ROLE]           roles to run (see -list-targets)\n\
          \u{20}  -verify-config                check the configuration and exit\n\
+         \u{20}  -list-ignored-settings        show the settings of Loki that have no effect\n\
          \u{20}  -print-config-stderr          show the configuration with all defaults\n\
          \u{20}  -log-config-reverse-order     log the configuration, last line first\n\
          \u{20}  -health [-health.url URL]     check whether a running process is ready\n\

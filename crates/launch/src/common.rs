@@ -130,7 +130,7 @@ const RINGS: [&str; 5] = [
 /// Settings that default to another one, as `(source, target)`.
 ///
 /// `heartbeat_timeout` appears in both directions, because Loki has two keys for it.
-const SAME: [(&str, &str); 19] = [
+const SAME: [(&str, &str); 22] = [
     ("common.ring.zone_awareness_enabled", "ingester.lifecycler.ring.zone_awareness_enabled"),
     ("common.ring.zone_awareness_enabled", "compactor.compactor_ring.zone_awareness_enabled"),
     ("common.ring.zone_awareness_enabled", "index_gateway.ring.zone_awareness_enabled"),
@@ -150,6 +150,9 @@ const SAME: [(&str, &str); 19] = [
     ("common.instance_interface_names", "common.ring.instance_interface_names"),
     ("common.storage.filesystem.rules_directory", "ruler.storage.local.directory"),
     ("common.storage.filesystem.rules_directory", "ruler_storage.local.directory"),
+    ("common.storage.hedging.at", "storage_config.hedging.at"),
+    ("common.storage.hedging.up_to", "storage_config.hedging.up_to"),
+    ("common.storage.hedging.max_per_second", "storage_config.hedging.max_per_second"),
 ];
 
 /// Settings of one role that another role needs too. The roles may run in different processes.
@@ -160,10 +163,12 @@ const ACROSS_ROLES: [(&str, &str); 3] = [
 ];
 
 /// Settings of the ingesters' ring that all roles read from `common`, as `(source, target)`.
-const FROM_LIFECYCLER: [(&str, &str); 9] = [
+const FROM_LIFECYCLER: [(&str, &str); 11] = [
     ("ring.replication_factor", "replication_factor"),
     ("ring.zone_awareness_enabled", "ring.zone_awareness_enabled"),
     ("ring.heartbeat_timeout", "ring.heartbeat_timeout"),
+    ("heartbeat_timeout", "ring.heartbeat_timeout"),
+    ("enable_inet6", "ring.instance_enable_ipv6"),
     ("heartbeat_period", "ring.heartbeat_period"),
     ("availability_zone", "ring.instance_availability_zone"),
     ("address", "ring.instance_addr"),
@@ -178,9 +183,10 @@ pub(crate) fn derive_from_lifecycler(tree: &mut Tree) {
         derive_from(tree, &format!("ingester.lifecycler.{from}"), &format!("common.{to}"));
     }
     // The lifecycler's default period is shorter than that of `common`, so it allows shorter timeouts.
-    const TIMEOUT: &str = "ingester.lifecycler.ring.heartbeat_timeout";
-    if tree.is_set(TIMEOUT) {
-        tree.derive("common.ring.heartbeat_period", "5s", TIMEOUT);
+    for timeout in ["ingester.lifecycler.ring.heartbeat_timeout", "ingester.lifecycler.heartbeat_timeout"] {
+        if tree.is_set(timeout) {
+            tree.derive("common.ring.heartbeat_period", "5s", timeout);
+        }
     }
 }
 
@@ -246,13 +252,14 @@ mod tests {
     /// The value at a path after deriving settings from a file.
     fn derived(file: &str, path: &str) -> Option<String> {
         let mut schema = Schema::default();
-        for block in ["common", "querier", "frontend", "pattern_ingester"] {
+        for block in ["common", "querier", "frontend", "ingester", "pattern_ingester"] {
             schema.foreign(block);
         }
         let environment = Environment::default();
         let file = Some(parse_yaml("larch.yaml", file).unwrap());
         let input = Input { file, environment: &environment, flags: &[], irregular_flags: &[] };
         let mut tree = Tree::merge(&schema, input).unwrap();
+        derive_from_lifecycler(&mut tree);
         derive(&mut tree);
         text(&tree, path)
     }
@@ -267,6 +274,17 @@ mod tests {
         assert_eq!(derived("querier: {}\n", path), None);
         let patterns = "pattern_ingester: {enabled: true}\n";
         assert_eq!(derived(patterns, "frontend.pattern_ingester_enabled").as_deref(), Some("true"));
+    }
+
+    #[test]
+    fn settings_reach_the_block_that_is_read() {
+        for (file, path, want) in [
+            ("common: {storage: {hedging: {at: 1s}}}", "storage_config.hedging.at", "1s"),
+            ("ingester: {lifecycler: {heartbeat_timeout: 9s}}", "common.ring.heartbeat_timeout", "9s"),
+            ("ingester: {lifecycler: {enable_inet6: true}}", "common.ring.instance_enable_ipv6", "true"),
+        ] {
+            assert_eq!(derived(file, path).as_deref(), Some(want), "{file}");
+        }
     }
 
     #[test]

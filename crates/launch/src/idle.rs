@@ -1,21 +1,109 @@
 //! Warnings about idle settings: those that Larch accepts for compatibility but that have no effect.
 
-use larch_config::{Node, Origin, Problem};
-use larch_limits::{IDLE_LIMITS, IDLE_REMOTE_WRITE, IdleKey, LimitsSettings};
+use larch_config::{Effective, Node, Origin, Problem, Tree};
+use larch_limits::{IDLE_LIMITS, IDLE_REMOTE_WRITE, IDLE_SWITCHES, IdleKey, LimitsSettings};
+use larch_membership::IDLE_MEMBERLIST;
+use larch_store::{IDLE_CHUNK_STORE, IDLE_STORAGE};
 use serde::Serialize;
 use serde_json::Value;
 
-/// Idle settings in `ingester_client`.
-pub(crate) const IDLE_OF_CLIENT: [IdleKey; 1] =
-    [("pool_config", "connections are opened on demand and reopened after a failure")];
+/// The full path of a setting or block, and why it has no effect.
+pub type IdleSetting = (String, &'static str);
 
-/// Returns a warning for each idle setting that differs from its default. Keys can be paths, such as `a.b`.
-pub fn without_effect<S: Serialize + Default>(block: &str, settings: &S, idle: &[IdleKey]) -> Vec<String> {
-    let sentence = |(key, why): &IdleKey| format!("{block}.{key} has no effect: {why}");
-    changed_settings(settings, idle).map(sentence).collect()
+/// Why the `ring` block of a single role has no effect.
+pub const ONE_RING: &str = "all roles share the membership that common.ring and memberlist describe";
+
+const FIXED_WINDOWS: &str = "windows have a fixed size";
+const FIXED_TOKENS: &str = "every ingester has 128 tokens, which follow from its id";
+const BY_MEMBERSHIP: &str = "processes find the compactor through membership";
+
+/// Idle settings of every gRPC client.
+pub const IDLE_OF_GRPC: [IdleKey; 2] =
+    [("initial_stream_window_size", FIXED_WINDOWS), ("initial_connection_window_size", FIXED_WINDOWS)];
+
+const IDLE_OF_CLIENT: [IdleKey; 2] = [
+    ("pool_config", "connections are opened on demand and reopened after a failure"),
+    ("grpc_client_config.backoff_config", "a failed call goes to another process"),
+];
+
+const IDLE_OF_COMMON: [IdleKey; 7] = [
+    ("persist_tokens", FIXED_TOKENS),
+    ("ring.num_tokens", FIXED_TOKENS),
+    ("ring.tokens_file_path", FIXED_TOKENS),
+    ("ring.kvstore", "memberlist.join_members decides whether there is a cluster"),
+    ("ring.heartbeat_period", "heartbeats are sent every memberlist.gossip_interval"),
+    ("compactor_address", BY_MEMBERSHIP),
+    ("compactor_grpc_address", BY_MEMBERSHIP),
+];
+
+/// Puts the path of a block before its idle keys.
+pub fn idle_in(block: &str, keys: &[IdleKey]) -> Vec<IdleSetting> {
+    keys.iter().map(|(key, why)| (format!("{block}.{key}"), *why)).collect()
 }
 
-/// Like [`without_effect`], but only for settings that `given` finds in a file, and with their line.
+/// The idle settings of the blocks that all roles share.
+pub(crate) fn shared_idle_settings(limits: &LimitsSettings) -> Vec<IdleSetting> {
+    let mut idle = [
+        idle_in("common", &IDLE_OF_COMMON),
+        idle_in("limits_config", &IDLE_LIMITS),
+        idle_in("operational_config", &IDLE_SWITCHES),
+        idle_in("storage_config", &IDLE_STORAGE),
+        idle_in("chunk_store_config", &IDLE_CHUNK_STORE),
+        idle_in("memberlist", &IDLE_MEMBERLIST),
+        idle_in("ingester_client", &IDLE_OF_CLIENT),
+        idle_in("ingester_client.grpc_client_config", &IDLE_OF_GRPC),
+    ]
+    .concat();
+    for name in limits.ruler_remote_write_config.keys() {
+        idle.extend(idle_in(&format!("limits_config.ruler_remote_write_config.{name}"), &IDLE_REMOTE_WRITE));
+    }
+    idle
+}
+
+/// A warning for each idle setting that the user has set to another value than its default.
+pub(crate) fn warn_of_idle(idle: &[IdleSetting], tree: &Tree, effective: &Effective) -> Vec<Problem> {
+    let (now, default) = (Value::from(effective.settings.clone()), Value::from(effective.defaults.clone()));
+    let mut problems = Vec::new();
+    for (path, why) in idle {
+        if now.pointer(&pointer(path)) != default.pointer(&pointer(path))
+            && let Some(origin) = tree.get(path).and_then(given_at)
+        {
+            problems.push(Problem::new(origin.clone(), path.clone(), format!("has no effect: {why}")));
+        }
+    }
+    problems
+}
+
+/// Where the user has set a value, or a value of a block. `None` if all values are derived.
+fn given_at(node: &Node) -> Option<&Origin> {
+    let own = Some(node.origin()).filter(|origin| !matches!(origin, Origin::Derived(_) | Origin::Default));
+    if !node.is_mapping() {
+        return own;
+    }
+    let inner = node.entries().find_map(|(_, node)| given_at(node))?;
+    own.or(Some(inner))
+}
+
+/// A warning for each retention that `given` finds. Call it if `compactor.retention_enabled` is false.
+pub(crate) fn warn_of_retention<'n>(
+    path: &str,
+    given: impl Fn(&str) -> Option<&'n Node>,
+    limits: &LimitsSettings,
+) -> Vec<Problem> {
+    let text = "has no effect: nothing expires without compactor.retention_enabled: true";
+    let mut problems = Vec::new();
+    for (key, is_set) in [
+        ("retention_period", !limits.retention_period.is_zero()),
+        ("retention_stream", !limits.retention_stream.is_empty()),
+    ] {
+        if let Some(node) = given(key).filter(|_| is_set) {
+            problems.push(Problem::new(node.origin().clone(), format!("{path}.{key}"), text));
+        }
+    }
+    problems
+}
+
+/// Like [`warn_of_idle`], for the settings of a tenant that `given` finds in an overrides file.
 pub(crate) fn given_without_effect<'n, S: Serialize + Default>(
     path: &str,
     given: impl Fn(&str) -> Option<&'n Node>,
@@ -24,8 +112,7 @@ pub(crate) fn given_without_effect<'n, S: Serialize + Default>(
 ) -> Vec<Problem> {
     let mut problems = Vec::new();
     for (key, why) in changed_settings(settings, idle) {
-        // The user has not set derived values.
-        if let Some(node) = given(key).filter(|node| !matches!(node.origin(), Origin::Derived(_))) {
+        if let Some(node) = given(key) {
             let (origin, path) = (node.origin().clone(), format!("{path}.{key}"));
             problems.push(Problem::new(origin, path, format!("has no effect: {why}")));
         }
@@ -71,37 +158,16 @@ fn tree<S: Serialize>(settings: &S) -> Value {
 
 #[cfg(test)]
 mod tests {
-    use larch_limits::{IDLE_SWITCHES, OperationalSettings, RemoteWriteSettings};
-    use larch_rpc::IngesterClientSettings;
-    use larch_store::{ChunkStoreSettings, IDLE_CHUNK_STORE, IDLE_STORAGE, StorageSettings};
+    use larch_limits::RemoteWriteSettings;
 
     use super::*;
 
+    /// An end-to-end test checks the other lists. Targets of remote write do not appear in the defaults.
     #[test]
-    fn all_idle_keys_exist() {
-        for (settings, idle) in [
-            (tree(&LimitsSettings::default()), &IDLE_LIMITS[..]),
-            (tree(&RemoteWriteSettings::default()), &IDLE_REMOTE_WRITE),
-            (tree(&OperationalSettings::default()), &IDLE_SWITCHES),
-            (tree(&StorageSettings::default()), &IDLE_STORAGE),
-            (tree(&ChunkStoreSettings::default()), &IDLE_CHUNK_STORE),
-            (tree(&IngesterClientSettings::default()), &IDLE_OF_CLIENT),
-        ] {
-            for (key, _) in idle {
-                assert!(settings.pointer(&pointer(key)).is_some(), "{key}");
-            }
+    fn the_idle_keys_of_remote_write_exist() {
+        let settings = tree(&RemoteWriteSettings::default());
+        for (key, _) in IDLE_REMOTE_WRITE {
+            assert!(settings.pointer(&pointer(key)).is_some(), "{key}");
         }
-    }
-
-    #[test]
-    fn warns_only_about_changed_settings() {
-        let mut limits = LimitsSettings::default();
-        assert_eq!(without_effect("limits_config", &limits, &IDLE_LIMITS), Vec::<String>::new());
-        limits.cardinality_limit = 7;
-        assert_eq!(
-            without_effect("limits_config", &limits, &IDLE_LIMITS),
-            ["limits_config.cardinality_limit has no effect: max_query_series and the memory limit \
-              apply instead"]
-        );
     }
 }

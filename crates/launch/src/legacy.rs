@@ -15,7 +15,6 @@ pub(crate) fn map_old_settings(tree: &mut Tree, schema: &Schema) {
         warn_of_several_buckets(tree, block);
     }
     warn_of_old_index(tree);
-    warn_of_settings_without_effect(tree);
     tree.apply_old_keys(schema);
 }
 
@@ -137,13 +136,8 @@ fn warn_of_old_index(tree: &mut Tree) {
     }
 }
 
-/// Idle settings of other blocks are reported when their values are read, see the module `idle`.
-fn warn_of_settings_without_effect(tree: &mut Tree) {
-    const PATH: &str = "pattern_ingester.volume_threshold";
-    let Some(node) = tree.get(PATH) else { return };
-    let text = "has no effect: all patterns are kept, even those with few rows";
-    tree.warn(Problem::new(node.origin().clone(), PATH.to_owned(), text));
-}
+/// `common.path_prefix` without a configuration file.
+pub(crate) const DEFAULT_PATH_PREFIX: &str = "./larch-data";
 
 /// Defaults for a process without a configuration file: no authentication, local access only, data in
 /// `./larch-data`.
@@ -153,7 +147,7 @@ pub(crate) fn derive_without_file(tree: &mut Tree) {
         ("auth_enabled", "false"),
         ("server.http_listen_address", "127.0.0.1"),
         ("server.grpc_listen_address", "127.0.0.1"),
-        ("common.path_prefix", "./larch-data"),
+        ("common.path_prefix", DEFAULT_PATH_PREFIX),
         ("common.replication_factor", "1"),
     ] {
         tree.derive(path, value, from);

@@ -7,14 +7,10 @@ use larch_config::{
     Arguments, Environment, Input, Node, Origin, Problem, Problems, Reader, Schema, Tree, expand_environment,
     parse_yaml, switch,
 };
-use larch_limits::{IDLE_SWITCHES, IdleKey};
-use larch_membership::IDLE_MEMBERLIST;
-use larch_store::{IDLE_CHUNK_STORE, IDLE_STORAGE};
-use serde::Serialize;
 
 use crate::blocks::Blocks;
 use crate::common::{derive, derive_from_lifecycler};
-use crate::idle::{IDLE_OF_CLIENT, given_limits_without_effect, given_without_effect};
+use crate::idle::{shared_idle_settings, warn_of_idle, warn_of_retention};
 use crate::legacy::{derive_for_all, derive_for_cluster, derive_without_file, map_old_settings};
 use crate::loki_flags::LOKI_FLAGS;
 use crate::program::Program;
@@ -89,15 +85,23 @@ pub(crate) fn load(
     shared.has_bucket = store.is_ok_and(|store| store.is_bucket());
     // The caller reports an unknown target, after all invalid values.
     let roles = targets::select_roles(&shared.top.target, program.name, &program.role_names());
+    let mut idle = shared_idle_settings(&shared.limits);
     for role in &mut program.roles {
         let runs = roles.as_ref().is_ok_and(|selection| selection.roles.contains(&role.name()));
         let mut blocks =
             if runs { Blocks::reading(&mut reader) } else { Blocks::reading_unchecked(&mut reader) };
         role.configure(&mut blocks);
+        if runs {
+            idle.extend(role.idle_settings());
+        }
     }
     let effective = reader.finish()?;
     let (environment, mut warnings) = (environment.clone(), tree.warnings().to_vec());
-    warnings.extend(find_idle_settings(&tree, &shared));
+    warnings.extend(warn_of_idle(&idle, &tree, &effective));
+    if !retention_enabled {
+        let given = |key: &str| tree.get(&format!("limits_config.{key}"));
+        warnings.extend(warn_of_retention("limits_config", given, &shared.limits));
+    }
     Ok(LoadedSettings {
         shared,
         roles,
@@ -107,22 +111,8 @@ pub(crate) fn load(
         environment,
         warnings,
         retention_enabled,
+        config_file: arguments.value("config.file").filter(|_| has_file).map(str::to_owned),
     })
-}
-
-/// Warnings for shared settings that were set but have no effect.
-fn find_idle_settings(tree: &Tree, shared: &SharedSettings) -> Vec<Problem> {
-    fn of<S: Serialize + Default>(tree: &Tree, block: &str, settings: &S, idle: &[IdleKey]) -> Vec<Problem> {
-        given_without_effect(block, |key| tree.get(&format!("{block}.{key}")), settings, idle)
-    }
-    let given_limit = |key: &str| tree.get(&format!("limits_config.{key}"));
-    let mut found = given_limits_without_effect("limits_config", given_limit, &shared.limits);
-    found.extend(of(tree, "operational_config", &shared.operational, &IDLE_SWITCHES));
-    found.extend(of(tree, "storage_config", &shared.storage, &IDLE_STORAGE));
-    found.extend(of(tree, "chunk_store_config", &shared.chunk_store, &IDLE_CHUNK_STORE));
-    found.extend(of(tree, "memberlist", &shared.memberlist, &IDLE_MEMBERLIST));
-    found.extend(of(tree, "ingester_client", &shared.ingester_client, &IDLE_OF_CLIENT));
-    found
 }
 
 /// The first of the files in `-config.file` that exists.

@@ -18,6 +18,7 @@ use larch_types::Address;
 use larch_wal::Dir;
 
 use crate::blocks::Blocks;
+use crate::idle::IdleSetting;
 use crate::overrides::TenantLimits;
 use crate::settings::SharedSettings;
 
@@ -29,6 +30,21 @@ pub trait Role {
     /// Requests the role's blocks of the configuration. Called twice: first to collect the names of all
     /// blocks, then to read them.
     fn configure(&mut self, blocks: &mut Blocks<'_, '_>);
+
+    /// The role's settings that have no effect. The process warns of those that are set.
+    fn idle_settings(&self) -> Vec<IdleSetting> {
+        Vec::new()
+    }
+
+    /// Other warnings about the role's settings. They are not logged in `build`, so that `-verify-config` shows them too.
+    fn warnings(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// The directory of a role that writes rows to the store. The process notes there which store has them.
+    fn data_directory(&self) -> Option<&str> {
+        None
+    }
 
     /// Whether the role reads stored segments. If so, the process opens the disk cache for them.
     fn reads_segments(&self) -> bool {

@@ -97,4 +97,6 @@ pub(crate) struct LoadedSettings {
     pub(crate) warnings: Vec<Problem>,
     /// `compactor.retention_enabled`, which all roles need.
     pub(crate) retention_enabled: bool,
+    /// The value of `-config.file`.
+    pub(crate) config_file: Option<String>,
 }

@@ -12,16 +12,20 @@ use larch_store::{Catalog, S3Access, Store};
 use crate::arguments;
 use crate::assemble::{choose_store, open_store, store_options};
 use crate::health::chain;
+use crate::legacy::DEFAULT_PATH_PREFIX;
 use crate::load::{load, schema};
 use crate::overrides::{OverridesModule, TenantLimits};
 use crate::program::Program;
 use crate::run::registry;
 use crate::settings::LoadedSettings;
+use crate::store_change::is_directory;
 
 /// The environment of a command.
 pub struct Tool {
     pub env: Env,
     pub store: Store,
+    /// Where the store is. `None` if it is in memory.
+    pub location: Option<String>,
     pub catalog: Catalog,
     /// Limits with the overrides of all tenants.
     pub limits: TenantLimits,
@@ -36,9 +40,51 @@ where
     F: Future<Output = Result<T, String>>,
 {
     let (loaded, words) = settings(arguments, &Environment::of_process())?;
+    // Most likely, the user forgot the configuration.
+    if loaded.config_file.is_none()
+        && Path::new(&loaded.shared.common.storage.filesystem.chunks_directory)
+            .starts_with(DEFAULT_PATH_PREFIX)
+    {
+        require_store(&loaded)?;
+    }
+    run(&loaded, words, command)
+}
+
+/// Like [`with_store`], but creates no directory: a store that does not exist must not look intact.
+pub fn with_existing_store<T, F>(arguments: &[String], command: impl FnOnce(Tool) -> F) -> Result<T, String>
+where
+    F: Future<Output = Result<T, String>>,
+{
+    let (loaded, words) = settings(arguments, &Environment::of_process())?;
+    require_store(&loaded)?;
+    run(&loaded, words, command)
+}
+
+fn require_store(loaded: &LoadedSettings) -> Result<(), String> {
+    match locate(loaded)? {
+        Some(location) if is_directory(&location) && !Path::new(&location).exists() => Err(format!(
+            "there is no store in {location}: name the configuration of the server with -config.file, and use its \
+             working directory"
+        )),
+        _ => Ok(()),
+    }
+}
+
+fn locate(loaded: &LoadedSettings) -> Result<Option<String>, String> {
+    choose_store(&loaded.shared).and_then(|backend| backend.location()).map_err(|error| chain(&error))
+}
+
+fn run<T, F>(
+    loaded: &LoadedSettings,
+    words: Vec<String>,
+    command: impl FnOnce(Tool) -> F,
+) -> Result<T, String>
+where
+    F: Future<Output = Result<T, String>>,
+{
     let mut builder = tokio::runtime::Builder::new_multi_thread();
     let runtime = builder.enable_all().build().map_err(|error| format!("start worker threads: {error}"))?;
-    runtime.block_on(async { command(open(&loaded, words).await?).await })
+    runtime.block_on(async { command(open(loaded, words).await?).await })
 }
 
 /// Loads the settings like a server and returns their S3 bucket, or `None` if they name another kind of store.
@@ -89,7 +135,7 @@ async fn open(loaded: &LoadedSettings, words: Vec<String>) -> Result<Tool, Strin
     let options = store_options(&loaded.shared, &limits).map_err(|error| chain(&error))?;
     let store = Store::new(backing, options, env.clone(), &metrics);
     let catalog = Catalog::new(store.clone(), env.clone(), &metrics);
-    Ok(Tool { env, store, catalog, limits, words })
+    Ok(Tool { env, store, location: locate(loaded)?, catalog, limits, words })
 }
 
 /// Larch creates no symbolic links. Through a planted one, a command would copy, replace or delete its user's files.

@@ -45,6 +45,7 @@ impl Section for TopSettings {
         OldKey::moved("http_prefix", "server.http_path_prefix"),
         OldKey::moved("tenant_federation.enabled", "querier.multi_tenant_queries_enabled"),
         OldKey::meaningless("tenant_federation", "only its key enabled has a counterpart"),
+        OldKey::meaningless("legacy_read_target", "name the roles in target"),
         OldKey::meaningless("ballast_bytes", GO),
         OldKey::meaningless("lbac", "label policies are not read"),
         OldKey::meaningless("analytics", "Larch never reports usage"),

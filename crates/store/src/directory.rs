@@ -26,7 +26,7 @@ use object_store::{
 const STORE: &str = "directory";
 
 /// Folder for unfinished files. No tenant folder can have this name.
-const UNFINISHED: &str = ".unfinished";
+pub(crate) const UNFINISHED: &str = ".unfinished";
 
 /// Age at which an unfinished file is deleted.
 const ABANDONED_AFTER: Duration = Duration::from_secs(24 * 3600);

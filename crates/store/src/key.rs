@@ -6,6 +6,7 @@
 //! <prefix>/<tenant>/cat/<day|wide>/bad-{add,swap,snap}-<ulid>
 //! <prefix>/<tenant>/{rules,alerts,deletes,usage,pins}/<part>[/<part>]
 //! <prefix>/.nodes/<name>
+//! <prefix>/.marks/<name>
 //! ```
 //!
 //! Parts over 250 bytes are split into nested folders (`long_names`).
@@ -125,7 +126,11 @@ impl Key {
         Self { tenant: None, path: format!("{}{name}", Folder::nodes()).into() }
     }
 
-    /// The tenant that owns the object. The node registry has none.
+    pub(crate) fn mark(name: &str) -> Self {
+        Self { tenant: None, path: format!("{}{name}", Folder::marks()).into() }
+    }
+
+    /// The tenant that owns the object. The node registry and marks have none.
     pub fn tenant(&self) -> Option<&TenantId> {
         self.tenant.as_ref()
     }
@@ -144,6 +149,10 @@ impl Folder {
     /// The node registry. No tenant has this folder, because a dot in its name is encoded.
     pub(crate) fn nodes() -> Self {
         Self(".nodes".into())
+    }
+
+    pub(crate) fn marks() -> Self {
+        Self(".marks".into())
     }
 
     /// All objects of a tenant.

@@ -33,9 +33,9 @@ pub use cache_call::cache_call;
 pub use cache_watch::CacheWatch;
 pub use care::{
     CheckTotals, Content, Copies, CopyDirection, CopyPart, CopyReport, CopyRoute, CopyTotals, Depth, Facts,
-    Finding, IntactCopy, MAX_PIN, Problem, Rebuild, RebuildMode, RebuildTotals, check_documents,
-    check_segment, check_tenant, copy_tenant, is_obsolete, is_repeated, list_pins, pin, pin_expiry,
-    read_facts, rebuild_tenant, sort_pins, unpin,
+    Finding, IntactCopy, MAX_PIN, Mark, Problem, Rebuild, RebuildMode, RebuildTotals, check_documents,
+    check_segment, check_tenant, copy_marks, copy_tenant, is_obsolete, is_repeated, list_pins, pin,
+    pin_expiry, read_facts, rebuild_tenant, sort_pins, unpin, upload_tenant,
 };
 pub use catalog::{
     Catalog, CatalogError, CatalogSets, DayView, DecodeError, EMBED_BELOW_BYTES, Fact, FactBody, Input,

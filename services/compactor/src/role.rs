@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use larch_launch::{Blocks, Frame, Role, Service, without_effect};
+use larch_launch::{Blocks, Frame, IdleSetting, Role, Service, idle_in};
 use larch_runtime::StartError;
 use larch_store::Kind;
 use larch_types::ByteSize;
-use tracing::warn;
 
 use crate::compact::{CompactContext, Lane, SlowTenants};
 use crate::deletes::{self, DeleteApi, Turns};
@@ -45,10 +44,11 @@ impl Role for Compactor {
         self.config = Config { compactor: blocks.section("compactor") };
     }
 
+    fn idle_settings(&self) -> Vec<IdleSetting> {
+        idle_in("compactor", &IDLE)
+    }
+
     fn build(&self, frame: &Frame) -> Result<Service, StartError> {
-        for line in without_effect("compactor", &self.config.compactor, &IDLE) {
-            warn!("{line}");
-        }
         let settings = &self.config.compactor;
         let has_limit = settings.max_stored_bytes > ByteSize::default();
         if has_limit && !matches!(frame.store.kind(), Kind::Directory | Kind::Memory) {

@@ -1,5 +1,6 @@
 //! Settings of the compactor.
 
+use larch_launch::ONE_RING;
 use larch_ring::RingSettings;
 use larch_rpc::BackoffSettings;
 use larch_types::{ByteSize, InvalidSetting, OldKey, Section, Span, ensure};
@@ -87,7 +88,7 @@ const WITH_MERGES: &str = "retention is applied with every compaction";
 const EACH_DAY: &str = "every day is merged when that is worthwhile";
 
 /// Settings that are accepted but have no effect, with the reason.
-pub(crate) const IDLE: [(&str, &str); 8] = [
+pub(crate) const IDLE: [(&str, &str); 10] = [
     ("apply_retention_interval", WITH_MERGES),
     ("retention_table_timeout", WITH_MERGES),
     ("retention_backoff_config", WITH_MERGES),
@@ -96,6 +97,8 @@ pub(crate) const IDLE: [(&str, &str); 8] = [
     ("upload_parallelism", ONE_MERGE),
     ("tables_to_compact", EACH_DAY),
     ("skip_latest_n_tables", EACH_DAY),
+    ("working_directory", "merges run in memory and write no temporary files"),
+    ("compactor_ring", ONE_RING),
 ];
 
 impl Section for CompactorSettings {

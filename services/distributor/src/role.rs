@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use larch_launch::{Blocks, Frame, Role, Service, without_effect};
+use larch_launch::{Blocks, Frame, IdleSetting, Role, Service, idle_in};
 use larch_runtime::StartError;
-use tracing::warn;
 
 use crate::distributor::Distributor;
 use crate::grpc::{self, OwnPushes};
@@ -37,10 +36,11 @@ impl Role for DistributorRole {
         self.config = Config { distributor: blocks.section("distributor") };
     }
 
+    fn idle_settings(&self) -> Vec<IdleSetting> {
+        idle_in("distributor", &IDLE)
+    }
+
     fn build(&self, frame: &Frame) -> Result<Service, StartError> {
-        for line in without_effect("distributor", &self.config.distributor, &IDLE) {
-            warn!("{line}");
-        }
         let distributor = Arc::new(Distributor::new(frame, self.config.distributor.clone()));
         let max_message = frame.settings.server.grpc_server_max_recv_msg_size.as_usize();
         let pushes = Arc::new(OwnPushes(Arc::clone(&distributor)));

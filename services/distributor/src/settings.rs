@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use larch_launch::ONE_RING;
 use larch_limits::{IdleKey, PriorityStream};
 use larch_ring::{KvStoreSettings, check_heartbeats};
 use larch_types::{ByteSize, InvalidSetting, OldKey, Section, Span, ensure};
@@ -82,8 +83,11 @@ pub struct OtlpSettings {
 const MEASURED: &str = "each distributor measures the rates of streams itself";
 
 /// Settings that are accepted but have no effect, with the reason.
-pub(crate) const IDLE: [IdleKey; 2] =
-    [("rate_store.max_request_parallelism", MEASURED), ("rate_store.ingester_request_timeout", MEASURED)];
+pub(crate) const IDLE: [IdleKey; 3] = [
+    ("rate_store.max_request_parallelism", MEASURED),
+    ("rate_store.ingester_request_timeout", MEASURED),
+    ("ring", ONE_RING),
+];
 
 const LABEL_ATTRIBUTES: [&str; 18] = [
     "service.name",

@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use larch_launch::{Blocks, Frame, Role, Service, without_effect};
+use larch_launch::{Blocks, Frame, IdleSetting, Role, Service, idle_in};
 use larch_runtime::StartError;
-use tracing::warn;
 
 use crate::metrics::Metrics;
 use crate::module::GatewayModule;
@@ -43,10 +42,11 @@ impl Role for IndexGateway {
         true
     }
 
+    fn idle_settings(&self) -> Vec<IdleSetting> {
+        idle_in("index_gateway", &IDLE)
+    }
+
     fn build(&self, frame: &Frame) -> Result<Service, StartError> {
-        for line in without_effect("index_gateway", &self.config.index_gateway, &IDLE) {
-            warn!("{line}");
-        }
         let metrics = Metrics::new(&frame.metrics);
         let planner = GatewayPlanner::new(
             frame.env.clone(),

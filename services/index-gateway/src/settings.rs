@@ -1,5 +1,6 @@
 //! Settings of the index gateway.
 
+use larch_launch::ONE_RING;
 use larch_ring::RingSettings;
 use larch_types::{InvalidSetting, OldKey, Section};
 use serde::{Deserialize, Serialize};
@@ -28,7 +29,8 @@ pub enum IndexGatewayMode {
 const RINGS: &str = "rings always use memberlist";
 
 /// Settings that are accepted but have no effect, with the reason.
-pub(crate) const IDLE: [(&str, &str); 1] = [("mode", "every index gateway serves every tenant")];
+pub(crate) const IDLE: [(&str, &str); 2] =
+    [("mode", "every index gateway serves every tenant"), ("ring", ONE_RING)];
 
 impl Section for IndexGatewaySettings {
     const OLD_KEYS: &'static [OldKey] = &[

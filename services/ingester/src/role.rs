@@ -3,11 +3,10 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use larch_launch::{Blocks, Frame, Role, Service, without_effect};
+use larch_launch::{Blocks, Frame, IdleSetting, Role, Service, idle_in};
 use larch_runtime::StartError;
 use larch_store::MAX_VIEW_AGE;
 use larch_wal::LogMetrics;
-use tracing::warn;
 
 use crate::gauges::register_gauges;
 use crate::http::{HttpState, routes};
@@ -68,13 +67,25 @@ impl Role for IngesterRole {
         };
     }
 
+    fn idle_settings(&self) -> Vec<IdleSetting> {
+        [idle_in("ingester", &IDLE), idle_in("pattern_ingester", &IDLE_OF_PATTERNS)].concat()
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        if self.config.ingester.wal.enabled {
+            return Vec::new();
+        }
+        let text = "ingester.wal.enabled is false, but the log is always written: it is only not synced, so a power \
+                    failure loses rows, and each stop uploads all rows";
+        vec![text.to_owned()]
+    }
+
+    fn data_directory(&self) -> Option<&str> {
+        Some(&self.config.ingester.wal.dir)
+    }
+
     fn build(&self, frame: &Frame) -> Result<Service, StartError> {
         let Config { ingester: settings, pattern_ingester } = &self.config;
-        let mut ignored = without_effect("ingester", settings, &IDLE);
-        ignored.extend(without_effect("pattern_ingester", pattern_ingester, &IDLE_OF_PATTERNS));
-        for line in ignored {
-            warn!("{line}");
-        }
         let shared = &frame.settings;
         let is_alone = shared.runs_all && shared.memberlist.join_members.is_empty();
         check_keep_handed_over(settings.keep_handed_over.to_std(), is_alone)?;

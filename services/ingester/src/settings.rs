@@ -96,12 +96,13 @@ impl Default for FlushBackoffSettings {
 const CHUNKS: &str = "rows are flushed by size, age and memory, not stream by stream";
 const JOINING: &str = "a member is active once all live members know of it";
 const RINGS: &str = "the members of a ring are shared through memberlist";
+const TOKENS: &str = "every ingester has 128 tokens, which follow from its id";
 const TRANSFER: &str = "ingesters never hand rows to one another";
 
 /// Keys of `ingester` that are accepted without effect.
-pub(crate) const IDLE: [IdleKey; 7] = [
+pub(crate) const IDLE: [IdleKey; 10] = [
     ("autoforget_unhealthy", "lost ingesters are always forgotten after takeover_after"),
-    ("lifecycler.num_tokens", "every ingester has 128 tokens, which follow from its id"),
+    ("lifecycler.num_tokens", TOKENS),
     (
         "lifecycler.unregister_on_shutdown",
         "an ingester leaves the ring only after /ingester/prepare_shutdown",
@@ -110,12 +111,16 @@ pub(crate) const IDLE: [IdleKey; 7] = [
     ("lifecycler.ring.excluded_zones", "queries need all ingesters that may hold rows"),
     ("owned_streams_check_interval", "streams are counted with every push"),
     ("lifecycler.final_sleep", "the HTTP port is the last that closes"),
+    ("lifecycler.tokens_file_path", TOKENS),
+    ("lifecycler.ring.kvstore", "memberlist.join_members decides whether there is a cluster"),
+    ("lifecycler.heartbeat_period", "heartbeats are sent every memberlist.gossip_interval"),
 ];
 
 /// The same for `pattern_ingester`.
-pub(crate) const IDLE_OF_PATTERNS: [IdleKey; 2] = [
+pub(crate) const IDLE_OF_PATTERNS: [IdleKey; 3] = [
     ("metric_aggregation", "no metrics are aggregated while rows come in"),
     ("pattern_persistence", "patterns are kept in memory only"),
+    ("volume_threshold", "all patterns are kept, even those with few rows"),
 ];
 
 impl Section for IngesterSettings {

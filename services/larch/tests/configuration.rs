@@ -47,10 +47,12 @@ fn configurations_that_people_run_are_valid_with_warnings() {
         let (warnings, verdict) = text.trim_end().rsplit_once('\n').unwrap();
         assert_eq!(verdict, "config is valid");
         for line in warnings.lines() {
-            assert!(line.starts_with(&format!("warning: {name}:")), "{line}");
+            assert!(line.starts_with("warning: "), "{line}");
         }
     }
-    assert_eq!(verify_fixture("everything-in-common.yaml"), "config is valid\n");
+    // Settings without effect that are derived from `common` cause no further warnings.
+    let text = verify_fixture("everything-in-common.yaml");
+    assert_eq!(text.matches("has no effect").count(), 4, "{text}");
 }
 
 #[test]

@@ -4,10 +4,10 @@ use std::io::{IsTerminal, Write};
 use std::path::Path;
 use std::time::Duration;
 
-use larch_launch::{Tool, with_store};
+use larch_launch::{Tool, with_existing_store, with_store};
 use larch_store::{
     CareError, CopyDirection, CopyPart, CopyRoute, CopyTotals, DELETES_LEASE, DeleteDocument, DeleteState,
-    Deletes, Finding, NewDelete, copy_tenant,
+    Deletes, Finding, NewDelete, copy_marks, copy_tenant,
 };
 use larch_types::{Span, TenantId, Timestamp, TombstoneId};
 use serde::Deserialize;
@@ -50,7 +50,7 @@ struct Transfer<'a> {
 
 pub(crate) fn run(direction: CopyDirection, arguments: &[&str]) -> Result<String, Failure> {
     let (options, settings) = parse(direction, arguments)?;
-    let copied = with_store(&settings, |tool| async move {
+    let command = |tool: Tool| async move {
         let [place] = tool.words.as_slice() else {
             return Err("name one directory or configuration file for the backup".to_owned());
         };
@@ -59,7 +59,11 @@ pub(crate) fn run(direction: CopyDirection, arguments: &[&str]) -> Result<String
             CopyDirection::Restore => open_backup(&tool, place).await?,
         };
         copy_all(direction, &tool, &other, &options).await
-    });
+    };
+    let copied = match direction {
+        CopyDirection::Backup => with_existing_store(&settings, command),
+        CopyDirection::Restore => with_store(&settings, command),
+    };
     match copied.map_err(Failure::Command)? {
         Report { text, is_good: true } => Ok(text),
         Report { text, is_good: false } => Err(Failure::Problems(text)),
@@ -74,7 +78,7 @@ pub(crate) async fn open_backup(tool: &Tool, place: &str) -> Result<Tool, String
 
 async fn open_target(tool: &Tool, place: &str) -> Result<Tool, String> {
     let other = tool.open_other(place).await?;
-    if other.store.name() == tool.store.name() {
+    if other.location == tool.location {
         return Err(format!("{place} is the store of the installation itself"));
     }
     Ok(other)
@@ -134,7 +138,11 @@ async fn copy_all(
         CopyDirection::Backup => transfer.back_up(&tenants).await?,
         CopyDirection::Restore => transfer.restore(&tenants, options).await?,
     }
-    Ok(transfer.report(tenants.len(), options.is_json))
+    let report = transfer.report(tenants.len(), options.is_json);
+    if report.is_good && options.tenant.is_none() {
+        copy_marks(&from.store, &to.store).await.map_err(|error| with_causes(&error))?;
+    }
+    Ok(report)
 }
 
 impl Transfer<'_> {

@@ -35,7 +35,7 @@ usage: larchctl query|explain ADDRESS QUERY [--from TIME] [--to TIME] [--limit N
        larchctl catalog rebuild [--dry-run] [--json] [--tenant ID] [-config.file=FILE ...]
        larchctl verify [--json] [--tenant ID] [-config.file=FILE ...]
        larchctl repair [--backup TARGET]... [--accept-loss] [--json] [--tenant ID] [-config.file=FILE ...] [OBJECT]...
-       larchctl retention plan [--json] [--tenant ID] [-config.file=FILE ...]
+       larchctl retention plan [--json] [--tenant ID] [-config.file=FILE ...] [TENANT]...
        larchctl backup [--json] [--tenant ID] [--flush ADDRESS]... [-config.file=FILE ...] TARGET
        larchctl restore [--json] [--tenant ID [--as ID]] [--deletes FILE] [--accept-loss] [-config.file=FILE ...] TARGET
        larchctl pins list [--json] [--tenant ID] [-config.file=FILE ...]

@@ -5,7 +5,7 @@
 
 use std::fmt::Write;
 
-use larch_launch::{Tool, with_store};
+use larch_launch::{Tool, with_existing_store};
 use larch_store::{
     CareError, CatalogError, CatalogSets, CheckTotals, Finding, RebuildTotals, check_tenant, partitions_of,
     rebuild_tenant,
@@ -47,13 +47,20 @@ struct Options {
 
 pub(crate) fn run(command: Command, arguments: &[&str]) -> Result<String, Failure> {
     let (options, settings) = parse(command, arguments)?;
-    let result = with_store(&settings, |tool| async move {
+    let result = with_existing_store(&settings, |tool| async move {
         if let Some(word) = tool.words.first()
-            && !matches!(command, Command::Repair | Command::RemovePins)
+            && !matches!(command, Command::Repair | Command::RemovePins | Command::Retention)
         {
             return Err(format!("unexpected argument: {word}"));
         }
-        let tenants = choose_tenants(&tool.catalog, options.tenant.as_ref()).await?;
+        let mut tenants = choose_tenants(&tool.catalog, options.tenant.as_ref()).await?;
+        if command == Command::Retention && !tool.words.is_empty() {
+            tenants.retain(|_| options.tenant.is_some());
+            for word in &tool.words {
+                let named: TenantId = word.parse().map_err(|error| format!("{error}"))?;
+                tenants.extend(choose_tenants(&tool.catalog, Some(&named)).await?);
+            }
+        }
         let failed = |error: CareError| with_causes(&error);
         match command {
             Command::Show => show(&tool, &tenants, options.is_json).await.map_err(failed),

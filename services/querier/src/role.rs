@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use larch_launch::{Blocks, Frame, Role, Service, without_effect};
+use larch_launch::{Blocks, Frame, IDLE_OF_GRPC, IdleSetting, Role, Service, idle_in};
 use larch_runtime::{Module, Scope, StartError, StopPhase};
-use tracing::warn;
 
 use crate::deps::Deps;
 use crate::settings::{Config, IDLE, IDLE_OF_WORKER};
@@ -39,12 +38,16 @@ impl Role for Querier {
         true
     }
 
+    fn idle_settings(&self) -> Vec<IdleSetting> {
+        [
+            idle_in("querier", &IDLE),
+            idle_in("frontend_worker", &IDLE_OF_WORKER),
+            idle_in("frontend_worker.grpc_client_config", &IDLE_OF_GRPC),
+        ]
+        .concat()
+    }
+
     fn build(&self, frame: &Frame) -> Result<Service, StartError> {
-        let mut idle = without_effect("querier", &self.config.querier, &IDLE);
-        idle.extend(without_effect("frontend_worker", &self.config.worker, &IDLE_OF_WORKER));
-        for line in idle {
-            warn!("{line}");
-        }
         let deps = Arc::new(Deps::new(frame, self.config.clone())?);
         let tails = Tails::new(Arc::clone(&deps), frame.tenancy.clone());
         let http = tails.routes();

@@ -3,11 +3,10 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use larch_launch::{Blocks, Frame, Role, Service};
+use larch_launch::{Blocks, Frame, IdleSetting, Role, Service};
 use larch_membership::ServiceKind;
 use larch_runtime::{Module, Rhythm, Scope, StartError, StopPhase, spawn_job};
 use larch_types::NodeId;
-use tracing::warn;
 
 use crate::frontend::Frontend;
 use crate::http::{RuleQueries, routes};
@@ -45,10 +44,11 @@ impl Role for QueryFrontend {
         };
     }
 
+    fn idle_settings(&self) -> Vec<IdleSetting> {
+        list_idle_settings()
+    }
+
     fn build(&self, frame: &Frame) -> Result<Service, StartError> {
-        for line in list_idle_settings(&self.config) {
-            warn!("{line}");
-        }
         let frontend = Frontend::new(frame, &self.config);
         let queue = Arc::clone(&frontend.runner.queue);
         let rule_queries = Arc::new(RuleQueries(Arc::clone(&frontend)));

@@ -6,14 +6,13 @@ use async_trait::async_trait;
 use axum::Router;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use larch_launch::{Blocks, Frame, Role, Service, without_effect};
+use larch_launch::{Blocks, Frame, IDLE_OF_GRPC, IdleSetting, Role, Service, idle_in};
 use larch_limits::IDLE_REMOTE_WRITE;
 use larch_membership::ServiceKind;
 use larch_proto::GroupsResponse;
 use larch_rpc::{CallError, Rules, TenantContext};
 use larch_runtime::{Module, Scope, StartError, StopPhase};
 use larch_types::ErrorKind;
-use tracing::warn;
 
 use crate::http::{routes, shown_groups};
 use crate::orphans::keep_adopting;
@@ -57,19 +56,21 @@ impl Role for RulerRole {
         self.config = Config { ruler: blocks.section("ruler"), storage: blocks.section("ruler_storage") };
     }
 
+    fn idle_settings(&self) -> Vec<IdleSetting> {
+        let mut idle = [
+            idle_in("ruler", &IDLE),
+            idle_in("ruler_storage", &IDLE_STORAGE),
+            idle_in("ruler.ruler_client", &IDLE_OF_GRPC),
+            idle_in("ruler.evaluation.query_frontend", &IDLE_OF_GRPC),
+        ]
+        .concat();
+        for name in self.config.ruler.remote_write.clients.keys() {
+            idle.extend(idle_in(&format!("ruler.remote_write.clients.{name}"), &IDLE_REMOTE_WRITE));
+        }
+        idle
+    }
+
     fn build(&self, frame: &Frame) -> Result<Service, StartError> {
-        let mut idle = without_effect("ruler", &self.config.ruler, &IDLE);
-        idle.extend(without_effect("ruler_storage", &self.config.storage, &IDLE_STORAGE));
-        for (name, target) in &self.config.ruler.remote_write.clients {
-            idle.extend(without_effect(
-                &format!("ruler.remote_write.clients.{name}"),
-                target,
-                &IDLE_REMOTE_WRITE,
-            ));
-        }
-        for line in idle {
-            warn!("{line}");
-        }
         let ruler = Arc::new(Ruler::new(frame, &self.config.ruler, &self.config.storage)?);
         let http = if self.config.ruler.enable_api { routes(Arc::clone(&ruler)) } else { Router::new() };
         let states = Arc::new(RuleStates(Arc::clone(&ruler)));

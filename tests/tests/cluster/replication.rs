@@ -121,7 +121,9 @@ fn the_loss_of_two_zones_needs_an_operator() {
     let (lost, address) = (cluster.ingester_id("a"), cluster.node("gateway").address().to_string());
     cluster.kill("a");
     cluster.kill("b");
-    assert_eq!(load.count(0).status, 503);
+    let count = load.count(0);
+    let parts = ["too few zones", "a (zone a, ", "b (zone b, "];
+    assert!(count.status == 503 && parts.iter().all(|part| count.body.contains(part)), "{count:?}");
     let push = load.try_push(0).1;
     let parts =
         ["2 live replicas required", "find 1 (zone c)", "a (zone a, 127.0.0.1:", "b (zone b, 127.0.0.1:"];

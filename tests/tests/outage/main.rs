@@ -6,6 +6,8 @@
 
 #![allow(clippy::expect_used, reason = "a test that cannot go on says so by panicking")]
 
+mod moves;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;

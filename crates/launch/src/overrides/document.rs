@@ -13,7 +13,7 @@ use larch_types::{Section, TenantId};
 use serde::Serialize;
 use serde_json::Value as Json;
 
-use crate::idle::{given_limits_without_effect, given_without_effect};
+use crate::idle::{given_limits_without_effect, given_without_effect, warn_of_retention};
 
 /// The settings of all tenants, which overrides change.
 #[derive(Debug, Clone)]
@@ -23,6 +23,7 @@ pub(crate) struct Base {
     /// `limits_config` as written. Unlike the serialized `limits`, it contains secrets.
     pub(crate) limits_node: Node,
     pub(crate) operational_node: Node,
+    pub(crate) retention_enabled: bool,
 }
 
 /// The name and content of an overrides file.
@@ -58,6 +59,9 @@ pub(crate) fn read_documents(base: &Base, files: &[NamedText]) -> Result<Documen
                     let limits = read_tenant("overrides", &tenant, node, under, &mut document.ignored)?;
                     let path = format!("overrides.{tenant}");
                     document.idle.extend(given_limits_without_effect(&path, |key| node.below(key), &limits));
+                    if !base.retention_enabled {
+                        document.idle.extend(warn_of_retention(&path, |key| node.below(key), &limits));
+                    }
                     document.overrides.set_limits(tenant, limits);
                 }
             }

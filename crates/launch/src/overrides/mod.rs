@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use futures_util::future::BoxFuture;
-use larch_config::{Problem, Problems, without_credentials};
+use larch_config::{Problem, without_credentials};
 use larch_limits::{InvalidRetention, LimitsSettings, OperationalSettings, Overrides, Retention};
 use larch_runtime::{Env, Job, Module, Next, Rhythm, Scope, StartError, spawn_job};
 use larch_telemetry::{Family, Gauge, Registry, Spec};
@@ -129,6 +129,7 @@ impl Source {
                 operational: loaded.shared.operational.clone(),
                 limits_node: loaded.limits_node.clone(),
                 operational_node: loaded.operational_node.clone(),
+                retention_enabled: loaded.retention_enabled,
             },
         }
     }
@@ -156,17 +157,11 @@ async fn fetch_one(file: &str) -> Result<String, String> {
     String::from_utf8(body.to_vec()).map_err(|_| "not UTF-8".to_owned())
 }
 
-/// Checks the overrides files for `-verify-config`. Skips URLs and missing files. Returns the settings
-/// without effect.
-pub(crate) fn check_files(loaded: &LoadedSettings) -> Result<Vec<Problem>, Problems> {
+/// Reads the overrides files as the start does, and returns their warnings. The error is the text to show.
+pub(crate) async fn check_files(loaded: &LoadedSettings) -> Result<Vec<Problem>, String> {
     let source = Source::new(loaded);
-    let mut texts = Vec::new();
-    for file in source.files.iter().filter(|file| !file.starts_with("http")) {
-        if let Ok(text) = std::fs::read_to_string(file) {
-            texts.push(NamedText { name: file.clone(), text });
-        }
-    }
-    let Document { mut ignored, idle, .. } = read_documents(&source.base, &texts)?;
+    let Document { mut ignored, idle, .. } =
+        read_documents(&source.base, &source.fetch().await?).map_err(|problems| problems.to_string())?;
     ignored.extend(idle);
     Ok(ignored)
 }

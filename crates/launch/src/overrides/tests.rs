@@ -1,6 +1,6 @@
 //! Tests for parsing and reloading overrides files.
 
-use larch_config::{Node, Origin, parse_yaml};
+use larch_config::{Node, Origin, Problems, parse_yaml};
 use larch_telemetry::Format;
 use larch_types::{ByteSize, Span};
 use serde_json::Value;
@@ -20,6 +20,7 @@ fn base(limits_config: &str) -> Base {
         operational: OperationalSettings::default(),
         limits_node,
         operational_node: nothing,
+        retention_enabled: true,
     }
 }
 

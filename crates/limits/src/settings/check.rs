@@ -1,6 +1,6 @@
 //! Validates limits, in `limits_config` and in tenants' overrides.
 
-use larch_logql::LabelMatcher;
+use larch_logql::{LabelMatcher, parse_any_selector};
 use larch_types::{InvalidSetting, MatchOp, Matcher, Span, ensure};
 
 use super::{AttributeAction, AttributesSettings, LimitsSettings, SseType};
@@ -136,14 +136,21 @@ fn check_selectors(limits: &LimitsSettings) -> Result<(), InvalidSetting> {
     Ok(())
 }
 
-/// Checks only the braces. The query language has its own parser.
 fn check_selector(key: &str, selector: &str) -> Result<(), InvalidSetting> {
     let inside = selector.trim().strip_prefix('{').and_then(|rest| rest.strip_suffix('}'));
     ensure(
         inside.is_some_and(|matchers| !matchers.trim().is_empty()),
         key,
         r#"must be a stream selector such as {app="x"}"#,
-    )
+    )?;
+    let matchers = match parse_any_selector(selector) {
+        Ok(matchers) => matchers,
+        Err(error) => return ensure(false, key, format!("invalid selector: {error}")),
+    };
+    match matchers.iter().find_map(|matcher| LabelMatcher::new(matcher).err()) {
+        Some(error) => ensure(false, key, format!("invalid selector: {error}")),
+        None => Ok(()),
+    }
 }
 
 fn check_ruler(limits: &LimitsSettings) -> Result<(), InvalidSetting> {

@@ -4,11 +4,12 @@
 pub type IdleKey = (&'static str, &'static str);
 
 const NOT_CACHED: &str = "lists of labels and series are not cached";
+const ANY_ORDER: &str = "a stream accepts rows in any order";
 const NO_RING: &str = "any index gateway answers for any tenant";
 const NO_PERSISTENCE: &str = "patterns are kept in memory only";
 
 /// In `limits_config` and in tenants' overrides.
-pub const IDLE_LIMITS: [IdleKey; 12] = [
+pub const IDLE_LIMITS: [IdleKey; 14] = [
     ("tsdb_sharding_strategy", "shards are powers of two"),
     ("split_ingester_queries_by_interval", "split_queries_by_interval applies to recent rows too"),
     ("cardinality_limit", "max_query_series and the memory limit apply instead"),
@@ -21,6 +22,8 @@ pub const IDLE_LIMITS: [IdleKey; 12] = [
     ("pattern_persistence_enabled", NO_PERSISTENCE),
     ("pattern_persistence_granularity", NO_PERSISTENCE),
     ("pattern_rate_threshold", NO_PERSISTENCE),
+    ("shard_streams.time_sharding_enabled", ANY_ORDER),
+    ("shard_streams.time_sharding_ignore_recent", ANY_ORDER),
 ];
 
 const NO_SHARDS: &str = "each target gets one request at a time";

@@ -125,6 +125,10 @@ impl AzurePlace {
         format!("azure {} of {}", self.container, self.at)
     }
 
+    pub(super) fn location(&self) -> Result<String, OpenError> {
+        Ok(super::open::location("azure", &self.connection()?.endpoint, &self.container))
+    }
+
     pub(super) fn open(&self, outside: &Environment<'_>) -> Result<Backing, OpenError> {
         if self.container.is_empty() {
             return Err(OpenError::setting(format!("{}container_name", self.at), "is missing"));

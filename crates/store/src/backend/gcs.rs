@@ -68,6 +68,10 @@ impl GcsPlace {
         format!("gcs {} of {}", self.bucket, self.at)
     }
 
+    pub(super) fn location(&self) -> String {
+        super::open::location("gs", &self.endpoint, &self.bucket)
+    }
+
     pub(super) fn open(&self, outside: &Environment<'_>) -> Result<Backing, OpenError> {
         if self.bucket.is_empty() {
             return Err(OpenError::setting(format!("{}bucket_name", self.at), "is missing"));

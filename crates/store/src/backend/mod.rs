@@ -15,7 +15,7 @@ use std::sync::Arc;
 use larch_runtime::TlsError;
 
 use crate::backing::{Backing, Sse};
-use crate::directory::Directory;
+use crate::directory::{Directory, UNFINISHED};
 use crate::settings::{CommonStorage, ObjectStoreSettings, SchemaSettings, StorageSettings};
 use crate::store::{Patience, StoreOptions};
 use azure::AzurePlace;
@@ -134,6 +134,40 @@ impl Backend {
     ) -> Result<Option<S3Access>, OpenError> {
         let Place::S3(place) = &self.place else { return Ok(None) };
         place.access(&self.prefix, &Environment { variables, registry }).map(Some)
+    }
+
+    /// The store in this directory.
+    pub fn of_directory(path: &str) -> Self {
+        let place = Place::Directory { path: path.into(), key: "the previous store".to_owned() };
+        Self { place, prefix: String::new() }
+    }
+
+    /// Whether the directory is a store of Larch, or a prefix in one. Loki uses the same default directory.
+    pub fn has_used(directory: &std::path::Path) -> bool {
+        directory.is_dir() && directory.ancestors().any(|above| above.join(UNFINISHED).is_dir())
+    }
+
+    /// Names the place of the objects, without credentials: `s3://minio:9000/logs/prefix`, or an absolute path for a
+    /// directory. `None` for a store in memory.
+    pub fn location(&self) -> Result<Option<String>, OpenError> {
+        let root = match &self.place {
+            Place::Memory => return Ok(None),
+            Place::Directory { path, key } => {
+                let absolute = path.canonicalize().or_else(|_| std::path::absolute(path));
+                let failed = |source| OpenError::Directory { key: key.clone(), path: path.clone(), source };
+                absolute.map_err(failed)?.display().to_string()
+            }
+            Place::S3(place) => place.location()?,
+            Place::Gcs(place) => place.location(),
+            Place::Azure(place) => place.location()?,
+        };
+        Ok(Some(if self.prefix.is_empty() { root } else { format!("{root}/{}", self.prefix) }))
+    }
+
+    /// The directory that the settings would select if they named no bucket.
+    pub fn without_bucket(common: &CommonStorage, storage: &StorageSettings) -> Result<Self, OpenError> {
+        let SelectedStore { place, block } = Blocks { common, storage }.directory();
+        Ok(Self { place, prefix: prefix(storage, block)? })
     }
 
     /// Options from the settings of this store and of all stores.

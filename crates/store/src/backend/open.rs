@@ -130,3 +130,12 @@ pub(super) fn endpoint_url(key: &str, endpoint: &str, insecure: bool) -> Result<
     }
     Ok(url)
 }
+
+/// `s3://minio:9000/logs`, or `s3://logs` without an endpoint.
+pub(super) fn location(kind: &str, endpoint: &str, bucket: &str) -> String {
+    let host = endpoint.split_once("://").map_or(endpoint, |(_, host)| host);
+    match host.rsplit('@').next().unwrap_or(host).trim_end_matches('/') {
+        "" => format!("{kind}://{bucket}"),
+        host => format!("{kind}://{host}/{bucket}"),
+    }
+}

@@ -13,7 +13,7 @@ use object_store::multipart::MultipartStore;
 use object_store::{Attribute, Attributes, ClientOptions, HeaderMap, HeaderValue, ObjectStore};
 use url::Url;
 
-use super::open::{Environment, HttpPlace, client_error, endpoint_url, no_retries, set};
+use super::open::{Environment, HttpPlace, client_error, endpoint_url, location, no_retries, set};
 use super::{OpenError, Place};
 use crate::backing::{Backing, Sse, Writer};
 use crate::http::Connections;
@@ -175,6 +175,11 @@ impl S3Place {
         let protocol = Protocol::S3 { credentials: reader.credentials().clone(), region };
         let versions = VersionLister::new(&connections, url, protocol).map_err(&failed)?;
         Ok(Backing::by_sse(&place.bucket, Arc::new(reader), default, Box::new(make), versions))
+    }
+
+    pub(super) fn location(&self) -> Result<String, OpenError> {
+        let place = self.with_url_parts()?;
+        Ok(location("s3", &place.endpoint, &place.bucket))
     }
 
     pub(super) fn access(&self, prefix: &str, outside: &Environment<'_>) -> Result<S3Access, OpenError> {

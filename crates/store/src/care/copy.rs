@@ -45,6 +45,15 @@ pub struct CopyReport {
     pub requests: Vec<TombstoneId>,
 }
 
+/// When an object of the target counts as present.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Presence {
+    /// If the listing shows it. Then a repeated copy reads almost nothing.
+    Listed,
+    /// If it is intact.
+    Verified,
+}
+
 enum Outcome {
     Present,
     Copied { bytes: u64, is_delete: bool },
@@ -56,13 +65,17 @@ pub async fn copy_tenant(
     route: CopyRoute<'_>,
     tell: &mut (dyn FnMut(CopyTotals) + Send),
 ) -> Result<CopyReport, CareError> {
-    let mut report = copy_once(route, tell).await?;
+    let presence = match route.direction {
+        CopyDirection::Backup => Presence::Listed,
+        CopyDirection::Restore => Presence::Verified,
+    };
+    let mut report = copy_once(route, presence, tell).await?;
     for _ in 1..MAX_PASSES {
         let has_missing = report.findings.iter().any(|finding| finding.problem == Problem::Missing);
         if !has_missing || route.direction == CopyDirection::Restore {
             break;
         }
-        let CopyReport { totals, findings, .. } = copy_once(route, tell).await?;
+        let CopyReport { totals, findings, .. } = copy_once(route, presence, tell).await?;
         report.totals.copied += totals.copied;
         report.totals.copied_bytes += totals.copied_bytes;
         if std::mem::replace(&mut report.findings, findings) == report.findings {
@@ -72,8 +85,9 @@ pub async fn copy_tenant(
     Ok(report)
 }
 
-async fn copy_once(
+pub(super) async fn copy_once(
     route: CopyRoute<'_>,
+    presence: Presence,
     tell: &mut (dyn FnMut(CopyTotals) + Send),
 ) -> Result<CopyReport, CareError> {
     let (to, _, target) = route.to;
@@ -85,7 +99,7 @@ async fn copy_once(
     let mut totals =
         CopyTotals { remaining: batches.iter().flatten().count() as u64, ..CopyTotals::default() };
     for objects in &batches {
-        let copy = |object| copy_object(route, object, &sizes);
+        let copy = |object| copy_object(route, presence, object, &sizes);
         let calls: Vec<_> = objects.iter().map(copy).collect();
         let mut running = stream::iter(calls).buffer_unordered(PARALLEL_COPIES);
         while let Some(outcome) = running.try_next().await? {
@@ -116,16 +130,17 @@ async fn copy_once(
 /// `sizes` has the objects of the target.
 async fn copy_object(
     route: CopyRoute<'_>,
+    presence: Presence,
     object: &Object,
     sizes: &HashMap<String, u64>,
 ) -> Result<Outcome, StoreError> {
     let ((from, ..), (to, ..)) = (route.from, route.to);
-    let is_present = match (sizes.get(object.to.name()), route.direction, route.part) {
+    let is_present = match (sizes.get(object.to.name()), presence, route.part) {
         (None, ..) => false,
-        (Some(_), CopyDirection::Restore, _) => object.content.read(to, &object.to).await?.is_ok(),
-        (Some(size), CopyDirection::Backup, CopyPart::Rows) => *size == object.size,
+        (Some(_), Presence::Verified, _) => object.content.read(to, &object.to).await?.is_ok(),
+        (Some(size), Presence::Listed, CopyPart::Rows) => *size == object.size,
         // An edited rule can have the same size.
-        (Some(_), CopyDirection::Backup, CopyPart::Documents) => object.to.name().starts_with("deletes/"),
+        (Some(_), Presence::Listed, CopyPart::Documents) => object.to.name().starts_with("deletes/"),
     };
     if is_present {
         return Ok(Outcome::Present);

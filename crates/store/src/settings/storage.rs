@@ -26,6 +26,8 @@ pub struct StorageSettings {
     pub object_store: ObjectStoreSettings,
     /// Prefix of all object keys.
     pub object_prefix: String,
+    /// A previous store whose data the process may do without, as its refusal to start names it.
+    pub abandoned_store: String,
     /// Additional requests for slow reads.
     pub hedging: HedgingSettings,
     /// Maximum number of parallel reads per process.
@@ -83,6 +85,7 @@ impl Default for StorageSettings {
             use_thanos_objstore: true,
             object_store: ObjectStoreSettings::default(),
             object_prefix: String::new(),
+            abandoned_store: String::new(),
             hedging: HedgingSettings::default(),
             max_parallel_get_chunk: 150,
             max_chunk_batch_size: 50,

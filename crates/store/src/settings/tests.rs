@@ -116,6 +116,7 @@ fn storage_defaults_are_those_of_loki() {
         object_store.named_stores.azure: {}
         object_store.named_stores.filesystem: {}
         object_prefix: ""
+        abandoned_store: ""
         hedging.at: "0s"
         hedging.up_to: 2
         hedging.max_per_second: 5

@@ -98,6 +98,7 @@ impl Inner {
         request: Request<'_>,
         operation: impl Future<Output = Result<T, StoreError>>,
     ) -> Result<T, StoreError> {
+        self.wait_for_release(request).await?;
         let labels = [self.metrics.bucket.as_str(), name(request.operation)];
         self.metrics.started.with(labels).inc();
         let start = self.env.clock.monotonic();

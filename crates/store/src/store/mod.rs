@@ -6,6 +6,7 @@
 
 mod attempt;
 mod hedge;
+mod hold;
 mod list;
 mod long_names;
 mod metrics;
@@ -22,7 +23,7 @@ use larch_runtime::Env;
 use larch_telemetry::Registry;
 use larch_types::TenantId;
 use object_store::path::Path;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 
 use crate::backing::{Backing, Kind, Sse};
 use crate::key::{Folder, Key};
@@ -105,6 +106,8 @@ struct Inner {
     writes: Semaphore,
     hedging: Option<Hedging>,
     metrics: StoreMetrics,
+    /// No request is sent while there is one.
+    hold: watch::Sender<Option<hold::Hold>>,
 }
 
 /// Maximum number of parallel uploads, like Loki's parallel flushes. Each holds some parts in memory.
@@ -123,7 +126,15 @@ impl Store {
             env,
             hedging,
             metrics,
+            hold: watch::Sender::new(None),
         }))
+    }
+
+    /// Another client of the same store. It is not held, and its requests appear in no metrics.
+    #[must_use]
+    pub fn detached(&self) -> Self {
+        let Inner { backing, options, env, .. } = &*self.0;
+        Self::new(backing.clone(), options.clone(), env.clone(), &Registry::default())
     }
 
     /// Type and bucket of the store, for logs.

@@ -120,6 +120,8 @@ fn flip(file: &Path) {
 #[test]
 fn verify_finds_what_is_wrong() {
     let installation = Installation::new();
+    assert_eq!(installation.larchctl(&["verify"]).0, 1, "there is no store yet");
+    installation.with(async |_| Ok(()));
     assert_eq!(installation.larchctl(&["verify"]).0, 0, "nothing is stored yet");
     installation.with(async |tool: Tool| {
         add(&tool, segment(1, 0..10, &[], &[]), false).await?;

@@ -323,12 +323,17 @@ fn too_few(roster: &Roster, missing: &BTreeSet<NodeId>, failures: &BTreeMap<Node
     let mut reasons = Vec::new();
     for (node, entry) in roster.entries().filter(|(node, _)| missing.contains(node)) {
         let reason = failures.get(&node).map_or("not running", CallError::text);
-        reasons.push(format!("{} ({node}): {reason}", entry.info.name));
+        match entry.info.zone.as_str() {
+            "" => reasons.push(format!("{} ({node}): {reason}", entry.info.name)),
+            zone => reasons.push(format!("{} (zone {zone}, {node}): {reason}", entry.info.name)),
+        }
     }
     if reasons.is_empty() {
         return unavailable("empty ring: there is no ingester to ask");
     }
-    unavailable(format!("too many unhealthy instances in the ring: {}", reasons.join("; ")))
+    let has_zones = roster.entries().any(|(_, entry)| !entry.info.zone.is_empty());
+    let cause = if has_zones { ", so too few zones are complete" } else { "" };
+    unavailable(format!("too many unhealthy instances in the ring{cause}: {}", reasons.join("; ")))
 }
 
 fn unavailable(text: impl ToString) -> CallError {

@@ -1,14 +1,15 @@
 //! Settings that Larch accepts for compatibility but that have no effect.
 
+use larch_launch::ONE_RING;
 use larch_limits::IdleKey;
 
+const RETRIES: &str = "the ruler decides itself when to try again";
 const SAME_STORE: &str = "rules are in the object store of the logs";
 
-pub(crate) const IDLE: [IdleKey; 11] = [
+pub(crate) const IDLE: [IdleKey; 12] = [
     ("for_grace_period", "the states of all alerts survive a restart"),
     ("sharding_algo", "rulers share whole groups"),
-    ("ring.num_tokens", "all rulers get equal shares"),
-    ("ring.instance_interface_names", "common.instance_interface_names applies to all roles"),
+    ("ring", ONE_RING),
     ("storage.s3", SAME_STORE),
     ("storage.gcs", SAME_STORE),
     ("storage.azure", SAME_STORE),
@@ -16,6 +17,8 @@ pub(crate) const IDLE: [IdleKey; 11] = [
     ("wal.min_age", "samples are removed when all targets have them"),
     ("wal_cleaner", "all tenants share a log"),
     ("remote_write.config_refresh_period", "changed settings apply to the next sample"),
+    ("ruler_client.backoff_config", RETRIES),
+    ("evaluation.query_frontend.backoff_config", RETRIES),
 ];
 
 pub(crate) const IDLE_STORAGE: [IdleKey; 5] = [

@@ -1,6 +1,11 @@
-//! Runs the commands from README.md.
+//! Does what a newcomer does: runs the commands of the documentation, and relies on settings.
 
 #![allow(clippy::expect_used, reason = "a test that cannot go on says so by panicking")]
+
+mod commands;
+mod settings;
+
+use std::path::{Path, PathBuf};
 
 use larch_testkit::http::with_query;
 use larch_testkit::process::{ServerProcess, binary};
@@ -8,7 +13,7 @@ use larch_tests::{PUSH, now, push_json};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-const README: &str = include_str!("../../README.md");
+const README: &str = include_str!("../../../README.md");
 
 /// Queries from README.md.
 const LINES: &str = r#"{app="shop"} |= "accepted""#;
@@ -71,4 +76,25 @@ fn check_line(larch: &ServerProcess, time: &str) {
 
 fn json_of(text: &str) -> Value {
     serde_json::from_str(text).expect(text)
+}
+
+fn repository() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the repository")
+}
+
+/// The files with this extension in a folder of the repository and below, sorted.
+fn files_below(folder: &str, extension: &str) -> Vec<PathBuf> {
+    let (mut files, mut folders) = (Vec::new(), vec![repository().join(folder)]);
+    while let Some(folder) = folders.pop() {
+        for entry in std::fs::read_dir(folder).expect("a folder") {
+            let path = entry.expect("an entry").path();
+            if path.is_dir() {
+                folders.push(path);
+            } else if path.extension().is_some_and(|found| found == extension) {
+                files.push(path);
+            }
+        }
+    }
+    files.sort();
+    files
 }

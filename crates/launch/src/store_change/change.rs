@@ -1,0 +1,147 @@
+//! Decides whether the configured store may replace the previous one, and uploads a local store.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use larch_runtime::Env;
+use larch_store::{Catalog, CopyTotals, Finding, Mark, Store, copy_marks, upload_tenant};
+use larch_telemetry::{Registry, Throttle};
+use larch_types::{FactId, TenantId};
+use tracing::{info, warn};
+
+const LOG_PROGRESS_EVERY: Duration = Duration::from_secs(10);
+
+/// Opens the store in a directory. `None` if Larch has never used that directory.
+pub(super) type OpenLocal = Arc<dyn Fn(&str) -> Result<Option<Store>, String> + Send + Sync>;
+
+/// The store that the settings name. Errors of its functions are the text to show.
+#[derive(Clone)]
+pub(super) struct Target {
+    pub(super) env: Env,
+    pub(super) location: String,
+    /// The client of the roles.
+    pub(super) held: Store,
+    /// A client that works during the hold.
+    pub(super) store: Store,
+    /// `storage_config.abandoned_store`.
+    pub(super) abandoned: String,
+    pub(super) config_file: Option<String>,
+    pub(super) open_local: OpenLocal,
+}
+
+/// The store that this disk has used before.
+pub(super) struct Previous {
+    pub(super) location: String,
+    /// `None` if the disk has no record, but a store in the default directory.
+    pub(super) mark: Option<FactId>,
+}
+
+pub(super) enum Verdict {
+    /// The change hides nothing that is wanted.
+    Accept,
+    Upload(Store),
+    Refuse(String),
+}
+
+/// Whether the location of a store is a local directory.
+pub(crate) fn is_directory(location: &str) -> bool {
+    location.starts_with('/')
+}
+
+impl Target {
+    /// Changes nothing.
+    pub(super) async fn judge(&self, previous: &Previous) -> Result<Verdict, String> {
+        if self.abandoned == previous.location {
+            warn!(previous = previous.location, "the data of the previous store is left behind");
+            return Ok(Verdict::Accept);
+        }
+        if is_directory(&previous.location)
+            && let Some(local) = (self.open_local)(&previous.location)?
+        {
+            let tenants = self.tenants(&local).await?;
+            let is_uploaded = Mark::Uploaded.is_in(&local).await.map_err(|error| error.to_string())?;
+            if tenants.is_empty() || (is_uploaded && previous.mark.is_none()) {
+                return Ok(Verdict::Accept);
+            }
+            // Even if the bucket has the mark: it may be an old backup of the directory.
+            if !is_uploaded && !is_directory(&self.location) {
+                return Ok(Verdict::Upload(local));
+            }
+            if previous.mark.is_none() {
+                let present = self.tenants(&self.store).await?;
+                let is_copy = tenants.iter().all(|tenant| present.contains(tenant));
+                return Ok(if is_copy { Verdict::Accept } else { Verdict::Refuse(self.refusal(previous)) });
+            }
+        }
+        let Some(mark) = previous.mark else { return Ok(Verdict::Accept) };
+        if Mark::Data(mark).is_in(&self.store).await.map_err(|error| error.to_string())? {
+            info!(
+                previous = previous.location,
+                store = self.location,
+                "the store has the previous one's data"
+            );
+            return Ok(Verdict::Accept);
+        }
+        Ok(Verdict::Refuse(self.refusal(previous)))
+    }
+
+    /// Copies all tenants of `local`, which is in `directory`. Can be interrupted and repeated.
+    pub(super) async fn upload(&self, local: &Store, directory: &str) -> Result<(), String> {
+        let task = format!("uploading the local store {directory} to {}", self.location);
+        // Keeps the last failure visible while the bucket is away.
+        self.store.probe().await.map_err(|error| format!("{task} has failed: {error}"))?;
+        self.held.hold(task.clone());
+        info!("{task}; queries fail until that is done");
+        let (tenants, throttle) = (self.tenants(local).await?, Throttle::new(1, LOG_PROGRESS_EVERY));
+        for (index, tenant) in tenants.iter().enumerate() {
+            let mut tell = |CopyTotals { copied, present, remaining, .. }: CopyTotals| {
+                let (done, number, count) = (copied + present, index + 1, tenants.len());
+                let text =
+                    format!("{task}: tenant {number} of {count}, object {done} of {}", done + remaining);
+                if throttle.admit(self.env.clock.monotonic()).is_some() {
+                    info!("{text}");
+                }
+                self.held.hold(text);
+            };
+            let copied = Box::pin(upload_tenant(&self.env, (local, &self.store), tenant, &mut tell)).await;
+            let damaged = copied.map_err(|error| format!("{task} has failed: {error}"))?;
+            // Without a fact, queries would lack rows silently. Without a delete request, they would show deleted ones.
+            if let Some(Finding { object, .. }) = damaged.first() {
+                return Err(format!(
+                    "{task} waits, because {object} is damaged: run `larchctl repair \
+                     -common.storage.filesystem.chunks_directory={directory}`"
+                ));
+            }
+        }
+        copy_marks(local, &self.store).await.map_err(|error| format!("{task} has failed: {error}"))?;
+        Mark::Uploaded.put(local).await.map_err(|error| format!("{task} has failed: {error}"))?;
+        info!(
+            directory,
+            tenants = tenants.len(),
+            "the local store is uploaded, and its directory may be deleted"
+        );
+        Ok(())
+    }
+
+    async fn tenants(&self, store: &Store) -> Result<Vec<TenantId>, String> {
+        let catalog = Catalog::new(store.clone(), self.env.clone(), &Registry::default());
+        catalog.tenants().await.map_err(|error| error.to_string())
+    }
+
+    fn refusal(&self, previous: &Previous) -> String {
+        let (old, new) = (&previous.location, &self.location);
+        let (source, hint) = match is_directory(old) {
+            true => (old.as_str(), ""),
+            false => ("OLD.yaml", ", where OLD.yaml is the previous configuration"),
+        };
+        let (settings, flags) = match &self.config_file {
+            Some(file) => (format!("-config.file={file}"), ""),
+            None => ("FLAGS".to_owned(), " with the flags of this process"),
+        };
+        format!(
+            "the store has changed from {old} to {new}, which lacks its data. Undo the change, or stop all processes \
+             and move the data with `larchctl restore {settings} {source}`{flags}{hint}. If the data is moved or not \
+             wanted, set storage_config.abandoned_store to {old}"
+        )
+    }
+}

@@ -1,0 +1,131 @@
+//! One disk goes from its local directory to a bucket, and then to another prefix.
+
+use std::process::Command;
+
+use rustix::process::Signal;
+
+use super::*;
+
+const TENANTS: [&str; 2] = ["a", "b"];
+const RULES: &str = "/loki/api/v1/rules/shop";
+const GROUP: &str = "{name: checkout, rules: [{alert: NoLogs, expr: 'absent_over_time({app=\"a\"}[1m])'}]}";
+
+/// Stops upload all rows, and later starts have no copy of them beside the log.
+fn settings(storage: &str, storage_config: &str) -> String {
+    format!(
+        "
+common: {{path_prefix: ./data, storage: {storage}}}
+storage_config: {{{storage_config}}}
+ingester: {{keep_handed_over: 1s, wal: {{flush_on_shutdown: true, disk_full_threshold: 0}}}}
+compactor: {{retention_enabled: true}}
+"
+    )
+}
+
+fn command(folder: &Path, settings: &str) -> Command {
+    with_config(binary("larch"), folder, settings)
+}
+
+fn ready(folder: &Path, settings: &str) -> ServerProcess {
+    let larch = ServerProcess::start(command(folder, settings));
+    larch.get_until("/ready", |answer| answer.status == 200);
+    larch
+}
+
+fn call(larch: &ServerProcess, tenant: &str, method: &str, path: &str, body: &str) -> HttpResponse {
+    larch.request(method, path, &[("x-scope-orgid", tenant)], body)
+}
+
+fn push(larch: &ServerProcess, tenant: &str, line: &str) {
+    let stream = json!({"stream": {"app": "a"}, "values": [[now().nanos().to_string(), line]]});
+    assert_eq!(push_json(&mut larch.client(), Some(tenant), &[stream]).expect("an answer").status, 204);
+}
+
+fn query(larch: &ServerProcess, tenant: &str) -> HttpResponse {
+    let path = with_query("/loki/api/v1/query_range", [("query", r#"{app="a"}"#), ("direction", "forward")]);
+    call(larch, tenant, "GET", &path, "")
+}
+
+#[track_caller]
+fn check_lines(larch: &ServerProcess) {
+    for (tenant, want) in [("a", &["first"][..]), ("b", &["first", "secret"])] {
+        let answer = query(larch, tenant);
+        let body: Value = serde_json::from_str(&answer.body).expect(&answer.body);
+        let rows = body["data"]["result"][0]["values"].as_array().expect(&answer.body);
+        assert_eq!(rows.iter().filter_map(|row| row[1].as_str()).collect::<Vec<_>>(), want);
+    }
+}
+
+/// Leaves a local store with rows, a rule and a delete request.
+fn fill_local_store(folder: &Path) {
+    let mut larch = ready(folder, &settings("null", ""));
+    for tenant in TENANTS {
+        push(&larch, tenant, "first");
+        push(&larch, tenant, "secret");
+    }
+    assert_eq!(call(&larch, "a", "POST", RULES, GROUP).status, 202);
+    assert_eq!(call(&larch, "a", "POST", "/flush/all", "").status, 204);
+    let (start, end) = ("2026-01-01T00:00:00Z", now().to_string());
+    let delete = [("query", r#"{app="a"} |= "secret""#), ("start", start), ("end", end.as_str())];
+    let deleted = call(&larch, "a", "POST", &with_query("/loki/api/v1/delete", delete), "");
+    assert_eq!(deleted.status, 204, "{deleted:?}");
+    larch.signal(Signal::TERM);
+    assert!(larch.wait().0.success());
+}
+
+#[test]
+fn a_disk_takes_its_data_to_a_bucket() {
+    let (server, folder) = (StoreServer::start(), tempfile::tempdir().expect("a folder"));
+    let (folder, in_bucket) = (folder.path(), settings(&server.settings(), ""));
+    fill_local_store(folder);
+    // As on the disk of a version without the record.
+    std::fs::remove_dir_all(folder.join("data/wal")).expect("the log");
+
+    server.become_one_that(StoreMode::Refuses);
+    let larch = ServerProcess::start(command(folder, &in_bucket));
+    larch.get_until("/ready", |answer| {
+        answer.status == 503 && answer.body.contains("uploading the local store")
+    });
+    larch.kill();
+
+    server.become_one_that(StoreMode::Answers);
+    let mut larch = ServerProcess::start(command(folder, &in_bucket));
+    larch.wait_for_line("its directory may be deleted");
+    larch.get_until("/ready", |answer| answer.status == 200);
+    check_lines(&larch);
+    assert!(call(&larch, "a", "GET", RULES, "").body.contains("NoLogs"));
+    assert_eq!(call(&larch, "a", "DELETE", RULES, "").status, 202);
+    larch.stop();
+
+    let larch = ready(folder, &in_bucket);
+    assert_eq!(call(&larch, "a", "GET", RULES, "").status, 404, "the rule stays deleted");
+    larch.stop();
+    std::fs::remove_dir_all(folder.join("data/chunks")).expect("the directory");
+    let larch = ready(folder, &in_bucket);
+    check_lines(&larch);
+    larch.stop();
+}
+
+#[test]
+fn another_prefix_is_refused_until_the_named_command_has_run() {
+    let (server, folder) = (StoreServer::start(), tempfile::tempdir().expect("a folder"));
+    let folder = folder.path();
+    let with_prefix = |prefix: &str| settings(&server.settings(), &format!("object_prefix: {prefix}"));
+    let old = ready(folder, &with_prefix("old"));
+    old.get_until("/ready", |_| folder.join("data/wal/store").exists());
+    push(&old, "a", "first");
+    old.stop();
+    std::fs::write(folder.join("OLD.yaml"), with_prefix("old")).expect("a file");
+
+    let mut refused = ServerProcess::start(command(folder, &with_prefix("new")));
+    let refusal = refused.wait_for_line("the store has changed from s3://127.0.0.1:");
+    assert!(!refused.wait().0.success());
+    let words = refusal.split('`').nth(1).expect("a command");
+    let moved = binary("larchctl").args(words.split(' ').skip(1)).current_dir(folder).output();
+    let moved = moved.expect("larchctl starts");
+    assert!(moved.status.success(), "{moved:?}");
+
+    let new = ready(folder, &with_prefix("new"));
+    assert!(query(&new, "a").body.contains("first"));
+    new.stop();
+}
