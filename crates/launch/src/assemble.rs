@@ -106,14 +106,17 @@ pub(crate) fn assemble(
         process.add(module);
     }
     if settings.serves_grpc || settings.has_cluster() {
-        let admin = grpc_health::routes(process.clone());
-        let routes =
-            Routes { admin, data: roles.grpc_for_clients, internal: roles.grpc, ..Routes::default() };
-        let grpc = Server::grpc(settings.server.clone(), env.clone(), metrics.clone(), routes);
-        process.add(Arc::new(grpc.trusting(member_trust(&frame)).on(place.grpc_socket)));
+        let grpc = grpc_server(&frame, &process, roles.grpc_for_clients, roles.grpc);
+        process.add(Arc::new(grpc.on(place.grpc_socket)));
     }
     process.add(Arc::new(announcement));
     Ok(process)
+}
+
+fn grpc_server(frame: &Frame, process: &Process, data: Router, internal: Router) -> Server {
+    let routes = Routes { admin: grpc_health::routes(process.clone()), data, internal, ..Routes::default() };
+    Server::grpc(frame.settings.server.clone(), frame.env.clone(), frame.metrics.clone(), routes)
+        .trusting(member_trust(frame))
 }
 
 fn member_trust(frame: &Frame) -> MemberTrust {

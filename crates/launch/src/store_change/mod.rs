@@ -155,7 +155,10 @@ async fn settle(target: &Target, previous: &Previous) {
     loop {
         let result = match target.judge(previous).await {
             Ok(Verdict::Accept) => Ok(()),
-            Ok(Verdict::Upload(local)) => target.upload(&local, &previous.location).await,
+            Ok(Verdict::Upload(local)) => {
+                target.held.release_registry();
+                target.upload(&local, &previous.location).await
+            }
             Ok(Verdict::Refuse(text)) => Err(text),
             Err(error) => Err(format!(
                 "the store has changed from {}, and its data is not found yet: {error}",

@@ -84,6 +84,10 @@ impl Cluster {
     pub(crate) fn check_readable(&self) -> Result<Vec<Comparison>, CallError> {
         let own = self.identity.get();
         self.comparisons.check_readable(own.node)?;
+        // Other processes cannot know that the bucket lacks rows of this disk.
+        if let Some(reason) = self.frame.store.hold_reason() {
+            return Err(CallError::new(ErrorKind::Unavailable, reason));
+        }
         let mut recent = Vec::new();
         for (backup, end) in &self.comparisons.state().backups {
             let age = end.map_or(Duration::ZERO, |end| self.now().since(end));

@@ -50,7 +50,8 @@ impl Cluster {
 
     async fn try_to_record_stop(&self) -> Result<(), String> {
         let own = self.identity.get();
-        if !self.parts.flusher.backlog().is_empty() || self.is_fenced(own.node) {
+        let is_held = self.frame.store.hold_reason().is_some();
+        if !self.parts.flusher.backlog().is_empty() || is_held || self.is_fenced(own.node) {
             return Err("not all rows are uploaded".to_owned());
         }
         // Until a comparison, a backup may have rows that this node has lost.
