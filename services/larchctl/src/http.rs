@@ -1,15 +1,12 @@
 //! A minimal HTTP client for single requests.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::{Either, select};
 use http::Request;
-use http::header::{ACCEPT, CONTENT_TYPE, HOST};
-use http_body_util::{BodyExt, Full, Limited};
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
-use tokio::net::TcpStream;
+use http::header::{ACCEPT, CONTENT_TYPE};
+use larch_runtime::{ClientTls, HttpClient, HttpOptions};
 use url::Url;
 
 use crate::Failure;
@@ -19,6 +16,9 @@ const DEADLINE: Duration = Duration::from_secs(600);
 
 /// Limit for a response, which is held in memory.
 const MAX_RESPONSE_BYTES: usize = 512 << 20;
+
+/// Scheme for HTTPS that accepts any certificate.
+const INSECURE: &str = "https+insecure://";
 
 /// Server address and tenant of a request.
 pub(crate) struct Server<'a> {
@@ -56,9 +56,22 @@ pub(crate) fn post_form(
 }
 
 fn send(server: &Server<'_>, url: &Url, document: Option<String>) -> Result<String, Failure> {
+    block_on(send_within(DEADLINE, server, url, document))
+}
+
+/// Runs requests to their end. Their error is the text to show.
+pub(crate) fn block_on<T>(task: impl Future<Output = Result<T, String>>) -> Result<T, Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| Failure::Command(format!("start: {error}")))?;
-    runtime.block_on(send_within(DEADLINE, server, url, document)).map_err(Failure::Command)
+    runtime.block_on(task).map_err(Failure::Command)
+}
+
+/// The address of a server, with its scheme and port but another host. `peer` is `host:port`.
+pub(crate) fn with_host_of(address: &str, peer: &str) -> Result<String, String> {
+    let url = url(address, "", &[])?;
+    let scheme = if address.starts_with(INSECURE) { INSECURE } else { &format!("{}://", url.scheme()) };
+    let (host, _) = peer.rsplit_once(':').ok_or_else(|| format!("{peer:?} is not host:port"))?;
+    Ok(format!("{scheme}{host}:{}{}", url.port_or_known_default().unwrap_or_default(), url.path()))
 }
 
 /// Posts an empty document. The error is the text to show.
@@ -73,12 +86,9 @@ async fn send_within(
     url: &Url,
     document: Option<String>,
 ) -> Result<String, String> {
-    let answer = match tokio::time::timeout(deadline, request(url, server.tenant, document)).await {
-        Ok(answer) => answer,
-        Err(_) => Err(format!("no response within {deadline:?}")),
-    };
-    let (status, body) = answer.map_err(|error| format!("{}: {error}", server.address))?;
-    let text = String::from_utf8_lossy(&body).into_owned();
+    let answer = Box::pin(request(deadline, server, url, document)).await;
+    let answer = answer.map_err(|error| format!("{}: {error}", server.address))?;
+    let (status, text) = (answer.status(), String::from_utf8_lossy(answer.body()).into_owned());
     // The ring page confirms a change with a redirect to itself.
     if status.is_success() || (status == http::StatusCode::FOUND && url.path().ends_with("/ring")) {
         Ok(text)
@@ -88,10 +98,14 @@ async fn send_within(
 }
 
 fn url(address: &str, path: &str, parameters: &[(&str, &str)]) -> Result<Url, String> {
-    let full = if address.contains("://") { address.to_owned() } else { format!("http://{address}") };
+    let full = match address.strip_prefix(INSECURE) {
+        Some(rest) => format!("https://{rest}"),
+        None if address.contains("://") => address.to_owned(),
+        None => format!("http://{address}"),
+    };
     let mut url = Url::parse(&full).map_err(|error| format!("{address}: {error}"))?;
-    if url.scheme() != "http" {
-        return Err(format!("{address}: larchctl supports only http; use a proxy for https"));
+    if !matches!(url.scheme(), "http" | "https") {
+        return Err(format!("{address}: the scheme must be http, https or https+insecure"));
     }
     // Keep a path prefix of the address.
     let prefix = url.path().trim_end_matches('/').to_owned();
@@ -103,43 +117,28 @@ fn url(address: &str, path: &str, parameters: &[(&str, &str)]) -> Result<Url, St
 }
 
 async fn request(
+    deadline: Duration,
+    server: &Server<'_>,
     url: &Url,
-    tenant: Option<&str>,
     document: Option<String>,
-) -> Result<(http::StatusCode, Bytes), String> {
-    let host = url.host_str().ok_or("no host")?;
-    let port = url.port_or_known_default().ok_or("no port")?;
-    // Remove the brackets of an IPv6 address.
-    let name = host.trim_start_matches('[').trim_end_matches(']');
-    let connection = TcpStream::connect((name, port)).await.map_err(|error| error.to_string())?;
-    let (mut sender, connection) =
-        http1::handshake(TokioIo::new(connection)).await.map_err(|error| error.to_string())?;
-    let target = match url.query() {
-        Some(query) => format!("{}?{query}", url.path()),
-        None => url.path().to_owned(),
-    };
+) -> Result<http::Response<Bytes>, String> {
+    let mut options = HttpOptions::default();
+    if url.scheme() == "https" {
+        let tls =
+            ClientTls { insecure_skip_verify: server.address.starts_with(INSECURE), ..ClientTls::default() };
+        options.tls = Some(Arc::new(tls.config().map_err(|error| error.to_string())?));
+    }
     let mut request = match document {
-        Some(_) => Request::post(target).header(CONTENT_TYPE, "application/json"),
-        None => Request::get(target).header(ACCEPT, "application/json"),
+        Some(_) => Request::post(url.as_str()).header(CONTENT_TYPE, "application/json"),
+        None => Request::get(url.as_str()).header(ACCEPT, "application/json"),
     };
-    request = request.header(HOST, format!("{host}:{port}"));
-    if let Some(tenant) = tenant {
+    if let Some(tenant) = server.tenant {
         request = request.header("X-Scope-OrgID", tenant);
     }
-    let request = request
-        .body(Full::new(Bytes::from(document.unwrap_or_default())))
-        .map_err(|error| error.to_string())?;
-    let response = Box::pin(async move {
-        let response = sender.send_request(request).await.map_err(|error| error.to_string())?;
-        let status = response.status();
-        let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect().await;
-        Ok((status, body.map_err(|error| error.to_string())?.to_bytes()))
-    });
-    match select(response, Box::pin(connection)).await {
-        Either::Left((result, _)) => result,
-        // The connection can close before the response is read completely.
-        Either::Right((_, response)) => response.await,
-    }
+    let request =
+        request.body(Bytes::from(document.unwrap_or_default())).map_err(|error| error.to_string())?;
+    let client = HttpClient::new(&options);
+    client.send(request, deadline, MAX_RESPONSE_BYTES).await.map_err(|error| error.with_causes())
 }
 
 #[cfg(test)]
@@ -152,11 +151,23 @@ mod tests {
             ("localhost:3100", "http://localhost:3100/ready?a=b+%26"),
             ("http://10.0.0.1", "http://10.0.0.1/ready?a=b+%26"),
             ("http://host:1/loki/", "http://host:1/loki/ready?a=b+%26"),
+            ("https://host", "https://host/ready?a=b+%26"),
+            ("https+insecure://host:1", "https://host:1/ready?a=b+%26"),
         ] {
             assert_eq!(url(address, "/ready", &[("a", "b &")]).unwrap().as_str(), want);
         }
-        for address in ["https://host", "http://", "a b"] {
+        for address in ["ftp://host", "http://", "a b"] {
             assert!(url(address, "/ready", &[]).is_err(), "{address}");
+        }
+    }
+
+    #[test]
+    fn replaces_the_host() {
+        for (address, peer, want) in [
+            ("larch:3100", "10.0.0.1:9095", "http://10.0.0.1:3100/"),
+            ("https+insecure://larch/logs", "[::1]:9095", "https+insecure://[::1]:443/logs"),
+        ] {
+            assert_eq!(with_host_of(address, peer).unwrap(), want);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! `ring status` and `ring forget`: show the ingesters of a cluster, and declare one lost.
+//! `ring status`, `ring watch` and `ring forget`: show the ingesters of a cluster, and declare one lost.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 use crate::Failure;
-use crate::http::{Server, get_within, post_form};
+use crate::http::{Server, block_on, get_within, post_form};
 
 const COLUMNS: [&str; 6] = ["id", "name", "zone", "state", "address", "version"];
 
@@ -19,12 +19,15 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
+/// Each look makes the server call all ingesters, and `watch` never ends.
+const WATCH_EVERY: Duration = Duration::from_secs(10);
+
 /// The response of `/ring`.
-struct Ring {
-    ingesters: Vec<Value>,
-    /// The reasons why no zone may be stopped. `None` if the server does not tell them.
-    blockers: Option<Vec<String>>,
-    has_replicas: bool,
+pub(crate) struct Ring {
+    pub(crate) ingesters: Vec<Value>,
+    /// The reasons why no zone may be stopped. `None` if the server is not part of a cluster.
+    pub(crate) blockers: Option<Vec<String>>,
+    pub(crate) replication_factor: u64,
 }
 
 pub(crate) fn run(arguments: &[&str]) -> Result<String, Failure> {
@@ -47,13 +50,15 @@ pub(crate) fn run(arguments: &[&str]) -> Result<String, Failure> {
             let ring = block_on(wait(&server, timeout.unwrap_or(DEFAULT_TIMEOUT)))?;
             Ok(show(&ring.ingesters, is_json))
         }
+        (["watch", _], [], None) => block_on(watch(&server)),
         (["forget", _, node], [] | ["--accept-loss"], None) => forget(&server, node, !flags.is_empty()),
         _ => Err(Failure::Usage),
     }
 }
 
 fn status(server: &Server<'_>, is_json: bool) -> Result<String, Failure> {
-    let Ring { ingesters, blockers, has_replicas } = block_on(read_ring(server))?;
+    let Ring { ingesters, blockers, replication_factor } = block_on(read_ring(server))?;
+    let has_replicas = replication_factor > 1;
     let is_healthy = !ingesters.is_empty() && ingesters.iter().all(|ingester| ingester["state"] == "ACTIVE");
     let mut text = show(&ingesters, is_json);
     if let Some(blockers) = blockers.filter(|blockers| has_replicas && !is_json && !blockers.is_empty()) {
@@ -71,7 +76,7 @@ async fn wait(server: &Server<'_>, timeout: &str) -> Result<Ring, String> {
             Ok(Ring { blockers: None, .. }) => {
                 return Err("the server is not part of a cluster, or too old for --wait".to_owned());
             }
-            Ok(Ring { has_replicas: false, .. }) => {
+            Ok(Ring { replication_factor: 1, .. }) => {
                 return Err("with common.replication_factor 1, no zone can be stopped safely".to_owned());
             }
             Ok(ring) if ring.blockers.as_ref().is_some_and(Vec::is_empty) => return Ok(ring),
@@ -86,6 +91,19 @@ async fn wait(server: &Server<'_>, timeout: &str) -> Result<Ring, String> {
             shown = blockers;
         }
         sleep(LOOK_EVERY).await;
+    }
+}
+
+/// Prints the ingesters whenever they change, until the process is stopped.
+async fn watch(server: &Server<'_>) -> Result<String, String> {
+    let mut shown = String::new();
+    loop {
+        let text = read_ring(server).await.map_or_else(|error| error, |ring| table(&ring.ingesters));
+        if text != shown {
+            println!("{text}\n");
+            shown = text;
+        }
+        sleep(WATCH_EVERY).await;
     }
 }
 
@@ -121,18 +139,12 @@ fn forget(server: &Server<'_>, node: &str, accepts_loss: bool) -> Result<String,
     ))
 }
 
-async fn read_ring(server: &Server<'_>) -> Result<Ring, String> {
+pub(crate) async fn read_ring(server: &Server<'_>) -> Result<Ring, String> {
     let page: Value =
         serde_json::from_str(&get_within(server, "/ring", REQUEST_TIMEOUT).await?).unwrap_or_default();
     Ok(Ring {
         ingesters: page["shards"].as_array().cloned().ok_or("the server did not return a ring")?,
         blockers: serde_json::from_value(page["stop_blockers"].clone()).ok(),
-        has_replicas: page["replication_factor"] != 1,
+        replication_factor: page["replication_factor"].as_u64().unwrap_or(1),
     })
-}
-
-fn block_on(task: impl Future<Output = Result<Ring, String>>) -> Result<Ring, Failure> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| Failure::Command(format!("start: {error}")))?;
-    runtime.block_on(task).map_err(Failure::Command)
 }
