@@ -41,7 +41,7 @@ locals {
         Action   = ["s3:ListBucketVersions", "s3:GetObjectVersion"]
         Resource = [aws_s3_bucket.this.arn, "${aws_s3_bucket.this.arn}/*"]
       },
-      ], var.kms.enabled ? [{
+      ], local.uses_kms ? [{
         Sid      = "Key"
         Effect   = "Allow"
         Action   = ["kms:GenerateDataKey", "kms:Decrypt"]

@@ -1,6 +1,8 @@
 locals {
-  make_key  = var.kms.enabled && var.kms.key_arn == null
-  key_arn   = local.make_key ? aws_kms_key.this[0].arn : var.kms.key_arn
+  uses_kms = tobool(lookup(var.kms, "enabled", true))
+  # The keys of the map are known during the plan. The ARN of a key that does not exist yet is not.
+  make_key  = local.uses_kms && !contains(keys(var.kms), "key_arn")
+  key_arn   = local.make_key ? aws_kms_key.this[0].arn : lookup(var.kms, "key_arn", null)
   versioned = var.keep_deleted_days > 0
 }
 
@@ -28,10 +30,10 @@ resource "aws_s3_bucket_ownership_controls" "this" {
 resource "aws_s3_bucket_server_side_encryption_configuration" "this" {
   bucket = aws_s3_bucket.this.id
   rule {
-    bucket_key_enabled = var.kms.enabled
+    bucket_key_enabled = local.uses_kms
     apply_server_side_encryption_by_default {
-      sse_algorithm     = var.kms.enabled ? "aws:kms" : "AES256"
-      kms_master_key_id = var.kms.enabled ? local.key_arn : null
+      sse_algorithm     = local.uses_kms ? "aws:kms" : "AES256"
+      kms_master_key_id = local.uses_kms ? local.key_arn : null
     }
   }
 }

@@ -50,11 +50,13 @@ variable "oidc_provider_arn" {
 
 variable "kms" {
   description = "SSE-KMS: create a key (default), use key_arn, or enabled = false for SSE-S3."
-  type = object({
-    enabled = optional(bool, true)
-    key_arn = optional(string)
-  })
-  default = {}
+  type        = map(string)
+  default     = {}
+
+  validation {
+    condition     = alltrue([for key, value in var.kms : contains(["enabled", "key_arn"], key) && value != null])
+    error_message = "kms takes only enabled and key_arn, and neither may be null."
+  }
 }
 
 variable "keep_deleted_days" {

@@ -81,3 +81,17 @@ run "pod_identity_needs_a_cluster" {
   command         = plan
   expect_failures = [var.cluster_name]
 }
+
+run "key_that_does_not_exist_yet" {
+  command = plan
+  module { source = "./tests/new_key" }
+}
+
+run "misspelt_key" {
+  command = plan
+  variables {
+    identity = "none"
+    kms      = { arn = "arn:aws:kms:eu-central-1:1:key/own" }
+  }
+  expect_failures = [var.kms]
+}
