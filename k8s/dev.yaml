@@ -1,45 +1,54 @@
 # Rendered from helm/larch with values-dev.yaml by `cargo xtask deploy-check --write`.
+apiVersion: v1
+kind: Namespace
+metadata: { name: larch }
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: larch-ingester
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   maxUnavailable: 1
   selector:
     matchLabels:
       app.kubernetes.io/name: larch
       app.kubernetes.io/instance: larch
-      app.kubernetes.io/component: ingester
+    matchExpressions:
+      - { key: app.kubernetes.io/component, operator: In, values: [ingester, ring-guard] }
 ---
-# Source: larch/templates/config.yaml
+# Source: larch/templates/account.yaml
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: larch
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 automountServiceAccountToken: false
 ---
 # Source: larch/templates/config.yaml
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: larch
+  name: larch-config-0b843929ab
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+  annotations:
+    argocd.argoproj.io/sync-options: PruneLast=true
 data:
   config.yaml: |
     auth_enabled: false
@@ -69,6 +78,19 @@ data:
         s3:
           bucket_name: larch-dev
           region: eu-central-1
+---
+# Source: larch/templates/config.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: larch-overrides
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+data:
   overrides.yaml: |
     overrides: {}
 ---
@@ -77,173 +99,289 @@ apiVersion: v1
 kind: Service
 metadata:
   name: larch-compactor
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: compactor
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
     app.kubernetes.io/component: compactor
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+  ports:
+    - name: http-metrics
+      port: 3100
+    - name: grpc
+      port: 9095
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: larch-distributor
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: distributor
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
     app.kubernetes.io/component: distributor
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+  ports:
+    - name: http-metrics
+      port: 3100
+    - name: grpc
+      port: 9095
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: larch-index-gateway
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: index-gateway
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
     app.kubernetes.io/component: index-gateway
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+  ports:
+    - name: http-metrics
+      port: 3100
+    - name: grpc
+      port: 9095
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: larch-ingester
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: ingester
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
     app.kubernetes.io/component: ingester
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+  ports:
+    - name: http-metrics
+      port: 3100
+    - name: grpc
+      port: 9095
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: larch-querier
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: querier
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
     app.kubernetes.io/component: querier
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+  ports:
+    - name: http-metrics
+      port: 3100
+    - name: grpc
+      port: 9095
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: larch-query-frontend
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: query-frontend
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
     app.kubernetes.io/component: query-frontend
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+  ports:
+    - name: http-metrics
+      port: 3100
+    - name: grpc
+      port: 9095
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: larch-ruler
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: ruler
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
     app.kubernetes.io/component: ruler
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+  ports:
+    - name: http-metrics
+      port: 3100
+    - name: grpc
+      port: 9095
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: larch
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
+  type: ClusterIP
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/component: distributor
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+    larch/entry: "true"
+  ports:
+    - name: http-metrics
+      port: 3100
+    - name: grpc
+      port: 9095
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: larch-gossip
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
+    larch/gossip: "true"
   ports: [{ name: gossip, port: 7946, protocol: UDP }]
+---
+# Source: larch/templates/guard.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: larch-ring-guard
+  namespace: larch
+  labels:
+    app.kubernetes.io/component: ring-guard
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+spec:
+  replicas: 1
+  strategy: { type: Recreate }
+  selector:
+    matchLabels:
+      app.kubernetes.io/component: ring-guard
+      app.kubernetes.io/instance: larch
+      app.kubernetes.io/name: larch
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: ring-guard
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+    spec:
+      automountServiceAccountToken: false
+      containers:
+      - command:
+        - larchctl
+        - ring
+        - watch
+        - http://larch-ingester:3100
+        image: ghcr.io/larch-db/larch:0.1.0
+        imagePullPolicy: IfNotPresent
+        name: ring-guard
+        readinessProbe:
+          exec:
+            command:
+            - larchctl
+            - ring
+            - status
+            - http://larch-ingester:3100
+          failureThreshold: 1
+          periodSeconds: 5
+          timeoutSeconds: 15
+        resources:
+          limits:
+            memory: 128Mi
+          requests:
+            cpu: 10m
+            memory: 32Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      terminationGracePeriodSeconds: 1
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: larch-compactor
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: compactor
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   replicas: 1
   minReadySeconds: 10
@@ -255,14 +393,13 @@ spec:
   strategy: { rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } }
   template:
     metadata:
-      annotations:
-        checksum/config: 0b843929ab7c492f622e63faa214766be21106527f0da8d7b3db7a227e083963
       labels:
-        app.kubernetes.io/name: larch
-        app.kubernetes.io/instance: larch
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: compactor
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+        larch/gossip: "true"
     spec:
       automountServiceAccountToken: false
       containers:
@@ -281,6 +418,7 @@ spec:
           httpGet:
             path: /services
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 20
           timeoutSeconds: 5
         name: compactor
@@ -297,6 +435,7 @@ spec:
           httpGet:
             path: /ready
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 5
         resources:
           limits:
@@ -345,9 +484,13 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: larch
-        name: config
+      - name: config
+        projected:
+          sources:
+          - configMap:
+              name: larch-config-0b843929ab
+          - configMap:
+              name: larch-overrides
       - emptyDir: {}
         name: data
 ---
@@ -356,12 +499,13 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: larch-distributor
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: distributor
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   replicas: 1
   minReadySeconds: 10
@@ -373,14 +517,14 @@ spec:
   strategy: { rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } }
   template:
     metadata:
-      annotations:
-        checksum/config: 0b843929ab7c492f622e63faa214766be21106527f0da8d7b3db7a227e083963
       labels:
-        app.kubernetes.io/name: larch
-        app.kubernetes.io/instance: larch
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: distributor
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+        larch/gossip: "true"
+        larch/entry: "true"
     spec:
       automountServiceAccountToken: false
       containers:
@@ -399,6 +543,7 @@ spec:
           httpGet:
             path: /services
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 20
           timeoutSeconds: 5
         name: distributor
@@ -415,6 +560,7 @@ spec:
           httpGet:
             path: /ready
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 5
         resources:
           limits:
@@ -463,9 +609,13 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: larch
-        name: config
+      - name: config
+        projected:
+          sources:
+          - configMap:
+              name: larch-config-0b843929ab
+          - configMap:
+              name: larch-overrides
       - emptyDir: {}
         name: data
 ---
@@ -474,12 +624,13 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: larch-index-gateway
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: index-gateway
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   replicas: 1
   minReadySeconds: 10
@@ -491,14 +642,13 @@ spec:
   strategy: { rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } }
   template:
     metadata:
-      annotations:
-        checksum/config: 0b843929ab7c492f622e63faa214766be21106527f0da8d7b3db7a227e083963
       labels:
-        app.kubernetes.io/name: larch
-        app.kubernetes.io/instance: larch
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: index-gateway
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+        larch/gossip: "true"
     spec:
       automountServiceAccountToken: false
       containers:
@@ -517,6 +667,7 @@ spec:
           httpGet:
             path: /services
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 20
           timeoutSeconds: 5
         name: index-gateway
@@ -533,6 +684,7 @@ spec:
           httpGet:
             path: /ready
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 5
         resources:
           limits:
@@ -581,9 +733,13 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: larch
-        name: config
+      - name: config
+        projected:
+          sources:
+          - configMap:
+              name: larch-config-0b843929ab
+          - configMap:
+              name: larch-overrides
       - emptyDir: {}
         name: data
 ---
@@ -592,12 +748,13 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: larch-querier
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: querier
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   replicas: 1
   minReadySeconds: 10
@@ -609,14 +766,13 @@ spec:
   strategy: { rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } }
   template:
     metadata:
-      annotations:
-        checksum/config: 0b843929ab7c492f622e63faa214766be21106527f0da8d7b3db7a227e083963
       labels:
-        app.kubernetes.io/name: larch
-        app.kubernetes.io/instance: larch
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: querier
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+        larch/gossip: "true"
     spec:
       automountServiceAccountToken: false
       containers:
@@ -635,6 +791,7 @@ spec:
           httpGet:
             path: /services
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 20
           timeoutSeconds: 5
         name: querier
@@ -651,6 +808,7 @@ spec:
           httpGet:
             path: /ready
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 5
         resources:
           limits:
@@ -699,9 +857,13 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: larch
-        name: config
+      - name: config
+        projected:
+          sources:
+          - configMap:
+              name: larch-config-0b843929ab
+          - configMap:
+              name: larch-overrides
       - emptyDir: {}
         name: data
 ---
@@ -710,12 +872,13 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: larch-query-frontend
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: query-frontend
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   replicas: 1
   minReadySeconds: 10
@@ -727,14 +890,13 @@ spec:
   strategy: { rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } }
   template:
     metadata:
-      annotations:
-        checksum/config: 0b843929ab7c492f622e63faa214766be21106527f0da8d7b3db7a227e083963
       labels:
-        app.kubernetes.io/name: larch
-        app.kubernetes.io/instance: larch
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: query-frontend
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+        larch/gossip: "true"
     spec:
       automountServiceAccountToken: false
       containers:
@@ -753,6 +915,7 @@ spec:
           httpGet:
             path: /services
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 20
           timeoutSeconds: 5
         name: query-frontend
@@ -769,6 +932,7 @@ spec:
           httpGet:
             path: /ready
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 5
         resources:
           limits:
@@ -817,9 +981,13 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: larch
-        name: config
+      - name: config
+        projected:
+          sources:
+          - configMap:
+              name: larch-config-0b843929ab
+          - configMap:
+              name: larch-overrides
       - emptyDir: {}
         name: data
 ---
@@ -828,12 +996,16 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: larch-ingester
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: ingester
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+  annotations:
+    larch/bucket: larch-dev
+    larch/replication-factor: "3"
 spec:
   replicas: 3
   minReadySeconds: 10
@@ -852,14 +1024,13 @@ spec:
         resources: { requests: { storage: 5Gi } }
   template:
     metadata:
-      annotations:
-        checksum/config: 0b843929ab7c492f622e63faa214766be21106527f0da8d7b3db7a227e083963
       labels:
-        app.kubernetes.io/name: larch
-        app.kubernetes.io/instance: larch
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: ingester
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+        larch/gossip: "true"
     spec:
       automountServiceAccountToken: false
       containers:
@@ -878,6 +1049,7 @@ spec:
           httpGet:
             path: /services
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 20
           timeoutSeconds: 5
         name: ingester
@@ -894,6 +1066,7 @@ spec:
           httpGet:
             path: /ready
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 5
         resources:
           limits:
@@ -942,21 +1115,26 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: larch
-        name: config
+      - name: config
+        projected:
+          sources:
+          - configMap:
+              name: larch-config-0b843929ab
+          - configMap:
+              name: larch-overrides
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: larch-ruler
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: ruler
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   replicas: 1
   minReadySeconds: 10
@@ -975,14 +1153,13 @@ spec:
         resources: { requests: { storage: 5Gi } }
   template:
     metadata:
-      annotations:
-        checksum/config: 0b843929ab7c492f622e63faa214766be21106527f0da8d7b3db7a227e083963
       labels:
-        app.kubernetes.io/name: larch
-        app.kubernetes.io/instance: larch
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: ruler
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+        larch/gossip: "true"
     spec:
       automountServiceAccountToken: false
       containers:
@@ -1001,6 +1178,7 @@ spec:
           httpGet:
             path: /services
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 20
           timeoutSeconds: 5
         name: ruler
@@ -1017,6 +1195,7 @@ spec:
           httpGet:
             path: /ready
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 5
         resources:
           limits:
@@ -1065,6 +1244,10 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: larch
-        name: config
+      - name: config
+        projected:
+          sources:
+          - configMap:
+              name: larch-config-0b843929ab
+          - configMap:
+              name: larch-overrides

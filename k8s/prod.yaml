@@ -1,15 +1,19 @@
 # Rendered from helm/larch with values-prod.yaml by `cargo xtask deploy-check --write`.
+apiVersion: v1
+kind: Namespace
+metadata: { name: larch }
 ---
 # Source: larch/templates/network.yaml
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: larch
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   podSelector:
     matchLabels:
@@ -37,113 +41,127 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: larch-distributor
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   maxUnavailable: 1
   selector:
     matchLabels:
       app.kubernetes.io/name: larch
       app.kubernetes.io/instance: larch
-      app.kubernetes.io/component: distributor
+    matchExpressions:
+      - { key: app.kubernetes.io/component, operator: In, values: [distributor] }
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: larch-index-gateway
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   maxUnavailable: 1
   selector:
     matchLabels:
       app.kubernetes.io/name: larch
       app.kubernetes.io/instance: larch
-      app.kubernetes.io/component: index-gateway
+    matchExpressions:
+      - { key: app.kubernetes.io/component, operator: In, values: [index-gateway] }
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: larch-ingester
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   maxUnavailable: 1
   selector:
     matchLabels:
       app.kubernetes.io/name: larch
       app.kubernetes.io/instance: larch
-      app.kubernetes.io/component: ingester
+    matchExpressions:
+      - { key: app.kubernetes.io/component, operator: In, values: [ingester, ring-guard] }
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: larch-querier
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   maxUnavailable: 1
   selector:
     matchLabels:
       app.kubernetes.io/name: larch
       app.kubernetes.io/instance: larch
-      app.kubernetes.io/component: querier
+    matchExpressions:
+      - { key: app.kubernetes.io/component, operator: In, values: [querier] }
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: larch-query-frontend
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   maxUnavailable: 1
   selector:
     matchLabels:
       app.kubernetes.io/name: larch
       app.kubernetes.io/instance: larch
-      app.kubernetes.io/component: query-frontend
+    matchExpressions:
+      - { key: app.kubernetes.io/component, operator: In, values: [query-frontend] }
 ---
-# Source: larch/templates/config.yaml
+# Source: larch/templates/account.yaml
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: larch
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 automountServiceAccountToken: false
 ---
 # Source: larch/templates/config.yaml
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: larch
+  name: larch-config-b36bba7742
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+  annotations:
+    argocd.argoproj.io/sync-options: PruneLast=true
 data:
   config.yaml: |
     auth_enabled: true
@@ -170,6 +188,19 @@ data:
         s3:
           bucket_name: larch-prod
           region: eu-central-1
+---
+# Source: larch/templates/config.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: larch-overrides
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+data:
   overrides.yaml: |
     overrides: {}
 ---
@@ -178,173 +209,289 @@ apiVersion: v1
 kind: Service
 metadata:
   name: larch-compactor
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: compactor
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
     app.kubernetes.io/component: compactor
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+  ports:
+    - name: http-metrics
+      port: 3100
+    - name: grpc
+      port: 9095
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: larch-distributor
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: distributor
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
     app.kubernetes.io/component: distributor
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+  ports:
+    - name: http-metrics
+      port: 3100
+    - name: grpc
+      port: 9095
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: larch-index-gateway
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: index-gateway
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
     app.kubernetes.io/component: index-gateway
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+  ports:
+    - name: http-metrics
+      port: 3100
+    - name: grpc
+      port: 9095
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: larch-ingester
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: ingester
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
     app.kubernetes.io/component: ingester
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+  ports:
+    - name: http-metrics
+      port: 3100
+    - name: grpc
+      port: 9095
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: larch-querier
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: querier
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
     app.kubernetes.io/component: querier
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+  ports:
+    - name: http-metrics
+      port: 3100
+    - name: grpc
+      port: 9095
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: larch-query-frontend
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: query-frontend
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
     app.kubernetes.io/component: query-frontend
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+  ports:
+    - name: http-metrics
+      port: 3100
+    - name: grpc
+      port: 9095
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: larch-ruler
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: ruler
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
     app.kubernetes.io/component: ruler
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+  ports:
+    - name: http-metrics
+      port: 3100
+    - name: grpc
+      port: 9095
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: larch
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
+  type: ClusterIP
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/component: distributor
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+    larch/entry: "true"
+  ports:
+    - name: http-metrics
+      port: 3100
+    - name: grpc
+      port: 9095
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: larch-gossip
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
+    larch/gossip: "true"
   ports: [{ name: gossip, port: 7946, protocol: UDP }]
+---
+# Source: larch/templates/guard.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: larch-ring-guard
+  namespace: larch
+  labels:
+    app.kubernetes.io/component: ring-guard
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+spec:
+  replicas: 1
+  strategy: { type: Recreate }
+  selector:
+    matchLabels:
+      app.kubernetes.io/component: ring-guard
+      app.kubernetes.io/instance: larch
+      app.kubernetes.io/name: larch
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: ring-guard
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+    spec:
+      automountServiceAccountToken: false
+      containers:
+      - command:
+        - larchctl
+        - ring
+        - watch
+        - http://larch-ingester:3100
+        image: ghcr.io/larch-db/larch:0.1.0
+        imagePullPolicy: IfNotPresent
+        name: ring-guard
+        readinessProbe:
+          exec:
+            command:
+            - larchctl
+            - ring
+            - status
+            - http://larch-ingester:3100
+          failureThreshold: 1
+          periodSeconds: 5
+          timeoutSeconds: 15
+        resources:
+          limits:
+            memory: 128Mi
+          requests:
+            cpu: 10m
+            memory: 32Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      terminationGracePeriodSeconds: 1
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: larch-compactor
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: compactor
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   replicas: 1
   minReadySeconds: 10
@@ -356,14 +503,13 @@ spec:
   strategy: { rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } }
   template:
     metadata:
-      annotations:
-        checksum/config: b36bba77423cc450af8fc1e1f974c10a54f5c25e51da8cacab5e638cbc9ebf8f
       labels:
-        app.kubernetes.io/name: larch
-        app.kubernetes.io/instance: larch
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: compactor
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+        larch/gossip: "true"
     spec:
       automountServiceAccountToken: false
       containers:
@@ -386,6 +532,7 @@ spec:
           httpGet:
             path: /services
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 20
           timeoutSeconds: 5
         name: compactor
@@ -402,6 +549,7 @@ spec:
           httpGet:
             path: /ready
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 5
         resources:
           limits:
@@ -450,9 +598,13 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: larch
-        name: config
+      - name: config
+        projected:
+          sources:
+          - configMap:
+              name: larch-config-b36bba7742
+          - configMap:
+              name: larch-overrides
       - emptyDir: {}
         name: data
 ---
@@ -461,12 +613,13 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: larch-distributor
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: distributor
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   minReadySeconds: 10
   selector:
@@ -477,14 +630,14 @@ spec:
   strategy: { rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } }
   template:
     metadata:
-      annotations:
-        checksum/config: b36bba77423cc450af8fc1e1f974c10a54f5c25e51da8cacab5e638cbc9ebf8f
       labels:
-        app.kubernetes.io/name: larch
-        app.kubernetes.io/instance: larch
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: distributor
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+        larch/gossip: "true"
+        larch/entry: "true"
     spec:
       automountServiceAccountToken: false
       containers:
@@ -507,6 +660,7 @@ spec:
           httpGet:
             path: /services
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 20
           timeoutSeconds: 5
         name: distributor
@@ -523,6 +677,7 @@ spec:
           httpGet:
             path: /ready
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 5
         resources:
           limits:
@@ -571,9 +726,13 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: larch
-        name: config
+      - name: config
+        projected:
+          sources:
+          - configMap:
+              name: larch-config-b36bba7742
+          - configMap:
+              name: larch-overrides
       - emptyDir: {}
         name: data
 ---
@@ -582,12 +741,13 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: larch-index-gateway
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: index-gateway
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   replicas: 3
   minReadySeconds: 10
@@ -599,14 +759,13 @@ spec:
   strategy: { rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } }
   template:
     metadata:
-      annotations:
-        checksum/config: b36bba77423cc450af8fc1e1f974c10a54f5c25e51da8cacab5e638cbc9ebf8f
       labels:
-        app.kubernetes.io/name: larch
-        app.kubernetes.io/instance: larch
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: index-gateway
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+        larch/gossip: "true"
     spec:
       automountServiceAccountToken: false
       containers:
@@ -629,6 +788,7 @@ spec:
           httpGet:
             path: /services
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 20
           timeoutSeconds: 5
         name: index-gateway
@@ -645,6 +805,7 @@ spec:
           httpGet:
             path: /ready
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 5
         resources:
           limits:
@@ -693,9 +854,13 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: larch
-        name: config
+      - name: config
+        projected:
+          sources:
+          - configMap:
+              name: larch-config-b36bba7742
+          - configMap:
+              name: larch-overrides
       - emptyDir: {}
         name: data
 ---
@@ -704,12 +869,13 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: larch-querier
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: querier
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   minReadySeconds: 10
   selector:
@@ -720,14 +886,13 @@ spec:
   strategy: { rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } }
   template:
     metadata:
-      annotations:
-        checksum/config: b36bba77423cc450af8fc1e1f974c10a54f5c25e51da8cacab5e638cbc9ebf8f
       labels:
-        app.kubernetes.io/name: larch
-        app.kubernetes.io/instance: larch
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: querier
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+        larch/gossip: "true"
     spec:
       automountServiceAccountToken: false
       containers:
@@ -750,6 +915,7 @@ spec:
           httpGet:
             path: /services
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 20
           timeoutSeconds: 5
         name: querier
@@ -766,6 +932,7 @@ spec:
           httpGet:
             path: /ready
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 5
         resources:
           limits:
@@ -814,9 +981,13 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: larch
-        name: config
+      - name: config
+        projected:
+          sources:
+          - configMap:
+              name: larch-config-b36bba7742
+          - configMap:
+              name: larch-overrides
       - emptyDir: {}
         name: data
 ---
@@ -825,12 +996,13 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: larch-query-frontend
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: query-frontend
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   replicas: 2
   minReadySeconds: 10
@@ -842,14 +1014,13 @@ spec:
   strategy: { rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } }
   template:
     metadata:
-      annotations:
-        checksum/config: b36bba77423cc450af8fc1e1f974c10a54f5c25e51da8cacab5e638cbc9ebf8f
       labels:
-        app.kubernetes.io/name: larch
-        app.kubernetes.io/instance: larch
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: query-frontend
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+        larch/gossip: "true"
     spec:
       automountServiceAccountToken: false
       containers:
@@ -872,6 +1043,7 @@ spec:
           httpGet:
             path: /services
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 20
           timeoutSeconds: 5
         name: query-frontend
@@ -888,6 +1060,7 @@ spec:
           httpGet:
             path: /ready
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 5
         resources:
           limits:
@@ -936,9 +1109,13 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: larch
-        name: config
+      - name: config
+        projected:
+          sources:
+          - configMap:
+              name: larch-config-b36bba7742
+          - configMap:
+              name: larch-overrides
       - emptyDir: {}
         name: data
 ---
@@ -947,11 +1124,12 @@ apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 metadata:
   name: larch-distributor
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   scaleTargetRef: { apiVersion: apps/v1, kind: Deployment, name: larch-distributor }
   minReplicas: 3
@@ -969,11 +1147,12 @@ apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 metadata:
   name: larch-querier
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   scaleTargetRef: { apiVersion: apps/v1, kind: Deployment, name: larch-querier }
   minReplicas: 3
@@ -991,12 +1170,16 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: larch-ingester
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: ingester
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+  annotations:
+    larch/bucket: larch-prod
+    larch/replication-factor: "3"
 spec:
   replicas: 6
   minReadySeconds: 10
@@ -1015,14 +1198,13 @@ spec:
         resources: { requests: { storage: 100Gi } }
   template:
     metadata:
-      annotations:
-        checksum/config: b36bba77423cc450af8fc1e1f974c10a54f5c25e51da8cacab5e638cbc9ebf8f
       labels:
-        app.kubernetes.io/name: larch
-        app.kubernetes.io/instance: larch
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: ingester
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+        larch/gossip: "true"
     spec:
       automountServiceAccountToken: false
       containers:
@@ -1045,6 +1227,7 @@ spec:
           httpGet:
             path: /services
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 20
           timeoutSeconds: 5
         name: ingester
@@ -1061,6 +1244,7 @@ spec:
           httpGet:
             path: /ready
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 5
         resources:
           limits:
@@ -1109,21 +1293,26 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: larch
-        name: config
+      - name: config
+        projected:
+          sources:
+          - configMap:
+              name: larch-config-b36bba7742
+          - configMap:
+              name: larch-overrides
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: larch-ruler
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: ruler
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   replicas: 1
   minReadySeconds: 10
@@ -1142,14 +1331,13 @@ spec:
         resources: { requests: { storage: 100Gi } }
   template:
     metadata:
-      annotations:
-        checksum/config: b36bba77423cc450af8fc1e1f974c10a54f5c25e51da8cacab5e638cbc9ebf8f
       labels:
-        app.kubernetes.io/name: larch
-        app.kubernetes.io/instance: larch
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: ruler
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+        larch/gossip: "true"
     spec:
       automountServiceAccountToken: false
       containers:
@@ -1172,6 +1360,7 @@ spec:
           httpGet:
             path: /services
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 20
           timeoutSeconds: 5
         name: ruler
@@ -1188,6 +1377,7 @@ spec:
           httpGet:
             path: /ready
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 5
         resources:
           limits:
@@ -1236,20 +1426,25 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: larch
-        name: config
+      - name: config
+        projected:
+          sources:
+          - configMap:
+              name: larch-config-b36bba7742
+          - configMap:
+              name: larch-overrides
 ---
 # Source: larch/templates/network.yaml
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
   name: larch
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   tls: [{ hosts: [logs.example.com], secretName: larch-tls }]
   rules:
@@ -1268,335 +1463,3 @@ spec:
           - path: /prometheus
             pathType: Prefix
             backend: { service: { name: larch, port: { name: http-metrics } } }
----
-# Source: larch/templates/monitoring.yaml
-apiVersion: monitoring.coreos.com/v1
-kind: PrometheusRule
-metadata:
-  name: larch
-  labels:
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/version: 0.1.0
-spec:
-  groups:
-  - name: larch-pushes
-    rules:
-    - alert: LarchPushesFail
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchpushesfail
-        summary: '{{ $value | humanizePercentage }} of pushes fail'
-      expr: |
-        sum by (cluster, namespace) (rate(loki_request_duration_seconds_count{route=~"loki_api_v1_push|otlp_v1_logs|api_prom_push", status_code=~"5.."}[5m]))
-        / sum by (cluster, namespace) (rate(loki_request_duration_seconds_count{route=~"loki_api_v1_push|otlp_v1_logs|api_prom_push"}[5m])) > 0.01
-      for: 5m
-      labels:
-        severity: critical
-    - alert: LarchLogDiskFilling
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchlogdiskfilling
-        summary: The disk of the write-ahead log is {{ $value | humanizePercentage }}
-          full; pushes are refused from 85%
-      expr: max by (cluster, namespace, pod, instance) (loki_ingester_wal_disk_usage_percent)
-        > 0.75
-      for: 10m
-      labels:
-        severity: warning
-    - alert: LarchTenantSetAside
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchtenantsetaside
-        summary: Rows of {{ $value }} tenants cannot be flushed; their pushes are refused
-      expr: sum by (cluster, namespace, pod, instance) (larch_ingester_set_aside_tenants)
-        > 0
-      for: 5m
-      labels:
-        severity: critical
-    - alert: LarchLinesDiscarded
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchlinesdiscarded
-        summary: '{{ $value | humanizePercentage }} of the bytes of tenant {{ $labels.tenant
-          }} are discarded'
-      expr: |
-        sum by (cluster, namespace, tenant) (rate(loki_discarded_bytes_total[15m]))
-        / sum by (cluster, namespace, tenant) (rate(loki_distributor_bytes_received_total[15m])) > 0.01
-      for: 15m
-      labels:
-        severity: warning
-    - alert: LarchLogDeleted
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchlogdeleted
-        summary: The write-ahead log was deleted while its ingester runs; pushes are
-          refused
-      expr: max by (cluster, namespace, pod, instance) (larch_wal_deleted) > 0
-      labels:
-        severity: critical
-    - alert: LarchLogDamaged
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchlogdamaged
-        summary: Parts of the write-ahead log cannot be read; rows are missing
-      expr: |
-        # Replay finds the damage, so the counters have their final value at the first scrape.
-        sum by (cluster, namespace, pod, instance) (loki_ingester_wal_corruptions_total)
-        + sum by (cluster, namespace, pod, instance) (larch_ingester_unreadable_records_total) > 0
-        and max by (cluster, namespace, pod, instance) (time() - process_start_time_seconds) < 86400
-      labels:
-        severity: critical
-    - alert: LarchBackupLogFails
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchbackuplogfails
-        summary: An ingester cannot write its backup log; new rows have one copy fewer
-      expr: |
-        sum by (cluster, namespace, pod, instance) (rate(larch_ingester_backup_log_failures_total[5m]))
-        + sum by (cluster, namespace, pod, instance) (larch_ingester_backup_log_deleted) > 0
-      for: 10m
-      labels:
-        severity: warning
-  - name: larch-queries
-    rules:
-    - alert: LarchQueriesFail
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/queries.md#larchqueriesfail
-        summary: '{{ $value | humanizePercentage }} of queries fail'
-      expr: |
-        sum by (cluster, namespace) (rate(loki_request_duration_seconds_count{route=~"(loki_api_v1|api_prom)_.+", route!~".*_(push|tail)", status_code=~"5.."}[5m]))
-        / sum by (cluster, namespace) (rate(loki_request_duration_seconds_count{route=~"(loki_api_v1|api_prom)_.+", route!~".*_(push|tail)"}[5m])) > 0.01
-      for: 5m
-      labels:
-        severity: critical
-    - alert: LarchQueriesRejected
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/queries.md#larchqueriesrejected
-        summary: The query queue of tenant {{ $labels.user }} is full
-      expr: sum by (cluster, namespace, user) (rate(loki_query_frontend_discarded_requests_total[5m]))
-        > 0
-      for: 5m
-      labels:
-        severity: warning
-  - name: larch-storage
-    rules:
-    - alert: LarchUploadsStuck
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/storage.md#larchuploadsstuck
-        summary: Segments have waited {{ $value | humanizeDuration }} for their upload
-      expr: max by (cluster, namespace) (larch_ingester_oldest_waiting_seconds) > 900
-      for: 5m
-      labels:
-        severity: critical
-    - alert: LarchBucketErrors
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/storage.md#larchbucketerrors
-        summary: '{{ $value | humanizePercentage }} of the operations {{ $labels.operation
-          }} on the object store fail'
-      expr: |
-        sum by (cluster, namespace, operation) (rate(loki_objstore_bucket_operation_failures_total[5m]))
-        / sum by (cluster, namespace, operation) (rate(loki_objstore_bucket_operations_total[5m])) > 0.05
-      for: 15m
-      labels:
-        severity: warning
-    - alert: LarchSegmentsUnannounced
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/storage.md#larchsegmentsunannounced
-        summary: '{{ $value }} days have segments that the catalog does not know; queries
-          miss their rows'
-      expr: max by (cluster, namespace) (larch_compactor_unannounced_partitions) > 0
-      for: 15m
-      labels:
-        severity: critical
-    - alert: LarchObjectsDamaged
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/storage.md#larchobjectsdamaged
-        summary: '{{ $value }} stored objects are missing or corrupt'
-      expr: sum by (cluster, namespace) (larch_compactor_damaged_objects) > 0
-      labels:
-        severity: critical
-    - alert: LarchCatalogDamaged
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/storage.md#larchcatalogdamaged
-        summary: Objects of the catalog were deleted; queries may miss rows
-      expr: sum by (cluster, namespace) (increase(larch_catalog_missing_objects_total[1h]))
-        > 0
-      labels:
-        severity: critical
-    - alert: LarchSweepLate
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/storage.md#larchsweeplate
-        summary: The last complete sweep was {{ $value | humanizeDuration }} ago; the
-          bucket keeps unreferenced objects
-      expr: |
-        time() - max by (cluster, namespace) (
-          larch_compactor_last_complete_sweep_timestamp_seconds > 0
-          or process_start_time_seconds and larch_compactor_last_complete_sweep_timestamp_seconds
-        ) > 86400
-      for: 1h
-      labels:
-        severity: warning
-    - alert: LarchCompactionLate
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/storage.md#larchcompactionlate
-        summary: The last complete compaction was {{ $value | humanizeDuration }} ago;
-          queries get slower and expired logs stay
-      expr: |
-        time() - max by (cluster, namespace) (
-          loki_boltdb_shipper_compact_tables_operation_last_successful_run_timestamp_seconds > 0
-          or process_start_time_seconds and loki_boltdb_shipper_compact_tables_operation_last_successful_run_timestamp_seconds
-        ) > 86400
-      for: 1h
-      labels:
-        severity: warning
-  - name: larch-replication
-    rules:
-    - alert: LarchIngesterMissing
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/replication.md#larchingestermissing
-        summary: '{{ $value }} ingesters do not answer'
-      expr: max by (cluster, namespace) (larch_ring_missing_nodes) > 0
-      for: 5m
-      labels:
-        severity: warning
-    - alert: LarchIngesterLost
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/replication.md#larchingesterlost
-        summary: An ingester is lost; the others take over the rows of which they have
-          copies
-      expr: |
-        # Without replication, a lost ingester can leave the ring between two scrapes.
-        max by (cluster, namespace) (larch_ring_lost_nodes) > 0
-        or max by (cluster, namespace) (increase(loki_ingester_autoforget_unhealthy_ingesters_total[15m])) > 0
-      labels:
-        severity: critical
-    - alert: LarchTooFewIngesters
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/replication.md#larchtoofewingesters
-        summary: Only {{ $value }} ingesters are left, fewer than each line should have
-          copies
-      expr: |
-        max by (cluster, namespace) (loki_distributor_ingester_clients)
-        < max by (cluster, namespace) (loki_distributor_replication_factor)
-      for: 5m
-      labels:
-        severity: critical
-    - alert: LarchTooFewCopies
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/replication.md#larchtoofewcopies
-        summary: '{{ $value | humanizePercentage }} of new lines have fewer copies than
-          the replication factor'
-      expr: |
-        sum by (cluster, namespace) (rate(larch_distributor_underreplicated_rows_total[5m]))
-        / sum by (cluster, namespace) (rate(loki_distributor_lines_received_total[5m])) > 0.01
-      for: 15m
-      labels:
-        severity: critical
-    - alert: LarchRowsAdopted
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/replication.md#larchrowsadopted
-        summary: Backups keep adopting rows, so a primary cannot be reached
-      expr: sum by (cluster, namespace) (rate(larch_ingester_adopted_rows_total[10m]))
-        > 0
-      for: 20m
-      labels:
-        severity: warning
-    - alert: LarchCopiesUnsettled
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/replication.md#larchcopiesunsettled
-        summary: A backup has released no copies for three hours; its disk fills
-      expr: |
-        # Primaries flush within ingester.max_chunk_age, two hours. `resets` counts how often the gauge fell.
-        max by (cluster, namespace, pod, instance) (
-          larch_ingester_unsettled_bytes > 0 and resets(larch_ingester_unsettled_bytes[5m]) == 0
-        )
-      for: 3h
-      labels:
-        severity: warning
-  - name: larch-processes
-    rules:
-    - alert: LarchPanic
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/processes.md#larchpanic
-        summary: A process of {{ $labels.job }} has panicked
-      expr: sum by (cluster, namespace, job) (increase(loki_panic_total[10m])) > 0
-      labels:
-        severity: critical
-    - alert: LarchOverridesRejected
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/processes.md#larchoverridesrejected
-        summary: The overrides of tenants are invalid; the last valid ones stay in force
-      expr: min by (cluster, namespace, job) (loki_runtime_config_last_reload_successful)
-        < 1
-      for: 5m
-      labels:
-        severity: warning
-    - alert: LarchRulesFail
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/processes.md#larchrulesfail
-        summary: Rules of tenant {{ $labels.user }} in {{ $labels.rule_group }} fail;
-          their alerts do not fire
-      expr: sum by (cluster, namespace, user, rule_group) (increase(loki_prometheus_rule_evaluation_failures_total[10m]))
-        > 0
-      for: 10m
-      labels:
-        severity: warning
-  - name: loki-requests
-    rules:
-    - expr: histogram_quantile(0.99, sum by (le, cluster, job) (rate(loki_request_duration_seconds_bucket[1m])))
-      record: cluster_job:loki_request_duration_seconds:99quantile
-    - expr: histogram_quantile(0.50, sum by (le, cluster, job) (rate(loki_request_duration_seconds_bucket[1m])))
-      record: cluster_job:loki_request_duration_seconds:50quantile
-    - expr: sum by (cluster, job) (rate(loki_request_duration_seconds_sum[1m])) / sum
-        by (cluster, job) (rate(loki_request_duration_seconds_count[1m]))
-      record: cluster_job:loki_request_duration_seconds:avg
-    - expr: sum by (le, cluster, job) (rate(loki_request_duration_seconds_bucket[1m]))
-      record: cluster_job:loki_request_duration_seconds_bucket:sum_rate
-    - expr: sum by (cluster, job) (rate(loki_request_duration_seconds_sum[1m]))
-      record: cluster_job:loki_request_duration_seconds_sum:sum_rate
-    - expr: sum by (cluster, job) (rate(loki_request_duration_seconds_count[1m]))
-      record: cluster_job:loki_request_duration_seconds_count:sum_rate
-    - expr: histogram_quantile(0.99, sum by (le, cluster, job, route) (rate(loki_request_duration_seconds_bucket[1m])))
-      record: cluster_job_route:loki_request_duration_seconds:99quantile
-    - expr: histogram_quantile(0.50, sum by (le, cluster, job, route) (rate(loki_request_duration_seconds_bucket[1m])))
-      record: cluster_job_route:loki_request_duration_seconds:50quantile
-    - expr: sum by (cluster, job, route) (rate(loki_request_duration_seconds_sum[1m]))
-        / sum by (cluster, job, route) (rate(loki_request_duration_seconds_count[1m]))
-      record: cluster_job_route:loki_request_duration_seconds:avg
-    - expr: sum by (le, cluster, job, route) (rate(loki_request_duration_seconds_bucket[1m]))
-      record: cluster_job_route:loki_request_duration_seconds_bucket:sum_rate
-    - expr: sum by (cluster, job, route) (rate(loki_request_duration_seconds_sum[1m]))
-      record: cluster_job_route:loki_request_duration_seconds_sum:sum_rate
-    - expr: sum by (cluster, job, route) (rate(loki_request_duration_seconds_count[1m]))
-      record: cluster_job_route:loki_request_duration_seconds_count:sum_rate
-    - expr: histogram_quantile(0.99, sum by (le, cluster, namespace, job, route) (rate(loki_request_duration_seconds_bucket[1m])))
-      record: cluster_namespace_job_route:loki_request_duration_seconds:99quantile
-    - expr: histogram_quantile(0.50, sum by (le, cluster, namespace, job, route) (rate(loki_request_duration_seconds_bucket[1m])))
-      record: cluster_namespace_job_route:loki_request_duration_seconds:50quantile
-    - expr: sum by (cluster, namespace, job, route) (rate(loki_request_duration_seconds_sum[1m]))
-        / sum by (cluster, namespace, job, route) (rate(loki_request_duration_seconds_count[1m]))
-      record: cluster_namespace_job_route:loki_request_duration_seconds:avg
-    - expr: sum by (le, cluster, namespace, job, route) (rate(loki_request_duration_seconds_bucket[1m]))
-      record: cluster_namespace_job_route:loki_request_duration_seconds_bucket:sum_rate
-    - expr: sum by (cluster, namespace, job, route) (rate(loki_request_duration_seconds_sum[1m]))
-      record: cluster_namespace_job_route:loki_request_duration_seconds_sum:sum_rate
-    - expr: sum by (cluster, namespace, job, route) (rate(loki_request_duration_seconds_count[1m]))
-      record: cluster_namespace_job_route:loki_request_duration_seconds_count:sum_rate
----
-# Source: larch/templates/monitoring.yaml
-apiVersion: monitoring.coreos.com/v1
-kind: ServiceMonitor
-metadata:
-  name: larch
-  labels:
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/version: 0.1.0
-spec:
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: larch
-      app.kubernetes.io/instance: larch
-    matchExpressions: [{ key: app.kubernetes.io/component, operator: Exists }]
-  endpoints:
-    - port: http-metrics
-      relabelings:
-        - sourceLabels: [__meta_kubernetes_namespace, __meta_kubernetes_pod_label_app_kubernetes_io_component]
-          separator: /
-          targetLabel: job

@@ -1,15 +1,19 @@
 # Rendered from helm/larch with values-staging.yaml by `cargo xtask deploy-check --write`.
+apiVersion: v1
+kind: Namespace
+metadata: { name: larch }
 ---
 # Source: larch/templates/network.yaml
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: larch
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   podSelector:
     matchLabels:
@@ -30,113 +34,127 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: larch-distributor
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   maxUnavailable: 1
   selector:
     matchLabels:
       app.kubernetes.io/name: larch
       app.kubernetes.io/instance: larch
-      app.kubernetes.io/component: distributor
+    matchExpressions:
+      - { key: app.kubernetes.io/component, operator: In, values: [distributor] }
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: larch-index-gateway
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   maxUnavailable: 1
   selector:
     matchLabels:
       app.kubernetes.io/name: larch
       app.kubernetes.io/instance: larch
-      app.kubernetes.io/component: index-gateway
+    matchExpressions:
+      - { key: app.kubernetes.io/component, operator: In, values: [index-gateway] }
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: larch-ingester
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   maxUnavailable: 1
   selector:
     matchLabels:
       app.kubernetes.io/name: larch
       app.kubernetes.io/instance: larch
-      app.kubernetes.io/component: ingester
+    matchExpressions:
+      - { key: app.kubernetes.io/component, operator: In, values: [ingester, ring-guard] }
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: larch-querier
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   maxUnavailable: 1
   selector:
     matchLabels:
       app.kubernetes.io/name: larch
       app.kubernetes.io/instance: larch
-      app.kubernetes.io/component: querier
+    matchExpressions:
+      - { key: app.kubernetes.io/component, operator: In, values: [querier] }
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: larch-query-frontend
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   maxUnavailable: 1
   selector:
     matchLabels:
       app.kubernetes.io/name: larch
       app.kubernetes.io/instance: larch
-      app.kubernetes.io/component: query-frontend
+    matchExpressions:
+      - { key: app.kubernetes.io/component, operator: In, values: [query-frontend] }
 ---
-# Source: larch/templates/config.yaml
+# Source: larch/templates/account.yaml
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: larch
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 automountServiceAccountToken: false
 ---
 # Source: larch/templates/config.yaml
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: larch
+  name: larch-config-307b77e589
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+  annotations:
+    argocd.argoproj.io/sync-options: PruneLast=true
 data:
   config.yaml: |
     auth_enabled: true
@@ -161,6 +179,19 @@ data:
         s3:
           bucket_name: larch-staging
           region: eu-central-1
+---
+# Source: larch/templates/config.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: larch-overrides
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+data:
   overrides.yaml: |
     overrides: {}
 ---
@@ -169,173 +200,289 @@ apiVersion: v1
 kind: Service
 metadata:
   name: larch-compactor
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: compactor
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
     app.kubernetes.io/component: compactor
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+  ports:
+    - name: http-metrics
+      port: 3100
+    - name: grpc
+      port: 9095
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: larch-distributor
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: distributor
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
     app.kubernetes.io/component: distributor
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+  ports:
+    - name: http-metrics
+      port: 3100
+    - name: grpc
+      port: 9095
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: larch-index-gateway
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: index-gateway
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
     app.kubernetes.io/component: index-gateway
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+  ports:
+    - name: http-metrics
+      port: 3100
+    - name: grpc
+      port: 9095
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: larch-ingester
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: ingester
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
     app.kubernetes.io/component: ingester
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+  ports:
+    - name: http-metrics
+      port: 3100
+    - name: grpc
+      port: 9095
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: larch-querier
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: querier
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
     app.kubernetes.io/component: querier
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+  ports:
+    - name: http-metrics
+      port: 3100
+    - name: grpc
+      port: 9095
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: larch-query-frontend
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: query-frontend
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
     app.kubernetes.io/component: query-frontend
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+  ports:
+    - name: http-metrics
+      port: 3100
+    - name: grpc
+      port: 9095
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: larch-ruler
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: ruler
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
     app.kubernetes.io/component: ruler
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+  ports:
+    - name: http-metrics
+      port: 3100
+    - name: grpc
+      port: 9095
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: larch
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
+  type: ClusterIP
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/component: distributor
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+    larch/entry: "true"
+  ports:
+    - name: http-metrics
+      port: 3100
+    - name: grpc
+      port: 9095
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: larch-gossip
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
+    larch/gossip: "true"
   ports: [{ name: gossip, port: 7946, protocol: UDP }]
+---
+# Source: larch/templates/guard.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: larch-ring-guard
+  namespace: larch
+  labels:
+    app.kubernetes.io/component: ring-guard
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+spec:
+  replicas: 1
+  strategy: { type: Recreate }
+  selector:
+    matchLabels:
+      app.kubernetes.io/component: ring-guard
+      app.kubernetes.io/instance: larch
+      app.kubernetes.io/name: larch
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: ring-guard
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+    spec:
+      automountServiceAccountToken: false
+      containers:
+      - command:
+        - larchctl
+        - ring
+        - watch
+        - http://larch-ingester:3100
+        image: ghcr.io/larch-db/larch:0.1.0
+        imagePullPolicy: IfNotPresent
+        name: ring-guard
+        readinessProbe:
+          exec:
+            command:
+            - larchctl
+            - ring
+            - status
+            - http://larch-ingester:3100
+          failureThreshold: 1
+          periodSeconds: 5
+          timeoutSeconds: 15
+        resources:
+          limits:
+            memory: 128Mi
+          requests:
+            cpu: 10m
+            memory: 32Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      terminationGracePeriodSeconds: 1
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: larch-compactor
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: compactor
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   replicas: 1
   minReadySeconds: 10
@@ -347,14 +494,13 @@ spec:
   strategy: { rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } }
   template:
     metadata:
-      annotations:
-        checksum/config: 307b77e589eb8beb0c8eaf5564110de0b93f54d7da5b554efb93ac1af8d8d55f
       labels:
-        app.kubernetes.io/name: larch
-        app.kubernetes.io/instance: larch
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: compactor
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+        larch/gossip: "true"
     spec:
       automountServiceAccountToken: false
       containers:
@@ -373,6 +519,7 @@ spec:
           httpGet:
             path: /services
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 20
           timeoutSeconds: 5
         name: compactor
@@ -389,6 +536,7 @@ spec:
           httpGet:
             path: /ready
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 5
         resources:
           limits:
@@ -437,9 +585,13 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: larch
-        name: config
+      - name: config
+        projected:
+          sources:
+          - configMap:
+              name: larch-config-307b77e589
+          - configMap:
+              name: larch-overrides
       - emptyDir: {}
         name: data
 ---
@@ -448,12 +600,13 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: larch-distributor
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: distributor
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   replicas: 2
   minReadySeconds: 10
@@ -465,14 +618,14 @@ spec:
   strategy: { rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } }
   template:
     metadata:
-      annotations:
-        checksum/config: 307b77e589eb8beb0c8eaf5564110de0b93f54d7da5b554efb93ac1af8d8d55f
       labels:
-        app.kubernetes.io/name: larch
-        app.kubernetes.io/instance: larch
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: distributor
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+        larch/gossip: "true"
+        larch/entry: "true"
     spec:
       automountServiceAccountToken: false
       containers:
@@ -491,6 +644,7 @@ spec:
           httpGet:
             path: /services
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 20
           timeoutSeconds: 5
         name: distributor
@@ -507,6 +661,7 @@ spec:
           httpGet:
             path: /ready
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 5
         resources:
           limits:
@@ -555,9 +710,13 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: larch
-        name: config
+      - name: config
+        projected:
+          sources:
+          - configMap:
+              name: larch-config-307b77e589
+          - configMap:
+              name: larch-overrides
       - emptyDir: {}
         name: data
 ---
@@ -566,12 +725,13 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: larch-index-gateway
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: index-gateway
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   replicas: 2
   minReadySeconds: 10
@@ -583,14 +743,13 @@ spec:
   strategy: { rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } }
   template:
     metadata:
-      annotations:
-        checksum/config: 307b77e589eb8beb0c8eaf5564110de0b93f54d7da5b554efb93ac1af8d8d55f
       labels:
-        app.kubernetes.io/name: larch
-        app.kubernetes.io/instance: larch
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: index-gateway
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+        larch/gossip: "true"
     spec:
       automountServiceAccountToken: false
       containers:
@@ -609,6 +768,7 @@ spec:
           httpGet:
             path: /services
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 20
           timeoutSeconds: 5
         name: index-gateway
@@ -625,6 +785,7 @@ spec:
           httpGet:
             path: /ready
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 5
         resources:
           limits:
@@ -673,9 +834,13 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: larch
-        name: config
+      - name: config
+        projected:
+          sources:
+          - configMap:
+              name: larch-config-307b77e589
+          - configMap:
+              name: larch-overrides
       - emptyDir: {}
         name: data
 ---
@@ -684,12 +849,13 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: larch-querier
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: querier
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   replicas: 2
   minReadySeconds: 10
@@ -701,14 +867,13 @@ spec:
   strategy: { rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } }
   template:
     metadata:
-      annotations:
-        checksum/config: 307b77e589eb8beb0c8eaf5564110de0b93f54d7da5b554efb93ac1af8d8d55f
       labels:
-        app.kubernetes.io/name: larch
-        app.kubernetes.io/instance: larch
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: querier
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+        larch/gossip: "true"
     spec:
       automountServiceAccountToken: false
       containers:
@@ -727,6 +892,7 @@ spec:
           httpGet:
             path: /services
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 20
           timeoutSeconds: 5
         name: querier
@@ -743,6 +909,7 @@ spec:
           httpGet:
             path: /ready
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 5
         resources:
           limits:
@@ -791,9 +958,13 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: larch
-        name: config
+      - name: config
+        projected:
+          sources:
+          - configMap:
+              name: larch-config-307b77e589
+          - configMap:
+              name: larch-overrides
       - emptyDir: {}
         name: data
 ---
@@ -802,12 +973,13 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: larch-query-frontend
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: query-frontend
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   replicas: 2
   minReadySeconds: 10
@@ -819,14 +991,13 @@ spec:
   strategy: { rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } }
   template:
     metadata:
-      annotations:
-        checksum/config: 307b77e589eb8beb0c8eaf5564110de0b93f54d7da5b554efb93ac1af8d8d55f
       labels:
-        app.kubernetes.io/name: larch
-        app.kubernetes.io/instance: larch
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: query-frontend
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+        larch/gossip: "true"
     spec:
       automountServiceAccountToken: false
       containers:
@@ -845,6 +1016,7 @@ spec:
           httpGet:
             path: /services
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 20
           timeoutSeconds: 5
         name: query-frontend
@@ -861,6 +1033,7 @@ spec:
           httpGet:
             path: /ready
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 5
         resources:
           limits:
@@ -909,9 +1082,13 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: larch
-        name: config
+      - name: config
+        projected:
+          sources:
+          - configMap:
+              name: larch-config-307b77e589
+          - configMap:
+              name: larch-overrides
       - emptyDir: {}
         name: data
 ---
@@ -920,12 +1097,16 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: larch-ingester
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: ingester
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+  annotations:
+    larch/bucket: larch-staging
+    larch/replication-factor: "3"
 spec:
   replicas: 3
   minReadySeconds: 10
@@ -944,14 +1125,13 @@ spec:
         resources: { requests: { storage: 20Gi } }
   template:
     metadata:
-      annotations:
-        checksum/config: 307b77e589eb8beb0c8eaf5564110de0b93f54d7da5b554efb93ac1af8d8d55f
       labels:
-        app.kubernetes.io/name: larch
-        app.kubernetes.io/instance: larch
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: ingester
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+        larch/gossip: "true"
     spec:
       automountServiceAccountToken: false
       containers:
@@ -970,6 +1150,7 @@ spec:
           httpGet:
             path: /services
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 20
           timeoutSeconds: 5
         name: ingester
@@ -986,6 +1167,7 @@ spec:
           httpGet:
             path: /ready
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 5
         resources:
           limits:
@@ -1034,21 +1216,26 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: larch
-        name: config
+      - name: config
+        projected:
+          sources:
+          - configMap:
+              name: larch-config-307b77e589
+          - configMap:
+              name: larch-overrides
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: larch-ruler
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: ruler
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   replicas: 1
   minReadySeconds: 10
@@ -1067,14 +1254,13 @@ spec:
         resources: { requests: { storage: 20Gi } }
   template:
     metadata:
-      annotations:
-        checksum/config: 307b77e589eb8beb0c8eaf5564110de0b93f54d7da5b554efb93ac1af8d8d55f
       labels:
-        app.kubernetes.io/name: larch
-        app.kubernetes.io/instance: larch
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: ruler
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+        larch/gossip: "true"
     spec:
       automountServiceAccountToken: false
       containers:
@@ -1093,6 +1279,7 @@ spec:
           httpGet:
             path: /services
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 20
           timeoutSeconds: 5
         name: ruler
@@ -1109,6 +1296,7 @@ spec:
           httpGet:
             path: /ready
             port: http-metrics
+            scheme: HTTP
           periodSeconds: 5
         resources:
           limits:
@@ -1157,20 +1345,25 @@ spec:
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
       volumes:
-      - configMap:
-          name: larch
-        name: config
+      - name: config
+        projected:
+          sources:
+          - configMap:
+              name: larch-config-307b77e589
+          - configMap:
+              name: larch-overrides
 ---
 # Source: larch/templates/network.yaml
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
   name: larch
+  namespace: larch
   labels:
-    app.kubernetes.io/name: larch
     app.kubernetes.io/instance: larch
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
 spec:
   rules:
     - host: logs.staging.example.com
@@ -1188,335 +1381,3 @@ spec:
           - path: /prometheus
             pathType: Prefix
             backend: { service: { name: larch, port: { name: http-metrics } } }
----
-# Source: larch/templates/monitoring.yaml
-apiVersion: monitoring.coreos.com/v1
-kind: PrometheusRule
-metadata:
-  name: larch
-  labels:
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/version: 0.1.0
-spec:
-  groups:
-  - name: larch-pushes
-    rules:
-    - alert: LarchPushesFail
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchpushesfail
-        summary: '{{ $value | humanizePercentage }} of pushes fail'
-      expr: |
-        sum by (cluster, namespace) (rate(loki_request_duration_seconds_count{route=~"loki_api_v1_push|otlp_v1_logs|api_prom_push", status_code=~"5.."}[5m]))
-        / sum by (cluster, namespace) (rate(loki_request_duration_seconds_count{route=~"loki_api_v1_push|otlp_v1_logs|api_prom_push"}[5m])) > 0.01
-      for: 5m
-      labels:
-        severity: critical
-    - alert: LarchLogDiskFilling
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchlogdiskfilling
-        summary: The disk of the write-ahead log is {{ $value | humanizePercentage }}
-          full; pushes are refused from 85%
-      expr: max by (cluster, namespace, pod, instance) (loki_ingester_wal_disk_usage_percent)
-        > 0.75
-      for: 10m
-      labels:
-        severity: warning
-    - alert: LarchTenantSetAside
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchtenantsetaside
-        summary: Rows of {{ $value }} tenants cannot be flushed; their pushes are refused
-      expr: sum by (cluster, namespace, pod, instance) (larch_ingester_set_aside_tenants)
-        > 0
-      for: 5m
-      labels:
-        severity: critical
-    - alert: LarchLinesDiscarded
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchlinesdiscarded
-        summary: '{{ $value | humanizePercentage }} of the bytes of tenant {{ $labels.tenant
-          }} are discarded'
-      expr: |
-        sum by (cluster, namespace, tenant) (rate(loki_discarded_bytes_total[15m]))
-        / sum by (cluster, namespace, tenant) (rate(loki_distributor_bytes_received_total[15m])) > 0.01
-      for: 15m
-      labels:
-        severity: warning
-    - alert: LarchLogDeleted
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchlogdeleted
-        summary: The write-ahead log was deleted while its ingester runs; pushes are
-          refused
-      expr: max by (cluster, namespace, pod, instance) (larch_wal_deleted) > 0
-      labels:
-        severity: critical
-    - alert: LarchLogDamaged
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchlogdamaged
-        summary: Parts of the write-ahead log cannot be read; rows are missing
-      expr: |
-        # Replay finds the damage, so the counters have their final value at the first scrape.
-        sum by (cluster, namespace, pod, instance) (loki_ingester_wal_corruptions_total)
-        + sum by (cluster, namespace, pod, instance) (larch_ingester_unreadable_records_total) > 0
-        and max by (cluster, namespace, pod, instance) (time() - process_start_time_seconds) < 86400
-      labels:
-        severity: critical
-    - alert: LarchBackupLogFails
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchbackuplogfails
-        summary: An ingester cannot write its backup log; new rows have one copy fewer
-      expr: |
-        sum by (cluster, namespace, pod, instance) (rate(larch_ingester_backup_log_failures_total[5m]))
-        + sum by (cluster, namespace, pod, instance) (larch_ingester_backup_log_deleted) > 0
-      for: 10m
-      labels:
-        severity: warning
-  - name: larch-queries
-    rules:
-    - alert: LarchQueriesFail
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/queries.md#larchqueriesfail
-        summary: '{{ $value | humanizePercentage }} of queries fail'
-      expr: |
-        sum by (cluster, namespace) (rate(loki_request_duration_seconds_count{route=~"(loki_api_v1|api_prom)_.+", route!~".*_(push|tail)", status_code=~"5.."}[5m]))
-        / sum by (cluster, namespace) (rate(loki_request_duration_seconds_count{route=~"(loki_api_v1|api_prom)_.+", route!~".*_(push|tail)"}[5m])) > 0.01
-      for: 5m
-      labels:
-        severity: critical
-    - alert: LarchQueriesRejected
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/queries.md#larchqueriesrejected
-        summary: The query queue of tenant {{ $labels.user }} is full
-      expr: sum by (cluster, namespace, user) (rate(loki_query_frontend_discarded_requests_total[5m]))
-        > 0
-      for: 5m
-      labels:
-        severity: warning
-  - name: larch-storage
-    rules:
-    - alert: LarchUploadsStuck
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/storage.md#larchuploadsstuck
-        summary: Segments have waited {{ $value | humanizeDuration }} for their upload
-      expr: max by (cluster, namespace) (larch_ingester_oldest_waiting_seconds) > 900
-      for: 5m
-      labels:
-        severity: critical
-    - alert: LarchBucketErrors
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/storage.md#larchbucketerrors
-        summary: '{{ $value | humanizePercentage }} of the operations {{ $labels.operation
-          }} on the object store fail'
-      expr: |
-        sum by (cluster, namespace, operation) (rate(loki_objstore_bucket_operation_failures_total[5m]))
-        / sum by (cluster, namespace, operation) (rate(loki_objstore_bucket_operations_total[5m])) > 0.05
-      for: 15m
-      labels:
-        severity: warning
-    - alert: LarchSegmentsUnannounced
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/storage.md#larchsegmentsunannounced
-        summary: '{{ $value }} days have segments that the catalog does not know; queries
-          miss their rows'
-      expr: max by (cluster, namespace) (larch_compactor_unannounced_partitions) > 0
-      for: 15m
-      labels:
-        severity: critical
-    - alert: LarchObjectsDamaged
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/storage.md#larchobjectsdamaged
-        summary: '{{ $value }} stored objects are missing or corrupt'
-      expr: sum by (cluster, namespace) (larch_compactor_damaged_objects) > 0
-      labels:
-        severity: critical
-    - alert: LarchCatalogDamaged
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/storage.md#larchcatalogdamaged
-        summary: Objects of the catalog were deleted; queries may miss rows
-      expr: sum by (cluster, namespace) (increase(larch_catalog_missing_objects_total[1h]))
-        > 0
-      labels:
-        severity: critical
-    - alert: LarchSweepLate
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/storage.md#larchsweeplate
-        summary: The last complete sweep was {{ $value | humanizeDuration }} ago; the
-          bucket keeps unreferenced objects
-      expr: |
-        time() - max by (cluster, namespace) (
-          larch_compactor_last_complete_sweep_timestamp_seconds > 0
-          or process_start_time_seconds and larch_compactor_last_complete_sweep_timestamp_seconds
-        ) > 86400
-      for: 1h
-      labels:
-        severity: warning
-    - alert: LarchCompactionLate
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/storage.md#larchcompactionlate
-        summary: The last complete compaction was {{ $value | humanizeDuration }} ago;
-          queries get slower and expired logs stay
-      expr: |
-        time() - max by (cluster, namespace) (
-          loki_boltdb_shipper_compact_tables_operation_last_successful_run_timestamp_seconds > 0
-          or process_start_time_seconds and loki_boltdb_shipper_compact_tables_operation_last_successful_run_timestamp_seconds
-        ) > 86400
-      for: 1h
-      labels:
-        severity: warning
-  - name: larch-replication
-    rules:
-    - alert: LarchIngesterMissing
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/replication.md#larchingestermissing
-        summary: '{{ $value }} ingesters do not answer'
-      expr: max by (cluster, namespace) (larch_ring_missing_nodes) > 0
-      for: 5m
-      labels:
-        severity: warning
-    - alert: LarchIngesterLost
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/replication.md#larchingesterlost
-        summary: An ingester is lost; the others take over the rows of which they have
-          copies
-      expr: |
-        # Without replication, a lost ingester can leave the ring between two scrapes.
-        max by (cluster, namespace) (larch_ring_lost_nodes) > 0
-        or max by (cluster, namespace) (increase(loki_ingester_autoforget_unhealthy_ingesters_total[15m])) > 0
-      labels:
-        severity: critical
-    - alert: LarchTooFewIngesters
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/replication.md#larchtoofewingesters
-        summary: Only {{ $value }} ingesters are left, fewer than each line should have
-          copies
-      expr: |
-        max by (cluster, namespace) (loki_distributor_ingester_clients)
-        < max by (cluster, namespace) (loki_distributor_replication_factor)
-      for: 5m
-      labels:
-        severity: critical
-    - alert: LarchTooFewCopies
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/replication.md#larchtoofewcopies
-        summary: '{{ $value | humanizePercentage }} of new lines have fewer copies than
-          the replication factor'
-      expr: |
-        sum by (cluster, namespace) (rate(larch_distributor_underreplicated_rows_total[5m]))
-        / sum by (cluster, namespace) (rate(loki_distributor_lines_received_total[5m])) > 0.01
-      for: 15m
-      labels:
-        severity: critical
-    - alert: LarchRowsAdopted
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/replication.md#larchrowsadopted
-        summary: Backups keep adopting rows, so a primary cannot be reached
-      expr: sum by (cluster, namespace) (rate(larch_ingester_adopted_rows_total[10m]))
-        > 0
-      for: 20m
-      labels:
-        severity: warning
-    - alert: LarchCopiesUnsettled
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/replication.md#larchcopiesunsettled
-        summary: A backup has released no copies for three hours; its disk fills
-      expr: |
-        # Primaries flush within ingester.max_chunk_age, two hours. `resets` counts how often the gauge fell.
-        max by (cluster, namespace, pod, instance) (
-          larch_ingester_unsettled_bytes > 0 and resets(larch_ingester_unsettled_bytes[5m]) == 0
-        )
-      for: 3h
-      labels:
-        severity: warning
-  - name: larch-processes
-    rules:
-    - alert: LarchPanic
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/processes.md#larchpanic
-        summary: A process of {{ $labels.job }} has panicked
-      expr: sum by (cluster, namespace, job) (increase(loki_panic_total[10m])) > 0
-      labels:
-        severity: critical
-    - alert: LarchOverridesRejected
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/processes.md#larchoverridesrejected
-        summary: The overrides of tenants are invalid; the last valid ones stay in force
-      expr: min by (cluster, namespace, job) (loki_runtime_config_last_reload_successful)
-        < 1
-      for: 5m
-      labels:
-        severity: warning
-    - alert: LarchRulesFail
-      annotations:
-        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/processes.md#larchrulesfail
-        summary: Rules of tenant {{ $labels.user }} in {{ $labels.rule_group }} fail;
-          their alerts do not fire
-      expr: sum by (cluster, namespace, user, rule_group) (increase(loki_prometheus_rule_evaluation_failures_total[10m]))
-        > 0
-      for: 10m
-      labels:
-        severity: warning
-  - name: loki-requests
-    rules:
-    - expr: histogram_quantile(0.99, sum by (le, cluster, job) (rate(loki_request_duration_seconds_bucket[1m])))
-      record: cluster_job:loki_request_duration_seconds:99quantile
-    - expr: histogram_quantile(0.50, sum by (le, cluster, job) (rate(loki_request_duration_seconds_bucket[1m])))
-      record: cluster_job:loki_request_duration_seconds:50quantile
-    - expr: sum by (cluster, job) (rate(loki_request_duration_seconds_sum[1m])) / sum
-        by (cluster, job) (rate(loki_request_duration_seconds_count[1m]))
-      record: cluster_job:loki_request_duration_seconds:avg
-    - expr: sum by (le, cluster, job) (rate(loki_request_duration_seconds_bucket[1m]))
-      record: cluster_job:loki_request_duration_seconds_bucket:sum_rate
-    - expr: sum by (cluster, job) (rate(loki_request_duration_seconds_sum[1m]))
-      record: cluster_job:loki_request_duration_seconds_sum:sum_rate
-    - expr: sum by (cluster, job) (rate(loki_request_duration_seconds_count[1m]))
-      record: cluster_job:loki_request_duration_seconds_count:sum_rate
-    - expr: histogram_quantile(0.99, sum by (le, cluster, job, route) (rate(loki_request_duration_seconds_bucket[1m])))
-      record: cluster_job_route:loki_request_duration_seconds:99quantile
-    - expr: histogram_quantile(0.50, sum by (le, cluster, job, route) (rate(loki_request_duration_seconds_bucket[1m])))
-      record: cluster_job_route:loki_request_duration_seconds:50quantile
-    - expr: sum by (cluster, job, route) (rate(loki_request_duration_seconds_sum[1m]))
-        / sum by (cluster, job, route) (rate(loki_request_duration_seconds_count[1m]))
-      record: cluster_job_route:loki_request_duration_seconds:avg
-    - expr: sum by (le, cluster, job, route) (rate(loki_request_duration_seconds_bucket[1m]))
-      record: cluster_job_route:loki_request_duration_seconds_bucket:sum_rate
-    - expr: sum by (cluster, job, route) (rate(loki_request_duration_seconds_sum[1m]))
-      record: cluster_job_route:loki_request_duration_seconds_sum:sum_rate
-    - expr: sum by (cluster, job, route) (rate(loki_request_duration_seconds_count[1m]))
-      record: cluster_job_route:loki_request_duration_seconds_count:sum_rate
-    - expr: histogram_quantile(0.99, sum by (le, cluster, namespace, job, route) (rate(loki_request_duration_seconds_bucket[1m])))
-      record: cluster_namespace_job_route:loki_request_duration_seconds:99quantile
-    - expr: histogram_quantile(0.50, sum by (le, cluster, namespace, job, route) (rate(loki_request_duration_seconds_bucket[1m])))
-      record: cluster_namespace_job_route:loki_request_duration_seconds:50quantile
-    - expr: sum by (cluster, namespace, job, route) (rate(loki_request_duration_seconds_sum[1m]))
-        / sum by (cluster, namespace, job, route) (rate(loki_request_duration_seconds_count[1m]))
-      record: cluster_namespace_job_route:loki_request_duration_seconds:avg
-    - expr: sum by (le, cluster, namespace, job, route) (rate(loki_request_duration_seconds_bucket[1m]))
-      record: cluster_namespace_job_route:loki_request_duration_seconds_bucket:sum_rate
-    - expr: sum by (cluster, namespace, job, route) (rate(loki_request_duration_seconds_sum[1m]))
-      record: cluster_namespace_job_route:loki_request_duration_seconds_sum:sum_rate
-    - expr: sum by (cluster, namespace, job, route) (rate(loki_request_duration_seconds_count[1m]))
-      record: cluster_namespace_job_route:loki_request_duration_seconds_count:sum_rate
----
-# Source: larch/templates/monitoring.yaml
-apiVersion: monitoring.coreos.com/v1
-kind: ServiceMonitor
-metadata:
-  name: larch
-  labels:
-    app.kubernetes.io/instance: larch
-    app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/name: larch
-    app.kubernetes.io/version: 0.1.0
-spec:
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: larch
-      app.kubernetes.io/instance: larch
-    matchExpressions: [{ key: app.kubernetes.io/component, operator: Exists }]
-  endpoints:
-    - port: http-metrics
-      relabelings:
-        - sourceLabels: [__meta_kubernetes_namespace, __meta_kubernetes_pod_label_app_kubernetes_io_component]
-          separator: /
-          targetLabel: job

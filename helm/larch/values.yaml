@@ -1,7 +1,12 @@
-# single: one StatefulSet runs all roles. cluster: each entry of `roles` is a workload of its own.
+# single: the ingesters run all roles. cluster: each entry of `roles` is a workload of its own.
 mode: single
 replicas: 1 # of single; more than 1 needs a bucket
 resources: { requests: { cpu: 250m, memory: 512Mi }, limits: { memory: 4Gi } } # of single
+
+# Copies of each line until its upload; needs as many ingesters. Only a single pod keeps one copy regardless.
+replicationFactor: 3
+
+retention: "" # for example 30d; empty keeps logs forever
 
 image:
   repository: ghcr.io/larch-db/larch
@@ -20,14 +25,25 @@ storage:
 # Size of the disk of each pod that has one. The install guide describes how to grow it.
 disk: { size: 20Gi, class: "" }
 
+tls:
+  secret: "" # Secret with tls.crt and tls.key; turns port 3100 into HTTPS
+
 config: {} # any setting of Larch, as in its configuration file; wins over those that the chart sets
 overrides: {} # limits per tenant, {tenant: {limit: value}}; a change needs no restart
+rules: {} # {tenant: {files: {shop.yaml: {groups: […]}}, configMaps: [name]}}; without tenants, the tenant is fake
 env: [] # environment variables; LARCH__BLOCK__KEY sets block.key, for example from a Secret
 envFrom: []
 mounts: {} # {directory: name of a Secret}, for example certificates
 
+fullnameOverride: "" # start of all names; cannot be changed later
+commonLabels: {}
+podLabels: {}
 podAnnotations: {}
 pod: {} # merged into the spec of every pod: nodeSelector, tolerations, affinity, priorityClassName, …
+extraVolumes: []
+extraVolumeMounts: []
+extraContainers: []
+extraObjects: []
 
 # Workloads of cluster. `disk: true` makes a StatefulSet with disks, otherwise it is a Deployment.
 # `scale: {min: 2, max: 10, cpu: 70}` replaces `replicas` with an autoscaler, only without a disk.
@@ -62,11 +78,14 @@ serviceAccount:
   name: "" # empty: the release's name
   annotations: {} # for example eks.amazonaws.com/role-arn
 
-# Routes the APIs for tenants, and no operational pages.
+service: { type: ClusterIP, annotations: {} }
+
+# Both route the APIs for tenants, and no operational pages.
 ingress: { enabled: false, className: "", host: "", tlsSecret: "", annotations: {} }
+httpRoute: { enabled: false, parentRefs: [], hostnames: [], annotations: {} }
 
 # `from`: who may call the HTTP port, as in a NetworkPolicy; empty allows everybody.
 networkPolicy: { enabled: false, from: [] }
 
-# Objects of the Prometheus operator, and ConfigMaps for Grafana's dashboard sidecar.
+# Objects of the Prometheus operator, if it is installed, and ConfigMaps for Grafana's dashboard sidecar.
 monitoring: { serviceMonitor: false, rules: false, dashboards: false, labels: {} }

@@ -1,5 +1,6 @@
 {{- define "larch.name" -}}
-{{ contains "larch" .Release.Name | ternary .Release.Name (printf "%s-larch" .Release.Name) | trunc 40 | trimSuffix "-" }}
+{{- $name := contains "larch" .Release.Name | ternary .Release.Name (printf "%s-larch" .Release.Name) -}}
+{{ .Values.fullnameOverride | default $name | trunc 40 | trimSuffix "-" }}
 {{- end }}
 
 {{- define "larch.account" -}}
@@ -12,9 +13,31 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
 {{- define "larch.labels" -}}
-{{ include "larch.select" . }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
-app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- $labels := dict "app.kubernetes.io/version" .Chart.AppVersion "app.kubernetes.io/managed-by" .Release.Service -}}
+{{ merge (include "larch.select" . | fromYaml) .Values.commonLabels $labels | toYaml }}
+{{- end }}
+
+{{/* Metadata of an object. Takes a list: the root, the end of the name, and optionally labels and annotations. */}}
+{{- define "larch.metadata" -}}
+{{- $root := first . -}}{{- $arguments := concat . (list dict dict) -}}
+name: {{ list (include "larch.name" $root) (index . 1) | compact | join "-" }}
+namespace: {{ $root.Release.Namespace }}
+labels: {{- merge dict (index $arguments 2) (include "larch.labels" $root | fromYaml) | toYaml | nindent 2 }}
+{{- with index $arguments 3 }}
+annotations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{/* Objects that this release has now, in `items`; none for `helm template`. Takes a list: the root, an API version and a kind. */}}
+{{- define "larch.existing" -}}
+{{- $root := first . -}}{{- $items := list -}}
+{{- range (lookup (index . 1) (index . 2) $root.Release.Namespace "").items -}}
+{{- $labels := .metadata.labels | default dict -}}
+{{- if and (eq (get $labels "app.kubernetes.io/name") "larch") (eq (get $labels "app.kubernetes.io/instance") $root.Release.Name) -}}
+{{- $items = append $items . -}}
+{{- end -}}
+{{- end -}}
+{{ dict "items" $items | toJson }}
 {{- end }}
 
 {{- define "larch.image" -}}
@@ -23,23 +46,50 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
 {{- end }}
 
-{{/* The workloads: role to its values. In single mode, the role is "all". */}}
+{{/* The workloads: role to its values. Both modes have the same StatefulSet of ingesters, so a new mode keeps its disks. */}}
 {{- define "larch.roles" -}}
 {{- if eq .Values.mode "single" -}}
-{{ dict "all" (dict "replicas" .Values.replicas "disk" true "resources" .Values.resources) | toYaml }}
+{{ dict "ingester" (dict "replicas" .Values.replicas "disk" true "resources" .Values.resources) | toYaml }}
 {{- else -}}
 {{ .Values.roles | toYaml }}
 {{- end -}}
 {{- end }}
 
-{{/* The role that receives pushes and forwards everything that it does not serve itself. */}}
-{{- define "larch.entry" -}}
-{{ eq .Values.mode "single" | ternary "all" "distributor" }}
+{{- define "larch.ingesters" -}}
+{{ include "larch.roles" . | fromYaml | dig "ingester" "replicas" 0 | int }}
 {{- end }}
 
-{{/* "true" if several processes have to find each other. */}}
-{{- define "larch.gossip" -}}
-{{- if or (eq .Values.mode "cluster") (gt (int .Values.replicas) 1) }}true{{ end -}}
+{{/* "true" if one process is the whole installation. */}}
+{{- define "larch.isAlone" -}}
+{{- if and (eq .Values.mode "single") (eq (int .Values.replicas) 1) }}true{{ end -}}
+{{- end }}
+
+{{- define "larch.factor" -}}
+{{ if include "larch.isAlone" . }}1{{ else }}{{ int .Values.replicationFactor }}{{ end }}
+{{- end }}
+
+{{/* The name of the bucket, "config" for a store in .Values.config, or empty. With a store, even one pod gossips. */}}
+{{- define "larch.store" -}}
+{{- $stores := merge dict
+  (dig "common" "storage" dict .Values.config)
+  (dig "common" "storage" "object_store" dict .Values.config)
+  (dig "storage_config" dict .Values.config)
+  (dig "storage_config" "object_store" dict .Values.config)
+-}}
+{{- if .Values.storage.s3.bucket }}{{ .Values.storage.s3.bucket }}
+{{- else if pick $stores "s3" "aws" "gcs" "azure" "named_stores" }}config
+{{- end -}}
+{{- end }}
+
+{{/* "https" or "http". */}}
+{{- define "larch.scheme" -}}
+{{- $tls := dig "server" "http_tls_config" dict .Values.config -}}
+{{ if or .Values.tls.secret $tls.cert_file $tls.cert }}https{{ else }}http{{ end }}
+{{- end }}
+
+{{/* The scheme for larchctl. Like the kubelet's probes, it sends nothing secret and does not know the certificate's names. */}}
+{{- define "larch.toolScheme" -}}
+{{ include "larch.scheme" . | replace "https" "https+insecure" }}
 {{- end }}
 
 {{/* Source of a pod's zone: its "label" since Kubernetes 1.35, else its "node". Empty if unused or set by the values. */}}
@@ -49,166 +99,4 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- if and $ring.zone_awareness_enabled (not $isSet) -}}
 {{ semverCompare ">=1.35.0-0" .Capabilities.KubeVersion.Version | ternary "label" "node" }}
 {{- end -}}
-{{- end }}
-
-{{/* Half of a memory limit such as 4Gi, in MB; empty without a limit. */}}
-{{- define "larch.halfMemory" -}}
-{{- $units := dict "Mi" 1.0 "Gi" 1024.0 "M" 0.9537 "G" 953.7 -}}
-{{- with get $units (regexFind "[A-Za-z]+$" (toString .)) -}}
-{{ mulf (regexFind "^[0-9.]+" (toString $) | float64) . 0.5 | floor | int }}MB
-{{- end -}}
-{{- end }}
-
-{{/* Settings that the chart chooses; .Values.config wins. */}}
-{{- define "larch.config" -}}
-{{- $roles := include "larch.roles" . | fromYaml -}}
-{{- $ingester := get $roles "all" | default (get $roles "ingester") | default dict -}}
-{{- $chosen := dict
-  "auth_enabled" .Values.tenants
-  "shutdown_delay" "5s"
-  "common" (dict "path_prefix" "/var/larch" "replication_factor" (ge (int $ingester.replicas) 3 | ternary 3 1))
-  "runtime_config" (dict "file" "/etc/larch/overrides.yaml")
--}}
-{{- with include "larch.halfMemory" (dig "resources" "limits" "memory" "" $ingester) -}}
-{{- $_ := set $chosen "ingester" (dict "wal" (dict "replay_memory_ceiling" .)) -}}
-{{- end -}}
-{{- if include "larch.gossip" . -}}
-{{- $_ := set $chosen "memberlist" (dict
-  "join_members" (list (printf "%s-gossip" (include "larch.name" .)))
-  "cluster_label" (printf "%s/%s" .Release.Namespace .Release.Name)
-) -}}
-{{- /* A push can be larger than the default limit of gRPC, 4 MB. */}}
-{{- $_ := set $chosen "server" (dict "grpc_server_max_recv_msg_size" "100MB" "grpc_server_max_send_msg_size" "100MB") -}}
-{{- end -}}
-{{- if eq (include "larch.zoneSource" .) "node" -}}
-{{- $_ := set $chosen.common "ring" (dict "instance_availability_zone" "ZONE_OF_NODE") -}}
-{{- end -}}
-{{- with .Values.storage.s3 -}}
-{{- if .bucket -}}
-{{- $s3 := dict "bucket_name" .bucket -}}
-{{- with .region }}{{ $_ := set $s3 "region" . }}{{ end -}}
-{{- with .endpoint }}{{ $_ := set $s3 "endpoint" . }}{{ end -}}
-{{- with .kmsKeyId }}{{ $_ := set $s3 "sse" (dict "type" "SSE-KMS" "kms_key_id" .) }}{{ end -}}
-{{- $_ := set $chosen "storage_config" (dict "object_store" (dict "s3" $s3)) -}}
-{{- end -}}
-{{- end -}}
-{{ mergeOverwrite $chosen (deepCopy .Values.config) | toYaml }}
-{{- end }}
-
-{{/* The spec of a pod of one role. */}}
-{{- define "larch.pod" -}}
-{{- $root := .root -}}{{- $role := .role -}}{{- $values := .values -}}
-{{- $zoneSource := include "larch.zoneSource" $root -}}
-{{- $asksNode := eq $zoneSource "node" -}}
-automountServiceAccountToken: false
-enableServiceLinks: false
-serviceAccountName: {{ include "larch.account" $root }}
-{{- /* An ingester uploads its rows before it stops. */}}
-terminationGracePeriodSeconds: {{ if $values.disk }}600{{ else }}60{{ end }}
-securityContext:
-  runAsNonRoot: true
-  runAsUser: 10001
-  runAsGroup: 10001
-  fsGroup: 10001
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile: { type: RuntimeDefault }
-topologySpreadConstraints:
-  {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
-  - topologyKey: {{ . }}
-    maxSkew: 1
-    whenUnsatisfiable: ScheduleAnyway
-    labelSelector:
-      matchLabels:
-        {{- include "larch.select" $root | nindent 8 }}
-        app.kubernetes.io/component: {{ $role }}
-  {{- end }}
-{{- with $root.Values.image.pullSecrets }}
-imagePullSecrets: {{ toJson . }}
-{{- end }}
-{{- if $asksNode }}
-initContainers:
-  - name: zone
-    image: {{ include "larch.image" $root | quote }}
-    imagePullPolicy: {{ $root.Values.image.pullPolicy }}
-    command: [larchctl, zone, $(NODE), /etc/larch/config.yaml, /run/larch/config.yaml]
-    env: [{ name: NODE, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }]
-    resources: { requests: { cpu: 10m, memory: 32Mi }, limits: { memory: 128Mi } }
-    securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ALL] } }
-    volumeMounts:
-      - { name: config, mountPath: /etc/larch, readOnly: true }
-      - { name: config-with-zone, mountPath: /run/larch }
-      - { name: token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true }
-{{- end }}
-containers:
-  - name: {{ $role }}
-    image: {{ include "larch.image" $root | quote }}
-    imagePullPolicy: {{ $root.Values.image.pullPolicy }}
-    args: [-config.file={{ $asksNode | ternary "/run" "/etc" }}/larch/config.yaml, -target={{ $role }}]
-    ports:
-      - { name: http-metrics, containerPort: 3100 }
-      - { name: grpc, containerPort: 9095 }
-      - { name: gossip, containerPort: 7946, protocol: UDP }
-    {{- $env := $root.Values.env }}
-    {{- if include "larch.gossip" $root }}
-    {{- $address := dict "fieldPath" "status.podIP" }}
-    {{- $env = prepend $env (dict "name" "LARCH__COMMON__INSTANCE_ADDR" "valueFrom" (dict "fieldRef" $address)) }}
-    {{- end }}
-    {{- if eq $zoneSource "label" }}
-    {{- $zone := dict "fieldPath" "metadata.labels['topology.kubernetes.io/zone']" }}
-    {{- $env = append $env (dict "name" "LARCH__COMMON__RING__INSTANCE_AVAILABILITY_ZONE" "valueFrom" (dict "fieldRef" $zone)) }}
-    {{- end }}
-    {{- with $env }}
-    env: {{- toYaml . | nindent 6 }}
-    {{- end }}
-    {{- $from := $root.Values.envFrom }}
-    {{- with $root.Values.storage.secret }}
-    {{- $from = append $from (dict "secretRef" (dict "name" .)) }}
-    {{- end }}
-    {{- with $from }}
-    envFrom: {{- toYaml . | nindent 6 }}
-    {{- end }}
-    readinessProbe:
-      httpGet: { path: /ready, port: http-metrics }
-      periodSeconds: 5
-      failureThreshold: 2
-    {{- /* /ready fails while the log is replayed, /services does not. */}}
-    livenessProbe:
-      httpGet: { path: /services, port: http-metrics }
-      periodSeconds: 20
-      timeoutSeconds: 5
-      failureThreshold: 6
-    resources: {{- toYaml ($values.resources | default dict) | nindent 6 }}
-    securityContext:
-      allowPrivilegeEscalation: false
-      readOnlyRootFilesystem: true
-      capabilities: { drop: [ALL] }
-    volumeMounts:
-      - { name: config, mountPath: /etc/larch, readOnly: true }
-      - { name: data, mountPath: /var/larch }
-      {{- if $asksNode }}
-      - { name: config-with-zone, mountPath: /run/larch, readOnly: true }
-      {{- end }}
-      {{- range $directory, $secret := $root.Values.mounts }}
-      - { name: secret-{{ $secret }}, mountPath: {{ $directory }}, readOnly: true }
-      {{- end }}
-volumes:
-  - name: config
-    configMap: { name: {{ include "larch.name" $root }} }
-  {{- if $asksNode }}
-  - name: config-with-zone
-    emptyDir: {}
-  - name: token
-    projected:
-      sources:
-        - serviceAccountToken: { path: token, expirationSeconds: 600 }
-        - configMap: { name: kube-root-ca.crt }
-  {{- end }}
-  {{- if not $values.disk }}
-  - name: data
-    emptyDir: {}
-  {{- end }}
-  {{- range values $root.Values.mounts | uniq | sortAlpha }}
-  - name: secret-{{ . }}
-    secret: { secretName: {{ . }} }
-  {{- end }}
 {{- end }}

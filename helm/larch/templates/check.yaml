@@ -1,6 +1,12 @@
-{{- /* Refuses values that cannot work. Renders nothing. */}}
-{{- $stores := list .Values.storage.s3.bucket (dig "common" "storage" "" .Values.config) (dig "storage_config" "" .Values.config) }}
-{{- if and (include "larch.gossip" .) (not (compact $stores)) }}
+{{- /* Refuses values that cannot work, or that would strand lines. Renders nothing. */}}
+{{- $name := include "larch.name" . }}
+{{- $roles := include "larch.roles" . | fromYaml }}
+{{- $store := include "larch.store" . }}
+{{- $isAlone := include "larch.isAlone" . }}
+{{- $factor := include "larch.factor" . | int }}
+{{- $ingesters := include "larch.ingesters" . | int }}
+
+{{- if not (or $isAlone $store) }}
 {{- fail "\n\nstorage.s3.bucket is empty: more than one process needs a bucket. Set it, or use mode: single with replicas: 1." }}
 {{- end }}
 
@@ -10,20 +16,87 @@
 {{- end }}
 {{- end }}
 
-{{- /* Kubernetes cannot change the disks of a StatefulSet, so somebody has to. */}}
-{{- $name := include "larch.name" . }}
+{{- if eq .Values.mode "cluster" }}
+{{- range list "distributor" "ingester" "querier" "query-frontend" "index-gateway" }}
+{{- if not (or (dig . "replicas" 0 $roles) (dig . "scale" "" $roles)) }}
+{{- fail (printf "\n\nroles.%s.replicas: pushes or queries fail without this role. Set at least 1." .) }}
+{{- end }}
+{{- end }}
+{{- if not $roles.ingester.disk }}
+{{- fail "\n\nroles.ingester.disk: an ingester without a disk loses lines when it restarts. Set true." }}
+{{- end }}
+{{- end }}
+
+{{- if lt $ingesters $factor }}
+{{- $key := eq .Values.mode "single" | ternary "replicas" "roles.ingester.replicas" }}
+{{- fail (printf "\n\n%s is %d, but replicationFactor %d needs %d ingesters. Keep as many. To do with fewer copies, lower replicationFactor, in a running cluster with an upgrade of its own." $key $ingesters $factor $factor) }}
+{{- end }}
+
+{{- /* Services, probes and disks rely on these settings. */}}
+{{- $owned := dict
+  "common.replication_factor" "Set replicationFactor."
+  "common.ring.replication_factor" "Set replicationFactor."
+  "ingester.lifecycler.ring.replication_factor" "Set replicationFactor."
+  "common.path_prefix" "The disk is at /var/larch."
+  "ingester.wal.dir" "The disk is at /var/larch."
+  "server.http_listen_port" "The port is 3100."
+  "server.grpc_listen_port" "The port is 9095."
+  "server.http_path_prefix" "Let the ingress remove a prefix."
+  "memberlist.bind_port" "The port is 7946."
+}}
+{{- range $key, $cure := $owned }}
+{{- $value := $.Values.config }}
+{{- range splitList "." $key }}
+{{- $value = get (kindIs "map" $value | ternary $value dict) . }}
+{{- end }}
+{{- if or $value (contains (printf "\"LARCH__%s\"" (upper $key | replace "." "__")) (toJson $.Values.env)) }}
+{{- fail (printf "\n\n%s: the chart chooses this setting, so remove it from config and env. %s" $key $cure) }}
+{{- end }}
+{{- end }}
+
+{{- if eq (dig "server" "http_tls_config" "client_auth_type" "" .Values.config) "RequireAndVerifyClientCert" }}
+{{- fail "\n\nconfig.server.http_tls_config.client_auth_type: the probes of Kubernetes have no certificate. Let a proxy require one." }}
+{{- end }}
+
+{{- /* The rest compares with the running release, which `helm template` cannot see. */}}
+{{- $kubectl := printf "kubectl -n %s" .Release.Namespace }}
 {{- $size := toString .Values.disk.size }}
 {{- $stale := list }}
-{{- range $role, $values := include "larch.roles" . | fromYaml }}
-{{- $full := eq $role "all" | ternary $name (printf "%s-%s" $name $role) }}
-{{- range lookup "apps/v1" "StatefulSet" $.Release.Namespace $full | dig "spec" "volumeClaimTemplates" list }}
-{{- if ne .spec.resources.requests.storage $size }}
-{{- $stale = append $stale $full }}
+{{- range (include "larch.existing" (list . "apps/v1" "StatefulSet") | fromJson).items }}
+{{- $role := get .metadata.labels "app.kubernetes.io/component" }}
+{{- $facts := .metadata.annotations | default dict }}
+
+{{- if and (ne $role "ruler") (ne .metadata.name (printf "%s-%s" $name $role)) }}
+{{- fail (printf "\n\nThese values replace the StatefulSet %s, which would strand its disks. Keep fullnameOverride, or uninstall and install with the same bucket." .metadata.name) }}
+{{- end }}
+
+{{- if hasKey $facts "larch/bucket" }}
+{{- $old := get $facts "larch/bucket" }}
+{{- if and (not $old) (not $isAlone) }}
+{{- fail "\n\nThe lines are on the disk of one pod, and further pods would answer without them. First upgrade with only the bucket, then with more pods." }}
+{{- else if and $old (ne $old $store) }}
+{{- fail (printf "\n\nstorage.s3.bucket: the lines are in %s, and nothing moves them. If there are none, or after `larchctl backup` and `larchctl restore`, allow the change:\n\n  %s annotate statefulset %s larch/bucket-\n" $old $kubectl .metadata.name) }}
+{{- end }}
+{{- end }}
+
+{{- $oldFactor := get $facts "larch/replication-factor" | int }}
+{{- if and (lt $ingesters $oldFactor) (lt $ingesters (int .spec.replicas)) }}
+{{- fail (printf "\n\nThe running pods keep %d copies of each line and need as many ingesters. First upgrade with only a lower replicationFactor, then with fewer pods." $oldFactor) }}
+{{- end }}
+
+{{- /* Kubernetes cannot change the disks of a StatefulSet, so somebody has to. */}}
+{{- if dig $role "disk" false $roles }}
+{{- $disk := (first .spec.volumeClaimTemplates).spec }}
+{{- if ne ($disk.storageClassName | default "") $.Values.disk.class }}
+{{- fail (printf "\n\ndisk.class: existing disks keep their class. To use it for new disks, remove the StatefulSet but not its pods, and upgrade again:\n\n  %s delete statefulset %s --cascade=orphan\n" $kubectl .metadata.name) }}
+{{- end }}
+{{- if ne $disk.resources.requests.storage $size }}
+{{- $stale = append $stale .metadata.name }}
 {{- end }}
 {{- end }}
 {{- end }}
+
 {{- if $stale }}
-{{- $kubectl := printf "kubectl -n %s" .Release.Namespace }}
 {{- $select := printf "app.kubernetes.io/name=larch,app.kubernetes.io/instance=%s" .Release.Name }}
 {{- $patch := printf `{"spec":{"resources":{"requests":{"storage":"%s"}}}}` $size }}
 {{- $grow := printf "%s get pvc -l %s -o name | xargs -I{} %s patch {} -p '%s'" $kubectl $select $kubectl $patch }}

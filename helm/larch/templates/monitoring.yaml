@@ -1,30 +1,31 @@
-{{- $name := include "larch.name" . }}
-{{- $labels := merge (dict) .Values.monitoring.labels (include "larch.labels" . | fromYaml) }}
-{{- if .Values.monitoring.serviceMonitor }}
+{{- $labels := .Values.monitoring.labels }}
+{{- $hasOperator := .Capabilities.APIVersions.Has "monitoring.coreos.com/v1" }}
+{{- if and .Values.monitoring.serviceMonitor $hasOperator }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
-metadata:
-  name: {{ $name }}
-  labels: {{- toYaml $labels | nindent 4 }}
+metadata: {{- include "larch.metadata" (list . "" $labels) | nindent 2 }}
 spec:
   selector:
     matchLabels: {{- include "larch.select" . | nindent 6 }}
     matchExpressions: [{ key: app.kubernetes.io/component, operator: Exists }]
   endpoints:
     - port: http-metrics
+      {{- if eq (include "larch.scheme" .) "https" }}
+      {{- /* Prometheus calls the addresses of pods, which the certificate does not name. */}}
+      scheme: https
+      tlsConfig: { insecureSkipVerify: true }
+      {{- end }}
       relabelings:
-        - sourceLabels: [__meta_kubernetes_namespace, __meta_kubernetes_pod_label_app_kubernetes_io_component]
+        - sourceLabels: [__meta_kubernetes_namespace, __meta_kubernetes_pod_container_name]
           separator: /
           targetLabel: job
 {{- end }}
-{{- if .Values.monitoring.rules }}
+{{- if and .Values.monitoring.rules $hasOperator }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
-metadata:
-  name: {{ $name }}
-  labels: {{- toYaml $labels | nindent 4 }}
+metadata: {{- include "larch.metadata" (list . "" $labels) | nindent 2 }}
 spec: {{- .Files.Get "dashboards/rules/larch.yaml" | fromYaml | toYaml | nindent 2 }}
 {{- end }}
 {{- if .Values.monitoring.dashboards }}
@@ -32,9 +33,7 @@ spec: {{- .Files.Get "dashboards/rules/larch.yaml" | fromYaml | toYaml | nindent
 ---
 apiVersion: v1
 kind: ConfigMap
-metadata:
-  name: {{ $name }}-{{ base $path | trimSuffix ".json" }}
-  labels: {{- merge (dict "grafana_dashboard" "1") $labels | toYaml | nindent 4 }}
+metadata: {{- include "larch.metadata" (list $ (base $path | trimSuffix ".json") (merge (dict "grafana_dashboard" "1") $labels)) | nindent 2 }}
 data:
   {{ base $path }}: {{ $.Files.Get $path | fromJson | toJson | toJson }}
 {{- end }}

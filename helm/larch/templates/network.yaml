@@ -1,56 +1,50 @@
 {{- $name := include "larch.name" . }}
-{{- $entry := include "larch.entry" . }}
+{{- $paths := list "/loki" "/otlp" "/api/prom" "/prometheus" }}
+{{- $http := dict "name" "http-metrics" "port" 3100 }}
+{{- if eq (include "larch.scheme" .) "https" }}
+{{- $_ := set $http "appProtocol" "https" }}
+{{- end }}
+{{- $ports := list $http (dict "name" "grpc" "port" 9095) }}
 {{- /* Only the Services of roles have the label component, so that no pod is scraped twice. */}}
 {{- range $role, $_ := include "larch.roles" . | fromYaml }}
 ---
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ eq $role "all" | ternary $name (printf "%s-%s" $name $role) }}
-  labels:
-    {{- include "larch.labels" $ | nindent 4 }}
-    app.kubernetes.io/component: {{ $role }}
+metadata: {{- include "larch.metadata" (list $ $role (dict "app.kubernetes.io/component" $role)) | nindent 2 }}
 spec:
   selector:
     {{- include "larch.select" $ | nindent 4 }}
     app.kubernetes.io/component: {{ $role }}
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
+  ports: {{- toYaml $ports | nindent 4 }}
 {{- end }}
-{{- if ne $entry "all" }}
 ---
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ $name }}
-  labels: {{- include "larch.labels" . | nindent 4 }}
+metadata: {{- include "larch.metadata" (list . "" dict .Values.service.annotations) | nindent 2 }}
 spec:
+  type: {{ .Values.service.type }}
   selector:
     {{- include "larch.select" . | nindent 4 }}
-    app.kubernetes.io/component: {{ $entry }}
-  ports: [{ name: http-metrics, port: 3100 }, { name: grpc, port: 9095 }]
-{{- end }}
+    larch/entry: "true"
+  {{- /* The port for calls between the processes stays inside the cluster. */}}
+  ports: {{- eq .Values.service.type "ClusterIP" | ternary $ports (list $http) | toYaml | nindent 4 }}
 ---
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ $name }}-gossip
-  labels: {{- include "larch.labels" . | nindent 4 }}
+metadata: {{- include "larch.metadata" (list . "gossip") | nindent 2 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {{- include "larch.select" . | nindent 4 }}
+  selector:
+    {{- include "larch.select" . | nindent 4 }}
+    larch/gossip: "true"
   ports: [{ name: gossip, port: 7946, protocol: UDP }]
 {{- with .Values.ingress }}
 {{- if .enabled }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: Ingress
-metadata:
-  name: {{ $name }}
-  labels: {{- include "larch.labels" $ | nindent 4 }}
-  {{- with .annotations }}
-  annotations: {{- toYaml . | nindent 4 }}
-  {{- end }}
+metadata: {{- include "larch.metadata" (list $ "" dict .annotations) | nindent 2 }}
 spec:
   {{- with .className }}
   ingressClassName: {{ . }}
@@ -62,20 +56,37 @@ spec:
     - host: {{ .host }}
       http:
         paths:
-          {{- range list "/loki" "/otlp" "/api/prom" "/prometheus" }}
+          {{- range $paths }}
           - path: {{ . }}
             pathType: Prefix
             backend: { service: { name: {{ $name }}, port: { name: http-metrics } } }
           {{- end }}
 {{- end }}
 {{- end }}
+{{- with .Values.httpRoute }}
+{{- if .enabled }}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {{- include "larch.metadata" (list $ "" dict .annotations) | nindent 2 }}
+spec:
+  parentRefs: {{- toYaml .parentRefs | nindent 4 }}
+  {{- with .hostnames }}
+  hostnames: {{ toJson . }}
+  {{- end }}
+  rules:
+    - backendRefs: [{ name: {{ $name }}, port: 3100 }]
+      matches:
+        {{- range $paths }}
+        - path: { type: PathPrefix, value: {{ . }} }
+        {{- end }}
+{{- end }}
+{{- end }}
 {{- if .Values.networkPolicy.enabled }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
-metadata:
-  name: {{ $name }}
-  labels: {{- include "larch.labels" . | nindent 4 }}
+metadata: {{- include "larch.metadata" (list . "") | nindent 2 }}
 spec:
   podSelector:
     matchLabels: {{- include "larch.select" . | nindent 6 }}

@@ -1,17 +1,17 @@
 {{- $name := include "larch.name" . }}
-{{- $config := include "larch.config" . }}
 {{- range $role, $values := include "larch.roles" . | fromYaml }}
-{{- $full := eq $role "all" | ternary $name (printf "%s-%s" $name $role) }}
+{{- $component := dict "app.kubernetes.io/component" $role }}
 {{- $pod := include "larch.pod" (dict "root" $ "role" $role "values" $values) | fromYaml }}
-{{- $pod = mergeOverwrite $pod (deepCopy $.Values.pod) (deepCopy ($values.pod | default dict)) }}
+{{- $added := mergeOverwrite (deepCopy $.Values.pod) (deepCopy ($values.pod | default dict)) }}
+{{- with concat ($pod.initContainers | default list) ($added.initContainers | default list) }}
+{{- $_ := set $added "initContainers" . }}
+{{- end }}
+{{- /* check.yaml compares these with later values. */}}
+{{- $facts := dict "larch/bucket" (include "larch.store" $) "larch/replication-factor" (include "larch.factor" $) }}
 ---
 apiVersion: apps/v1
 kind: {{ if $values.disk }}StatefulSet{{ else }}Deployment{{ end }}
-metadata:
-  name: {{ $full }}
-  labels:
-    {{- include "larch.labels" $ | nindent 4 }}
-    app.kubernetes.io/component: {{ $role }}
+metadata: {{- include "larch.metadata" (list $ $role $component (eq $role "ingester" | ternary $facts dict)) | nindent 2 }}
 spec:
   {{- if not $values.scale }}
   replicas: {{ $values.replicas }}
@@ -38,38 +38,36 @@ spec:
   {{- end }}
   template:
     metadata:
-      annotations:
-        checksum/config: {{ sha256sum $config }}
-        {{- with $.Values.podAnnotations }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+      {{- with $.Values.podAnnotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
       labels:
-        {{- include "larch.labels" $ | nindent 8 }}
-        app.kubernetes.io/component: {{ $role }}
-    spec: {{- toYaml $pod | nindent 6 }}
+        {{- merge dict $component $.Values.podLabels (include "larch.labels" $ | fromYaml) | toYaml | nindent 8 }}
+        larch/gossip: "true"
+        {{- /* The main Service selects this label, so it has pods of either mode while the mode changes. */}}
+        {{- if or (eq $.Values.mode "single") (eq $role "distributor") }}
+        larch/entry: "true"
+        {{- end }}
+    spec: {{- mergeOverwrite $pod $added | toYaml | nindent 6 }}
 {{- if gt (int (dig "scale" "min" $values.replicas $values)) 1 }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata:
-  name: {{ $full }}
-  labels: {{- include "larch.labels" $ | nindent 4 }}
+metadata: {{- include "larch.metadata" (list $ $role) | nindent 2 }}
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels:
-      {{- include "larch.select" $ | nindent 6 }}
-      app.kubernetes.io/component: {{ $role }}
+    matchLabels: {{- include "larch.select" $ | nindent 6 }}
+    matchExpressions:
+      - { key: app.kubernetes.io/component, operator: In, values: [{{ $role }}{{ if eq $role "ingester" }}, ring-guard{{ end }}] }
 {{- end }}
 {{- with $values.scale }}
 ---
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
-metadata:
-  name: {{ $full }}
-  labels: {{- include "larch.labels" $ | nindent 4 }}
+metadata: {{- include "larch.metadata" (list $ $role) | nindent 2 }}
 spec:
-  scaleTargetRef: { apiVersion: apps/v1, kind: Deployment, name: {{ $full }} }
+  scaleTargetRef: { apiVersion: apps/v1, kind: Deployment, name: {{ $name }}-{{ $role }} }
   minReplicas: {{ .min }}
   maxReplicas: {{ .max }}
   metrics:

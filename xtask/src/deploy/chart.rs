@@ -10,10 +10,36 @@ use crate::failure::{Failure, read};
 use crate::repository::workspace;
 use crate::tidy::metrics::newest_binary;
 
-const CHART: &str = "helm/larch";
+pub(super) const CHART: &str = "helm/larch";
 
 /// Each has a file `values-NAME.yaml` in the chart and a rendered one in `k8s/`.
 const OVERLAYS: [&str; 3] = ["dev", "staging", "prod"];
+
+/// Values for everything that no overlay uses.
+const EVERY_VALUE: &str = "--values=xtask/src/deploy/every-value.yaml";
+
+/// Renders as if the Prometheus operator were installed.
+const WITH_OPERATOR: &str = "--api-versions=monitoring.coreos.com/v1";
+
+/// Values that the chart must refuse, and a part of its message. All but the first two come on top of values-dev.yaml.
+const REFUSED: [(&str, &str); 16] = [
+    ("mode=cluster", "storage.s3.bucket is empty"),
+    ("replicas=3", "storage.s3.bucket is empty"),
+    ("roles.ingester.scale.min=3,roles.ingester.scale.max=5", "roles.ingester.scale"),
+    ("replikas=3", "replikas"),
+    ("roles.ingester.replicas=2", "replicationFactor 3 needs 3 ingesters"),
+    ("roles.ingester.replicas=1", "replicationFactor 3 needs 3 ingesters"),
+    ("mode=single,replicas=2", "replicationFactor 3 needs 3 ingesters"),
+    ("config.common.replication_factor=1", "Set replicationFactor"),
+    ("env[0].name=LARCH__COMMON__REPLICATION_FACTOR,env[0].value=x", "Set replicationFactor"),
+    ("config.server.http_listen_port=80", "The port is 3100"),
+    ("config.server.http_tls_config.client_auth_type=RequireAndVerifyClientCert", "probes"),
+    ("roles.ingester.disk=false", "roles.ingester.disk"),
+    ("roles.querier.replicas=0", "roles.querier.replicas"),
+    ("retention=30days", "retention"),
+    ("httpRoute.enabled=true", "parentRefs"),
+    ("pod.containers[0].name=a", "containers"),
+];
 
 /// The newest version that the checks know, and the one for which `k8s/` is rendered.
 const KUBERNETES: &str = "1.37.0";
@@ -33,13 +59,8 @@ pub(super) fn lint(root: &Path) -> Result<Outcome, Failure> {
 
 /// Values that cannot work must fail with a message that names them.
 pub(super) fn refusals(root: &Path) -> Result<Outcome, Failure> {
-    for (values, message) in [
-        ("mode=cluster", "storage.s3.bucket is empty"),
-        ("replicas=3", "storage.s3.bucket is empty"),
-        ("roles.ingester.scale.min=3,roles.ingester.scale.max=5", "roles.ingester.scale"),
-        ("replikas=3", "replikas"),
-    ] {
-        match render(root, None, &["--set", values]) {
+    for (index, (values, message)) in REFUSED.into_iter().enumerate() {
+        match render(root, (index >= 2).then_some("dev"), &["--set", values]) {
             Ok(None) => return Ok(no_helm()),
             Ok(Some(_)) => return Err(Failure::new(format!("the chart accepts {values}"))),
             Err(failure) if failure.to_string().contains(message) => {}
@@ -54,11 +75,11 @@ pub(super) fn settings(root: &Path) -> Result<Outcome, Failure> {
     let Some(larch) = newest_binary(root)? else {
         return Ok(Outcome::Skipped("larch is not built (cargo build)".to_owned()));
     };
-    for overlay in all_values() {
-        let Some(manifest) = render(root, overlay, &["--show-only", "templates/config.yaml"])? else {
-            return Ok(no_helm());
-        };
-        let folder = scratch(root, overlay.unwrap_or("single"))?;
+    for (name, overlay, values) in all_renderings() {
+        // The certificate exists only in a pod.
+        let only_config = [values, &["--set=tls.secret=", "--show-only=templates/config.yaml"]].concat();
+        let Some(manifest) = render(root, overlay, &only_config)? else { return Ok(no_helm()) };
+        let folder = scratch(root, name)?;
         for name in ["config.yaml", "overrides.yaml"] {
             let text = literal(&manifest, name)
                 .ok_or_else(|| Failure::new(format!("the ConfigMap has no {name}")))?;
@@ -73,9 +94,9 @@ pub(super) fn settings(root: &Path) -> Result<Outcome, Failure> {
 
 /// Validates the rendered objects, except those of operators.
 pub(super) fn schemas(root: &Path) -> Result<Outcome, Failure> {
-    for overlay in all_values() {
-        let Some(manifest) = render(root, overlay, &[])? else { return Ok(no_helm()) };
-        let file = scratch(root, overlay.unwrap_or("single"))?.join("manifest.yaml");
+    for (name, overlay, values) in all_renderings() {
+        let Some(manifest) = render(root, overlay, values)? else { return Ok(no_helm()) };
+        let file = scratch(root, name)?.join("manifest.yaml");
         write(&file, &manifest)?;
         let mut validate = Command::new("kubernetes-validate");
         if output(validate.args(["--strict", "--kubernetes-version", KUBERNETES]).arg(file))?.is_none() {
@@ -88,7 +109,9 @@ pub(super) fn schemas(root: &Path) -> Result<Outcome, Failure> {
 
 /// Validates the objects of the Prometheus operator. The production overlay has all of them.
 pub(super) fn operator_schemas(root: &Path) -> Result<Outcome, Failure> {
-    let Some(manifest) = render(root, Some("prod"), &[])? else { return Ok(no_helm()) };
+    let Some(manifest) = render(root, Some("prod"), &[WITH_OPERATOR, "--set=tls.secret=certificate"])? else {
+        return Ok(no_helm());
+    };
     let tools = workspace(root)?.target.join("tools");
     let skipped = Outcome::Skipped(format!(
         "node or the schemas are not installed (npm install --prefix target/tools {OPERATOR_SCHEMAS} yaml)"
@@ -128,20 +151,28 @@ fn manifest_path(overlay: &str) -> String {
     format!("k8s/{overlay}.yaml")
 }
 
-/// Manifests for `kubectl apply`. They leave out the dashboards, which Grafana can import from `dashboards/`.
+/// Manifests for `kubectl apply`. They leave out the hooks, which need Helm, the objects of the Prometheus operator, and
+/// the dashboards, which Grafana can import from `dashboards/`.
 fn plain_manifest(root: &Path, overlay: &str) -> Result<Option<String>, Failure> {
-    let rendered = render(root, Some(overlay), &["--skip-tests", "--set", "monitoring.dashboards=false"])?;
+    let rendered = render(root, Some(overlay), &["--no-hooks", "--set", "monitoring.dashboards=false"])?;
     Ok(rendered.map(|manifest| {
         // Versions of helm differ in the empty lines between documents.
         let documents: Vec<&str> = manifest.split("\n---\n").map(str::trim_end).collect();
         let manifest = documents.join("\n---\n") + "\n";
-        format!("# Rendered from {CHART} with values-{overlay}.yaml by `cargo xtask deploy-check --write`.\n{manifest}")
+        let source = format!("{CHART} with values-{overlay}.yaml by `cargo xtask deploy-check --write`");
+        format!("# Rendered from {source}.\napiVersion: v1\nkind: Namespace\nmetadata: {{ name: larch }}\n{manifest}")
     }))
 }
 
 /// The default values and all overlays.
 fn all_values() -> impl Iterator<Item = Option<&'static str>> {
     [None].into_iter().chain(OVERLAYS.map(Some))
+}
+
+/// Names, overlays and further arguments of helm that together render every template.
+fn all_renderings() -> impl Iterator<Item = (&'static str, Option<&'static str>, &'static [&'static str])> {
+    let overlays = all_values().map(|overlay| (overlay.unwrap_or("single"), overlay, &[][..]));
+    overlays.chain([("every-value", None, &[EVERY_VALUE][..])])
 }
 
 fn render(root: &Path, overlay: Option<&str>, extra: &[&str]) -> Result<Option<String>, Failure> {
@@ -184,7 +215,7 @@ fn scratch(root: &Path, name: &str) -> Result<PathBuf, Failure> {
     Ok(folder)
 }
 
-fn write(path: &Path, text: &str) -> Result<(), Failure> {
+pub(super) fn write(path: &Path, text: &str) -> Result<(), Failure> {
     fs::write(path, text).map_err(|error| Failure::because(format!("write {}", path.display()), error))
 }
 

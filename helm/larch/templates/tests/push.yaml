@@ -1,22 +1,9 @@
+{{- $address := printf "%s://%s:3100" (include "larch.toolScheme" .) (include "larch.name" .) }}
+{{- /* No API lists the tenants, so the test reads old lines of those that the values name. */}}
+{{- $tenants := .Values.tenants | ternary (keys .Values.overrides .Values.rules | uniq | sortAlpha) list }}
+{{- $command := concat (list "larchctl" "check" $address "--tenant" "helm-test" "--old") $tenants }}
+{{- $annotations := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" "helm.sh/hook-output-log-policy" "hook-failed" }}
 apiVersion: v1
 kind: Pod
-metadata:
-  name: {{ include "larch.name" . }}-test
-  labels: {{- include "larch.labels" . | nindent 4 }}
-  annotations:
-    helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-spec:
-  restartPolicy: Never
-  automountServiceAccountToken: false
-  securityContext: { runAsNonRoot: true, runAsUser: 10001, seccompProfile: { type: RuntimeDefault } }
-  {{- with .Values.image.pullSecrets }}
-  imagePullSecrets: {{ toJson . }}
-  {{- end }}
-  containers:
-    - name: push
-      image: {{ include "larch.image" . | quote }}
-      imagePullPolicy: {{ .Values.image.pullPolicy }}
-      command: [larchctl, check, "{{ include "larch.name" . }}:3100", --tenant, helm-test]
-      resources: { requests: { cpu: 10m, memory: 32Mi }, limits: { memory: 128Mi } }
-      securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ALL] } }
+metadata: {{- include "larch.metadata" (list . "test" .Values.podLabels $annotations) | nindent 2 }}
+spec: {{- include "larch.toolPod" (list . (dict "name" "check" "command" $command) (dict "restartPolicy" "Never")) | nindent 2 }}

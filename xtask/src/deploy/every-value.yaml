@@ -1,0 +1,27 @@
+# Turns on everything that the overlays of the chart leave off, for `cargo xtask deploy-check`.
+fullnameOverride: logs
+replicas: 3
+tenants: true
+retention: 30d
+storage: { s3: { bucket: logs, region: eu-central-1 }, secret: s3 }
+tls: { secret: certificate }
+overrides: { team-a: { retention_period: 7d } }
+rules:
+  team-a:
+    configMaps: [more-rules]
+    files:
+      shop.yaml:
+        groups:
+          - name: shop
+            rules: [{ alert: NoLogs, expr: 'absent_over_time({app="shop"}[15m])', annotations: { summary: "{{ $labels.app }}" } }]
+commonLabels: { team: platform }
+podLabels: { tier: logs }
+podAnnotations: { note: text }
+pod: { nodeSelector: { kubernetes.io/os: linux }, initContainers: [{ name: first, image: busybox }] }
+extraVolumes: [{ name: scratch, emptyDir: {} }]
+extraVolumeMounts: [{ name: scratch, mountPath: /scratch }]
+extraContainers: [{ name: second, image: busybox }]
+extraObjects: [{ apiVersion: v1, kind: ConfigMap, metadata: { name: more-rules } }]
+service: { type: LoadBalancer, annotations: { note: text } }
+httpRoute: { enabled: true, parentRefs: [{ name: gateway }], hostnames: [logs.example.com] }
+monitoring: { serviceMonitor: true }
