@@ -41,16 +41,20 @@ cargo xtask COMMAND
             --for SECONDS    stop after this time, not on Ctrl-C
   image   compile Larch and build the container image
             --profile NAME   use this cargo profile, not dist
-            --binary FILE    use this binary and compile nothing
+            --binaries DIR   use larch and larch-bucket of this directory, and compile nothing
             --tag NAME:TAG   name of the image, not larch:latest
+  release build the archive for Linux on this processor, its SBOM, the image, the chart and their checksums
+          in target/artifacts; takes the options of image
   kubernetes
-          build the image, install the chart into the cluster that KUBECONFIG names, and test it;
-          also takes the options of image
+          build the image, install the chart into the cluster that KUBECONFIG names, and walk it
+          through its life under load; also takes the options of image
+            --steps FIRST..LAST  only these, or one, of: defaults, bucket, replicas, cluster, restarts, more,
+                                 fewer, mistakes, lost-disk, tls, old-disks, new-disks, single
             --load COMMAND       brings the image to the nodes: 'docker push', 'kind load docker-image'
             --previous NAME:TAG  image of an earlier commit, to upgrade from and to go back to
             --minio NAME:TAG     another image of MinIO, the S3 server of the test
   deploy-check
-          check the Helm chart, manifests, alerts and the Terraform module with the installed tools
+          check the Helm chart, manifests, alerts, the Terraform module and the workflows with the installed tools
             --write          render k8s/ first
   soak    run long versions of the tests: segment filters, random histories of rows, many clients,
           store outages, hostile requests, and overlapping faults in network namespaces
@@ -109,6 +113,7 @@ fn run(args: &[String]) -> Result<bool, Failure> {
             ci::run(&find_root()?)
         }
         "image" => deploy::image::run(&find_root()?, rest),
+        "release" => deploy::release::run(&find_root()?, rest),
         "kubernetes" => deploy::kubernetes::run(&find_root()?, rest),
         "panels" => panels::run(&find_root()?, rest),
         "deploy-check" => deploy::run(&find_root()?, rest),

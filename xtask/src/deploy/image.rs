@@ -1,6 +1,6 @@
 //! `image`: compiles Larch, fills the build context of `docker/Dockerfile`, and builds the image.
 //!
-//! The image has no distribution in it: only the binary, the libraries that it loads, certificates and a
+//! The image has no distribution in it: only the binaries, the libraries that they load, certificates and a
 //! configuration. Libraries and certificates are those of this machine.
 
 use std::collections::BTreeSet;
@@ -11,14 +11,15 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::flags::Flags;
-use super::sbom::sbom;
+use super::sbom::{Sbom, sbom};
 use super::tool::output;
 use crate::failure::Failure;
 use crate::repository::{cargo, workspace};
 
-const BINARY: &str = "larch";
+/// The server, and the program behind `larchctl bucket`. Each is a package of the same name.
+pub(super) const BINARIES: [&str; 2] = ["larch", "larch-bucket"];
 
-/// Links to the binary, which looks at the name under which it is started.
+/// Links to `larch`, which looks at the name under which it is started.
 const LINKS: [&str; 8] = [
     "larch-compactor",
     "larch-distributor",
@@ -37,8 +38,8 @@ const MAX_BYTES: u64 = 60_000_000;
 
 pub(super) struct Options {
     profile: String,
-    /// Used instead of compiling.
-    binary: Option<PathBuf>,
+    /// A directory with [`BINARIES`], used instead of compiling.
+    binaries: Option<PathBuf>,
     pub(super) tag: String,
 }
 
@@ -46,10 +47,19 @@ impl Options {
     pub(super) fn take(flags: &mut Flags) -> Self {
         Self {
             profile: flags.take("--profile").unwrap_or_else(|| "dist".to_owned()),
-            binary: flags.take("--binary").map(PathBuf::from),
+            binaries: flags.take("--binaries").map(PathBuf::from),
             tag: flags.take("--tag").unwrap_or_else(|| "larch:latest".to_owned()),
         }
     }
+}
+
+/// An image that was built.
+pub(super) struct Image {
+    /// The program that has it: docker or podman.
+    pub(super) engine: &'static str,
+    /// The directory with [`BINARIES`].
+    pub(super) binaries: PathBuf,
+    pub(super) sbom: Sbom,
 }
 
 pub(crate) fn run(root: &Path, args: &[String]) -> Result<bool, Failure> {
@@ -60,28 +70,21 @@ pub(crate) fn run(root: &Path, args: &[String]) -> Result<bool, Failure> {
     Ok(true)
 }
 
-pub(super) fn make(root: &Path, options: &Options) -> Result<(), Failure> {
+pub(super) fn make(root: &Path, options: &Options) -> Result<Image, Failure> {
     let target = workspace(root)?.target;
-    let mut revision = "unknown".to_owned();
-    let binary = match &options.binary {
-        Some(binary) => binary.clone(),
+    let binaries = match &options.binaries {
+        Some(binaries) => binaries.clone(),
         None => {
-            let head = output(Command::new("git").args(["rev-parse", "HEAD"]).current_dir(root));
-            revision = head.ok().flatten().unwrap_or(revision);
-            compile(root, &options.profile, revision.trim())?;
+            compile(root, &options.profile)?;
             // Cargo puts the profile `dev` into a folder of another name.
-            target.join(if options.profile == "dev" { "debug" } else { &options.profile }).join(BINARY)
+            target.join(if options.profile == "dev" { "debug" } else { &options.profile })
         }
     };
+    let revision = revision_of(&binaries.join("larch"))?;
     let context = target.join("image");
-    match fs::remove_dir_all(&context) {
-        Err(error) if error.kind() != ErrorKind::NotFound => {
-            return Err(Failure::because(format!("remove {}", context.display()), error));
-        }
-        _ => {}
-    }
-    let libraries = fill(root, &binary, &context)?;
-    let sbom = sbom(root, BINARY, &libraries)?;
+    recreate(&context)?;
+    let libraries = fill(root, &binaries, &context)?;
+    let sbom = sbom(root, &BINARIES, &libraries)?;
     let documents = context.join("system/usr/share/doc/larch");
     create(&documents)?;
     fs::write(documents.join("sbom.cdx.json"), &sbom.text)
@@ -91,28 +94,50 @@ pub(super) fn make(root: &Path, options: &Options) -> Result<(), Failure> {
     if bytes > MAX_BYTES {
         println!("warning: an image for release must stay below {} MB", MAX_BYTES / 1_000_000);
     }
-    build(root, &context, &options.tag, &sbom.version, revision.trim())
+    let engine = build(root, &context, &options.tag, &sbom.version, &revision)?;
+    Ok(Image { engine, binaries, sbom })
 }
 
-fn compile(root: &Path, profile: &str, revision: &str) -> Result<(), Failure> {
-    let mut command = cargo(root);
-    command.env("LARCH_BUILD_REVISION", revision);
-    command.args(["build", "--locked", "--profile", profile, "--package", BINARY]);
-    let status = command.status().map_err(|error| Failure::because("start cargo build", error))?;
-    if status.success() { Ok(()) } else { Err(Failure::new(format!("cargo build failed: {status}"))) }
+fn compile(root: &Path, profile: &str) -> Result<(), Failure> {
+    let head = output(Command::new("git").args(["rev-parse", "HEAD"]).current_dir(root));
+    let revision = head.ok().flatten().unwrap_or_else(|| "unknown".to_owned());
+    // Together, the server would get the features that the AWS SDK asks of shared dependencies.
+    for package in BINARIES {
+        let mut command = cargo(root);
+        command.env("LARCH_BUILD_REVISION", revision.trim());
+        command.args(["build", "--locked", "--profile", profile, "--package", package]);
+        let status = command.status().map_err(|error| Failure::because("start cargo build", error))?;
+        if !status.success() {
+            return Err(Failure::new(format!("cargo build failed: {status}")));
+        }
+    }
+    Ok(())
+}
+
+/// Asks the server for its commit. This also shows that the libraries of this machine fit it.
+fn revision_of(larch: &Path) -> Result<String, Failure> {
+    let problem = format!("run {}, which must be built for this machine", larch.display());
+    let version = output(Command::new(larch).arg("-version"))
+        .map_err(|failure| Failure::because(&problem, failure.to_string()))?;
+    let version = version.ok_or_else(|| Failure::because(problem, "it does not exist"))?;
+    // The first line ends with `(branch: main, revision: 2cb9391)`.
+    let revision = version.split_once("revision: ").and_then(|(_, rest)| rest.split([')', '\n']).next());
+    Ok(revision.unwrap_or("unknown").to_owned())
 }
 
 /// Copies everything into the context and returns the paths of the libraries.
-fn fill(root: &Path, binary: &Path, context: &Path) -> Result<BTreeSet<PathBuf>, Failure> {
+fn fill(root: &Path, binaries: &Path, context: &Path) -> Result<BTreeSet<PathBuf>, Failure> {
     let system = context.join("system");
     // Becomes the directory for data, with its own owner.
     create(&context.join("data"))?;
     let programs = system.join("usr/bin");
-    copy(binary, &programs.join(BINARY))?;
-    let libraries = libraries_of(binary)?;
-    for link in LINKS {
-        symlink(BINARY, programs.join(link))
-            .map_err(|error| Failure::because(format!("link {link}"), error))?;
+    let mut libraries = BTreeSet::new();
+    for name in BINARIES {
+        copy(&binaries.join(name), &programs.join(name))?;
+        libraries.extend(libraries_of(&binaries.join(name))?);
+    }
+    for name in LINKS {
+        link_to_larch(&programs.join(name))?;
     }
     for library in &libraries {
         copy(library, &below(&system, library))?;
@@ -120,6 +145,10 @@ fn fill(root: &Path, binary: &Path, context: &Path) -> Result<BTreeSet<PathBuf>,
     copy(Path::new(CERTIFICATES), &below(&system, Path::new(CERTIFICATES)))?;
     copy(&root.join("docker/config.yaml"), &system.join("etc/larch/config.yaml"))?;
     Ok(libraries)
+}
+
+pub(super) fn link_to_larch(link: &Path) -> Result<(), Failure> {
+    symlink("larch", link).map_err(|error| Failure::because(format!("link {}", link.display()), error))
 }
 
 /// The shared libraries and the loader of a binary, as `ldd` finds them.
@@ -137,10 +166,20 @@ fn below(directory: &Path, path: &Path) -> PathBuf {
     directory.join(path.strip_prefix("/").unwrap_or(path))
 }
 
-fn copy(from: &Path, to: &Path) -> Result<(), Failure> {
+pub(super) fn copy(from: &Path, to: &Path) -> Result<(), Failure> {
     create(to.parent().unwrap_or(to))?;
     fs::copy(from, to).map_err(|error| Failure::because(format!("copy {}", from.display()), error))?;
     Ok(())
+}
+
+/// Makes an empty directory.
+pub(super) fn recreate(directory: &Path) -> Result<(), Failure> {
+    match fs::remove_dir_all(directory) {
+        Err(error) if error.kind() != ErrorKind::NotFound => {
+            Err(Failure::because(format!("remove {}", directory.display()), error))
+        }
+        _ => create(directory),
+    }
 }
 
 fn create(directory: &Path) -> Result<(), Failure> {
@@ -159,8 +198,14 @@ fn size(directory: &Path) -> Result<u64, Failure> {
     Ok(sum)
 }
 
-/// Builds the image with docker or podman, whichever works here.
-fn build(root: &Path, context: &Path, tag: &str, version: &str, revision: &str) -> Result<(), Failure> {
+/// Builds the image with docker or podman, whichever works here, and returns its name.
+fn build(
+    root: &Path,
+    context: &Path,
+    tag: &str,
+    version: &str,
+    revision: &str,
+) -> Result<&'static str, Failure> {
     for program in ["docker", "podman"] {
         if !matches!(output(Command::new(program).arg("info")), Ok(Some(_))) {
             continue;
@@ -178,7 +223,7 @@ fn build(root: &Path, context: &Path, tag: &str, version: &str, revision: &str) 
             command.status().map_err(|error| Failure::because(format!("start {program} build"), error))?;
         return if status.success() {
             println!("built the image {tag}");
-            Ok(())
+            Ok(program)
         } else {
             Err(Failure::new(format!("{program} build failed: {status}")))
         };

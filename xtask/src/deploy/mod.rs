@@ -1,4 +1,4 @@
-//! `deploy-check`, `image` and `kubernetes`: everything that installs Larch.
+//! `deploy-check`, `image`, `release` and `kubernetes`: everything that installs Larch.
 //!
 //! The checks use the tools that this machine has, and name those that are missing.
 
@@ -6,6 +6,7 @@ mod chart;
 mod flags;
 pub(crate) mod image;
 pub(crate) mod kubernetes;
+pub(crate) mod release;
 mod rules;
 mod sbom;
 mod terraform;
@@ -27,7 +28,7 @@ struct Check {
     run: fn(&Path) -> Result<Outcome, Failure>,
 }
 
-const CHECKS: [Check; 10] = [
+const CHECKS: [Check; 11] = [
     Check { name: "chart: lint", run: chart::lint },
     Check { name: "chart: settings", run: chart::settings },
     Check { name: "chart: schemas of Kubernetes", run: chart::schemas },
@@ -38,6 +39,7 @@ const CHECKS: [Check; 10] = [
     Check { name: "terraform: format", run: terraform::format },
     Check { name: "terraform: module", run: terraform::module },
     Check { name: "terraform: example", run: terraform::example },
+    Check { name: "workflows", run: release::lint_workflows },
 ];
 
 /// Parses the arguments of `deploy-check` and runs it. Returns whether all checks passed or were skipped.

@@ -16,11 +16,11 @@ pub(super) struct Sbom {
     pub(super) text: String,
 }
 
-pub(super) fn sbom(root: &Path, binary: &str, libraries: &BTreeSet<PathBuf>) -> Result<Sbom, Failure> {
+pub(super) fn sbom(root: &Path, binaries: &[&str], libraries: &BTreeSet<PathBuf>) -> Result<Sbom, Failure> {
     let metadata = metadata(root)?;
-    let version = packages(&metadata).find(|package| package["name"] == binary);
+    let version = packages(&metadata).find(|package| package["name"] == "larch");
     let version = version.and_then(|package| package["version"].as_str()).unwrap_or_default().to_owned();
-    let mut components = crates(&metadata, binary);
+    let mut components = crates(&metadata, binaries);
     components.extend(system_packages(libraries)?);
     let document = json!({
         "bomFormat": "CycloneDX",
@@ -50,11 +50,11 @@ fn items(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
 }
 
-/// The crates that are linked into the binary: everything that it reaches without build and test dependencies.
-fn crates(metadata: &Value, binary: &str) -> Vec<Value> {
+/// The crates that are linked into the binaries: everything that they reach without build and test dependencies.
+fn crates(metadata: &Value, binaries: &[&str]) -> Vec<Value> {
     let nodes: BTreeMap<&str, &Value> =
         items(&metadata["resolve"]["nodes"]).filter_map(|node| Some((node["id"].as_str()?, node))).collect();
-    let is_binary = |package: &&Value| package["name"] == binary;
+    let is_binary = |package: &&Value| binaries.iter().any(|binary| package["name"] == *binary);
     let mut waiting: Vec<&str> =
         packages(metadata).filter(is_binary).filter_map(|package| package["id"].as_str()).collect();
     let mut linked = BTreeSet::new();
@@ -94,11 +94,14 @@ fn system_packages(libraries: &BTreeSet<PathBuf>) -> Result<Vec<Value>, Failure>
             }
         }
     }
+    let release = std::fs::read_to_string("/etc/os-release").unwrap_or_default();
+    let kind =
+        format!("deb/{}", release.lines().find_map(|line| line.strip_prefix("ID=")).unwrap_or("debian"));
     let mut components = Vec::new();
     for name in names {
         let version = output(Command::new("dpkg-query").args(["--show", "--showformat=${Version}", &name]))?;
         let name = name.split(':').next().unwrap_or(&name);
-        components.push(component(name, &version.unwrap_or_default(), "deb/debian"));
+        components.push(component(name, &version.unwrap_or_default(), &kind));
     }
     Ok(components)
 }
@@ -124,7 +127,7 @@ mod tests {
                 node("other", "larch", Value::Null),
             ]},
         });
-        let crates = crates(&metadata, "larch");
+        let crates = crates(&metadata, &["larch"]);
         let names: Vec<&str> = crates.iter().filter_map(|component| component["name"].as_str()).collect();
         assert_eq!(names, ["larch", "linked", "deep"]);
         assert_eq!(crates[1]["purl"], "pkg:cargo/linked@1.0.0");

@@ -21,6 +21,12 @@ pub(super) fn output(command: &mut Command) -> Result<Option<String>, Failure> {
     Err(Failure::because(name, format!("{}{}", stdout, stderr.trim_end())))
 }
 
+/// Like [`output`], for a program that must be installed.
+pub(super) fn require(command: &mut Command) -> Result<String, Failure> {
+    output(command)?
+        .ok_or_else(|| Failure::new(format!("{} is not installed", command.get_program().display())))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

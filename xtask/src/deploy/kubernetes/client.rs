@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::daemon::{Daemon, call, now, query, until};
+use crate::daemon::{Daemon, call, now, query};
 use crate::dev::free_port;
 use crate::failure::Failure;
 
@@ -22,63 +22,72 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// Time for Kubernetes to add a ready pod to its Service.
 const SERVICE_DELAY: Duration = Duration::from_secs(10);
 
+/// Whether requests may fail during a step. An answer must never be wrong.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Failures {
+    Allowed,
+    Forbidden,
+}
+
 pub(super) struct Client {
     _proxy: Daemon,
     address: SocketAddr,
-    /// Path of the Service `larch` in the proxy.
-    service: String,
+    /// Path of the namespace's Services in the proxy.
+    services: String,
+    pub(super) scheme: &'static str,
     acknowledged: u64,
+    /// A push that failed. It may be stored all the same, so it is repeated until it succeeds, as an agent would.
+    unacknowledged: Option<String>,
 }
 
 impl Client {
     pub(super) fn connect(namespace: &str) -> Result<Self, Failure> {
         let port = free_port()?;
-        let service = format!("/api/v1/namespaces/{namespace}/services/larch:3100/proxy");
+        let services = format!("/api/v1/namespaces/{namespace}/services");
         let mut kubectl = Command::new("kubectl");
-        kubectl.args(["proxy", &format!("--port={port}"), &format!("--accept-paths=^{service}/")]);
+        kubectl.args(["proxy", &format!("--port={port}"), &format!("--accept-paths=^{services}/")]);
         let proxy = Daemon::start(kubectl.stdout(Stdio::null()))?;
-        Ok(Self { _proxy: proxy, address: (Ipv4Addr::LOCALHOST, port).into(), service, acknowledged: 0 })
+        let address = (Ipv4Addr::LOCALHOST, port).into();
+        Ok(Self { _proxy: proxy, address, services, scheme: "http", acknowledged: 0, unacknowledged: None })
     }
 
-    /// Runs a step that interrupts the service. Afterwards, all lines must be there and a push must work.
-    pub(super) fn after(
-        &mut self,
-        name: &str,
-        step: impl FnOnce() -> Result<(), Failure>,
-    ) -> Result<(), Failure> {
-        let start = now();
-        step()?;
-        until(SERVICE_DELAY, || call(self.address, "GET", &format!("{}/ready", self.service), ""))?;
-        self.push_and_count().map_err(|failure| Failure::new(format!("{name}: {failure}")))?;
-        println!("ok: {name}: {} s, all {} lines", now().saturating_sub(start).as_secs(), self.acknowledged);
-        Ok(())
-    }
-
-    /// Pushes and queries while a step runs. No request is retried, and none may fail.
+    /// Pushes and queries while a step runs. Afterwards, a push must work and all lines must be there.
     pub(super) fn during(
         &mut self,
         name: &str,
+        failures: Failures,
         step: impl FnOnce() -> Result<(), Failure> + Send,
     ) -> Result<(), Failure> {
-        let (start, mut requests, mut slowest) = (now(), 0, Duration::ZERO);
-        scope(|scope| {
-            let step = scope.spawn(step);
+        let (start, mut rounds, mut failed, mut slowest) = (now(), 0, 0, Duration::ZERO);
+        let seconds = || now().saturating_sub(start).as_secs();
+        let load = scope(|scope| {
+            let (step, mut ended) = (scope.spawn(step), None);
             loop {
-                let (is_last, sent) = (step.is_finished(), now());
-                self.push_and_count().map_err(|failure| {
-                    Failure::new(format!("{name}: after {:.1?}: {failure}", sent.saturating_sub(start)))
-                })?;
-                requests += 2;
+                let sent = now();
+                ended = ended.or(step.is_finished().then_some(sent));
+                let errors = self.push_and_count()?;
+                (rounds, failed) = (rounds + 1, failed + errors.len());
                 slowest = slowest.max(now().saturating_sub(sent));
-                if is_last {
-                    return step.join().map_err(|_| Failure::new(format!("{name} panicked")))?;
+                let is_overdue = ended.is_some_and(|ended| sent > ended + SERVICE_DELAY);
+                match errors.into_iter().next() {
+                    Some(error) if failures == Failures::Forbidden || is_overdue => {
+                        // A failed step is the likely cause.
+                        let at = seconds();
+                        step.join().map_err(|_| Failure::new("it panicked"))??;
+                        return Err(Failure::new(format!("after {at} s: {error}")));
+                    }
+                    None if ended.is_some() => {
+                        return step.join().map_err(|_| Failure::new("it panicked"))?;
+                    }
+                    _ => sleep(PAUSE),
                 }
-                sleep(PAUSE);
             }
-        })?;
+        });
+        load.map_err(|failure| Failure::new(format!("{name}: {failure}")))?;
         println!(
-            "ok: {name}: {} s, {requests} requests without a failure, slowest push and query {slowest:.1?}, all {} lines",
-            now().saturating_sub(start).as_secs(),
+            "ok: {name}: {} s, {failed} of {} requests failed, slowest push and query {slowest:.1?}, all {} lines",
+            seconds(),
+            2 * rounds,
             self.acknowledged
         );
         Ok(())
@@ -86,26 +95,47 @@ impl Client {
 
     /// Sum of the samples of a metric, in one process behind the Service.
     pub(super) fn metric(&self, name: &str) -> Result<f64, Failure> {
-        let page = call(self.address, "GET", &format!("{}/metrics", self.service), "")?;
+        let page = call(self.address, "GET", &self.path("/metrics"), "")?;
         let samples = page.lines().filter(|line| line.split([' ', '{']).next() == Some(name));
         Ok(samples.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum())
     }
 
-    fn push_and_count(&mut self) -> Result<(), Failure> {
-        let time = now().as_nanos();
-        let values = json!([[time.to_string(), format!("line after {} others", self.acknowledged)]]);
-        let stream =
-            |number: u64| json!({"stream": {"app": "test", "part": number.to_string()}, "values": values});
-        let body = json!({"streams": (0..STREAMS).map(stream).collect::<Vec<Value>>()});
-        call(self.address, "POST", &format!("{}/loki/api/v1/push", self.service), &body.to_string())?;
-        self.acknowledged += STREAMS;
-
-        let path = format!("{}/loki/api/v1/query?time={}&", self.service, time + 1_000_000_000);
-        let series = query(self.address, &path, r#"sum(count_over_time({app="test"}[2h]))"#)?;
-        let found = series.first().and_then(|series| series["value"][1].as_str()).unwrap_or("0");
-        if found != self.acknowledged.to_string() {
-            return Err(Failure::new(format!("a query counts {found} of {} lines", self.acknowledged)));
+    /// Returns the errors of the two requests, and fails for a wrong answer.
+    fn push_and_count(&mut self) -> Result<Vec<Failure>, Failure> {
+        let mut errors = Vec::new();
+        let body = self.unacknowledged.take().unwrap_or_else(|| push_body(self.acknowledged));
+        match call(self.address, "POST", &self.path("/loki/api/v1/push"), &body) {
+            Ok(_) => self.acknowledged += STREAMS,
+            Err(error) => {
+                errors.push(error);
+                self.unacknowledged = Some(body);
+            }
         }
-        Ok(())
+        let path = self.path(&format!("/loki/api/v1/query?time={}&", (now() + PAUSE).as_nanos()));
+        match query(self.address, &path, r#"sum(count_over_time({app="test"}[3h]))"#) {
+            Ok(series) => {
+                let found = series.first().and_then(|series| series["value"][1].as_str()).unwrap_or("0");
+                let most = self.acknowledged + if self.unacknowledged.is_some() { STREAMS } else { 0 };
+                if !found.parse().is_ok_and(|found: u64| (self.acknowledged..=most).contains(&found)) {
+                    return Err(Failure::new(format!(
+                        "a query counts {found} of {} lines",
+                        self.acknowledged
+                    )));
+                }
+            }
+            Err(error) => errors.push(error),
+        }
+        Ok(errors)
     }
+
+    fn path(&self, path: &str) -> String {
+        format!("{}/{}:larch:3100/proxy{path}", self.services, self.scheme)
+    }
+}
+
+fn push_body(earlier: u64) -> String {
+    let values = json!([[now().as_nanos().to_string(), format!("line after {earlier} others")]]);
+    let stream =
+        |number: u64| json!({"stream": {"app": "test", "part": number.to_string()}, "values": values});
+    json!({"streams": (0..STREAMS).map(stream).collect::<Vec<Value>>()}).to_string()
 }

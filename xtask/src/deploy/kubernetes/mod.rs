@@ -4,6 +4,7 @@
 
 mod client;
 mod namespace;
+mod walk;
 
 use std::path::Path;
 use std::process::Command;
@@ -11,16 +12,16 @@ use std::time::Duration;
 
 use super::flags::Flags;
 use super::image;
-use super::tool::output;
-use crate::daemon::until;
+use super::tool::require;
 use crate::failure::Failure;
-use client::Client;
-use namespace::{Namespace, PATIENCE, TIMEOUT};
+use client::{Client, Failures};
+use namespace::Namespace;
 
 const MINIO: &str = "quay.io/minio/minio:RELEASE.2025-01-20T14-49-07Z";
 
 const DEV_VALUES: &str = "--values=helm/larch/values-dev.yaml";
-const S3_VALUES: &str = "--set=storage.s3.endpoint=http://s3:9000,storage.secret=s3";
+const S3_VALUES: &str = "--set=storage.s3.bucket=larch-dev,storage.s3.region=eu-central-1,\
+                         storage.s3.endpoint=http://s3:9000,storage.secret=s3";
 
 /// How long two versions run together.
 const SIDE_BY_SIDE: Duration = Duration::from_secs(60);
@@ -30,6 +31,7 @@ pub(crate) fn run(root: &Path, args: &[String]) -> Result<bool, Failure> {
     let options = image::Options::take(&mut flags);
     let (load, previous) = (flags.take("--load"), flags.take("--previous"));
     let minio = flags.take("--minio").unwrap_or_else(|| MINIO.to_owned());
+    let steps = walk::choose(flags.take("--steps").as_deref().unwrap_or(".."))?;
     flags.finish()?;
     // The default context of kubectl may be a production cluster.
     #[expect(clippy::disallowed_methods, reason = "a variable of kubectl, not a setting")]
@@ -39,12 +41,11 @@ pub(crate) fn run(root: &Path, args: &[String]) -> Result<bool, Failure> {
 
     image::make(root, &options)?;
     if let Some(load) = load {
-        output(Command::new("sh").args(["-c", &format!("{load} \"$0\""), &options.tag]))?;
+        require(Command::new("sh").args(["-c", &format!("{load} \"$0\""), &options.tag]))?;
     }
-    Namespace::with(root, |namespace| test_single(namespace, &image))?;
     Namespace::with(root, |namespace| {
         namespace.start_minio(&minio)?;
-        test_cluster(namespace, &image)
+        walk::run(namespace, &image, steps)
     })?;
     match previous {
         Some(previous) => Namespace::with(root, |namespace| {
@@ -56,54 +57,12 @@ pub(crate) fn run(root: &Path, args: &[String]) -> Result<bool, Failure> {
     Ok(true)
 }
 
-fn test_single(namespace: &Namespace, image: &str) -> Result<(), Failure> {
-    let mut client = Client::connect(&namespace.name)?;
-    client.after("single: install", || namespace.install(&[image]))?;
-    client.after("single: helm test", || namespace.helm(&["test", "larch"]).map(drop))?;
-    client.after("single: delete the pod", || delete_pod(namespace, "larch-0", "-1"))
-}
-
-fn test_cluster(namespace: &Namespace, image: &str) -> Result<(), Failure> {
-    let mut client = Client::connect(&namespace.name)?;
-    let install = || namespace.install(&[DEV_VALUES, S3_VALUES, image]);
-    client.after("cluster: install", install)?;
-    ensure(client.metric("loki_distributor_replication_factor")? == 3.0, "the replication factor is not 3")?;
-    client.during("cluster: helm test", || namespace.helm(&["test", "larch"]).map(drop))?;
-    // Any of them may be the primary. One second is less than `shutdown_delay`, so nothing is flushed.
-    client.during("cluster: kill each ingester in turn", || {
-        (0..3).try_for_each(|number| delete_pod(namespace, &format!("larch-ingester-{number}"), "1"))
-    })?;
-    client.during("cluster: roll every pod", || {
-        let before = namespace.settle()?;
-        namespace.upgrade("--set=config.server.log_level=info")?;
-        ensure(namespace.settle()?.is_disjoint(&before), "a changed setting did not replace every pod")
-    })?;
-    client.during("cluster: 3 to 4 ingesters", || scale(namespace, 4))?;
-    client.during("cluster: 4 to 3 ingesters", || {
-        let pod = format!("/api/v1/namespaces/{}/pods/larch-ingester-3:3100/proxy", namespace.name);
-        namespace.kubectl(&[
-            "create",
-            "--raw",
-            &format!("{pod}/ingester/prepare_shutdown"),
-            "-f",
-            "/dev/null",
-        ])?;
-        scale(namespace, 3)
-    })?;
-    client.after("cluster: uninstall and install with the old disks", || {
-        let disks = || namespace.kubectl(&["get", "pvc", "--output=jsonpath={..uid}"]);
-        let before = disks()?;
-        namespace.uninstall()?;
-        install()?;
-        ensure(disks()? == before, "the disks were replaced")
-    })
-}
-
 fn test_versions(namespace: &Namespace, previous: &str, image: &str) -> Result<(), Failure> {
     let mut client = Client::connect(&namespace.name)?;
     let old_image = image_values(previous)?;
-    client
-        .after("versions: install the old one", || namespace.install(&[DEV_VALUES, S3_VALUES, &old_image]))?;
+    client.during("versions: install the old one", Failures::Allowed, || {
+        namespace.install(&[DEV_VALUES, S3_VALUES, &old_image])
+    })?;
     let pods = namespace.count_pods_with(previous)?;
     let expect_old = |count| {
         ensure(
@@ -111,39 +70,21 @@ fn test_versions(namespace: &Namespace, previous: &str, image: &str) -> Result<(
             &format!("expected {count} pods with {previous}"),
         )
     };
-    client.during("versions: side by side", || {
+    client.during("versions: side by side", Failures::Forbidden, || {
         hold_ingesters(namespace, 2)?;
-        namespace.upgrade(image)?;
+        namespace.upgrade(&[image])?;
         std::thread::sleep(SIDE_BY_SIDE);
         expect_old(2)
     })?;
-    client.during("versions: finish the upgrade", || {
+    client.during("versions: finish the upgrade", Failures::Forbidden, || {
         hold_ingesters(namespace, 0)?;
         namespace.settle()?;
         expect_old(0)
     })?;
-    client.during("versions: go back", || {
+    client.during("versions: go back", Failures::Forbidden, || {
         namespace.helm(&["rollback", "larch", "--wait"])?;
         namespace.settle()?;
         expect_old(pods)
-    })
-}
-
-/// Deletes a pod and waits for its successor. A grace period of -1 seconds means that of the chart.
-fn delete_pod(namespace: &Namespace, pod: &str, grace_period: &str) -> Result<(), Failure> {
-    namespace.kubectl(&["delete", "pod", pod, &format!("--grace-period={grace_period}"), TIMEOUT])?;
-    until(PATIENCE, || namespace.kubectl(&["get", "pod", pod]))?;
-    namespace.settle().map(drop)
-}
-
-/// Changes the number of ingesters and waits until the ring has exactly as many.
-fn scale(namespace: &Namespace, count: usize) -> Result<(), Failure> {
-    namespace.upgrade(&format!("--set=roles.ingester.replicas={count}"))?;
-    let status = ["exec", "larch-ingester-0", "--", "larchctl", "ring", "status", "127.0.0.1:3100"];
-    until(PATIENCE, || {
-        let ring = namespace.kubectl(&status)?;
-        let is_complete = ring.matches("ACTIVE").count() == count && ring.lines().skip(1).count() == count;
-        ensure(is_complete, &format!("the ring does not have {count} active ingesters:\n{ring}"))
     })
 }
 

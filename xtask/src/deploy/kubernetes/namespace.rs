@@ -9,11 +9,11 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::daemon::{now, until};
-use crate::deploy::tool::output;
+use crate::deploy::tool::require;
 use crate::dev::TemporaryFolder;
 use crate::failure::Failure;
 
-/// Selects the pods of all roles, but not that of `helm test`.
+/// Selects the pods of all workloads, but not those of hooks and tests.
 const ROLES: &str = "--selector=app.kubernetes.io/component";
 
 /// Half of the grace period of an ingester, so that one that does not stop by itself fails the test.
@@ -59,13 +59,24 @@ impl Namespace {
         self.kubectl(&["wait", "--for=condition=Ready", "pod/s3", TIMEOUT]).map(drop)
     }
 
+    /// Creates the Secret `tls` with a certificate that signs itself.
+    pub(super) fn create_certificate(&self) -> Result<(), Failure> {
+        let folder = TemporaryFolder::new()?;
+        let request =
+            "req -x509 -newkey rsa:2048 -nodes -days 1 -subj /CN=larch -keyout tls.key -out tls.crt";
+        require(Command::new("openssl").current_dir(&folder.path).args(request.split(' ')))?;
+        let file = |flag: &str, name: &str| format!("--{flag}={}", folder.path.join(name).display());
+        self.kubectl(&["create", "secret", "tls", "tls", &file("cert", "tls.crt"), &file("key", "tls.key")])
+            .map(drop)
+    }
+
     pub(super) fn install(&self, values: &[&str]) -> Result<(), Failure> {
         self.helm(&[&["install", "larch", "helm/larch", "--wait"], values].concat())?;
         self.settle().map(drop)
     }
 
-    pub(super) fn upgrade(&self, value: &str) -> Result<(), Failure> {
-        self.helm(&["upgrade", "larch", "helm/larch", "--wait", "--reuse-values", value])?;
+    pub(super) fn upgrade(&self, values: &[&str]) -> Result<(), Failure> {
+        self.helm(&[&["upgrade", "larch", "helm/larch", "--wait", "--reuse-values"], values].concat())?;
         self.settle().map(drop)
     }
 
@@ -98,6 +109,11 @@ impl Namespace {
         Ok(pods.iter().map(|pod| pod["metadata"]["uid"].to_string()).collect())
     }
 
+    /// Runs larchctl in the first ingester.
+    pub(super) fn larchctl(&self, args: &[&str]) -> Result<String, Failure> {
+        self.kubectl(&[&["exec", "larch-ingester-0", "--", "larchctl"], args].concat())
+    }
+
     pub(super) fn count_pods_with(&self, image: &str) -> Result<usize, Failure> {
         Ok(self.pods()?.iter().filter(|pod| pod["spec"]["containers"][0]["image"] == image).count())
     }
@@ -109,7 +125,6 @@ impl Namespace {
     }
 
     fn run(&self, program: &str, args: &[&str]) -> Result<String, Failure> {
-        output(Command::new(program).current_dir(&self.root).args(["--namespace", &self.name]).args(args))?
-            .ok_or_else(|| Failure::new(format!("{program} is not installed")))
+        require(Command::new(program).current_dir(&self.root).args(["--namespace", &self.name]).args(args))
     }
 }

@@ -1,0 +1,95 @@
+# Checks every change. A tag such as v1.2.3 also publishes the archives, the image and the chart.
+name: CI
+
+on:
+  push:
+    branches: [main]
+    tags: ["v[0-9]*"]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+defaults:
+  run:
+    shell: bash
+
+env:
+  IMAGE: ghcr.io/${{ github.repository }}
+
+jobs:
+  check:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v5
+        with: { persist-credentials: false }
+      - run: .ci/run
+
+  build:
+    if: github.ref_type == 'tag'
+    needs: check
+    strategy:
+      matrix:
+        include:
+          - { processor: amd64, runner: ubuntu-24.04 }
+          - { processor: arm64, runner: ubuntu-24.04-arm }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v5
+        with: { persist-credentials: false }
+      - uses: azure/setup-helm@v4
+      - name: Compare the tag with the version
+        run: grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+      # Binaries need the glibc that they were built with, or a later one. That of the runner is too new for many servers.
+      - name: Compile on Debian 12
+        run: |
+          for package in larch larch-bucket; do
+            docker run --rm --volume "$PWD:/source" --workdir /source \
+              --env CARGO_TARGET_DIR=/source/compiled --env "LARCH_BUILD_REVISION=$GITHUB_SHA" \
+              rust:1-bookworm cargo build --locked --profile dist --package "$package"
+          done
+      - run: cargo xtask release --binaries compiled/dist --tag "$IMAGE:${GITHUB_REF_NAME#v}-${{ matrix.processor }}"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.processor }}
+          path: target/artifacts
+          if-no-files-found: error
+
+  publish:
+    needs: build
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    permissions:
+      contents: write
+      packages: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+    steps:
+      - uses: actions/download-artifact@v5
+      - uses: azure/setup-helm@v4
+      - name: Publish the image and the chart
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          for processor in amd64 arm64; do
+            (cd "$processor" && sha256sum --check SHA256SUMS)
+            docker load --input "$processor/larch-$version-linux-$processor.image.tar"
+            docker push "$IMAGE:$version-$processor"
+          done
+          docker buildx imagetools create --tag "$IMAGE:$version" "$IMAGE:$version-amd64" "$IMAGE:$version-arm64"
+          helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          helm push "amd64/larch-$version.tgz" "oci://ghcr.io/$GITHUB_REPOSITORY_OWNER/charts"
+      - name: Publish the files
+        run: |
+          mkdir files
+          cp {amd64,arm64}/*.{tar.gz,cdx.json} amd64/*.tgz files
+          cd files
+          sha256sum larch-* >SHA256SUMS
+          gh release create "$GITHUB_REF_NAME" ./* --repo "$GITHUB_REPOSITORY" --verify-tag \
+            --notes "See [the changelog]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md)."

@@ -1,0 +1,100 @@
+//! `release`: builds everything that a release offers for download.
+//!
+//! It builds for the processor of this machine, because the image takes its libraries from here. The workflow runs it once
+//! for each processor.
+
+use std::path::Path;
+use std::process::Command;
+
+use super::Outcome;
+use super::chart::{CHART, write};
+use super::flags::Flags;
+use super::image::{self, BINARIES, Image, copy, link_to_larch, recreate};
+use super::tool::{output, require};
+use crate::failure::{Failure, read};
+use crate::repository::workspace;
+
+const DOCUMENTS: [&str; 3] = ["CHANGELOG.md", "LICENSE", "README.md"];
+
+pub(crate) fn run(root: &Path, args: &[String]) -> Result<bool, Failure> {
+    let mut flags = Flags::parse(args)?;
+    let options = image::Options::take(&mut flags);
+    flags.finish()?;
+    let image = image::make(root, &options)?;
+    let version = &image.sbom.version;
+    check_chart_version(&read(&root.join(CHART).join("Chart.yaml"))?, version)?;
+
+    let folder = workspace(root)?.target.join("artifacts");
+    recreate(&folder)?;
+    let name = format!("larch-{version}-linux-{}", processor());
+    let (archive, sbom, saved) =
+        (format!("{name}.tar.gz"), format!("{name}.cdx.json"), format!("{name}.image.tar"));
+    write(&folder.join(&sbom), &image.sbom.text)?;
+    fill_archive(root, &image, &folder.join(&name))?;
+    let owners = ["--owner=0", "--group=0", "--sort=name", "--remove-files"];
+    require(Command::new("tar").current_dir(&folder).args(["-czf", &archive]).args(owners).arg(&name))?;
+    require(Command::new(image.engine).current_dir(&folder).args([
+        "save",
+        "--output",
+        &saved,
+        &options.tag,
+    ]))?;
+    require(Command::new("helm").current_dir(root).args(["package", CHART, "--destination"]).arg(&folder))?;
+
+    let files = [archive, sbom, saved, format!("larch-{version}.tgz")];
+    let sums = require(Command::new("sha256sum").current_dir(&folder).args(files))?;
+    write(&folder.join("SHA256SUMS"), &sums)?;
+    print!("{} has:\n{sums}", folder.display());
+    Ok(true)
+}
+
+pub(super) fn lint_workflows(root: &Path) -> Result<Outcome, Failure> {
+    let reason =
+        "actionlint is not installed (go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12)";
+    let linted = output(Command::new("actionlint").current_dir(root).arg(".github/workflows/ci.yaml"))?;
+    Ok(linted.map_or_else(|| Outcome::Skipped(reason.to_owned()), |_| Outcome::Passed))
+}
+
+/// The chart installs the image whose tag is its `appVersion`.
+fn check_chart_version(chart: &str, version: &str) -> Result<(), Failure> {
+    for key in ["version", "appVersion"] {
+        if !chart.lines().any(|line| line == format!("{key}: {version}")) {
+            return Err(Failure::new(format!(
+                "{CHART}/Chart.yaml: set {key} to {version}, as in Cargo.toml"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// The processor, as registries name it.
+fn processor() -> &'static str {
+    match std::env::consts::ARCH {
+        "x86_64" => "amd64",
+        "aarch64" => "arm64",
+        other => other,
+    }
+}
+
+fn fill_archive(root: &Path, image: &Image, folder: &Path) -> Result<(), Failure> {
+    for name in BINARIES {
+        copy(&image.binaries.join(name), &folder.join(name))?;
+    }
+    link_to_larch(&folder.join("larchctl"))?;
+    for name in DOCUMENTS {
+        copy(&root.join(name), &folder.join(name))?;
+    }
+    write(&folder.join("sbom.cdx.json"), &image.sbom.text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_chart_has_the_version_of_the_workspace() {
+        let chart = include_str!("../../../helm/larch/Chart.yaml");
+        check_chart_version(chart, env!("CARGO_PKG_VERSION")).unwrap();
+        assert!(check_chart_version("version: 1.2.3\nappVersion: 1.2.30", "1.2.3").is_err());
+    }
+}
