@@ -93,6 +93,11 @@ impl Client {
         Ok(())
     }
 
+    /// Moves the lines of one process behind the Service to its store.
+    pub(super) fn flush(&self) -> Result<(), Failure> {
+        call(self.address, "POST", &self.path("/flush/all"), "").map(drop)
+    }
+
     /// Sum of the samples of a metric, in one process behind the Service.
     pub(super) fn metric(&self, name: &str) -> Result<f64, Failure> {
         let page = call(self.address, "GET", &self.path("/metrics"), "")?;

@@ -28,7 +28,7 @@ const TLS_VALUES: &str = "--set=tls.secret=tls";
 
 const STEPS: [Step; 13] = [
     Step { name: "defaults", values: &[], run: defaults },
-    Step { name: "bucket", values: &[S3_VALUES], run: upgrade_with_a_pause },
+    Step { name: "bucket", values: &[S3_VALUES], run: bucket },
     Step { name: "replicas", values: &["--set=replicas=3"], run: upgrade_with_a_pause },
     // The overlay has the mode, and small pods. The disks keep the default size.
     Step { name: "cluster", values: &[DEV_VALUES, "--set=disk.size=20Gi"], run: upgrade },
@@ -100,6 +100,18 @@ fn defaults(walk: &mut Walk<'_>, _: &Step) -> Result<(), Failure> {
         expect_refusal(namespace, &[S3_VALUES, "--set=replicas=3"], "First upgrade with only the bucket")
     })?;
     walk.client.during("defaults: delete the pod", Failures::Allowed, || delete_ingester(namespace, 0, "-1"))
+}
+
+/// Some lines are in the local store, and later ones only in the write-ahead log.
+fn bucket(walk: &mut Walk<'_>, step: &Step) -> Result<(), Failure> {
+    let (namespace, client) = (walk.namespace, &mut walk.client);
+    // An ingester keeps its files for half an hour, and would upload those that the bucket lacks.
+    let forget_files = || namespace.upgrade(&["--set=config.ingester.keep_handed_over=1s"]);
+    client.during("bucket: let the lines age", Failures::Allowed, forget_files)?;
+    client.flush()?;
+    until(PATIENCE, || ensure(client.metric("larch_ingester_segment_file_bytes")? == 0.0, "files stay"))?;
+    let values = [step.values, &["--set=config.ingester.keep_handed_over=30m"]].concat();
+    client.during(step.name, Failures::Allowed, || namespace.upgrade(&values))
 }
 
 fn upgrade(walk: &mut Walk<'_>, step: &Step) -> Result<(), Failure> {
