@@ -27,6 +27,7 @@ disk: { size: 20Gi, class: "" }
 
 tls:
   secret: "" # Secret with tls.crt and tls.key; turns port 3100 into HTTPS
+  optional: false # true: the port still accepts plain HTTP, while clients move
 
 config: {} # any setting of Larch, as in its configuration file; wins over those that the chart sets
 overrides: {} # limits per tenant, {tenant: {limit: value}}; a change needs no restart

@@ -20,8 +20,7 @@
 {{- if .Values.tls.secret -}}
 {{- $tls := dict "cert_file" "/etc/larch-tls/tls.crt" "key_file" "/etc/larch-tls/tls.key" -}}
 {{- $_ := merge $chosen (dict "server" (dict "http_tls_config" $tls)) -}}
-{{- /* Requests are forwarded to the addresses of pods, which the certificate does not name. */}}
-{{- $_ := set $chosen "ingester_client" (dict "grpc_client_config" (dict "tls_insecure_skip_verify" true)) -}}
+{{- if .Values.tls.optional }}{{ $_ := set $chosen.server "http_tls_optional" true }}{{ end -}}
 {{- end -}}
 {{- with .Values.retention -}}
 {{- $_ := merge $chosen (dict "compactor" (dict "retention_enabled" true) "limits_config" (dict "retention_period" .)) -}}

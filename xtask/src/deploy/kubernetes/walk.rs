@@ -174,8 +174,16 @@ fn lost_disk(walk: &mut Walk<'_>, step: &Step) -> Result<(), Failure> {
 }
 
 fn tls(walk: &mut Walk<'_>, step: &Step) -> Result<(), Failure> {
+    let namespace = walk.namespace;
+    walk.client.during("tls: offer it", Failures::Forbidden, || {
+        namespace.upgrade(&[step.values, &["--set=tls.optional=true"]].concat())
+    })?;
     walk.client.scheme = "https";
-    upgrade_with_a_pause(walk, step)
+    walk.client.during("tls: require it", Failures::Forbidden, || {
+        namespace.upgrade(&["--set=tls.optional=false"])
+    })?;
+    let plain = namespace.larchctl(&["ring", "status", &own_address("http")]);
+    ensure(plain.is_err(), "port 3100 still speaks plain HTTP")
 }
 
 fn old_disks(walk: &mut Walk<'_>, step: &Step) -> Result<(), Failure> {
