@@ -87,7 +87,6 @@ pub(crate) fn assemble(
     roles.http_self_bounded = roles.http_self_bounded.merge(forwarder.routes(&program.role_names()));
     let routes =
         Routes { admin, data: roles.http, self_bounded: roles.http_self_bounded, ..Routes::default() };
-    let secrets = Secrets::new(&frame);
     // The HTTP server starts first, so that operators can watch the process while the other parts start.
     let http = Server::http(settings.server.clone(), env.clone(), metrics.clone(), routes);
     process.add(Arc::new(http.trusting(member_trust(&frame))));
@@ -98,7 +97,7 @@ pub(crate) fn assemble(
     process.add(forwarder);
     // Gossip starts before the roles, so that they know the cluster.
     if let Some(gossip) = place.gossip {
-        process.add(Arc::new(secrets));
+        process.add(Arc::new(Secrets::new(&frame)));
         process.add(Arc::new(gossip));
     }
     process.add(Arc::new(overrides));
@@ -163,6 +162,7 @@ fn operational_pages(
         limits: frame.limits.clone(),
         published: settings.top.tenant_limits_allow_publish.clone(),
     };
+    Secrets::declare(&frame.metrics);
     let rings = RingPages::new(frame);
     admin.routes().merge(home::routes(&settings.server)).merge(config.routes()).merge(rings.routes())
 }

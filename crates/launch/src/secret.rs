@@ -16,7 +16,7 @@ use larch_membership::{BUCKET_SECRET, Members, NO_SECRET, ServiceKind};
 use larch_ring::NodeState;
 use larch_runtime::{ClusterKey, Env, Keys, Module, Scope, StartError, TlsError};
 use larch_store::{NodeRegistry, Note, RegistryError, Store, StoreError};
-use larch_telemetry::{Gauge, Spec};
+use larch_telemetry::{Gauge, Registry, Spec};
 use larch_types::{Monotonic, Secret};
 use tracing::{info, warn};
 
@@ -85,6 +85,11 @@ impl Secrets {
             open: frame.metrics.gauge(OPEN).with([]),
             problem: Arc::new(Mutex::new("the store has not answered yet".to_owned())),
         }
+    }
+
+    /// Every process has the metric.
+    pub(crate) fn declare(metrics: &Registry) {
+        metrics.gauge(OPEN).with([]);
     }
 
     async fn start(&self, scope: &Scope) -> Result<(), StartError> {

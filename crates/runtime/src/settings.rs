@@ -31,6 +31,8 @@ pub struct ServerSettings {
     pub tls_min_version: TlsVersion,
     /// TLS of the HTTP port.
     pub http_tls_config: ServerTlsSettings,
+    /// Lets the HTTP port accept plain text although it has a certificate, while clients move to HTTPS.
+    pub http_tls_optional: bool,
     /// TLS of the gRPC port.
     pub grpc_tls_config: ServerTlsSettings,
     /// Serves `/metrics` and the other operational pages.
@@ -95,6 +97,7 @@ impl Default for ServerSettings {
             proxy_protocol_enabled: false,
             tls_min_version: TlsVersion::default(),
             http_tls_config: ServerTlsSettings::default(),
+            http_tls_optional: false,
             grpc_tls_config: ServerTlsSettings::default(),
             register_instrumentation: true,
             graceful_shutdown_timeout: Span::from_secs(30),

@@ -10,10 +10,11 @@
 {{- $_ := set $chosen "ingester" (dict "wal" (dict "replay_memory_ceiling" .)) -}}
 {{- end -}}
 {{- if include "larch.store" . -}}
-{{- $_ := set $chosen "memberlist" (dict
-  "join_members" (list (printf "%s-gossip" (include "larch.name" .)))
-  "cluster_label" (printf "%s/%s" .Release.Namespace .Release.Name)
-) -}}
+{{- $_ := set $chosen "memberlist" (dict "cluster_label" (printf "%s/%s" .Release.Namespace .Release.Name)) -}}
+{{- /* Without seeds, a single pod waits for nobody. Further pods find it all the same. */}}
+{{- if not (include "larch.isAlone" .) -}}
+{{- $_ := set $chosen.memberlist "join_members" (list (printf "%s-gossip" (include "larch.name" .))) -}}
+{{- end -}}
 {{- /* A push can be larger than the default limit of gRPC, 4 MB. */}}
 {{- $_ := set $chosen "server" (dict "grpc_server_max_recv_msg_size" "100MB" "grpc_server_max_send_msg_size" "100MB") -}}
 {{- end -}}

@@ -114,16 +114,19 @@ impl Forwarder {
     /// There are no settings for clients of the HTTP ports, so those for gRPC apply.
     fn connector(&self) -> Result<MemberConnector, StartError> {
         let tls = &self.server.http_tls_config;
-        let certificates =
-            tls.is_enabled().then(|| self.client.certificates(&[])).transpose().map_err(|error| {
-                StartError::caused_by(
-                    "set up TLS for forwarded requests (ingester_client.grpc_client_config)",
-                    error,
-                )
-            })?;
-        let is_mutual = tls.client_auth_type.verifies() && !self.client.tls_cert_path.is_empty();
-        let keyring = (!is_mutual).then(|| self.members.keyring().clone());
-        Ok(MemberConnector { keyring, certificates })
+        let certificates = tls.is_enabled().then(|| self.client.certificates(&[])).transpose();
+        if !tls.client_auth_type.verifies() || self.client.tls_cert_path.is_empty() {
+            // Only members without keys need these, so a system without authorities is no error.
+            let certificates = certificates.unwrap_or_default();
+            return Ok(MemberConnector { keyring: Some(self.members.keyring().clone()), certificates });
+        }
+        let certificates = certificates.map_err(|error| {
+            StartError::caused_by(
+                "set up TLS for forwarded requests (ingester_client.grpc_client_config)",
+                error,
+            )
+        })?;
+        Ok(MemberConnector { keyring: None, certificates })
     }
 
     async fn forward(&self, routes: &RoleRoutes, request: Request) -> Response {

@@ -2,7 +2,6 @@ use larch_membership::{Member, MemberState, ProcessInfo};
 use larch_proto::NodeReport;
 use larch_ring::NodeInfo;
 use larch_store::{Backing, NodeFact, StoreOptions};
-use larch_telemetry::Registry;
 use larch_testkit::sim::{World, run};
 use larch_types::NodeId;
 

@@ -6,7 +6,7 @@
 //! |---|---|---|
 //! | a TLS hello that names a cluster key | TLS with this key | yes |
 //! | another TLS hello | TLS with the configured certificate, if there is one | with a trusted certificate |
-//! | plain text | plain text, unless a certificate is configured | no |
+//! | plain text | plain text, unless the port requires TLS | no |
 
 use std::io;
 use std::sync::Arc;
@@ -40,6 +40,7 @@ pub(super) enum Credential {
 pub(super) struct Handshake {
     /// The configured certificate of the port.
     pub(super) certificate: Option<Arc<ServerConfig>>,
+    pub(super) allows_plain_text: bool,
     pub(super) trust: MemberTrust,
 }
 
@@ -54,7 +55,7 @@ impl Handshake {
     pub(super) async fn accept(&self, stream: TcpStream, first_byte: u8) -> io::Result<Accepted> {
         let keys = self.trust.keyring.get();
         let unchecked = keys.allows_plain_calls().then_some(Credential::Unchecked);
-        if self.certificate.is_none() && first_byte != TLS_HANDSHAKE {
+        if self.allows_plain_text && first_byte != TLS_HANDSHAKE {
             return Ok(Accepted { stream: Box::new(stream), credential: unchecked });
         }
         let start = LazyConfigAcceptor::new(Acceptor::default(), buffered(stream)).await?;

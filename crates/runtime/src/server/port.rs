@@ -124,7 +124,9 @@ impl Server {
         };
         info!(%address, tls = tls.is_some(), "serving {name}");
         let protocol = self.protocol.label();
-        let handshake = Handshake { certificate: tls, trust: self.trust.clone() };
+        let allows_plain_text =
+            tls.is_none() || (self.protocol == Protocol::Http && settings.http_tls_optional);
+        let handshake = Handshake { certificate: tls, allows_plain_text, trust: self.trust.clone() };
         Listener { protocol, socket, handshake, bounds, router, metrics: self.metrics.clone() }.spawn(scope);
         Ok(())
     }

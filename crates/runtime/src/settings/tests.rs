@@ -21,6 +21,7 @@ fn defaults_are_those_of_loki_except_for_the_keepalive() {
         http_tls_config.key_file: ""
         http_tls_config.client_auth_type: ""
         http_tls_config.client_ca_file: ""
+        http_tls_optional: false
         grpc_tls_config.cert: ""
         grpc_tls_config.key: ""
         grpc_tls_config.client_ca: ""
