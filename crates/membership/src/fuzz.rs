@@ -46,11 +46,11 @@ pub fn gossip_examples() -> Vec<Vec<u8>> {
     let second =
         [update("a"), pair(LOAD, &"7".repeat(3000), 4), update("victim"), pair(LOAD, "1", 5)].concat();
     let syn_ack = [head(SYN_ACK), digest(["a", "b"], 2), delta(&first, false)].concat();
-    let crowd = syn((0..560).map(|number| format!("{number:064}")), 1);
+    let crowd = |heartbeat| syn((0..560).map(|number| format!("{number:064}")), heartbeat);
     let examples = [
         vec![syn(["a", "b"], 1), syn_ack.clone(), ack(&second)],
         vec![syn_ack.clone(), [head(ACK), delta(&second, false)].concat()],
-        vec![syn_ack, crowd],
+        vec![syn_ack, crowd(1), crowd(2)],
     ];
     let join = |messages: Vec<Vec<u8>>| {
         let mut out = Vec::new();

@@ -16,6 +16,12 @@ use crate::message::{
     DigestEntry, MAX_DIGEST_BYTES, MAX_STATE_BYTES, Message, Rejection, Update, entry_bytes, pair_bytes,
 };
 
+/// From this size on, about 220 processes, a digest introduces only processes whose heartbeat rises. Otherwise each new
+/// process would list the dead ones for another 30 minutes, and they would never leave a cluster with frequent starts.
+const LONG_DIGEST_BYTES: usize = MAX_DIGEST_BYTES / 4;
+/// Room for several full digests.
+const MAX_CANDIDATES: usize = 4096;
+
 /// Checks messages against the state of the gossip task. The task handles a message before it asks for the next, so
 /// the state cannot grow in between.
 #[derive(Clone, Default)]
@@ -25,6 +31,8 @@ struct Task {
     chitchat: Arc<Mutex<Chitchat>>,
     /// Dead processes with a new heartbeat. They may return to the digest in any round, so they keep their room.
     returning: HashSet<ChitchatId>,
+    /// Unknown processes from long digests, with their first heartbeat.
+    candidates: HashMap<ChitchatId, u64>,
 }
 
 impl Gate {
@@ -38,7 +46,8 @@ impl Gate {
         // The first message waits for this lock.
         let mut task = self.0.lock().await;
         let handle = spawn_chitchat(config, pairs, transport).await?;
-        *task = Some(Task { chitchat: handle.chitchat(), returning: HashSet::new() });
+        let chitchat = handle.chitchat();
+        *task = Some(Task { chitchat, returning: HashSet::new(), candidates: HashMap::new() });
         Ok(handle)
     }
 
@@ -47,11 +56,13 @@ impl Gate {
         let mut unpacked = Vec::new();
         let mut message = Message::parse(bytes, &mut unpacked).map_err(&report).ok()?;
         let mut task = self.0.lock().await;
-        let Task { chitchat, returning } = task.as_mut()?;
+        let Task { chitchat, returning, candidates } = task.as_mut()?;
         let chitchat = chitchat.lock().await;
+        await_heartbeats(&mut message.digest, &chitchat, candidates);
         if limit_digest(&mut message.digest, &chitchat, returning) {
             report(Rejection::TooManyProcesses);
         }
+        withhold_dead(&mut message.digest, &chitchat);
         // Only this process changes its pairs. A foreign version could overflow at the next change.
         message.delta.retain(|update| update.id != *chitchat.self_chitchat_id());
         let updates = message.delta.len();
@@ -63,6 +74,42 @@ impl Gate {
             .map_err(|_| report(Rejection::Malformed))
             .ok()
     }
+}
+
+fn is_long<'i>(ids: impl Iterator<Item = &'i ChitchatId>) -> bool {
+    ids.map(entry_bytes).sum::<usize>() > LONG_DIGEST_BYTES
+}
+
+/// Removes unknown processes from a long digest until their heartbeat has risen.
+fn await_heartbeats(
+    digest: &mut Vec<DigestEntry<'_>>,
+    chitchat: &Chitchat,
+    candidates: &mut HashMap<ChitchatId, u64>,
+) {
+    if !is_long(digest.iter().map(|entry| &entry.id)) {
+        return;
+    }
+    if candidates.len() > MAX_CANDIDATES {
+        candidates.clear();
+    }
+    candidates.retain(|id, _| chitchat.node_state(id).is_none());
+    digest.retain(|entry| {
+        chitchat.node_state(&entry.id).is_some()
+            || *candidates.entry(entry.id.clone()).or_insert(entry.heartbeat) < entry.heartbeat
+    });
+}
+
+/// Pretends that the peer has the pairs of the dead processes that it does not list. It does not take them over from a
+/// long digest, so they would fill each answer and displace real changes.
+fn withhold_dead(digest: &mut Vec<DigestEntry<'_>>, chitchat: &Chitchat) {
+    if digest.is_empty() || !is_long(chitchat.node_states().keys()) {
+        return;
+    }
+    let listed: HashSet<&ChitchatId> = digest.iter().map(|entry| &entry.id).collect();
+    let missing = chitchat.dead_nodes().filter(|id| !listed.contains(id));
+    let entries: Vec<_> =
+        missing.filter_map(|id| Some(DigestEntry::of(id, chitchat.node_state(id)?))).collect();
+    digest.extend(entries);
 }
 
 /// Removes the processes for which the own digest has no room, and returns whether there were any. A dead process

@@ -11,7 +11,9 @@
 //!
 //! Numbers are little-endian, and texts start with their length as u16.
 
-use chitchat::{ChitchatId, ChitchatMessage, Deserializable, Serializable};
+use std::borrow::Cow;
+
+use chitchat::{ChitchatId, ChitchatMessage, Deserializable, NodeState, Serializable};
 
 /// The largest datagram of UDP over IPv4, less room for the seal.
 pub(crate) const MAX_MESSAGE_BYTES: usize = 65_507 - 128;
@@ -53,7 +55,7 @@ pub(crate) enum Rejection {
     LargeState,
     #[error(
         "the list of processes is full ({MAX_DIGEST_BYTES} bytes), so new ones are ignored until others have been \
-         gone for 30 minutes: look for a process that restarts all the time"
+         gone for 30 minutes: restart processes more slowly, and look for one that restarts all the time"
     )]
     TooManyProcesses,
 }
@@ -69,7 +71,18 @@ pub(crate) struct Message<'a> {
 pub(crate) struct DigestEntry<'a> {
     pub(crate) id: ChitchatId,
     pub(crate) heartbeat: u64,
-    encoded: &'a [u8],
+    encoded: Cow<'a, [u8]>,
+}
+
+impl DigestEntry<'_> {
+    /// The entry of a peer that knows exactly this state.
+    pub(crate) fn of(id: &ChitchatId, state: &NodeState) -> Self {
+        let (heartbeat, mut encoded) = (u64::from(state.heartbeat()), id.serialize_to_vec());
+        for number in [heartbeat, state.last_gc_version(), state.max_version()] {
+            number.serialize(&mut encoded);
+        }
+        Self { id: id.clone(), heartbeat, encoded: encoded.into() }
+    }
 }
 
 /// The changes of one process.
@@ -91,7 +104,7 @@ impl<'a> Message<'a> {
                 let start = *rest;
                 let (id, heartbeat) = (read_id(rest)?, read(rest)?);
                 read::<[u8; 16]>(rest)?;
-                message.digest.push(DigestEntry { id, heartbeat, encoded: consumed(start, rest) });
+                message.digest.push(DigestEntry { id, heartbeat, encoded: consumed(start, rest).into() });
             }
         }
         if kind == SYN {
@@ -118,9 +131,9 @@ impl<'a> Message<'a> {
         let mut out = self.head.to_vec();
         let kind = self.head[3];
         if kind == SYN || kind == SYN_ACK {
-            // The count was read as u16.
+            // A datagram and the own state hold a few thousand entries.
             (self.digest.len() as u16).serialize(&mut out);
-            self.digest.iter().for_each(|entry| out.extend(entry.encoded));
+            self.digest.iter().for_each(|entry| out.extend_from_slice(&entry.encoded));
         }
         if kind == SYN {
             write_text(&mut out, self.label);

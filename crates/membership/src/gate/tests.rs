@@ -84,7 +84,8 @@ fn long_labels_are_refused() {
 
 #[test]
 fn known_processes_stay_in_touch_while_the_list_is_full() {
-    let mut messages: Vec<Vec<u8>> = (0..20).map(|n| syn(names(n * 500..(n + 1) * 500), 1)).collect();
+    let mut messages: Vec<Vec<u8>> =
+        (0..20).flat_map(|n| [1, 2].map(|beat| syn(names(n * 500..(n + 1) * 500), beat))).collect();
     messages.push(syn(names(20_000..20_500).chain(["a".to_owned()]), 7));
     messages.push(of_a(&[pair("phase", "LEFT", 1)]));
     let states = check(messages, Some(Rejection::TooManyProcesses));
@@ -93,16 +94,24 @@ fn known_processes_stay_in_touch_while_the_list_is_full() {
 }
 
 #[test]
+fn long_lists_introduce_only_live_processes() {
+    let messages = vec![syn(names(0..800), 1), syn(names(0..800), 1), syn(names(0..300), 2)];
+    assert_eq!(check(messages, None).len(), 302);
+}
+
+#[test]
 fn dead_processes_make_room_and_return_only_if_there_is_room() {
     let (old, new) = (0..800, 800..1600);
     for (first, second) in [(&new, &old), (&old, &new)] {
         run(1, async |world| {
             let mut victim = Victim::start().await.unwrap();
-            victim.receive(syn(names(old.clone()), 1)).await.unwrap();
+            for heartbeat in [1, 2] {
+                victim.receive(syn(names(old.clone()), heartbeat)).await.unwrap();
+            }
             world.env.sleep(GRACE_PERIOD / 2 + Duration::from_millis(2100)).await;
             // Both groups send heartbeats before the next round finds them alive.
             for (group, want) in [(first, None), (second, Some(Rejection::TooManyProcesses))] {
-                for heartbeat in 2..5 {
+                for heartbeat in 3..6 {
                     victim.receive(syn(names(group.clone()), heartbeat)).await.unwrap();
                     world.env.sleep(Duration::from_millis(100)).await;
                 }
@@ -158,7 +167,9 @@ fn answers_leave_room_for_the_seal() {
     // The digest leaves 5,800 bytes, and with some of these sizes `chitchat` fills them all.
     run(1, async |_| {
         let mut victim = Victim::start().await.unwrap();
-        victim.receive(syn(names(0..890).chain(["a".to_owned(), "b".to_owned()]), 1)).await.unwrap();
+        for beat in [1, 2] {
+            victim.receive(syn(names(0..890).chain(["a".to_owned(), "b".to_owned()]), beat)).await.unwrap();
+        }
         victim.receive(ack(&[update("b"), pair("key", &noise(1, 4000), 1)].concat())).await.unwrap();
         for bytes in (1400..1800).step_by(16) {
             victim.receive(of_a(&[pair("key", &noise(2, bytes), bytes as u64)])).await.unwrap();
