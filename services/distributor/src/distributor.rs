@@ -100,6 +100,7 @@ impl Distributor {
         let factor = frame.settings.common.replication_factor;
         metrics.replication_factor.set(i64::from(factor));
         show_ingesters(&frame.metrics, frame.members.clone());
+        let has_tenants = frame.settings.top.auth_enabled;
         Self {
             env: frame.env.clone(),
             tenancy: frame.tenancy.clone(),
@@ -109,7 +110,7 @@ impl Distributor {
                 settings.max_inflight_pushes,
                 &frame.metrics,
             ),
-            has_tenants: frame.settings.top.auth_enabled,
+            has_tenants,
             workers: Workers::new(&frame.env),
             rules: RuleBook::new(RuleDefaults {
                 policies: settings.default_policy_stream_mappings.clone(),
@@ -119,10 +120,11 @@ impl Distributor {
             stamps: Stamps::new(&frame.env),
             sender: Sender::new(frame, metrics.clone(), settings.push_worker_count as usize),
             read_timeout: frame.settings.server.http_server_read_timeout.to_std(),
-            usage: Arc::new(UsageBook::new(&frame.metrics)),
+            usage: Arc::new(UsageBook::new(has_tenants, &frame.metrics)),
             label_values: Arc::new(LabelValues::new(metrics.denied_labels.clone())),
             stream_rates: StreamRates::new(
                 settings.rate_store.stream_rate_update_interval.to_std(),
+                has_tenants,
                 Arc::clone(&frame.env.clock),
                 &frame.metrics,
             ),

@@ -46,6 +46,12 @@ const DEFAULT_PUSHES: u32 = 10_000;
 /// Default memory limit.
 const DEFAULT_BOUND: u64 = 1 << 30;
 
+/// With tenants, one push gets three quarters of the limit, or of the default if that is more. A smaller limit could
+/// refuse a push of the allowed size forever.
+fn most_for_one_push(bound: u64) -> u64 {
+    bound.max(DEFAULT_BOUND) / 4 * 3
+}
+
 /// The memory limit must fit this many pushes of maximum size.
 const LARGEST_PUSHES: u64 = 8;
 
@@ -124,13 +130,16 @@ impl State {
 }
 
 impl HeldBytes {
-    /// Reserves memory before it is allocated. A single push may exceed the limit, because its own limits
+    /// Reserves memory before it is allocated. A single push may exceed a small limit, because its own limits
     /// allow it and it could otherwise never succeed.
     pub(crate) fn grow(&self, bytes: usize) -> Result<(), InflightLimitReached> {
         if self.client.as_ref().is_some_and(|client| client.strong_count() == 0) {
             return Err(InflightLimitReached);
         }
         let (bytes, held) = (bytes as u64, self.bytes.load(Ordering::Relaxed));
+        if self.tenant.is_some() && held + bytes > most_for_one_push(self.inflight.0.bound) {
+            return Err(InflightLimitReached);
+        }
         let mut state = self.inflight.lock();
         let own = state.load_of(self.tenant.as_ref()).bytes;
         let reserved = if own > held { own + bytes } else { 0 };
@@ -239,5 +248,14 @@ mod tests {
         assert_eq!(held.grow(1), Err(InflightLimitReached));
         drop(held);
         assert!(inflight.lock().tenants.is_empty());
+    }
+
+    #[test]
+    fn the_only_push_of_a_tenant_leaves_room() {
+        let inflight = Inflight::new(0, 0, &Registry::default());
+        let [large, other] = ["t", "u"].map(|tenant| inflight.hold_for(&tenant.parse().unwrap()).unwrap());
+        assert_eq!(large.grow(768 << 20), Ok(()));
+        assert_eq!(large.grow(1), Err(InflightLimitReached));
+        assert_eq!(other.grow(256 << 20), Ok(()));
     }
 }

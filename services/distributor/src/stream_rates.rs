@@ -17,6 +17,8 @@ use larch_types::{Monotonic, StreamId, TenantId};
 pub(crate) struct StreamRates {
     /// Interval over which rates are measured.
     interval: Duration,
+    /// Without tenants, there is nobody to leave room for.
+    has_tenants: bool,
     known: Arc<Mutex<TrackedStreams>>,
     clock: Arc<dyn Clock>,
     expired: Counter,
@@ -72,13 +74,19 @@ const LOOK_EVERY: Duration = Duration::from_mins(1);
 const MAX_SHARDS: f64 = 1024.0;
 
 impl StreamRates {
-    pub(crate) fn new(interval: Duration, clock: Arc<dyn Clock>, metrics: &Registry) -> Self {
+    pub(crate) fn new(
+        interval: Duration,
+        has_tenants: bool,
+        clock: Arc<dyn Clock>,
+        metrics: &Registry,
+    ) -> Self {
         let known = Arc::new(Mutex::new(TrackedStreams::default()));
         show(&known, metrics);
         // Rates are measured locally, so this counter stays 0.
         metrics.counter(FAILURES).with(["ring"]);
         Self {
             interval,
+            has_tenants,
             clock,
             shards: metrics.histogram(SHARDS, &SHARD_BUCKETS).with([]),
             rates: metrics.histogram(RATES, &RATE_BUCKETS).with([]),
@@ -109,7 +117,8 @@ impl StreamRates {
         let key = (tenant.clone(), part.stream);
         if !known.streams.contains_key(&key) {
             let own = known.counts.get(tenant).copied().unwrap_or(0);
-            if known.streams.len() + own >= MAX_STREAMS {
+            let reserved = if self.has_tenants { own } else { 0 };
+            if known.streams.len() + reserved >= MAX_STREAMS {
                 return 1;
             }
             known.counts.insert(tenant.clone(), own + 1);
@@ -284,7 +293,7 @@ mod tests {
     /// Checks pushes of one stream, given as (milliseconds, bytes, rows, shards).
     #[track_caller]
     fn check(settings: &ShardStreamsSettings, pushes: &[(u64, u64, usize, u32)]) {
-        let rates = StreamRates::new(Duration::from_secs(1), clock(), &Registry::default());
+        let rates = StreamRates::new(Duration::from_secs(1), true, clock(), &Registry::default());
         let tenant: TenantId = "t".parse().unwrap();
         for (millis, bytes, rows, want) in pushes {
             let part = PushedPart { stream: StreamId::from_u128(1), bytes: *bytes, rows: *rows };
@@ -317,7 +326,7 @@ mod tests {
     #[test]
     fn tracks_and_forgets_streams() {
         let metrics = Registry::default();
-        let rates = StreamRates::new(Duration::from_secs(1), clock(), &metrics);
+        let rates = StreamRates::new(Duration::from_secs(1), true, clock(), &metrics);
         let (one, other): (TenantId, TenantId) = ("t".parse().unwrap(), "u".parse().unwrap());
         let part = |stream| PushedPart { stream: StreamId::from_u128(stream), bytes: 1000, rows: 99 };
         let settings = settings(100);
@@ -342,7 +351,7 @@ mod tests {
 
     #[test]
     fn a_tenant_leaves_room_for_the_streams_of_others() {
-        let rates = StreamRates::new(Duration::from_secs(1), clock(), &Registry::default());
+        let rates = StreamRates::new(Duration::from_secs(1), true, clock(), &Registry::default());
         let (hostile, other, settings) = ("t".parse().unwrap(), "u".parse().unwrap(), settings(100));
         let part = |id: usize| PushedPart { stream: StreamId::from_u128(id as u128), bytes: 1000, rows: 5 };
         for id in 0..MAX_STREAMS {

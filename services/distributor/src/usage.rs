@@ -18,6 +18,8 @@ pub(crate) struct UsageBook {
     tenants: Mutex<BTreeMap<TenantId, Usage>>,
     /// Number of tracked label values of all tenants.
     values: AtomicUsize,
+    /// Without tenants, there is nobody to leave room for.
+    has_tenants: bool,
     bytes: Family<Counter, 3>,
     lines: Family<Counter, 3>,
 }
@@ -68,10 +70,11 @@ pub(crate) fn tracked(names: &[String], labels: &Labels) -> Vec<UsageLabel> {
 }
 
 impl UsageBook {
-    pub(crate) fn new(metrics: &Registry) -> Self {
+    pub(crate) fn new(has_tenants: bool, metrics: &Registry) -> Self {
         Self {
             tenants: Mutex::default(),
             values: AtomicUsize::new(0),
+            has_tenants,
             bytes: metrics.counter(BYTES),
             lines: metrics.counter(LINES),
         }
@@ -84,8 +87,9 @@ impl UsageBook {
             for (label, value) in tracked {
                 let values = usage.tracked.entry(label.clone()).or_default();
                 let is_new = !values.contains_key(value);
+                let reserved = if self.has_tenants { usage.values } else { 0 };
                 let has_room = values.len() < MAX_VALUES
-                    && usage.values + self.values.load(Ordering::Relaxed) < MAX_ALL_VALUES;
+                    && reserved + self.values.load(Ordering::Relaxed) < MAX_ALL_VALUES;
                 if is_new && has_room {
                     usage.values += 1;
                     self.values.fetch_add(1, Ordering::Relaxed);
@@ -164,7 +168,7 @@ mod tests {
     #[test]
     fn tenants_labels_and_reasons() {
         let metrics = Registry::default();
-        let book = UsageBook::new(&metrics);
+        let book = UsageBook::new(true, &metrics);
         let (tenant, other): (TenantId, TenantId) = ("t".parse().unwrap(), "u".parse().unwrap());
         let labels = Labels::from_pairs([("team", "red"), ("app", "a")]).unwrap();
         let names = ["team".to_owned(), "env".to_owned()];
@@ -204,7 +208,7 @@ mod tests {
 
     #[test]
     fn values_are_bounded() {
-        let book = UsageBook::new(&Registry::default());
+        let book = UsageBook::new(true, &Registry::default());
         let tenant: TenantId = "t".parse().unwrap();
         for number in 0..MAX_VALUES + 5 {
             book.accepted(&tenant, ROW, &[("id".to_owned(), number.to_string())]);

@@ -16,8 +16,10 @@ use crate::task::PushTask;
 
 /// Larger bodies take more than a millisecond.
 const SMALL_BODY_BYTES: usize = 32 << 10;
-/// The same for the content of a snappy block, because protobuf is decoded faster than JSON.
-const SMALL_SNAPPY_BYTES: usize = 128 << 10;
+/// The same if pairs are copied to each row: half of it holds 250 rows, and the other half about 100 pairs.
+const TINY_BODY_BYTES: usize = 1 << 10;
+/// Even on one core, a large push must not block the other pushes of its tenant.
+const MIN_TURNS: usize = 2;
 /// One tenant may use all cores, and others still find free threads.
 const THREADS_PER_CORE: usize = 4;
 /// Shippers give up after ten seconds.
@@ -31,7 +33,7 @@ pub(crate) struct Workers {
 impl Workers {
     pub(crate) fn new(env: &Env) -> Self {
         let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
-        Self { env: env.clone(), queue: FairQueue::new(THREADS_PER_CORE * cores, cores) }
+        Self { env: env.clone(), queue: FairQueue::new(THREADS_PER_CORE * cores, cores.max(MIN_TURNS)) }
     }
 
     /// # Cancel safety
@@ -62,14 +64,15 @@ impl Workers {
 }
 
 /// A few kilobytes can become a million rows or pairs by compression, or by labels and attributes that are copied to
-/// each row. Such pushes are never small.
+/// each row.
 fn is_small(task: &PushTask, body: &[u8]) -> bool {
-    if task.head.compression != Compression::None || task.rules.limits.label_rules.is_active() {
+    if task.head.compression != Compression::None {
         return false;
     }
+    let max = if task.rules.limits.label_rules.is_active() { TINY_BODY_BYTES } else { SMALL_BODY_BYTES };
     match task.head.format {
-        BodyFormat::Json(_) | BodyFormat::Message => body.len() <= SMALL_BODY_BYTES,
-        BodyFormat::Protobuf => snap::raw::decompress_len(body).is_ok_and(|size| size <= SMALL_SNAPPY_BYTES),
-        BodyFormat::OtlpJson | BodyFormat::OtlpProtobuf => false,
+        BodyFormat::Json(_) | BodyFormat::Message => body.len() <= max,
+        BodyFormat::Protobuf => snap::raw::decompress_len(body).is_ok_and(|size| size <= max),
+        BodyFormat::OtlpJson | BodyFormat::OtlpProtobuf => body.len() <= TINY_BODY_BYTES,
     }
 }

@@ -10,7 +10,7 @@ use larch_types::{Matcher, Span, Timestamp};
 use crate::limits::{LimitError, ReadLimits};
 use crate::observe::{QueryType, fnv1};
 
-/// Labels of streams that Larch itself writes.
+/// Labels of streams that Loki writes about other streams.
 const INTERNAL_LABELS: [&str; 2] = ["__aggregated_metric__", "__pattern__"];
 
 /// Returns the type of a query for limits, metrics and logs.
@@ -75,7 +75,7 @@ fn check_labels(scan: &Scan<'_>, limits: &ReadLimits) -> Result<(), LimitError> 
     Ok(())
 }
 
-/// Only Grafana's Logs Drilldown app may query the streams that Larch itself writes.
+/// Only Grafana's Logs Drilldown app may query the streams that Loki writes about other streams.
 pub(crate) fn check_internal(matchers: &[Matcher], tags: &QueryTags) -> Result<(), LimitError> {
     let names_internal = matchers.iter().any(|matcher| INTERNAL_LABELS.contains(&matcher.name.as_str()));
     if names_internal && !tags.is_drilldown() { Err(LimitError::InternalStreams) } else { Ok(()) }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use http::{HeaderMap, HeaderValue};
 use tokio::sync::watch;
 
-/// The gate compares this header as it is. Endpoints validate it.
+/// The gate only reads the first name in this header. Endpoints validate it.
 const TENANT_HEADER: &str = "x-scope-orgid";
 
 /// Counts open requests. Cheap to clone.
@@ -52,7 +52,7 @@ impl Gate {
     }
 
     pub(super) fn enter(&self, headers: &HeaderMap) -> Result<Pass, GateError> {
-        let tenant = headers.get(TENANT_HEADER).cloned();
+        let tenant = first_tenant(headers);
         let mut outcome = Ok(());
         self.0.state.send_if_modified(|state| {
             let own = tenant.as_ref().and_then(|tenant| state.tenants.get(tenant)).copied().unwrap_or(0);
@@ -83,6 +83,12 @@ impl Gate {
         // The sender is a field of `self`, so waiting cannot fail.
         drop(state.wait_for(|state| state.inside == 0).await);
     }
+}
+
+/// `acme:note` and `acme|acme` are requests of `acme`.
+fn first_tenant(headers: &HeaderMap) -> Option<HeaderValue> {
+    let name = headers.get(TENANT_HEADER)?.as_bytes().split(|byte| matches!(byte, b'|' | b':')).next()?;
+    HeaderValue::from_bytes(name.trim_ascii()).ok()
 }
 
 impl Drop for Pass {
@@ -129,6 +135,7 @@ mod tests {
         };
         let passes = ["a", "b", "c"].map(fill);
         assert_eq!(passes.each_ref().map(Vec::len), [4, 2, 1]);
+        assert_eq!(["a:1", "a|a", " a |b"].map(|alias| fill(alias).len()), [0, 0, 0]);
         drop(passes);
         assert!(gate.0.state.borrow().tenants.is_empty());
     }

@@ -116,8 +116,9 @@ pub(crate) struct Problems {
 
 /// Size limit for all messages. Each row can have its own message, and nobody reads thousands of them.
 const MAX_TEXT_BYTES: usize = 256 << 10;
-/// A message contains the labels of its stream and is formatted again for each row. This much takes about 20 ms.
-const MAX_FORMATTED_BYTES: usize = 16 << 20;
+/// A message contains the labels of its stream and is formatted again for each row. This much takes about 1 ms, so
+/// that small pushes can be checked on the async threads.
+const MAX_FORMATTED_BYTES: usize = 1 << 20;
 /// Size limit for one message. It fits labels within Loki's limits: fifteen names of 1 KiB with values of 2
 /// KiB.
 const MAX_MESSAGE_BYTES: usize = 64 << 10;

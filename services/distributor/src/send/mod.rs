@@ -82,12 +82,14 @@ struct ShareResult {
 
 impl Sender {
     pub(crate) fn new(frame: &Frame, metrics: Metrics, max_attempts: usize) -> Self {
+        // A tenant gets half of the permits. Without tenants, there is nobody to leave room for.
+        let permits = if frame.settings.top.auth_enabled { max_attempts } else { 2 * max_attempts };
         Self {
             frame: frame.clone(),
             ingesters: Arc::new(Ingesters::new(frame, metrics)),
             tenants: Tenants::new(frame.env.clone()),
             rings: RingBook::default(),
-            attempts: FairQueue::new(max_attempts, max_attempts),
+            attempts: FairQueue::new(permits, max_attempts),
         }
     }
 

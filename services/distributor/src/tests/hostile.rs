@@ -65,8 +65,7 @@ fn the_header_chooses_only_configured_policies() {
 
 #[test]
 fn internal_labels_escape_no_limit() {
-    let label_rules = LabelRules { denied: vec!["id".into()], ..Default::default() };
-    let limits = LimitsSettings { enforced_labels: vec!["app".into()], label_rules, ..Default::default() };
+    let limits = LimitsSettings { enforced_labels: vec!["app".into()], ..Default::default() };
     with_distributor(with_limits(limits), async |distributor| {
         let many: Map<String, Value> = (0..15).map(|number| (format!("l{number}"), json!("v"))).collect();
         for internal in ["__pattern__", "__aggregated_metric__"] {

@@ -51,6 +51,8 @@ pub(crate) struct Patterns {
     env: Env,
     limits: TenantLimits,
     settings: PatternIngesterSettings,
+    /// Without tenants, there is nobody to leave room for.
+    has_tenants: bool,
     metrics: Metrics,
     queue: LineQueue,
     tenants: Mutex<HashMap<TenantId, Arc<tokio::sync::Mutex<TenantPatterns>>>>,
@@ -62,11 +64,15 @@ impl Patterns {
     /// `None` if `pattern_ingester` is disabled.
     pub(crate) fn configured(settings: &PatternIngesterSettings, frame: &Frame) -> Option<Arc<Self>> {
         let enabled = settings.enabled.then(|| settings.clone());
-        enabled.map(|settings| Self::new(settings, frame.env.clone(), frame.limits.clone(), &frame.metrics))
+        let has_tenants = frame.settings.top.auth_enabled;
+        enabled.map(|settings| {
+            Self::new(settings, has_tenants, frame.env.clone(), frame.limits.clone(), &frame.metrics)
+        })
     }
 
     fn new(
         settings: PatternIngesterSettings,
+        has_tenants: bool,
         env: Env,
         limits: TenantLimits,
         registry: &Registry,
@@ -76,6 +82,7 @@ impl Patterns {
             limits,
             queue: LineQueue::new(&settings.tee_config),
             settings,
+            has_tenants,
             metrics: Metrics::new(registry),
             tenants: Mutex::default(),
             bytes: AtomicIsize::new(0),
@@ -165,11 +172,12 @@ impl Patterns {
         fields: &'a [String],
         own_bytes: usize,
     ) -> MiningContext<'a> {
+        let reserved = if self.has_tenants { own_bytes } else { 0 };
         let rules = Rules {
             max_clusters: self.settings.max_clusters as usize,
             max_eviction_ratio: self.settings.max_eviction_ratio,
             intervals: self.intervals(),
-            has_room: self.size().bytes + own_bytes < MAX_BYTES,
+            has_room: self.size().bytes + reserved < MAX_BYTES,
             now: self.env.clock.monotonic(),
         };
         let newest = self.env.clock.now().plus(AHEAD);

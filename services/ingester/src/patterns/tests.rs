@@ -28,7 +28,7 @@ impl Fixture {
         let registry = Registry::new("loki".parse::<Namespace>().unwrap());
         let limits = TenantLimits::new(limits, OperationalSettings::default());
         let settings = PatternIngesterSettings { enabled: true, ..PatternIngesterSettings::default() };
-        let patterns = Patterns::new(settings, world.env.clone(), limits, &registry);
+        let patterns = Patterns::new(settings, true, world.env.clone(), limits, &registry);
         let scope = Scope::default();
         patterns.start(&scope);
         Self { patterns, scope, world, registry }
