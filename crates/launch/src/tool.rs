@@ -62,7 +62,7 @@ where
 
 fn require_store(loaded: &LoadedSettings) -> Result<(), String> {
     match locate(loaded)? {
-        Some(location) if is_directory(&location) && !Path::new(&location).exists() => Err(format!(
+        Some(location) if is_directory(&location) && !Path::new(&location).is_dir() => Err(format!(
             "there is no store in {location}: name the configuration of the server with -config.file, and use its \
              working directory"
         )),

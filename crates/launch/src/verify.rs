@@ -50,6 +50,11 @@ async fn check(program: &Program, mut loaded: LoadedSettings) -> Result<(), Stri
     if address.is_empty() {
         address.push_str("127.0.0.1");
     }
+    // Without a fixed gRPC port, a socket would be opened to get one.
+    loaded.shared.serves_grpc = true;
+    if loaded.shared.server.grpc_listen_port == 0 {
+        loaded.shared.server.grpc_listen_port = 9095;
+    }
     // Parts of the process may log warnings while they are created.
     let env = Env::system();
     let options = LogOptions { level: LogLevel::Warn, ..log_options(&loaded.shared, &env, &metrics) };

@@ -58,7 +58,8 @@ impl StoreProbe {
         loop {
             let Some(answer) = scope.until_cancelled(store.probe()).await else { return };
             let Err(error) = answer else { break };
-            if throttle.admit(env.clock.monotonic()).is_some() {
+            // Whoever holds the store logs why.
+            if store.hold_reason().is_none() && throttle.admit(env.clock.monotonic()).is_some() {
                 error!(store = store.name(), %error, "the object store does not respond, so rows cannot be uploaded");
             }
             if !has_answered {

@@ -84,7 +84,7 @@ fn a_disk_takes_its_data_to_a_bucket() {
     server.become_one_that(StoreMode::Refuses);
     let larch = ServerProcess::start(command(folder, &in_bucket));
     larch.get_until("/ready", |answer| {
-        answer.status == 503 && answer.body.contains("uploading the local store")
+        answer.status == 503 && answer.body.contains("its data is not found yet")
     });
     larch.kill();
 
@@ -107,12 +107,39 @@ fn a_disk_takes_its_data_to_a_bucket() {
 }
 
 #[test]
+fn pushes_are_kept_and_queries_fail_during_an_upload() {
+    let (server, folder) = (StoreServer::start(), tempfile::tempdir().expect("a folder"));
+    let folder = folder.path();
+    fill_local_store(folder);
+    let object = folder.join("data/chunks/a/deletes/log/0");
+    let intact = std::fs::read(&object).expect("the log of delete requests");
+    std::fs::write(&object, "damaged").expect("a file");
+
+    let larch = ServerProcess::start(command(folder, &settings(&server.settings(), "")));
+    larch.get_until("/ready", |answer| answer.status == 503 && answer.body.contains("is damaged"));
+    // `/ready` does not show when the ingester has joined.
+    let streams = [json!({"stream": {"app": "a"}, "values": [[now().nanos().to_string(), "meanwhile"]]})];
+    larch.get_until("/ready", |_| {
+        push_json(&mut larch.client(), Some("c"), &streams).expect("an answer").status == 204
+    });
+    let refused = query(&larch, "c");
+    assert_eq!(refused.status, 503, "{refused:?}");
+
+    std::fs::write(&object, intact).expect("a file");
+    larch.get_until("/ready", |answer| answer.status == 200);
+    let answer = query(&larch, "c");
+    assert!(answer.body.contains("meanwhile"), "{answer:?}");
+    check_lines(&larch);
+    larch.stop();
+}
+
+#[test]
 fn another_prefix_is_refused_until_the_named_command_has_run() {
     let (server, folder) = (StoreServer::start(), tempfile::tempdir().expect("a folder"));
     let folder = folder.path();
     let with_prefix = |prefix: &str| settings(&server.settings(), &format!("object_prefix: {prefix}"));
     let old = ready(folder, &with_prefix("old"));
-    old.get_until("/ready", |_| folder.join("data/wal/store").exists());
+    old.get_until("/ready", |_| folder.join("data/wal/store").is_file());
     push(&old, "a", "first");
     old.stop();
     std::fs::write(folder.join("OLD.yaml"), with_prefix("old")).expect("a file");

@@ -55,26 +55,26 @@ impl Target {
             warn!(previous = previous.location, "the data of the previous store is left behind");
             return Ok(Verdict::Accept);
         }
-        if is_directory(&previous.location)
-            && let Some(local) = (self.open_local)(&previous.location)?
+        let local =
+            if is_directory(&previous.location) { (self.open_local)(&previous.location)? } else { None };
+        if let Some(local) = &local
+            && self.tenants(local).await?.is_empty()
         {
-            let tenants = self.tenants(&local).await?;
-            let is_uploaded = Mark::Uploaded.is_in(&local).await.map_err(|error| error.to_string())?;
-            if tenants.is_empty() || (is_uploaded && previous.mark.is_none()) {
-                return Ok(Verdict::Accept);
-            }
-            // Even if the bucket has the mark: it may be an old backup of the directory.
-            if !is_uploaded && !is_directory(&self.location) {
-                return Ok(Verdict::Upload(local));
-            }
-            if previous.mark.is_none() {
-                let present = self.tenants(&self.store).await?;
-                let is_copy = tenants.iter().all(|tenant| present.contains(tenant));
-                return Ok(if is_copy { Verdict::Accept } else { Verdict::Refuse(self.refusal(previous)) });
-            }
+            return Ok(Verdict::Accept);
         }
-        let Some(mark) = previous.mark else { return Ok(Verdict::Accept) };
-        if Mark::Data(mark).is_in(&self.store).await.map_err(|error| error.to_string())? {
+        let Some(mark) = previous.mark else {
+            let Some(local) = local else { return Ok(Verdict::Accept) };
+            return self.judge_leftover(local, &previous.location).await;
+        };
+        // Even if the bucket has the mark: it may be an old backup of the directory, or the upload of another process that
+        // shared the directory with this one.
+        if let Some(local) = local
+            && !is_directory(&self.location)
+            && (!has(&local, Mark::Uploaded).await? || has(&self.store, Mark::Data(mark)).await?)
+        {
+            return Ok(Verdict::Upload(local));
+        }
+        if has(&self.store, Mark::Data(mark)).await? {
             info!(
                 previous = previous.location,
                 store = self.location,
@@ -85,11 +85,27 @@ impl Target {
         Ok(Verdict::Refuse(self.refusal(previous)))
     }
 
+    /// Without a record, the directory may have been out of use for long. It must not overwrite a store that is in use.
+    async fn judge_leftover(&self, local: Store, directory: &str) -> Result<Verdict, String> {
+        if has(&local, Mark::Uploaded).await? {
+            return Ok(Verdict::Accept);
+        }
+        if !is_directory(&self.location)
+            && (has(&local, Mark::UploadBegun).await? || self.tenants(&self.store).await?.is_empty())
+        {
+            return Ok(Verdict::Upload(local));
+        }
+        let command = self.restore_command(directory);
+        warn!("the local store {directory} is not used: if its data is wanted, add it with {command}");
+        Ok(Verdict::Accept)
+    }
+
     /// Copies all tenants of `local`, which is in `directory`. Can be interrupted and repeated.
     pub(super) async fn upload(&self, local: &Store, directory: &str) -> Result<(), String> {
         let task = format!("uploading the local store {directory} to {}", self.location);
         // Keeps the last failure visible while the bucket is away.
         self.store.probe().await.map_err(|error| format!("{task} has failed: {error}"))?;
+        Mark::UploadBegun.put(local).await.map_err(|error| format!("{task} has failed: {error}"))?;
         self.held.hold(task.clone());
         info!("{task}; queries fail until that is done");
         let (tenants, throttle) = (self.tenants(local).await?, Throttle::new(1, LOG_PROGRESS_EVERY));
@@ -134,14 +150,22 @@ impl Target {
             true => (old.as_str(), ""),
             false => ("OLD.yaml", ", where OLD.yaml is the previous configuration"),
         };
-        let (settings, flags) = match &self.config_file {
-            Some(file) => (format!("-config.file={file}"), ""),
-            None => ("FLAGS".to_owned(), " with the flags of this process"),
-        };
+        let command = self.restore_command(source);
         format!(
             "the store has changed from {old} to {new}, which lacks its data. Undo the change, or stop all processes \
-             and move the data with `larchctl restore {settings} {source}`{flags}{hint}. If the data is moved or not \
+             and move the data with {command}{hint}. If the data is moved or not \
              wanted, set storage_config.abandoned_store to {old}"
         )
     }
+
+    fn restore_command(&self, source: &str) -> String {
+        match &self.config_file {
+            Some(file) => format!("`larchctl restore -config.file={file} {source}`"),
+            None => format!("`larchctl restore FLAGS {source}` with the flags of this process"),
+        }
+    }
+}
+
+async fn has(store: &Store, mark: Mark) -> Result<bool, String> {
+    mark.is_in(store).await.map_err(|error| error.to_string())
 }

@@ -6,8 +6,10 @@
 //! | to a store that has the mark of this disk, such as a restored backup | none |
 //! | any other | refuses to start |
 //!
-//! Until that is settled, the store is held. To the roles this is an outage: pushes stay on the disk, and queries fail
-//! instead of lacking rows. A start with an unchanged store waits for no request.
+//! A disk without a record is never refused. A store in its default directory is uploaded only to an empty bucket.
+//!
+//! Until that is settled, the store is held: queries fail instead of lacking rows. An upload releases the node registry, so
+//! that the ingester can join and keep pushes on its disk. A start with a record of the same store waits for no request.
 
 mod change;
 mod record;
@@ -88,7 +90,7 @@ impl StoreCheck {
             let file = format!("{}/{}", self.data_directory, record::NAME);
             StartError::new(format!("read {file}: {error}; delete it if the store has not changed"))
         })?;
-        let mut previous = self.previous(record.as_ref()).map_err(StartError::new)?;
+        let mut previous = self.previous(record.as_ref());
         if let Some(old) = &previous {
             // A process that still runs on this disk writes to the previous store.
             drop(dir.lock().map_err(|error| StartError::caused_by("lock ingester.wal.dir", error))?);
@@ -118,21 +120,30 @@ impl StoreCheck {
     }
 
     /// `None` if the store has not changed.
-    fn previous(&self, record: Option<&Record>) -> Result<Option<Previous>, String> {
-        let current = &self.target.location;
+    fn previous(&self, record: Option<&Record>) -> Option<Previous> {
+        let Target { location: current, abandoned, open_local, .. } = &self.target;
         if let Some(Record { mark, location }) = record {
-            return Ok(
-                (location != current).then(|| Previous { location: location.clone(), mark: Some(*mark) })
-            );
+            return (location != current).then(|| Previous { location: location.clone(), mark: Some(*mark) });
         }
         for directory in &self.default_directories {
-            let is_in_use = Path::new(current).starts_with(directory);
-            if !is_in_use && (self.target.open_local)(directory)?.is_some() {
-                return Ok(Some(Previous { location: directory.clone(), mark: None }));
+            // Opening writes to the directory.
+            if overlaps(directory, current) || overlaps(directory, abandoned) {
+                continue;
+            }
+            match open_local(directory) {
+                Ok(Some(_)) => return Some(Previous { location: directory.clone(), mark: None }),
+                Ok(None) => {}
+                Err(error) => warn!(directory, error, "cannot open a local store, so its data is not used"),
             }
         }
-        Ok(None)
+        None
     }
+}
+
+/// Whether `location` is the directory, or a directory above or below it.
+fn overlaps(directory: &str, location: &str) -> bool {
+    is_directory(location)
+        && (Path::new(location).starts_with(directory) || Path::new(directory).starts_with(location))
 }
 
 impl Module for StoreCheck {
@@ -185,7 +196,9 @@ async fn remember(target: &Target, dir: &Arc<dyn Dir>, record: Option<Record>) {
         let attempt = async {
             if is_directory(&target.location) {
                 // It is in use again, so the bucket falls behind.
-                Mark::Uploaded.remove(&target.store).await.map_err(|error| error.to_string())?;
+                for mark in [Mark::UploadBegun, Mark::Uploaded] {
+                    mark.remove(&target.store).await.map_err(|error| error.to_string())?;
+                }
             }
             // At every start, because the store may be restored from a backup that is older than the mark.
             Mark::Data(record.mark).put(&target.store).await.map_err(|error| error.to_string())?;

@@ -102,9 +102,9 @@ fn a_local_store_is_uploaded_once_whenever_the_process_dies() {
                 let site = Site::new(world);
                 if has_record {
                     site.run(LOCAL, "").await.unwrap();
+                    site.fill(BUCKET).await;
                 }
                 site.fill(LOCAL).await;
-                site.fill(BUCKET).await;
                 site.world.fuse.blow_after(calls);
                 let was_ready = site.run(BUCKET, "").await.is_ok();
                 let was_cut = site.world.fuse.calls() > calls;
@@ -115,7 +115,8 @@ fn a_local_store_is_uploaded_once_whenever_the_process_dies() {
                 let (bucket, rule) = (site.store(BUCKET), document(DocumentKind::Rules));
                 assert_eq!(bucket.get(&rule, 100).await.unwrap(), LOCAL, "after {calls} calls");
                 assert_eq!(bucket.get(&document(DocumentKind::Alerts), 100).await.unwrap(), LOCAL);
-                assert_eq!(site.deletes(BUCKET).of(&tenant(), Duration::ZERO).await.unwrap().len(), 2);
+                let requests = site.deletes(BUCKET).of(&tenant(), Duration::ZERO).await.unwrap().len();
+                assert_eq!(requests, 1 + usize::from(has_record));
 
                 bucket.delete(&rule).await.unwrap();
                 site.run(BUCKET, "").await.unwrap();
@@ -130,6 +131,55 @@ fn a_local_store_is_uploaded_once_whenever_the_process_dies() {
             }
         }
     }
+}
+
+#[test]
+fn a_leftover_directory_neither_changes_nor_blocks_a_store_in_use() {
+    for location in [BUCKET, OTHER_DIRECTORY] {
+        run(1, async |world| {
+            let site = Site::new(world);
+            site.fill(LOCAL).await;
+            let other = Key::document(&"u".parse().unwrap(), DocumentKind::Rules, &["a", "b"]).unwrap();
+            site.store(LOCAL).put(&other, "old".into()).await.unwrap();
+            site.fill(location).await;
+            site.run(location, "").await.unwrap();
+            let store = site.store(location);
+            assert_eq!(store.get(&document(DocumentKind::Rules), 100).await.unwrap(), location);
+            assert!(store.head(&other).await.unwrap_err().is_missing());
+        });
+    }
+}
+
+#[test]
+fn a_leftover_directory_that_is_abandoned_or_cannot_be_opened_blocks_no_start() {
+    run(1, async |world| {
+        let site = Site::new(world);
+        let mut check = site.start(BUCKET, "").await.check;
+        check.target.open_local = Arc::new(|_: &str| Err("read-only file system".to_owned()));
+        assert!(check.previous(None).is_none());
+        check.target.abandoned = LOCAL.to_owned();
+        check.target.open_local =
+            Arc::new(|_: &str| -> Result<Option<Store>, String> { panic!("it is opened") });
+        assert!(check.previous(None).is_none());
+    });
+}
+
+#[test]
+fn a_disk_adds_what_it_wrote_after_the_upload_of_another() {
+    run(1, async |world| {
+        let site = Site::new(world);
+        site.run(LOCAL, "").await.unwrap();
+        // Another disk has uploaded the directory, and the rules were deleted in the bucket since.
+        copy_marks(&site.store(LOCAL), &site.store(BUCKET)).await.unwrap();
+        Mark::Uploaded.put(&site.store(LOCAL)).await.unwrap();
+        site.fill(LOCAL).await;
+
+        site.run(BUCKET, "").await.unwrap();
+        assert_eq!(site.deletes(BUCKET).of(&tenant(), Duration::ZERO).await.unwrap().len(), 1);
+        for kind in [DocumentKind::Rules, DocumentKind::Alerts] {
+            assert!(site.store(BUCKET).head(&document(kind)).await.unwrap_err().is_missing());
+        }
+    });
 }
 
 #[test]

@@ -52,6 +52,8 @@ pub(super) enum Presence {
     Listed,
     /// If it is intact.
     Verified,
+    /// Always, unless it is a document of a delete request that the listing lacks.
+    UnlessNewDelete,
 }
 
 enum Outcome {
@@ -136,6 +138,7 @@ async fn copy_object(
 ) -> Result<Outcome, StoreError> {
     let ((from, ..), (to, ..)) = (route.from, route.to);
     let is_present = match (sizes.get(object.to.name()), presence, route.part) {
+        (size, Presence::UnlessNewDelete, _) => size.is_some() || !object.to.name().starts_with("deletes/"),
         (None, ..) => false,
         (Some(_), Presence::Verified, _) => object.content.read(to, &object.to).await?.is_ok(),
         (Some(size), Presence::Listed, CopyPart::Rows) => *size == object.size,

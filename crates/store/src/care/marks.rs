@@ -15,6 +15,8 @@ use crate::survey::{CareError, list};
 pub enum Mark {
     /// The store has the data of the disk that remembers this id.
     Data(FactId),
+    /// The store is a directory whose upload to a bucket has begun.
+    UploadBegun,
     /// The store is a directory that a bucket has replaced.
     Uploaded,
 }
@@ -23,6 +25,7 @@ impl Mark {
     fn key(self) -> Key {
         match self {
             Self::Data(id) => Key::mark(&id.to_string()),
+            Self::UploadBegun => Key::mark("upload-begun"),
             Self::Uploaded => Key::mark("uploaded"),
         }
     }

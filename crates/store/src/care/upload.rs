@@ -7,6 +7,7 @@ use larch_types::TenantId;
 use super::content::Finding;
 use super::copy::{CopyTotals, Presence, copy_once};
 use super::copy_plan::{CopyDirection, CopyPart, CopyRoute};
+use super::marks::Mark;
 use crate::catalog::{Catalog, MAX_FACT_BYTES};
 use crate::deletes::{DELETES_LEASE, Deletes};
 use crate::key::{DocumentKind, Folder, Key, parse_document_name};
@@ -15,6 +16,8 @@ use crate::survey::{CareError, list};
 
 /// Adds the tenant's objects to those that `to` has, and can be interrupted and repeated. Returns the damaged objects of
 /// `from`; the copy is complete only if there are none. `tell` is called after each object with rows.
+///
+/// Once `from` has [`Mark::Uploaded`], the rules and alerts of `to` are in use, so only rows and delete requests are added.
 pub async fn upload_tenant(
     env: &Env,
     (from, to): (&Store, &Store),
@@ -30,10 +33,12 @@ pub async fn upload_tenant(
         part,
     };
     let may_have_readers = !to.folders(&Folder::tenant(tenant)).await?.is_empty();
+    let is_repeated = Mark::Uploaded.is_in(from).await?;
 
     // As in a backup, the rules of the source win: the target may have an older copy of them.
     let documents = route(CopyDirection::Backup, CopyPart::Documents);
-    let documents = copy_once(documents, Presence::Listed, &mut |_| {}).await?;
+    let presence = if is_repeated { Presence::UnlessNewDelete } else { Presence::Listed };
+    let documents = copy_once(documents, presence, &mut |_| {}).await?;
     if !documents.findings.is_empty() {
         return Ok(documents.findings);
     }
@@ -42,7 +47,9 @@ pub async fn upload_tenant(
     if may_have_readers && logged + documents.totals.copied_deletes > 0 {
         env.sleep(DELETES_LEASE).await;
     }
-    copy_alerts(from, to, tenant).await?;
+    if !is_repeated {
+        copy_alerts(from, to, tenant).await?;
+    }
 
     // As in a restore, segments that the target has removed stay removed.
     let mut rows = copy_once(route(CopyDirection::Restore, CopyPart::Rows), Presence::Listed, tell).await?;
