@@ -77,7 +77,7 @@ impl Drop for StopOnDrop {
 
 /// The memory of all queries of a process.
 ///
-/// A query may use at most as much memory as remains free. So the limit is never exceeded, and small queries
+/// A query may use at most as much memory as remains free. So small queries
 /// still find memory next to large ones. For example, one query gets at most 512 MB of 1 GB, and four
 /// concurrent queries get at most 205 MB each.
 ///

@@ -30,7 +30,9 @@ const TIME_SLICE: Duration = Duration::from_millis(10);
 #[derive(Debug, Clone)]
 pub struct ReadThreads {
     env: Env,
-    queue: Arc<FairQueue>,
+    polls: Arc<FairQueue>,
+    /// A queue of its own: a future that waited in `polls` would keep the place that its next poll needs.
+    computations: Arc<FairQueue>,
 }
 
 /// Remembers that a future wants to be polled.
@@ -40,15 +42,20 @@ struct Wakeup(Notify);
 impl ReadThreads {
     pub fn new(env: &Env) -> Self {
         let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get).max(2);
-        Self { env: env.clone(), queue: Arc::new(FairQueue::new(MIN_THREADS.max(2 * cores), cores)) }
+        Self::with_bounds(env, MIN_THREADS.max(2 * cores), cores)
     }
 
-    /// Waits until the tenant may use a thread.
+    fn with_bounds(env: &Env, threads: usize, per_tenant: usize) -> Self {
+        let [polls, computations] = [(); 2].map(|()| Arc::new(FairQueue::new(threads, per_tenant)));
+        Self { env: env.clone(), polls, computations }
+    }
+
+    /// Waits until the tenant may use a thread for a computation.
     ///
     /// # Cancel safety
     /// Dropping the future leaves the queue.
     pub async fn turn(&self, tenant: &TenantId) -> Turn {
-        self.queue.turn(tenant).await
+        self.computations.turn(tenant).await
     }
 
     /// Runs a future on the calling thread until `is_costly`, and from then on in the tenant's turns. Fails if it panics
@@ -75,7 +82,7 @@ impl ReadThreads {
         let wakeup = Arc::new(Wakeup::default());
         loop {
             let (turn, clock, woken) =
-                (self.turn(tenant).await, Arc::clone(&self.env.clock), Arc::clone(&wakeup));
+                (self.polls.turn(tenant).await, Arc::clone(&self.env.clock), Arc::clone(&wakeup));
             let slice = self.env.compute(move || {
                 let (_turn, begun, waker) = (turn, clock.monotonic(), Waker::from(Arc::clone(&woken)));
                 loop {
@@ -133,8 +140,19 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn costly_work_can_wait_for_a_turn_itself() {
+        let (threads, tenant) =
+            (ReadThreads::with_bounds(&Env::system(), 1, 1), "a".parse::<TenantId>().unwrap());
+        let all = join_all((0..50).map(|_| {
+            let (inner, own) = (threads.clone(), tenant.clone());
+            threads.run(&tenant, || true, async move { drop(inner.turn(&own).await) })
+        }));
+        assert!(tokio::time::timeout(Duration::from_mins(1), all).await.is_ok());
+    }
+
+    #[tokio::test]
     async fn waiting_work_holds_no_turn() {
-        let threads = ReadThreads { env: Env::system(), queue: Arc::new(FairQueue::new(1, 1)) };
+        let threads = ReadThreads::with_bounds(&Env::system(), 1, 1);
         let tenant = "a".parse().unwrap();
         let (senders, receivers): (Vec<_>, Vec<_>) = (0..3).map(|_| oneshot::channel::<()>()).unzip();
         let waiting = join_all(receivers.into_iter().map(|receiver| threads.run(&tenant, || true, receiver)));

@@ -64,8 +64,10 @@ pub(crate) fn store_rows_to_delete(larch: &ServerProcess) {
 /// Deletes the remaining rows, and waits until the compactor has removed all from the store.
 pub(crate) fn wait_for_removal(larch: &ServerProcess) {
     delete(&mut larch.client(), r#"{app="old"}"#);
-    let removed = format!("\nloki_compactor_deleted_lines{{user=\"small\"}} {DELETES}\n");
-    larch.get_until("/metrics", |metrics| metrics.body.contains(&removed));
+    // A row counts once for each request that matches it.
+    let removed =
+        |line: &str| line.strip_prefix("loki_compactor_deleted_lines{user=\"small\"} ")?.parse().ok();
+    larch.get_until("/metrics", |metrics| metrics.body.lines().find_map(removed) >= Some(DELETES));
 }
 
 /// Queries must lack the rows at once.

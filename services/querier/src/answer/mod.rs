@@ -142,6 +142,21 @@ pub(crate) fn question_kind(question: &Question) -> &'static str {
     }
 }
 
+/// Size of the query or of the selectors.
+pub(crate) fn question_bytes(question: &Question) -> usize {
+    match question {
+        Question::Logs { query, .. } | Question::Metric { query, .. } => query.len(),
+        Question::Labels { any_of, .. }
+        | Question::Volume { any_of, .. }
+        | Question::Stats { any_of }
+        | Question::Estimate { any_of }
+        | Question::Patterns { any_of, .. } => {
+            let matchers = any_of.iter().flat_map(|selector| &selector.matchers);
+            matchers.map(|matcher| matcher.name.len() + matcher.value.len()).sum()
+        }
+    }
+}
+
 /// Text of the query, for logs. Empty for questions that have only selectors.
 pub(crate) fn question_text(question: &Question) -> &str {
     match question {

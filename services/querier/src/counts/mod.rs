@@ -112,7 +112,7 @@ pub(crate) async fn count(
     query: &CountQuery,
 ) -> Result<Result<CountResult, CountRefusal>, CallError> {
     let Some(cells) = query.borders.cells() else { return Ok(Err(CountRefusal::Borders)) };
-    if uncounted::partial_read_bytes(&query.any_of, &cells.partial)
+    if uncounted::partial_read_bytes(&query.any_of, &cells.partial) * context.tenants.len() as u64
         > context.memory.limit().as_u64() / READ_SHARE
     {
         return Ok(Err(CountRefusal::Borders));

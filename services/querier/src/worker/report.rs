@@ -14,7 +14,7 @@ use tokio::sync::mpsc;
 use tracing::{Instrument, debug, info, info_span};
 
 use super::Worker;
-use crate::answer::{Output, answer, question_kind, question_text};
+use crate::answer::{Output, answer, question_bytes, question_kind, question_text};
 use crate::cpu::{Cpu, LONG_QUERY_BYTES};
 use crate::slots::Slot;
 use crate::task::{Task, paying_tenant};
@@ -112,7 +112,7 @@ impl Worker {
         // The waits inside end first, because their errors say who did not answer.
         let call = CallContext { deadline: deadline.before_reply(), ..call };
         let (mut task, question) = (Task::new(&self.deps, piece, call, cpu)?, piece.question.clone());
-        let is_long = question_text(&question).len() > LONG_QUERY_BYTES;
+        let is_long = question_bytes(&question) > LONG_QUERY_BYTES;
         // Boxed, because the future has the state of every kind of question.
         let work = Box::pin(async move { answer(&mut task, &question, &output).await });
         let running = self.threads.run(paying_tenant(piece)?, || is_long, work);

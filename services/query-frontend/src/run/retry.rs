@@ -23,7 +23,7 @@ pub(super) struct PieceRun {
     pub(super) deadline: Deadline,
 }
 
-/// Delays before a retry if a service is unavailable, the same as Loki's.
+/// Delays before a retry if a service is unavailable or full, the same as Loki's.
 const FIRST_WAIT: Duration = Duration::from_millis(250);
 const LONGEST_WAIT: Duration = Duration::from_secs(5);
 
@@ -47,7 +47,7 @@ impl PieceRun {
                 // The piece has already waited, so it goes to the front.
                 PieceFailure::Lost => position = QueuePosition::Front,
                 PieceFailure::Failed(ReadError::Piece(error))
-                    if error.kind() == ErrorKind::Unavailable && !is_last && wait < deadline.time_left() =>
+                    if is_transient(error.kind()) && !is_last && wait < deadline.time_left() =>
                 {
                     tokio::time::sleep(wait).await;
                     wait = (wait * 2).min(LONGEST_WAIT);
@@ -58,4 +58,9 @@ impl PieceRun {
         }
         Err(ReadError::Lost(max_tries))
     }
+}
+
+/// A querier that runs the pieces of many tenants at once may have memory again soon.
+fn is_transient(kind: ErrorKind) -> bool {
+    kind == ErrorKind::Unavailable || kind.http() == 429
 }

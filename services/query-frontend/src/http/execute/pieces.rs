@@ -9,8 +9,8 @@ use larch_types::Matcher;
 
 use crate::error::ReadError;
 
-/// Memory of a piece without its texts, with the future that runs it.
-const PIECE_BYTES: usize = 2 << 10;
+/// Memory of a copy of a piece without its texts.
+const PIECE_BYTES: usize = 512;
 
 /// A running piece is also in its key, its flight, its retries, the queue and a message.
 const RUNNING_COPIES: usize = 6;
@@ -32,7 +32,7 @@ impl PieceList {
 
     pub(super) fn push(&mut self, piece: Piece) -> Result<(), ReadError> {
         let copies = if self.pieces.len() < self.parallelism { RUNNING_COPIES } else { 1 };
-        self.memory.take(PIECE_BYTES + copies * text_bytes(&piece))?;
+        self.memory.take(copies * (PIECE_BYTES + text_bytes(&piece)))?;
         self.pieces.push(piece);
         Ok(())
     }
