@@ -142,6 +142,8 @@ impl Secrets {
                 warn!("the cluster is open to strangers until {reason}");
                 drop(tokio::time::timeout(READ_EVERY, keyring.wait_until(|keys| !is_open(keys))).await);
             }
+            // Until the bucket says so, an old process could open it again.
+            drop(tokio::time::timeout(READ_EVERY, keyring.wait_until(|keys| keys.is_closed)).await);
             self.open.set(0);
             info!("the cluster is closed: all processes need its secret");
         }

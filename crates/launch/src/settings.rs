@@ -65,9 +65,8 @@ impl SharedSettings {
     ) -> Result<GrpcTransport, StartError> {
         let mut settings = GrpcSettings::from_client(client)
             .map_err(|error| StartError::caused_by("set up TLS of a gRPC client", error))?;
-        if !self.members_have_certificates() || !has_certificate(client) {
-            settings.connector.keyring = Some(members.keyring().clone());
-        }
+        settings.connector.keyring = Some(members.keyring().clone());
+        settings.connector.prefers_certificates = self.members_have_certificates() && has_certificate(client);
         Ok(GrpcTransport::new(settings))
     }
 

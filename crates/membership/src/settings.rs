@@ -140,6 +140,19 @@ impl Section for MemberlistSettings {
             "cluster_secret",
             "only previous_cluster_secret can be `bucket` or `none`; leave it empty for the secret in the bucket",
         )?;
+        for (key, secret) in [
+            ("cluster_secret", &self.cluster_secret),
+            ("previous_cluster_secret", &self.previous_cluster_secret),
+        ] {
+            let text = secret.reveal();
+            ensure(!text.starts_with("${"), key, "names a variable: start with -config.expand-env")?;
+            let is_word = |word: &&str| text != *word && text.eq_ignore_ascii_case(word);
+            ensure(
+                ![BUCKET_SECRET, NO_SECRET].iter().any(is_word),
+                key,
+                "write `bucket` and `none` in lower case",
+            )?;
+        }
         ensure(self.gossip_interval > Span::ZERO, "gossip_interval", "must be above 0")?;
         ensure(self.min_join_backoff > Span::ZERO, "min_join_backoff", "must be above 0")?;
         ensure(
@@ -204,6 +217,10 @@ mod tests {
             (r#"{"join_members": [""]}"#, "join_members: must not contain an empty entry"),
             (r#"{"bind_addr": ["::", "0.0.0.0"]}"#, "bind_addr: must not have more than one address"),
             (r#"{"bind_addr": ["host"]}"#, r#"bind_addr: "host" is not an IP address"#),
+            (
+                r#"{"cluster_secret": "${S}"}"#,
+                "cluster_secret: names a variable: start with -config.expand-env",
+            ),
             (r#"{"gossip_interval": "0s"}"#, "gossip_interval: must be above 0"),
             (r#"{"min_join_backoff": "0s"}"#, "min_join_backoff: must be above 0"),
             (r#"{"max_join_backoff": "500ms"}"#, "max_join_backoff: must not be below min_join_backoff"),

@@ -38,5 +38,7 @@ pub use server::{
 };
 pub use settings::{ClientAuthType, ServerSettings, ServerTlsSettings, TlsVersion, client_tls_files};
 pub use signal::Signals;
-pub use tls::{ClientCertificates, ClientTls, ClusterKey, Keyring, Keys, MemberConnector, TlsError};
+pub use tls::{
+    ClientCertificates, ClientTls, ClusterKey, Keyring, Keys, MEMBER_PROTOCOL, MemberConnector, TlsError,
+};
 pub use watch::OrderedWatch;

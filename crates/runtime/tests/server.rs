@@ -419,8 +419,15 @@ async fn tls_with_certificates_on_both_sides() {
         ..ServerTlsSettings::default()
     };
     let settings = ServerSettings { http_tls_config: tls, ..ServerSettings::default() };
-    let server = start(settings, Router::new()).await;
     let request = "GET /ready HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
+    for http_tls_optional in [false, true] {
+        let server = start(ServerSettings { http_tls_optional, ..settings.clone() }, Router::new()).await;
+        let (mut plain, mut answer) = (TcpStream::connect(server.address).await.unwrap(), Vec::new());
+        drop(plain.write_all(request.as_bytes()).await);
+        drop(plain.read_to_end(&mut answer).await);
+        assert_eq!(answer.ends_with(b"ready\n"), http_tls_optional);
+    }
+    let server = start(settings, Router::new()).await;
     let known = ClientTls { cert_path: &own, key_path: &own, ca_path: &own, ..ClientTls::default() };
     for (client, works) in [
         (known, true),

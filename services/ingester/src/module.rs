@@ -29,6 +29,9 @@ pub(crate) const NAME: &str = "ingester";
 /// How often idle streams and tenants are forgotten.
 const FORGET_EVERY: Duration = Duration::from_mins(1);
 
+/// A healthy store answers within a second.
+const PROBE_BEFORE_STOP: Duration = Duration::from_secs(2);
+
 pub(crate) struct IngesterModule {
     pub(crate) frame: Frame,
     pub(crate) settings: IngesterSettings,
@@ -177,15 +180,12 @@ impl IngesterModule {
 
     async fn flush_before_stop(&self, ingester: &Ingester) {
         let request = ingester.shutdown_request();
-        // A single process takes no pushes while it waits for the store.
-        let is_futile =
-            !self.frame.settings.has_seeds() && ingester.shared.capacity.disk.has_upload_failure();
         if request.map_or_else(|| self.marker.requires_flush(), |request| request.flush) {
             ingester.evacuate().await;
             self.marker.clear_after_flush();
         } else if self.flushes_on_stop(ingester) {
             flush_everything(&ingester.flusher).await;
-        } else if ingester.cluster.is_some() && request.is_none() && !is_futile {
+        } else if ingester.cluster.is_some() && request.is_none() && self.is_worth_uploading().await {
             // Spares the backups an adoption, and makes the disk dispensable. The rows are safe without it, so a restart does not wait for long.
             let limit = self.frame.settings.server.graceful_shutdown_timeout.to_std();
             drop(tokio::time::timeout(limit, flush_everything(&ingester.flusher)).await);
@@ -194,6 +194,12 @@ impl IngesterModule {
             cluster.deliver_settlements().await;
             cluster.record_stop().await;
         }
+    }
+
+    /// Nobody takes pushes while a single process stops, so it does not wait for a store that is down.
+    async fn is_worth_uploading(&self) -> bool {
+        let probe = tokio::time::timeout(PROBE_BEFORE_STOP, self.frame.store.probe());
+        self.frame.settings.has_seeds() || matches!(Box::pin(probe).await, Ok(Ok(())))
     }
 
     /// Whether a stop uploads all rows, so that the disk is not needed any more.

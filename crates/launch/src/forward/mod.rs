@@ -115,18 +115,20 @@ impl Forwarder {
     fn connector(&self) -> Result<MemberConnector, StartError> {
         let tls = &self.server.http_tls_config;
         let certificates = tls.is_enabled().then(|| self.client.certificates(&[])).transpose();
-        if !tls.client_auth_type.verifies() || self.client.tls_cert_path.is_empty() {
+        let prefers_certificates = tls.client_auth_type.verifies() && !self.client.tls_cert_path.is_empty();
+        let certificates = match certificates {
+            Err(error) if prefers_certificates => {
+                let task = "set up TLS for forwarded requests (ingester_client.grpc_client_config)";
+                return Err(StartError::caused_by(task, error));
+            }
             // Only members without keys need these, so a system without authorities is no error.
-            let certificates = certificates.unwrap_or_default();
-            return Ok(MemberConnector { keyring: Some(self.members.keyring().clone()), certificates });
-        }
-        let certificates = certificates.map_err(|error| {
-            StartError::caused_by(
-                "set up TLS for forwarded requests (ingester_client.grpc_client_config)",
-                error,
-            )
-        })?;
-        Ok(MemberConnector { keyring: None, certificates })
+            certificates => certificates.unwrap_or_default(),
+        };
+        Ok(MemberConnector {
+            keyring: Some(self.members.keyring().clone()),
+            certificates,
+            prefers_certificates,
+        })
     }
 
     async fn forward(&self, routes: &RoleRoutes, request: Request) -> Response {

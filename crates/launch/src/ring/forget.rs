@@ -70,8 +70,25 @@ async fn forget_ingester(pages: &RingPages, node: NodeId, accepts_loss: bool) ->
              larchctl ring forget --accept-loss",
         );
     }
+    if answers.iter().all(|status| !status.takes_pushes) && hears_another_secret(pages).await {
+        return conflict(
+            "running processes have another secret than this one, and the ingester may be among them: correct \
+             memberlist.cluster_secret, or stop them",
+        );
+    }
     let report = NodeReport { roster, ..NodeReport::default() };
     tell_ingesters(pages, &pages.registry.write(NodeFact::Gone(node), report).await.map_err(failed)?).await;
     warn!(%node, "an operator has accepted the loss of an ingester: queries go on without the rows on its disk");
     Ok(())
+}
+
+async fn hears_another_secret(pages: &RingPages) -> bool {
+    /// Each process contacts a seed or a dead member in most rounds.
+    const ROUNDS: u32 = 3;
+    let (frame, keyring) = (&pages.frame, pages.frame.members.keyring());
+    let before = keyring.unknown_keys();
+    if before > 0 {
+        frame.env.sleep(frame.settings.memberlist.gossip_interval.to_std() * ROUNDS).await;
+    }
+    keyring.unknown_keys() > before
 }

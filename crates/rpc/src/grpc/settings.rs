@@ -4,7 +4,7 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
 
-use larch_runtime::{ClientCertificates, ClientTls, MemberConnector, TlsError};
+use larch_runtime::{ClientCertificates, ClientTls, MEMBER_PROTOCOL, MemberConnector, TlsError};
 use larch_types::Span;
 use tonic::codec::CompressionEncoding;
 use tracing::warn;
@@ -74,7 +74,7 @@ impl GrpcSettings {
             tls_min_version: _,
         } = client;
         // gRPC requires HTTP/2 as application protocol.
-        let certificates = tls_enabled.then(|| client.certificates(&[b"h2"])).transpose()?;
+        let certificates = tls_enabled.then(|| client.certificates(&[MEMBER_PROTOCOL, b"h2"])).transpose()?;
         Ok(Self {
             limits: MessageLimits {
                 max_send_bytes: max_send_msg_size.as_usize(),
@@ -88,7 +88,7 @@ impl GrpcSettings {
             compression: compression(*grpc_compression),
             connections_per_service: CONNECTIONS_PER_SERVICE,
             max_services: MAX_SERVICES,
-            connector: MemberConnector { keyring: None, certificates },
+            connector: MemberConnector { certificates, ..MemberConnector::default() },
         })
     }
 }

@@ -58,7 +58,9 @@ async fn services_behind_the_process_listener() {
     };
     let data = routes(&echo, LIMITS).into_axum_router();
     let served = Routes { data, ..Routes::default() };
-    let grpc = Arc::new(Server::grpc(listening, env.clone(), metrics.clone(), served));
+    let trust = larch_runtime::MemberTrust::default();
+    trust.keyring.change(|keys| keys.has_keyless_member = true);
+    let grpc = Arc::new(Server::grpc(listening, env.clone(), metrics.clone(), served).trusting(trust));
     let process = Process::new(env);
     process.add(Arc::clone(&grpc) as Arc<dyn Module>);
     process.start().await.unwrap();

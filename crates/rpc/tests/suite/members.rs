@@ -116,6 +116,17 @@ async fn a_certificate_makes_a_member_only_if_members_have_certificates() {
         assert_eq!(is_served(&with(&known), &address).await, accepts_certificates);
         assert!(!is_served(&with(&anonymous), &address).await);
         assert!(!is_served(&client(None), &address).await);
+        // During a rollout of certificates, the key reaches the servers that do not take them yet.
+        let without_tls = MemberTrust { keyring: keyring(&["a"]), accepts_certificates: false };
+        let without_tls = serve(&scope, without_tls, ServerTlsSettings::default()).await;
+        for (secret, address, works) in
+            [("a", &address, true), ("b", &address, accepts_certificates), ("a", &without_tls, true)]
+        {
+            let mut settings = GrpcSettings::from_client(&known).unwrap();
+            settings.connector.keyring = Some(keyring(&[secret]));
+            settings.connector.prefers_certificates = true;
+            assert_eq!(is_served(&GrpcTransport::new(settings), address).await, works);
+        }
         assert!(is_served(&client(Some(keyring(&["a"]))), &address).await);
     }
 }

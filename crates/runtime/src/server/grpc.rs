@@ -22,6 +22,7 @@ use crate::server::port::{MAX_IN_FLIGHT, Routes};
 use crate::settings::ServerSettings;
 
 pub(super) const ALPN: &[&[u8]] = &[b"h2"];
+pub(super) const ALPN_WITH_MEMBERS: &[&[u8]] = &[crate::tls::MEMBER_PROTOCOL, b"h2"];
 /// Default maximum of connections. Each process of the cluster needs a few.
 const DEFAULT_CONNECTIONS: usize = 4_096;
 /// Default time without a call after which a connection is closed. Clients reconnect when necessary.

@@ -227,13 +227,14 @@ impl Shared {
         credential: Option<&Credential>,
         scope: &Scope,
     ) -> CloseReason {
-        tokio::select! {
-            biased;
-            () = scope.cancelled() => CloseReason::Stop,
-            () = self.handshake.expiry(credential) => CloseReason::Expired,
-            () = tokio::time::sleep(self.bounds.age) => CloseReason::Age,
-            () = connection.idle_for(self.bounds.idle) => CloseReason::Idle,
-            () = connection.must_close() => CloseReason::Idle,
+        let (idle, closed) = (pin!(connection.idle_for(self.bounds.idle)), pin!(connection.must_close()));
+        let (expired, aged) =
+            (pin!(self.handshake.expiry(credential)), pin!(tokio::time::sleep(self.bounds.age)));
+        match select(pin!(scope.cancelled()), select(select(expired, aged), select(idle, closed))).await {
+            Either::Left(_) => CloseReason::Stop,
+            Either::Right((Either::Left((Either::Left(_), _)), _)) => CloseReason::Expired,
+            Either::Right((Either::Left((Either::Right(_), _)), _)) => CloseReason::Age,
+            Either::Right((Either::Right(_), _)) => CloseReason::Idle,
         }
     }
 

@@ -101,7 +101,7 @@ impl Server {
                 &settings.grpc_listen_address,
                 settings.grpc_listen_port,
                 &settings.grpc_tls_config,
-                grpc::ALPN,
+                if self.trust.accepts_certificates { grpc::ALPN_WITH_MEMBERS } else { grpc::ALPN },
             ),
         };
         let name = self.protocol.name();

@@ -6,18 +6,24 @@ use std::sync::Arc;
 use larch_types::Address;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
+use tokio::io::BufReader;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 
 use super::{Keyring, Stream, buffered};
+
+/// Application protocol (ALPN) that a gRPC port chooses if certificates make members there. It means HTTP/2.
+pub const MEMBER_PROTOCOL: &[u8] = b"larch-member";
 
 /// The default connects in plain text.
 #[derive(Debug, Clone, Default)]
 pub struct MemberConnector {
-    /// `None` if `certificates` identify the members.
     pub keyring: Option<Keyring>,
-    /// With a keyring, they are only for members that cannot use a key.
     pub certificates: Option<ClientCertificates>,
+    /// Whether certificates identify the members. Keys are then for those that are not restarted with certificates yet.
+    /// Otherwise certificates are only for members that cannot use a key.
+    pub prefers_certificates: bool,
 }
 
 /// TLS with configured certificates.
@@ -32,15 +38,22 @@ impl MemberConnector {
     /// The caller must set a timeout.
     pub async fn connect(&self, address: &Address) -> io::Result<Box<dyn Stream>> {
         let Some(keyring) = &self.keyring else { return self.connect_without_key(address).await };
+        if let Some(certificates) = self.certificates.as_ref().filter(|_| self.prefers_certificates) {
+            let wanted = certificates.config.alpn_protocols.first().map(Vec::as_slice);
+            match certificates.start_tls(connect_tcp(address).await?, address).await {
+                Ok(stream) if stream.get_ref().1.alpn_protocol() == wanted => return Ok(Box::new(stream)),
+                Ok(_) | Err(_) => {}
+            }
+        }
         let keys = keyring.get();
         let mut cause = "this process has no secret yet".to_owned();
         for key in &keys.keys {
             match start_tls(connect_tcp(address).await?, &key.client, &key.name).await {
-                Ok(stream) => return Ok(stream),
+                Ok(stream) => return Ok(Box::new(stream)),
                 Err(error) => cause = error.to_string(),
             }
         }
-        if keys.allows_plain_calls() {
+        if keys.allows_plain_calls() || self.prefers_certificates {
             return self.connect_without_key(address).await;
         }
         keyring.report_unknown_key();
@@ -49,10 +62,16 @@ impl MemberConnector {
 
     async fn connect_without_key(&self, address: &Address) -> io::Result<Box<dyn Stream>> {
         let stream = connect_tcp(address).await?;
-        let Some(ClientCertificates { config, server_name }) = &self.certificates else {
-            return Ok(Box::new(stream));
-        };
-        start_tls(stream, config, server_name.as_deref().unwrap_or(address.host())).await
+        let Some(certificates) = &self.certificates else { return Ok(Box::new(stream)) };
+        Ok(Box::new(certificates.start_tls(stream, address).await?))
+    }
+}
+
+type Encrypted = TlsStream<BufReader<TcpStream>>;
+
+impl ClientCertificates {
+    async fn start_tls(&self, stream: TcpStream, address: &Address) -> io::Result<Encrypted> {
+        start_tls(stream, &self.config, self.server_name.as_deref().unwrap_or(address.host())).await
     }
 }
 
@@ -62,7 +81,7 @@ async fn connect_tcp(address: &Address) -> io::Result<TcpStream> {
     Ok(stream)
 }
 
-async fn start_tls(stream: TcpStream, config: &Arc<ClientConfig>, name: &str) -> io::Result<Box<dyn Stream>> {
+async fn start_tls(stream: TcpStream, config: &Arc<ClientConfig>, name: &str) -> io::Result<Encrypted> {
     let name = ServerName::try_from(name.to_owned()).map_err(io::Error::other)?;
-    Ok(Box::new(TlsConnector::from(Arc::clone(config)).connect(name, buffered(stream)).await?))
+    TlsConnector::from(Arc::clone(config)).connect(name, buffered(stream)).await
 }

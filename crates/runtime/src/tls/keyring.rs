@@ -4,6 +4,7 @@
 //! `[new, old]`, and then to `[new]`.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use tokio::sync::{Notify, watch};
 
@@ -17,6 +18,7 @@ pub struct Keyring(Arc<Shared>);
 struct Shared {
     keys: watch::Sender<Keys>,
     unknown_key: Notify,
+    unknown_keys: AtomicU64,
 }
 
 /// Contents of a keyring. The default trusts nobody.
@@ -59,7 +61,13 @@ impl Keyring {
 
     /// Notes that a peer has used a key that is missing here. The secret in the bucket may have changed.
     pub fn report_unknown_key(&self) {
+        self.0.unknown_keys.fetch_add(1, Ordering::Relaxed);
         self.0.unknown_key.notify_one();
+    }
+
+    /// Number of such reports so far.
+    pub fn unknown_keys(&self) -> u64 {
+        self.0.unknown_keys.load(Ordering::Relaxed)
     }
 
     /// Resolves after [`Keyring::report_unknown_key`]. Only one task may wait.

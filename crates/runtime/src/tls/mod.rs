@@ -22,7 +22,7 @@ use crate::settings::TlsVersion;
 pub use client::ClientTls;
 pub use cluster_key::ClusterKey;
 pub(crate) use cluster_key::KEY_DOMAIN;
-pub use connector::{ClientCertificates, MemberConnector};
+pub use connector::{ClientCertificates, MEMBER_PROTOCOL, MemberConnector};
 pub use keyring::{Keyring, Keys};
 pub(crate) use server::server_config;
 

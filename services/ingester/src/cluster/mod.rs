@@ -260,7 +260,8 @@ impl Cluster {
         };
         format!(
             "it is joining and waits for {}, which use the same bucket and may have rows that are not uploaded. Start \
-             them, and check memberlist.join_members. If their disks are gone, {otherwise}",
+             them. If they run, check memberlist.join_members and cluster_secret here. If their disks are gone, \
+             {otherwise}",
             names.join(", ")
         )
     }
