@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use larch_limits::Retention;
-use larch_logql::{EvalError, InputRow, QueryBudget, RequiredNeedles, RowFilter};
+use larch_logql::{EvalError, InputRow, QueryBudget, RequiredNeedles, RowFilter, StopFlag};
 use larch_segment::{Chunk, Decoder};
 use larch_types::{ByteSize, Labels, PushStamp, RowOrder, StreamId, Timestamp, TombstoneId};
 
@@ -17,7 +17,7 @@ use crate::error::ReadFailure;
 /// The rules for the rows of one tenant at one moment.
 #[derive(Debug, Default)]
 pub struct HiddenRows {
-    expiry: Option<Expiry>,
+    expiry: Option<Arc<Expiry>>,
     deletes: Vec<DeletedRows>,
 }
 
@@ -28,7 +28,7 @@ struct Expiry {
 }
 
 /// The rows that a delete request matches.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct DeletedRows {
     id: TombstoneId,
     filter: Arc<RowFilter>,
@@ -75,7 +75,14 @@ impl DeletedRows {
 
 impl HiddenRows {
     pub fn new(retention: Option<Retention>, now: Timestamp, deletes: Vec<DeletedRows>) -> Self {
-        Self { expiry: retention.map(|retention| Expiry { retention, now }), deletes }
+        Self { expiry: retention.map(|retention| Arc::new(Expiry { retention, now })), deletes }
+    }
+
+    /// The same rules with only these delete requests, which are sorted.
+    #[must_use]
+    pub fn only(&self, ids: &[TombstoneId]) -> Self {
+        let deletes = self.deletes.iter().filter(|delete| ids.binary_search(&delete.id).is_ok());
+        Self { expiry: self.expiry.clone(), deletes: deletes.cloned().collect() }
     }
 
     /// Whether rows between these times, both inclusive, can be hidden.
@@ -95,17 +102,16 @@ impl HiddenRows {
         self.deletes.iter().any(|delete| delete.touches(first, last))
     }
 
-    /// Whether a delete request may match rows of the stream between these times, both inclusive. Those in `applied`,
-    /// which is sorted, are skipped.
+    /// Whether a delete request may match rows of the stream between these times, both inclusive. After a stop, no further
+    /// selector runs, and each counts as matching.
     pub fn has_delete_for(
         &self,
         labels: &Labels,
         (first, last): (Timestamp, Timestamp),
-        applied: &[TombstoneId],
+        stop: &StopFlag,
     ) -> bool {
-        let is_open =
-            |delete: &&DeletedRows| delete.touches(first, last) && applied.binary_search(&delete.id).is_err();
-        self.deletes.iter().filter(is_open).any(|delete| delete.filter.matches_stream(labels))
+        let mut touching = self.deletes.iter().filter(|delete| delete.touches(first, last));
+        touching.any(|delete| stop.is_set() || delete.filter.matches_stream(labels))
     }
 
     /// The times in which delete requests may match rows of the stream. They are sorted and do not overlap.
@@ -141,9 +147,13 @@ impl HiddenRows {
     }
 
     /// Indexes of the delete requests whose selector matches.
-    fn matching(&self, labels: &Labels) -> Vec<u32> {
-        let matching = (0..).zip(&self.deletes).filter(|(_, delete)| delete.filter.matches_stream(labels));
-        matching.map(|(index, _)| index).collect()
+    fn matching(&self, labels: &Labels, budget: &QueryBudget) -> Result<Vec<u32>, EvalError> {
+        let mut matching = Vec::new();
+        for (index, delete) in (0..).zip(&self.deletes) {
+            budget.check()?;
+            matching.extend(delete.filter.matches_stream(labels).then_some(index));
+        }
+        Ok(matching)
     }
 
     /// Ids of all delete requests.
@@ -184,7 +194,7 @@ pub struct StreamRules {
     id: StreamId,
     labels: Labels,
     expiry: Timestamp,
-    /// Indexes of the delete requests whose selector matches. `None` beyond [`MAX_STREAM_DELETES`].
+    /// Indexes of the delete requests whose selector matches. `None` beyond [`MAX_STREAM_DELETES`], and after a stop.
     deletes: Option<Vec<u32>>,
 }
 
@@ -222,7 +232,8 @@ impl RowHider {
         }
         let labels = labels()?;
         let expiry = self.hidden.expiry(&labels).unwrap_or(Timestamp::MIN);
-        let deletes = (self.stream_deletes < MAX_STREAM_DELETES).then(|| self.hidden.matching(&labels));
+        let has_room = self.stream_deletes < MAX_STREAM_DELETES;
+        let deletes = if has_room { self.hidden.matching(&labels, &self.budget).ok() } else { None };
         self.stream_deletes += deletes.as_ref().map_or(0, Vec::len);
         let rules = Arc::new(StreamRules { id, expiry, deletes, labels });
         if self.streams.len() >= MAX_STREAMS {
@@ -251,10 +262,10 @@ impl RowHider {
         // By row of `rows`. Empty until a delete request touches one.
         let mut is_deleted = Vec::new();
         self.budget.check().map_err(EvalError::from)?;
-        let indexes = rules
-            .deletes
-            .as_deref()
-            .map_or_else(|| self.hidden.matching(&rules.labels).into(), Cow::Borrowed);
+        let indexes = match &rules.deletes {
+            Some(known) => Cow::Borrowed(known.as_slice()),
+            None => Cow::Owned(self.hidden.matching(&rules.labels, &self.budget)?),
+        };
         for index in indexes.iter().map(|index| *index as usize) {
             let delete = &self.hidden.deletes[index];
             let range = before(delete.start).max(next)..before(delete.end);

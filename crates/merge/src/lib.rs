@@ -67,7 +67,7 @@ pub enum MergeError {
     Read(SegmentId, #[source] ReadError),
     #[error("the object of segment {wanted} contains segment {found}")]
     Other { wanted: SegmentId, found: SegmentId },
-    /// The filter of this request failed, or was running when the merge was stopped.
+    /// The filter of this request failed, or was the last to run before a stop.
     #[error("apply delete request {0}: {1}")]
     Delete(TombstoneId, #[source] EvalError),
     #[error(transparent)]

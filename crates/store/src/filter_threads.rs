@@ -14,6 +14,9 @@ const MEMORY: ByteSize = ByteSize::mib(256);
 /// many such tenants, and the operating system shares the cores among them.
 const SLOW_TENANTS: usize = 16;
 
+/// Half of the 512 blocking threads of a process. Files and merges need them too.
+const MAX_THREADS: usize = 256;
+
 /// Runs work off the async threads, in turns that are fair between tenants. Clones share the threads.
 #[derive(Debug, Clone)]
 pub struct FilterThreads {
@@ -31,7 +34,7 @@ impl FilterThreads {
         let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
         Self {
             env: env.clone(),
-            queue: Arc::new(FairQueue::new(SLOW_TENANTS * cores, cores)),
+            queue: Arc::new(FairQueue::new((SLOW_TENANTS * cores).min(MAX_THREADS), cores)),
             memory: MemoryPool::new(MEMORY),
         }
     }

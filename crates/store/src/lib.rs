@@ -59,8 +59,8 @@ pub use nodes::{NodeFact, NodeRegistry, RegistryError, RegistryView};
 pub use notes::Note;
 pub use segments::{
     CacheBound, CompileError, FetchedPages, Needles, Overlap, SegmentCounter, SegmentError, Segments,
-    StreamIndex, StreamSelection, entry_of, estimate_rows, filter_may_match, filter_streams, needle_groups,
-    partition_of, plain_entry_of, possible_chunks,
+    StreamIndex, StreamSelection, entry_of, estimate_rows, filter_may_match, filter_streams, is_costly,
+    needle_groups, partition_of, plain_entry_of, possible_chunks,
 };
 pub use settings::{
     AzureBucketSettings, AzureEnvironment, AzureSettings, BackgroundSettings, BucketLookup, CacheSettings,

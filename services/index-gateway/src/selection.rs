@@ -8,7 +8,7 @@ use larch_logql::QueryBudget;
 use larch_proto::{SegmentEntry, Selection};
 use larch_rpc::CallError;
 use larch_segment::{Corrupt, Index, OrdinalSet, Segment};
-use larch_store::{FilterThreads, StreamSelection};
+use larch_store::{FilterThreads, StreamSelection, is_costly};
 use larch_types::{TenantId, Timestamp};
 
 use crate::failure::{corrupt, panicked};
@@ -38,7 +38,7 @@ impl VisibleSelection {
         threads: &FilterThreads,
         tenant: &TenantId,
     ) -> Result<Self, CallError> {
-        let may_be_slow = StreamSelection::needs_regexes(&selection);
+        let may_be_slow = is_costly(&selection, &[]);
         let compiled = threads.run_if(may_be_slow, tenant, move |_| StreamSelection::new(&selection)).await;
         let mut selection =
             compiled.map_err(panicked)?.map_err(|error| CallError::new(error.kind(), error.to_string()))?;
@@ -79,7 +79,7 @@ impl VisibleSelection {
     ) -> Result<OrdinalSet, CallError> {
         let reads_labels = self.expiry.as_ref().is_some_and(|expiry| !expiry.retention.is_uniform());
         let segment = Arc::clone(segment);
-        let found = self.run_if(self.has_regexes() || reads_labels, move |this, budget| {
+        let found = self.run_if(self.is_costly() || reads_labels, move |this, budget| {
             this.select(segment.index(), budget)
         });
         found.await?.map_err(|error| corrupt(&self.tenant, entry, error))

@@ -7,7 +7,7 @@ use larch_engine::HiddenRows;
 use larch_logql::QueryBudget;
 use larch_proto::Selection;
 use larch_rpc::CallError;
-use larch_store::{FilterPanic, FilterThreads, StreamSelection};
+use larch_store::{FilterPanic, FilterThreads, StreamSelection, is_costly};
 use larch_types::{ErrorKind, TenantId};
 
 use crate::compile::compile_selection;
@@ -28,7 +28,7 @@ impl VisibleSelection {
         threads: &FilterThreads,
         tenant: &TenantId,
     ) -> Result<Self, CallError> {
-        let may_be_slow = StreamSelection::needs_regexes(&selection);
+        let may_be_slow = is_costly(&selection, &[]);
         let compiled = threads.run_if(may_be_slow, tenant, move |_| compile_selection(&selection)).await;
         let (selection, hidden) = (Arc::new(compiled.map_err(panicked)??), Arc::new(hidden));
         Ok(Self { selection, hidden, threads: threads.clone(), tenant: tenant.clone() })

@@ -15,13 +15,13 @@ use larch_ring::Roster;
 use larch_rpc::{
     CallContext, CallError, Ingester as IngesterRpc, Replica, StreamResponse, Tail, TenantContext,
 };
+use larch_store::is_costly;
 use larch_types::{ErrorKind, TenantId};
 
 use crate::cluster::{Cluster, STALLED_AFTER};
 use crate::flush::flush_on_demand;
 use crate::ingester::Ingester;
 use crate::patterns::{Patterns, PushLines};
-use crate::read::is_costly;
 
 #[derive(Default)]
 pub(crate) struct IngesterService {

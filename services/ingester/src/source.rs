@@ -105,7 +105,7 @@ impl Source {
     pub(crate) async fn selected(&self, selection: &VisibleSelection) -> Result<OrdinalSet, CallError> {
         let source = self.clone();
         selection
-            .run_if(selection.has_regexes(), move |selection, budget| selection.streams(&source, budget))
+            .run_if(selection.is_costly(), move |selection, budget| selection.streams(&source, budget))
             .await
     }
 

@@ -1,6 +1,6 @@
 //! Delete requests and selectors that take much time or memory.
 
-use std::io::Write;
+use std::io::{ErrorKind, Write};
 use std::time::Duration;
 
 use larch_testkit::http::{DEADLINE, HttpResponse, open, with_query};
@@ -24,6 +24,18 @@ fn push_lines(larch: &ServerProcess, tenant: &str, app: &str, lines: i64) {
     let pushed =
         push_json(&mut larch.client(), Some(tenant), &[json!({"stream": {"app": app}, "values": values})]);
     assert_eq!(pushed.expect("an answer").status, 204);
+}
+
+/// Pushes 500 streams, and returns a selector that is slow for them. Its regex has too many states for a table, in both
+/// directions. A delete request has memory for ten of them.
+fn push_streams_for_a_slow_selector(larch: &ServerProcess, time: i64, regexes: usize) -> String {
+    let bits = |n: u128| format!("{:0128b}", n.wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835));
+    let value = |stream: u128| (1..=15).map(|part| bits(stream * 15 + part)).collect::<String>();
+    let row = [time.to_string(), "line".to_owned()];
+    let streams: Vec<Value> =
+        (0..500).map(|n| json!({"stream": {"bits": value(n)}, "values": [row]})).collect();
+    assert_eq!(push_json(&mut larch.client(), Some("large"), &streams).expect("an answer").status, 204);
+    format!("{{{}}}", vec![r#"bits=~"[01]*0[01]{900}1[01]*""#; regexes].join(","))
 }
 
 fn flush(larch: &ServerProcess, tenant: &str) {
@@ -56,7 +68,11 @@ fn abandon(larch: &ServerProcess, path: &str, query: &str, count: usize) {
         clients.push(connection);
     }
     larch.get_until("/ready", |_| larch.cpu_time() >= before + Duration::from_secs(1));
-    drop(clients);
+    for client in clients {
+        client.set_nonblocking(true).expect("stop waiting for an answer");
+        let answer = client.peek(&mut [0]).map_err(|error| error.kind());
+        assert_eq!(answer, Err(ErrorKind::WouldBlock), "{path} was answered before its client left");
+    }
     larch.wait_until_idle();
 }
 
@@ -81,6 +97,53 @@ fn slow_filter_in_the_compactor() {
         assert_eq!((&listed[0]["problem"], &listed[0]["status"]), (&json!(problem), &json!("0% Complete")));
         assert_eq!(listed[1]["problem"], Value::Null);
         larch.get_until("/compactor/status", |status| status.body.contains(problem));
+    });
+}
+
+#[test]
+fn slow_selector_for_another_time() {
+    withstand("slow selector for another time", None, |larch, _| {
+        let time = now().nanos();
+        let query = push_streams_for_a_slow_selector(larch, time, 10);
+        let path =
+            with_query(DELETE, [("query", query.as_str()), ("start", "1000000000"), ("end", "1000003600")]);
+        assert_eq!(larch.request("POST", &path, &LARGE, "").status, 204);
+        for n in 0..10 {
+            let stream = json!({"stream": {"app": "a"}, "values": [[time.to_string(), n.to_string()]]});
+            assert_eq!(
+                push_json(&mut larch.client(), Some("large"), &[stream]).expect("an answer").status,
+                204
+            );
+            flush(larch, "large");
+        }
+        larch.wait_for_line("segments=10");
+    });
+}
+
+/// The selector matches no stream, so the search for a matching one runs out of time.
+#[test]
+fn slow_selector_in_the_compactor() {
+    withstand("slow selector in the compactor", None, |larch, _| {
+        let query = push_streams_for_a_slow_selector(larch, now().nanos() - 60_000_000_000, 10);
+        flush(larch, "large");
+        assert_eq!(delete(larch, "large", &query.replace(r#""}"#, r#"",app="none"}"#)).status, 204);
+        larch.request_until(DELETE, &LARGE, |listed| listed.body.contains("use cheaper filters"));
+    });
+}
+
+/// Each request takes about a second, which the slow lane allows.
+#[test]
+fn requests_that_are_only_slow_together() {
+    withstand("requests that are only slow together", None, |larch, _| {
+        for n in 0..16 {
+            let query = SLOW.replace("{{end}}", "{{end}}{{__line__}}").replace("zz", &format!("n={}", 9 + n));
+            assert_eq!(delete(larch, "large", &query).status, 204);
+        }
+        push_lines(larch, "large", "a", 10);
+        flush(larch, "large");
+        wait_for_removal(larch, "large");
+        let listed = larch.request("GET", DELETE, &LARGE, "").body;
+        assert!(!listed.contains("problem"), "{listed}");
     });
 }
 
@@ -124,17 +187,11 @@ fn large_regexes_in_delete_requests() {
     });
 }
 
-/// The regex has too many states for a table, in both directions. The ingester applies it first, then the index gateway.
+/// The ingester applies the selector first, then the index gateway.
 #[test]
 fn abandoned_queries_with_a_slow_selector() {
     withstand("abandoned queries with a slow selector", None, |larch, scale| {
-        let bits = |n: u128| format!("{:0128b}", n.wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835));
-        let value = |stream: u128| (1..=15).map(|part| bits(stream * 15 + part)).collect::<String>();
-        let row = [now().nanos().to_string(), "line".to_owned()];
-        let streams: Vec<Value> =
-            (0..500).map(|n| json!({"stream": {"bits": value(n)}, "values": [row]})).collect();
-        assert_eq!(push_json(&mut larch.client(), Some("large"), &streams).expect("an answer").status, 204);
-        let query = format!("{{{}}}", vec![r#"bits=~"[01]*0[01]{900}1[01]*""#; 50].join(","));
+        let query = push_streams_for_a_slow_selector(larch, now().nanos(), 50);
         abandon(larch, RANGE, &query, scale.pick(4, 40));
         flush(larch, "large");
         abandon(larch, RANGE, &query, scale.pick(4, 40));

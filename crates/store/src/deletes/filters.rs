@@ -1,7 +1,6 @@
 //! Compiles the queries of delete requests, once in each process and off the async threads.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use larch_logql::{QueryBudget, RowFilter};
@@ -41,19 +40,19 @@ impl Deletes {
         if wanted.is_empty() {
             return Ok(Vec::new());
         }
-        let slot = self.slot(tenant);
-        if let Some(found) = slot.filters.cached(wanted) {
+        let filters = lock(&self.0.filters).used(tenant);
+        if let Some(found) = filters.cached(wanted) {
             return Ok(found);
         }
-        let _compiling = slot.filters.compiling.lock().await;
-        if let Some(found) = slot.filters.cached(wanted) {
+        let _compiling = filters.compiling.lock().await;
+        if let Some(found) = filters.cached(wanted) {
             return Ok(found);
         }
-        let known = Arc::clone(&slot.filters.known);
+        let known = Arc::clone(&filters.known);
         let wanted: Vec<_> = wanted.iter().map(|(id, query)| (*id, (*query).to_owned())).collect();
         let found = self.threads().run(tenant, move |budget| compile(&known, &wanted, budget)).await?;
-        slot.filter_bytes.store(bytes_of(&lock(&slot.filters.known)), Ordering::Relaxed);
-        self.weigh(tenant, &slot);
+        let bytes = bytes_of(&lock(&filters.known));
+        lock(&self.0.filters).weigh(tenant, &filters, bytes);
         Ok(found)
     }
 }
@@ -98,6 +97,6 @@ fn bytes_of(known: &KnownFilters) -> u64 {
     known.values().map(|filter| filter.bytes()).sum()
 }
 
-fn lock(known: &Mutex<KnownFilters>) -> MutexGuard<'_, KnownFilters> {
-    known.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

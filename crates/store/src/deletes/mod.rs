@@ -22,7 +22,6 @@ mod document;
 mod filters;
 mod known;
 
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -102,6 +101,8 @@ struct Inner {
     env: Env,
     threads: FilterThreads,
     tenants: Mutex<Lru<TenantId, Slot>>,
+    /// Apart from `tenants`, because a few tenants can fill it, and requests take long to read again.
+    filters: Mutex<Lru<TenantId, Filters>>,
 }
 
 #[derive(Default)]
@@ -111,8 +112,6 @@ struct Slot {
     /// A copy for readers, which must not wait for that lock.
     latest: Mutex<Latest>,
     early: EarlyRefresh,
-    filters: Filters,
-    filter_bytes: AtomicU64,
 }
 
 #[derive(Default)]
@@ -134,7 +133,8 @@ struct Latest {
 
 impl Deletes {
     pub fn new(store: Store, env: Env) -> Self {
-        Self(Arc::new(Inner { store, threads: FilterThreads::new(&env), env, tenants: Mutex::default() }))
+        let threads = FilterThreads::new(&env);
+        Self(Arc::new(Inner { store, env, threads, tenants: Mutex::default(), filters: Mutex::default() }))
     }
 
     /// All requests of a tenant, sorted by id, as of at most `max_age` ago.
@@ -426,8 +426,7 @@ impl Deletes {
     /// The state and its copy for readers both have the queries.
     fn weigh(&self, tenant: &TenantId, slot: &Arc<Slot>) {
         let texts: usize = slot.latest().requests.iter().map(|one| REQUEST_BYTES + 2 * one.query.len()).sum();
-        let bytes = texts as u64 + slot.filter_bytes.load(Ordering::Relaxed);
-        self.0.tenants.lock().unwrap_or_else(PoisonError::into_inner).weigh(tenant, slot, bytes);
+        self.0.tenants.lock().unwrap_or_else(PoisonError::into_inner).weigh(tenant, slot, texts as u64);
     }
 }
 

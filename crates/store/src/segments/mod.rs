@@ -24,4 +24,6 @@ pub use estimate::estimate_rows;
 pub use needles::{Needles, needle_groups, possible_chunks};
 pub use plan::Overlap;
 pub use reader::{FetchedPages, Segments};
-pub use selection::{CompileError, StreamIndex, StreamSelection, filter_may_match, filter_streams};
+pub use selection::{
+    CompileError, StreamIndex, StreamSelection, filter_may_match, filter_streams, is_costly,
+};

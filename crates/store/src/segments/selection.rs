@@ -3,10 +3,16 @@
 //! Ingesters select streams in memory and in segment files, planners in stored segments. Both use the same
 //! code, so that they agree on which streams match.
 
-use larch_logql::{LabelMatcher, QueryBudget, RegexError, RowFilter};
-use larch_proto::{LabelSummary, SegmentEntry, Selection, Selector};
+use larch_logql::{LabelMatcher, QueryBudget, RegexError, RowFilter, needs_automaton};
+use larch_proto::{LabelSummary, NeedleGroup, SegmentEntry, Selection, Selector};
 use larch_segment::{Corrupt, Index, LabelTest, OrdinalSet};
 use larch_types::{ErrorKind, Labels, MatchOp, Matcher, StreamId, StreamShard, Timestamp};
+
+/// Each matcher or needle is another pass over labels or lines. Handwritten queries have a few.
+const MAX_CHEAP_TERMS: usize = 32;
+
+/// A longer regex may take more than a millisecond to parse.
+const MAX_CHEAP_BYTES: usize = 2 << 10;
 
 /// A compiled [`Selection`]: streams by label matchers, access policy and shard, and a time range.
 #[derive(Debug)]
@@ -20,7 +26,7 @@ pub struct StreamSelection {
     /// Not included.
     pub end: Timestamp,
     shard: Option<StreamShard>,
-    has_regexes: bool,
+    is_costly: bool,
 }
 
 /// Matchers of one selector. A stream must match all of them.
@@ -69,6 +75,18 @@ impl CompileError {
     }
 }
 
+/// Whether compiling and applying the selection and the needles may take much longer than reading the rows. They must then
+/// not run on async threads.
+pub fn is_costly(selection: &Selection, needles: &[NeedleGroup]) -> bool {
+    let selectors = selection.any_of.iter().chain(selection.policy.iter().flat_map(|policy| &policy.any_of));
+    let mut matchers = selectors.flat_map(|selector| &selector.matchers);
+    let needles = needles.iter().flat_map(|group| &group.any_of).map(|needle| needle.text.len());
+    let lengths = matchers.clone().map(|matcher| matcher.value.len()).chain(needles);
+    lengths.clone().count() > MAX_CHEAP_TERMS
+        || lengths.sum::<usize>() > MAX_CHEAP_BYTES
+        || matchers.any(needs_automaton)
+}
+
 impl StreamSelection {
     pub fn new(selection: &Selection) -> Result<Self, CompileError> {
         let policy = selection.policy.as_ref();
@@ -78,26 +96,13 @@ impl StreamSelection {
             start: selection.start,
             end: selection.end,
             shard: selection.shard,
-            has_regexes: Self::needs_regexes(selection),
+            is_costly: is_costly(selection, &[]),
         })
     }
 
-    /// Whether compiling and applying the selection can take long. It must then run on [`crate::FilterThreads`].
-    pub fn needs_regexes(selection: &Selection) -> bool {
-        let selectors =
-            selection.any_of.iter().chain(selection.policy.iter().flat_map(|policy| &policy.any_of));
-        let mut matchers = selectors.flat_map(|selector| &selector.matchers);
-        // Grafana sends these two all the time, and they need no automaton.
-        matchers.any(|matcher| {
-            matches!(matcher.op, MatchOp::Regex | MatchOp::NotRegex)
-                && matcher.value != ".+"
-                && matcher.value != ".*"
-        })
-    }
-
-    /// See [`StreamSelection::needs_regexes`].
-    pub const fn has_regexes(&self) -> bool {
-        self.has_regexes
+    /// See [`is_costly`].
+    pub const fn is_costly(&self) -> bool {
+        self.is_costly
     }
 
     pub const fn range(&self) -> (Timestamp, Timestamp) {
@@ -222,4 +227,22 @@ fn may_all_match(matchers: &[(Matcher, LabelMatcher)], summaries: &[LabelSummary
         let summary = summaries.iter().find(|summary| summary.name == matcher.name);
         summary.is_none_or(|summary| summary.values.iter().any(|value| compiled.matches(value.as_bytes())))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn common_selectors_are_cheap() {
+        let many = format!(r#"{{a="b"{}}}"#, r#",a!="c""#.repeat(MAX_CHEAP_TERMS));
+        for (selector, want) in
+            [(r#"{a="b", c=~".+", d!~"x|y", e=~".*"}"#, false), (r"{a=~`\pL{100}`}", true), (&many, true)]
+        {
+            let any_of = vec![Selector { matchers: larch_logql::parse_selector(selector).unwrap() }];
+            let selection =
+                Selection { any_of, policy: None, start: Timestamp::MIN, end: Timestamp::MAX, shard: None };
+            assert_eq!(is_costly(&selection, &[]), want, "{selector}");
+        }
+    }
 }

@@ -1,13 +1,11 @@
 //! Finds segments with deleted rows.
 
-use std::sync::Arc;
-
 use larch_engine::HiddenRows;
 use larch_logql::StopFlag;
 use larch_merge::MergeError;
 use larch_proto::SegmentEntry;
 use larch_segment::{Corrupt, Segment};
-use larch_types::{TenantId, TombstoneId};
+use larch_types::TenantId;
 
 use super::rules::Rules;
 use super::{CompactContext, CompactError};
@@ -21,36 +19,27 @@ pub(crate) async fn may_have_deleted_rows(
 ) -> Result<bool, CompactError> {
     let segment = context.segments.open(tenant, entry).await;
     let segment = segment.map_err(|error| CompactError::Segment(entry.id, error))?;
-    let (id, hidden, applied) = (entry.id, Arc::clone(&rules.hidden), entry.tombstones_applied.clone());
+    let open = rules.open_deletes(std::slice::from_ref(entry));
+    let (id, hidden) = (entry.id, rules.hidden.only(&open));
     let search = move |stop: &StopFlag| {
-        let found = has_matching_stream(&segment, &hidden, &applied, stop);
-        found.map_err(|error| MergeError::Read(id, error.into()))?.ok_or(MergeError::Stopped)
+        has_matching_stream(&segment, &hidden, stop).map_err(|error| MergeError::Read(id, error.into()))
     };
-    context.lane.compute(&context.env, Some(entry.raw_bytes), search).await
+    context.lane.compute(&context.env, open, entry.raw_bytes, search).await
 }
 
-/// `None` if it was stopped.
-fn has_matching_stream(
-    segment: &Segment,
-    hidden: &HiddenRows,
-    applied: &[TombstoneId],
-    stop: &StopFlag,
-) -> Result<Option<bool>, Corrupt> {
+fn has_matching_stream(segment: &Segment, hidden: &HiddenRows, stop: &StopFlag) -> Result<bool, Corrupt> {
     let index = segment.index();
     let (mut walk, mut spans) = (index.walk(), Vec::new());
     for stream in 0..index.streams() {
-        if stop.is_set() {
-            return Ok(None);
-        }
         walk.spans(stream, &mut spans)?;
         let first = spans.iter().map(|span| span.first_time).min();
         let last = spans.iter().map(|span| span.last_time).max();
         let Some((first, last)) = first.zip(last) else { continue };
         if hidden.may_be_deleted(first, last)
-            && hidden.has_delete_for(&index.labels(stream)?, (first, last), applied)
+            && hidden.has_delete_for(&index.labels(stream)?, (first, last), stop)
         {
-            return Ok(Some(true));
+            return Ok(true);
         }
     }
-    Ok(Some(false))
+    Ok(false)
 }

@@ -21,9 +21,9 @@ pub(crate) enum CompactError {
     Clock(#[from] SweepError),
     #[error("delete request {} is set aside: {}", request_id(*.0), .1)]
     SetAside(TombstoneId, String),
-    /// `request` was running when the time was over.
+    /// `requests` shared the time. They are sorted.
     #[error("applying delete requests to segments took more than {}s; use cheaper filters", .limit.as_secs())]
-    Slow { limit: Duration, request: Option<TombstoneId> },
+    Slow { limit: Duration, requests: Vec<TombstoneId> },
     #[error("merging panicked")]
     Panic,
 }
@@ -40,11 +40,11 @@ impl CompactError {
         }
     }
 
-    /// The delete request that has exceeded its time or memory, if that is the problem.
+    /// The delete request that has exceeded its time or memory alone, if that is the problem.
     pub(crate) fn failed_request(&self) -> Option<TombstoneId> {
         match self {
             Self::Merge(MergeError::Delete(id, _)) => Some(*id),
-            Self::Slow { request, .. } => *request,
+            Self::Slow { requests, .. } if requests.len() == 1 => requests.first().copied(),
             _ => None,
         }
     }

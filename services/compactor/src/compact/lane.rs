@@ -1,10 +1,11 @@
 //! Keeps tenants with slow delete requests out of the way of the others.
 //!
 //! Two jobs compact, each in its own lane. The main lane gives delete requests little time. A tenant that needs more moves
-//! to the slow lane for a day. A request that exceeds the time of that lane too is *set aside* until then: its rows stay
-//! hidden and stored, it is not processed, and all other work of the tenant goes on.
+//! to the slow lane for a day. Requests that exceed the time of that lane too are split into two *groups*, and each pass
+//! applies one group. A request that exceeds the time alone is *set aside* for that day: its rows stay hidden and stored, it
+//! is not processed, and all other work of the tenant goes on.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -16,8 +17,11 @@ use larch_types::{Monotonic, TenantId, TombstoneId};
 
 use super::CompactError;
 
-/// Time that a tenant stays in the slow lane. It can then delay the main lane once more.
+/// Time that a tenant stays in the slow lane after it last ran out of time. It can then delay the main lane once more.
 const SLOW_FOR: Duration = Duration::from_hours(24);
+
+/// A tenant sits out this many times as long as its discarded work took, so it wastes about a quarter of the slow lane at most.
+const REST_PER_WASTE: u32 = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Lane {
@@ -40,6 +44,11 @@ struct SlowTenant {
     since: Monotonic,
     /// Requests, with their problems.
     set_aside: BTreeMap<TombstoneId, String>,
+    /// The request with which each group begins, except for the first group.
+    groups: BTreeSet<TombstoneId>,
+    /// The group of the current pass. `None` is the first.
+    turn: Option<TombstoneId>,
+    rests_until: Monotonic,
 }
 
 impl Lane {
@@ -52,54 +61,87 @@ impl Lane {
         Duration::from_millis(millis + raw_bytes / bytes_per_milli)
     }
 
-    /// Runs work on another thread. If it applies delete requests to `filtered_bytes` of lines, its time is limited.
+    /// Runs work on another thread. If it applies delete requests, its time is limited by the size of the lines.
     ///
     /// # Cancel safety
     /// Dropping the future stops the work.
     pub(super) async fn compute<T: Send + 'static>(
         self,
         env: &Env,
-        filtered_bytes: Option<u64>,
+        requests: Vec<TombstoneId>,
+        raw_bytes: u64,
         work: impl FnOnce(&StopFlag) -> Result<T, MergeError> + Send + 'static,
     ) -> Result<T, CompactError> {
         let stop = StopOnDrop::default();
         let flag = stop.flag();
         let mut running = pin!(env.compute(move || work(&flag)));
-        let Some(limit) = filtered_bytes.map(|bytes| self.time_for(bytes)) else {
+        if requests.is_empty() {
             return Ok(running.await.map_err(|_| CompactError::Panic)??);
-        };
+        }
+        let limit = self.time_for(raw_bytes);
         if let Ok(done) = tokio::time::timeout(limit, &mut running).await {
             return Ok(done.map_err(|_| CompactError::Panic)??);
         }
         drop(stop);
-        // One regex can take long to notice the stop, so only the slow lane waits to learn which request was running.
-        if self == Self::Main {
-            return Err(CompactError::Slow { limit, request: None });
+        // One regex can take long to notice the stop. The slow lane waits, because its next try would add another thread.
+        if self == Self::Slow {
+            drop(running.await.map_err(|_| CompactError::Panic)?);
         }
-        match running.await.map_err(|_| CompactError::Panic)? {
-            Err(MergeError::Delete(id, _)) => Err(CompactError::Slow { limit, request: Some(id) }),
-            Err(MergeError::Stopped) => Err(CompactError::Slow { limit, request: None }),
-            done => Ok(done?),
-        }
+        Err(CompactError::Slow { limit, requests })
     }
 }
 
 impl SlowTenants {
     pub(super) fn add(&self, tenant: &TenantId, now: Monotonic) {
-        let new = || SlowTenant { since: now, set_aside: BTreeMap::new() };
-        self.lock().tenants.entry(tenant.clone()).or_insert_with(new);
+        let (set_aside, groups) = (BTreeMap::new(), BTreeSet::new());
+        let new = SlowTenant { since: now, set_aside, groups, turn: None, rests_until: now };
+        self.lock().tenants.entry(tenant.clone()).or_insert(new);
     }
 
     pub(super) fn has(&self, tenant: &TenantId) -> bool {
         self.lock().tenants.contains_key(tenant)
     }
 
-    /// Returns tenants to the main lane when their time is over, and lists the others. Call it between two rounds of the
-    /// slow lane, so that only one lane works for a tenant.
+    /// Returns tenants to the main lane when their time is over, and lists those for the next round. Call it between two
+    /// rounds of the slow lane, so that only one lane works for a tenant.
     pub(super) fn update(&self, now: Monotonic) -> Vec<TenantId> {
         let mut state = self.lock();
         state.tenants.retain(|_, slow| now.since(slow.since) < SLOW_FOR);
-        state.tenants.keys().cloned().collect()
+        let is_alone = state.tenants.len() == 1;
+        let ready = state.tenants.iter().filter(|(_, slow)| is_alone || slow.rests_until <= now);
+        ready.map(|(tenant, _)| tenant.clone()).collect()
+    }
+
+    /// Records that these sorted requests ran out of time together. The later half becomes a group of its own.
+    pub(super) fn split(
+        &self,
+        tenant: &TenantId,
+        requests: &[TombstoneId],
+        wasted: Duration,
+        now: Monotonic,
+    ) {
+        if let Some(slow) = self.lock().tenants.get_mut(tenant) {
+            slow.groups.extend(requests.get(requests.len().div_ceil(2)));
+            slow.since = now;
+            slow.rests_until = slow.rests_until.max(now).plus(wasted * REST_PER_WASTE);
+        }
+    }
+
+    /// Whether the request is in the group of the current pass.
+    pub(super) fn has_turn(&self, tenant: &TenantId, id: TombstoneId) -> bool {
+        let state = self.lock();
+        state
+            .tenants
+            .get(tenant)
+            .is_none_or(|slow| slow.groups.range(..=id).next_back().copied() == slow.turn)
+    }
+
+    /// Gives the next pass to the next group. Returns false if all groups have had their turn.
+    pub(super) fn next_turn(&self, tenant: &TenantId) -> bool {
+        let mut state = self.lock();
+        let Some(slow) = state.tenants.get_mut(tenant) else { return false };
+        slow.turn = slow.groups.iter().copied().find(|first| Some(*first) > slow.turn);
+        slow.turn.is_some()
     }
 
     pub(super) fn set_aside(&self, tenant: &TenantId, id: TombstoneId, problem: String) {

@@ -21,7 +21,7 @@ const CLOCK_MARGIN: Span = Span::from_mins(5);
 pub(crate) struct Rules {
     pub(crate) retention: Option<Arc<Retention>>,
     /// Expired rows, and rows of `deletes`.
-    pub(crate) hidden: Arc<HiddenRows>,
+    pub(crate) hidden: HiddenRows,
     /// Delete requests whose rows are removed.
     pub(crate) deletes: Vec<DeleteRequest>,
     /// Due requests that cannot be applied now. They are not in `deletes`.
@@ -34,7 +34,7 @@ pub(crate) struct Rules {
 
 impl Rules {
     /// Takes all [`requests_in_force`]. Invalid retention settings expire nothing. With `only`, which is sorted,
-    /// other delete requests are left for later.
+    /// other delete requests are left for later. So are those whose group does not have its turn.
     pub(crate) async fn load(
         context: &CompactContext,
         tenant: &TenantId,
@@ -67,6 +67,7 @@ impl Rules {
             if let Some(problem) = problem.or_else(|| context.slow_tenants.problem(tenant, request.id)) {
                 set_aside.push((request.id, problem));
             } else if only.is_none_or(|only| only.binary_search(&request.id).is_ok())
+                && context.slow_tenants.has_turn(tenant, request.id)
                 && start(context, tenant, &request).await?
             {
                 rows.push(DeletedRows::of(request.id, filter, (request.start, request.end)));
@@ -76,18 +77,21 @@ impl Rules {
         let mut hasher = DefaultHasher::new();
         format!("{:?}{:?}", limits.retention_period, limits.retention_stream).hash(&mut hasher);
         deletes.iter().for_each(|delete| delete.id.as_u128().hash(&mut hasher));
-        let hidden = Arc::new(HiddenRows::new(retention(), expired_at, rows));
+        let hidden = HiddenRows::new(retention(), expired_at, rows);
         let retention = retention().map(Arc::new);
         Ok(Self { retention, hidden, deletes, set_aside, digest: hasher.finish(), now: expired_at })
     }
 
-    /// Whether a delete request for the times of the segment is not applied to it yet.
-    pub(crate) fn has_open_delete(&self, entry: &SegmentEntry) -> bool {
-        let touches = |delete: &&DeleteRequest| delete.start <= entry.last && entry.first < delete.end;
-        self.deletes
-            .iter()
-            .filter(touches)
-            .any(|delete| entry.tombstones_applied.binary_search(&delete.id).is_err())
+    /// The delete requests for the times of a segment that are not applied to it yet. They are sorted.
+    pub(crate) fn open_deletes(&self, entries: &[SegmentEntry]) -> Vec<TombstoneId> {
+        let is_open = |delete: &&DeleteRequest| {
+            let touches = |entry: &&SegmentEntry| delete.start <= entry.last && entry.first < delete.end;
+            entries
+                .iter()
+                .filter(touches)
+                .any(|entry| entry.tombstones_applied.binary_search(&delete.id).is_err())
+        };
+        self.deletes.iter().filter(is_open).map(|delete| delete.id).collect()
     }
 }
 

@@ -137,12 +137,13 @@ async fn merge_entries(
 ) -> Result<MergeOutput, CompactError> {
     let calls: Vec<_> = entries.iter().map(|entry| download(context, tenant, entry)).collect();
     let inputs: Vec<MergeInput> = stream::iter(calls).buffered(PARALLEL_DOWNLOADS).try_collect().await?;
-    let is_filtered = entries.iter().any(|entry| rules.has_open_delete(entry));
-    let filtered_bytes = is_filtered.then(|| entries.iter().map(|entry| entry.raw_bytes).sum());
-    let hidden = Arc::clone(&rules.hidden);
+    // The others match no row of the inputs, so the output counts them as applied. Their selectors could be slow.
+    let open = rules.open_deletes(entries);
+    let hidden = Arc::new(rules.hidden.only(&open));
+    let raw_bytes = entries.iter().map(|entry| entry.raw_bytes).sum();
     let merged = context
         .lane
-        .compute(&context.env, filtered_bytes, move |stop| merge(&inputs, &hidden, provenance, stop));
+        .compute(&context.env, open, raw_bytes, move |stop| merge(&inputs, &hidden, provenance, stop));
     merged.await.map_err(|error| match error {
         CompactError::Merge(error) => name_object(tenant, entries, error),
         error => error,

@@ -45,12 +45,15 @@ const MAX_PENDING_IN_MAIN_LANE: usize = 100;
 pub(crate) struct ExaminedDays {
     /// Days that need no work until something changes.
     idle: HashMap<(TenantId, Partition), Idle>,
-    /// Segments without deleted rows, with the digest of the rules.
-    clean: HashMap<SegmentId, u64>,
+    clean: CleanSegments,
     /// Passes that continue in the next round.
     passes: HashMap<TenantId, Pass>,
     finisher: Finisher,
 }
+
+/// Segments without deleted rows, with the digest of the rules. The first request of the rules tells the groups of the slow
+/// lane apart.
+type CleanSegments = HashMap<(SegmentId, Option<TombstoneId>), u64>;
 
 #[derive(Debug)]
 struct Pass {
@@ -154,7 +157,7 @@ impl TenantWork {
         pass.has_failures |= self.failures > 0;
         let Some((partition, digest)) = self.days.first_key_value().map(|(day, digest)| (*day, *digest))
         else {
-            self.has_backlog = pass.has_skipped_merges;
+            self.has_backlog = context.slow_tenants.next_turn(&self.tenant) || pass.has_skipped_merges;
             if !pass.has_failures {
                 examined.finisher.advance(context, &self.tenant, &rules.deletes, pass.started, now).await?;
             }
@@ -230,15 +233,23 @@ impl TenantWork {
         self.changes < MAX_CHANGES_PER_ROUND && self.spent < MAX_TIME_PER_ROUND
     }
 
-    /// Moves the tenant to the slow lane, or sets a request aside there. Returns whether this round has more work for the
-    /// tenant, or `None` if neither solves the problem.
+    /// Moves the tenant to the slow lane. There, it halves the requests of the pass, or sets one aside. Returns whether this
+    /// round has more work for the tenant, or `None` if the problem is another one.
     fn avoid_slow_request(&mut self, context: &CompactContext, problem: &CompactError) -> Option<bool> {
         let request = problem.failed_request();
-        if context.lane == Lane::Main && (request.is_some() || matches!(problem, CompactError::Slow { .. })) {
+        if request.is_none() && !matches!(problem, CompactError::Slow { .. }) {
+            return None;
+        }
+        if context.lane == Lane::Main {
             self.move_to_slow_lane(context);
             return Some(false);
         }
-        context.slow_tenants.set_aside(&self.tenant, request?, problem.to_string());
+        if let CompactError::Slow { limit, requests } = problem {
+            context.slow_tenants.split(&self.tenant, requests, *limit, context.env.clock.monotonic());
+        }
+        if let Some(request) = request {
+            context.slow_tenants.set_aside(&self.tenant, request, problem.to_string());
+        }
         self.rules = None;
         Some(true)
     }
@@ -320,7 +331,7 @@ impl TenantWork {
         context: &CompactContext,
         partition: Partition,
         rules: &Rules,
-        clean: &mut HashMap<SegmentId, u64>,
+        clean: &mut CleanSegments,
     ) -> Result<RemainingWork, CompactError> {
         let view = context.catalog.view(&self.tenant, partition, Duration::ZERO).await?;
         let sets = view.sets();
@@ -362,7 +373,7 @@ impl TenantWork {
                     let opened = context.segments.open(&self.tenant, entry).await;
                     let segment = opened.map_err(|error| CompactError::Segment(entry.id, error))?;
                     let (id, retention, now) = (entry.id, Arc::clone(retention), rules.now);
-                    let found = context.lane.compute(&context.env, None, move |_| {
+                    let found = context.lane.compute(&context.env, Vec::new(), 0, move |_| {
                         expired_streams(&segment, &retention, now)
                             .map_err(|error| MergeError::Read(id, error.into()))
                     });
@@ -394,12 +405,13 @@ impl TenantWork {
         partition: Partition,
         sets: &CatalogSets,
         rules: &Rules,
-        clean: &mut HashMap<SegmentId, u64>,
+        clean: &mut CleanSegments,
     ) -> Result<Option<RemainingWork>, CompactError> {
         let begun = context.env.clock.monotonic();
         for entry in sets.live() {
-            let is_known = self.broken.contains(&entry.id) || clean.get(&entry.id) == Some(&rules.digest);
-            if is_known || !rules.has_open_delete(entry) {
+            let key = (entry.id, rules.deletes.first().map(|delete| delete.id));
+            let is_known = self.broken.contains(&entry.id) || clean.get(&key) == Some(&rules.digest);
+            if is_known || rules.open_deletes(std::slice::from_ref(entry)).is_empty() {
                 continue;
             }
             if may_have_deleted_rows(context, &self.tenant, entry, rules).await?
@@ -410,7 +422,7 @@ impl TenantWork {
             if clean.len() >= MAX_EXAMINED {
                 clean.clear();
             }
-            clean.insert(entry.id, rules.digest);
+            clean.insert(key, rules.digest);
             if context.env.clock.monotonic().since(begun) > MAX_SEARCH_TIME {
                 return Ok(Some(RemainingWork::Search));
             }

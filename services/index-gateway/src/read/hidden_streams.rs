@@ -145,9 +145,9 @@ fn ask_index(
     hidden: &Arc<HiddenRows>,
     (start, end): (Timestamp, Timestamp),
     streams: &mut OrdinalSet,
-    budget: &QueryBudget,
+    budget: &Arc<QueryBudget>,
 ) -> Result<OpenStreams, Corrupt> {
-    let (index, mut hider) = (segment.index(), RowHider::new(Arc::clone(hidden)));
+    let (index, mut hider) = (segment.index(), RowHider::new(Arc::clone(hidden)).within(budget));
     let (mut walk, mut spans, mut open) = (index.walk(), Vec::new(), OpenStreams::new());
     for stream in streams.iter().collect::<Vec<u32>>().into_iter().take_while(|_| !budget.is_stopped()) {
         let rules =

@@ -86,7 +86,7 @@ impl PatternQuery {
         id: StreamId,
         labels: Labels,
     ) -> Result<Option<Vec<Range<Timestamp>>>, CallError> {
-        let may_be_slow = self.selection.has_regexes() || self.selection.hidden.deletes().next().is_some();
+        let may_be_slow = self.selection.is_costly() || self.selection.hidden.deletes().next().is_some();
         let found = self.selection.run_if(may_be_slow, move |selection, _| {
             Ok(selection.has_stream(&labels, id).then(|| selection.hidden.deleted_times(&labels)))
         });

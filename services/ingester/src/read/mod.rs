@@ -31,7 +31,7 @@ use crate::selection::VisibleSelection;
 use crate::shared::Shared;
 use crate::source::{LocalSegment, Source};
 use crate::tenants::rows::{RowLocation, RowsView};
-pub(crate) use costly::{CostlyReads, is_costly};
+pub(crate) use costly::CostlyReads;
 use visible_rows::VisibleRows;
 
 /// Size of a message with labels or chunks: large enough to be worth sending, small enough to be buffered.

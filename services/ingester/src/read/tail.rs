@@ -9,10 +9,10 @@ use futures_util::stream::{self, Stream, StreamExt};
 use larch_proto::{RowBatch, SubscribeRequest, TailEvent, TailStart, WalPosition};
 use larch_rpc::{CallError, StreamResponse};
 use larch_runtime::FairQueue;
+use larch_store::is_costly;
 use larch_types::{Monotonic, NodeId, TenantId};
 use tokio::sync::watch;
 
-use super::costly::is_costly;
 use super::missed_rows::{self, Gap, unknown_rows};
 use crate::compile::{compile_needles, compile_selection};
 use crate::shared::Shared;

@@ -80,6 +80,35 @@ fn a_tenant_with_many_requests_uses_the_slow_lane() {
 }
 
 #[test]
+fn groups_of_requests_take_turns_and_their_tenant_sits_out() {
+    run(1, async |world: World| {
+        let mut one = compactor(&world, false, &Members::default());
+        one.two_lines(&tenant()).await;
+        let mut ids = Vec::new();
+        for text in ["a", "b", "c", "drop"] {
+            ids.push(one.delete(&tenant(), &format!(r#"{{app="a"}} |= "{text}""#)).await);
+            world.env.sleep(Duration::from_secs(1)).await;
+        }
+        let (slow, now) = (one.context.slow_tenants.clone(), world.env.clock.monotonic());
+        slow.add(&tenant(), now);
+        slow.add(&"other".parse().unwrap(), now);
+        slow.split(&tenant(), &ids, HOUR, now);
+        slow.split(&tenant(), &ids[2..], HOUR, now);
+        let turns: Vec<bool> = ids.iter().map(|id| slow.has_turn(&tenant(), *id)).collect();
+        assert_eq!(turns, [true, true, false, false]);
+        one.compact = CompactJob::new(CompactContext { lane: Lane::Slow, ..one.context.clone() });
+        world.env.sleep(5 * HOUR).await;
+        one.compact().await;
+        assert_eq!(one.lines().await, ["drop", "keep"]);
+        world.env.sleep(2 * HOUR).await;
+        one.compact().await;
+        assert_eq!(one.lines().await, ["keep"]);
+        let requests = one.context.deletes.of(&tenant(), Duration::ZERO).await.unwrap();
+        assert!(requests.iter().all(|request| request.state == DeleteState::Started));
+    });
+}
+
+#[test]
 fn the_sweep_of_a_large_tenant_lets_others_pass() {
     run(1, async |world: World| {
         let mut one = compactor(&world, true, &Members::default());
