@@ -26,14 +26,14 @@ fn push_lines(larch: &ServerProcess, tenant: &str, app: &str, lines: i64) {
     assert_eq!(pushed.expect("an answer").status, 204);
 }
 
-/// Pushes 500 streams, and returns a selector that is slow for them. Its regex has too many states for a table, in both
+/// Pushes 1,500 streams, and returns a selector that is slow for them. Its regex has too many states for a table, in both
 /// directions. A delete request has memory for ten of them.
 fn push_streams_for_a_slow_selector(larch: &ServerProcess, time: i64, regexes: usize) -> String {
     let bits = |n: u128| format!("{:0128b}", n.wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835));
     let value = |stream: u128| (1..=15).map(|part| bits(stream * 15 + part)).collect::<String>();
     let row = [time.to_string(), "line".to_owned()];
     let streams: Vec<Value> =
-        (0..500).map(|n| json!({"stream": {"bits": value(n)}, "values": [row]})).collect();
+        (0..1500).map(|n| json!({"stream": {"bits": value(n)}, "values": [row]})).collect();
     assert_eq!(push_json(&mut larch.client(), Some("large"), &streams).expect("an answer").status, 204);
     format!("{{{}}}", vec![r#"bits=~"[01]*0[01]{900}1[01]*""#; regexes].join(","))
 }
