@@ -130,7 +130,7 @@ fn pushes_are_kept_and_queries_fail_during_an_upload() {
     let answer = query(&larch, "c");
     assert!(answer.body.contains("meanwhile"), "{answer:?}");
     check_lines(&larch);
-    larch.stop();
+    larch.kill();
 }
 
 #[test]
