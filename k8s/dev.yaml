@@ -16,6 +16,7 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app.kubernetes.io/name: larch
@@ -1004,7 +1005,7 @@ metadata:
     app.kubernetes.io/name: larch
     app.kubernetes.io/version: 0.1.0
   annotations:
-    larch/bucket: larch-dev
+    larch/bucket: s3://larch-dev
     larch/replication-factor: "3"
 spec:
   replicas: 3

@@ -49,6 +49,7 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app.kubernetes.io/name: larch
@@ -69,6 +70,7 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app.kubernetes.io/name: larch
@@ -89,6 +91,7 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app.kubernetes.io/name: larch
@@ -109,6 +112,7 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app.kubernetes.io/name: larch
@@ -129,6 +133,7 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app.kubernetes.io/name: larch
@@ -1178,7 +1183,7 @@ metadata:
     app.kubernetes.io/name: larch
     app.kubernetes.io/version: 0.1.0
   annotations:
-    larch/bucket: larch-prod
+    larch/bucket: s3://larch-prod
     larch/replication-factor: "3"
 spec:
   replicas: 6
@@ -1463,3 +1468,337 @@ spec:
           - path: /prometheus
             pathType: Prefix
             backend: { service: { name: larch, port: { name: http-metrics } } }
+---
+# Source: larch/templates/monitoring.yaml
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: larch
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+spec:
+  groups:
+  - name: larch-pushes
+    rules:
+    - alert: LarchPushesFail
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchpushesfail
+        summary: '{{ $value | humanizePercentage }} of pushes fail'
+      expr: |
+        sum by (cluster, namespace) (rate(loki_request_duration_seconds_count{route=~"loki_api_v1_push|otlp_v1_logs|api_prom_push", status_code=~"5.."}[5m]))
+        / sum by (cluster, namespace) (rate(loki_request_duration_seconds_count{route=~"loki_api_v1_push|otlp_v1_logs|api_prom_push"}[5m])) > 0.01
+      for: 5m
+      labels:
+        severity: critical
+    - alert: LarchLogDiskFilling
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchlogdiskfilling
+        summary: The disk of the write-ahead log is {{ $value | humanizePercentage }}
+          full; pushes are refused from 85%
+      expr: max by (cluster, namespace, pod, instance) (loki_ingester_wal_disk_usage_percent)
+        > 0.75
+      for: 10m
+      labels:
+        severity: warning
+    - alert: LarchTenantSetAside
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchtenantsetaside
+        summary: Rows of {{ $value }} tenants cannot be flushed; their pushes are refused
+      expr: sum by (cluster, namespace, pod, instance) (larch_ingester_set_aside_tenants)
+        > 0
+      for: 5m
+      labels:
+        severity: critical
+    - alert: LarchLinesDiscarded
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchlinesdiscarded
+        summary: '{{ $value | humanizePercentage }} of the bytes of tenant {{ $labels.tenant
+          }} are discarded'
+      expr: |
+        sum by (cluster, namespace, tenant) (rate(loki_discarded_bytes_total[15m]))
+        / sum by (cluster, namespace, tenant) (rate(loki_distributor_bytes_received_total[15m])) > 0.01
+      for: 15m
+      labels:
+        severity: warning
+    - alert: LarchLogDeleted
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchlogdeleted
+        summary: The write-ahead log was deleted while its ingester runs; pushes are
+          refused
+      expr: max by (cluster, namespace, pod, instance) (larch_wal_deleted) > 0
+      labels:
+        severity: critical
+    - alert: LarchLogDamaged
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchlogdamaged
+        summary: Parts of the write-ahead log cannot be read; rows are missing
+      expr: |
+        # Replay finds the damage, so the counters have their final value at the first scrape.
+        sum by (cluster, namespace, pod, instance) (loki_ingester_wal_corruptions_total)
+        + sum by (cluster, namespace, pod, instance) (larch_ingester_unreadable_records_total) > 0
+        and max by (cluster, namespace, pod, instance) (time() - process_start_time_seconds) < 86400
+      labels:
+        severity: critical
+    - alert: LarchBackupLogFails
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchbackuplogfails
+        summary: An ingester cannot write its backup log; new rows have one copy fewer
+      expr: |
+        sum by (cluster, namespace, pod, instance) (rate(larch_ingester_backup_log_failures_total[5m]))
+        + sum by (cluster, namespace, pod, instance) (larch_ingester_backup_log_deleted) > 0
+      for: 10m
+      labels:
+        severity: warning
+  - name: larch-queries
+    rules:
+    - alert: LarchQueriesFail
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/queries.md#larchqueriesfail
+        summary: '{{ $value | humanizePercentage }} of queries fail'
+      expr: |
+        sum by (cluster, namespace) (rate(loki_request_duration_seconds_count{route=~"(loki_api_v1|api_prom)_.+", route!~".*_(push|tail)", status_code=~"5.."}[5m]))
+        / sum by (cluster, namespace) (rate(loki_request_duration_seconds_count{route=~"(loki_api_v1|api_prom)_.+", route!~".*_(push|tail)"}[5m])) > 0.01
+      for: 5m
+      labels:
+        severity: critical
+    - alert: LarchQueriesRejected
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/queries.md#larchqueriesrejected
+        summary: The query queue of tenant {{ $labels.user }} is full
+      expr: sum by (cluster, namespace, user) (rate(loki_query_frontend_discarded_requests_total[5m]))
+        > 0
+      for: 5m
+      labels:
+        severity: warning
+  - name: larch-storage
+    rules:
+    - alert: LarchUploadsStuck
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/storage.md#larchuploadsstuck
+        summary: Segments have waited {{ $value | humanizeDuration }} for their upload
+      expr: max by (cluster, namespace) (larch_ingester_oldest_waiting_seconds) > 900
+      for: 5m
+      labels:
+        severity: critical
+    - alert: LarchBucketErrors
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/storage.md#larchbucketerrors
+        summary: '{{ $value | humanizePercentage }} of the operations {{ $labels.operation
+          }} on the object store fail'
+      expr: |
+        sum by (cluster, namespace, operation) (rate(loki_objstore_bucket_operation_failures_total[5m]))
+        / sum by (cluster, namespace, operation) (rate(loki_objstore_bucket_operations_total[5m])) > 0.05
+      for: 15m
+      labels:
+        severity: warning
+    - alert: LarchSegmentsUnannounced
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/storage.md#larchsegmentsunannounced
+        summary: '{{ $value }} days have segments that the catalog does not know; queries
+          miss their rows'
+      expr: max by (cluster, namespace) (larch_compactor_unannounced_partitions) > 0
+      for: 15m
+      labels:
+        severity: critical
+    - alert: LarchObjectsDamaged
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/storage.md#larchobjectsdamaged
+        summary: '{{ $value }} stored objects are missing or corrupt'
+      expr: sum by (cluster, namespace) (larch_compactor_damaged_objects) > 0
+      labels:
+        severity: critical
+    - alert: LarchCatalogDamaged
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/storage.md#larchcatalogdamaged
+        summary: Objects of the catalog were deleted; queries may miss rows
+      expr: sum by (cluster, namespace) (increase(larch_catalog_missing_objects_total[1h]))
+        > 0
+      labels:
+        severity: critical
+    - alert: LarchSweepLate
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/storage.md#larchsweeplate
+        summary: The last complete sweep was {{ $value | humanizeDuration }} ago; the
+          bucket keeps unreferenced objects
+      expr: |
+        time() - max by (cluster, namespace) (
+          larch_compactor_last_complete_sweep_timestamp_seconds > 0
+          or process_start_time_seconds and larch_compactor_last_complete_sweep_timestamp_seconds
+        ) > 86400
+      for: 1h
+      labels:
+        severity: warning
+    - alert: LarchCompactionLate
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/storage.md#larchcompactionlate
+        summary: The last complete compaction was {{ $value | humanizeDuration }} ago;
+          queries get slower and expired logs stay
+      expr: |
+        time() - max by (cluster, namespace) (
+          loki_boltdb_shipper_compact_tables_operation_last_successful_run_timestamp_seconds > 0
+          or process_start_time_seconds and loki_boltdb_shipper_compact_tables_operation_last_successful_run_timestamp_seconds
+        ) > 86400
+      for: 1h
+      labels:
+        severity: warning
+  - name: larch-replication
+    rules:
+    - alert: LarchIngesterMissing
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/replication.md#larchingestermissing
+        summary: '{{ $value }} ingesters do not answer'
+      expr: max by (cluster, namespace) (larch_ring_missing_nodes) > 0
+      for: 5m
+      labels:
+        severity: warning
+    - alert: LarchIngesterLost
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/replication.md#larchingesterlost
+        summary: An ingester is lost; the others take over the rows of which they have
+          copies
+      expr: |
+        # Without replication, a lost ingester can leave the ring between two scrapes.
+        max by (cluster, namespace) (larch_ring_lost_nodes) > 0
+        or max by (cluster, namespace) (increase(loki_ingester_autoforget_unhealthy_ingesters_total[15m])) > 0
+      labels:
+        severity: critical
+    - alert: LarchTooFewIngesters
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/replication.md#larchtoofewingesters
+        summary: Only {{ $value }} ingesters are left, fewer than each line should have
+          copies
+      expr: |
+        max by (cluster, namespace) (loki_distributor_ingester_clients)
+        < max by (cluster, namespace) (loki_distributor_replication_factor)
+      for: 5m
+      labels:
+        severity: critical
+    - alert: LarchTooFewCopies
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/replication.md#larchtoofewcopies
+        summary: '{{ $value | humanizePercentage }} of new lines have fewer copies than
+          the replication factor'
+      expr: |
+        sum by (cluster, namespace) (rate(larch_distributor_underreplicated_rows_total[5m]))
+        / sum by (cluster, namespace) (rate(loki_distributor_lines_received_total[5m])) > 0.01
+      for: 15m
+      labels:
+        severity: critical
+    - alert: LarchRowsAdopted
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/replication.md#larchrowsadopted
+        summary: Backups keep adopting rows, so a primary cannot be reached
+      expr: sum by (cluster, namespace) (rate(larch_ingester_adopted_rows_total[10m]))
+        > 0
+      for: 20m
+      labels:
+        severity: warning
+    - alert: LarchCopiesUnsettled
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/replication.md#larchcopiesunsettled
+        summary: A backup has released no copies for three hours; its disk fills
+      expr: |
+        # Primaries flush within ingester.max_chunk_age, two hours. `resets` counts how often the gauge fell.
+        max by (cluster, namespace, pod, instance) (
+          larch_ingester_unsettled_bytes > 0 and resets(larch_ingester_unsettled_bytes[5m]) == 0
+        )
+      for: 3h
+      labels:
+        severity: warning
+  - name: larch-processes
+    rules:
+    - alert: LarchPanic
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/processes.md#larchpanic
+        summary: A process of {{ $labels.job }} has panicked
+      expr: sum by (cluster, namespace, job) (increase(loki_panic_total[10m])) > 0
+      labels:
+        severity: critical
+    - alert: LarchOverridesRejected
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/processes.md#larchoverridesrejected
+        summary: The overrides of tenants are invalid; the last valid ones stay in force
+      expr: min by (cluster, namespace, job) (loki_runtime_config_last_reload_successful)
+        < 1
+      for: 5m
+      labels:
+        severity: warning
+    - alert: LarchRulesFail
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/processes.md#larchrulesfail
+        summary: Rules of tenant {{ $labels.user }} in {{ $labels.rule_group }} fail;
+          their alerts do not fire
+      expr: sum by (cluster, namespace, user, rule_group) (increase(loki_prometheus_rule_evaluation_failures_total[10m]))
+        > 0
+      for: 10m
+      labels:
+        severity: warning
+  - name: loki-requests
+    rules:
+    - expr: histogram_quantile(0.99, sum by (le, cluster, job) (rate(loki_request_duration_seconds_bucket[1m])))
+      record: cluster_job:loki_request_duration_seconds:99quantile
+    - expr: histogram_quantile(0.50, sum by (le, cluster, job) (rate(loki_request_duration_seconds_bucket[1m])))
+      record: cluster_job:loki_request_duration_seconds:50quantile
+    - expr: sum by (cluster, job) (rate(loki_request_duration_seconds_sum[1m])) / sum
+        by (cluster, job) (rate(loki_request_duration_seconds_count[1m]))
+      record: cluster_job:loki_request_duration_seconds:avg
+    - expr: sum by (le, cluster, job) (rate(loki_request_duration_seconds_bucket[1m]))
+      record: cluster_job:loki_request_duration_seconds_bucket:sum_rate
+    - expr: sum by (cluster, job) (rate(loki_request_duration_seconds_sum[1m]))
+      record: cluster_job:loki_request_duration_seconds_sum:sum_rate
+    - expr: sum by (cluster, job) (rate(loki_request_duration_seconds_count[1m]))
+      record: cluster_job:loki_request_duration_seconds_count:sum_rate
+    - expr: histogram_quantile(0.99, sum by (le, cluster, job, route) (rate(loki_request_duration_seconds_bucket[1m])))
+      record: cluster_job_route:loki_request_duration_seconds:99quantile
+    - expr: histogram_quantile(0.50, sum by (le, cluster, job, route) (rate(loki_request_duration_seconds_bucket[1m])))
+      record: cluster_job_route:loki_request_duration_seconds:50quantile
+    - expr: sum by (cluster, job, route) (rate(loki_request_duration_seconds_sum[1m]))
+        / sum by (cluster, job, route) (rate(loki_request_duration_seconds_count[1m]))
+      record: cluster_job_route:loki_request_duration_seconds:avg
+    - expr: sum by (le, cluster, job, route) (rate(loki_request_duration_seconds_bucket[1m]))
+      record: cluster_job_route:loki_request_duration_seconds_bucket:sum_rate
+    - expr: sum by (cluster, job, route) (rate(loki_request_duration_seconds_sum[1m]))
+      record: cluster_job_route:loki_request_duration_seconds_sum:sum_rate
+    - expr: sum by (cluster, job, route) (rate(loki_request_duration_seconds_count[1m]))
+      record: cluster_job_route:loki_request_duration_seconds_count:sum_rate
+    - expr: histogram_quantile(0.99, sum by (le, cluster, namespace, job, route) (rate(loki_request_duration_seconds_bucket[1m])))
+      record: cluster_namespace_job_route:loki_request_duration_seconds:99quantile
+    - expr: histogram_quantile(0.50, sum by (le, cluster, namespace, job, route) (rate(loki_request_duration_seconds_bucket[1m])))
+      record: cluster_namespace_job_route:loki_request_duration_seconds:50quantile
+    - expr: sum by (cluster, namespace, job, route) (rate(loki_request_duration_seconds_sum[1m]))
+        / sum by (cluster, namespace, job, route) (rate(loki_request_duration_seconds_count[1m]))
+      record: cluster_namespace_job_route:loki_request_duration_seconds:avg
+    - expr: sum by (le, cluster, namespace, job, route) (rate(loki_request_duration_seconds_bucket[1m]))
+      record: cluster_namespace_job_route:loki_request_duration_seconds_bucket:sum_rate
+    - expr: sum by (cluster, namespace, job, route) (rate(loki_request_duration_seconds_sum[1m]))
+      record: cluster_namespace_job_route:loki_request_duration_seconds_sum:sum_rate
+    - expr: sum by (cluster, namespace, job, route) (rate(loki_request_duration_seconds_count[1m]))
+      record: cluster_namespace_job_route:loki_request_duration_seconds_count:sum_rate
+---
+# Source: larch/templates/monitoring.yaml
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  name: larch
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+spec:
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: larch
+      app.kubernetes.io/instance: larch
+    matchExpressions: [{ key: app.kubernetes.io/component, operator: Exists }]
+  endpoints:
+    - port: http-metrics
+      relabelings:
+        - sourceLabels: [__meta_kubernetes_namespace, __meta_kubernetes_pod_container_name]
+          separator: /
+          targetLabel: job

@@ -42,6 +42,7 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app.kubernetes.io/name: larch
@@ -62,6 +63,7 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app.kubernetes.io/name: larch
@@ -82,6 +84,7 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app.kubernetes.io/name: larch
@@ -102,6 +105,7 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app.kubernetes.io/name: larch
@@ -122,6 +126,7 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app.kubernetes.io/name: larch
@@ -1105,7 +1110,7 @@ metadata:
     app.kubernetes.io/name: larch
     app.kubernetes.io/version: 0.1.0
   annotations:
-    larch/bucket: larch-staging
+    larch/bucket: s3://larch-staging
     larch/replication-factor: "3"
 spec:
   replicas: 3

@@ -91,5 +91,7 @@ jobs:
           cp {amd64,arm64}/*.{tar.gz,cdx.json} amd64/*.tgz files
           cd files
           sha256sum larch-* >SHA256SUMS
-          gh release create "$GITHUB_REF_NAME" ./* --repo "$GITHUB_REPOSITORY" --verify-tag \
+          flags=(--verify-tag)
+          if [[ $GITHUB_REF_NAME == *-* ]]; then flags+=(--prerelease); fi
+          gh release create "$GITHUB_REF_NAME" ./* --repo "$GITHUB_REPOSITORY" "${flags[@]}" \
             --notes "See [the changelog]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md)."

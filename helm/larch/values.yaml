@@ -35,6 +35,7 @@ rules: {} # {tenant: {files: {shop.yaml: {groups: […]}}, configMaps: [name]}};
 env: [] # environment variables; LARCH__BLOCK__KEY sets block.key, for example from a Secret
 envFrom: []
 mounts: {} # {directory: name of a Secret}, for example certificates
+skipVerifyJob: false # true: config and overrides are not verified, for volumes or variables that only servers can get
 
 fullnameOverride: "" # start of all names; cannot be changed later
 commonLabels: {}

@@ -81,6 +81,29 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- end -}}
 {{- end }}
 
+{{/* All buckets that the settings name, as TYPE://BUCKET/PREFIX, or empty. A bucket may get another endpoint, so that is left out. */}}
+{{- define "larch.location" -}}
+{{- if include "larch.store" . -}}
+{{- $config := include "larch.config" . | fromYaml -}}
+{{- $storage := $config.storage_config | default dict -}}
+{{- $common := $config.common.storage | default dict -}}
+{{- $found := list -}}
+{{- range $block := list $storage $storage.object_store $common $common.object_store | compact -}}
+{{- range $key, $type := dict "s3" "s3" "aws" "s3" "gcs" "gcs" "azure" "azure" -}}
+{{- $named := get ($block.named_stores | default dict) $key | default dict -}}
+{{- range append (values $named) (get $block $key) | compact -}}
+{{- /* The older form may have the bucket at the end of a URL, behind credentials. */}}
+{{- $inUrl := regexReplaceAll "^.*/" (regexReplaceAll "^.*@" (.s3 | default "" | toString) "") "" -}}
+{{- $bucket := list .account_name (coalesce .bucket_name .bucketnames .container_name $inUrl) | compact | join "/" -}}
+{{- $path := list $bucket $storage.object_prefix $block.storage_prefix | compact | join "/" | clean -}}
+{{- if $bucket }}{{ $found = append $found (printf "%s://%s" $type $path) }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{ $found | uniq | sortAlpha | join ", " | default "a bucket in env" }}
+{{- end -}}
+{{- end }}
+
 {{/* "https" or "http". */}}
 {{- define "larch.scheme" -}}
 {{- $tls := dig "server" "http_tls_config" dict .Values.config -}}

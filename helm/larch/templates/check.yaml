@@ -1,7 +1,7 @@
 {{- /* Refuses values that cannot work, or that would strand lines. Renders nothing. */}}
 {{- $name := include "larch.name" . }}
 {{- $roles := include "larch.roles" . | fromYaml }}
-{{- $store := include "larch.store" . }}
+{{- $store := include "larch.location" . }}
 {{- $isAlone := include "larch.isAlone" . }}
 {{- $factor := include "larch.factor" . | int }}
 {{- $ingesters := include "larch.ingesters" . | int }}
@@ -24,6 +24,10 @@
 {{- end }}
 {{- if not $roles.ingester.disk }}
 {{- fail "\n\nroles.ingester.disk: an ingester without a disk loses lines when it restarts. Set true." }}
+{{- end }}
+{{- $hasCompactor := or (dig "compactor" "replicas" 0 $roles) (dig "compactor" "scale" "" $roles) }}
+{{- if and (include "larch.config" . | fromYaml | dig "compactor" "retention_enabled" false) (not $hasCompactor) }}
+{{- fail "\n\nroles.compactor.replicas: retention deletes nothing without this role. Set 1, or turn retention off." }}
 {{- end }}
 {{- end }}
 
@@ -66,7 +70,9 @@
 {{- $role := get .metadata.labels "app.kubernetes.io/component" }}
 {{- $facts := .metadata.annotations | default dict }}
 
-{{- if and (ne $role "ruler") (ne .metadata.name (printf "%s-%s" $name $role)) }}
+{{- if eq $role "all" }}
+{{- fail (printf "\n\nThe StatefulSet %s is from an earlier chart, whose disks have other names. Rename them as CHANGELOG.md says under \"Upgrade the chart\"." .metadata.name) }}
+{{- else if and (ne $role "ruler") (ne .metadata.name (printf "%s-%s" $name $role)) }}
 {{- fail (printf "\n\nThese values replace the StatefulSet %s, which would strand its disks. Keep fullnameOverride, or uninstall and install with the same bucket." .metadata.name) }}
 {{- end }}
 
@@ -75,7 +81,17 @@
 {{- if and (not $old) (not $isAlone) }}
 {{- fail "\n\nThe lines are on the disk of one pod, and further pods would answer without them. First upgrade with only the bucket, then with more pods." }}
 {{- else if and $old (ne $old $store) }}
-{{- fail (printf "\n\nstorage.s3.bucket: the lines are in %s, and nothing moves them. If there are none, or after `larchctl backup` and `larchctl restore`, allow the change:\n\n  %s annotate statefulset %s larch/bucket-\n" $old $kubectl .metadata.name) }}
+{{- fail (printf "\n\nThese values change the store from %s to %s. If the first has lines, nothing moves them: copy them with `larchctl restore`. After that, or if it was a mistake and never got a line, allow the change:\n\n  %s annotate statefulset %s larch/bucket-\n" $old ($store | default "the disk") $kubectl .metadata.name) }}
+{{- end }}
+{{- end }}
+
+{{- /* Only in the mode single is an ingester an entry. */}}
+{{- $wasAlone := and (eq $role "ingester") (eq (int .spec.replicas) 1) (hasKey .spec.template.metadata.labels "larch/entry") }}
+{{- if and $wasAlone (not $isAlone) }}
+{{- $status := .status | default dict }}
+{{- $isCurrent := eq (int $status.observedGeneration) (int .metadata.generation) }}
+{{- if not (and $isCurrent $status.updatedReplicas $status.readyReplicas) }}
+{{- fail (printf "\n\nThe pod %s-0 is not ready with its latest settings. It may be uploading its disk, and further pods would answer without those lines. Repair it, or wait for it:\n\n  %s rollout status statefulset %s\n" .metadata.name $kubectl .metadata.name) }}
 {{- end }}
 {{- end }}
 
@@ -94,6 +110,15 @@
 {{- $stale = append $stale .metadata.name }}
 {{- end }}
 {{- end }}
+{{- end }}
+
+{{- /* An earlier chart gave the disks of the mode single other names, and no pod would mount them. */}}
+{{- $disks := dict }}
+{{- range (include "larch.existing" (list . "v1" "PersistentVolumeClaim") | fromJson).items }}
+{{- $_ := set $disks (get .metadata.labels "app.kubernetes.io/component") .metadata.name }}
+{{- end }}
+{{- if and $disks.all (or .Release.IsInstall (not $disks.ingester)) }}
+{{- fail (printf "\n\nThe disk %s is from an earlier chart, and Larch would start without its lines. Rename it as CHANGELOG.md says under \"Upgrade the chart\", or delete it if you do not need them." $disks.all) }}
 {{- end }}
 
 {{- if $stale }}

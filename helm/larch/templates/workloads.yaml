@@ -7,7 +7,7 @@
 {{- $_ := set $added "initContainers" . }}
 {{- end }}
 {{- /* check.yaml compares these with later values. */}}
-{{- $facts := dict "larch/bucket" (include "larch.store" $) "larch/replication-factor" (include "larch.factor" $) }}
+{{- $facts := dict "larch/bucket" (include "larch.location" $) "larch/replication-factor" (include "larch.factor" $) }}
 ---
 apiVersion: apps/v1
 kind: {{ if $values.disk }}StatefulSet{{ else }}Deployment{{ end }}
@@ -56,6 +56,8 @@ kind: PodDisruptionBudget
 metadata: {{- include "larch.metadata" (list $ $role) | nindent 2 }}
 spec:
   maxUnavailable: 1
+  {{- /* Otherwise a ring guard that is not ready would block the drain of its own node. Ready pods stay protected. */}}
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {{- include "larch.select" $ | nindent 6 }}
     matchExpressions:

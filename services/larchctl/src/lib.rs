@@ -45,13 +45,14 @@ usage: larchctl query|explain ADDRESS QUERY [--from TIME] [--to TIME] [--limit N
        larchctl bucket create [--keep-deleted-days N] [-config.file=FILE ...]
        larchctl bucket check [-config.file=FILE ...]
        larchctl zone KUBERNETES_NODE TEMPLATE FILE
-       larchctl prepare-scale STATEFULSET REPLICAS ADDRESS...
+       larchctl prepare-scale STATEFULSET REPLICAS ADDRESS... [--allow-down]
 
 ADDRESS is host:port or http://host:port/prefix of a server. https:// trusts the authorities of the system or of SSL_CERT_FILE,
 and https+insecure:// accepts any certificate. Commands with an ADDRESS also accept --tenant ID and --json.
 `check` pushes a line to the server and finds it again. With --old, it also reads a line of each of the last 30 days.
 `ring status` lists the ingesters and exits with 1 unless all are active. With --wait, it succeeds as soon as another zone may be stopped.
-`prepare-scale` tells the ingesters that a StatefulSet with REPLICAS pods lacks to leave the ring at their next stop.
+`prepare-scale` tells the ingesters that a StatefulSet with REPLICAS pods lacks to leave the ring at their next stop. It exits
+with 1 if no ADDRESS answers, except with --allow-down.
 `ring watch` prints each change of the ingesters. `ring forget` declares one lost. `verify` reads all stored data and exits with 1 if something is
 damaged. `catalog rebuild` restores segments that are missing from the catalog. TARGET is a directory, or the configuration
 file of another store. Commands without an ADDRESS read the same configuration file, flags and environment as a server.
@@ -85,7 +86,7 @@ pub fn main() -> ExitCode {
         ["restore", rest @ ..] => backup::run(CopyDirection::Restore, rest),
         ["bucket", rest @ ..] => Err(bucket::exec(rest)),
         ["zone", node, template, file] => zone::run(node, template, file),
-        ["prepare-scale", set, replicas, addresses @ ..] => scale::run(set, replicas, addresses),
+        ["prepare-scale", set, replicas, rest @ ..] => scale::run(set, replicas, rest),
         ["help"] => Ok(USAGE.to_owned()),
         _ => Err(Failure::Usage),
     };

@@ -9,7 +9,11 @@ use crate::http::{Server, block_on, post, with_host_of};
 use crate::ring::{Ring, read_ring};
 
 /// Uses the first of the addresses that answers, because an upgrade may turn TLS on or off.
-pub(crate) fn run(set: &str, replicas: &str, addresses: &[&str]) -> Result<String, Failure> {
+pub(crate) fn run(set: &str, replicas: &str, rest: &[&str]) -> Result<String, Failure> {
+    let (addresses, may_be_down) = match rest {
+        [addresses @ .., "--allow-down"] => (addresses, true),
+        addresses => (addresses, false),
+    };
     let (Ok(replicas), [_, ..]) = (replicas.parse(), addresses) else { return Err(Failure::Usage) };
     block_on(async {
         let mut errors = Vec::new();
@@ -19,8 +23,9 @@ pub(crate) fn run(set: &str, replicas: &str, addresses: &[&str]) -> Result<Strin
                 Err(error) => errors.push(error),
             }
         }
+        let report = format!("no ingester answers, so none is told to leave:\n  {}", errors.join("\n  "));
         // An upgrade must be able to repair a cluster that is down.
-        Ok(format!("no ingester answers, so none is told to leave:\n  {}", errors.join("\n  ")))
+        if may_be_down { Ok(report) } else { Err(report) }
     })
 }
 
@@ -97,6 +102,13 @@ mod tests {
         assert_eq!(check(&["ACTIVE"; 3], 3, 4), "");
         assert_eq!(check(&["ACTIVE"; 3], 1, 1), "a-1 a-2 ");
         assert_eq!(check(&["UNHEALTHY", "ACTIVE", "ACTIVE", "JOINING", "LOST"], 3, 3), "a-3 ");
+    }
+
+    #[test]
+    fn fails_without_a_ring_unless_that_is_allowed() {
+        assert!(matches!(run("a", "3", &["127.0.0.1:1"]), Err(Failure::Command(_))));
+        assert!(run("a", "3", &["127.0.0.1:1", "--allow-down"]).is_ok());
+        assert!(matches!(run("a", "3", &["--allow-down"]), Err(Failure::Usage)));
     }
 
     #[test]

@@ -22,7 +22,7 @@ const EVERY_VALUE: &str = "--values=xtask/src/deploy/every-value.yaml";
 const WITH_OPERATOR: &str = "--api-versions=monitoring.coreos.com/v1";
 
 /// Values that the chart must refuse, and a part of its message. All but the first two come on top of values-dev.yaml.
-const REFUSED: [(&str, &str); 16] = [
+const REFUSED: [(&str, &str); 17] = [
     ("mode=cluster", "storage.s3.bucket is empty"),
     ("replicas=3", "storage.s3.bucket is empty"),
     ("roles.ingester.scale.min=3,roles.ingester.scale.max=5", "roles.ingester.scale"),
@@ -37,6 +37,7 @@ const REFUSED: [(&str, &str); 16] = [
     ("roles.ingester.disk=false", "roles.ingester.disk"),
     ("roles.querier.replicas=0", "roles.querier.replicas"),
     ("retention=30days", "retention"),
+    ("retention=30d,roles.compactor.replicas=0", "roles.compactor.replicas"),
     ("httpRoute.enabled=true", "parentRefs"),
     ("pod.containers[0].name=a", "containers"),
 ];
@@ -151,10 +152,14 @@ fn manifest_path(overlay: &str) -> String {
     format!("k8s/{overlay}.yaml")
 }
 
-/// Manifests for `kubectl apply`. They leave out the hooks, which need Helm, the objects of the Prometheus operator, and
-/// the dashboards, which Grafana can import from `dashboards/`.
+/// Manifests for `kubectl apply`. They leave out the hooks, which need Helm, and the dashboards, which Grafana can
+/// import from `dashboards/`. Only that for production needs the Prometheus operator.
 fn plain_manifest(root: &Path, overlay: &str) -> Result<Option<String>, Failure> {
-    let rendered = render(root, Some(overlay), &["--no-hooks", "--set", "monitoring.dashboards=false"])?;
+    let mut arguments = vec!["--no-hooks", "--set", "monitoring.dashboards=false"];
+    if overlay == "prod" {
+        arguments.push(WITH_OPERATOR);
+    }
+    let rendered = render(root, Some(overlay), &arguments)?;
     Ok(rendered.map(|manifest| {
         // Versions of helm differ in the empty lines between documents.
         let documents: Vec<&str> = manifest.split("\n---\n").map(str::trim_end).collect();

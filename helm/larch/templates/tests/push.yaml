@@ -2,7 +2,8 @@
 {{- /* No API lists the tenants, so the test reads old lines of those that the values name. */}}
 {{- $tenants := .Values.tenants | ternary (keys .Values.overrides .Values.rules | uniq | sortAlpha) list }}
 {{- $command := concat (list "larchctl" "check" $address "--tenant" "helm-test" "--old") $tenants }}
-{{- $annotations := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" "helm.sh/hook-output-log-policy" "hook-failed" }}
+{{- /* The pod stays, so that `helm test --logs` can show how many days had lines. */}}
+{{- $annotations := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation" "helm.sh/hook-output-log-policy" "hook-failed" }}
 apiVersion: v1
 kind: Pod
 metadata: {{- include "larch.metadata" (list . "test" .Values.podLabels $annotations) | nindent 2 }}
