@@ -24,7 +24,7 @@ use crate::health::chain;
 use crate::role::Frame;
 use crate::settings::SharedSettings;
 
-/// Interval between reads of the secret. A peer with an unknown key causes a read sooner.
+/// Longest interval between reads of the secret. A peer with an unknown key causes a read sooner.
 const READ_EVERY: Duration = Duration::from_mins(1);
 
 /// Shortest interval between reads, however many strangers try.
@@ -212,12 +212,15 @@ impl BucketSecret {
 
     async fn follow(mut self) {
         let (env, keyring) = (self.module.env.clone(), self.module.members.keyring().clone());
-        let mut has_failed = false;
+        // Another process may overwrite the secret just after this one has created it. Peers then drop the gossip of this one
+        // without a word, so it looks often at first.
+        let (mut has_failed, mut wait) = (false, Duration::ZERO);
         while self.is_used() || self.is_open != Some(false) {
             // With a configured secret, a role may have no access to the bucket.
             env.sleep(if has_failed && !self.is_used() { READ_EVERY } else { MIN_PAUSE }).await;
             if self.is_open == Some(false) && self.current.is_some() && !has_failed {
-                drop(tokio::time::timeout(READ_EVERY, keyring.unknown_key()).await);
+                drop(tokio::time::timeout(wait, keyring.unknown_key()).await);
+                wait = (wait + MIN_PAUSE).min(READ_EVERY);
             }
             let read = self.read().await;
             if let Err(error) = &read {

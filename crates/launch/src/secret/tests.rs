@@ -74,6 +74,18 @@ fn processes_that_start_together_agree_on_one_secret() {
 }
 
 #[test]
+fn a_process_notices_soon_that_its_secret_was_overwritten() {
+    run(1, async |world| {
+        let scope = Scope::default();
+        let secrets = start(&world, &scope, "", "").await;
+        world.env.sleep(Duration::from_millis(1500)).await;
+        store(&world).write_note(Note::Secret, "later").await.unwrap();
+        world.env.sleep(Duration::from_secs(2)).await;
+        assert_eq!(keys(&secrets)[0], "later");
+    });
+}
+
+#[test]
 fn a_deleted_secret_is_replaced_while_all_processes_share_a_key() {
     run(1, async |world| {
         let scope = Scope::default();
