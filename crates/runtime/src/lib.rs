@@ -39,6 +39,7 @@ pub use server::{
 pub use settings::{ClientAuthType, ServerSettings, ServerTlsSettings, TlsVersion, client_tls_files};
 pub use signal::Signals;
 pub use tls::{
-    ClientCertificates, ClientTls, ClusterKey, Keyring, Keys, MEMBER_PROTOCOL, MemberConnector, TlsError,
+    ClientCertificates, ClientTls, ClusterKey, Keyring, Keys, MEMBER_PROTOCOL, MemberConnector, Stream,
+    TlsError,
 };
 pub use watch::OrderedWatch;

@@ -1,6 +1,10 @@
 //! A connection to a server. It opens on first use, and again after it broke.
 
+use std::io;
+use std::time::Duration;
+
 use hyper_util::rt::TokioIo;
+use larch_runtime::{MemberConnector, Stream};
 use larch_types::Address;
 use tonic::transport::{Channel, Endpoint, Uri};
 use tower::service_fn;
@@ -23,7 +27,6 @@ const WAITING_CALLS: usize = 1024;
 /// Creates a channel that connects on first use. Must be called inside a tokio runtime.
 pub(super) fn open(address: &Address, settings: &GrpcSettings) -> Channel {
     let endpoint = Endpoint::from(uri("http", address))
-        .connect_timeout(settings.connect_timeout)
         .http2_keep_alive_interval(settings.keepalive_time)
         .keep_alive_timeout(settings.keepalive_timeout)
         .keep_alive_while_idle(true)
@@ -31,15 +34,24 @@ pub(super) fn open(address: &Address, settings: &GrpcSettings) -> Channel {
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .http2_max_header_list_size(HEADER_LIST_BYTES)
         .buffer_size(WAITING_CALLS);
-    let (connector, peer) = (settings.connector.clone(), address.clone());
-    let connect = service_fn(move |_| {
-        let (connector, peer) = (connector.clone(), peer.clone());
-        async move { connector.connect(&peer).await.map(TokioIo::new) }
-    });
+    let (connector, peer, timeout) = (settings.connector.clone(), address.clone(), settings.connect_timeout);
+    let connect = service_fn(move |_| connect(connector.clone(), peer.clone(), timeout));
     // tonic would start its own TLS for an endpoint with the scheme `https`. So the endpoint stays `http`,
     // and `origin` sets the scheme that requests contain.
     let scheme = if settings.connector.certificates.is_some() { "https" } else { "http" };
     endpoint.origin(uri(scheme, address)).connect_with_connector_lazy(connect)
+}
+
+/// A channel polls this only while a call waits. In a task of its own, a handshake goes on when that call is cancelled, and
+/// does not fail the next one by having run out of time.
+async fn connect(
+    connector: MemberConnector,
+    address: Address,
+    timeout: Duration,
+) -> io::Result<TokioIo<Box<dyn Stream>>> {
+    #[expect(clippy::disallowed_methods, reason = "the task ends within the timeout")]
+    let task = tokio::spawn(async move { tokio::time::timeout(timeout, connector.connect(&address)).await });
+    Ok(TokioIo::new(task.await???))
 }
 
 #[expect(clippy::expect_used, reason = "host and port form a valid URI authority, see the test")]

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::sync::{Arc, OnceLock};
 
+use futures_util::future::{Either, select};
 use larch_rpc::{GrpcClientSettings, GrpcSettings, GrpcTransport, Transport};
 use larch_types::ErrorKind;
 use rustls::ServerConfig;
@@ -12,7 +13,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::TlsAcceptor;
 
 use crate::echo::{Echo, Script};
-use crate::harness::{LIMITS, Port, Server, routes, settings};
+use crate::harness::{LIMITS, Port, Server, eventually, routes, settings};
 use crate::requests::{self, PATIENCE};
 
 /// Folder with a certificate authority and a server certificate signed by it.
@@ -124,4 +125,19 @@ async fn system_certificates_are_trusted_by_default() {
         .unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success() && text.contains("1 passed"), "{text}");
+}
+
+/// Otherwise the next call would find a handshake that has run out of time.
+#[tokio::test]
+async fn a_handshake_goes_on_after_its_call_is_cancelled() {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string().parse().unwrap();
+    let transport = client(trusting(&certificates().file("authority.pem"), ""));
+    let ingester = transport.ingester(&address);
+    let call = Box::pin(ingester.state(requests::call(PATIENCE)));
+    let Either::Right((accepted, call)) = select(call, Box::pin(listener.accept())).await else {
+        panic!("the call ended without a server")
+    };
+    drop(call);
+    eventually(acceptor().accept(accepted.unwrap().0)).await.unwrap();
 }
