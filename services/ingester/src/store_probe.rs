@@ -58,7 +58,7 @@ impl StoreProbe {
         loop {
             let Some(answer) = scope.until_cancelled(store.probe()).await else { return };
             let Err(error) = answer else { break };
-            // Whoever holds the store logs why.
+            // The store check logs the reason for a hold.
             if store.hold_reason().is_none() && throttle.admit(env.clock.monotonic()).is_some() {
                 error!(store = store.name(), %error, "the object store does not respond, so rows cannot be uploaded");
             }
