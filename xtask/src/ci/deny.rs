@@ -1,5 +1,5 @@
-//! Runs `cargo deny check`. Skips it if the tool is not installed, and skips advisories if their database
-//! cannot be downloaded.
+//! Runs `cargo deny check`. Skips it if the tool is not installed, and skips the parts whose input cannot be
+//! downloaded.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -10,17 +10,24 @@ use crate::repository::cargo;
 
 pub(super) fn run(root: &Path) -> Result<StepReport, Failure> {
     if !succeeds(root, &["deny", "--version"])? {
-        let skipped = "everything, because cargo-deny is not installed (`cargo install cargo-deny --locked`)";
-        println!("skipped {skipped}");
-        return Ok(StepReport { skipped: vec![skipped.to_owned()], ..StepReport::default() });
+        return Ok(skip(
+            "everything, because cargo-deny is not installed (`cargo install cargo-deny --locked`)",
+        ));
+    }
+    // cargo-deny also reads the crates of other platforms, which a build does not download.
+    if !succeeds(root, &["fetch", "--locked"])? {
+        return Ok(skip("everything, because the crates of other platforms cannot be downloaded"));
     }
     run_cargo(root, &["deny", "check", "bans", "licenses", "sources"])?;
     if !succeeds(root, &["deny", "fetch", "db"])? {
-        let skipped = "advisories, because their database cannot be downloaded";
-        println!("skipped {skipped}");
-        return Ok(StepReport { skipped: vec![skipped.to_owned()], ..StepReport::default() });
+        return Ok(skip("advisories, because their database cannot be downloaded"));
     }
     run_cargo(root, &["deny", "check", "advisories"])
+}
+
+fn skip(part: &str) -> StepReport {
+    println!("skipped {part}");
+    StepReport { skipped: vec![part.to_owned()], ..StepReport::default() }
 }
 
 /// Runs a command without output.

@@ -57,7 +57,7 @@ fn run_steps(root: &Path, steps: &[Step], out: &mut dyn Write) -> io::Result<boo
                 writeln!(out, "=== {}: passed in {took}", step.name)?;
                 let note = passed.note.map(|note| format!(": {note}")).unwrap_or_default();
                 summary.push(format!("  {:<13} {took:>8}{note}", step.name));
-                skipped.extend(passed.skipped.iter().map(|part| format!("  {}: {part}", step.name)));
+                skipped.extend(passed.skipped.iter().map(|part| format!("{}: {part}", step.name)));
             }
             Err(failure) => {
                 writeln!(out, "{failure}")?;
@@ -70,13 +70,10 @@ fn run_steps(root: &Path, steps: &[Step], out: &mut dyn Write) -> io::Result<boo
     for line in summary {
         writeln!(out, "{line}")?;
     }
-    if !skipped.is_empty() {
-        writeln!(out, "skipped:")?;
-        for line in skipped {
-            writeln!(out, "{line}")?;
-        }
-    }
     writeln!(out, "ci: passed in {}", seconds(start.elapsed()))?;
+    for line in skipped {
+        writeln!(out, "skipped: {line}")?;
+    }
     Ok(true)
 }
 
@@ -172,12 +169,12 @@ mod tests {
     }
 
     #[test]
-    fn summary_lists_skipped_parts() {
+    fn summary_ends_with_skipped_parts() {
         let text = output(&[Step { name: "one", run: passes }], true);
         let (_, summary) = text.split_once("=== summary\n").unwrap();
         let lines: Vec<&str> = summary.lines().collect();
         assert!(lines[0].starts_with("  one ") && lines[0].ends_with(" s: 3 things"), "{text}");
-        assert_eq!(lines[1..3], ["skipped:", "  one: a tool is missing"]);
-        assert!(lines[3].starts_with("ci: passed in "), "{text}");
+        assert!(lines[1].starts_with("ci: passed in "), "{text}");
+        assert_eq!(lines[2..], ["skipped: one: a tool is missing"]);
     }
 }
