@@ -1,4 +1,4 @@
-//! Checks of the Terraform module and its example.
+//! Checks of the Terraform module and its example, with OpenTofu or Terraform.
 
 use std::path::Path;
 use std::process::Command;
@@ -11,10 +11,14 @@ use crate::repository::workspace;
 const MODULE: &str = "terraform/modules/storage";
 const EXAMPLE: &str = "terraform/examples/eks";
 
-const NO_TERRAFORM: &str = "terraform is not installed";
+const NO_TERRAFORM: &str = "neither tofu nor terraform is installed";
 
-/// Terraform says one of these if it cannot download a provider.
-const UNREACHABLE: [&str; 2] = ["Failed to query available provider packages", "Failed to install provider"];
+/// `init` says one of these if it cannot download a provider.
+const UNREACHABLE: [&str; 3] = [
+    "Failed to query available provider packages",
+    "Failed to resolve provider packages",
+    "Failed to install provider",
+];
 
 pub(super) fn format(root: &Path) -> Result<Outcome, Failure> {
     let formatted = output(terraform(root)?.args(["fmt", "-check", "-diff", "-recursive", "terraform"]))?;
@@ -45,9 +49,10 @@ fn run(root: &Path, folder: &str, commands: &[&str]) -> Result<Outcome, Failure>
     Ok(Outcome::Passed)
 }
 
-/// Keeps downloaded providers out of the source folders.
+/// Prefers OpenTofu, which CI installs. Keeps downloaded providers out of the source folders.
 fn terraform(root: &Path) -> Result<Command, Failure> {
-    let mut command = Command::new("terraform");
+    let has_tofu = output(Command::new("tofu").arg("version"))?.is_some();
+    let mut command = Command::new(if has_tofu { "tofu" } else { "terraform" });
     command.current_dir(root).env("TF_DATA_DIR", workspace(root)?.target.join("terraform"));
     command.env("CHECKPOINT_DISABLE", "1");
     Ok(command)
