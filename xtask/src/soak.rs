@@ -34,7 +34,7 @@ fn all(root: &Path) -> Result<bool, Failure> {
     let mut cargo = Command::new("cargo");
     cargo
         .current_dir(root)
-        .args(["test", "--release", "-p", "larch-segment", "no_needle_of_a_line_is_missed"])
+        .args(["test", "--release", "-p", "larch-segment", "substrings_of_lines_are_never_missed"])
         .env("LARCH_SOAK_NEEDLES", NEEDLES);
     Ok(passes(cargo)?
         && histories(root)?
