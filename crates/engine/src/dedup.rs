@@ -1,10 +1,10 @@
 //! Finds copies of rows that several sources return.
 
 use std::collections::HashSet;
-use std::sync::{Mutex, PoisonError};
 
 use larch_logql::{EvalError, Identity, QueryBudget};
 use larch_types::Timestamp;
+use parking_lot::Mutex;
 
 /// The rows that a query has counted so far. All threads of the query share it. It contains only
 /// contested rows: those that another source may have too.
@@ -26,7 +26,7 @@ impl Deduplicator {
         rows: &[(Timestamp, Identity)],
         budget: &QueryBudget,
     ) -> Result<Vec<bool>, EvalError> {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.lock();
         let is_new: Vec<bool> =
             rows.iter().map(|(time, identity)| known.insert((range, *time, *identity))).collect();
         drop(known);

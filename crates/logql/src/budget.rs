@@ -5,9 +5,10 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 use larch_types::{ByteSize, ErrorKind, TenantId};
+use parking_lot::Mutex;
 
 /// A tenant may hold this many times as much as remains free in a pool. So the rule does not restrict four queries, which a
 /// querier runs by default.
@@ -101,7 +102,7 @@ impl MemoryPool {
     }
 
     fn counter_of(&self, tenant: &TenantId) -> Arc<AtomicU64> {
-        let mut tenants = self.tenants.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tenants = self.tenants.lock();
         if let Some(counter) = tenants.get(tenant).and_then(Weak::upgrade) {
             return counter;
         }

@@ -2,11 +2,12 @@
 //!
 //! A short query passes through a dozen threads. If scans keep all cores busy, each of them waits for a time slice.
 
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use larch_runtime::{Compute, Env};
 use larch_types::{Monotonic, TenantId};
+use parking_lot::Mutex;
 use tokio::runtime::{Builder, Runtime};
 
 /// Smaller scans take less than half a millisecond.
@@ -36,7 +37,7 @@ struct RecentQueries {
 
 impl LowPriority {
     pub(crate) fn note_query(&self, tenant: &TenantId, now: Monotonic) {
-        let mut recent = self.recent();
+        let mut recent = self.recent.lock();
         if recent.tenant.replace(tenant.clone()).is_some_and(|last| last != *tenant) {
             recent.changed = Some(now);
         }
@@ -44,7 +45,8 @@ impl LowPriority {
 
     /// The threads for a scan of this size. `None` if it runs at normal priority.
     pub(crate) fn pool_for(&self, env: &Env, raw_bytes: u64) -> Option<&Runtime> {
-        let is_shared = self.recent().changed.is_some_and(|at| env.clock.monotonic().since(at) < SHARED_FOR);
+        let is_shared =
+            self.recent.lock().changed.is_some_and(|at| env.clock.monotonic().since(at) < SHARED_FOR);
         // Other systems would lower the priority of the whole process.
         let is_possible = cfg!(target_os = "linux") && env.compute == Compute::Threads;
         if raw_bytes < LARGE_BYTES || !is_shared || !is_possible {
@@ -57,10 +59,6 @@ impl LowPriority {
                 Builder::new_current_thread().thread_name("scan").on_thread_start(lower).build().ok()
             })
             .as_ref()
-    }
-
-    fn recent(&self) -> MutexGuard<'_, RecentQueries> {
-        self.recent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,9 +1,10 @@
 //! Limits how many pieces run at the same time, over all queues.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use larch_rpc::SPARE_SLOTS;
 use larch_types::TenantId;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 /// When the regular slots are taken, each tenant without a running piece gets one of the [`SPARE_SLOTS`].
@@ -38,7 +39,7 @@ impl Slots {
     }
 
     fn try_take(&self, tenant: &TenantId) -> bool {
-        let mut running = self.running();
+        let mut running = self.running.lock();
         let spare = if running.contains(tenant) { 0 } else { SPARE_SLOTS };
         let has_room = running.len() < self.regular + spare;
         if has_room {
@@ -46,15 +47,11 @@ impl Slots {
         }
         has_room
     }
-
-    fn running(&self) -> MutexGuard<'_, Vec<TenantId>> {
-        self.running.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Drop for Slot {
     fn drop(&mut self) {
-        let mut running = self.slots.running();
+        let mut running = self.slots.running.lock();
         if let Some(place) = running.iter().position(|tenant| *tenant == self.tenant) {
             running.swap_remove(place);
         }

@@ -1,11 +1,11 @@
 //! Peers that have just failed to answer. Calls avoid them, so that only the first one waits.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use larch_runtime::Env;
 use larch_types::{Monotonic, NodeId};
+use parking_lot::Mutex;
 
 pub(crate) struct Suspects {
     env: Env,
@@ -21,16 +21,12 @@ impl Suspects {
     }
 
     pub(crate) fn add(&self, node: NodeId) {
-        self.lock().insert(node, self.env.clock.monotonic());
+        self.failures.lock().insert(node, self.env.clock.monotonic());
     }
 
     pub(crate) fn contains(&self, node: NodeId) -> bool {
-        let mut failures = self.lock();
+        let mut failures = self.failures.lock();
         failures.retain(|_, since| self.env.clock.monotonic().since(*since) < self.period);
         failures.contains_key(&node)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, Monotonic>> {
-        self.failures.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

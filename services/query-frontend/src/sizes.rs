@@ -5,11 +5,11 @@
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use larch_proto::{PieceTenant, Selector};
 use larch_types::Monotonic;
+use parking_lot::Mutex;
 
 use crate::plan::Range;
 
@@ -44,7 +44,7 @@ impl RecentSizes {
     }
 
     pub(crate) fn get(&self, key: SizeKey, (start, end): Range, now: Monotonic) -> Option<u64> {
-        let sizes = self.sizes();
+        let sizes = self.sizes.lock();
         let Size { range, bytes, at } = sizes.get(&key)?;
         let shift = start.nanos().abs_diff(range.0.nanos()).max(end.nanos().abs_diff(range.1.nanos()));
         (now.since(*at) < MAX_AGE && shift <= end.nanos().abs_diff(start.nanos()) / TOLERANCE)
@@ -52,15 +52,11 @@ impl RecentSizes {
     }
 
     pub(crate) fn insert(&self, key: SizeKey, range: Range, bytes: u64, now: Monotonic) {
-        let mut sizes = self.sizes();
+        let mut sizes = self.sizes.lock();
         if sizes.len() >= MAX_SIZES {
             sizes.clear();
         }
         sizes.insert(key, Size { range, bytes, at: now });
-    }
-
-    fn sizes(&self) -> MutexGuard<'_, HashMap<SizeKey, Size>> {
-        self.sizes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

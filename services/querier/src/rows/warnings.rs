@@ -1,7 +1,9 @@
 //! Warnings of ingesters and planners for the answer.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 /// Keeps each text once. Clones share the same list.
 #[derive(Debug, Clone, Default)]
@@ -9,10 +11,10 @@ pub(crate) struct Warnings(Arc<Mutex<BTreeSet<String>>>);
 
 impl Warnings {
     pub(crate) fn add(&self, texts: &[String]) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).extend(texts.iter().cloned());
+        self.0.lock().extend(texts.iter().cloned());
     }
 
     pub(crate) fn list(&self) -> Vec<String> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).iter().cloned().collect()
+        self.0.lock().iter().cloned().collect()
     }
 }

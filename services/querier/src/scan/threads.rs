@@ -1,12 +1,13 @@
 //! Limits how many threads work for one query, and keeps their state between chunks.
 
 use std::pin::pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use futures_util::future::{Either, select};
 use larch_rpc::CallError;
 use larch_segment::Decoder;
 use larch_types::ErrorKind;
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::cpu::cores;
@@ -40,22 +41,18 @@ impl<G> Threads<G> {
         let shared = pin!(Arc::clone(&self.shared).acquire_owned());
         let (Either::Left((permit, _)) | Either::Right((permit, _))) = select(own, shared).await;
         let permit = permit.map_err(|_| lost_thread())?;
-        let thread = self.idle().pop().ok_or_else(lost_thread)?;
+        let thread = self.idle.lock().pop().ok_or_else(lost_thread)?;
         Ok((thread, permit))
     }
 
     pub(super) fn put_back(&self, thread: Thread<G>, permit: OwnedSemaphorePermit) {
-        self.idle().push(thread);
+        self.idle.lock().push(thread);
         drop(permit);
     }
 
     /// Takes the partial results of all threads.
     pub(super) fn take_results(&self) -> Vec<G> {
-        std::mem::take(&mut *self.idle()).into_iter().map(|one| one.result).collect()
-    }
-
-    fn idle(&self) -> MutexGuard<'_, Vec<Thread<G>>> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+        std::mem::take(&mut *self.idle.lock()).into_iter().map(|one| one.result).collect()
     }
 }
 

@@ -15,7 +15,7 @@ mod socket;
 mod subscription;
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use axum::Router;
 use axum::routing::get;
@@ -23,6 +23,7 @@ use http::StatusCode;
 use larch_api::Tenancy;
 use larch_runtime::{FairQueue, ReadThreads, Scope};
 use larch_types::TenantId;
+use parking_lot::Mutex;
 
 use self::shares::{Share, Shares};
 use crate::deps::Deps;
@@ -96,7 +97,7 @@ impl Tails {
     /// Loki's.
     fn open(&self, tenant: &TenantId) -> Result<OpenTail<'_>, String> {
         let limit = self.deps.limits.limits(tenant).max_concurrent_tail_requests;
-        let mut open = self.open_by_tenant.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.open_by_tenant.lock();
         let count = open.get(tenant).copied().unwrap_or(0).saturating_add(1);
         if limit > 0 && count > limit {
             return Err(format!(
@@ -117,7 +118,7 @@ impl Tails {
 
 impl Drop for OpenTail<'_> {
     fn drop(&mut self) {
-        let mut open = self.tails.open_by_tenant.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.tails.open_by_tenant.lock();
         if let Some(count) = open.get_mut(&self.tenant) {
             *count -= 1;
             if *count == 0 {

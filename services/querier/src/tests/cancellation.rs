@@ -106,7 +106,7 @@ async fn slots_bound_the_work() {
         harness.queue.send(Assignment::Piece(Box::new(count(id)))).await;
     }
     wait_open(&harness, 2).await;
-    assert_eq!(*harness.queue.concurrency.lock().unwrap(), 2);
+    assert_eq!(*harness.queue.concurrency.lock(), 2);
     let mut begun = harness.ingesters[0].begun.subscribe();
     for done in 0..2 {
         assert_eq!(*begun.wait_for(|begun| *begun >= 2 + done).await.unwrap(), 2 + done);
@@ -182,7 +182,7 @@ async fn queues_share_the_slots() {
     harness.members.join(ServiceKind::WorkQueue, NodeId::from_u128(7), address);
     for (queue, pulls) in [(&harness.queue, 2), (&other, 1)] {
         queue.pulled.subscribe().wait_for(|pulled| *pulled == pulls).await.unwrap();
-        assert_eq!(*queue.concurrency.lock().unwrap(), 2);
+        assert_eq!(*queue.concurrency.lock(), 2);
     }
     begin(&harness, 2..3).await;
     wait_open(&harness, 3).await;
@@ -197,7 +197,7 @@ async fn a_report_that_is_not_wanted_stops_the_work() {
     ingester.batch = 5000;
     let harness = Harness::new(vec![ingester]);
     harness.start();
-    harness.queue.unwanted.lock().unwrap().insert(PieceId(0));
+    harness.queue.unwanted.lock().insert(PieceId(0));
     let query = r#"{app="a"}"#.to_owned();
     let question =
         Question::Logs { query, direction: Direction::Forward, limit: 100_000, interval: Span::ZERO };

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::future::pending;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -19,6 +19,7 @@ use larch_rpc::{CallContext, CallError, CallStream, Ingester, StreamResponse, Te
 use larch_segment::RowIdentity;
 use larch_store::{Needles, StreamSelection};
 use larch_types::{ErrorKind, Labels, NodeId, PushStamp, StreamId, StreamOrder, Timestamp};
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 
 /// A row as a client pushed it.
@@ -110,7 +111,7 @@ impl FakeIngester {
             comparisons: Vec::new(),
             node: self.node,
             ring_digest: RingDigest(0),
-            wal_position: WalPosition(self.rows.lock().unwrap().len() as u64),
+            wal_position: WalPosition(self.rows.lock().len() as u64),
             handed_over: self.handed_over.clone(),
             tombstones_applied: Vec::new(),
             warnings: self.warnings.clone(),
@@ -127,7 +128,7 @@ impl FakeIngester {
         let selection = StreamSelection::new(selection).unwrap();
         let mut known: HashMap<*const PushedStream, bool> = HashMap::new();
         let mut rows = Vec::new();
-        for row in self.rows.lock().unwrap().iter() {
+        for row in self.rows.lock().iter() {
             if *row.tenant == *context.tenant.as_str()
                 && selection.has_time(row.timestamp)
                 && *known
@@ -279,7 +280,7 @@ impl Ingester for FakeIngester {
             let ties = behind.take_while(|row| row.timestamp == last).count();
             rows.truncate(request.limit as usize + ties);
         }
-        self.requests.lock().unwrap().push(request);
+        self.requests.lock().push(request);
         let mut batches: Vec<ReadBatch> =
             rows.chunks(self.batch).map(batch_of).map(ReadBatch::Rows).collect();
         if self.turns_back {
@@ -362,19 +363,19 @@ pub(super) struct FakeQueue {
 impl FakeQueue {
     pub(super) async fn send(&self, assignment: Assignment) {
         self.pulled.subscribe().wait_for(|pulled| *pulled > 0).await.unwrap();
-        let pull = self.pulls.lock().unwrap().clone().unwrap();
+        let pull = self.pulls.lock().clone().unwrap();
         pull.send(Ok(assignment)).await.unwrap();
     }
 
     pub(super) fn expect(&self, id: PieceId) -> mpsc::Receiver<PieceReport> {
         let (sender, receiver) = mpsc::channel(1);
-        self.reports.lock().unwrap().insert(id, sender);
+        self.reports.lock().insert(id, sender);
         receiver
     }
 
     /// Ends the stream of pieces, with or without an error.
     pub(super) async fn hang_up(&self, error: Option<CallError>) {
-        let pull = self.pulls.lock().unwrap().take().unwrap();
+        let pull = self.pulls.lock().take().unwrap();
         if let Some(error) = error {
             pull.send(Err(error)).await.unwrap();
         }
@@ -385,8 +386,8 @@ impl FakeQueue {
 impl WorkQueue for FakeQueue {
     async fn pull(&self, _: CallContext, request: PullRequest) -> Result<CallStream<Assignment>, CallError> {
         let (sender, receiver) = mpsc::channel(1);
-        *self.pulls.lock().unwrap() = Some(sender);
-        *self.concurrency.lock().unwrap() = request.concurrency;
+        *self.pulls.lock() = Some(sender);
+        *self.concurrency.lock() = request.concurrency;
         self.pulled.send_modify(|pulled| *pulled += 1);
         Ok(unfold(receiver, |mut receiver| async { receiver.recv().await.map(|next| (next, receiver)) })
             .boxed())
@@ -406,11 +407,11 @@ impl WorkQueue for FakeQueue {
                 Some(Err(error)) => break Err(error),
                 None => break Err(CallError::new(ErrorKind::Unavailable, "the report just ended")),
             }
-            if self.unwanted.lock().unwrap().contains(&head.piece) {
+            if self.unwanted.lock().contains(&head.piece) {
                 return Ok(ReportResponse { wanted: false });
             }
         };
-        let waiting = self.reports.lock().unwrap().remove(&head.piece);
+        let waiting = self.reports.lock().remove(&head.piece);
         if let Some(waiting) = waiting {
             waiting.send((taken, end)).await.ok();
         }

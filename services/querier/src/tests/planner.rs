@@ -1,7 +1,6 @@
 //! Fake planner over segments in memory. It plans every chunk with selected streams and uses no filters.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -16,6 +15,7 @@ use larch_rpc::{CallError, Planner, StreamResponse, TenantContext};
 use larch_segment::{Effort, OrdinalSet, Provenance, Row, RowStamp, Segment, SegmentBuilder};
 use larch_store::{Key, Overlap, SegmentCounter, SegmentError, Segments, Store, StreamSelection};
 use larch_types::{ByteSize, NodeId, SegmentId, TenantId};
+use parking_lot::Mutex;
 
 use super::fakes::PushedRow;
 
@@ -48,7 +48,7 @@ impl FakePlanner {
     pub(super) async fn announce(&self, id: u128, rows: &[PushedRow]) -> SegmentEntry {
         let entry = self.write(id, rows).await;
         let tenant: TenantId = rows[0].tenant.parse().unwrap();
-        self.live.lock().unwrap().entry(tenant).or_default().push(entry.clone());
+        self.live.lock().entry(tenant).or_default().push(entry.clone());
         entry
     }
 
@@ -62,9 +62,9 @@ impl FakePlanner {
     }
 
     fn entries(&self, tenant: &TenantId, scope: &PlanScope) -> Vec<SegmentEntry> {
-        self.scopes.lock().unwrap().push(scope.clone());
-        let fresh = self.fresh.lock().unwrap();
-        let live = self.live.lock().unwrap();
+        self.scopes.lock().push(scope.clone());
+        let fresh = self.fresh.lock();
+        let live = self.live.lock();
         let known = match &*fresh {
             Some(fresh) if scope.max_view_age.is_zero() => fresh.get(tenant),
             _ => live.get(tenant),
@@ -79,12 +79,12 @@ impl FakePlanner {
     fn head(&self, segments: usize) -> PlanHead {
         PlanHead {
             view_age: std::time::Duration::ZERO,
-            tombstones: self.tombstones.lock().unwrap().clone(),
+            tombstones: self.tombstones.lock().clone(),
             segments_in_range: segments as u64,
             chunks_in_range: 0,
             chunks_of_segments: 0,
             chunks_in_time: 0,
-            warnings: self.warnings.lock().unwrap().clone(),
+            warnings: self.warnings.lock().clone(),
         }
     }
 

@@ -252,10 +252,10 @@ async fn several_tenants_carry_their_names() {
     alone.tenants[0].policy = Some(AccessPolicy { any_of: Vec::new() });
     let found = series(harness.ask(alone.clone()).await);
     assert_eq!(found, [("__tenant_id__=u".to_owned(), vec![0], vec![1.0])]);
-    let reads = harness.ingesters[0].requests.lock().unwrap().len();
+    let reads = harness.ingesters[0].requests.lock().len();
     let values = LabelsQuery::Values("__tenant_id__".into());
     alone.question = Question::Labels { query: values, any_of: Vec::new() };
     assert_eq!(texts(harness.ask(alone).await), ["u"]);
-    assert_eq!(harness.ingesters[0].requests.lock().unwrap().len(), reads, "nobody was asked");
+    assert_eq!(harness.ingesters[0].requests.lock().len(), reads, "nobody was asked");
     harness.stop().await;
 }

@@ -260,7 +260,7 @@ async fn what_ingesters_handed_over_is_planned() {
     let mut early = piece(3, &["t"], logs(r#"{app=~".+"}"#, Direction::Forward, 100));
     (early.start, early.end) = (Timestamp::from_secs(-10), Timestamp::from_secs(0));
     assert_eq!(count(&harness.ask(early).await), 0);
-    let scopes = harness.planner.scopes.lock().unwrap().clone();
+    let scopes = harness.planner.scopes.lock().clone();
     let announced: Vec<usize> = scopes.iter().map(|scope| scope.announced.len()).collect();
     assert_eq!(announced, [1, 1, 0]);
     harness.stop().await;
@@ -274,7 +274,7 @@ async fn warnings_reach_the_answer_once() {
     }
     let harness = Harness::new(ingesters);
     harness.planner.announce(1, &rows(10)).await;
-    *harness.planner.warnings.lock().unwrap() = vec!["a fact is gone".to_owned()];
+    *harness.planner.warnings.lock() = vec!["a fact is gone".to_owned()];
     harness.start();
     let questions = [
         logs(r#"{app=~".+"}"#, Direction::Forward, 100),
@@ -301,10 +301,10 @@ async fn missing_objects() {
     assert_eq!(kind, ErrorKind::Unavailable);
     assert!(text.starts_with("a segment in the catalog is missing in object storage: "), "{text}");
     let tenant = "t".parse().unwrap();
-    *harness.planner.fresh.lock().unwrap() = Some(BTreeMap::from([(tenant, vec![fresh])]));
+    *harness.planner.fresh.lock() = Some(BTreeMap::from([(tenant, vec![fresh])]));
     assert_eq!(count(&harness.ask(piece(2, &["t"], question())).await), 10);
     let ages: Vec<bool> =
-        harness.planner.scopes.lock().unwrap().iter().map(|scope| scope.max_view_age.is_zero()).collect();
+        harness.planner.scopes.lock().iter().map(|scope| scope.max_view_age.is_zero()).collect();
     assert_eq!(ages, [false, true, false, true]);
     harness.stop().await;
 }
@@ -343,7 +343,7 @@ async fn corrupt_objects_fail_the_query() {
         let mut flipped = bytes.to_vec();
         flipped[at] ^= 1 << (at % 8);
         harness.planner.replace("t", &entry, Some(Bytes::from(flipped))).await;
-        harness.planner.live.lock().unwrap().insert("t".parse().unwrap(), vec![entry.clone()]);
+        harness.planner.live.lock().insert("t".parse().unwrap(), vec![entry.clone()]);
         harness.start();
         let question = || logs(r#"{app=~".+"}"#, Direction::Forward, 100);
         let answer = harness.ask(piece(1, &["t"], question())).await;
@@ -380,7 +380,7 @@ async fn deleted_rows_are_not_returned() {
     };
     let harness = Harness::new(vec![FakeIngester::new(1, Vec::new())]);
     harness.planner.announce(1, &rows).await;
-    *harness.planner.tombstones.lock().unwrap() =
+    *harness.planner.tombstones.lock() =
         vec![delete(1, r#"{app="b"}"#, 10), delete(2, r#"{app=~".+"} |= "7""#, 15)];
     harness.start();
     let visible = rows.len() - rows.iter().filter(is_deleted).count();

@@ -1,8 +1,8 @@
 //! Live tails over real sockets, with an independent websocket client.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 
 use async_trait::async_trait;
 use futures_util::stream::unfold;
@@ -14,6 +14,7 @@ use larch_proto::{DroppedRow, RingDigest, SubscribeRequest, TailEvent, TailStart
 use larch_rpc::{CallError, StreamResponse, Tail, TenantContext};
 use larch_runtime::Scope;
 use larch_types::{ErrorKind, NodeId, Span, Timestamp};
+use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, watch};
@@ -51,7 +52,7 @@ impl FakeTail {
     }
 
     fn rows_after(&self, position: u64) -> Vec<TailEvent> {
-        let rows = self.ingester.rows.lock().unwrap();
+        let rows = self.ingester.rows.lock();
         let event = |index: usize| TailEvent::Rows {
             batch: batch_of(&rows[index..=index]),
             position: WalPosition(index as u64 + 1),
@@ -61,7 +62,7 @@ impl FakeTail {
 
     async fn push(&self, row: PushedRow) {
         let position = {
-            let mut rows = self.ingester.rows.lock().unwrap();
+            let mut rows = self.ingester.rows.lock();
             rows.push(row.clone());
             WalPosition(rows.len() as u64)
         };
@@ -69,7 +70,7 @@ impl FakeTail {
     }
 
     async fn send(&self, event: TailEvent) {
-        let subscribers = self.subscribers.lock().unwrap().clone();
+        let subscribers = self.subscribers.lock().clone();
         for subscriber in subscribers {
             subscriber.send(event.clone()).await.ok();
         }
@@ -77,7 +78,7 @@ impl FakeTail {
 
     /// Ends all subscriptions.
     fn hang_up(&self) {
-        self.subscribers.lock().unwrap().clear();
+        self.subscribers.lock().clear();
     }
 
     async fn wait_subscribed(&self, count: u64) {
@@ -92,17 +93,17 @@ impl Tail for FakeTail {
         _: TenantContext,
         request: SubscribeRequest,
     ) -> Result<StreamResponse<TailStart, TailEvent>, CallError> {
-        let between = std::mem::take(&mut *self.between.lock().unwrap());
+        let between = std::mem::take(&mut *self.between.lock());
         let held = {
-            let mut rows = self.ingester.rows.lock().unwrap();
+            let mut rows = self.ingester.rows.lock();
             rows.extend(between);
             rows.len() as u64
         };
         let asked = request.from.map_or(held, |from| from.position.0);
         let position = if self.forgets.load(Ordering::Relaxed) { held } else { asked };
         let (sender, receiver) = mpsc::channel(64);
-        self.subscribers.lock().unwrap().push(sender);
-        self.requests.lock().unwrap().push(request);
+        self.subscribers.lock().push(sender);
+        self.requests.lock().push(request);
         let missed = self.rows_after(position);
         let live =
             unfold(receiver, |mut receiver| async { receiver.recv().await.map(|next| (next, receiver)) });
@@ -234,7 +235,7 @@ async fn rows_from_before_then_live_ones() {
     }
     assert_eq!(client.lines(3).await, numbers(20..23));
     // The subscription starts where the read ended.
-    let from = harness.tails[0].requests.lock().unwrap()[0].from.unwrap();
+    let from = harness.tails[0].requests.lock()[0].from.unwrap();
     assert_eq!((from.node, from.position), (NodeId::from_u128(1), WalPosition(20)));
     assert_eq!(harness.querier.deps.metrics.tails.get(), 1);
     client.socket.close(None).await.unwrap();
@@ -249,7 +250,7 @@ async fn nothing_falls_between_before_and_live() {
     for forgets in [false, true] {
         let harness = TailHarness::one((0..10).map(row).collect()).await;
         harness.tails[0].forgets.store(forgets, Ordering::Relaxed);
-        *harness.tails[0].between.lock().unwrap() = (10..13).map(row).collect();
+        *harness.tails[0].between.lock() = (10..13).map(row).collect();
         let mut client = harness.connect(QUERY).await;
         assert_eq!(client.lines(13).await, numbers(0..13), "forgets: {forgets}");
         harness.tails[0].push(row(13)).await;
@@ -275,7 +276,7 @@ async fn rows_from_before_of_a_replaced_segment() {
         "{code} {reason}"
     );
     let merged = planner.write(2, &rows).await;
-    *planner.fresh.lock().unwrap() = Some(BTreeMap::from([("t".parse().unwrap(), vec![merged])]));
+    *planner.fresh.lock() = Some(BTreeMap::from([("t".parse().unwrap(), vec![merged])]));
     let mut client = harness.connect(QUERY).await;
     assert_eq!(client.lines(5).await, numbers(0..5));
     harness.stop().await;
@@ -319,7 +320,6 @@ async fn a_broken_subscription_goes_on_where_it_broke() {
     let positions: Vec<_> = harness.tails[0]
         .requests
         .lock()
-        .unwrap()
         .iter()
         .map(|request| request.from.map(|from| from.position.0))
         .collect();

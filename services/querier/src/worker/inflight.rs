@@ -1,10 +1,11 @@
 //! Running pieces of one stream, so that the queue can cancel them.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use larch_proto::PieceId;
 use larch_runtime::Scope;
+use parking_lot::Mutex;
 
 /// Clones share the same list.
 #[derive(Clone, Default)]
@@ -25,17 +26,13 @@ pub(super) struct InFlightPiece {
 }
 
 impl InFlight {
-    fn lock(&self) -> std::sync::MutexGuard<'_, Pieces> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn len(&self) -> usize {
-        self.lock().running.len()
+        self.0.lock().running.len()
     }
 
     /// Adds a piece. Cancels an older piece with the same id.
     pub(super) fn enter(&self, id: PieceId, scope: Scope) -> InFlightPiece {
-        let mut pieces = self.lock();
+        let mut pieces = self.0.lock();
         let number = pieces.next;
         pieces.next += 1;
         if let Some((_, older)) = pieces.running.insert(id, (number, scope)) {
@@ -45,13 +42,13 @@ impl InFlight {
     }
 
     pub(super) fn cancel(&self, id: PieceId) {
-        if let Some((_, scope)) = self.lock().running.get(&id) {
+        if let Some((_, scope)) = self.0.lock().running.get(&id) {
             scope.cancel();
         }
     }
 
     pub(super) fn cancel_all(&self) {
-        for (_, scope) in self.lock().running.values() {
+        for (_, scope) in self.0.lock().running.values() {
             scope.cancel();
         }
     }
@@ -59,7 +56,7 @@ impl InFlight {
 
 impl Drop for InFlightPiece {
     fn drop(&mut self) {
-        let mut pieces = self.list.lock();
+        let mut pieces = self.list.0.lock();
         if pieces.running.get(&self.id).is_some_and(|(number, _)| *number == self.number) {
             pieces.running.remove(&self.id);
         }

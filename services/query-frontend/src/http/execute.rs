@@ -6,13 +6,14 @@ mod logs;
 mod metric;
 mod pieces;
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use larch_api::{Bounds, ExplainedPiece, Explanation, Statistics, explains};
 use larch_logql::Memory;
 use larch_proto::{PieceTenant, Question};
 use larch_rpc::Deadline;
 use larch_types::{Monotonic, Span};
+use parking_lot::Mutex;
 
 use explain::{describe_piece, explain_result};
 pub(super) use logs::LogQuery;
@@ -178,7 +179,7 @@ impl<'a> Execution<'a> {
         if let Some(explained) = &self.explained {
             let pieces = described.into_iter().zip(&results);
             let pieces = pieces.map(|(piece, result)| explain_result(piece, result));
-            explained.lock().unwrap_or_else(PoisonError::into_inner).extend(pieces);
+            explained.lock().extend(pieces);
         }
         Ok(results)
     }
@@ -190,7 +191,7 @@ impl<'a> Execution<'a> {
         statistics.splits = counts.ranges as u64;
         statistics.shards = counts.shards as u64;
         let explained = self.explained.as_ref();
-        let pieces = explained.map(|pieces| pieces.lock().unwrap_or_else(PoisonError::into_inner).clone());
+        let pieces = explained.map(|pieces| pieces.lock().clone());
         statistics.explained = pieces.map(|pieces| Explanation { pieces });
         self.frontend.observer.metrics.observe_split(counts.ranges, counts.shards);
         QueryResult { results, statistics, warnings }

@@ -10,13 +10,14 @@ mod pull;
 mod share;
 mod state;
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use larch_proto::{Piece, PieceId, ResultPart};
 use larch_rpc::{CallError, Deadline};
 use larch_runtime::{Env, OrderedWatch};
 use larch_types::{ErrorKind, Monotonic, NodeId};
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 
 pub(crate) use fifo::QueuePosition;
@@ -130,16 +131,16 @@ impl Queue {
 
     /// Returns the number of queued pieces by owner.
     pub(crate) fn lengths(&self) -> Vec<(Arc<str>, usize)> {
-        self.lock().lengths()
+        self.state.lock().lengths()
     }
 
     /// Returns the number of connected workers.
     pub(crate) fn workers(&self) -> usize {
-        self.lock().workers()
+        self.state.lock().workers()
     }
 
     fn next_up(&self, worker: NodeId, pull: u64) -> PullOutcome {
-        let next = self.lock().next_up(worker, pull, self.now());
+        let next = self.state.lock().next_up(worker, pull, self.now());
         if let PullOutcome::Piece(_, waited) = &next {
             // Other workers may have left pieces to this one, which could be full now.
             self.change(|_| ());
@@ -149,14 +150,9 @@ impl Queue {
     }
 
     fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
-        let changed = change(&mut self.lock());
+        let changed = change(&mut self.state.lock());
         self.changed.modify(|count| *count = count.wrapping_add(1));
         changed
-    }
-
-    /// The lock is never held across an await.
-    fn lock(&self) -> std::sync::MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn changes(&self) -> watch::Receiver<u64> {

@@ -3,11 +3,12 @@
 
 use std::collections::HashMap;
 use std::future::Future;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Shared, WeakShared};
 use larch_proto::Piece;
+use parking_lot::Mutex;
 
 use super::gather::PieceResult;
 use crate::error::ReadError;
@@ -49,7 +50,7 @@ impl Flights {
     where
         F: Future<Output = SharedResult> + Send + 'static,
     {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if let Some(known) = state.open.get(key).and_then(|(_, flight)| flight.upgrade()) {
             return (known, false);
         }
@@ -71,11 +72,6 @@ impl Flights {
         }
         (shared, true)
     }
-
-    /// The lock is never held across an await.
-    fn lock(&self) -> std::sync::MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 /// Removes a piece from the map when it ends or nobody waits for it.
@@ -87,7 +83,7 @@ struct FlightGuard {
 
 impl Drop for FlightGuard {
     fn drop(&mut self) {
-        let mut state = self.flights.lock();
+        let mut state = self.flights.state.lock();
         // The same piece may have been started again.
         if state.open.get(&self.key).is_some_and(|(number, _)| *number == self.number) {
             state.open.remove(&self.key);
@@ -122,7 +118,7 @@ mod tests {
         let (second, other) = join(second, other).await;
         assert_eq!(second.expect("an answer").bytes, 7);
         assert_eq!(other.expect_err("a failure"), ReadError::TimedOut);
-        assert!(flights.lock().open.is_empty());
+        assert!(flights.state.lock().open.is_empty());
     }
 
     #[tokio::test]
@@ -132,7 +128,7 @@ mod tests {
         let (sender, receiver) = oneshot::channel();
         let (first, _) = flights.enter(&key, || flight(receiver));
         drop(first);
-        assert!(sender.is_closed() && flights.lock().open.is_empty());
+        assert!(sender.is_closed() && flights.state.lock().open.is_empty());
         let (again, is_own) = flights.enter(&key, || async { Err(ReadError::TimedOut) });
         assert!(is_own && again.await.is_err());
     }

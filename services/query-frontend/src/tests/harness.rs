@@ -1,7 +1,7 @@
 //! Runs a query-frontend in the simulator, with workers that return what a test defines.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use axum::Router;
@@ -23,6 +23,7 @@ use larch_store::{Backing, Catalog, Deletes, Segments, Store, StoreOptions};
 use larch_telemetry::{Format, Registry};
 use larch_testkit::sim;
 use larch_types::{Address, NodeId, RequestId, TraceContext};
+use parking_lot::Mutex;
 use tower::ServiceExt;
 
 use crate::role::with_config;
@@ -228,7 +229,7 @@ pub(super) struct Worker {
 
 impl Worker {
     pub(super) fn seen<T>(&self, look: impl FnOnce(&mut WorkerLog) -> T) -> T {
-        look(&mut self.seen.lock().unwrap_or_else(PoisonError::into_inner))
+        look(&mut self.seen.lock())
     }
 
     pub(super) fn pieces(&self) -> Vec<Piece> {
