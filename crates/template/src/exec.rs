@@ -5,6 +5,7 @@ use crate::ast::{Branch, Command, ErrorSource, Node, Number, Operand, OperandKin
 use crate::budget::{Budget, OverBudget, append};
 use crate::functions::Regexes;
 use crate::go::quote_bytes;
+use crate::input::Input;
 use crate::parse::{MAX_DEPTH, Trees};
 use crate::print::{print_result, print_value};
 use crate::value::{IntType, Text, Value};
@@ -15,34 +16,6 @@ const MAX_EXEC_DEPTH: usize = 2 * MAX_DEPTH;
 
 /// Variables are searched one by one. Comparing this many names takes as long as a step.
 const VARIABLES_PER_STEP: usize = 16;
-
-/// Data for one execution.
-pub struct Input<'a> {
-    /// Returns the value of a field.
-    pub get: &'a dyn Fn(&str) -> Option<&'a [u8]>,
-    /// Returns all fields. Called only by templates that print or iterate over them.
-    pub all: &'a dyn Fn() -> Vec<(&'a str, &'a [u8])>,
-    /// Log line, the result of `__line__`.
-    pub line: &'a [u8],
-    /// Timestamp of the log line in nanoseconds since 1970, the result of `__timestamp__`.
-    pub timestamp: i64,
-    /// Current time in nanoseconds since 1970, the result of `now`.
-    pub now: i64,
-    /// Returns whether the execution was cancelled. It is called regularly; if it returns true, the execution fails.
-    pub is_stopped: &'a dyn Fn() -> bool,
-}
-
-impl<'a> Input<'a> {
-    pub(crate) fn sorted_fields(&self) -> Vec<(&'a str, &'a [u8])> {
-        let mut fields = (self.all)();
-        fields.sort_unstable();
-        fields
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        (self.all)().is_empty()
-    }
-}
 
 /// Go's error text, with the position in the template.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -19,6 +19,7 @@ mod exec;
 mod fields;
 mod functions;
 mod go;
+mod input;
 mod input_usage;
 mod lex;
 mod matcher;
@@ -30,12 +31,13 @@ mod time;
 mod value;
 
 pub use alert::{AlertInput, AlertSample, AlertWork};
-pub use exec::{ExecError, Input};
+pub use exec::ExecError;
 pub use functions::{RegexCompiler, expand};
 pub use go::{
     InvalidFloat, InvalidInt, InvalidSize, RegexText, Rune, decode_rune, parse_float, parse_int, parse_size,
     quote_bytes, trim_space,
 };
+pub use input::Input;
 pub use input_usage::InputUsage;
 pub use matcher::{Groups, Matcher, MatcherLimits, Regex};
 pub use parse::ParseError;

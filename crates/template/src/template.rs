@@ -2,8 +2,9 @@
 
 use crate::alert::{AlertInput, VARIABLES};
 use crate::ast::{Node, OperandKind};
-use crate::exec::{self, ExecError, Input};
+use crate::exec::{self, ExecError};
 use crate::functions::{Dialect, RegexCompiler, Regexes};
+use crate::input::Input;
 use crate::input_usage::{self, InputUsage};
 use crate::matcher::{Matcher, MatcherLimits, Regex};
 use crate::parse::{ParseError, Trees, parse};

@@ -5,9 +5,8 @@ use std::time::Duration;
 use larch_proto::QueryStatistics;
 use larch_types::Timestamp;
 
-use super::lists::string_array;
 use super::numbers::whole;
-use super::strings::{Escaping, string};
+use super::strings::{Escaping, string, string_array};
 use crate::request::Form;
 
 /// The pieces of a query, in the order in which they were queued.

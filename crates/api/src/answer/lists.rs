@@ -10,7 +10,7 @@ use super::label_text::object;
 use super::numbers::{seconds, whole};
 use super::pieces::{Frame, Pieces};
 use super::statistics::{Fractions, statistics};
-use super::strings::{Escaping, json_string};
+use super::strings::{Escaping, json_string, string_array};
 
 /// One series of a volume response.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,17 +36,6 @@ pub struct DetectedField {
     pub parsers: Vec<&'static str>,
     /// Path of the field in a JSON line. Empty for other formats.
     pub json_path: Vec<String>,
-}
-
-pub(crate) fn string_array(out: &mut Vec<u8>, texts: &[impl AsRef<str>]) {
-    out.push(b'[');
-    for (index, text) in texts.iter().enumerate() {
-        if index > 0 {
-            out.push(b',');
-        }
-        json_string(out, text.as_ref());
-    }
-    out.push(b']');
 }
 
 /// Names of labels, or values of a label. An empty list is omitted, as in Loki.

@@ -8,11 +8,10 @@ use larch_types::Timestamp;
 
 use super::Statistics;
 use super::label_text::{canonical, object, pairs};
-use super::lists::string_array;
 use super::numbers::whole;
 use super::pieces::{Frame, GroupFormat, Pieces};
 use super::statistics::{Fractions, statistics};
-use super::strings::{Escaping, string};
+use super::strings::{Escaping, string, string_array};
 use crate::EncodingFlags;
 
 /// Rows of a log query, grouped by the labels that the response shows for a stream.

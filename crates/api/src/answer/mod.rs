@@ -15,9 +15,8 @@ mod strings;
 mod tests;
 
 pub(crate) use label_text::object;
-pub(crate) use lists::string_array;
 pub(crate) use numbers::whole as number;
-pub(crate) use strings::{Escaping, string};
+pub(crate) use strings::{Escaping, string, string_array};
 
 pub use explain::{ExplainedPiece, Explanation, PathTaken, explains};
 pub use lists::{

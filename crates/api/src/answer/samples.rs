@@ -7,11 +7,10 @@ use larch_types::Timestamp;
 
 use super::Statistics;
 use super::label_text::object;
-use super::lists::string_array;
 use super::numbers::{sample_value, seconds};
 use super::pieces::{Frame, GroupFormat, Pieces};
 use super::statistics::{Fractions, statistics};
-use super::strings::Escaping;
+use super::strings::{Escaping, string_array};
 
 /// The answer of `query_range` and `query`. Instant queries have a `time`.
 pub fn metric(answer: MetricAnswer, time: Timestamp, stats: &Statistics, warnings: &[String]) -> Pieces {

@@ -14,6 +14,17 @@ pub fn json_string(out: &mut Vec<u8>, text: &str) {
     string(out, text.as_bytes(), Escaping::Html);
 }
 
+pub(crate) fn string_array(out: &mut Vec<u8>, texts: &[impl AsRef<str>]) {
+    out.push(b'[');
+    for (index, text) in texts.iter().enumerate() {
+        if index > 0 {
+            out.push(b',');
+        }
+        json_string(out, text.as_ref());
+    }
+    out.push(b']');
+}
+
 /// Writes bytes as a string, escaped for HTML. Each byte that is not UTF-8 becomes U+FFFD.
 pub fn json_text(out: &mut Vec<u8>, bytes: &[u8]) {
     string(out, bytes, Escaping::Html);

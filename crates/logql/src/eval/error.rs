@@ -60,3 +60,15 @@ impl EvalError {
         }
     }
 }
+
+impl LabelSet {
+    /// Fails if a series has an error, unless the query selects errors explicitly.
+    pub fn refuse_error(&self) -> Result<(), EvalError> {
+        match self.get("__error__") {
+            Some(error) if !error.is_empty() && self.get("__preserve_error__") != Some("true") => {
+                Err(EvalError::Pipeline { error: error.to_owned(), series: self.clone() })
+            }
+            _ => Ok(()),
+        }
+    }
+}

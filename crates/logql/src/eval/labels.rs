@@ -6,7 +6,6 @@ use std::fmt;
 use larch_types::{Label, Labels, quote_into};
 
 use crate::ast::Grouping;
-use crate::eval::EvalError;
 
 /// Labels sorted by name, without duplicate names. Sets are ordered by names, then values; a prefix sorts
 /// first.
@@ -85,18 +84,6 @@ impl LabelSet {
             labels.insert(at, Label { name: name.into(), value: value.into() });
         }
         Self(labels.into_boxed_slice())
-    }
-}
-
-impl LabelSet {
-    /// Fails if a series has an error, unless the query selects errors explicitly.
-    pub fn refuse_error(&self) -> Result<(), EvalError> {
-        match self.get("__error__") {
-            Some(error) if !error.is_empty() && self.get("__preserve_error__") != Some("true") => {
-                Err(EvalError::Pipeline { error: error.to_owned(), series: self.clone() })
-            }
-            _ => Ok(()),
-        }
     }
 }
 

@@ -17,7 +17,7 @@ use std::borrow::Cow;
 
 use crate::alert::AlertInput;
 use crate::budget::{Budget, OverBudget};
-use crate::exec::Input;
+use crate::input::Input;
 use crate::value::{IntType, Text, Value};
 
 pub use regex::{RegexCompiler, expand};

@@ -1,8 +1,8 @@
 //! `printf`: parses format strings with flags, widths, precisions and argument indexes.
 
 use crate::budget::{OverBudget, append};
-use crate::exec::Input;
 use crate::go::decode_rune;
+use crate::input::Input;
 use crate::print::print_value;
 use crate::print::verb::{Flags, Verb};
 use crate::value::Value;

@@ -4,8 +4,8 @@ mod format;
 mod verb;
 
 use crate::budget::{OverBudget, append};
-use crate::exec::Input;
 use crate::go::{FloatForm, float_text};
+use crate::input::Input;
 use crate::time::{month_name, weekday_name};
 use crate::value::{IntType, Value};
 

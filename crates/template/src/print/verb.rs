@@ -1,8 +1,8 @@
 //! Formats one argument of `printf`, or reports that it does not fit the verb.
 
 use crate::budget::{OverBudget, append, append_padding};
-use crate::exec::Input;
 use crate::go::{FloatForm, float_text, quote_ascii, quote_bytes, quote_rune, runes};
+use crate::input::Input;
 use crate::print::print_value;
 use crate::value::{IntType, Value};
 

@@ -4,6 +4,7 @@
 mod leg;
 mod plan;
 mod program;
+mod range_query;
 mod sampler;
 mod samples;
 mod scan;
@@ -18,8 +19,9 @@ use crate::eval::{CountedRows, EvalError, EvalLimits, InputRow, LabelSet, Metric
 use crate::facts::Division;
 use crate::stage::Row;
 use leg::LegSeries;
-use program::Leaf;
-pub use program::{MetricProgram, RangeQuery};
+use plan::Leaf;
+pub use program::MetricProgram;
+pub use range_query::RangeQuery;
 pub use sampler::{Sampler, SeriesLabels};
 use scan::RangeScan;
 

@@ -10,7 +10,6 @@ use std::sync::Arc;
 use larch_types::Timestamp;
 
 use super::RangeQuery;
-use super::program::Leaf;
 use crate::ast::{
     BinaryExpr, BinaryOp, Grouping, MetricExpr, RangeAggregation, Side, VectorAggregation, VectorMatching,
     VectorOp,
@@ -56,6 +55,13 @@ pub(super) enum Operator {
         matching: Option<VectorMatching>,
     },
     Replace(Box<Replace>),
+}
+
+/// An input of the operators, by index.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Leaf {
+    Range(usize),
+    Leg(usize),
 }
 
 /// Appends the ranges of the expression to `ranges`, in the order of the text, without those below an

@@ -4,10 +4,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use larch_types::{MatchOp, Timestamp};
+use larch_types::Timestamp;
 
-use super::plan::{Operator, Plan, evaluate, plan, sorts};
-use crate::ast::{Grouping, MetricExpr, RangeAggregation, RangeOp};
+use super::RangeQuery;
+use super::plan::{Leaf, Operator, Plan, evaluate, plan, sorts};
+use crate::ast::{MetricExpr, RangeOp};
 use crate::budget::Memory;
 use crate::check::check_metric_stages;
 use crate::eval::vector::Vector;
@@ -20,41 +21,6 @@ pub struct MetricProgram {
     ranges: Vec<RangeQuery>,
     steps: Steps,
     max_series: usize,
-}
-
-/// A range aggregation of a query.
-#[derive(Debug, Clone)]
-pub struct RangeQuery {
-    pub aggregation: RangeAggregation,
-    /// The grouping of a sum right above it, which is applied to the samples.
-    pub pushed: Option<Grouping>,
-}
-
-/// An input of the operators, by index.
-#[derive(Debug, Clone, Copy)]
-pub(super) enum Leaf {
-    Range(usize),
-    Leg(usize),
-}
-
-impl RangeQuery {
-    /// The labels of the result of `absent_over_time`: labels that the selector requires to have exactly one
-    /// value.
-    pub fn absent_labels(&self) -> LabelSet {
-        let mut labels: Vec<(&str, &str)> = Vec::new();
-        let mut seen: Vec<&str> = Vec::new();
-        for matcher in &self.aggregation.range.log.matchers {
-            let name = matcher.name.as_str();
-            if matcher.op == MatchOp::Equal && !seen.contains(&name) {
-                labels.push((name, &matcher.value));
-            } else {
-                labels.retain(|(known, _)| *known != name);
-            }
-            seen.push(name);
-        }
-        labels.retain(|(_, value)| !value.is_empty());
-        LabelSet::from_pairs(labels)
-    }
 }
 
 impl MetricProgram {
