@@ -177,12 +177,12 @@ fn label_filter(filter: &LabelFilter) -> Result<stage::LabelFilter, StageError> 
 /// The operands of a chain of one operator, left to right.
 fn chain(
     filter: &LabelFilter,
-    legs: impl Fn(&LabelFilter) -> Option<(&LabelFilter, &LabelFilter)>,
+    sides: impl Fn(&LabelFilter) -> Option<(&LabelFilter, &LabelFilter)>,
 ) -> Result<Vec<stage::LabelFilter>, StageError> {
     let mut waiting = vec![filter];
     let mut operands = Vec::new();
     while let Some(filter) = waiting.pop() {
-        match legs(filter) {
+        match sides(filter) {
             Some((left, right)) => waiting.extend([right, left]),
             None => operands.push(label_filter(filter)?),
         }

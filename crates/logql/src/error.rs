@@ -66,13 +66,13 @@ pub enum SemanticError {
         "unexpected literal for {} leg of logical/set binary operation ({}): {}",
         .side.as_str(), .op.as_str(), six_decimals(*.value)
     )]
-    LiteralLeg { op: BinaryOp, side: Side, value: f64 },
+    LiteralOperand { op: BinaryOp, side: Side, value: f64 },
     /// Loki shows its Go types here. People search for this text, so it stays the same.
     #[error(
         "unexpected type for {} leg of binary operation ({}): *syntax.{}",
         .side.as_str(), .op.as_str(), if *.has_pipeline { "PipelineExpr" } else { "MatchersExpr" }
     )]
-    LogLeg { op: BinaryOp, side: Side, has_pipeline: bool },
+    LogOperand { op: BinaryOp, side: Side, has_pipeline: bool },
     #[error("invalid regex in label_replace: {0}")]
     LabelReplaceRegex(String),
     #[error("unable to parse literal as a float: {0}")]

@@ -1,7 +1,9 @@
 //! Checks the parser, the printer and the analyses on any bytes.
 
 use crate::ast::{Expr, MetricExpr};
-use crate::{MAX_QUERY_BYTES, check_stages, divide, parse, pretty, reach, reads_clock, run_order, scans};
+use crate::{
+    MAX_QUERY_BYTES, check_stages, parse, pretty, reach, reads_clock, run_order, scans, split_metric,
+};
 use larch_types::Span;
 
 /// Parses the bytes, then prints, checks and analyses the tree. Panics if a printed tree does not parse to
@@ -30,18 +32,18 @@ pub fn fuzz_parse(bytes: &[u8]) {
     }
     if let Expr::Metric(metric) = &expr {
         assert_eq!(reach(metric).is_none(), scans(&expr).is_empty());
-        divide_all_ways(metric);
+        split_all_ways(metric);
     }
     reads_clock(&expr);
 }
 
-/// Every part of a divided query must be a valid query.
-fn divide_all_ways(metric: &MetricExpr) {
+/// Every part of a split query must be a valid query.
+fn split_all_ways(metric: &MetricExpr) {
     for piece in [None, Some(Span::from_secs(60))] {
-        let Some(division) = divide(metric, piece) else { continue };
-        assert!(division.legs.iter().any(|leg| leg.merge.is_some()));
+        let Some(split) = split_metric(metric, piece) else { continue };
+        assert!(split.subqueries.iter().any(|subquery| subquery.merge.is_some()));
         // A year split into minutes takes too long.
-        for part in division.legs.iter().flat_map(|leg| leg.parts.iter().take(3)) {
+        for part in split.subqueries.iter().flat_map(|subquery| subquery.parts.iter().take(3)) {
             let text = part.to_string();
             let again = parse(&text).map(|again| again.to_string() == text);
             assert!(

@@ -6,6 +6,7 @@
 //! tree gives its text on one line, and [`pretty`] breaks it into lines; both texts parse to the same tree.
 //! [`LogEvaluation`] and [`MetricEvaluation`] evaluate a tree over rows.
 
+mod analysis;
 mod ast;
 mod budget;
 mod build;
@@ -14,7 +15,6 @@ mod compile;
 mod discover;
 mod error;
 mod eval;
-mod facts;
 mod float;
 mod forms;
 mod fuzz;
@@ -29,6 +29,10 @@ mod row_filter;
 /// Its types share names with the AST nodes that they execute.
 pub mod stage;
 
+pub use analysis::{
+    Countable, CountedRange, LabelNeed, LineNeed, LineSearch, Merge, Reach, Scan, SplitQuery, Subquery,
+    countable, line_search, range_scan, reach, reads_clock, scans, split_metric,
+};
 pub use ast::{
     BinaryExpr, BinaryOp, CompareOp, Conversion, Expr, Extraction, FormatValue, Group, Grouping, LabelFilter,
     LabelFormat, LabelReplace, LabelTarget, LineFilter, LineOp, LineOperand, LogExpr, LogRange, Logfmt,
@@ -48,10 +52,6 @@ pub use eval::{
     LogEvaluation, LogParams, LogRow, MetricAnswer, MetricEvaluation, MetricProgram, Origin, Point,
     RangeQuery, Sample, SampleWindow, Sampler, Series, SeriesLabels, Steps, StreamKey, StreamRows,
     evaluate_window, group_rows, quantile_of,
-};
-pub use facts::{
-    Countable, CountedRange, Division, LabelNeed, Leg, LineNeed, LineSearch, Merge, Reach, Scan, countable,
-    divide, line_search, range_scan, reach, reads_clock, scans,
 };
 pub use forms::{FormPart, FormReader, FormReading, LineForm, SlotBytes};
 pub use fuzz::fuzz_parse;

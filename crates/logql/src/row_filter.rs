@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use larch_types::{Labels, MatchOp, Matcher, Timestamp};
 
+use crate::analysis::scans;
 use crate::ast::{Expr, LogExpr};
 use crate::budget::QueryBudget;
 use crate::build;
 use crate::check::check_log_stages;
 use crate::eval::{EvalError, InputRow};
-use crate::facts::scans;
 use crate::order::run_order;
 use crate::parse::parse_log;
 use crate::regex::{LabelMatcher, RequiredNeedles};

@@ -18,8 +18,8 @@ use crate::run::PieceResult;
 /// Identifies the part of a query that the samples of a piece belong to.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct SampleOrigin {
-    /// Index of the leg in the divided query.
-    pub(crate) leg: usize,
+    /// Index of the subquery in the split query.
+    pub(crate) subquery: usize,
     /// First instant of the piece. Step numbers are relative to it.
     pub(crate) start: Timestamp,
 }
@@ -75,8 +75,8 @@ pub(crate) fn vector(results: &mut [PieceResult], is_sorted: bool) -> Vec<Sample
     samples
 }
 
-/// Merges the legs of a divided query. Returns `None` if the flag was set.
-pub(crate) fn legs(
+/// Merges the subqueries of a split query. Returns `None` if the flag was set.
+pub(crate) fn subqueries(
     mut evaluation: MetricEvaluation,
     results: &mut [PieceResult],
     origins: &[SampleOrigin],
@@ -87,7 +87,7 @@ pub(crate) fn legs(
         for series in std::mem::take(&mut piece.samples) {
             let time = |number| time_of(origin.start, step, number);
             let points = series.steps.into_iter().map(time).zip(series.values);
-            evaluation.add_leg_series(origin.leg, label_set(&series.labels), points)?;
+            evaluation.add_subquery_series(origin.subquery, label_set(&series.labels), points)?;
         }
     }
     evaluation.finish_while(|| !stop.is_set())

@@ -163,7 +163,7 @@ impl Parser<'_> {
     fn combine(&mut self, left: Operand, operator: Operator, right: Operand) -> Result<Operand, ParseError> {
         let Operator { op, return_bool, matching } = operator;
         let start = left.start;
-        let expr = match value_legs(op, left.expr, right.expr) {
+        let expr = match value_operands(op, left.expr, right.expr) {
             Ok((MetricExpr::Literal(left), MetricExpr::Literal(right))) => {
                 MetricExpr::Literal(fold(op, left, right))
             }
@@ -224,23 +224,23 @@ fn yields_to(left: BinaryOp, right: BinaryOp) -> bool {
 }
 
 /// Checks that an operator can work on both operands.
-fn value_legs(op: BinaryOp, left: Expr, right: Expr) -> Result<(MetricExpr, MetricExpr), SemanticError> {
-    let left = value_leg(op, Side::Left, left)?;
-    let right = value_leg(op, Side::Right, right)?;
+fn value_operands(op: BinaryOp, left: Expr, right: Expr) -> Result<(MetricExpr, MetricExpr), SemanticError> {
+    let left = value_operand(op, Side::Left, left)?;
+    let right = value_operand(op, Side::Right, right)?;
     if op.is_set() {
-        for (side, leg) in [(Side::Left, &left), (Side::Right, &right)] {
-            if let MetricExpr::Literal(value) = leg {
-                return Err(SemanticError::LiteralLeg { op, side, value: *value });
+        for (side, operand) in [(Side::Left, &left), (Side::Right, &right)] {
+            if let MetricExpr::Literal(value) = operand {
+                return Err(SemanticError::LiteralOperand { op, side, value: *value });
             }
         }
     }
     Ok((left, right))
 }
 
-fn value_leg(op: BinaryOp, side: Side, leg: Expr) -> Result<MetricExpr, SemanticError> {
-    match leg {
+fn value_operand(op: BinaryOp, side: Side, operand: Expr) -> Result<MetricExpr, SemanticError> {
+    match operand {
         Expr::Metric(metric) => Ok(metric),
-        Expr::Log(log) => Err(SemanticError::LogLeg { op, side, has_pipeline: !log.pipeline.is_empty() }),
+        Expr::Log(log) => Err(SemanticError::LogOperand { op, side, has_pipeline: !log.pipeline.is_empty() }),
     }
 }
 
@@ -248,7 +248,7 @@ fn value_leg(op: BinaryOp, side: Side, leg: Expr) -> Result<MetricExpr, Semantic
 fn fold(op: BinaryOp, left: f64, right: f64) -> f64 {
     let truth = |holds: bool| if holds { 1.0 } else { 0.0 };
     match op {
-        // Literals cannot be operands of set operators: see `value_legs`.
+        // Literals cannot be operands of set operators: see `value_operands`.
         BinaryOp::Or | BinaryOp::And | BinaryOp::Unless => f64::NAN,
         BinaryOp::Equal => truth(left == right),
         BinaryOp::NotEqual => truth(left != right),

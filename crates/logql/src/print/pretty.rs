@@ -167,27 +167,33 @@ fn label_replace(out: &mut String, replace: &LabelReplace, level: usize) -> fmt:
 }
 
 fn binary_expr(out: &mut String, binary: &BinaryExpr, level: usize) -> fmt::Result {
-    leg(out, &binary.left, Side::Left, binary.op, level)?;
+    operand(out, &binary.left, Side::Left, binary.op, level)?;
     out.push('\n');
     line(out, level, &|out| canonical::operator(out, binary, ", "))?;
     out.push('\n');
-    leg(out, &binary.right, Side::Right, binary.op, level)
+    operand(out, &binary.right, Side::Right, binary.op, level)
 }
 
 /// Writes an operand. An operation on several lines has parentheses only if the text would otherwise have
 /// another meaning.
-fn leg(out: &mut String, leg: &MetricExpr, side: Side, parent: BinaryOp, level: usize) -> fmt::Result {
-    let needs_parentheses = match leg {
+fn operand(
+    out: &mut String,
+    operand: &MetricExpr,
+    side: Side,
+    parent: BinaryOp,
+    level: usize,
+) -> fmt::Result {
+    let needs_parentheses = match operand {
         MetricExpr::Binary(inner) => {
-            regroups(inner.op, side, parent) && !fits(&|out| canonical::metric(out, leg))
+            regroups(inner.op, side, parent) && !fits(&|out| canonical::metric(out, operand))
         }
         _ => false,
     };
     if !needs_parentheses {
-        return metric(out, leg, level + 1);
+        return metric(out, operand, level + 1);
     }
     line(out, level + 1, &|out| out.write_str("(\n"))?;
-    metric(out, leg, level + 1)?;
+    metric(out, operand, level + 1)?;
     out.push('\n');
     line(out, level + 1, &|out| out.write_char(')'))
 }

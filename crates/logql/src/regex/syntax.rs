@@ -1,5 +1,5 @@
-//! Facts about a regex that need no compilation. A query may have thousands of regexes, and planning it needs
-//! only these facts.
+//! Properties of a regex that need no compilation. A query may have thousands of regexes, and planning it needs
+//! only these.
 
 use crate::regex::RegexError;
 use crate::regex::ast::{Assertion, Ast};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use larch_logql::{
     Direction, EvalError, Expr, LabelSet, LogParams, LogRow, MetricAnswer, MetricEvaluation, MetricExpr,
-    Steps, divide, parse, parse_metric, scans,
+    Steps, parse, parse_metric, scans, split_metric,
 };
 use larch_types::{Labels, Span, StreamShard, Timestamp};
 use proptest::collection::vec;
@@ -139,8 +139,8 @@ fn points(metric: &MetricExpr, steps: Steps, rows: &[OwnedRow]) -> Result<Points
     Ok(points_of(answer(metric, steps, rows)?, steps))
 }
 
-/// Evaluates the legs of a query in parts, each over shards of the streams, and joins the results. Returns
-/// `None` if the query cannot be divided.
+/// Evaluates the subqueries of a query in parts, each over shards of the streams, and joins the results. Returns
+/// `None` if the query cannot be split.
 fn in_parts(
     metric: &MetricExpr,
     steps: Steps,
@@ -148,20 +148,20 @@ fn in_parts(
     shards: u32,
     rows: &[OwnedRow],
 ) -> Option<Result<MetricAnswer, EvalError>> {
-    let division = divide(metric, piece)?;
+    let split = split_metric(metric, piece)?;
     let join = || {
-        let mut whole = MetricEvaluation::of_division(&division, steps, steps.end(), &LIMITS)?;
-        for (number, leg) in division.legs.iter().enumerate() {
-            for part in &leg.parts {
+        let mut whole = MetricEvaluation::of_split(&split, steps, steps.end(), &LIMITS)?;
+        for (number, subquery) in split.subqueries.iter().enumerate() {
+            for part in &subquery.parts {
                 // Queriers get the text of a part.
                 let part = parse_metric(&part.to_string()).expect("a query");
-                let shards = if leg.merge.is_some() { shards } else { 1 };
+                let shards = if subquery.merge.is_some() { shards } else { 1 };
                 for index in 0..shards {
                     let shard = StreamShard::new(index, shards).expect("a shard");
                     let is_in = |row: &&OwnedRow| shard.contains(row.stream);
                     let rows: Vec<OwnedRow> = rows.iter().filter(is_in).cloned().collect();
                     for ((labels, time), values) in points(&part, steps, &rows)? {
-                        whole.add_leg_series(
+                        whole.add_subquery_series(
                             number,
                             labels,
                             values.into_iter().map(|value| (time, value)),
@@ -289,18 +289,20 @@ proptest! {
 
 /// The properties above are only meaningful if the table has queries of every kind.
 #[test]
-fn the_queries_are_divided() {
+fn the_queries_are_split() {
     let of = |query: &&str| parse_metric(query).expect(query);
     let metrics: Vec<MetricExpr> = METRIC_QUERIES.iter().map(of).collect();
     let second = Some(Span::from_secs(1));
-    let divided = |piece| metrics.iter().filter(|metric| divide(metric, piece).is_some()).count();
-    assert!(divided(None) >= 20, "{}", divided(None));
+    let splittable = |piece| metrics.iter().filter(|metric| split_metric(metric, piece).is_some()).count();
+    assert!(splittable(None) >= 20, "{}", splittable(None));
     let split = |metric: &&MetricExpr| {
-        divide(metric, second).is_some_and(|found| found.legs.iter().any(|leg| leg.parts.len() > 1))
+        split_metric(metric, second)
+            .is_some_and(|found| found.subqueries.iter().any(|subquery| subquery.parts.len() > 1))
     };
     assert!(metrics.iter().filter(split).count() >= 20);
     let mixed = |metric: &&MetricExpr| {
-        divide(metric, None).is_some_and(|found| found.legs.iter().any(|leg| leg.merge.is_none()))
+        split_metric(metric, None)
+            .is_some_and(|found| found.subqueries.iter().any(|subquery| subquery.merge.is_none()))
     };
     assert!(metrics.iter().any(|metric| mixed(&metric)));
 }

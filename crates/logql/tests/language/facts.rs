@@ -1,7 +1,8 @@
-//! The facts about queries that planners use.
+//! The properties of queries that planners use.
 
 use larch_logql::{
-    Expr, LabelNeed, LineNeed, Needle, divide, parse, parse_metric, reach, reads_clock, run_order, scans,
+    Expr, LabelNeed, LineNeed, Needle, parse, parse_metric, reach, reads_clock, run_order, scans,
+    split_metric,
 };
 use larch_types::Span;
 
@@ -117,21 +118,21 @@ fn filters_run_early() {
     }
 }
 
-/// Renders each leg with its merge function, or `whole` if the query cannot be divided.
-fn describe_legs(query: &str, piece: Option<Span>) -> String {
+/// Renders each subquery with its merge function, or `whole` if the query cannot be split.
+fn describe_subqueries(query: &str, piece: Option<Span>) -> String {
     let metric = parse_metric(query).expect(query);
-    let Some(division) = divide(&metric, piece) else { return "whole".to_owned() };
-    let mut legs = Vec::new();
-    for leg in &division.legs {
-        let parts: Vec<String> = leg.parts.iter().map(ToString::to_string).collect();
-        let how = leg.merge.map_or_else(|| "whole".to_owned(), |merge| format!("{merge:?}"));
-        legs.push(format!("{how} {}", parts.join(" ++ ")));
+    let Some(split) = split_metric(&metric, piece) else { return "whole".to_owned() };
+    let mut subqueries = Vec::new();
+    for subquery in &split.subqueries {
+        let parts: Vec<String> = subquery.parts.iter().map(ToString::to_string).collect();
+        let how = subquery.merge.map_or_else(|| "whole".to_owned(), |merge| format!("{merge:?}"));
+        subqueries.push(format!("{how} {}", parts.join(" ++ ")));
     }
-    legs.join("; ")
+    subqueries.join("; ")
 }
 
 #[test]
-fn legs() {
+fn subqueries() {
     for (query, want) in [
         (r#"count_over_time({a="b"} | json [1m])"#, r#"Sum count_over_time({a="b"} | json[1m])"#),
         (r#"rate({a="b"} | drop pod [1m])"#, r#"Sum count_over_time({a="b"} | drop pod[1m])"#),
@@ -187,7 +188,7 @@ fn legs() {
         ("vector(1)", "whole"),
         ("1", "whole"),
     ] {
-        assert_eq!(describe_legs(query, None), want, "{query}");
+        assert_eq!(describe_subqueries(query, None), want, "{query}");
     }
 }
 
@@ -215,7 +216,7 @@ fn pieces_of_ranges() {
         (r#"count_over_time({a="b"}[1h])"#, r#"Sum count_over_time({a="b"}[1h])"#),
         (r#"count_over_time({a="b"}[290y])"#, r#"Sum count_over_time({a="b"}[290y])"#),
     ] {
-        let found = describe_legs(query, Some(Span::from_hours(1)));
+        let found = describe_subqueries(query, Some(Span::from_hours(1)));
         // The printer shows years as hours.
         assert_eq!(found.replace("2540400h0m0s", "290y"), want, "{query}");
     }

@@ -260,7 +260,7 @@ fn matching() -> BoxedStrategy<VectorMatching> {
 fn binary(inner: BoxedStrategy<MetricExpr>) -> BoxedStrategy<MetricExpr> {
     (select(BinaryOp::ALL.to_vec()), any::<bool>(), option::of(matching()), inner.clone(), inner)
         .prop_map(|(op, return_bool, matching, left, right)| {
-            let is_literal = |leg: &MetricExpr| matches!(leg, MetricExpr::Literal(_));
+            let is_literal = |operand: &MetricExpr| matches!(operand, MetricExpr::Literal(_));
             // The parser computes operations on two literals and refuses literals as operands of set
             // operators.
             let left = if is_literal(&left) && (op.is_set() || is_literal(&right)) {

@@ -20,7 +20,8 @@ fn with_samples(samples: Vec<SampleSeries>) -> Vec<PieceResult> {
 #[test]
 fn merges_and_sorts_series() {
     let at = Timestamp::from_secs;
-    let origins = [SampleOrigin { leg: 0, start: at(100) }, SampleOrigin { leg: 0, start: at(130) }];
+    let origins =
+        [SampleOrigin { subquery: 0, start: at(100) }, SampleOrigin { subquery: 0, start: at(130) }];
     let samples = vec![
         series("b", &[(0, 1.0)]),
         series("a", &[(1, 3.0)]),

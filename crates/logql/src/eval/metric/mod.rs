@@ -1,36 +1,36 @@
 //! Evaluates metric queries: makes samples from rows, series from the samples of a window, and computes with
 //! the series.
 
-mod leg;
 mod plan;
 mod program;
 mod range_query;
 mod sampler;
 mod samples;
 mod scan;
+mod subquery;
 
 use std::sync::Arc;
 
 use larch_types::Timestamp;
 
+use crate::analysis::SplitQuery;
 use crate::ast::MetricExpr;
 use crate::budget::{Memory, QueryBudget};
 use crate::eval::{CountedRows, EvalError, EvalLimits, InputRow, LabelSet, MetricAnswer, Steps};
-use crate::facts::Division;
 use crate::stage::Row;
-use leg::LegSeries;
 use plan::Leaf;
 pub use program::MetricProgram;
 pub use range_query::RangeQuery;
 pub use sampler::{Sampler, SeriesLabels};
 use scan::RangeScan;
+use subquery::SubquerySeries;
 
 /// The evaluation of a metric query. Add all rows, then call `finish`.
 #[derive(Debug)]
 pub struct MetricEvaluation {
     program: MetricProgram,
     scans: Vec<RangeScan>,
-    legs: Vec<LegSeries>,
+    subqueries: Vec<SubquerySeries>,
     now: Timestamp,
     memory: Memory,
     passed: u64,
@@ -47,22 +47,22 @@ impl MetricEvaluation {
         Self::of(MetricProgram::new(expr, steps, limits)?, Vec::new(), steps, now, limits)
     }
 
-    /// Evaluates a divided query. Takes the results of the legs instead of rows.
-    pub fn of_division(
-        division: &Division<'_>,
+    /// Evaluates a split query. Takes the results of the subqueries instead of rows.
+    pub fn of_split(
+        split: &SplitQuery<'_>,
         steps: Steps,
         now: Timestamp,
         limits: &EvalLimits,
     ) -> Result<Self, EvalError> {
-        let roots: Vec<&MetricExpr> = division.legs.iter().map(|leg| leg.root).collect();
-        let legs = division.legs.iter().map(LegSeries::new).collect();
-        let program = MetricProgram::with_legs(division.expr, steps, limits, &roots)?;
-        Self::of(program, legs, steps, now, limits)
+        let roots: Vec<&MetricExpr> = split.subqueries.iter().map(|subquery| subquery.root).collect();
+        let subqueries = split.subqueries.iter().map(SubquerySeries::new).collect();
+        let program = MetricProgram::with_subqueries(split.expr, steps, limits, &roots)?;
+        Self::of(program, subqueries, steps, now, limits)
     }
 
     fn of(
         program: MetricProgram,
-        legs: Vec<LegSeries>,
+        subqueries: Vec<SubquerySeries>,
         steps: Steps,
         now: Timestamp,
         limits: &EvalLimits,
@@ -71,7 +71,7 @@ impl MetricEvaluation {
         for range in program.ranges() {
             scans.push(RangeScan::new(range, steps)?);
         }
-        Ok(Self { program, scans, legs, now, memory: Memory::new(limits.max_memory), passed: 0 })
+        Ok(Self { program, scans, subqueries, now, memory: Memory::new(limits.max_memory), passed: 0 })
     }
 
     /// Also counts the memory in a shared budget.
@@ -81,15 +81,15 @@ impl MetricEvaluation {
         self
     }
 
-    /// Adds points of one series of a leg, from one of its parts and shards. Unknown legs are ignored.
-    pub fn add_leg_series(
+    /// Adds points of one series of a subquery, from one of its parts and shards. Unknown subqueries are ignored.
+    pub fn add_subquery_series(
         &mut self,
-        leg: usize,
+        subquery: usize,
         labels: LabelSet,
         points: impl IntoIterator<Item = (Timestamp, f64)>,
     ) -> Result<(), EvalError> {
-        match self.legs.get_mut(leg) {
-            Some(leg) => leg.add(labels, points, &mut self.memory),
+        match self.subqueries.get_mut(subquery) {
+            Some(subquery) => subquery.add(labels, points, &mut self.memory),
             None => Ok(()),
         }
     }
@@ -131,15 +131,15 @@ impl MetricEvaluation {
     /// There may be thousands of steps.
     pub fn finish_while(mut self, go_on: impl FnMut() -> bool) -> Result<Option<MetricAnswer>, EvalError> {
         for scan in &mut self.scans {
-            scan.seal();
+            scan.finish();
         }
-        for leg in &mut self.legs {
-            leg.finish();
+        for subquery in &mut self.subqueries {
+            subquery.finish();
         }
-        let (scans, legs) = (&mut self.scans, &mut self.legs);
+        let (scans, subqueries) = (&mut self.scans, &mut self.subqueries);
         let mut series = |leaf, time| match leaf {
             Leaf::Range(place) => scans[place].evaluate(time),
-            Leaf::Leg(place) => Ok(legs[place].at(time)),
+            Leaf::Subquery(place) => Ok(subqueries[place].at(time)),
         };
         self.program.finish_leaves(&mut series, &mut self.memory, go_on)
     }

@@ -10,13 +10,13 @@ use std::sync::Arc;
 use larch_types::Timestamp;
 
 use super::RangeQuery;
+use crate::analysis::pushed_grouping;
 use crate::ast::{
     BinaryExpr, BinaryOp, Grouping, MetricExpr, RangeAggregation, Side, VectorAggregation, VectorMatching,
     VectorOp,
 };
 use crate::eval::vector::{self, Direction, Replace, Vector};
 use crate::eval::{EvalError, EvalLimits, LabelSet, Sample, Steps};
-use crate::facts::pushed_grouping;
 
 #[derive(Debug)]
 pub(super) enum Plan {
@@ -31,8 +31,8 @@ pub(super) enum Operator {
     VectorOf(f64),
     /// The index of the range.
     Range(usize),
-    /// The index of a leg that was evaluated elsewhere.
-    Leg(usize),
+    /// The index of a subquery that was evaluated elsewhere.
+    Subquery(usize),
     Aggregate {
         op: VectorOp,
         grouping: Grouping,
@@ -61,22 +61,22 @@ pub(super) enum Operator {
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Leaf {
     Range(usize),
-    Leg(usize),
+    Subquery(usize),
 }
 
 /// Appends the ranges of the expression to `ranges`, in the order of the text, without those below an
-/// evaluated leg.
+/// evaluated subquery.
 pub(super) fn plan(
     expr: &MetricExpr,
     steps: Steps,
     limits: &EvalLimits,
-    legs: &[&MetricExpr],
+    subqueries: &[&MetricExpr],
     ranges: &mut Vec<RangeQuery>,
 ) -> Result<Plan, EvalError> {
     if let MetricExpr::Literal(value) = expr {
         return Ok(Plan::Number(*value));
     }
-    let mut planner = Planner { steps, limits, legs, ranges };
+    let mut planner = Planner { steps, limits, subqueries, ranges };
     let mut operators = Vec::new();
     // The nodes to visit. The next one is last. This is a list instead of recursion, because expressions may
     // be very deep.
@@ -99,7 +99,7 @@ enum Node<'q> {
 struct Planner<'a> {
     steps: Steps,
     limits: &'a EvalLimits,
-    legs: &'a [&'a MetricExpr],
+    subqueries: &'a [&'a MetricExpr],
     ranges: &'a mut Vec<RangeQuery>,
 }
 
@@ -111,9 +111,9 @@ impl Planner<'_> {
         pushed: Option<&Grouping>,
         pending: &mut Vec<Node<'q>>,
     ) -> Result<(), EvalError> {
-        // Legs are compared by address: a query may contain the same text twice.
-        if let Some(place) = self.legs.iter().position(|leg| std::ptr::eq(*leg, expr)) {
-            pending.push(Node::Operator(Operator::Leg(place)));
+        // Subqueries are compared by address: a query may contain the same text twice.
+        if let Some(place) = self.subqueries.iter().position(|subquery| std::ptr::eq(*subquery, expr)) {
+            pending.push(Node::Operator(Operator::Subquery(place)));
             return Ok(());
         }
         match expr {
@@ -206,7 +206,7 @@ pub(super) fn evaluate(
                 vec![Sample { labels: Arc::new(LabelSet::default()), value: *value }]
             }
             Operator::Range(place) => series(Leaf::Range(*place), time)?,
-            Operator::Leg(place) => series(Leaf::Leg(*place), time)?,
+            Operator::Subquery(place) => series(Leaf::Subquery(*place), time)?,
             Operator::Aggregate { op, grouping } => vector::aggregate(*op, grouping, &operand()),
             Operator::Top { direction, count, grouping } => {
                 vector::top(*direction, *count, grouping, operand())

@@ -26,19 +26,19 @@ pub struct MetricProgram {
 impl MetricProgram {
     /// Refuses invalid queries.
     pub fn new(expr: &MetricExpr, steps: Steps, limits: &EvalLimits) -> Result<Self, EvalError> {
-        Self::with_legs(expr, steps, limits, &[])
+        Self::with_subqueries(expr, steps, limits, &[])
     }
 
-    /// Like `new`, with legs that were evaluated elsewhere.
-    pub(super) fn with_legs(
+    /// Like `new`, with subqueries that were evaluated elsewhere.
+    pub(super) fn with_subqueries(
         expr: &MetricExpr,
         steps: Steps,
         limits: &EvalLimits,
-        legs: &[&MetricExpr],
+        subqueries: &[&MetricExpr],
     ) -> Result<Self, EvalError> {
         check_metric_stages(expr)?;
         let mut ranges = Vec::new();
-        let plan = plan(expr, steps, limits, legs, &mut ranges)?;
+        let plan = plan(expr, steps, limits, subqueries, &mut ranges)?;
         Ok(Self { plan, ranges, steps, max_series: limits.max_series })
     }
 
@@ -79,15 +79,15 @@ impl MetricProgram {
         memory: &mut Memory,
         go_on: impl FnMut() -> bool,
     ) -> Result<Option<MetricAnswer>, EvalError> {
-        // Other leaves occur only in the program of a divided query.
+        // Other leaves occur only in the program of a split query.
         let mut series = |leaf, time| match leaf {
             Leaf::Range(place) => range(place, time),
-            Leaf::Leg(_) => Ok(Vector::new()),
+            Leaf::Subquery(_) => Ok(Vector::new()),
         };
         self.finish_leaves(&mut series, memory, go_on)
     }
 
-    /// Like `finish_while`, with the series of ranges and of legs.
+    /// Like `finish_while`, with the series of ranges and of subqueries.
     pub(super) fn finish_leaves(
         &self,
         series: &mut dyn FnMut(Leaf, Timestamp) -> Result<Vector, EvalError>,

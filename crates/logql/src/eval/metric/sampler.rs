@@ -4,11 +4,11 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use super::RangeQuery;
+use crate::analysis::{LabelNeed, range_scan, sample_grouping};
 use crate::ast::{Grouping, RangeOp};
 use crate::budget::BudgetError;
 use crate::build;
 use crate::eval::{EvalError, InputRow};
-use crate::facts::{LabelNeed, range_scan, sample_grouping};
 use crate::order::{front_filters, needed_stages};
 use crate::stage::{Hints, LabelFilter, LabelRef, Pipeline, Row, Unwrap};
 
@@ -45,12 +45,12 @@ impl Sampler {
     pub fn new(query: &RangeQuery) -> Result<Self, EvalError> {
         let (aggregation, pushed) = (&query.aggregation, query.pushed.as_ref());
         let range = &aggregation.range;
-        let facts = range_scan(aggregation, pushed);
-        let hints = match facts.labels {
+        let scan = range_scan(aggregation, pushed);
+        let hints = match scan.labels {
             LabelNeed::All => Hints::all(),
             LabelNeed::Only(names) => Hints::only(&names.iter().map(String::as_str).collect::<Vec<_>>()),
         };
-        let hints = if facts.groups_errors { hints.preserving_errors() } else { hints };
+        let hints = if scan.groups_errors { hints.preserving_errors() } else { hints };
         let value = match (&range.unwrap, aggregation.op) {
             (Some(unwrap), _) => {
                 let (unwrap, filters) = build::unwrap(unwrap)?;

@@ -101,7 +101,7 @@ impl RangeScan {
     }
 
     /// Sorts the samples. Call it after all rows were added.
-    pub(crate) fn seal(&mut self) {
+    pub(crate) fn finish(&mut self) {
         self.series = std::mem::take(&mut self.samples).into_series(&self.streams.ranks());
     }
 

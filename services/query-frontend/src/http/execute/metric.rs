@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use larch_logql::{
-    Division, EvalLimits, Expr, MetricAnswer, MetricEvaluation, MetricExpr, QueryBudget, Steps, StopFlag,
-    divide, reach, reads_clock,
+    EvalLimits, Expr, MetricAnswer, MetricEvaluation, MetricExpr, QueryBudget, SplitQuery, Steps, StopFlag,
+    reach, reads_clock, split_metric,
 };
 use larch_proto::{PieceTenant, Question};
 use larch_types::{ByteSize, Span};
@@ -54,8 +54,8 @@ struct MetricPieces {
 
 /// An expression that pieces evaluate.
 struct Part<'q> {
-    /// Index of its leg in the divided query.
-    leg: usize,
+    /// Index of its subquery in the split query.
+    subquery: usize,
     expr: &'q MetricExpr,
     text: &'q str,
     /// Number of stream shards.
@@ -77,13 +77,13 @@ impl Execution<'_> {
             return Ok((self.evaluate_without_rows(query).await?, result));
         }
         let expr = Expr::Metric(query.expr.clone());
-        let has_shards = divide(&query.expr, None).is_some();
+        let has_shards = split_metric(&query.expr, None).is_some();
         let extent = self.estimate_extent(&query.tenants, &expr, rows, has_shards).await?;
         let plan = self.plan_split(&query, &extent);
         let MetricPieces { pieces, origins } = {
-            let division = division(&query.expr, &plan);
-            self.check_pieces(&extent, count_ranges(&plan, division.as_ref()), plan.shards)?;
-            self.build_metric_pieces(&query, &plan, division.as_ref())?
+            let split = split_of(&query.expr, &plan);
+            self.check_pieces(&extent, count_ranges(&plan, split.as_ref()), plan.shards)?;
+            self.build_metric_pieces(&query, &plan, split.as_ref())?
         };
         let shards = if plan.shards > 1 { origins.len() } else { 0 };
         let counts = PieceCounts { ranges: plan.times.len(), shards };
@@ -106,9 +106,10 @@ impl Execution<'_> {
             let interval = self.limits.instant_interval;
             let window = extent.piece_length(longest, interval);
             let window = (window > Span::ZERO).then_some(window);
-            let division = window.and_then(|window| divide(&query.expr, Some(window)));
-            let parts = division
-                .map_or(1, |division| division.legs.iter().map(|leg| leg.parts.len()).max().unwrap_or(1));
+            let split = window.and_then(|window| split_metric(&query.expr, Some(window)));
+            let parts = split.map_or(1, |split| {
+                split.subqueries.iter().map(|subquery| subquery.parts.len()).max().unwrap_or(1)
+            });
             return SplitPlan { times: vec![(first, last)], shards: extent.shards(parts), window };
         }
         let interval = self.limits.split_interval;
@@ -130,23 +131,23 @@ impl Execution<'_> {
         &self,
         query: &MetricQuery,
         plan: &SplitPlan,
-        division: Option<&Division<'_>>,
+        split: Option<&SplitQuery<'_>>,
     ) -> Result<MetricPieces, ReadError> {
-        // With several legs, the limit applies only after they are combined.
-        let has_one_leg = division.is_none_or(Division::is_one_leg);
+        // With several subqueries, the limit applies only after they are combined.
+        let has_one_subquery = split.is_none_or(SplitQuery::is_one_subquery);
         let template =
-            self.piece_template(query.tenants.clone(), if has_one_leg { query.max_series } else { 0 });
+            self.piece_template(query.tenants.clone(), if has_one_subquery { query.max_series } else { 0 });
         let mut out = MetricPieces { pieces: self.new_pieces(), origins: Vec::new() };
         for times in &plan.times {
-            let Some(division) = division else {
-                let part = Part { leg: 0, expr: &query.expr, text: &query.text, shards: 1 };
+            let Some(split) = split else {
+                let part = Part { subquery: 0, expr: &query.expr, text: &query.text, shards: 1 };
                 out.add(&template, part, *times, query.step)?;
                 continue;
             };
-            for (number, leg) in division.legs.iter().enumerate() {
-                let shards = if leg.merge.is_some() { plan.shards } else { 1 };
-                for expr in &leg.parts {
-                    let part = Part { leg: number, expr, text: &expr.to_string(), shards };
+            for (number, subquery) in split.subqueries.iter().enumerate() {
+                let shards = if subquery.merge.is_some() { plan.shards } else { 1 };
+                for expr in &subquery.parts {
+                    let part = Part { subquery: number, expr, text: &expr.to_string(), shards };
                     out.add(&template, part, *times, query.step)?;
                 }
             }
@@ -163,7 +164,7 @@ impl Execution<'_> {
     ) -> Result<MetricAnswer, ReadError> {
         let mut results = std::mem::take(&mut result.results);
         let step = query.step;
-        if division(&query.expr, plan).is_none() {
+        if split_of(&query.expr, plan).is_none() {
             return Ok(if query.steps.is_instant() {
                 MetricAnswer::Vector(join::vector(&mut results, has_sort(&query.expr)))
             } else {
@@ -175,15 +176,15 @@ impl Execution<'_> {
             (Arc::clone(&self.frontend.merges), paying_tenant(&self.request.tenants).clone());
         // Merging thousands of steps of hundreds of series would delay other requests.
         let join = move |stop: &StopFlag| {
-            // The same expression always gives the same division.
-            let Some(division) = division(&query.expr, &plan) else { return Ok(None) };
+            // The same expression always gives the same split.
+            let Some(split) = split_of(&query.expr, &plan) else { return Ok(None) };
             let limits = EvalLimits { max_series: usize::MAX, max_range: None, max_memory: MERGE_MEMORY };
-            let whole = MetricEvaluation::of_division(&division, query.steps, now, &limits)?;
+            let whole = MetricEvaluation::of_split(&split, query.steps, now, &limits)?;
             let whole = whole.within(&QueryBudget::of_tenant(MERGE_MEMORY, &pool, &tenant, stop.clone()));
-            join::legs(whole, &mut results, &origins, step, stop)
+            join::subqueries(whole, &mut results, &origins, step, stop)
         };
         let joined = compute(self.frontend, &self.request.tenants, join).await??;
-        joined.ok_or_else(|| ReadError::Malformed("the division of the query changed".to_owned()))
+        joined.ok_or_else(|| ReadError::Malformed("the split of the query changed".to_owned()))
     }
 
     /// Evaluates a query that reads no rows, such as `vector(1)` or `absent_over_time({app="a"}[0s])`.
@@ -200,14 +201,14 @@ impl Execution<'_> {
 /// A constant has at most 11,000 points, far less than this.
 const CONSTANT_MEMORY: ByteSize = ByteSize::mib(16);
 
-/// Returns how the expression is divided, or `None` if each piece evaluates it unchanged.
-fn division<'q>(expr: &'q MetricExpr, plan: &SplitPlan) -> Option<Division<'q>> {
+/// Returns how the expression is split, or `None` if each piece evaluates it unchanged.
+fn split_of<'q>(expr: &'q MetricExpr, plan: &SplitPlan) -> Option<SplitQuery<'q>> {
     let is_split = plan.shards > 1 || plan.window.is_some();
-    if is_split { divide(expr, plan.window) } else { None }
+    if is_split { split_metric(expr, plan.window) } else { None }
 }
 
-fn count_ranges(plan: &SplitPlan, division: Option<&Division<'_>>) -> usize {
-    let parts = division.and_then(|division| division.legs.iter().map(|leg| leg.parts.len()).max());
+fn count_ranges(plan: &SplitPlan, split: Option<&SplitQuery<'_>>) -> usize {
+    let parts = split.and_then(|split| split.subqueries.iter().map(|subquery| subquery.parts.len()).max());
     plan.times.len() * parts.unwrap_or(1)
 }
 
@@ -224,7 +225,7 @@ impl MetricPieces {
         for shard in list_shards(part.shards) {
             let question = Question::Metric { query: part.text.to_owned(), start: first, end: last, step };
             self.pieces.push(build_piece(template, question, rows, shard))?;
-            self.origins.push(SampleOrigin { leg: part.leg, start: first });
+            self.origins.push(SampleOrigin { subquery: part.subquery, start: first });
         }
         Ok(())
     }

@@ -1,17 +1,17 @@
-//! Series of a leg (a part of a split metric query) that were evaluated elsewhere.
+//! Series of a subquery of a split metric query that were evaluated elsewhere.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use larch_types::Timestamp;
 
+use crate::analysis::{Merge, Subquery};
 use crate::budget::Memory;
 use crate::eval::vector::Vector;
 use crate::eval::{EvalError, LabelSet, Sample};
-use crate::facts::{Leg, Merge};
 
 #[derive(Debug)]
-pub(super) struct LegSeries {
+pub(super) struct SubquerySeries {
     /// Combines two values of one point. `None` if every point comes once.
     merge: Option<Merge>,
     divisor: f64,
@@ -32,9 +32,9 @@ const POINT_BYTES: usize = 32;
 /// Memory of a series without its labels and points.
 const SERIES_BYTES: usize = 96;
 
-impl LegSeries {
-    pub(super) fn new(leg: &Leg<'_>) -> Self {
-        Self { merge: leg.merge, divisor: leg.divisor, table: BTreeMap::new(), series: Vec::new() }
+impl SubquerySeries {
+    pub(super) fn new(subquery: &Subquery<'_>) -> Self {
+        Self { merge: subquery.merge, divisor: subquery.divisor, table: BTreeMap::new(), series: Vec::new() }
     }
 
     pub(super) fn add(

@@ -7,12 +7,12 @@ use std::collections::BTreeSet;
 
 use larch_types::{Matcher, Span};
 
+use crate::analysis::line_search::pattern_needles;
 use crate::ast::{
     Expr, FormatValue, Grouping, LabelFilter, LineFilter, LineOp, LineOperand, LogExpr, MetricExpr,
     RangeAggregation, RangeOp, Stage, Unwrap, VectorAggregation, VectorOp,
 };
 use crate::compile;
-use crate::facts::line_search::pattern_needles;
 use crate::regex::{self, RequiredNeedles};
 
 /// A read: a whole log query, or one range of a metric query.

@@ -5,18 +5,18 @@ use larch_types::Span;
 use crate::ast::LogRange;
 
 /// Limits the plan of a query over years.
-const MAX_PIECES: i64 = 10_000;
+const MAX_WINDOWS: i64 = 10_000;
 
-/// The pieces of a range, newest first. `None` if the range is not longer than one piece.
-pub(super) fn windows(range: &LogRange, piece: Span) -> Option<Vec<LogRange>> {
-    let (whole, piece) = (range.range.nanos(), piece.nanos());
-    if piece <= 0 || whole <= piece || whole / piece >= MAX_PIECES {
+/// The windows of a range, newest first. `None` if the range is not longer than one window.
+pub(super) fn windows(range: &LogRange, window: Span) -> Option<Vec<LogRange>> {
+    let (whole, window) = (range.range.nanos(), window.nanos());
+    if window <= 0 || whole <= window || whole / window >= MAX_WINDOWS {
         return None;
     }
     let mut windows = Vec::new();
     let mut done = 0;
     while done < whole {
-        let length = piece.min(whole - done);
+        let length = window.min(whole - done);
         let offset = range.offset.nanos().checked_add(done)?;
         windows.push(LogRange {
             range: Span::from_nanos(length),

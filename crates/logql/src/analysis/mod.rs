@@ -1,22 +1,22 @@
-//! Facts about a query that follow from its text alone. Planners use them to read less and to split work.
+//! Properties of a query that follow from its text alone. Planners use them to read less and to split work.
 //!
 //! For `sum by (app) (rate({env="prod"} |= "error" | json [5m]))`, these are: lines must contain `error`; no
 //! label except `app` is needed; rows up to 5 minutes before each step count; and the results of shards can
 //! be added up.
 //!
-//! Using a fact never changes a result. In case of doubt, the fact is the safe one: all labels, no literal,
-//! no split.
+//! Using them never changes a result. In case of doubt, the analysis gives the safe answer: all labels, no
+//! literal, no split.
 
 mod clock;
 mod counted;
-mod division;
 mod line_search;
 mod scan;
+mod split;
 mod window;
 
 pub use clock::reads_clock;
 pub use counted::{Countable, CountedRange, countable};
-pub use division::{Division, Leg, Merge, divide};
 pub use line_search::{LineSearch, line_search};
 pub use scan::{LabelNeed, LineNeed, Reach, Scan, range_scan, reach, scans};
 pub(crate) use scan::{pushed_grouping, sample_grouping};
+pub use split::{Merge, SplitQuery, Subquery, split_metric};

@@ -1,10 +1,10 @@
-//! Divides a metric query into parts that can be computed at different places.
+//! Splits a metric query into parts that can be computed at different places.
 //!
-//! A part covers a shard of the streams, a piece of a long range, or both. The expressions that are computed
-//! in parts are called *legs*. In `sum(rate({a="b"}[5m])) / 2`, the leg is `sum(rate({a="b"}[5m]))`: each
-//! shard evaluates it, the results are added up, and the division by 2 comes last.
+//! A part covers a shard of the streams, a window of a long range, or both. The expressions that are computed
+//! in parts are the *subqueries*. In `sum(rate({a="b"}[5m])) / 2`, the subquery is `sum(rate({a="b"}[5m]))`:
+//! each shard evaluates it, the results are added up, and dividing by 2 comes last.
 //!
-//! The merged answer must equal that of the undivided query to the last bit. So legs are limited to counts,
+//! The merged answer must equal that of the whole query to the last bit. So subqueries are limited to counts,
 //! minima and maxima. Sums of fractions depend on the order of addition. Instead of `rate`, parts compute
 //! `count_over_time`, and the sum is divided by the seconds of the range.
 //!
@@ -20,22 +20,22 @@ use crate::ast::{
     VectorOp,
 };
 
-/// A divided query. At least one of its legs can be computed in parts.
+/// A split query. At least one of its subqueries can be computed in parts.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Division<'q> {
+pub struct SplitQuery<'q> {
     pub(crate) expr: &'q MetricExpr,
     /// In the order of the query.
-    pub legs: Vec<Leg<'q>>,
+    pub subqueries: Vec<Subquery<'q>>,
 }
 
 /// An expression that is computed in parts.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Leg<'q> {
+pub struct Subquery<'q> {
     /// The expression in the query.
     pub(crate) root: &'q MetricExpr,
-    /// The expressions to evaluate, one for each piece of the range.
+    /// The expressions to evaluate, one for each window of the range.
     pub parts: Vec<MetricExpr>,
-    /// `None` if the leg needs the rows of all streams at once, and is not sharded.
+    /// `None` if the subquery needs the rows of all streams at once, and is not sharded.
     pub merge: Option<Merge>,
     /// Merged values are divided by this: the seconds of the range for rates, otherwise 1.
     pub(crate) divisor: f64,
@@ -61,47 +61,50 @@ impl Merge {
     }
 }
 
-impl Division<'_> {
-    /// Whether the whole query is a single leg.
-    pub fn is_one_leg(&self) -> bool {
-        self.legs.len() == 1 && std::ptr::eq(self.legs[0].root, self.expr)
+impl SplitQuery<'_> {
+    /// Whether the whole query is a single subquery.
+    pub fn is_one_subquery(&self) -> bool {
+        self.subqueries.len() == 1 && std::ptr::eq(self.subqueries[0].root, self.expr)
     }
 }
 
-/// Divides a query, or returns `None` if it must be computed as a whole. With `piece`, longer ranges are
-/// split into pieces of this length. This is only useful for instant queries: others would read rows several
+/// Splits a query, or returns `None` if it must be computed as a whole. With `window`, longer ranges are
+/// split into windows of this length. This is only useful for instant queries: others would read rows several
 /// times.
-pub fn divide(metric: &MetricExpr, piece: Option<Span>) -> Option<Division<'_>> {
-    let mut legs = Vec::new();
+pub fn split_metric(metric: &MetricExpr, window: Option<Span>) -> Option<SplitQuery<'_>> {
+    let mut subqueries = Vec::new();
     let below = match metric {
         MetricExpr::Vector(sort) if matches!(sort.op, VectorOp::Sort | VectorOp::SortDesc) => &sort.expr,
         other => other,
     };
     let is_root = std::ptr::eq(below, metric);
-    // Sorting at the top does not prevent a division. Inside an expression it does.
-    collect(below, piece, is_root, &mut legs)?;
-    legs.iter().any(|leg| leg.merge.is_some()).then_some(Division { expr: metric, legs })
+    // Sorting at the top does not prevent a split. Inside an expression it does.
+    collect(below, window, is_root, &mut subqueries)?;
+    subqueries
+        .iter()
+        .any(|subquery| subquery.merge.is_some())
+        .then_some(SplitQuery { expr: metric, subqueries })
 }
 
-/// Collects the legs of an expression. Returns `None` if the query must not be divided. `shows_series` says
+/// Collects the subqueries of an expression. Returns `None` if the query must not be split. `shows_series` says
 /// that the series of this expression are also in the answer, so there are not many.
 fn collect<'q>(
     metric: &'q MetricExpr,
-    piece: Option<Span>,
+    window: Option<Span>,
     shows_series: bool,
-    legs: &mut Vec<Leg<'q>>,
+    subqueries: &mut Vec<Subquery<'q>>,
 ) -> Option<()> {
     match metric {
         MetricExpr::Range(range) => {
-            let leg = range_leg(metric, range, piece, shows_series);
-            legs.push(leg.unwrap_or_else(|| whole(metric)));
+            let subquery = range_subquery(metric, range, window, shows_series);
+            subqueries.push(subquery.unwrap_or_else(|| whole(metric)));
         }
-        MetricExpr::Vector(vector) => collect_vector(metric, vector, piece, legs)?,
+        MetricExpr::Vector(vector) => collect_vector(metric, vector, window, subqueries)?,
         MetricExpr::Binary(binary) => {
-            collect(&binary.left, piece, false, legs)?;
-            collect(&binary.right, piece, false, legs)?;
+            collect(&binary.left, window, false, subqueries)?;
+            collect(&binary.right, window, false, subqueries)?;
         }
-        MetricExpr::LabelReplace(replace) => collect(&replace.expr, piece, shows_series, legs)?,
+        MetricExpr::LabelReplace(replace) => collect(&replace.expr, window, shows_series, subqueries)?,
         MetricExpr::Literal(_) | MetricExpr::VectorOf(_) => {}
     }
     Some(())
@@ -110,13 +113,13 @@ fn collect<'q>(
 fn collect_vector<'q>(
     metric: &'q MetricExpr,
     vector: &'q VectorAggregation,
-    piece: Option<Span>,
-    legs: &mut Vec<Leg<'q>>,
+    window: Option<Span>,
+    subqueries: &mut Vec<Subquery<'q>>,
 ) -> Option<()> {
     match vector.op {
         VectorOp::Sort | VectorOp::SortDesc => None,
         VectorOp::Topk | VectorOp::Bottomk | VectorOp::ApproxTopk => {
-            collect(&vector.expr, piece, false, legs)
+            collect(&vector.expr, window, false, subqueries)
         }
         VectorOp::Sum
         | VectorOp::Min
@@ -125,25 +128,25 @@ fn collect_vector<'q>(
         | VectorOp::Count
         | VectorOp::Stddev
         | VectorOp::Stdvar => {
-            if let Some(leg) = vector_leg(metric, vector, piece) {
-                legs.push(leg);
+            if let Some(subquery) = vector_subquery(metric, vector, window) {
+                subqueries.push(subquery);
                 return Some(());
             }
-            let before = legs.len();
-            collect(&vector.expr, piece, false, legs)?;
-            // Nothing below is divided, so this aggregation can be evaluated together with it.
-            if legs[before..].iter().all(|leg| leg.merge.is_none()) {
-                legs.truncate(before);
-                legs.push(whole(metric));
+            let before = subqueries.len();
+            collect(&vector.expr, window, false, subqueries)?;
+            // Nothing below is split, so this aggregation can be evaluated together with it.
+            if subqueries[before..].iter().all(|subquery| subquery.merge.is_none()) {
+                subqueries.truncate(before);
+                subqueries.push(whole(metric));
             }
             Some(())
         }
     }
 }
 
-/// A leg that is not divided.
-fn whole(metric: &MetricExpr) -> Leg<'_> {
-    Leg { root: metric, parts: vec![metric.clone()], merge: None, divisor: 1.0 }
+/// A subquery that is not split.
+fn whole(metric: &MetricExpr) -> Subquery<'_> {
+    Subquery { root: metric, parts: vec![metric.clone()], merge: None, divisor: 1.0 }
 }
 
 /// For an operator whose results can be merged: the operator for the parts, how to merge, and the divisor.
@@ -163,13 +166,13 @@ fn additive(aggregation: &RangeAggregation) -> Option<(RangeOp, Merge, f64)> {
     }
 }
 
-/// A leg that is a range aggregation: `rate({a="b"}[5m])`.
-fn range_leg<'q>(
+/// A subquery that is a range aggregation: `rate({a="b"}[5m])`.
+fn range_subquery<'q>(
     metric: &'q MetricExpr,
     aggregation: &RangeAggregation,
-    piece: Option<Span>,
+    window: Option<Span>,
     shows_series: bool,
-) -> Option<Leg<'q>> {
+) -> Option<Subquery<'q>> {
     let (op, merge, divisor) = additive(aggregation)?;
     // Labels from a parser may make millions of series. If an operator above reduces them, they should not be
     // sent.
@@ -177,16 +180,16 @@ fn range_leg<'q>(
     if may_be_many && !shows_series {
         return None;
     }
-    let parts = ranges(&aggregation.range, piece).into_iter().map(|range| part(aggregation, op, range));
-    Some(Leg { root: metric, parts: parts.collect(), merge: Some(merge), divisor })
+    let parts = ranges(&aggregation.range, window).into_iter().map(|range| part(aggregation, op, range));
+    Some(Subquery { root: metric, parts: parts.collect(), merge: Some(merge), divisor })
 }
 
-/// A leg that is an aggregation of a range: `sum(rate({a="b"}[5m]))`.
-fn vector_leg<'q>(
+/// A subquery that is an aggregation of a range: `sum(rate({a="b"}[5m]))`.
+fn vector_subquery<'q>(
     metric: &'q MetricExpr,
     vector: &VectorAggregation,
-    piece: Option<Span>,
-) -> Option<Leg<'q>> {
+    window: Option<Span>,
+) -> Option<Subquery<'q>> {
     let MetricExpr::Range(aggregation) = &vector.expr else { return None };
     let (op, merge, divisor) = additive(aggregation)?;
     let merges_alike = match vector.op {
@@ -199,15 +202,15 @@ fn vector_leg<'q>(
         return None;
     }
     let mut parts = Vec::new();
-    for range in ranges(&aggregation.range, piece) {
+    for range in ranges(&aggregation.range, window) {
         let expr = part(aggregation, op, range);
         parts.push(MetricExpr::Vector(Box::new(VectorAggregation { expr, ..vector.clone() })));
     }
-    Some(Leg { root: metric, parts, merge: Some(merge), divisor })
+    Some(Subquery { root: metric, parts, merge: Some(merge), divisor })
 }
 
-fn ranges(range: &LogRange, piece: Option<Span>) -> Vec<LogRange> {
-    piece.and_then(|piece| windows(range, piece)).unwrap_or_else(|| vec![range.clone()])
+fn ranges(range: &LogRange, window: Option<Span>) -> Vec<LogRange> {
+    window.and_then(|window| windows(range, window)).unwrap_or_else(|| vec![range.clone()])
 }
 
 fn part(aggregation: &RangeAggregation, op: RangeOp, range: LogRange) -> MetricExpr {
