@@ -10,7 +10,7 @@ mod tail;
 mod tenancy;
 
 pub use answer::{
-    DetectedField, DetectedLabel, ExplainedPiece, Explanation, LogRows, PathTaken, Pieces, Statistics,
+    DetectedField, DetectedLabel, ExplainedPiece, Explanation, JsonBody, LogRows, PathTaken, Statistics,
     Volume, byte_text, detected_fields, detected_labels, detected_values, drilldown_limits, explains,
     format_answer, index_statistics, json_string, json_text, legacy_list, legacy_logs, logs, metric,
     name_list, patterns, sample_value, series, shards, volumes,

@@ -320,8 +320,8 @@ impl KeyParts {
                 let mut len = 0;
                 for part in [shape, extras.unwrap_or(0)].into_iter().chain(few).chain(slots) {
                     if len == text.len() {
-                        let carried = xxh3_128(&text).to_le_bytes();
-                        text[..16].copy_from_slice(&carried);
+                        let previous = xxh3_128(&text).to_le_bytes();
+                        text[..16].copy_from_slice(&previous);
                         len = 16;
                     }
                     text[len..len + 16].copy_from_slice(&part.to_le_bytes());

@@ -6,9 +6,9 @@ use larch_types::{Labels, Timestamp};
 use serde_json::{Map, Value};
 
 use super::Statistics;
+use super::body::{Envelope, JsonBody};
 use super::label_text::object;
 use super::numbers::{seconds, whole};
-use super::pieces::{Frame, Pieces};
 use super::statistics::{Fractions, statistics};
 use super::strings::{Escaping, json_string, string_array};
 
@@ -39,27 +39,27 @@ pub struct DetectedField {
 }
 
 /// Names of labels, or values of a label. An empty list is omitted, as in Loki.
-pub fn name_list(names: Vec<String>) -> Pieces {
+pub fn name_list(names: Vec<String>) -> JsonBody {
     text_list(b"{\"status\":\"success\"", b",\"data\":[", names)
 }
 
 /// The same list in the format of `/api/prom`.
-pub fn legacy_list(names: Vec<String>) -> Pieces {
+pub fn legacy_list(names: Vec<String>) -> JsonBody {
     text_list(b"{", b"\"values\":[", names)
 }
 
-fn text_list(begin: &[u8], key: &[u8], texts: Vec<String>) -> Pieces {
+fn text_list(begin: &[u8], key: &[u8], texts: Vec<String>) -> JsonBody {
     if texts.is_empty() {
-        return Pieces::whole([begin, b"}\n"].concat());
+        return JsonBody::whole([begin, b"}\n"].concat());
     }
-    let frame = Frame { begin: [begin, key].concat(), end: b"]}\n".to_vec() };
-    Pieces::list(frame, texts, |out, text| json_string(out, &text))
+    let envelope = Envelope { begin: [begin, key].concat(), end: b"]}\n".to_vec() };
+    JsonBody::list(envelope, texts, |out, text| json_string(out, &text))
 }
 
 /// The answer of `series`, in the given order.
-pub fn series(sets: Vec<Labels>) -> Pieces {
+pub fn series(sets: Vec<Labels>) -> JsonBody {
     let begin = b"{\"status\":\"success\",\"data\":[".to_vec();
-    Pieces::list(Frame { begin, end: b"]}\n".to_vec() }, sets, |out, labels| {
+    JsonBody::list(Envelope { begin, end: b"]}\n".to_vec() }, sets, |out, labels| {
         object(out, labels.iter().map(|label| (&*label.name, &*label.value)), Escaping::Html);
     })
 }

@@ -7,9 +7,9 @@ use larch_proto::{EntryBatch, Pair, ResultLabels};
 use larch_types::Timestamp;
 
 use super::Statistics;
+use super::body::{Envelope, GroupFormat, JsonBody};
 use super::label_text::{canonical, object, pairs};
 use super::numbers::whole;
-use super::pieces::{Frame, GroupFormat, Pieces};
 use super::statistics::{Fractions, statistics};
 use super::strings::{Escaping, string, string_array};
 use crate::EncodingFlags;
@@ -122,7 +122,7 @@ fn sorted(mut labels: Vec<Pair>) -> Vec<Pair> {
 }
 
 /// The answer of `query_range` and `query`.
-pub fn logs(rows: LogRows, flags: &EncodingFlags, stats: &Statistics, warnings: &[String]) -> Pieces {
+pub fn logs(rows: LogRows, flags: &EncodingFlags, stats: &Statistics, warnings: &[String]) -> JsonBody {
     let mut begin = b"{\"status\":\"success\",".to_vec();
     if !warnings.is_empty() {
         begin.extend_from_slice(b"\"warnings\":");
@@ -142,7 +142,7 @@ pub fn logs(rows: LogRows, flags: &EncodingFlags, stats: &Statistics, warnings: 
     let LogRows { streams, own_labels, .. } = rows;
     let ordered = LogRows::ordered(streams).into_iter();
     let streams = ordered.map(|(_, stream)| (stream.labels, stream.rows)).collect();
-    Pieces::groups(Frame { begin, end }, streams, Streams { own_labels })
+    JsonBody::groups(Envelope { begin, end }, streams, Streams { own_labels })
 }
 
 struct Streams {
@@ -186,14 +186,14 @@ fn own_labels(out: &mut Vec<u8>, own: &OwnLabels) {
 }
 
 /// The answer of the legacy `/api/prom/query`.
-pub fn legacy_logs(rows: LogRows, stats: &Statistics) -> Pieces {
+pub fn legacy_logs(rows: LogRows, stats: &Statistics) -> JsonBody {
     let begin = b"{\"streams\":[".to_vec();
     let mut end = b"],\"stats\":".to_vec();
     statistics(&mut end, stats, Fractions::SixDigits);
     end.extend_from_slice(b"}\n");
     let ordered = LogRows::ordered(rows.streams).into_iter();
     let streams = ordered.map(|(labels, stream)| (labels, stream.rows)).collect();
-    Pieces::groups(Frame { begin, end }, streams, LegacyStreams)
+    JsonBody::groups(Envelope { begin, end }, streams, LegacyStreams)
 }
 
 struct LegacyStreams;

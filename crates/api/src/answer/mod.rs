@@ -1,12 +1,12 @@
 //! Responses of the read endpoints. The JSON is written directly, without a tree of values. Some clients read it
 //! in one pass and rely on the order of its keys.
 
+mod body;
 mod explain;
 mod label_text;
 mod lists;
 mod logs;
 mod numbers;
-mod pieces;
 mod samples;
 mod statistics;
 mod strings;
@@ -18,6 +18,7 @@ pub(crate) use label_text::object;
 pub(crate) use numbers::whole as number;
 pub(crate) use strings::{Escaping, string, string_array};
 
+pub use body::JsonBody;
 pub use explain::{ExplainedPiece, Explanation, PathTaken, explains};
 pub use lists::{
     DetectedField, DetectedLabel, Volume, detected_fields, detected_labels, detected_values,
@@ -26,7 +27,6 @@ pub use lists::{
 };
 pub use logs::{LogRows, legacy_logs, logs};
 pub use numbers::{byte_text, sample_value};
-pub use pieces::Pieces;
 pub use samples::metric;
 pub use statistics::Statistics;
 pub use strings::{json_string, json_text};

@@ -6,22 +6,22 @@ use larch_logql::{LabelSet, MetricAnswer};
 use larch_types::Timestamp;
 
 use super::Statistics;
+use super::body::{Envelope, GroupFormat, JsonBody};
 use super::label_text::object;
 use super::numbers::{sample_value, seconds};
-use super::pieces::{Frame, GroupFormat, Pieces};
 use super::statistics::{Fractions, statistics};
 use super::strings::{Escaping, string_array};
 
 /// The answer of `query_range` and `query`. Instant queries have a `time`.
-pub fn metric(answer: MetricAnswer, time: Timestamp, stats: &Statistics, warnings: &[String]) -> Pieces {
+pub fn metric(answer: MetricAnswer, time: Timestamp, stats: &Statistics, warnings: &[String]) -> JsonBody {
     match answer {
         MetricAnswer::Matrix(series) => {
             let series = series.into_iter().map(|series| (series.labels, series.points)).collect();
-            Pieces::groups(frame("matrix\",\"result\":[", "]", stats, warnings), series, Matrix)
+            JsonBody::groups(envelope("matrix\",\"result\":[", "]", stats, warnings), series, Matrix)
         }
         MetricAnswer::Vector(samples) => {
-            let frame = frame("vector\",\"result\":[", "]", stats, warnings);
-            Pieces::list(frame, samples, move |out, sample| {
+            let envelope = envelope("vector\",\"result\":[", "]", stats, warnings);
+            JsonBody::list(envelope, samples, move |out, sample| {
                 begin(out, &sample.labels);
                 out.extend_from_slice(b",\"value\":");
                 point(out, time, sample.value);
@@ -29,13 +29,13 @@ pub fn metric(answer: MetricAnswer, time: Timestamp, stats: &Statistics, warning
             })
         }
         MetricAnswer::Scalar(value) => {
-            let frame = frame("scalar\",\"result\":", "", stats, warnings);
-            Pieces::list(frame, vec![value], move |out, value| point(out, time, value))
+            let envelope = envelope("scalar\",\"result\":", "", stats, warnings);
+            JsonBody::list(envelope, vec![value], move |out, value| point(out, time, value))
         }
     }
 }
 
-fn frame(begin: &str, end: &str, stats: &Statistics, warnings: &[String]) -> Frame {
+fn envelope(begin: &str, end: &str, stats: &Statistics, warnings: &[String]) -> Envelope {
     let begin = format!("{{\"status\":\"success\",\"data\":{{\"resultType\":\"{begin}").into_bytes();
     let mut end = end.as_bytes().to_vec();
     end.extend_from_slice(b",\"stats\":");
@@ -46,7 +46,7 @@ fn frame(begin: &str, end: &str, stats: &Statistics, warnings: &[String]) -> Fra
         string_array(&mut end, warnings);
     }
     end.push(b'}');
-    Frame { begin, end }
+    Envelope { begin, end }
 }
 
 struct Matrix;

@@ -52,9 +52,9 @@ fn flags(text: &str) -> EncodingFlags {
     EncodingFlags::read(&headers)
 }
 
-/// Joins the pieces of a response.
-fn all(pieces: Pieces) -> Vec<u8> {
-    pieces.flatten().collect()
+/// Joins the parts of a response.
+fn all(parts: JsonBody) -> Vec<u8> {
+    parts.flatten().collect()
 }
 
 /// Splits a response into the text without statistics, and the statistics.

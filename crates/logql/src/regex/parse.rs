@@ -26,18 +26,18 @@ pub(super) fn parse(pattern: &str, dot_newline: bool) -> Result<Pattern, RegexEr
         whole: pattern,
         rest: pattern,
         flags,
-        frames: vec![Frame::new(None, flags)],
+        groups: vec![OpenGroup::new(None, flags)],
         names: vec![None],
     };
     parser.run()?;
-    let Some(frame) = parser.frames.pop().filter(|_| parser.frames.is_empty()) else {
+    let Some(group) = parser.groups.pop().filter(|_| parser.groups.is_empty()) else {
         return Err(RegexError::new(RegexFault::MissingParen, pattern));
     };
-    Ok(Pattern { ast: frame.close(), names: parser.names })
+    Ok(Pattern { ast: group.close(), names: parser.names })
 }
 
 /// A group whose closing parenthesis has not been read yet.
-struct Frame {
+struct OpenGroup {
     capture: Option<usize>,
     outer_flags: Flags,
     branches: Vec<Ast>,
@@ -46,7 +46,7 @@ struct Frame {
     items: Vec<Ast>,
 }
 
-impl Frame {
+impl OpenGroup {
     fn new(capture: Option<usize>, outer_flags: Flags) -> Self {
         Self { capture, outer_flags, branches: Vec::new(), items: Vec::new() }
     }
@@ -91,7 +91,7 @@ struct Parser<'p> {
     rest: &'p str,
     flags: Flags,
     /// The open groups, outermost first. The first one is the whole regex.
-    frames: Vec<Frame>,
+    groups: Vec<OpenGroup>,
     names: Vec<Option<Box<str>>>,
 }
 
@@ -110,7 +110,7 @@ impl<'p> Parser<'p> {
                 }
                 ')' => self.close_group()?,
                 '|' => {
-                    self.frame().end_branch();
+                    self.group().end_branch();
                     self.advance(1);
                 }
                 '^' => self.assertion(
@@ -149,16 +149,16 @@ impl<'p> Parser<'p> {
         self.rest = &self.rest[bytes..];
     }
 
-    fn frame(&mut self) -> &mut Frame {
-        if self.frames.is_empty() {
-            self.frames.push(Frame::new(None, self.flags));
+    fn group(&mut self) -> &mut OpenGroup {
+        if self.groups.is_empty() {
+            self.groups.push(OpenGroup::new(None, self.flags));
         }
-        let last = self.frames.len() - 1;
-        &mut self.frames[last]
+        let last = self.groups.len() - 1;
+        &mut self.groups[last]
     }
 
     fn push(&mut self, ast: Ast) {
-        self.frame().items.push(ast);
+        self.group().items.push(ast);
     }
 
     fn assertion(&mut self, assertion: Assertion, len: usize) {
@@ -172,24 +172,24 @@ impl<'p> Parser<'p> {
     }
 
     fn open(&mut self, capture: bool, len: usize) -> Result<(), RegexError> {
-        if self.frames.len() > MAX_DEPTH {
+        if self.groups.len() > MAX_DEPTH {
             return Err(RegexError::new(RegexFault::Nesting, self.whole));
         }
         let capture = capture.then(|| self.names.len() - 1);
-        self.frames.push(Frame::new(capture, self.flags));
+        self.groups.push(OpenGroup::new(capture, self.flags));
         self.advance(len);
         Ok(())
     }
 
     fn close_group(&mut self) -> Result<(), RegexError> {
-        if self.frames.len() < 2 {
+        if self.groups.len() < 2 {
             return Err(RegexError::new(RegexFault::UnexpectedParen, self.whole));
         }
-        let Some(frame) = self.frames.pop() else {
+        let Some(group) = self.groups.pop() else {
             return Ok(());
         };
-        self.flags = frame.outer_flags;
-        self.push(frame.close());
+        self.flags = group.outer_flags;
+        self.push(group.close());
         self.advance(1);
         Ok(())
     }
@@ -278,7 +278,7 @@ impl<'p> Parser<'p> {
         if let Some(last) = last_repeat {
             return Err(RegexError::new(RegexFault::NestedRepetition, up_to(last)));
         }
-        let Some(body) = self.frame().items.pop() else {
+        let Some(body) = self.group().items.pop() else {
             return Err(RegexError::new(RegexFault::MissingRepeatArgument, up_to(before)));
         };
         let large = count.counted && (count.min >= 2 || count.max.is_some_and(|max| max >= 2));

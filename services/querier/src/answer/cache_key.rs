@@ -106,23 +106,23 @@ async fn hash_read(
     // The heads name segments that ingesters have just handed over.
     let scope = plan_scope(context, selection, heads);
     let request = PlanRequest { scope, needles: read.needles.clone(), of: PlanTarget::Segments };
-    let (mut tombstones, mut ids) = ask_planner(&context.deps, &tenant.tenant, |planner| {
+    let (mut deletes, mut ids) = ask_planner(&context.deps, &tenant.tenant, |planner| {
         let (call, request) = (context.tenant_context(&tenant.tenant), request.clone());
         async move {
             let answer = planner.plan(call, request).await?;
             context.warnings.add(&answer.head.warnings);
-            let tombstones: Vec<u128> = answer.head.tombstones.iter().map(|one| one.id.as_u128()).collect();
+            let deletes: Vec<u128> = answer.head.tombstones.iter().map(|one| one.id.as_u128()).collect();
             let segments: Vec<PlannedSegment> = answer.body.try_collect().await?;
             let ids: Vec<SegmentId> = segments.iter().map(|segment| segment.entry.id).collect();
-            Ok((tombstones, ids))
+            Ok((deletes, ids))
         }
     })
     .await?;
-    tombstones.sort_unstable();
+    deletes.sort_unstable();
     ids.sort_unstable();
     ids.dedup();
-    hash.update(&(tombstones.len() as u64).to_le_bytes());
-    tombstones.iter().for_each(|id| hash.update(&id.to_le_bytes()));
+    hash.update(&(deletes.len() as u64).to_le_bytes());
+    deletes.iter().for_each(|id| hash.update(&id.to_le_bytes()));
     hash.update(&(ids.len() as u64).to_le_bytes());
     ids.iter().for_each(|id| hash.update(&id.as_u128().to_le_bytes()));
     Ok(true)

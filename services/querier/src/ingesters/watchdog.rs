@@ -1,4 +1,4 @@
-//! Tells a slow read from an ingester that hangs or is cut off.
+//! Tells a slow read from an ingester that hangs or is unreachable.
 //!
 //! A read may take minutes, so it has no short timeout. Instead, the watchdog probes the ingester while the read waits.
 

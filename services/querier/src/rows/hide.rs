@@ -41,17 +41,17 @@ pub(super) async fn hide_rows(
     context: &QueryContext,
     tenant: &TenantId,
     read: &Read,
-    tombstones: &[Tombstone],
+    requests: &[Tombstone],
     plan: Vec<PlannedSegment>,
 ) -> Result<Vec<PlannedSegment>, CallError> {
     if plan.is_empty() {
         return Ok(plan);
     }
     let deps = &context.deps;
-    let queries: Vec<_> = tombstones.iter().map(|delete| (delete.id, delete.query.as_str())).collect();
+    let queries: Vec<_> = requests.iter().map(|delete| (delete.id, delete.query.as_str())).collect();
     let filters = deps.deletes.filters(tenant, &queries).await.map_err(internal)?;
     let mut deletes = Vec::with_capacity(filters.len());
-    for (delete, filter) in tombstones.iter().zip(filters) {
+    for (delete, filter) in requests.iter().zip(filters) {
         deletes.push(DeletedRows::of(delete.id, filter, (delete.start, delete.end)));
     }
     let hidden = hidden_rows(context, tenant, deletes);
@@ -83,13 +83,13 @@ async fn hide(
         let rules;
         (hider, segment.streams, rules) = step.await.map_err(internal)??;
         let entry = Arc::new(segment.entry.clone());
-        let within = Within { threads, tenant, reader, entry, hidden: &hidden, rules };
+        let part = SegmentPart { threads, tenant, reader, entry, hidden: &hidden, rules };
         let chunks = std::mem::take(&mut segment.chunks);
-        let calls: Vec<_> = chunks.into_iter().map(|chunk| within.fetch(chunk)).collect();
+        let calls: Vec<_> = chunks.into_iter().map(|chunk| part.fetch(chunk)).collect();
         let mut fetched = stream::iter(calls).buffered(CHUNKS_AHEAD);
         while let Some((mut chunk, pages)) = fetched.try_next().await? {
             if let Some((place, pages)) = pages {
-                (hider, chunk.streams) = within.remove_hidden(hider, &chunk, place, pages).await?;
+                (hider, chunk.streams) = part.remove_hidden(hider, &chunk, place, pages).await?;
             }
             if !chunk.streams.is_empty() {
                 segment.chunks.push(chunk);
@@ -120,8 +120,8 @@ fn internal(error: impl std::fmt::Display) -> CallError {
     CallError::new(ErrorKind::Internal, error.to_string())
 }
 
-/// A part of a plan.
-struct Within<'a> {
+/// The planned chunks of one segment, while their hidden rows are removed.
+struct SegmentPart<'a> {
     threads: &'a FilterThreads,
     tenant: &'a TenantId,
     reader: &'a Reader,
@@ -131,7 +131,7 @@ struct Within<'a> {
     rules: Arc<[Arc<StreamRules>]>,
 }
 
-impl Within<'_> {
+impl SegmentPart<'_> {
     /// Fetches the pages that tell which rows are hidden. `None` if all rows are visible.
     async fn fetch(
         &self,

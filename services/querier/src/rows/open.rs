@@ -194,7 +194,7 @@ impl QueryContext {
     }
 
     /// The limit applies to each source. Sources also return all other rows with the time of the last one:
-    /// copies of these rows may have other push stamps, so sources would cut them differently.
+    /// copies of these rows may have other push stamps, so sources would truncate them differently.
     async fn read_tenant<'a>(
         &self,
         number: usize,

@@ -31,7 +31,7 @@ pub(super) async fn add_all(
     let times_by_stream = covered_times(covered);
     let mut spans: HashMap<u32, Coverage> = HashMap::new();
     while let Some(batch) = rows.next_batch().await? {
-        let mut facts = Vec::with_capacity(batch.len());
+        let mut flags = Vec::with_capacity(batch.len());
         for (number, row) in batch.iter().enumerate() {
             let stream = streams.find_or_add(&row.stream).place;
             let time = row.timestamp.nanos();
@@ -40,14 +40,14 @@ pub(super) async fn add_all(
             (span.first, span.last) = (span.first.min(time), span.last.max(time));
             let has_time = |(first, last): &(i64, i64)| *first <= time && time <= *last;
             let is_contested = times_by_stream.get(&stream).is_some_and(|times| times.iter().any(has_time));
-            facts.push((stream, is_contested, is_tied(&batch, number)));
+            flags.push((stream, is_contested, is_tied(&batch, number)));
         }
         let RowTarget { query, ranges, deduplicator } = &target;
         let (query, ranges, deduplicator) = (Arc::clone(query), Arc::clone(ranges), Arc::clone(deduplicator));
         let step = move |_: &_| {
             let inputs = InputRows::new(&batch);
-            let mut loose = Vec::with_capacity(facts.len());
-            for (row, (stream, is_contested, is_tied)) in inputs.iter().zip(facts) {
+            let mut loose = Vec::with_capacity(flags.len());
+            for (row, (stream, is_contested, is_tied)) in inputs.iter().zip(flags) {
                 loose.push(LooseRow { stream, row, is_contested, is_tied });
             }
             query.read_rows(&ranges, &loose, &mut accumulator, &deduplicator)?;

@@ -78,7 +78,7 @@ impl Worker {
     }
 
     /// Pieces that a queue may assign to this worker at a time. Queues share `max_concurrent`, so that a piece does not
-    /// wait here while another querier is idle. Different workers give the remainder to different queues.
+    /// wait here while another querier has free slots. Different workers give the remainder to different queues.
     fn share(&self, place: usize, queues: usize) -> u32 {
         let own = (self.id.as_u128() % queues as u128) as usize;
         share(self.deps.config.querier.max_concurrent, (place + own) % queues, queues)

@@ -43,7 +43,7 @@ impl Worker {
                     }
                     match end {
                         StreamEnd::Deadline => continue,
-                        StreamEnd::Ended => debug!(queue = %address, "the queue ended the stream of pieces"),
+                        StreamEnd::Closed => debug!(queue = %address, "the queue ended the stream of pieces"),
                         StreamEnd::Failed(error) => {
                             warn!(queue = %address, %error, "lost the stream of pieces")
                         }
@@ -111,7 +111,7 @@ impl Worker {
                         deadline = until;
                     }
                 }
-                Some(Event::Ended) | None => break StreamEnd::Ended,
+                Some(Event::Closed) | None => break StreamEnd::Closed,
             }
         };
         // If the stream has only reached its maximum duration, the queue still accepts reports.
@@ -140,7 +140,7 @@ enum Event {
     Assigned(Result<Assignment, CallError>),
     /// The queue may assign another number of pieces from now on.
     Share(u32),
-    Ended,
+    Closed,
 }
 
 async fn next_event(
@@ -152,13 +152,13 @@ async fn next_event(
         Either::Left((None, _)) => false,
         Either::Right((changed, _)) => changed.is_ok(),
     };
-    if has_changed { Event::Share(*share.borrow_and_update()) } else { Event::Ended }
+    if has_changed { Event::Share(*share.borrow_and_update()) } else { Event::Closed }
 }
 
 /// Why a stream of pieces ended.
 enum StreamEnd {
     /// The stream reached its maximum duration.
     Deadline,
-    Ended,
+    Closed,
     Failed(CallError),
 }

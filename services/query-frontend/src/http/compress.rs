@@ -63,7 +63,7 @@ fn gzipped(body: Body, memory: Option<Arc<QueryBudget>>) -> Body {
         loop {
             if rest.is_empty() {
                 match body.next().await {
-                    Some(Ok(piece)) => rest = piece,
+                    Some(Ok(part)) => rest = part,
                     Some(Err(error)) => return Some((Err(error), None)),
                     None => return Some((encoder.finish().map(Bytes::from).map_err(axum::Error::new), None)),
                 }
@@ -109,15 +109,15 @@ mod tests {
     #[tokio::test]
     async fn compression_round_trips() {
         for size in [0, 1, STEP_BYTES, 3 * STEP_BYTES + 7] {
-            for piece in [1000, STEP_BYTES, 5 * STEP_BYTES] {
+            for part in [1000, STEP_BYTES, 5 * STEP_BYTES] {
                 let plain: Vec<u8> = (0..size).map(|i| (i % 251) as u8).collect();
                 let pieces: Vec<_> =
-                    plain.chunks(piece).map(|piece| Ok::<_, std::io::Error>(piece.to_vec())).collect();
+                    plain.chunks(part).map(|part| Ok::<_, std::io::Error>(part.to_vec())).collect();
                 let packed = gzipped(Body::from_stream(stream::iter(pieces)), None);
                 let packed = packed.collect().await.unwrap().to_bytes();
                 let mut unpacked = Vec::new();
                 flate2::read::GzDecoder::new(&packed[..]).read_to_end(&mut unpacked).unwrap();
-                assert!(unpacked == plain, "{size} in pieces of {piece}");
+                assert!(unpacked == plain, "{size} in parts of {part}");
             }
         }
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use larch_api::{
-    DetectedFieldsRequest, Pieces, SelectorRequest, detected_fields, detected_labels, detected_values,
+    DetectedFieldsRequest, JsonBody, SelectorRequest, detected_fields, detected_labels, detected_values,
 };
 use larch_logql::{Expr, LogExpr, StopFlag, parse_log, parse_selector};
 use larch_proto::{Direction, LabelsQuery, Question};
@@ -19,16 +19,16 @@ use crate::error::ReadError;
 use crate::frontend::Frontend;
 use crate::join;
 use crate::limits::LimitError;
-use crate::observe::{QueryFacts, QueryRecord, QueryType};
+use crate::observe::{QueryParams, QueryRecord, QueryType};
 use crate::tenants::{TenantSelection, select_tenants};
 
 pub(super) async fn labels(
     frontend: &Frontend,
     request: &ReadRequest,
     record: &mut QueryRecord,
-) -> Result<Pieces, ReadError> {
+) -> Result<JsonBody, ReadError> {
     let params = SelectorRequest::read(&request.form, request.now)?;
-    record.set_facts(metadata_facts(QueryType::DetectedLabels, &params.query, params.bounds));
+    record.set_params(metadata_facts(QueryType::DetectedLabels, &params.query, params.bounds));
     let mut selectors = Vec::new();
     if !params.query.is_empty() {
         selectors.push(parse_selector(&params.query)?);
@@ -36,7 +36,7 @@ pub(super) async fn labels(
     let execution = Execution::begin(frontend, request);
     let (tenants, any_of) = select_streams(&execution, selectors)?;
     let Some(bounds) = execution.clamp(params.bounds)? else {
-        return Ok(Pieces::whole(detected_labels(&[])));
+        return Ok(JsonBody::whole(detected_labels(&[])));
     };
     let question = Question::Labels { query: LabelsQuery::Series, any_of };
     let range = (bounds.start, bounds.end);
@@ -45,17 +45,17 @@ pub(super) async fn labels(
     record.set_statistics(&statistics);
     let sets = join::label_sets(&join::texts(&mut results))?;
     let has_tenant_label = request.tenants.single().is_err();
-    Ok(Pieces::whole(detected_labels(&detect_labels(&sets, has_tenant_label))))
+    Ok(JsonBody::whole(detected_labels(&detect_labels(&sets, has_tenant_label))))
 }
 
 pub(super) async fn fields(
     frontend: &Frontend,
     request: &ReadRequest,
     record: &mut QueryRecord,
-) -> Result<Pieces, ReadError> {
+) -> Result<JsonBody, ReadError> {
     let params = DetectedFieldsRequest::read(&request.form, request.now)?;
     let fields = detect_fields(frontend, request, record, &params, FieldQuery::Fields(params.limit)).await?;
-    Ok(Pieces::whole(detected_fields(&fields.into_fields(), params.limit)))
+    Ok(JsonBody::whole(detected_fields(&fields.into_fields(), params.limit)))
 }
 
 pub(super) async fn values(
@@ -63,13 +63,13 @@ pub(super) async fn values(
     request: &ReadRequest,
     record: &mut QueryRecord,
     name: &str,
-) -> Result<Pieces, ReadError> {
+) -> Result<JsonBody, ReadError> {
     let params = DetectedFieldsRequest::read(&request.form, request.now)?;
     let fields =
         detect_fields(frontend, request, record, &params, FieldQuery::Values(name.to_owned())).await?;
     let mut values = fields.into_values();
     values.truncate(usize::try_from(params.limit).unwrap_or(usize::MAX));
-    Ok(Pieces::whole(detected_values(&values, params.limit)))
+    Ok(JsonBody::whole(detected_values(&values, params.limit)))
 }
 
 /// Collects fields from the newest rows.
@@ -83,7 +83,7 @@ async fn detect_fields(
     let log: LogExpr = parse_log(&params.query)?;
     let expr = Expr::Log(log);
     let facts = metadata_facts(QueryType::DetectedFields, &params.query, params.bounds);
-    record.set_facts(QueryFacts { limit: params.line_limit, ..facts });
+    record.set_params(QueryParams { limit: params.line_limit, ..facts });
     let execution = Execution::begin(frontend, request);
     let limit = execution.limits.entries;
     if limit > 0 && params.line_limit > limit {

@@ -6,7 +6,7 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use http::StatusCode;
 use http::header::{CONTENT_TYPE, HeaderValue};
-use larch_api::{Pieces, format_answer};
+use larch_api::{JsonBody, format_answer};
 use larch_logql::{parse, pretty};
 use larch_types::TenantSet;
 
@@ -39,7 +39,7 @@ fn answer(raw: &RawRequest) -> Result<Response, ReadError> {
         Ok(expr) => (StatusCode::OK, format_answer(Ok(&pretty(&expr)))),
         Err(error) => (StatusCode::BAD_REQUEST, format_answer(Err(&error.to_string()))),
     };
-    let mut response = json_response(Pieces::whole(body), Some(Arc::clone(&raw.memory)));
+    let mut response = json_response(JsonBody::whole(body), Some(Arc::clone(&raw.memory)));
     if response.status().is_success() {
         *response.status_mut() = status;
         response.headers_mut().insert(CONTENT_TYPE, JSON);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::extract::Request;
 use axum::response::Response;
 use http::{HeaderName, HeaderValue};
-use larch_api::Pieces;
+use larch_api::JsonBody;
 use tracing::Span;
 
 use super::endpoint::Endpoint;
@@ -47,7 +47,7 @@ async fn answer(frontend: Arc<Frontend>, endpoint: Endpoint, raw: RawRequest) ->
     };
     let mut record = QueryRecord::start(&frontend.observer, endpoint.name(), client);
     let mut response = match dispatch(&frontend, &endpoint, &request, &mut record).await {
-        Ok(pieces) => json_response(pieces, Some(request.memory)),
+        Ok(body) => json_response(body, Some(request.memory)),
         Err(error) => {
             if error == ReadError::Limit(LimitError::Blocked) {
                 frontend.observer.metrics.blocked.with([&request.user]).inc();
@@ -67,7 +67,7 @@ async fn dispatch(
     endpoint: &Endpoint,
     request: &ReadRequest,
     record: &mut QueryRecord,
-) -> Result<Pieces, ReadError> {
+) -> Result<JsonBody, ReadError> {
     match endpoint {
         Endpoint::QueryRange => query::range(frontend, request, record).await,
         Endpoint::Query => query::instant(frontend, request, record).await,

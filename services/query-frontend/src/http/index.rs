@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use larch_api::{
-    Aggregation, Bounds, PatternsRequest, Pieces, SelectorRequest, ShardsRequest, VolumeRequest,
+    Aggregation, Bounds, JsonBody, PatternsRequest, SelectorRequest, ShardsRequest, VolumeRequest,
     drilldown_limits as limits_answer, index_statistics, patterns as pattern_answer, shards as shard_answer,
     volumes,
 };
@@ -21,7 +21,7 @@ use super::response::{error_response, json_response};
 use crate::error::ReadError;
 use crate::frontend::Frontend;
 use crate::join;
-use crate::observe::{QueryFacts, QueryRecord, QueryType};
+use crate::observe::{QueryParams, QueryRecord, QueryType};
 use crate::run::add_estimate;
 
 /// Ingesters count patterns in intervals of this length. Shorter steps are rounded up to it.
@@ -31,11 +31,11 @@ pub(super) async fn stats(
     frontend: &Frontend,
     request: &ReadRequest,
     record: &mut QueryRecord,
-) -> Result<Pieces, ReadError> {
+) -> Result<JsonBody, ReadError> {
     let params = SelectorRequest::read(&request.form, request.now)?;
-    record.set_facts(metadata_facts(QueryType::Stats, &params.query, params.bounds));
+    record.set_params(metadata_facts(QueryType::Stats, &params.query, params.bounds));
     let total = estimate(frontend, request, record, parse_selector(&params.query)?, params.bounds).await?;
-    Ok(Pieces::whole(index_statistics(&total)))
+    Ok(JsonBody::whole(index_statistics(&total)))
 }
 
 /// Returns a single shard with all streams, because clients cannot plan shards here.
@@ -43,11 +43,11 @@ pub(super) async fn shards(
     frontend: &Frontend,
     request: &ReadRequest,
     record: &mut QueryRecord,
-) -> Result<Pieces, ReadError> {
+) -> Result<JsonBody, ReadError> {
     let params = ShardsRequest::read(&request.form, request.now)?;
-    record.set_facts(metadata_facts(QueryType::Shards, &params.query, params.bounds));
+    record.set_params(metadata_facts(QueryType::Shards, &params.query, params.bounds));
     let total = estimate(frontend, request, record, parse_selector(&params.query)?, params.bounds).await?;
-    Ok(Pieces::whole(shard_answer(&total)))
+    Ok(JsonBody::whole(shard_answer(&total)))
 }
 
 async fn estimate(
@@ -84,7 +84,7 @@ pub(super) async fn volume(
     request: &ReadRequest,
     record: &mut QueryRecord,
     by_step: bool,
-) -> Result<Pieces, ReadError> {
+) -> Result<JsonBody, ReadError> {
     let execution = Execution::begin(frontend, request);
     if !execution.limits.volume_enabled {
         return Err(ReadError::VolumeDisabled);
@@ -96,9 +96,9 @@ pub(super) async fn volume(
     };
     let matchers = volume_selector(&params.query)?;
     let facts = metadata_facts(QueryType::Volume, &params.query, params.bounds);
-    record.set_facts(QueryFacts { step: params.step, limit: params.limit, ..facts });
+    record.set_params(QueryParams { step: params.step, limit: params.limit, ..facts });
     let (tenants, any_of) = select_streams(&execution, vec![matchers])?;
-    let Some(bounds) = execution.clamp(params.bounds)? else { return Ok(Pieces::whole(volumes(&[]))) };
+    let Some(bounds) = execution.clamp(params.bounds)? else { return Ok(JsonBody::whole(volumes(&[]))) };
     let question = Question::Volume {
         any_of,
         target_labels: params.target_labels,
@@ -111,24 +111,26 @@ pub(super) async fn volume(
         execution.run_metadata_query(MetadataQuery { tenants, question, range, max_series }).await?;
     record.set_statistics(&statistics);
     let series = join::volumes(&mut results, range, params.step, params.limit);
-    Ok(Pieces::whole(volumes(&series)))
+    Ok(JsonBody::whole(volumes(&series)))
 }
 
 pub(super) async fn patterns(
     frontend: &Frontend,
     request: &ReadRequest,
     record: &mut QueryRecord,
-) -> Result<Pieces, ReadError> {
+) -> Result<JsonBody, ReadError> {
     if !frontend.config.frontend.pattern_ingester_enabled {
         return Err(ReadError::PatternsDisabled);
     }
     let params = PatternsRequest::read(&request.form, request.now)?;
     let matchers = parse_selector(&params.query)?;
     let facts = metadata_facts(QueryType::Patterns, &params.query, params.bounds);
-    record.set_facts(QueryFacts { step: params.step, ..facts });
+    record.set_params(QueryParams { step: params.step, ..facts });
     let execution = Execution::begin(frontend, request);
     let (tenants, any_of) = select_streams(&execution, vec![matchers])?;
-    let Some(bounds) = execution.clamp(params.bounds)? else { return Ok(Pieces::whole(pattern_answer(&[]))) };
+    let Some(bounds) = execution.clamp(params.bounds)? else {
+        return Ok(JsonBody::whole(pattern_answer(&[])));
+    };
     let step = params.step.max(SHORTEST_PATTERN_STEP);
     // Rows are counted at the start of their interval, which may be before the start of the range.
     let into_step = Span::from_nanos(bounds.start.nanos().rem_euclid(step.nanos()));
@@ -140,7 +142,7 @@ pub(super) async fn patterns(
     };
     let QueryResult { mut results, statistics, .. } = execution.run_metadata_query(query).await?;
     record.set_statistics(&statistics);
-    Ok(Pieces::whole(pattern_answer(&join::patterns(&mut results))))
+    Ok(JsonBody::whole(pattern_answer(&join::patterns(&mut results))))
 }
 
 /// Returns the limits that a tenant may read.
@@ -149,7 +151,7 @@ pub(super) async fn drilldown_limits(State(frontend): State<Arc<Frontend>>, requ
         Ok(tenant) => {
             let limits = frontend.limits.limits(&tenant).published(&frontend.published);
             let patterns = frontend.config.frontend.pattern_ingester_enabled;
-            json_response(Pieces::whole(limits_answer(limits, patterns, INTERFACE_VERSION)), None)
+            json_response(JsonBody::whole(limits_answer(limits, patterns, INTERFACE_VERSION)), None)
         }
         Err(error) => error_response(&error.into()),
     }

@@ -1,7 +1,7 @@
 //! Endpoints for label names, label values and series.
 
 use larch_api::{
-    Bounds, Pieces, SelectorRequest, SeriesRequest, legacy_list, name_list, series as series_list,
+    Bounds, JsonBody, SelectorRequest, SeriesRequest, legacy_list, name_list, series as series_list,
 };
 use larch_logql::{parse_selector, parse_selectors};
 use larch_proto::{LabelsQuery, PieceTenant, Question, Selector};
@@ -13,7 +13,7 @@ use crate::check::check_internal;
 use crate::error::ReadError;
 use crate::frontend::Frontend;
 use crate::join;
-use crate::observe::{QueryFacts, QueryRecord, QueryType, RangeType};
+use crate::observe::{QueryParams, QueryRecord, QueryType, RangeType};
 use crate::tenants::select_tenants_of_selectors;
 
 pub(super) async fn names(
@@ -21,7 +21,7 @@ pub(super) async fn names(
     request: &ReadRequest,
     record: &mut QueryRecord,
     legacy: bool,
-) -> Result<Pieces, ReadError> {
+) -> Result<JsonBody, ReadError> {
     let params = SelectorRequest::read(&request.form, request.now)?;
     let names = find_texts(frontend, request, record, &params, LabelsQuery::Names).await?;
     Ok(if legacy { legacy_list(names) } else { name_list(names) })
@@ -33,7 +33,7 @@ pub(super) async fn values(
     record: &mut QueryRecord,
     name: &str,
     legacy: bool,
-) -> Result<Pieces, ReadError> {
+) -> Result<JsonBody, ReadError> {
     let params = SelectorRequest::read(&request.form, request.now)?;
     let values = if name == TENANT_LABEL {
         request.tenants.as_slice().iter().map(ToString::to_string).collect()
@@ -69,7 +69,7 @@ pub(super) async fn series(
     frontend: &Frontend,
     request: &ReadRequest,
     record: &mut QueryRecord,
-) -> Result<Pieces, ReadError> {
+) -> Result<JsonBody, ReadError> {
     let params = SeriesRequest::read(&request.form, request.now)?;
     let selectors = parse_selectors(&params.matches)?;
     let query = params.matches.join(",");
@@ -101,7 +101,7 @@ async fn run_label_search(
     record: &mut QueryRecord,
     search: LabelSearch<'_>,
 ) -> Result<QueryResult, ReadError> {
-    record.set_facts(metadata_facts(search.query_type, search.query, search.bounds));
+    record.set_params(metadata_facts(search.query_type, search.query, search.bounds));
     let execution = Execution::begin(frontend, request);
     let (tenants, any_of) = select_streams(&execution, search.selectors)?;
     let Some(bounds) = execution.clamp(search.bounds)? else { return Ok(QueryResult::default()) };
@@ -118,9 +118,9 @@ async fn run_label_search(
     Ok(result)
 }
 
-pub(super) fn metadata_facts(query_type: QueryType, query: &str, bounds: Bounds) -> QueryFacts {
+pub(super) fn metadata_facts(query_type: QueryType, query: &str, bounds: Bounds) -> QueryParams {
     let (range, step) = (RangeType::Range, Span::ZERO);
-    QueryFacts { query: query.to_owned(), query_type, range, bounds, step, limit: 0 }
+    QueryParams { query: query.to_owned(), query_type, range, bounds, step, limit: 0 }
 }
 
 /// Returns the tenants that the selectors choose, and the selectors without matchers on the tenant.

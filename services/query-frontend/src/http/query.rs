@@ -1,7 +1,7 @@
 //! Endpoints for range and instant queries.
 
 use larch_api::{
-    Bounds, EncodingFlags, InstantRequest, LogRows, Pieces, RangeRequest, Statistics, legacy_logs, logs,
+    Bounds, EncodingFlags, InstantRequest, JsonBody, LogRows, RangeRequest, Statistics, legacy_logs, logs,
     metric,
 };
 use larch_logql::{
@@ -19,7 +19,7 @@ use crate::error::ReadError;
 use crate::frontend::Frontend;
 use crate::join;
 use crate::limits::LimitError;
-use crate::observe::{QueryFacts, QueryRecord, RangeType};
+use crate::observe::{QueryParams, QueryRecord, RangeType};
 use crate::tenants::{TenantSelection, select_tenants};
 
 /// Instant log queries return rows of the last hour.
@@ -45,11 +45,11 @@ pub(super) async fn range(
     frontend: &Frontend,
     request: &ReadRequest,
     record: &mut QueryRecord,
-) -> Result<Pieces, ReadError> {
+) -> Result<JsonBody, ReadError> {
     let params = RangeRequest::read(&request.form, request.now)?;
     let expr = parse(&params.query)?;
     let facts = query_facts(&params.query, &expr, RangeType::Range, params.bounds, params.limit);
-    record.set_facts(QueryFacts { step: params.step, ..facts });
+    record.set_params(QueryParams { step: params.step, ..facts });
     let execution = Execution::begin(frontend, request);
     match &expr {
         Expr::Log(_) => {
@@ -68,11 +68,11 @@ pub(super) async fn instant(
     frontend: &Frontend,
     request: &ReadRequest,
     record: &mut QueryRecord,
-) -> Result<Pieces, ReadError> {
+) -> Result<JsonBody, ReadError> {
     let params = InstantRequest::read(&request.form, request.now)?;
     let expr = parse(&params.query)?;
     let at = Bounds { start: params.time, end: params.time };
-    record.set_facts(query_facts(&params.query, &expr, RangeType::Instant, at, params.limit));
+    record.set_params(query_facts(&params.query, &expr, RangeType::Instant, at, params.limit));
     let execution = Execution::begin(frontend, request);
     match &expr {
         Expr::Log(_) => {
@@ -93,11 +93,11 @@ pub(super) async fn legacy(
     frontend: &Frontend,
     request: &ReadRequest,
     record: &mut QueryRecord,
-) -> Result<Pieces, ReadError> {
+) -> Result<JsonBody, ReadError> {
     let params = RangeRequest::read(&request.form, request.now)?;
     let (log, query) = legacy_query(&params.query, request.form.get("regexp"))?;
     let expr = Expr::Log(log);
-    record.set_facts(query_facts(&query, &expr, RangeType::Range, params.bounds, params.limit));
+    record.set_params(query_facts(&query, &expr, RangeType::Range, params.bounds, params.limit));
     let execution = Execution::begin(frontend, request);
     let RangeRequest { bounds, limit, direction, .. } = params;
     let rows = LogParams { bounds, limit, direction, interval: Span::ZERO };
@@ -122,8 +122,8 @@ fn legacy_query(query: &str, regexp: &str) -> Result<(LogExpr, String), ReadErro
     Ok((log, expr.to_string()))
 }
 
-fn query_facts(query: &str, expr: &Expr, range: RangeType, bounds: Bounds, limit: u32) -> QueryFacts {
-    QueryFacts {
+fn query_facts(query: &str, expr: &Expr, range: RangeType, bounds: Bounds, limit: u32) -> QueryParams {
+    QueryParams {
         query: query.to_owned(),
         query_type: query_type_of(expr),
         range,
@@ -139,7 +139,7 @@ async fn answer_log(
     query: &str,
     expr: Expr,
     params: LogParams,
-) -> Result<Pieces, ReadError> {
+) -> Result<JsonBody, ReadError> {
     let flags: EncodingFlags = execution.request.flags.clone();
     let (rows, result) = run_log(execution, query, expr, params, flags.categorizes()).await?;
     record.set_statistics(&result.statistics);
@@ -180,7 +180,7 @@ pub(super) async fn samples_at(
 ) -> Result<MetricAnswer, ReadError> {
     let expr = Expr::Metric(parse_metric(query)?);
     let bounds = Bounds { start: time, end: time };
-    record.set_facts(query_facts(query, &expr, RangeType::Instant, bounds, 0));
+    record.set_params(query_facts(query, &expr, RangeType::Instant, bounds, 0));
     let execution = Execution::begin(frontend, request);
     let (answer, statistics, _) =
         evaluate_metric(&execution, query, expr, Times { bounds, step: Span::ZERO }).await?;
@@ -194,7 +194,7 @@ async fn answer_metric(
     query: &str,
     expr: Expr,
     times: Times,
-) -> Result<Pieces, ReadError> {
+) -> Result<JsonBody, ReadError> {
     let time = times.bounds.end;
     let (answer, statistics, warnings) = evaluate_metric(execution, query, expr, times).await?;
     record.set_statistics(&statistics);

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use futures_util::stream;
 use http::StatusCode;
 use http::header::{CONTENT_TYPE, HeaderValue, RETRY_AFTER};
-use larch_api::Pieces;
+use larch_api::JsonBody;
 use larch_logql::QueryBudget;
 use larch_runtime::plain;
 use larch_types::ErrorKind;
@@ -35,20 +35,20 @@ impl AsRef<[u8]> for HeldBody {
 /// Builds a JSON response. A short body is sent with its length. A longer one is streamed, so that only the
 /// parts that the client reads are serialized. `memory` is released when the client has read everything or has
 /// disconnected. It is also an extension of the response, for its compression.
-pub(super) fn json_response(mut pieces: Pieces, memory: Option<Arc<QueryBudget>>) -> Response {
-    let first = pieces.next().unwrap_or_default();
-    let body = if pieces.is_done() {
+pub(super) fn json_response(mut parts: JsonBody, memory: Option<Arc<QueryBudget>>) -> Response {
+    let first = parts.next().unwrap_or_default();
+    let body = if parts.is_done() {
         if let Some(Err(error)) = memory.as_ref().map(|memory| hold_answer(memory, first.len())) {
             return error_response(&error);
         }
         Body::from(Bytes::from_owner(HeldBody { bytes: first, _memory: memory.clone() }))
     } else {
-        let state = (std::iter::once(first).chain(pieces), memory.clone());
-        Body::from_stream(stream::unfold(state, async |(mut pieces, held)| {
+        let state = (std::iter::once(first).chain(parts), memory.clone());
+        Body::from_stream(stream::unfold(state, async |(mut parts, held)| {
             // Lets other tasks run between parts.
             tokio::task::yield_now().await;
-            let piece = pieces.next()?;
-            Some((Ok::<Bytes, Infallible>(piece), (pieces, held)))
+            let part = parts.next()?;
+            Some((Ok::<Bytes, Infallible>(part), (parts, held)))
         }))
     };
     let mut response = Response::new(body);

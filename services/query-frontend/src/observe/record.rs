@@ -1,5 +1,5 @@
-//! Collects facts about one query and logs them in one line at its end. The keys equal Loki's, because alerts
-//! and dashboards read them.
+//! Collects the parameters and the cost of one query, and logs them in one line at its end. The keys equal
+//! Loki's, because alerts and dashboards read them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,7 +42,7 @@ pub(crate) struct QueryRecord {
     /// Wall-clock time at the start.
     now: Timestamp,
     /// `None` until the parameters are parsed.
-    facts: Option<QueryFacts>,
+    params: Option<QueryParams>,
     statistics: Statistics,
     /// `None` if the client disconnected.
     status: Option<u16>,
@@ -52,7 +52,7 @@ pub(crate) struct QueryRecord {
 
 /// Parameters of a query.
 #[derive(Debug, Clone)]
-pub(crate) struct QueryFacts {
+pub(crate) struct QueryParams {
     pub(crate) query: String,
     pub(crate) query_type: QueryType,
     pub(crate) range: RangeType,
@@ -115,7 +115,7 @@ impl RangeType {
 /// Longer queries get `latency=slow` in the log.
 const SLOW_QUERY: Duration = Duration::from_secs(10);
 /// Status for disconnected clients, introduced by nginx.
-const CLIENT_GONE: u16 = 499;
+const CLIENT_CLOSED_REQUEST: u16 = 499;
 /// Log lines are truncated at 64 KiB, and the keys after the query must fit.
 const MAX_LOGGED_QUERY_BYTES: usize = 16 * 1024;
 
@@ -129,7 +129,7 @@ impl QueryRecord {
             headers,
             started: observer.env.clock.monotonic(),
             now: observer.env.clock.now(),
-            facts: None,
+            params: None,
             statistics: Statistics::default(),
             status: None,
             span: LogSpan::current(),
@@ -139,8 +139,8 @@ impl QueryRecord {
     }
 
     /// Sets the parameters. Queries that fail before are not logged.
-    pub(crate) fn set_facts(&mut self, facts: QueryFacts) {
-        self.facts = Some(facts);
+    pub(crate) fn set_params(&mut self, params: QueryParams) {
+        self.params = Some(params);
     }
 
     pub(crate) fn set_statistics(&mut self, statistics: &Statistics) {
@@ -166,26 +166,26 @@ impl QueryRecord {
         self.observer.env.clock.monotonic().since(self.started)
     }
 
-    fn log(&self, facts: &QueryFacts, status: u16, duration: Duration) {
+    fn log(&self, params: &QueryParams, status: u16, duration: Duration) {
         let stats = &self.statistics;
         let cost = &stats.cost;
-        let end = facts.query.floor_char_boundary(MAX_LOGGED_QUERY_BYTES);
+        let end = params.query.floor_char_boundary(MAX_LOGGED_QUERY_BYTES);
         info!(
             caller = "metrics.go",
             component = "frontend",
             org_id = self.user,
             latency = latency_type(duration),
-            query = &facts.query[..end],
-            query_hash = fnv1(facts.query.as_bytes()),
-            query_type = facts.query_type.name(),
-            range_type = facts.range.name(),
-            length = facts.bounds.length().to_go(),
-            start_delta = self.now.since(facts.bounds.start).to_go(),
-            end_delta = self.now.since(facts.bounds.end).to_go(),
-            step = facts.step.to_go(),
+            query = &params.query[..end],
+            query_hash = fnv1(params.query.as_bytes()),
+            query_type = params.query_type.name(),
+            range_type = params.range.name(),
+            length = params.bounds.length().to_go(),
+            start_delta = self.now.since(params.bounds.start).to_go(),
+            end_delta = self.now.since(params.bounds.end).to_go(),
+            step = params.step.to_go(),
             duration = go_text(duration),
             status,
-            limit = facts.limit,
+            limit = params.limit,
             returned_lines = stats.entries,
             throughput = byte_text(stats.bytes_per_second()),
             total_bytes = byte_text(stats.bytes()),
@@ -213,11 +213,11 @@ impl QueryRecord {
             query_tags = self.tags.as_str(),
             "query"
         );
-        self.log_details(&facts.query[..end], facts, status, duration);
+        self.log_details(&params.query[..end], params, status, duration);
     }
 
     /// Writes the optional log lines for slow queries and statistics.
-    fn log_details(&self, query: &str, facts: &QueryFacts, status: u16, duration: Duration) {
+    fn log_details(&self, query: &str, params: &QueryParams, status: u16, duration: Duration) {
         let stats = &self.statistics;
         let limit = self.observer.slow_threshold;
         if limit.is_negative() || (!limit.is_zero() && duration > limit.to_std()) {
@@ -226,10 +226,10 @@ impl QueryRecord {
                 time_taken = go_text(duration),
                 path = self.op,
                 param_query = query,
-                param_start = %facts.bounds.start,
-                param_end = %facts.bounds.end,
-                param_step = facts.step.to_go(),
-                param_limit = facts.limit,
+                param_start = %params.bounds.start,
+                param_end = %params.bounds.end,
+                param_step = params.step.to_go(),
+                param_limit = params.limit,
                 request_headers = self.headers,
                 "slow query detected"
             );
@@ -252,9 +252,9 @@ impl QueryRecord {
         }
     }
 
-    fn count(&self, facts: &QueryFacts, status: &str, duration: Duration) {
+    fn count(&self, params: &QueryParams, status: &str, duration: Duration) {
         let (metrics, query_type, range) =
-            (&self.observer.metrics, facts.query_type.name(), facts.range.name());
+            (&self.observer.metrics, params.query_type.name(), params.range.name());
         metrics.latency.with([status, query_type, range]).observe_duration(duration);
         let is_sharded = if self.statistics.shards > 0 { "true" } else { "false" };
         let speed_labels = [status, query_type, range, latency_type(duration), is_sharded];
@@ -267,12 +267,12 @@ impl QueryRecord {
 impl Drop for QueryRecord {
     fn drop(&mut self) {
         let duration = self.elapsed();
-        let status = self.status.unwrap_or(CLIENT_GONE);
+        let status = self.status.unwrap_or(CLIENT_CLOSED_REQUEST);
         let status_text = status.to_string();
         self.observer.metrics.queries.with([self.op, &self.user, &status_text]).inc();
-        if let Some(facts) = &self.facts {
-            self.count(facts, &status_text, duration);
-            self.span.in_scope(|| self.log(facts, status, duration));
+        if let Some(params) = &self.params {
+            self.count(params, &status_text, duration);
+            self.span.in_scope(|| self.log(params, status, duration));
         }
     }
 }

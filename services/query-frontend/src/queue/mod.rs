@@ -7,8 +7,8 @@
 mod fifo;
 mod metrics;
 mod pull;
+mod scheduler;
 mod share;
-mod state;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,11 +23,11 @@ use tokio::sync::{mpsc, watch};
 pub(crate) use fifo::QueuePosition;
 pub(crate) use metrics::QueueMetrics;
 pub(crate) use pull::{AbsenceSweep, SWEEP_INTERVAL, WorkQueueService};
+use scheduler::{PullOutcome, Scheduler, Submission};
 pub(crate) use share::Share;
-use state::{PullOutcome, State, Submission};
 
 pub(crate) struct Queue {
-    state: Mutex<State>,
+    scheduler: Mutex<Scheduler>,
     /// Number of changes. It wakes pulls that wait for a piece.
     changed: OrderedWatch<u64>,
     env: Env,
@@ -92,7 +92,7 @@ impl Queue {
         forget_after: Duration,
     ) -> Arc<Self> {
         let queue = Arc::new(Self {
-            state: Mutex::new(State::new(max_waiting, forget_after)),
+            scheduler: Mutex::new(Scheduler::new(max_waiting, forget_after)),
             changed: OrderedWatch::new(0),
             env,
             metrics,
@@ -112,7 +112,7 @@ impl Queue {
         let (sender, events) = mpsc::channel(MAX_BUFFERED_PARTS);
         let submission = Submission { owner, piece, deadline, position, events: sender };
         let now = self.now();
-        match self.change(|state| state.submit(submission, now)) {
+        match self.change(|scheduler| scheduler.submit(submission, now)) {
             Ok(piece) => {
                 self.metrics.enqueued(&owner.name);
                 Ok(Ticket { queue: Arc::clone(self), piece, events })
@@ -126,21 +126,21 @@ impl Queue {
 
     /// Rejects new pieces and ends all pulls.
     pub(crate) fn close(&self) {
-        self.change(State::close);
+        self.change(Scheduler::close);
     }
 
     /// Returns the number of queued pieces by owner.
     pub(crate) fn lengths(&self) -> Vec<(Arc<str>, usize)> {
-        self.state.lock().lengths()
+        self.scheduler.lock().lengths()
     }
 
     /// Returns the number of connected workers.
     pub(crate) fn workers(&self) -> usize {
-        self.state.lock().workers()
+        self.scheduler.lock().workers()
     }
 
     fn next_up(&self, worker: NodeId, pull: u64) -> PullOutcome {
-        let next = self.state.lock().next_up(worker, pull, self.now());
+        let next = self.scheduler.lock().next_up(worker, pull, self.now());
         if let PullOutcome::Piece(_, waited) = &next {
             // Other workers may have left pieces to this one, which could be full now.
             self.change(|_| ());
@@ -149,8 +149,8 @@ impl Queue {
         next
     }
 
-    fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
-        let changed = change(&mut self.state.lock());
+    fn change<T>(&self, change: impl FnOnce(&mut Scheduler) -> T) -> T {
+        let changed = change(&mut self.scheduler.lock());
         self.changed.modify(|count| *count = count.wrapping_add(1));
         changed
     }
@@ -178,6 +178,6 @@ impl Ticket {
 
 impl Drop for Ticket {
     fn drop(&mut self) {
-        self.queue.change(|state| state.cancel(self.piece));
+        self.queue.change(|scheduler| scheduler.cancel(self.piece));
     }
 }

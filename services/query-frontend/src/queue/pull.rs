@@ -14,7 +14,7 @@ use larch_runtime::{Job, Next};
 use larch_types::{NodeId, Timestamp};
 use tokio::sync::{mpsc, watch};
 
-use super::state::PullOutcome;
+use super::scheduler::PullOutcome;
 use super::{Event, Queue};
 
 /// The queue's RPC interface for workers.
@@ -27,7 +27,7 @@ impl WorkQueue for WorkQueueService {
         context: CallContext,
         request: PullRequest,
     ) -> Result<CallStream<Assignment>, CallError> {
-        let number = self.0.change(|state| state.enter(request.worker, request.concurrency));
+        let number = self.0.change(|scheduler| scheduler.enter(request.worker, request.concurrency));
         let pull = Pull {
             changes: self.0.changes(),
             queue: Arc::clone(&self.0),
@@ -48,7 +48,7 @@ impl WorkQueue for WorkQueueService {
         head: ReportHead,
         parts: CallStream<ResultPart>,
     ) -> Result<ReportResponse, CallError> {
-        let Some(events) = self.0.change(|state| state.begin_report(head)) else {
+        let Some(events) = self.0.change(|scheduler| scheduler.begin_report(head)) else {
             return Ok(ReportResponse { wanted: false });
         };
         let report = Report { queue: Arc::clone(&self.0), piece: head.piece, events };
@@ -85,7 +85,7 @@ impl Drop for Pull {
     /// the worker is gone.
     fn drop(&mut self) {
         let (reconnects, now) = (self.deadline.has_passed(), self.queue.now());
-        self.queue.change(|state| state.leave(self.worker, self.number, reconnects, now));
+        self.queue.change(|scheduler| scheduler.leave(self.worker, self.number, reconnects, now));
     }
 }
 
@@ -125,7 +125,7 @@ impl Report {
 
 impl Drop for Report {
     fn drop(&mut self) {
-        self.queue.change(|state| state.end_report(self.piece));
+        self.queue.change(|scheduler| scheduler.end_report(self.piece));
     }
 }
 
@@ -143,7 +143,7 @@ impl Job for AbsenceSweep {
     async fn run_once(&mut self, _: Timestamp) -> Next {
         let Some(queue) = self.0.upgrade() else { return Next::Stop };
         let now = queue.now();
-        queue.change(|state| state.lose_absent(now, RECONNECT_TIMEOUT));
+        queue.change(|scheduler| scheduler.lose_absent(now, RECONNECT_TIMEOUT));
         Next::Wait
     }
 }

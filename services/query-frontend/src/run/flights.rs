@@ -19,11 +19,11 @@ type Flight = BoxFuture<'static, SharedResult>;
 /// Running pieces, by key.
 #[derive(Default)]
 pub(super) struct Flights {
-    state: Mutex<State>,
+    table: Mutex<FlightTable>,
 }
 
 #[derive(Default)]
-struct State {
+struct FlightTable {
     open: HashMap<Arc<str>, (u64, WeakShared<Flight>)>,
     next: u64,
 }
@@ -50,12 +50,12 @@ impl Flights {
     where
         F: Future<Output = SharedResult> + Send + 'static,
     {
-        let mut state = self.state.lock();
-        if let Some(known) = state.open.get(key).and_then(|(_, flight)| flight.upgrade()) {
+        let mut table = self.table.lock();
+        if let Some(known) = table.open.get(key).and_then(|(_, flight)| flight.upgrade()) {
             return (known, false);
         }
-        state.next += 1;
-        let guard = FlightGuard { flights: Arc::clone(self), key: Arc::clone(key), number: state.next };
+        table.next += 1;
+        let guard = FlightGuard { flights: Arc::clone(self), key: Arc::clone(key), number: table.next };
         let running = begin();
         let flight: Flight = async move {
             let answer = running.await;
@@ -64,11 +64,11 @@ impl Flights {
         }
         .boxed();
         let shared = flight.shared();
-        if state.open.len() < MAX_OPEN
+        if table.open.len() < MAX_OPEN
             && let Some(weak) = shared.downgrade()
         {
-            let number = state.next;
-            state.open.insert(Arc::clone(key), (number, weak));
+            let number = table.next;
+            table.open.insert(Arc::clone(key), (number, weak));
         }
         (shared, true)
     }
@@ -83,10 +83,10 @@ struct FlightGuard {
 
 impl Drop for FlightGuard {
     fn drop(&mut self) {
-        let mut state = self.flights.state.lock();
+        let mut table = self.flights.table.lock();
         // The same piece may have been started again.
-        if state.open.get(&self.key).is_some_and(|(number, _)| *number == self.number) {
-            state.open.remove(&self.key);
+        if table.open.get(&self.key).is_some_and(|(number, _)| *number == self.number) {
+            table.open.remove(&self.key);
         }
     }
 }
@@ -118,7 +118,7 @@ mod tests {
         let (second, other) = join(second, other).await;
         assert_eq!(second.expect("an answer").bytes, 7);
         assert_eq!(other.expect_err("a failure"), ReadError::TimedOut);
-        assert!(flights.state.lock().open.is_empty());
+        assert!(flights.table.lock().open.is_empty());
     }
 
     #[tokio::test]
@@ -128,7 +128,7 @@ mod tests {
         let (sender, receiver) = oneshot::channel();
         let (first, _) = flights.enter(&key, || flight(receiver));
         drop(first);
-        assert!(sender.is_closed() && flights.state.lock().open.is_empty());
+        assert!(sender.is_closed() && flights.table.lock().open.is_empty());
         let (again, is_own) = flights.enter(&key, || async { Err(ReadError::TimedOut) });
         assert!(is_own && again.await.is_err());
     }

@@ -1,24 +1,24 @@
-//! Writes responses in pieces, as fast as the client reads them.
+//! Writes responses in parts, as fast as the client reads them.
 //!
 //! This way, a large response is never in memory as a whole, and rows are freed once they are written.
 
 use bytes::Bytes;
 
-/// A piece ends with the first row beyond this size. Writing it takes a tenth of a millisecond, and it fits the
+/// A part ends with the first row beyond this size. Writing it takes a tenth of a millisecond, and it fits the
 /// buffer of a socket.
-const PIECE_BYTES: usize = 64 << 10;
+const PART_BYTES: usize = 64 << 10;
 
-/// Iterator over the pieces of an answer.
-pub struct Pieces {
-    /// `None` after the last piece.
+/// The body of a response, as an iterator over its parts.
+pub struct JsonBody {
+    /// `None` after the last part.
     write: Option<Write>,
 }
 
-/// Appends the next part of the text, at most one row. Returns whether more parts follow.
+/// Appends the next text, at most one row. Returns whether more text follows.
 type Write = Box<dyn FnMut(&mut Vec<u8>) -> bool + Send>;
 
 /// Text before the first element of a list, and after the last.
-pub(super) struct Frame {
+pub(super) struct Envelope {
     pub(super) begin: Vec<u8>,
     pub(super) end: Vec<u8>,
 }
@@ -36,7 +36,7 @@ pub(super) trait GroupFormat: Send + 'static {
 /// Text after the elements of a group.
 const GROUP_END: &[u8] = b"]}";
 
-impl Pieces {
+impl JsonBody {
     /// A response that consists of a single text.
     pub fn whole(text: Vec<u8>) -> Self {
         let mut text = Some(text);
@@ -48,11 +48,11 @@ impl Pieces {
 
     /// A list with commas between its elements.
     pub(super) fn list<I: Send + 'static>(
-        frame: Frame,
+        envelope: Envelope,
         items: Vec<I>,
         write: impl Fn(&mut Vec<u8>, I) + Send + 'static,
     ) -> Self {
-        let Frame { begin, mut end } = frame;
+        let Envelope { begin, mut end } = envelope;
         let mut separator = begin;
         let mut items = items.into_iter();
         Self::written(move |out| {
@@ -73,11 +73,11 @@ impl Pieces {
 
     /// A list of groups. An empty group is written as an empty list.
     pub(super) fn groups<G: GroupFormat>(
-        frame: Frame,
+        envelope: Envelope,
         groups: Vec<(G::Head, Vec<G::Item>)>,
         shape: G,
     ) -> Self {
-        let Frame { begin, mut end } = frame;
+        let Envelope { begin, mut end } = envelope;
         let mut separator = begin;
         let mut groups = groups.into_iter();
         let mut items = Vec::new().into_iter();
@@ -108,19 +108,19 @@ impl Pieces {
         Self { write: Some(Box::new(write)) }
     }
 
-    /// Whether the last piece was returned.
+    /// Whether the last part was returned.
     pub fn is_done(&self) -> bool {
         self.write.is_none()
     }
 }
 
-impl Iterator for Pieces {
+impl Iterator for JsonBody {
     type Item = Bytes;
 
     fn next(&mut self) -> Option<Bytes> {
         let write = self.write.as_mut()?;
         let mut out = Vec::new();
-        while out.len() < PIECE_BYTES {
+        while out.len() < PART_BYTES {
             if !write(&mut out) {
                 self.write = None;
                 break;
@@ -151,28 +151,28 @@ mod tests {
         }
     }
 
-    fn frame() -> Frame {
-        Frame { begin: b"<[".to_vec(), end: b"]>".to_vec() }
+    fn envelope() -> Envelope {
+        Envelope { begin: b"<[".to_vec(), end: b"]>".to_vec() }
     }
 
-    /// Joins the pieces. Checks that none is longer than `PIECE_BYTES` and one element of length `longest`.
-    fn taken(mut pieces: Pieces, longest: usize) -> String {
+    /// Joins the parts. Checks that none is longer than `PART_BYTES` and one element of length `longest`.
+    fn join(mut parts: JsonBody, longest: usize) -> String {
         let mut text = Vec::new();
-        while let Some(piece) = pieces.next() {
-            assert!(piece.len() < PIECE_BYTES + longest + 16, "{}", piece.len());
-            assert!(piece.len() >= PIECE_BYTES || pieces.is_done());
-            text.extend_from_slice(&piece);
+        while let Some(part) = parts.next() {
+            assert!(part.len() < PART_BYTES + longest + 16, "{}", part.len());
+            assert!(part.len() >= PART_BYTES || parts.is_done());
+            text.extend_from_slice(&part);
         }
         String::from_utf8(text).unwrap()
     }
 
     #[test]
-    fn a_whole_text_is_one_piece() {
-        for text in ["", "x", &"y".repeat(3 * PIECE_BYTES)] {
-            let mut pieces = Pieces::whole(text.as_bytes().to_vec());
-            assert!(!pieces.is_done());
-            assert_eq!(pieces.next().unwrap(), text.as_bytes());
-            assert!(pieces.is_done() && pieces.next().is_none());
+    fn a_whole_text_is_one_part() {
+        for text in ["", "x", &"y".repeat(3 * PART_BYTES)] {
+            let mut parts = JsonBody::whole(text.as_bytes().to_vec());
+            assert!(!parts.is_done());
+            assert_eq!(parts.next().unwrap(), text.as_bytes());
+            assert!(parts.is_done() && parts.next().is_none());
         }
     }
 
@@ -186,12 +186,12 @@ mod tests {
             let mut want = Vec::new();
             for (number, lengths) in groups.iter().enumerate() {
                 let items: Vec<Vec<u8>> = lengths.iter().map(element).collect();
-                let list = Pieces::list(frame(), items, |out, item| out.extend_from_slice(&item));
-                prop_assert_eq!(taken(list, 30_000), format!("<[{}]>", text(lengths)));
+                let list = JsonBody::list(envelope(), items, |out, item| out.extend_from_slice(&item));
+                prop_assert_eq!(join(list, 30_000), format!("<[{}]>", text(lengths)));
                 want.push(format!("{{\"{number}\":[{}]}}", text(lengths)));
             }
             let groups = groups.iter().map(|lengths| lengths.iter().map(element).collect()).enumerate().collect();
-            prop_assert_eq!(taken(Pieces::groups(frame(), groups, Numbers), 30_000), format!("<[{}]>", want.join(",")));
+            prop_assert_eq!(join(JsonBody::groups(envelope(), groups, Numbers), 30_000), format!("<[{}]>", want.join(",")));
         }
     }
 }

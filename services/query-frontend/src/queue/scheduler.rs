@@ -1,4 +1,4 @@
-//! State of the queue. All operations return immediately.
+//! Assigns queued pieces to workers. All operations return immediately.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use super::fifo::{Fifo, QueuePosition};
 use super::{Event, Owner, QueueError, Share};
 
 #[derive(Default)]
-pub(super) struct State {
+pub(super) struct Scheduler {
     fifo: Fifo,
     pieces: BTreeMap<u64, QueuedPiece>,
     workers: BTreeMap<NodeId, Worker>,
@@ -90,7 +90,7 @@ pub(super) enum PullOutcome {
     Closed,
 }
 
-impl State {
+impl Scheduler {
     pub(super) fn new(max_waiting: usize, forget_after: Duration) -> Self {
         Self { max_waiting, forget_after, ..Self::default() }
     }
