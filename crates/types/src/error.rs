@@ -77,10 +77,6 @@ impl ErrorKind {
         self.row().grpc
     }
 
-    pub const fn is_retryable(self) -> bool {
-        self.row().retryable
-    }
-
     /// Converts a gRPC status code back. Larch never sends other codes; they come from a proxy or library
     /// between two processes.
     pub fn from_grpc(code: i32) -> Self {

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::quote_into;
+use crate::quoted;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum MatchOp {
@@ -33,9 +33,7 @@ pub struct Matcher {
 
 impl fmt::Display for Matcher {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut value = String::with_capacity(self.value.len() + 2);
-        quote_into(&mut value, &self.value);
-        write!(f, "{}{}{value}", self.name, self.op.as_str())
+        write!(f, "{}{}{}", self.name, self.op.as_str(), quoted(&self.value))
     }
 }
 

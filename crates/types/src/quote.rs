@@ -51,17 +51,8 @@ fn push_hex(out: &mut String, marker: char, code: u32, digits: u32) {
 
 fn is_printable(c: char) -> bool {
     let code = u32::from(c);
-    PRINTABLE
-        .binary_search_by(|(first, last)| {
-            if *last < code {
-                std::cmp::Ordering::Less
-            } else if *first > code {
-                std::cmp::Ordering::Greater
-            } else {
-                std::cmp::Ordering::Equal
-            }
-        })
-        .is_ok()
+    let next = PRINTABLE.partition_point(|(_, last)| *last < code);
+    PRINTABLE.get(next).is_some_and(|(first, _)| *first <= code)
 }
 
 #[cfg(test)]

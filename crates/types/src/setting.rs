@@ -1,6 +1,5 @@
 //! Interface between blocks of the configuration and the code that reads files, environment and flags.
 
-use std::fmt;
 use std::path::PathBuf;
 
 use serde::Serialize;
@@ -52,15 +51,10 @@ pub enum OldKeyAction {
 
 /// Invalid value and its dotted path below the block.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{key}: {reason}")]
 pub struct InvalidSetting {
     pub key: String,
     pub reason: String,
-}
-
-impl fmt::Display for InvalidSetting {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.key, self.reason)
-    }
 }
 
 /// File that a setting refers to.

@@ -72,10 +72,7 @@ impl FromStr for ByteSize {
         let invalid = || InvalidByteSize(text.to_owned());
         let digits = text.bytes().take_while(u8::is_ascii_digit).count();
         let suffix = text[digits..].trim_start_matches(' ').to_ascii_uppercase();
-        let number: u64 = match text[..digits].parse() {
-            Ok(number) => number,
-            Err(_) => return Err(invalid()),
-        };
+        let number: u64 = text[..digits].parse().map_err(|_| invalid())?;
         let shift = match suffix.strip_suffix('B').unwrap_or(&suffix).trim_end_matches('I') {
             "" if suffix.is_empty() || suffix == "B" => 0,
             unit => match UNITS.iter().find(|(name, _)| *name == unit) {

@@ -127,10 +127,6 @@ impl StreamOrder {
         }
         Self(hash.digest())
     }
-
-    pub const fn as_u64(self) -> u64 {
-        self.0
-    }
 }
 
 #[cfg(test)]
@@ -152,7 +148,7 @@ mod tests {
         assert_eq!(StreamId::of(&labels).to_string(), "017f49daa78f19afc0b8bea0a0d11f02");
         assert_eq!(RingKey::of(&tenant, &labels.canonical(), None).as_u32(), 3_723_747_364);
         assert_eq!(RingKey::of(&tenant, &labels.canonical(), Some(WriteShard(1))).as_u32(), 3_329_323_439);
-        assert_eq!(StreamOrder::of(&labels).as_u64(), 17_880_486_901_110_525_123);
+        assert_eq!(StreamOrder::of(&labels).0, 17_880_486_901_110_525_123);
     }
 
     #[test]

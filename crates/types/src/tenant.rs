@@ -4,7 +4,12 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
-use crate::caps::{MAX_TENANT_ID_BYTES, MAX_TENANTS_PER_REQUEST};
+/// Maximum length of a tenant id, as in Loki. Encoded ids must fit object keys, which some stores limit to 1
+/// KiB.
+const MAX_TENANT_ID_BYTES: usize = 150;
+
+/// Maximum number of tenants in the header of a read. It limits the fan-out of one request.
+const MAX_TENANTS_PER_REQUEST: usize = 1000;
 
 /// Tenant id from the `X-Scope-OrgID` header. Never empty, `.` or `..`. Use [`TenantId::key`] for object keys
 /// and paths.

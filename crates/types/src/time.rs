@@ -7,7 +7,6 @@ use std::time::Duration;
 use crate::Span;
 
 const NANOS_PER_SECOND: i64 = 1_000_000_000;
-const NANOS_PER_MINUTE: i64 = 60 * NANOS_PER_SECOND;
 const NANOS_PER_DAY: i64 = 86_400 * NANOS_PER_SECOND;
 
 /// Nanoseconds since 1970-01-01 UTC. Arithmetic saturates at the limits of the range, in the years 1677 and
@@ -65,12 +64,6 @@ impl Timestamp {
     pub const fn day(self) -> Day {
         // Within ±106,752, so it fits an i32.
         Day(self.0.div_euclid(NANOS_PER_DAY) as i32)
-    }
-
-    /// End of the minute that contains this time. Minutes are half-open like LogQL's windows: (m − 1 min, m].
-    pub const fn minute_end(self) -> Self {
-        let into = self.0.rem_euclid(NANOS_PER_MINUTE);
-        if into == 0 { self } else { Self(self.0.saturating_add(NANOS_PER_MINUTE - into)) }
     }
 }
 
@@ -189,15 +182,6 @@ mod tests {
         {
             assert!(text.parse::<Day>().is_err(), "{text}");
         }
-    }
-
-    #[test]
-    fn minutes_match_logql_windows() {
-        let minute = NANOS_PER_MINUTE;
-        for (nanos, end) in [(0, 0), (1, minute), (minute, minute), (minute + 1, 2 * minute), (-1, 0)] {
-            assert_eq!(Timestamp(nanos).minute_end(), Timestamp(end));
-        }
-        assert_eq!(Timestamp::MAX.minute_end(), Timestamp::MAX);
     }
 
     #[test]

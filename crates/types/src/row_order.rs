@@ -1,17 +1,6 @@
-//! Log entry.
+//! The order of the rows of a stream.
 
 use crate::{PushStamp, Timestamp};
-
-/// Structured metadata in the order of the push.
-pub type Metadata = Vec<(Box<str>, Box<str>)>;
-
-/// Row of a stream. The line consists of bytes, as clients may send invalid UTF-8.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Entry {
-    pub timestamp: Timestamp,
-    pub line: Vec<u8>,
-    pub metadata: Metadata,
-}
 
 /// Sort key of the rows within a stream: time first, then the push, then the index within the push.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
