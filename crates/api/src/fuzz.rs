@@ -5,7 +5,7 @@ use larch_types::{Span, Timestamp};
 
 use crate::{
     Bounds, DetectedFieldsRequest, EncodingFlags, Form, InstantRequest, PatternsRequest, QueryTags,
-    RangeRequest, SelectorRequest, SeriesRequest, ShardsRequest, VolumeRequest,
+    RangeRequest, SelectorRequest, SeriesRequest, VolumeRequest,
 };
 
 /// Parses the bytes as parameters of all endpoints, and as headers.
@@ -47,7 +47,7 @@ fn read_all(form: &Form, now: Timestamp) {
     errors.extend(InstantRequest::read(form, now).err());
     errors.extend(SelectorRequest::read(form, now).err());
     errors.extend(SeriesRequest::read(form, now).err());
-    errors.extend(ShardsRequest::read(form, now).err());
+    errors.extend(SelectorRequest::read_shards(form, now).err());
     errors.extend(DetectedFieldsRequest::read(form, now).err());
     assert!(errors.iter().all(|error| !error.to_string().is_empty()));
 }

@@ -10,16 +10,15 @@ mod tail;
 mod tenancy;
 
 pub use answer::{
-    DetectedField, DetectedLabel, ExplainedPiece, Explanation, JsonBody, LogRows, PathTaken, Statistics,
-    Volume, byte_text, detected_fields, detected_labels, detected_values, drilldown_limits, explains,
-    format_answer, index_statistics, json_string, json_text, legacy_list, legacy_logs, logs, metric,
-    name_list, patterns, sample_value, series, shards, volumes,
+    DetectedField, DetectedLabel, ExplainedPiece, JsonBody, LogRows, Statistics, Volume, byte_text,
+    detected_fields, detected_labels, detected_values, drilldown_limits, explains, format_answer,
+    index_statistics, legacy_list, legacy_logs, logs, metric, name_list, patterns, series, shards, volumes,
 };
 pub use fuzz::fuzz_requests;
 pub use request::{
     Aggregation, Bounds, DetectedFieldsRequest, EncodingFlags, Form, InstantRequest, InvalidDuration,
     InvalidForm, InvalidNumber, ParamError, PatternsRequest, QueryTags, RangeRequest, SelectorRequest,
-    SeriesRequest, ShardsRequest, VolumeRequest,
+    SeriesRequest, VolumeRequest,
 };
 pub use tail::{
     DroppedEntry, InvalidTail, MAX_TAIL_FRAME_ENTRIES, TailRequest, TailShape, fuzz_tail_request,

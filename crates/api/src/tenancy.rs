@@ -17,7 +17,7 @@ pub enum Tenancy {
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("no_auth_tenant: {0}")]
-pub struct InvalidTenancy(#[source] pub InvalidTenant);
+pub struct InvalidTenancy(#[source] InvalidTenant);
 
 /// Reasons why a request has no valid tenant.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

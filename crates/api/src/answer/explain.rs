@@ -2,18 +2,12 @@
 
 use std::time::Duration;
 
-use larch_proto::QueryStatistics;
+use larch_proto::{AnswerPath, QueryStatistics};
 use larch_types::Timestamp;
 
 use super::numbers::whole;
 use super::strings::{Escaping, string, string_array};
 use crate::request::Form;
-
-/// The pieces of a query, in the order in which they were queued.
-#[derive(Debug, Clone, Default, PartialEq)]
-pub struct Explanation {
-    pub pieces: Vec<ExplainedPiece>,
-}
 
 /// One piece of a query.
 #[derive(Debug, Clone, PartialEq)]
@@ -27,7 +21,7 @@ pub struct ExplainedPiece {
     pub end: Timestamp,
     /// Shard index and number of shards. `None` if the piece reads all streams.
     pub shard: Option<(u32, u32)>,
-    pub path: PathTaken,
+    pub path: AnswerPath,
     /// Reasons why no faster path was possible.
     pub reasons: Vec<String>,
     pub cost: QueryStatistics,
@@ -35,37 +29,25 @@ pub struct ExplainedPiece {
     pub queued: Duration,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PathTaken {
-    Unknown,
-    Kept,
-    Histograms,
-    Columns,
-    Rows,
-    Index,
-}
-
 /// Whether the request has `explain=true`.
 pub fn explains(form: &Form) -> bool {
     form.get("explain") == "true"
 }
 
-impl PathTaken {
-    const fn name(self) -> &'static str {
-        match self {
-            Self::Unknown => "unknown",
-            Self::Kept => "kept",
-            Self::Histograms => "histograms",
-            Self::Columns => "columns",
-            Self::Rows => "rows",
-            Self::Index => "index",
-        }
+const fn path_name(path: AnswerPath) -> &'static str {
+    match path {
+        AnswerPath::Unknown => "unknown",
+        AnswerPath::Cached => "kept",
+        AnswerPath::Histograms => "histograms",
+        AnswerPath::Columns => "columns",
+        AnswerPath::Rows => "rows",
+        AnswerPath::Index => "index",
     }
 }
 
-pub(super) fn explain(out: &mut Vec<u8>, explained: &Explanation) {
+pub(super) fn explain(out: &mut Vec<u8>, pieces: &[ExplainedPiece]) {
     out.extend_from_slice(b"{\"pieces\":[");
-    for (index, piece) in explained.pieces.iter().enumerate() {
+    for (index, piece) in pieces.iter().enumerate() {
         if index > 0 {
             out.push(b',');
         }
@@ -89,7 +71,7 @@ fn write_piece(out: &mut Vec<u8>, piece: &ExplainedPiece) {
         Some((index, count)) => string(out, format!("{index}_of_{count}").as_bytes(), Escaping::Plain),
     }
     out.extend_from_slice(b",\"path\":");
-    string(out, piece.path.name().as_bytes(), Escaping::Plain);
+    string(out, path_name(piece.path).as_bytes(), Escaping::Plain);
     out.extend_from_slice(b",\"why_not_faster\":");
     string_array(out, &piece.reasons);
     for (name, figures) in groups(piece) {
@@ -194,16 +176,13 @@ mod tests {
             start: Timestamp::from_nanos(1),
             end: Timestamp::from_nanos(2),
             shard: Some((1, 4)),
-            path: PathTaken::Columns,
+            path: AnswerPath::Columns,
             reasons: vec!["kept: it was not asked before".to_owned()],
             cost,
             queued: Duration::from_nanos(5),
         };
         let mut out = Vec::new();
-        explain(
-            &mut out,
-            &Explanation { pieces: vec![piece.clone(), ExplainedPiece { shard: None, ..piece }] },
-        );
+        explain(&mut out, &[piece.clone(), ExplainedPiece { shard: None, ..piece }]);
         let text = String::from_utf8(out).unwrap();
         let one = concat!(
             r#"{"question":"logs","query":"{a=\"<b>\"}","start":"1","end":"2","shard":SHARD,"path":"columns","#,

@@ -1,7 +1,6 @@
-//! Labels as JSON objects, and as the text by which streams are sorted.
+//! Labels as JSON objects.
 
 use larch_proto::Pair;
-use larch_types::quote_into;
 
 use super::strings::{Escaping, string};
 
@@ -25,19 +24,4 @@ pub(crate) fn object<'a>(
 
 pub(super) fn pairs(labels: &[Pair]) -> impl Iterator<Item = (&str, &str)> {
     labels.iter().map(|pair| (pair.name.as_str(), pair.value.as_str()))
-}
-
-/// `{a="1", b="2"}`, with values quoted as in Go.
-pub(super) fn canonical(labels: &[Pair]) -> String {
-    let mut out = String::from("{");
-    for (index, (name, value)) in pairs(labels).enumerate() {
-        if index > 0 {
-            out.push_str(", ");
-        }
-        out.push_str(name);
-        out.push('=');
-        quote_into(&mut out, value);
-    }
-    out.push('}');
-    out
 }

@@ -4,11 +4,11 @@ use std::collections::HashMap;
 
 use bytes::Bytes;
 use larch_proto::{EntryBatch, Pair, ResultLabels};
-use larch_types::Timestamp;
+use larch_types::{Timestamp, write_canonical};
 
 use super::Statistics;
 use super::body::{Envelope, GroupFormat, JsonBody};
-use super::label_text::{canonical, object, pairs};
+use super::label_text::{object, pairs};
 use super::numbers::whole;
 use super::statistics::{Fractions, statistics};
 use super::strings::{Escaping, string, string_array};
@@ -102,7 +102,9 @@ impl LogRows {
     fn ordered(streams: Vec<ShownStream>) -> Vec<(String, ShownStream)> {
         let mut ordered = Vec::with_capacity(streams.len());
         for stream in streams.into_iter().filter(|stream| !stream.rows.is_empty()) {
-            ordered.push((canonical(&stream.labels), stream));
+            let mut text = String::new();
+            write_canonical(&mut text, pairs(&stream.labels));
+            ordered.push((text, stream));
         }
         ordered.sort_by(|left, right| left.0.cmp(&right.0));
         ordered

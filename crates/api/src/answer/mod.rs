@@ -19,14 +19,13 @@ pub(crate) use numbers::whole as number;
 pub(crate) use strings::{Escaping, string, string_array};
 
 pub use body::JsonBody;
-pub use explain::{ExplainedPiece, Explanation, PathTaken, explains};
+pub use explain::{ExplainedPiece, explains};
 pub use lists::{
     DetectedField, DetectedLabel, Volume, detected_fields, detected_labels, detected_values,
     drilldown_limits, format_answer, index_statistics, legacy_list, name_list, patterns, series, shards,
     volumes,
 };
 pub use logs::{LogRows, legacy_logs, logs};
-pub use numbers::{byte_text, sample_value};
+pub use numbers::byte_text;
 pub use samples::metric;
 pub use statistics::Statistics;
-pub use strings::{json_string, json_text};

@@ -28,7 +28,7 @@ pub(super) fn seconds(out: &mut Vec<u8>, time: Timestamp) {
 }
 
 /// The shortest decimal that parses to the same number, without an exponent.
-pub fn sample_value(value: f64) -> String {
+pub(super) fn sample_value(value: f64) -> String {
     if value.is_nan() {
         "NaN".to_owned()
     } else if value.is_infinite() {

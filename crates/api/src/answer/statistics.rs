@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use larch_proto::QueryStatistics;
 
-use super::explain::{Explanation, explain};
+use super::explain::{ExplainedPiece, explain};
 use super::numbers::{fraction, whole};
 
 /// Cost of a query.
@@ -25,8 +25,8 @@ pub struct Statistics {
     /// Lookups that found a result.
     pub results_found: u64,
     pub results_bytes: u64,
-    /// Set for requests with `explain=true`. Written next to the statistics.
-    pub explained: Option<Explanation>,
+    /// The pieces in the order in which they were queued, for requests with `explain=true`.
+    pub explained: Option<Vec<ExplainedPiece>>,
 }
 
 impl Statistics {
@@ -91,7 +91,7 @@ pub(super) fn statistics(out: &mut Vec<u8>, stats: &Statistics, fractions: Fract
         out.extend_from_slice(separator.as_bytes());
         out.extend_from_slice(name.as_bytes());
         out.extend_from_slice(b"\":");
-        cache(out, &CacheUse::of(name, stats));
+        cache(out, name, stats);
     }
     out.extend_from_slice(b"},\"index\":{");
     member(out, "\"totalChunks\":", cost.chunks_planned);
@@ -192,31 +192,17 @@ fn store(out: &mut Vec<u8>, store: &Store) {
     );
 }
 
-/// Reads from one of the caches.
-#[derive(Default)]
-struct CacheUse {
-    found: u64,
-    asked: u64,
-    bytes: u64,
-}
-
-impl CacheUse {
-    fn of(name: &str, stats: &Statistics) -> Self {
-        let cost = &stats.cost;
-        let (found, asked, bytes) = match name {
-            "chunk" => (cost.pages_from_cache, cost.pages_read, cost.page_bytes_from_cache),
-            "result" => (stats.results_found, stats.results_asked, stats.results_bytes),
-            _ => (0, 0, 0),
-        };
-        Self { found, asked, bytes }
-    }
-}
-
-fn cache(out: &mut Vec<u8>, cache: &CacheUse) {
-    member(out, "{\"entriesFound\":", cache.found);
-    member(out, ",\"entriesRequested\":", cache.asked);
+fn cache(out: &mut Vec<u8>, name: &str, stats: &Statistics) {
+    let cost = &stats.cost;
+    let (found, asked, bytes) = match name {
+        "chunk" => (cost.pages_from_cache, cost.pages_read, cost.page_bytes_from_cache),
+        "result" => (stats.results_found, stats.results_asked, stats.results_bytes),
+        _ => (0, 0, 0),
+    };
+    member(out, "{\"entriesFound\":", found);
+    member(out, ",\"entriesRequested\":", asked);
     out.extend_from_slice(b",\"entriesStored\":0");
-    member(out, ",\"bytesReceived\":", cache.bytes);
+    member(out, ",\"bytesReceived\":", bytes);
     out.extend_from_slice(b",\"bytesSent\":0,\"requests\":0,\"downloadTime\":0,\"queryLengthServed\":0}");
 }
 

@@ -10,7 +10,7 @@ pub(crate) enum Escaping {
 }
 
 /// Writes a string, escaped for HTML.
-pub fn json_string(out: &mut Vec<u8>, text: &str) {
+pub(super) fn json_string(out: &mut Vec<u8>, text: &str) {
     string(out, text.as_bytes(), Escaping::Html);
 }
 
@@ -25,11 +25,7 @@ pub(crate) fn string_array(out: &mut Vec<u8>, texts: &[impl AsRef<str>]) {
     out.push(b']');
 }
 
-/// Writes bytes as a string, escaped for HTML. Each byte that is not UTF-8 becomes U+FFFD.
-pub fn json_text(out: &mut Vec<u8>, bytes: &[u8]) {
-    string(out, bytes, Escaping::Html);
-}
-
+/// Each byte that is not UTF-8 becomes U+FFFD.
 pub(crate) fn string(out: &mut Vec<u8>, bytes: &[u8], escaping: Escaping) {
     out.push(b'"');
     for chunk in bytes.utf8_chunks() {

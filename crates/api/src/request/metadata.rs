@@ -8,7 +8,7 @@ use super::query::{limit, number_or, step};
 use super::values::whole;
 use super::{Bounds, Form, ParamError};
 
-/// Parameters of `labels`, label values, `index/stats` and `detected_labels`.
+/// Parameters of `labels`, label values, `index/stats`, `index/shards` and `detected_labels`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SelectorRequest {
     /// A selector, or empty for all streams.
@@ -52,14 +52,6 @@ pub struct PatternsRequest {
     pub step: Span,
 }
 
-/// Parameters of `index/shards`.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ShardsRequest {
-    pub query: String,
-    pub bounds: Bounds,
-    pub target_bytes: ByteSize,
-}
-
 /// Parameters of `detected_fields` and `detected_field/{name}/values`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DetectedFieldsRequest {
@@ -83,6 +75,15 @@ const MIN_PATTERN_STEP: Span = Span::from_secs(10);
 impl SelectorRequest {
     pub fn read(form: &Form, now: Timestamp) -> Result<Self, ParamError> {
         Ok(Self { query: form.get("query").to_owned(), bounds: Bounds::read(form, now)?.check()? })
+    }
+
+    /// Reads a request for `index/shards`. The answer is always one shard, so its target size is only checked.
+    pub fn read_shards(form: &Form, now: Timestamp) -> Result<Self, ParamError> {
+        let request = Self::read(form, now)?;
+        match form.get("targetBytesPerShard").parse::<ByteSize>() {
+            Ok(size) if size.as_u64() > 0 => Ok(request),
+            _ => Err(ParamError::TargetBytes),
+        }
     }
 }
 
@@ -144,15 +145,6 @@ impl PatternsRequest {
         let bounds = Bounds::read(form, now)?.check()?;
         let step = step(form, bounds)?.max(MIN_PATTERN_STEP);
         Ok(Self { query: form.get("query").to_owned(), bounds, step })
-    }
-}
-
-impl ShardsRequest {
-    pub fn read(form: &Form, now: Timestamp) -> Result<Self, ParamError> {
-        let bounds = Bounds::read(form, now)?.check()?;
-        let target = form.get("targetBytesPerShard").parse::<ByteSize>().ok();
-        let target_bytes = target.filter(|size| size.as_u64() > 0).ok_or(ParamError::TargetBytes)?;
-        Ok(Self { query: form.get("query").to_owned(), bounds, target_bytes })
     }
 }
 
@@ -231,8 +223,8 @@ mod tests {
         let step = |parameters| PatternsRequest::read(&form(parameters), NOW).unwrap().step;
         assert_eq!(step("step=1s"), Span::from_secs(10));
         assert_eq!(step("step=60"), Span::from_secs(60));
-        let target = |parameters| ShardsRequest::read(&form(parameters), NOW).map(|asked| asked.target_bytes);
-        assert_eq!(target("targetBytesPerShard=600MB"), Ok(ByteSize::mib(600)));
+        let target = |parameters| SelectorRequest::read_shards(&form(parameters), NOW).map(drop);
+        assert_eq!(target("targetBytesPerShard=600MB"), Ok(()));
         for parameters in ["", "targetBytesPerShard=0", "targetBytesPerShard=x"] {
             assert_eq!(target(parameters), Err(ParamError::TargetBytes), "{parameters}");
         }

@@ -15,8 +15,7 @@ pub use error::ParamError;
 pub use flags::EncodingFlags;
 pub use form::{Form, InvalidForm};
 pub use metadata::{
-    Aggregation, DetectedFieldsRequest, PatternsRequest, SelectorRequest, SeriesRequest, ShardsRequest,
-    VolumeRequest,
+    Aggregation, DetectedFieldsRequest, PatternsRequest, SelectorRequest, SeriesRequest, VolumeRequest,
 };
 pub use query::{Bounds, InstantRequest, RangeRequest};
 pub use tags::QueryTags;

@@ -3,7 +3,7 @@
 use larch_proto::Direction;
 use larch_types::{Span, Timestamp};
 
-use super::values::{duration, seconds_or_duration, timestamp, whole};
+use super::values::{seconds_or_duration, timestamp, whole};
 use super::{Form, ParamError};
 
 /// Default of `since`.
@@ -50,7 +50,7 @@ impl Bounds {
     pub fn read(form: &Form, now: Timestamp) -> Result<Self, ParamError> {
         let since = match form.get("since") {
             "" => DEFAULT_SINCE,
-            text => duration(text).map_err(ParamError::Since)?,
+            text => Span::parse_prometheus(text).map_err(ParamError::Since)?,
         };
         let end = timestamp_or(form.get("end"), now).map_err(ParamError::End)?;
         // If the end is in the future, the default start is still relative to the current time.

@@ -1,6 +1,6 @@
 //! Syntax of times, durations and numbers in parameters.
 
-use larch_types::{InvalidSpan, Span, Timestamp, quoted};
+use larch_types::{Span, Timestamp, quoted};
 
 /// Invalid number, with the message of Go's `strconv`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -90,11 +90,6 @@ pub(crate) fn seconds_or_duration(text: &str) -> Result<Span, InvalidDuration> {
         return Ok(Span::from_nanos(nanos as i64));
     }
     Span::parse_prometheus(text).map_err(|_| InvalidDuration::Text(text.to_owned()))
-}
-
-/// Parses a duration in Prometheus' format: `1h30m`.
-pub(crate) fn duration(text: &str) -> Result<Span, InvalidSpan> {
-    Span::parse_prometheus(text)
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ mod pieces;
 
 use std::sync::Arc;
 
-use larch_api::{Bounds, ExplainedPiece, Explanation, Statistics, explains};
+use larch_api::{Bounds, ExplainedPiece, Statistics, explains};
 use larch_logql::Memory;
 use larch_proto::{PieceTenant, Question};
 use larch_rpc::Deadline;
@@ -190,9 +190,7 @@ impl<'a> Execution<'a> {
         statistics.exec = self.frontend.env.clock.monotonic().since(self.started);
         statistics.splits = counts.ranges as u64;
         statistics.shards = counts.shards as u64;
-        let explained = self.explained.as_ref();
-        let pieces = explained.map(|pieces| pieces.lock().clone());
-        statistics.explained = pieces.map(|pieces| Explanation { pieces });
+        statistics.explained = self.explained.as_ref().map(|pieces| pieces.lock().clone());
         self.frontend.observer.metrics.observe_split(counts.ranges, counts.shards);
         QueryResult { results, statistics, warnings }
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use larch_api::{
-    Aggregation, Bounds, JsonBody, PatternsRequest, SelectorRequest, ShardsRequest, VolumeRequest,
+    Aggregation, Bounds, JsonBody, PatternsRequest, SelectorRequest, VolumeRequest,
     drilldown_limits as limits_answer, index_statistics, patterns as pattern_answer, shards as shard_answer,
     volumes,
 };
@@ -44,7 +44,7 @@ pub(super) async fn shards(
     request: &ReadRequest,
     record: &mut QueryRecord,
 ) -> Result<JsonBody, ReadError> {
-    let params = ShardsRequest::read(&request.form, request.now)?;
+    let params = SelectorRequest::read_shards(&request.form, request.now)?;
     record.set_params(metadata_facts(QueryType::Shards, &params.query, params.bounds));
     let total = estimate(frontend, request, record, parse_selector(&params.query)?, params.bounds).await?;
     Ok(JsonBody::whole(shard_answer(&total)))

@@ -1,6 +1,6 @@
 //! Explains how each piece was run, for users who want to know why a query is slow.
 
-use larch_api::{ExplainedPiece, PathTaken};
+use larch_api::ExplainedPiece;
 use larch_proto::{AnswerPath, Piece, Question};
 
 use crate::run::PieceResult;
@@ -22,7 +22,7 @@ pub(super) fn describe_piece(piece: &Piece) -> ExplainedPiece {
         start: piece.start,
         end: piece.end,
         shard: piece.shard.map(|shard| (shard.index(), shard.count())),
-        path: PathTaken::Unknown,
+        path: AnswerPath::Unknown,
         reasons: Vec::new(),
         cost: Default::default(),
         queued: Default::default(),
@@ -31,16 +31,8 @@ pub(super) fn describe_piece(piece: &Piece) -> ExplainedPiece {
 
 /// Adds the result to the description of a piece.
 pub(super) fn explain_result(piece: ExplainedPiece, result: &PieceResult) -> ExplainedPiece {
-    let path = match result.summary.path {
-        _ if result.is_from_cache => PathTaken::Kept,
-        AnswerPath::Unknown => PathTaken::Unknown,
-        AnswerPath::Cached => PathTaken::Kept,
-        AnswerPath::Histograms => PathTaken::Histograms,
-        AnswerPath::Columns => PathTaken::Columns,
-        AnswerPath::Rows => PathTaken::Rows,
-        AnswerPath::Index => PathTaken::Index,
-    };
+    let path = if result.is_from_cache { AnswerPath::Cached } else { result.summary.path };
     // The reasons explain why the result was computed originally.
-    let reasons = if path == PathTaken::Kept { Vec::new() } else { result.summary.reasons.clone() };
+    let reasons = if path == AnswerPath::Cached { Vec::new() } else { result.summary.reasons.clone() };
     ExplainedPiece { path, reasons, cost: result.summary.statistics, queued: result.queued, ..piece }
 }
