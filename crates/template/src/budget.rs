@@ -16,7 +16,7 @@ pub(crate) const BYTES_PER_STEP: usize = 64;
 pub(crate) const MAX_VALUE_DEPTH: usize = 100;
 
 /// Number of steps between two checks for cancellation. They take less than 10 ms.
-const STEPS_BETWEEN_LOOKS: usize = 1 << 16;
+const STEPS_BETWEEN_CHECKS: usize = 1 << 16;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum OverBudget {
@@ -33,13 +33,13 @@ pub(crate) enum OverBudget {
 pub(crate) struct Budget<'a> {
     steps_left: usize,
     /// Cancellation is checked again when this number of steps remains.
-    next_look: usize,
+    next_check: usize,
     is_stopped: &'a dyn Fn() -> bool,
 }
 
 impl<'a> Budget<'a> {
     pub(crate) fn new(is_stopped: &'a dyn Fn() -> bool) -> Self {
-        Self { steps_left: MAX_STEPS, next_look: MAX_STEPS, is_stopped }
+        Self { steps_left: MAX_STEPS, next_check: MAX_STEPS, is_stopped }
     }
 
     pub(crate) fn step(&mut self) -> Result<(), OverBudget> {
@@ -52,8 +52,8 @@ impl<'a> Budget<'a> {
             return Err(OverBudget::Steps);
         }
         self.steps_left -= count;
-        if self.steps_left <= self.next_look {
-            self.next_look = self.steps_left.saturating_sub(STEPS_BETWEEN_LOOKS);
+        if self.steps_left <= self.next_check {
+            self.next_check = self.steps_left.saturating_sub(STEPS_BETWEEN_CHECKS);
             self.check_stop()?;
         }
         Ok(())

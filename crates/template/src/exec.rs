@@ -8,7 +8,7 @@ use crate::go::quote_bytes;
 use crate::input::Input;
 use crate::parse::{MAX_DEPTH, Trees};
 use crate::print::{print_result, print_value};
-use crate::value::{IntType, Text, Value};
+use crate::value::{Text, Value};
 
 /// Maximum depth of nested bodies, parentheses and template calls: the limit of the parser, and the same
 /// again for templates that call templates.
@@ -199,31 +199,23 @@ impl<'a> Exec<'a, '_> {
     fn range(&mut self, dot: &Value<'a>, branch: &'a Branch) -> Result<Flow, ExecError> {
         let known = self.variables.len();
         let value = self.pipeline(dot, &branch.pipe)?.into_inside();
-        let mut any = false;
-        let flow = match &value {
-            Value::Int(count, kind) => self.range_over_int(*count, *kind, branch, &mut any)?,
-            Value::List(items) => {
-                let mut flow = Flow::Next;
-                for (index, item) in items.iter().enumerate() {
-                    any = true;
-                    let index = Value::int(i64::try_from(index).unwrap_or(i64::MAX));
-                    flow = self.iteration(branch, index, item.clone())?;
-                    if flow == Flow::Break {
-                        break;
-                    }
-                }
-                flow
+        let has_items = match &value {
+            Value::Int(count, _) if branch.pipe.variables.len() > 1 => {
+                return self.error(format!("can't use {count} to iterate over more than one variable"));
             }
+            Value::Int(count, kind) => {
+                self.iterate(branch, (0..*count).map(|number| (Value::Nil, Value::Int(number, *kind))))?
+            }
+            Value::List(items) => self.iterate(branch, (0..).map(Value::int).zip(items.iter().cloned()))?,
             Value::Map(entries) | Value::TextMap(entries) => {
-                let entries = entries.iter().map(|(k, v)| (Value::Text(k.clone()), v.clone()));
-                self.range_over_entries(branch, entries, &mut any)?
+                self.iterate(branch, entries.iter().map(|(k, v)| (Value::Text(k.clone()), v.clone())))?
             }
             Value::Fields => {
                 let fields = self.input.sorted_fields().into_iter();
                 let entries = fields.map(|(k, v)| (Value::Text(k.as_bytes().into()), Value::Text(v.into())));
-                self.range_over_entries(branch, entries, &mut any)?
+                self.iterate(branch, entries)?
             }
-            Value::Nil => Flow::Next,
+            Value::Nil => false,
             other => {
                 let mut shown = Vec::new();
                 let printed = print_value(&mut shown, other, self.input);
@@ -231,50 +223,27 @@ impl<'a> Exec<'a, '_> {
                 return self.error(format!("range can't iterate over {}", String::from_utf8_lossy(&shown)));
             }
         };
-        // `break` skips the `else` branch.
-        if flow != Flow::Break
-            && !any
-            && let Some(otherwise) = &branch.otherwise
-        {
-            self.variables.truncate(known);
-            return self.walk(dot, otherwise);
-        }
         self.variables.truncate(known);
-        Ok(Flow::Next)
+        match &branch.otherwise {
+            Some(otherwise) if !has_items => self.walk(dot, otherwise),
+            _ => Ok(Flow::Next),
+        }
     }
 
-    fn range_over_int(
-        &mut self,
-        count: i64,
-        kind: IntType,
-        branch: &'a Branch,
-        any: &mut bool,
-    ) -> Result<Flow, ExecError> {
-        if branch.pipe.variables.len() > 1 {
-            return self.error(format!("can't use {count} to iterate over more than one variable"));
-        }
-        for number in 0..count {
-            *any = true;
-            if self.iteration(branch, Value::Nil, Value::Int(number, kind))? == Flow::Break {
-                return Ok(Flow::Break);
-            }
-        }
-        Ok(Flow::Next)
-    }
-
-    fn range_over_entries(
+    /// Runs the body of a `range` for each index and item, up to a `break`. Returns whether there was an item.
+    fn iterate(
         &mut self,
         branch: &'a Branch,
         entries: impl Iterator<Item = (Value<'a>, Value<'a>)>,
-        any: &mut bool,
-    ) -> Result<Flow, ExecError> {
-        for (key, value) in entries {
-            *any = true;
-            if self.iteration(branch, key, value)? == Flow::Break {
-                return Ok(Flow::Break);
+    ) -> Result<bool, ExecError> {
+        let mut has_items = false;
+        for (index, item) in entries {
+            has_items = true;
+            if self.iteration(branch, index, item)? == Flow::Break {
+                break;
             }
         }
-        Ok(Flow::Next)
+        Ok(has_items)
     }
 
     fn iteration(

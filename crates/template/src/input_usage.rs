@@ -24,7 +24,7 @@ struct Scope {
 const ROOT: Scope = Scope { dot_is_root: true, dollar_is_root: true };
 
 pub(crate) fn analyze(trees: &Trees) -> InputUsage {
-    let mut inspector = Inspector { uses: InputUsage::default(), regexes: Vec::new() };
+    let mut inspector = Inspector::default();
     inspector.run(trees);
     let mut uses = inspector.uses;
     uses.fields.sort_unstable();
@@ -34,11 +34,12 @@ pub(crate) fn analyze(trees: &Trees) -> InputUsage {
 
 /// Returns all regexes that are literals.
 pub(crate) fn regex_literals(trees: &Trees) -> Vec<&[u8]> {
-    let mut inspector = Inspector { uses: InputUsage::default(), regexes: Vec::new() };
+    let mut inspector = Inspector::default();
     inspector.run(trees);
     inspector.regexes
 }
 
+#[derive(Default)]
 struct Inspector<'a> {
     uses: InputUsage,
     regexes: Vec<&'a [u8]>,

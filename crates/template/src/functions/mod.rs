@@ -16,7 +16,7 @@ mod times;
 use std::borrow::Cow;
 
 use crate::alert::AlertInput;
-use crate::budget::{Budget, OverBudget};
+use crate::budget::Budget;
 use crate::input::Input;
 use crate::value::{IntType, Text, Value};
 
@@ -176,8 +176,4 @@ fn part<'a>(text: &Text<'a>, range: std::ops::Range<usize>) -> Value<'a> {
         Cow::Borrowed(bytes) => Cow::Borrowed(&bytes[range]),
         Cow::Owned(bytes) => Cow::Owned(bytes[range].to_vec()),
     })
-}
-
-fn over_budget(error: OverBudget) -> CallError {
-    CallError::from(error)
 }

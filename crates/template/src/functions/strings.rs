@@ -3,7 +3,7 @@
 use memchr::memmem;
 
 use crate::budget::{MAX_TEXT_BYTES, OverBudget, append, append_padding};
-use crate::functions::{Call, CallError, CallResult, Function, Type, fixed, over_budget, part};
+use crate::functions::{Call, CallError, CallResult, Function, Type, fixed, part};
 use crate::go::{decode_rune, is_letter, is_space, last_rune, runes, to_lower, to_title, to_upper};
 use crate::value::{Text, Value};
 
@@ -79,16 +79,16 @@ const LEFT: Ends = Ends { left: true, right: false };
 const RIGHT: Ends = Ends { left: false, right: true };
 const BOTH: Ends = Ends { left: true, right: true };
 
-fn trim<'a>(text: &Text<'a>, ends: Ends, cut: impl Fn(char) -> bool) -> Value<'a> {
+fn trim<'a>(text: &Text<'a>, ends: Ends, is_trimmed: impl Fn(char) -> bool) -> Value<'a> {
     let mut from = 0;
     let mut to = text.len();
     if ends.left {
-        while let Some(rune) = decode_rune(&text[from..to]).filter(|rune| cut(rune.c)) {
+        while let Some(rune) = decode_rune(&text[from..to]).filter(|rune| is_trimmed(rune.c)) {
             from += rune.len;
         }
     }
     if ends.right {
-        while let Some(rune) = last_rune(&text[from..to]).filter(|rune| cut(rune.c)) {
+        while let Some(rune) = last_rune(&text[from..to]).filter(|rune| is_trimmed(rune.c)) {
             to -= rune.len;
         }
     }
@@ -106,8 +106,8 @@ fn without_prefix<'a>(text: &Text<'a>, prefix: &[u8]) -> Value<'a> {
 }
 
 fn without_suffix<'a>(text: &Text<'a>, suffix: &[u8]) -> Value<'a> {
-    let cut = if text.ends_with(suffix) { suffix.len() } else { 0 };
-    part(text, 0..text.len() - cut)
+    let removed = if text.ends_with(suffix) { suffix.len() } else { 0 };
+    part(text, 0..text.len() - removed)
 }
 
 /// Replaces up to `count` occurrences. An empty `old` matches before every character and at the end.
@@ -120,23 +120,19 @@ fn replace_text<'a>(text: &Text<'a>, old: &[u8], new: &[u8], count: usize) -> Ca
     if old.is_empty() {
         let starts = runes(text).map(|(at, _)| at).chain(std::iter::once(text.len()));
         for at in starts.take(count) {
-            push(&mut out, &text[copied..at])?;
-            push(&mut out, new)?;
+            append(&mut out, &text[copied..at])?;
+            append(&mut out, new)?;
             copied = at;
         }
     } else {
         for at in memmem::find_iter(text, old).take(count) {
-            push(&mut out, &text[copied..at])?;
-            push(&mut out, new)?;
+            append(&mut out, &text[copied..at])?;
+            append(&mut out, new)?;
             copied = at + old.len();
         }
     }
-    push(&mut out, &text[copied..])?;
+    append(&mut out, &text[copied..])?;
     Ok(Value::text(out))
-}
-
-fn push(out: &mut Vec<u8>, text: &[u8]) -> Result<(), CallError> {
-    append(out, text).map_err(over_budget)
 }
 
 fn repeat<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
@@ -148,7 +144,7 @@ fn repeat<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
         return Ok(Value::Text(text));
     }
     if count > MAX_TEXT_BYTES / text.len() {
-        return Err(over_budget(OverBudget::Bytes));
+        return Err(OverBudget::Bytes.into());
     }
     Ok(Value::text(text.repeat(count)))
 }
