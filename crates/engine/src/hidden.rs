@@ -66,11 +66,6 @@ impl DeletedRows {
     fn touches(&self, first: Timestamp, last: Timestamp) -> bool {
         self.start <= last && first < self.end
     }
-
-    /// Returns false if the line proves that the row does not match.
-    fn may_match(&self, line: &[u8]) -> bool {
-        self.filter.needles().0.iter().all(|any_of| any_of.0.iter().any(|needle| needle.is_in(line)))
-    }
 }
 
 impl HiddenRows {
@@ -333,7 +328,8 @@ fn find_deleted(
     }
     let mut deleted = Vec::new();
     let lines = chunk.lines(decoder)?;
-    let candidates: Vec<usize> = range.filter(|row| delete.may_match(lines.get(*row))).collect();
+    let candidates: Vec<usize> =
+        range.filter(|row| delete.filter.needles().may_match(lines.get(*row))).collect();
     for rows in candidates.chunks(MATCH_ROWS) {
         let mut metadata = Vec::with_capacity(rows.len());
         for row in rows {

@@ -2,9 +2,9 @@
 //!
 //! Such a query can still be formatted and analysed. Evaluations refuse it before they read any row.
 
+use crate::analysis::range_aggregations;
 use crate::ast::{
-    Expr, FormatValue, LabelFilter, LabelFormat, LineFilter, LineOp, LineOperand, LogExpr, MetricExpr,
-    RangeAggregation, Stage,
+    Expr, FormatValue, LabelFilter, LabelFormat, LineFilter, LineOp, LineOperand, LogExpr, MetricExpr, Stage,
 };
 use crate::error::ParseError;
 use crate::order::{needed_stages, run_order};
@@ -28,14 +28,14 @@ pub(crate) fn check_log_stages(log: &LogExpr) -> Result<(), ParseError> {
 
 pub(crate) fn check_metric_stages(metric: &MetricExpr) -> Result<(), ParseError> {
     check_metric_regexes(metric)?;
-    check_ranges(metric, &mut |range| {
+    for (range, _) in range_aggregations(metric) {
         check_ordered(&needed_stages(range), check_stage)?;
         for filter in range.range.unwrap.iter().flat_map(|unwrap| &unwrap.filters) {
             check_label_filter(filter)
                 .map_err(|reason| ParseError::Stage { stage: format!("| {filter}"), reason })?;
         }
-        Ok(())
-    })
+    }
+    Ok(())
 }
 
 /// Refuses a query whose `|>` and `!>` filters have invalid patterns, such as `|> "<name>"`.
@@ -49,25 +49,9 @@ pub fn check_pattern_filters(expr: &Expr) -> Result<(), ParseError> {
     match expr {
         Expr::Log(log) => check_ordered(&run_order(&log.pipeline), check),
         Expr::Metric(metric) => {
-            check_ranges(metric, &mut |range| check_ordered(&needed_stages(range), check))
+            let ranges = range_aggregations(metric);
+            ranges.into_iter().try_for_each(|(range, _)| check_ordered(&needed_stages(range), check))
         }
-    }
-}
-
-/// The parser bounds how deep an expression is.
-fn check_ranges(
-    metric: &MetricExpr,
-    check: &mut dyn FnMut(&RangeAggregation) -> Result<(), ParseError>,
-) -> Result<(), ParseError> {
-    match metric {
-        MetricExpr::Range(range) => check(range),
-        MetricExpr::Vector(vector) => check_ranges(&vector.expr, check),
-        MetricExpr::Binary(binary) => {
-            check_ranges(&binary.left, check)?;
-            check_ranges(&binary.right, check)
-        }
-        MetricExpr::LabelReplace(replace) => check_ranges(&replace.expr, check),
-        MetricExpr::Literal(_) | MetricExpr::VectorOf(_) => Ok(()),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Reads numbers as queries write them, and prints numbers as Go does.
 
-use larch_template::{InvalidFloat, parse_float};
+use larch_template::{InvalidFloat, format_float, parse_float};
 
 /// The value of a number literal: unsigned, with its underscores. Hexadecimal numbers need an exponent.
 /// Binary and octal numbers have no value.
@@ -8,28 +8,9 @@ pub(crate) fn parse_number(text: &str) -> Result<f64, InvalidFloat> {
     parse_float(text.as_bytes())
 }
 
-/// Go's `%v`: the shortest digits that read back as the same number, with an exponent from 1e+06 up and below
-/// 0.0001.
-pub(crate) fn shortest(value: f64) -> String {
-    if value.is_nan() {
-        return "NaN".to_owned();
-    }
-    if value.is_infinite() {
-        return if value > 0.0 { "+Inf" } else { "-Inf" }.to_owned();
-    }
-    let scientific = format!("{value:e}");
-    let Some((digits, exponent)) = scientific.split_once('e') else { return scientific };
-    let exponent: i32 = exponent.parse().unwrap_or(0);
-    if value == 0.0 || (-4..6).contains(&exponent) {
-        return format!("{value}");
-    }
-    let sign = if exponent < 0 { '-' } else { '+' };
-    format!("{digits}e{sign}{:02}", exponent.unsigned_abs())
-}
-
 /// Go's `%f`.
 pub(crate) fn six_decimals(value: f64) -> String {
-    if value.is_finite() { format!("{value:.6}") } else { shortest(value) }
+    if value.is_finite() { format!("{value:.6}") } else { format_float(value) }
 }
 
 #[cfg(test)]
@@ -96,7 +77,7 @@ mod tests {
             (f64::NEG_INFINITY, "-Inf"),
             (f64::NAN, "NaN"),
         ] {
-            assert_eq!(shortest(value), text);
+            assert_eq!(format_float(value), text);
         }
         assert_eq!(six_decimals(1.0), "1.000000");
         assert_eq!(six_decimals(f64::INFINITY), "+Inf");

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use larch_types::{Matcher, Span};
 
-use super::{LabelNeed, pushed_grouping, range_scan};
+use super::{LabelNeed, range_aggregations, range_scan};
 use crate::ast::{Grouping, LabelFilter, MetricExpr, RangeAggregation, RangeOp, Stage};
 
 /// A row with metadata of these names has an error, which some queries treat differently.
@@ -33,18 +33,8 @@ pub struct CountedRange<'a> {
 /// `None` if a range needs more than counts, or if the query has no range.
 pub fn countable(metric: &MetricExpr) -> Option<Countable<'_>> {
     let mut found = Countable { ranges: Vec::new(), labels: LabelNeed::Only(BTreeSet::new()) };
-    // Without recursion, because expressions may be very deep.
-    let mut waiting: Vec<(&MetricExpr, Option<&Grouping>)> = vec![(metric, None)];
-    while let Some((expr, pushed)) = waiting.pop() {
-        match expr {
-            MetricExpr::Range(aggregation) => found.add(aggregation, pushed)?,
-            MetricExpr::Vector(aggregation) => {
-                waiting.push((&aggregation.expr, pushed_grouping(aggregation)));
-            }
-            MetricExpr::Binary(binary) => waiting.extend([(&binary.right, None), (&binary.left, None)]),
-            MetricExpr::LabelReplace(replace) => waiting.push((&replace.expr, None)),
-            MetricExpr::Literal(_) | MetricExpr::VectorOf(_) => {}
-        }
+    for (aggregation, pushed) in range_aggregations(metric) {
+        found.add(aggregation, pushed)?;
     }
     if found.ranges.is_empty() {
         return None;

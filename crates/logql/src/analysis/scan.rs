@@ -9,7 +9,7 @@ use larch_types::{Matcher, Span};
 
 use crate::analysis::line_search::pattern_needles;
 use crate::ast::{
-    Expr, FormatValue, Grouping, LabelFilter, LineFilter, LineOp, LineOperand, LogExpr, MetricExpr,
+    Expr, FormatValue, Grouping, LabelFilter, LineFilter, LineOp, LineOperand, LogExpr, LogRange, MetricExpr,
     RangeAggregation, RangeOp, Stage, Unwrap, VectorAggregation, VectorOp,
 };
 use crate::compile;
@@ -69,35 +69,40 @@ pub fn scans(expr: &Expr) -> Vec<Scan<'_>> {
             labels: LabelNeed::All,
             groups_errors: false,
         }),
-        Expr::Metric(metric) => collect(metric, None, &mut found),
+        Expr::Metric(metric) => {
+            for (aggregation, pushed) in range_aggregations(metric) {
+                found.push(range_scan(aggregation, pushed));
+            }
+        }
     }
     found
 }
 
 /// The reach of all ranges together. `None` if the query reads no rows.
 pub fn reach(metric: &MetricExpr) -> Option<Reach> {
-    let mut found = Vec::new();
-    collect(metric, None, &mut found);
-    let back = |scan: &Scan| Span::from_nanos(scan.offset.nanos().saturating_add(scan.range.nanos()));
+    let found: Vec<&LogRange> = range_aggregations(metric).into_iter().map(|(one, _)| &one.range).collect();
+    let back = |one: &&LogRange| Span::from_nanos(one.offset.nanos().saturating_add(one.range.nanos()));
     Some(Reach {
         back: found.iter().map(back).max()?,
-        front: found.iter().map(|scan| scan.offset).min()?,
-        longest_range: found.iter().map(|scan| scan.range).max()?,
+        front: found.iter().map(|one| one.offset).min()?,
+        longest_range: found.iter().map(|one| one.range).max()?,
     })
 }
 
-/// For `pushed`, see [`pushed_grouping`].
-fn collect<'a>(metric: &'a MetricExpr, pushed: Option<&'a Grouping>, found: &mut Vec<Scan<'a>>) {
-    match metric {
-        MetricExpr::Range(aggregation) => found.push(range_scan(aggregation, pushed)),
-        MetricExpr::Vector(aggregation) => collect(&aggregation.expr, pushed_grouping(aggregation), found),
-        MetricExpr::Binary(binary) => {
-            collect(&binary.left, None, found);
-            collect(&binary.right, None, found);
+/// The range aggregations of a query in the order of its text, each with its [`pushed_grouping`].
+pub(crate) fn range_aggregations(metric: &MetricExpr) -> Vec<(&RangeAggregation, Option<&Grouping>)> {
+    // Without recursion, because expressions may be very deep.
+    let (mut found, mut waiting) = (Vec::new(), vec![(metric, None)]);
+    while let Some((expr, pushed)) = waiting.pop() {
+        match expr {
+            MetricExpr::Range(aggregation) => found.push((&**aggregation, pushed)),
+            MetricExpr::Vector(vector) => waiting.push((&vector.expr, pushed_grouping(vector))),
+            MetricExpr::Binary(binary) => waiting.extend([(&binary.right, None), (&binary.left, None)]),
+            MetricExpr::LabelReplace(replace) => waiting.push((&replace.expr, None)),
+            MetricExpr::Literal(_) | MetricExpr::VectorOf(_) => {}
         }
-        MetricExpr::LabelReplace(replace) => collect(&replace.expr, None, found),
-        MetricExpr::Literal(_) | MetricExpr::VectorOf(_) => {}
     }
+    found
 }
 
 /// The grouping of a `sum by` right above a range. Samples can be grouped while they are made, so that other

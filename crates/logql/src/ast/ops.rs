@@ -236,6 +236,27 @@ impl BinaryOp {
         )
     }
 
+    /// Returns `None` if a comparison is false. If it is true, it returns the left operand.
+    pub(crate) fn apply(self, left: f64, right: f64) -> Option<f64> {
+        let holds = match self {
+            Self::Equal => left == right,
+            Self::NotEqual => left != right,
+            Self::Less => left < right,
+            Self::LessOrEqual => left <= right,
+            Self::Greater => left > right,
+            Self::GreaterOrEqual => left >= right,
+            Self::Add => return Some(left + right),
+            Self::Subtract => return Some(left - right),
+            Self::Multiply => return Some(left * right),
+            Self::Divide => return Some(if right == 0.0 { f64::NAN } else { left / right }),
+            Self::Modulo => return Some(if right == 0.0 { f64::NAN } else { left % right }),
+            Self::Power => return Some(left.powf(right)),
+            // Set operators compare labels, not values.
+            Self::Or | Self::And | Self::Unless => return Some(left),
+        };
+        holds.then_some(left)
+    }
+
     /// Operators with higher numbers bind tighter.
     pub(crate) const fn precedence(self) -> u8 {
         match self {

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use larch_types::quoted;
+use larch_template::quote_bytes;
 
 /// Bytes, because lines need not be UTF-8 and `"\xff"` is a valid literal.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -36,16 +36,6 @@ impl From<&str> for Text {
 impl fmt::Display for Text {
     /// Prints the text in Go's double quotes, with `\xHH` for bytes that are not UTF-8.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut out = String::with_capacity(self.0.len() + 2);
-        out.push('"');
-        for chunk in self.0.utf8_chunks() {
-            let text = quoted(chunk.valid());
-            out.push_str(&text[1..text.len() - 1]);
-            for byte in chunk.invalid() {
-                out.push_str(&format!("\\x{byte:02x}"));
-            }
-        }
-        out.push('"');
-        f.write_str(&out)
+        f.write_str(&quote_bytes(&self.0))
     }
 }

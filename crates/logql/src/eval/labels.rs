@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use larch_types::{Label, Labels, quote_into};
+use larch_types::{Label, Labels, write_canonical};
 
 use crate::ast::Grouping;
 
@@ -105,16 +105,8 @@ impl<'a> IntoIterator for &'a LabelSet {
 impl fmt::Display for LabelSet {
     /// `{a="1", b=""}` with Go-quoted values.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut out = String::from("{");
-        for (index, label) in self.0.iter().enumerate() {
-            if index > 0 {
-                out.push_str(", ");
-            }
-            out.push_str(&label.name);
-            out.push('=');
-            quote_into(&mut out, &label.value);
-        }
-        out.push('}');
+        let mut out = String::new();
+        write_canonical(&mut out, self.0.iter().map(|label| (&*label.name, &*label.value)));
         f.write_str(&out)
     }
 }

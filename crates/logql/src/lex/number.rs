@@ -1,5 +1,7 @@
 //! Finds the end of a number as Go's scanner does, with the same errors: `1e3`, `0x1p-2`, `1_000`.
 
+use larch_template::underscores_separate_digits;
+
 pub(super) struct Number {
     pub(super) len: usize,
     /// The first error that Go's scanner reports.
@@ -34,7 +36,7 @@ pub(super) fn scan(text: &str) -> Number {
     if let Some(digit) = invalid.filter(|_| !is_float) {
         scan.complain(format!("invalid digit '{}' in {}", char::from(digit), radix.name()));
     }
-    if scan.underscores && has_lone_separator(&text[..scan.at]) {
+    if scan.underscores && !underscores_separate_digits(&scan.bytes[..scan.at]) {
         scan.complain("'_' must separate successive digits".to_owned());
     }
     Number { len: scan.at, error: scan.error }
@@ -144,24 +146,4 @@ impl Scan<'_> {
             self.complain("exponent has no digits".to_owned());
         }
     }
-}
-
-/// Whether an underscore is not between two digits. `0x_1` is allowed: the prefix counts as a digit.
-fn has_lone_separator(number: &str) -> bool {
-    let bytes = number.as_bytes();
-    let has_prefix =
-        bytes.len() > 1 && bytes[0] == b'0' && matches!(bytes[1].to_ascii_lowercase(), b'x' | b'o' | b'b');
-    let is_hex = has_prefix && bytes[1].eq_ignore_ascii_case(&b'x');
-    let is_digit = |byte: u8| byte.is_ascii_digit() || (is_hex && byte.is_ascii_hexdigit());
-    for (index, byte) in bytes.iter().enumerate() {
-        if *byte != b'_' {
-            continue;
-        }
-        let after_digit = index > 0 && (is_digit(bytes[index - 1]) || (has_prefix && index == 2));
-        let before_digit = bytes.get(index + 1).is_some_and(|next| is_digit(*next));
-        if !after_digit || !before_digit {
-            return true;
-        }
-    }
-    false
 }

@@ -246,23 +246,8 @@ fn value_operand(op: BinaryOp, side: Side, operand: Expr) -> Result<MetricExpr, 
 
 /// Computes an operator on two literals. Comparisons give 1 or 0, and dividing by zero gives NaN.
 fn fold(op: BinaryOp, left: f64, right: f64) -> f64 {
-    let truth = |holds: bool| if holds { 1.0 } else { 0.0 };
-    match op {
-        // Literals cannot be operands of set operators: see `value_operands`.
-        BinaryOp::Or | BinaryOp::And | BinaryOp::Unless => f64::NAN,
-        BinaryOp::Equal => truth(left == right),
-        BinaryOp::NotEqual => truth(left != right),
-        BinaryOp::Less => truth(left < right),
-        BinaryOp::LessOrEqual => truth(left <= right),
-        BinaryOp::Greater => truth(left > right),
-        BinaryOp::GreaterOrEqual => truth(left >= right),
-        BinaryOp::Add => left + right,
-        BinaryOp::Subtract => left - right,
-        BinaryOp::Multiply => left * right,
-        BinaryOp::Divide if right == 0.0 => f64::NAN,
-        BinaryOp::Divide => left / right,
-        BinaryOp::Modulo if right == 0.0 => f64::NAN,
-        BinaryOp::Modulo => left % right,
-        BinaryOp::Power => left.powf(right),
+    match op.apply(left, right) {
+        Some(_) if op.is_comparison() => 1.0,
+        result => result.unwrap_or(0.0),
     }
 }

@@ -1,6 +1,8 @@
 //! Prints numbers and sizes as literals.
 
-use crate::float::{shortest, six_decimals};
+use larch_template::format_float;
+
+use crate::float::six_decimals;
 
 /// Prints a number as an operand. A number without a literal, such as infinity, is printed as an operation
 /// that returns it.
@@ -14,7 +16,7 @@ pub(super) fn literal(value: f64) -> String {
     if is_negative_zero(value) {
         return NEGATIVE_ZERO.to_owned();
     }
-    shortest(value)
+    format_float(value)
 }
 
 /// Prints a number without an exponent.

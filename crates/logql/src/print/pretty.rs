@@ -3,6 +3,7 @@
 
 use std::fmt::{self, Write};
 
+use larch_template::format_float;
 use larch_types::{Span, quoted};
 
 use super::canonical;
@@ -10,7 +11,6 @@ use crate::ast::{
     BinaryExpr, BinaryOp, Expr, LabelReplace, LogExpr, LogRange, MetricExpr, RangeAggregation, Side, Stage,
     Unwrap, VectorAggregation,
 };
-use crate::float::shortest;
 
 /// The longest line in bytes, without its indentation.
 const MAX_LINE: usize = 100;
@@ -102,7 +102,7 @@ fn metric(out: &mut String, metric: &MetricExpr, level: usize) -> fmt::Result {
 fn range_aggregation(out: &mut String, aggregation: &RangeAggregation, level: usize) -> fmt::Result {
     line(out, level, &|out| writeln!(out, "{}(", aggregation.op.as_str()))?;
     if let Some(quantile) = aggregation.quantile {
-        line(out, level + 1, &|out| writeln!(out, "{},", shortest(quantile)))?;
+        line(out, level + 1, &|out| writeln!(out, "{},", format_float(quantile)))?;
     }
     log_range(out, &aggregation.range, level + 1)?;
     out.push('\n');

@@ -83,7 +83,7 @@ fn is_exponent(text: &[u8]) -> bool {
 }
 
 /// Checks that each underscore is between two digits, or between a prefix like `0x` and a digit.
-pub(super) fn underscores_separate_digits(body: &[u8]) -> bool {
+pub fn underscores_separate_digits(body: &[u8]) -> bool {
     let prefixed = body.len() >= 2 && body[0] == b'0' && matches!(body[1] | 0x20, b'x' | b'o' | b'b');
     let hexadecimal = prefixed && body[1] | 0x20 == b'x';
     let is_digit = |b: u8| b.is_ascii_digit() || (hexadecimal && b.is_ascii_hexdigit());
@@ -189,6 +189,12 @@ pub(crate) enum FloatForm {
     Binary,
     /// `x`: `0x1.8p+00`.
     Hexadecimal,
+}
+
+/// Formats a float like Go's `%v`: the shortest digits that parse to the same value, with an exponent from
+/// 1e+06 up and below 0.0001.
+pub fn format_float(value: f64) -> String {
+    float_text(value, FloatForm::General, None)
 }
 
 /// Formats a float. `None` as precision means the shortest text that parses to the same value.

@@ -8,7 +8,7 @@ mod regex_text;
 mod rune;
 mod size;
 
-pub use float::{InvalidFloat, parse_float};
+pub use float::{InvalidFloat, format_float, parse_float, underscores_separate_digits};
 pub use int::{InvalidInt, parse_int};
 pub use quote::quote_bytes;
 pub use regex_text::RegexText;

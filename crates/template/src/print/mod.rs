@@ -4,7 +4,7 @@ mod format;
 mod verb;
 
 use crate::budget::{OverBudget, append};
-use crate::go::{FloatForm, float_text};
+use crate::go::format_float;
 use crate::input::Input;
 use crate::time::{month_name, weekday_name};
 use crate::value::{IntType, Value};
@@ -31,7 +31,7 @@ pub(crate) fn print_value(out: &mut Vec<u8>, value: &Value<'_>, input: &Input<'_
         Value::Int(value, IntType::Month) => append(out, month_name(*value).as_bytes()),
         Value::Int(value, IntType::Weekday) => append(out, weekday_name(*value).as_bytes()),
         Value::Int(value, _) => append(out, value.to_string().as_bytes()),
-        Value::Float(value) => append(out, float_text(*value, FloatForm::General, None).as_bytes()),
+        Value::Float(value) => append(out, format_float(*value).as_bytes()),
         Value::Text(text) => append(out, text),
         Value::List(items) => {
             append(out, b"[")?;

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use super::{Vector, calculate};
+use super::Vector;
 use crate::ast::{BinaryOp, Side, VectorMatching};
 use crate::eval::{EvalError, LabelSet, Sample};
 
@@ -86,7 +86,7 @@ fn pairs(
             Side::Left => (partner.value, sample.value),
             Side::Right => (sample.value, partner.value),
         };
-        let found = calculate(op, left, right);
+        let found = op.apply(left, right);
         let value = if op.is_comparison() && return_bool {
             Some(if found.is_some() { 1.0 } else { 0.0 })
         } else {

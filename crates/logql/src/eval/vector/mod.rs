@@ -10,7 +10,7 @@ pub(crate) use aggregate::aggregate;
 pub(crate) use matching::combine;
 pub(crate) use order::{Direction, sort, top};
 pub(crate) use replace::Replace;
-pub(crate) use scalar::{calculate, with_literal};
+pub(crate) use scalar::with_literal;
 
 use crate::eval::Sample;
 
