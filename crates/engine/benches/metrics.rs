@@ -74,7 +74,7 @@ fn measure(name: &str, text: &str, data: &Data, rounds: usize) {
     let (mut best, mut by_form) = (f64::INFINITY, 0);
     for _ in 0..rounds {
         let query = MetricQuery::new(&metric, steps, start, &limits).unwrap();
-        let seen = Deduplicator::new();
+        let seen = Deduplicator::default();
         let (mut accumulator, mut decoder) = (query.new_accumulator(), Decoder::new());
         let start = cpu_seconds();
         for (number, rows) in data.rows.iter().enumerate() {

@@ -15,10 +15,6 @@ pub struct Deduplicator(Mutex<HashSet<(u32, Timestamp, Identity)>>);
 const ENTRY_BYTES: u64 = 64;
 
 impl Deduplicator {
-    pub fn new() -> Self {
-        Self::default()
-    }
-
     /// Adds rows, and returns for each whether it is new in the range.
     pub(crate) fn enter(
         &self,

@@ -30,8 +30,8 @@ mod row_filter;
 pub mod stage;
 
 pub use analysis::{
-    Countable, CountedRange, LabelNeed, LineNeed, LineSearch, Merge, Reach, Scan, SplitQuery, Subquery,
-    countable, line_search, range_scan, reach, reads_clock, scans, split_metric,
+    Countable, CountedRange, LabelNeed, LineSearch, Merge, Reach, Scan, SplitQuery, Subquery, countable,
+    line_search, range_scan, reach, reads_clock, scans, split_metric,
 };
 pub use ast::{
     BinaryExpr, BinaryOp, CompareOp, Conversion, Expr, Extraction, FormatValue, Group, Grouping, LabelFilter,
@@ -50,8 +50,7 @@ pub use error::{MAX_QUERY_BYTES, ParseError, SemanticError};
 pub use eval::{
     CountedRows, Direction, EntryLabels, EvalError, EvalLimits, Identity, InputRow, LabelSet, LivePipeline,
     LogEvaluation, LogParams, LogRow, MetricAnswer, MetricEvaluation, MetricProgram, Origin, Point,
-    RangeQuery, Sample, SampleWindow, Sampler, Series, SeriesLabels, Steps, StreamKey, StreamRows,
-    evaluate_window, group_rows, quantile_of,
+    RangeQuery, Sample, SampleWindow, Sampler, Series, SeriesLabels, Steps, evaluate_window, quantile_of,
 };
 pub use forms::{FormPart, FormReader, FormReading, LineForm, SlotBytes};
 pub use fuzz::fuzz_parse;
@@ -63,5 +62,5 @@ pub use regex::{
     AnyOf, Flavor, LabelMatcher, Needle, Regex, RegexError, RegexFault, RequiredNeedles,
     compile_for_template, fuzz_regex,
 };
-pub use regexes::{check_matcher_regexes, needs_automaton, regex_memory};
+pub use regexes::{check_matcher_regexes, matcher_regex_bytes, needs_automaton};
 pub use row_filter::RowFilter;

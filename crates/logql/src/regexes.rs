@@ -7,28 +7,16 @@ use larch_template::Template;
 use larch_types::{MatchOp, Matcher};
 
 use crate::ast::{
-    Expr, FormatValue, LabelFilter, LabelTarget, LineFilter, LineOp, LineOperand, LogExpr, MetricExpr, Stage,
+    FormatValue, LabelFilter, LabelTarget, LineFilter, LineOp, LineOperand, LogExpr, MetricExpr, Stage,
     Unwrap,
 };
 use crate::compile;
 use crate::error::{ParseError, SemanticError};
 use crate::regex::{self, MAX_SIZE};
 
-/// Each thread may use this much memory for regexes before it counts towards the memory limit of a query. Nearly
-/// all queries stay below it, even with a selector of hundreds of names. Most regexes use only a small part of
-/// their maximum, so counting all of it would refuse queries unnecessarily.
-const UNCOUNTED_BYTES: u64 = 4 << 20;
-
-/// The additional memory that the regexes of a query may take on this number of threads.
-pub fn regex_memory(expr: &Expr, threads: usize) -> u64 {
-    let mut total = Total::default();
-    match expr {
-        Expr::Log(log) => visit_log(log, &mut |regex, has_groups| total.add(regex, has_groups)),
-        Expr::Metric(metric) => visit_metric(metric, &mut |regex, has_groups| total.add(regex, has_groups)),
-    }
-    let threads = threads as u64;
-    let searches = total.search_bytes.saturating_mul(threads);
-    total.program_bytes.saturating_add(searches).saturating_sub(threads.saturating_mul(UNCOUNTED_BYTES))
+/// The memory of the compiled regexes of matchers, without the tables of their searches.
+pub fn matcher_regex_bytes<'m>(matchers: impl IntoIterator<Item = &'m Matcher>) -> u64 {
+    Total::of_matchers(matchers).program_bytes
 }
 
 /// All memory that the regexes of a log query may take on one thread.
@@ -54,18 +42,12 @@ pub(crate) fn check_metric_regexes(metric: &MetricExpr) -> Result<(), ParseError
 
 /// Whether a matcher needs more than comparing texts. Compiling and applying it may then take long.
 pub fn needs_automaton(matcher: &Matcher) -> bool {
-    let mut total = Total::default();
-    visit_matcher(matcher, &mut |regex, has_groups| total.add(regex, has_groups));
-    total.program_bytes > 0
+    matcher_regex_bytes([matcher]) > 0
 }
 
 /// Refuses matchers whose regexes together are too large to build.
 pub fn check_matcher_regexes<'m>(matchers: impl IntoIterator<Item = &'m Matcher>) -> Result<(), ParseError> {
-    let mut total = Total::default();
-    for matcher in matchers {
-        visit_matcher(matcher, &mut |regex, has_groups| total.add(regex, has_groups));
-    }
-    total.check()
+    Total::of_matchers(matchers).check()
 }
 
 #[derive(Default)]
@@ -77,6 +59,14 @@ struct Total {
 }
 
 impl Total {
+    fn of_matchers<'m>(matchers: impl IntoIterator<Item = &'m Matcher>) -> Self {
+        let mut total = Self::default();
+        for matcher in matchers {
+            visit_matcher(matcher, &mut |regex, has_groups| total.add(regex, has_groups));
+        }
+        total
+    }
+
     /// Ignores invalid regexes. Other checks report them.
     fn add(&mut self, regex: &str, has_groups: bool) {
         if let Some(size) = regex::size(regex, has_groups) {
@@ -244,13 +234,9 @@ mod tests {
     }
 
     #[test]
-    fn only_unusual_queries_count_for_their_regexes() {
-        let memory = |stages: &str| regex_memory(&parse(&format!(r#"{{a="b"}}{stages}"#)).unwrap(), 16);
-        let names: Vec<String> = (0..500).map(|n| format!("checkout-{n:x}-.*")).collect();
-        assert_eq!(memory(&format!(r#" | pod=~"{}""#, names.join("|"))), 0);
-        assert_eq!(memory(&r#" |~ "(?i)error.*(timeout|refused)""#.repeat(20)), 0);
-        assert_eq!(memory(&r#" |= "x" |~ "x|y""#.repeat(3000)), 0);
-        // Each of them fills its tables after a few lines.
-        assert!(memory(&r#" |~ "(a|b)*a(a|b){12}c""#.repeat(1000)) > 1 << 30);
+    fn only_automata_take_memory() {
+        let bytes = |selector: &str| matcher_regex_bytes(&parse_selector(selector).unwrap());
+        assert_eq!(bytes(r#"{a="b", c=~"x|y", d=~"checkout-.*", e=~".+"}"#), 0);
+        assert!(bytes(r#"{a=~"\\pL{100}"}"#) > 1 << 20);
     }
 }

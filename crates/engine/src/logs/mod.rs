@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
 use larch_logql::{
-    EvalError, EvalLimits, InputRow, LogEvaluation, LogExpr, LogParams, LogRow, Origin, QueryBudget, Stage,
-    front_filters, run_order,
+    EvalError, EvalLimits, InputRow, LogEvaluation, LogExpr, LogParams, QueryBudget, Stage, front_filters,
+    run_order,
 };
 use larch_types::Timestamp;
 
@@ -86,11 +86,6 @@ impl LogQuery {
         !self.filters.is_empty()
     }
 
-    /// Whether all survivors are in the answer, apart from the limit.
-    pub fn shows_survivors(&self) -> bool {
-        !self.drops_rows
-    }
-
     /// Reads rows that are not stored in chunks, such as recent rows from ingesters.
     pub fn read_rows<'r>(
         &self,
@@ -100,11 +95,6 @@ impl LogQuery {
         entries.evaluation.add(rows)?;
         self.publish_rank(entries);
         Ok(())
-    }
-
-    /// Returns the rows in the order of the answer, each with its original row.
-    pub fn finish(&self, entries: Vec<LogEntries>) -> Result<Vec<(Origin, LogRow)>, EvalError> {
-        Ok(self.merge(entries)?.finish_with_origins())
     }
 
     /// Merges the partial results of all threads.

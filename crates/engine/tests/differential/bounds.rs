@@ -38,7 +38,7 @@ fn read(
     let mut accumulator = query.new_accumulator();
     for row in rows(&labels, &lines) {
         let loose = LooseRow { stream: 0, row, is_contested: false, is_tied: false };
-        query.read_rows(&[0], &[loose], &mut accumulator, &Deduplicator::new())?;
+        query.read_rows(&[0], &[loose], &mut accumulator, &Deduplicator::default())?;
     }
     Ok(())
 }

@@ -55,7 +55,7 @@ impl<'r> Layout<'r> {
         threads: usize,
     ) -> Result<(MetricAnswer, u64), ReadFailure> {
         let mut streams = Streams::default();
-        let seen = Deduplicator::new();
+        let seen = Deduplicator::default();
         let mut accumulators: Vec<_> = (0..threads).map(|_| query.new_accumulator()).collect();
         let covered = self.covered(&mut streams);
         self.read_loose(query, ranges, &covered, &mut streams, &mut accumulators[0], &seen)?;

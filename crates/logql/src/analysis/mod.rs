@@ -17,6 +17,6 @@ mod window;
 pub use clock::reads_clock;
 pub use counted::{Countable, CountedRange, countable};
 pub use line_search::{LineSearch, line_search};
-pub use scan::{LabelNeed, LineNeed, Reach, Scan, range_scan, reach, scans};
+pub use scan::{LabelNeed, Reach, Scan, range_scan, reach, scans};
 pub(crate) use scan::{pushed_grouping, range_aggregations, sample_grouping};
 pub use split::{Merge, SplitQuery, Subquery, split_metric};

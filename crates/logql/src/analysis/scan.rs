@@ -1,7 +1,7 @@
-//! Lists the reads of a query, and the parts of a row that each one needs.
+//! Lists the reads of a query, and the lines and labels that each one needs.
 //!
-//! `rate({a="b"} |= "x" [5m]) / rate({a="b"}[5m])` has two reads. The first one needs lines, and only those
-//! with an `x`; the second one needs no lines.
+//! `rate({a="b"} |= "x" [5m]) / rate({a="b"}[5m])` has two reads. The first one needs only lines with an
+//! `x`; the second one needs all rows.
 
 use std::collections::BTreeSet;
 
@@ -25,18 +25,9 @@ pub struct Scan<'a> {
     pub offset: Span,
     /// Literals that a line must contain to pass.
     pub needles: RequiredNeedles,
-    pub line: LineNeed,
     pub labels: LabelNeed,
     /// Whether the query reads `__error__`. If not, a row with a parser error makes it fail.
     pub groups_errors: bool,
-}
-
-/// The part of a line that a read needs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum LineNeed {
-    Nothing,
-    Length,
-    Content,
 }
 
 /// Labels that can affect the result. Parsers may skip all others, and stop as soon as they have found these.
@@ -65,7 +56,6 @@ pub fn scans(expr: &Expr) -> Vec<Scan<'_>> {
             range: Span::ZERO,
             offset: Span::ZERO,
             needles: needles(&log.pipeline),
-            line: LineNeed::Content,
             labels: LabelNeed::All,
             groups_errors: false,
         }),
@@ -145,16 +135,12 @@ pub fn range_scan<'a>(aggregation: &'a RangeAggregation, pushed: Option<&Groupin
     let groups_errors = named.labels.contains("__error__");
     let labels =
         if keeps_named_only && !named.may_be_any { LabelNeed::Only(named.labels) } else { LabelNeed::All };
-    let counts_bytes = matches!(aggregation.op, RangeOp::BytesOverTime | RangeOp::BytesRate);
-    let least = if counts_bytes { LineNeed::Length } else { LineNeed::Nothing };
-    let skips_parsers = labels == LabelNeed::Only(BTreeSet::new());
     Scan {
         matchers: &range.log.matchers,
         pipeline: &range.log.pipeline,
         range: range.range,
         offset: range.offset,
         needles: needles(&range.log.pipeline),
-        line: least.max(line_need(&range.log.pipeline, skips_parsers)),
         labels,
         groups_errors,
     }
@@ -214,27 +200,6 @@ fn labels_named(log: &LogExpr, unwrap: Option<&Unwrap>) -> LabelUsage {
         unwrap.filters.iter().for_each(|filter| named.add_filter(filter));
     }
     named
-}
-
-fn line_need(pipeline: &[Stage], skips_parsers: bool) -> LineNeed {
-    for stage in pipeline {
-        let reads_line = match stage {
-            Stage::LineFilter(_) | Stage::Regexp(_) | Stage::LineFormat(_) | Stage::Decolorize => true,
-            Stage::Json(_) | Stage::Logfmt(_) | Stage::Pattern(_) => !skips_parsers,
-            // It replaces the line, whose length may be needed.
-            Stage::Unpack => true,
-            // A template may read the line.
-            Stage::LabelFormat(formats) => formats.iter().any(|format| match &format.value {
-                FormatValue::Rename(_) => false,
-                FormatValue::Template(text) => compile::template_uses(text).line,
-            }),
-            Stage::LabelFilter(_) | Stage::Drop(_) | Stage::Keep(_) => false,
-        };
-        if reads_line {
-            return LineNeed::Content;
-        }
-    }
-    LineNeed::Nothing
 }
 
 /// Literals that the stored line must contain. Filters behind a stage that changes the line do not count.

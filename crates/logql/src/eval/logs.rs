@@ -15,9 +15,6 @@ use crate::eval::{EntryLabels, EvalError, EvalLimits, InputRow, LabelSet, LogRow
 use crate::order::{front_filters, run_order};
 use crate::stage::{Hints, Pipeline, Row};
 
-/// The range of an instant log query.
-const INSTANT_REACH: Span = Span::from_hours(1);
-
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Direction {
     /// Oldest first.
@@ -39,20 +36,6 @@ pub struct LogParams {
     pub interval: Span,
     /// The time that templates see.
     pub now: Timestamp,
-}
-
-impl LogParams {
-    /// The newest rows of the hour before `time`.
-    pub fn at(time: Timestamp, limit: usize, now: Timestamp) -> Self {
-        Self {
-            start: time.minus(INSTANT_REACH),
-            end: time,
-            direction: Direction::Backward,
-            limit,
-            interval: Span::ZERO,
-            now,
-        }
-    }
 }
 
 /// The evaluation of a log query. Add all rows, then call `finish`.

@@ -42,13 +42,6 @@ pub struct EntryLabels {
     pub parsed: LabelSet,
 }
 
-/// Rows with the same labels, in the order of the answer.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct StreamRows {
-    pub labels: LabelSet,
-    pub rows: Vec<LogRow>,
-}
-
 #[derive(Debug, Clone, PartialEq)]
 pub struct Sample {
     pub labels: Arc<LabelSet>,
@@ -60,15 +53,6 @@ pub struct Series {
     pub labels: Arc<LabelSet>,
     /// Sorted by time.
     pub points: Vec<(Timestamp, f64)>,
-}
-
-/// The labels by which an answer groups rows into streams.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum StreamKey {
-    /// All labels of a row.
-    AllLabels,
-    /// The labels of the stored stream. The other labels are shown with each row.
-    StreamLabels,
 }
 
 impl EntryLabels {
@@ -93,23 +77,4 @@ impl EntryLabels {
             sets.into_iter().flatten().map(|label| (label.name.clone(), label.value.clone())),
         )
     }
-}
-
-/// Groups rows into streams, sorted by the text of their labels.
-pub fn group_rows(rows: Vec<LogRow>, key: StreamKey) -> Vec<StreamRows> {
-    let mut places: std::collections::HashMap<LabelSet, usize> = std::collections::HashMap::new();
-    let mut streams: Vec<(String, StreamRows)> = Vec::new();
-    for row in rows {
-        let labels = match key {
-            StreamKey::AllLabels => row.labels.all(),
-            StreamKey::StreamLabels => (*row.labels.stream).clone(),
-        };
-        let place = *places.entry(labels).or_insert_with_key(|labels| {
-            streams.push((labels.to_string(), StreamRows { labels: labels.clone(), rows: Vec::new() }));
-            streams.len() - 1
-        });
-        streams[place].1.rows.push(row);
-    }
-    streams.sort_by(|left, right| left.0.cmp(&right.0));
-    streams.into_iter().map(|(_, stream)| stream).collect()
 }

@@ -8,9 +8,9 @@ use crate::regex::ast::{Assertion, Ast, Pattern};
 use crate::regex::emit::emit;
 use crate::regex::error::{RegexError, RegexFault};
 use crate::regex::parse::parse;
-use crate::regex::required::RequiredNeedles;
 use crate::regex::shape::Shape;
 use crate::regex::size::{MAX_SIZE, RegexSize};
+use crate::regex::syntax::required;
 
 /// Maximum program size of one regex, ten times the size of typical regexes.
 const MAX_PROGRAM_BYTES: usize = 10 << 20;
@@ -43,7 +43,6 @@ pub struct Regex {
     splits_characters: bool,
     /// Whether it is empty or `.*`.
     trivial: bool,
-    required: RequiredNeedles,
 }
 
 /// The cheapest way to test whether a text matches.
@@ -97,7 +96,6 @@ impl Regex {
             sees_bad_bytes: ast.any(can_match_replacement),
             splits_characters: ast.any(is_no_word_boundary),
             trivial: *ast.bare() == Ast::Empty || ast.dot_star().is_some(),
-            required: RequiredNeedles::of(&ast),
         }
     }
 
@@ -159,11 +157,6 @@ impl Regex {
     /// The names of the groups. Group 0 is the whole match and has none.
     pub fn names(&self) -> &[Option<Box<str>>] {
         &self.names
-    }
-
-    /// Literals that every match contains.
-    pub fn required(&self) -> &RequiredNeedles {
-        &self.required
     }
 
     /// True for the empty regex and `.*`. Label filters ignore these conditions.
@@ -278,7 +271,10 @@ pub fn fuzz_regex(bytes: &[u8]) {
         let Ok(regex) = Regex::new(&pattern, flavor) else {
             continue;
         };
-        assert!(!regex.is_match(text) || regex.required().may_match(text), "what is required is there");
+        assert!(
+            !regex.is_match(text) || required(&pattern).is_ok_and(|needles| needles.may_match(text)),
+            "what is required is there"
+        );
         if let Ok(regex) = Regex::with_groups(&pattern, flavor) {
             let found = regex.first_match(text, |_, _| {});
             assert_eq!(found, regex.is_match(text), "both ways agree");

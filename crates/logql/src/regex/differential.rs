@@ -170,7 +170,10 @@ fn check(node: &Node, line: &[u8]) {
         let ours = Regex::new(&go, flavor).unwrap();
         let matches = theirs.is_match(text.as_bytes());
         assert_eq!(ours.is_match(line), matches, "{go:?} on {text:?}, {flavor:?}");
-        assert!(!matches || ours.required().may_match(line), "literals of {go:?} in {text:?}, {flavor:?}");
+        assert!(
+            !matches || required(&go).unwrap().may_match(line),
+            "literals of {go:?} in {text:?}, {flavor:?}"
+        );
 
         let ours = groups_of(&Regex::with_groups(&go, flavor).unwrap(), line);
         let mut groups: Vec<Option<String>> = theirs.captures(text.as_bytes()).map_or(Vec::new(), |groups| {

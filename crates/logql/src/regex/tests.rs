@@ -177,8 +177,7 @@ fn what_a_match_must_contain() {
         ("[ab]c", "c"),
         ("x\u{fffd}y", "x & y"),
     ] {
-        let required = Regex::new(pattern, Flavor::Search).unwrap();
-        let shown: Vec<String> = required.required().0.iter().map(show).collect();
+        let shown: Vec<String> = required(pattern).unwrap().0.iter().map(show).collect();
         assert_eq!(shown.join(" & "), want, "{pattern}");
     }
 }

@@ -4,7 +4,6 @@ use larch_template::{parse_float, parse_size};
 use larch_types::{MatchOp, Span};
 
 use crate::regex::{Flavor, Regex};
-use crate::stage::text::lossy;
 use crate::stage::{ErrorName, IpPattern, Row, StageError};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -131,7 +130,7 @@ fn quantity(row: &mut Row<'_>, name: &str, comparison: Comparison, with: Quantit
             Ok(number) => Ok(comparison.holds(&number, &with)),
             Err(error) => Err(error.to_string()),
         },
-        Quantity::Duration(with) => match Span::parse_go(&lossy(value)) {
+        Quantity::Duration(with) => match Span::parse_go(&String::from_utf8_lossy(value)) {
             Ok(span) => Ok(comparison.holds(&span, &with)),
             Err(error) => Err(error.to_string()),
         },

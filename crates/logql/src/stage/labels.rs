@@ -149,10 +149,6 @@ impl<'a> RowLabels<'a> {
         self.get_with_errors(ERROR_LABEL)
     }
 
-    pub fn error_details(&self) -> Option<&[u8]> {
-        self.get_with_errors(DETAILS_LABEL)
-    }
-
     /// Sets the error. Without new details those of an earlier error stay.
     pub(crate) fn set_error(&mut self, name: ErrorName, details: Option<&str>) {
         replace(&mut self.error, name.as_str().as_bytes());
@@ -269,9 +265,9 @@ impl<'a> RowLabels<'a> {
         }
     }
 
-    /// Fills the buffer with all labels, sorted by name, including the error.
-    pub fn sorted_into<'r>(&'r self, out: &mut Vec<LabelRef<'r>>) {
-        out.clear();
+    /// All labels, sorted by name, including the error.
+    pub fn sorted<'r>(&'r self) -> Vec<LabelRef<'r>> {
+        let mut out = Vec::new();
         for index in 0..self.stream.map_or(0, Labels::len) {
             if let (Some(name), Some(value)) = (self.stream_name(index), self.stream_value(index))
                 && !self.is_overridden(name)
@@ -298,12 +294,6 @@ impl<'a> RowLabels<'a> {
             replace_label(DETAILS_LABEL, &self.details);
         }
         out.sort_unstable_by_key(|label| label.name);
-    }
-
-    /// All labels, sorted by name.
-    pub fn sorted(&self) -> Vec<LabelRef<'_>> {
-        let mut out = Vec::new();
-        self.sorted_into(&mut out);
         out
     }
 

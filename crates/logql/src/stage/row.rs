@@ -82,11 +82,6 @@ impl<'a> Row<'a> {
         &self.labels
     }
 
-    /// Deletes a label. Aggregations delete the label that they unwrap.
-    pub fn delete_label(&mut self, name: &str) {
-        self.labels.delete(name);
-    }
-
     pub fn timestamp(&self) -> Timestamp {
         self.timestamp
     }

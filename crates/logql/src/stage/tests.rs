@@ -829,7 +829,7 @@ fn unwrapped_values() {
             Ok(number) => assert_eq!((sample, row.labels().error()), (Some(number), None), "{value}"),
             Err((number, details)) => {
                 assert_eq!((sample, row.labels().error()), (Some(number), Some(&b"SampleExtractionErr"[..])));
-                assert_eq!(row.labels().error_details(), Some(details.as_bytes()));
+                assert_eq!(row.labels().get_with_errors("__error_details__"), Some(details.as_bytes()));
             }
         }
         assert_eq!(Unwrap::new("none", conversion).run(&mut row), None);
@@ -953,7 +953,7 @@ fn many_labels_are_found_by_their_names() {
         assert_eq!(row.labels().get("k7"), Some(&b"stream"[..]));
         assert_eq!(row.labels().get("k7_extracted"), Some(&b"7"[..]));
         assert_eq!(row.labels().get("k500"), None);
-        row.delete_label("k3");
+        row.labels.delete("k3");
         assert_eq!(row.labels().get("k3"), None);
     }
 }
@@ -995,7 +995,7 @@ proptest! {
                     model.insert(name, (Category::Parsed, value));
                 }
                 _ => {
-                    row.delete_label(&name);
+                    row.labels.delete(&name);
                     model.remove(&name);
                 }
             }

@@ -120,11 +120,6 @@ pub(crate) fn hex_unit(text: &[u8]) -> Option<u32> {
     Some(unit)
 }
 
-/// Converts bytes to text, for error texts and parsers that need text.
-pub(crate) fn lossy(bytes: &[u8]) -> Cow<'_, str> {
-    String::from_utf8_lossy(bytes)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -147,7 +142,7 @@ mod tests {
         ] {
             let mut out = Vec::new();
             push_unescaped(&mut out, inside);
-            assert_eq!(out, want, "{}", lossy(inside));
+            assert_eq!(out, want, "{}", String::from_utf8_lossy(inside));
         }
     }
 }

@@ -5,7 +5,6 @@ use std::error::Error;
 use larch_template::{InvalidFloat, parse_float, parse_size};
 use larch_types::Span;
 
-use crate::stage::text::lossy;
 use crate::stage::{ErrorName, Row};
 
 /// How the text is converted.
@@ -61,9 +60,9 @@ impl Unwrap {
                 InvalidFloat::Range { value, .. } => error_of(value, &error),
                 InvalidFloat::Syntax(_) => error_of(0.0, &error),
             }),
-            Conversion::Duration => {
-                Span::parse_go(&lossy(value)).map(seconds).map_err(|error| error_of(0.0, &error))
-            }
+            Conversion::Duration => Span::parse_go(&String::from_utf8_lossy(value))
+                .map(seconds)
+                .map_err(|error| error_of(0.0, &error)),
             Conversion::Bytes => {
                 parse_size(value).map(|bytes| bytes as f64).map_err(|error| error_of(0.0, &error))
             }

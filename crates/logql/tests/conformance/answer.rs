@@ -1,8 +1,10 @@
 //! Renders answers as the JSON that clients see.
 
+use std::collections::BTreeMap;
+
 use larch_logql::{
-    EvalLimits, Expr, InputRow, LabelSet, LogEvaluation, LogRow, MetricAnswer, MetricEvaluation, StreamKey,
-    check_stages, group_rows, parse,
+    EvalLimits, Expr, InputRow, LabelSet, LogEvaluation, LogRow, MetricAnswer, MetricEvaluation,
+    check_stages, parse,
 };
 use larch_types::{ByteSize, Timestamp};
 use serde_json::{Map, Value, json};
@@ -37,11 +39,15 @@ pub(crate) fn answer<'r>(
 }
 
 fn streams(rows: Vec<LogRow>, request: &Request) -> Value {
-    let mut result = Vec::new();
-    for stream in group_rows(rows, request.key) {
-        let values: Vec<Value> = stream.rows.iter().map(|row| entry(row, request.key)).collect();
-        result.push(json!({"stream": labels(&stream.labels), "values": values}));
+    // Streams are sorted by the text of their labels.
+    let mut streams: BTreeMap<String, (Value, Vec<Value>)> = BTreeMap::new();
+    for row in &rows {
+        let set = if request.is_categorized { (*row.labels.stream).clone() } else { row.labels.all() };
+        let (_, values) = streams.entry(set.to_string()).or_insert_with(|| (labels(&set), Vec::new()));
+        values.push(entry(row, request.is_categorized));
     }
+    let result: Vec<Value> =
+        streams.into_values().map(|(labels, values)| json!({"stream": labels, "values": values})).collect();
     let mut data = Map::new();
     data.insert("resultType".into(), "streams".into());
     if let Some(flags) = &request.flags {
@@ -51,10 +57,10 @@ fn streams(rows: Vec<LogRow>, request: &Request) -> Value {
     data.into()
 }
 
-fn entry(row: &LogRow, key: StreamKey) -> Value {
+fn entry(row: &LogRow, is_categorized: bool) -> Value {
     let time = row.timestamp.nanos().to_string();
     let line = String::from_utf8_lossy(&row.line);
-    if key == StreamKey::AllLabels {
+    if !is_categorized {
         return json!([time, line]);
     }
     let mut categories = Map::new();

@@ -1,6 +1,6 @@
 //! The parameters of a recorded request that matter for its evaluation.
 
-use larch_logql::{Direction, LogParams, Steps, StreamKey};
+use larch_logql::{Direction, LogParams, Steps};
 use larch_types::{Span, Timestamp};
 use serde_json::Value;
 
@@ -13,7 +13,8 @@ pub(crate) struct Request {
     pub(crate) query: String,
     pub(crate) logs: LogParams,
     pub(crate) steps: Steps,
-    pub(crate) key: StreamKey,
+    /// Whether rows are grouped by the labels of their stream only, and show the other labels.
+    pub(crate) is_categorized: bool,
     /// `encodingFlags` of the answer.
     pub(crate) flags: Option<String>,
 }
@@ -33,11 +34,11 @@ impl Request {
         let flags = param("_header:X-Loki-Response-Encoding-Flags").map(str::to_owned);
         let is_categorized =
             flags.as_deref().is_some_and(|flags| flags.split(',').any(|f| f == "categorize-labels"));
-        let key = if is_categorized { StreamKey::StreamLabels } else { StreamKey::AllLabels };
         if text(case, "path") == "/loki/api/v1/query" {
             let time = timestamp(param("time")?)?;
-            let logs = LogParams::at(time, limit, time);
-            return Some(Self { query, logs, steps: Steps::at(time), key, flags });
+            let (start, direction) = (time.minus(Span::from_hours(1)), Direction::Backward);
+            let logs = LogParams { start, end: time, direction, limit, interval: Span::ZERO, now: time };
+            return Some(Self { query, logs, steps: Steps::at(time), is_categorized, flags });
         }
         let (start, end) = (timestamp(param("start")?)?, timestamp(param("end")?)?);
         let default = Span::from_secs((end.since(start).nanos() / 250_000_000_000).max(1));
@@ -48,7 +49,7 @@ impl Request {
         let interval = param("interval").map_or(Some(Span::ZERO), span)?;
         let logs = LogParams { start, end, direction, limit, interval, now: end };
         let steps = Steps::range(start, end, step)?.aligned();
-        Some(Self { query, logs, steps, key, flags })
+        Some(Self { query, logs, steps, is_categorized, flags })
     }
 }
 

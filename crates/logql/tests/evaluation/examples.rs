@@ -7,7 +7,7 @@ use larch_logql::{
 };
 use larch_types::{Labels, Span, Timestamp};
 
-use crate::rows::{Answer, LIMITS, OwnedRow, evaluate};
+use crate::rows::{Answer, LIMITS, OwnedRow, evaluate, instant};
 
 const TABLE: &str = include_str!("examples.txt");
 
@@ -75,7 +75,7 @@ impl Case {
         let limit = usize::try_from(number("limit").unwrap_or(100)).expect(head);
         let direction = if words.contains(&"forward") { Direction::Forward } else { Direction::Backward };
         let (logs, steps) = if let Some(at) = time("at") {
-            (LogParams::at(at, limit, at), Steps::at(at))
+            (instant(at, limit), Steps::at(at))
         } else {
             let (start, end) = (time("from").expect(head), time("to").expect(head));
             let interval = Span::from_secs(number("interval").unwrap_or(0));

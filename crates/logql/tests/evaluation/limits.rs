@@ -6,7 +6,7 @@ use larch_logql::{
 };
 use larch_types::{ByteSize, ErrorKind, Labels, Span, Timestamp};
 
-use crate::rows::{Answer, LIMITS, OwnedRow, evaluate};
+use crate::rows::{Answer, LIMITS, OwnedRow, evaluate, instant};
 
 fn rows(count: i64) -> Vec<OwnedRow> {
     let labels = Labels::from_pairs([("app", "a")]).expect("labels");
@@ -68,7 +68,7 @@ fn points() {
     let steps =
         Steps::range(Timestamp::EPOCH, Timestamp::from_secs(90_000), Span::from_secs(1)).expect("steps");
     let little = EvalLimits { max_memory: ByteSize::kib(64), ..LIMITS };
-    let logs = LogParams::at(Timestamp::EPOCH, 1, Timestamp::EPOCH);
+    let logs = instant(Timestamp::EPOCH, 1);
     for query in ["1", "vector(1)"] {
         let expr = parse(query).expect(query);
         let error = evaluate(&expr, logs, steps, &little, &[]).expect_err(query);

@@ -1,10 +1,10 @@
 //! Rows for tests, and evaluations over them.
 
 use larch_logql::{
-    EvalError, EvalLimits, Expr, InputRow, LogEvaluation, LogParams, LogRow, MetricAnswer, MetricEvaluation,
-    Steps,
+    Direction, EvalError, EvalLimits, Expr, InputRow, LogEvaluation, LogParams, LogRow, MetricAnswer,
+    MetricEvaluation, Steps,
 };
-use larch_types::{ByteSize, Labels, PushStamp, RowOrder, StreamId, Timestamp};
+use larch_types::{ByteSize, Labels, PushStamp, RowOrder, Span, StreamId, Timestamp};
 
 pub(crate) const LIMITS: EvalLimits =
     EvalLimits { max_series: 500, max_range: None, max_memory: ByteSize::mib(64) };
@@ -13,6 +13,12 @@ pub(crate) const LIMITS: EvalLimits =
 pub(crate) enum Answer {
     Rows(Vec<LogRow>),
     Numbers(MetricAnswer),
+}
+
+/// The parameters of an instant log query: the newest rows of the hour before `time`.
+pub(crate) fn instant(time: Timestamp, limit: usize) -> LogParams {
+    let start = time.minus(Span::from_hours(1));
+    LogParams { start, end: time, direction: Direction::Backward, limit, interval: Span::ZERO, now: time }
 }
 
 #[derive(Debug, Clone)]

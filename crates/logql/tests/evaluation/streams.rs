@@ -1,12 +1,12 @@
-//! Groups the rows of an answer into streams.
+//! The labels of the rows of an answer, by origin.
 
-use larch_logql::{Direction, LogParams, Steps, StreamKey, group_rows, parse};
+use larch_logql::{Direction, LogParams, LogRow, Steps, parse};
 use larch_types::{Labels, Span, Timestamp};
 
 use crate::rows::{Answer, LIMITS, OwnedRow, evaluate};
 
-/// Renders streams as `labels: lines`. Each line has the labels that are not in those of the stream.
-fn streams(query: &str, key: StreamKey) -> Vec<String> {
+/// Renders each row with its second, and the labels of its stream, its metadata and its stages.
+fn rows(query: &str) -> Vec<String> {
     let mut rows = Vec::new();
     for (second, pod, line) in [(1, "b", "lvl=x"), (2, "a!", "lvl=x"), (3, "a", "lvl=y"), (4, "b", "lvl=x")] {
         let labels = Labels::from_pairs([("pod", pod)]).expect("labels");
@@ -26,43 +26,35 @@ fn streams(query: &str, key: StreamKey) -> Vec<String> {
     let expr = parse(query).expect(query);
     let answer = evaluate(&expr, params, Steps::at(end), &LIMITS, &rows);
     let Ok(Answer::Rows(rows)) = answer else { panic!("{answer:?}") };
-    let mut out = Vec::new();
-    for stream in group_rows(rows, key) {
-        let mut text = format!("{}:", stream.labels);
-        for row in stream.rows {
-            let seconds = row.timestamp.nanos() / 1_000_000_000;
-            text.push_str(&format!(" {seconds} m{} p{}", row.labels.metadata, row.labels.parsed));
-        }
-        out.push(text);
-    }
-    out
+    let render = |row: &LogRow| {
+        let (seconds, labels) = (row.timestamp.nanos() / 1_000_000_000, &row.labels);
+        format!("{seconds} {} m{} p{}", labels.stream, labels.metadata, labels.parsed)
+    };
+    rows.iter().map(render).collect()
 }
 
 #[test]
-fn by_all_labels() {
-    // Sorted by text, including the quotes: `a!` comes before `a"`.
-    let meta = r#"m{user="bob"} p"#;
+fn parsed_labels_are_apart_from_streams_and_metadata() {
     assert_eq!(
-        streams(r#"{pod=~".+"} | logfmt"#, StreamKey::AllLabels),
+        rows(r#"{pod=~".+"} | logfmt"#),
         [
-            format!(r#"{{lvl="x", pod="a!", user="bob"}}: 2 {meta}{{lvl="x"}}"#),
-            format!(r#"{{lvl="x", pod="b", user="bob"}}: 4 {meta}{{lvl="x"}} 1 {meta}{{lvl="x"}}"#),
-            format!(r#"{{lvl="y", pod="a", user="bob"}}: 3 {meta}{{lvl="y"}}"#),
+            r#"4 {pod="b"} m{user="bob"} p{lvl="x"}"#,
+            r#"3 {pod="a"} m{user="bob"} p{lvl="y"}"#,
+            r#"2 {pod="a!"} m{user="bob"} p{lvl="x"}"#,
+            r#"1 {pod="b"} m{user="bob"} p{lvl="x"}"#,
         ]
     );
 }
 
 #[test]
-fn by_stream_labels() {
+fn stages_replace_and_drop_labels_of_any_origin() {
     assert_eq!(
-        streams(r#"{pod=~".+"} | logfmt | lvl="x" | label_format user="eve""#, StreamKey::StreamLabels),
+        rows(r#"{pod=~".+"} | logfmt | lvl="x" | label_format user="eve""#),
         [
-            r#"{pod="a!"}: 2 m{} p{lvl="x", user="eve"}"#,
-            r#"{pod="b"}: 4 m{} p{lvl="x", user="eve"} 1 m{} p{lvl="x", user="eve"}"#,
+            r#"4 {pod="b"} m{} p{lvl="x", user="eve"}"#,
+            r#"2 {pod="a!"} m{} p{lvl="x", user="eve"}"#,
+            r#"1 {pod="b"} m{} p{lvl="x", user="eve"}"#,
         ]
     );
-    assert_eq!(
-        streams(r#"{pod="b"} | drop pod"#, StreamKey::StreamLabels),
-        [r#"{}: 4 m{user="bob"} p{} 1 m{user="bob"} p{}"#]
-    );
+    assert_eq!(rows(r#"{pod="b"} | drop pod"#), [r#"4 {} m{user="bob"} p{}"#, r#"1 {} m{user="bob"} p{}"#]);
 }

@@ -1,12 +1,11 @@
 //! The properties of queries that planners use.
 
 use larch_logql::{
-    Expr, LabelNeed, LineNeed, Needle, parse, parse_metric, reach, reads_clock, run_order, scans,
-    split_metric,
+    Expr, LabelNeed, Needle, parse, parse_metric, reach, reads_clock, run_order, scans, split_metric,
 };
 use larch_types::Span;
 
-/// Renders the needs of a scan as `labels; line; needles`.
+/// Renders the needs of a scan as `labels; needles`.
 fn describe(query: &str) -> String {
     let expr = parse(query).expect(query);
     let mut out = Vec::new();
@@ -15,18 +14,13 @@ fn describe(query: &str) -> String {
             LabelNeed::All => "all".to_owned(),
             LabelNeed::Only(names) => format!("[{}]", names.into_iter().collect::<Vec<_>>().join(" ")),
         };
-        let line = match scan.line {
-            LineNeed::Nothing => "nothing",
-            LineNeed::Length => "length",
-            LineNeed::Content => "content",
-        };
         let mut needles = Vec::new();
         for any_of in scan.needles.0 {
             let any_of: Vec<String> = any_of.0.iter().map(needle).collect();
             needles.push(any_of.join("|"));
         }
         let errors = if scan.groups_errors { " errors" } else { "" };
-        out.push(format!("{labels}{errors}; {line}; {}", needles.join(" ")));
+        out.push(format!("{labels}{errors}; {}", needles.join(" ")));
     }
     out.join(" + ")
 }
@@ -40,43 +34,43 @@ fn needle(needle: &Needle) -> String {
 #[test]
 fn reads() {
     for (query, want) in [
-        (r#"{a="b"} | json | x="y""#, "all; content; "),
-        (r#"{a="b"} |= "x" or "y" |= "z" != "n" |~ "re""#, r#"all; content; "x"|"y" "z" "re""#),
-        (r#"{a="b"} | json |= "x" | level="e" |= "y""#, r#"all; content; "x" "y""#),
+        (r#"{a="b"} | json | x="y""#, "all; "),
+        (r#"{a="b"} |= "x" or "y" |= "z" != "n" |~ "re""#, r#"all; "x"|"y" "z" "re""#),
+        (r#"{a="b"} | json |= "x" | level="e" |= "y""#, r#"all; "x" "y""#),
         // These stages may change the line.
-        (r#"{a="b"} |= "x" | line_format "l" |= "y""#, r#"all; content; "x""#),
-        (r#"{a="b"} | unpack |= "y""#, "all; content; "),
-        (r#"{a="b"} | decolorize |= "y""#, "all; content; "),
+        (r#"{a="b"} |= "x" | line_format "l" |= "y""#, r#"all; "x""#),
+        (r#"{a="b"} | unpack |= "y""#, "all; "),
+        (r#"{a="b"} | decolorize |= "y""#, "all; "),
         // If one operand can match any line, the other operands are useless as needles.
-        (r#"{a="b"} |= "" or "x""#, "all; content; "),
-        (r#"{a="b"} |= ip("1.2.3.4") or "x""#, "all; content; "),
-        (r#"{a="b"} |> "<_> error <_> code=<_>""#, r#"all; content; " error " " code=""#),
-        (r#"{a="b"} |> "<_>ab" or "c<_>def""#, r#"all; content; "ab"|"def""#),
-        (r#"{a="b"} |~ "code=5\\d\\d.*(get|put)" !~ "x""#, r#"all; content; "code=5" "get"|"put""#),
-        (r#"{a="b"} |~ "(?i)Timeout" or "refused""#, r#"all; content; "refused"|"timeout"i"#),
-        (r#"{a="b"} |~ "a|.*""#, "all; content; "),
-        (r#"{a="b"} |> "<_>" !> "x""#, "all; content; "),
-        (r#"count_over_time({a="b"}[1m])"#, "all; nothing; "),
-        (r#"bytes_rate({a="b"} | x="y" | drop z [1m])"#, "all; length; "),
-        (r#"count_over_time({a="b"} |= "x" [1m])"#, r#"all; content; "x""#),
+        (r#"{a="b"} |= "" or "x""#, "all; "),
+        (r#"{a="b"} |= ip("1.2.3.4") or "x""#, "all; "),
+        (r#"{a="b"} |> "<_> error <_> code=<_>""#, r#"all; " error " " code=""#),
+        (r#"{a="b"} |> "<_>ab" or "c<_>def""#, r#"all; "ab"|"def""#),
+        (r#"{a="b"} |~ "code=5\\d\\d.*(get|put)" !~ "x""#, r#"all; "code=5" "get"|"put""#),
+        (r#"{a="b"} |~ "(?i)Timeout" or "refused""#, r#"all; "refused"|"timeout"i"#),
+        (r#"{a="b"} |~ "a|.*""#, "all; "),
+        (r#"{a="b"} |> "<_>" !> "x""#, "all; "),
+        (r#"count_over_time({a="b"}[1m])"#, "all; "),
+        (r#"bytes_rate({a="b"} | x="y" | drop z [1m])"#, "all; "),
+        (r#"count_over_time({a="b"} |= "x" [1m])"#, r#"all; "x""#),
         // The query needs no labels of the parser.
-        (r#"sum(count_over_time({a="b"} | json [1m]))"#, "[]; nothing; "),
-        (r#"sum(bytes_over_time({a="b"} | unpack [1m]))"#, "[]; content; "),
-        (r#"sum(count_over_time({a="b"} | json | x_extracted > 5 [1m]))"#, "[x x_extracted]; content; "),
-        (r#"sum by (l) (rate({a="b"} | logfmt | x="1" or y=2 [1m]))"#, "[l x y]; content; "),
-        (r#"sum by (l) (rate({a="b"} | label_format l=m [1m]))"#, "[l m]; nothing; "),
-        (r#"sum by (l) (rate({a="b"} | label_format l="{{.m}}" [1m]))"#, "[l m]; nothing; "),
-        (r#"sum by (l) (rate({a="b"} | label_format l="{{.}}" [1m]))"#, "all; nothing; "),
-        (r#"sum by (l) (rate({a="b"} | label_format l="{{__line__}}" [1m]))"#, "[l]; content; "),
-        (r#"sum by (l) (rate({a="b"} | label_format l="m" [1m]))"#, "[l]; nothing; "),
-        (r#"sum without (l) (rate({a="b"} | json [1m]))"#, "all; content; "),
-        (r#"max by (l) (rate({a="b"} | json [1m]))"#, "all; content; "),
-        (r#"sum by (l) (max_over_time({a="b"} | json | unwrap x [1m]))"#, "all; content; "),
-        (r#"max_over_time({a="b"} | json | unwrap x | y=1 [1m]) by (l)"#, "[l x y]; content; "),
-        (r#"sum by (l) (sum_over_time({a="b"} | unwrap x [1m]))"#, "[l x]; nothing; "),
-        (r#"sum by (__error__) (rate({a="b"} | json [1m]))"#, "[__error__] errors; content; "),
-        (r#"rate({a="b"} | json | __error__="" [1m])"#, "all errors; content; "),
-        (r#"sum(rate({a="b"}[1m])) / sum(bytes_rate({c="d"}[2m]))"#, "[]; nothing;  + []; length; "),
+        (r#"sum(count_over_time({a="b"} | json [1m]))"#, "[]; "),
+        (r#"sum(bytes_over_time({a="b"} | unpack [1m]))"#, "[]; "),
+        (r#"sum(count_over_time({a="b"} | json | x_extracted > 5 [1m]))"#, "[x x_extracted]; "),
+        (r#"sum by (l) (rate({a="b"} | logfmt | x="1" or y=2 [1m]))"#, "[l x y]; "),
+        (r#"sum by (l) (rate({a="b"} | label_format l=m [1m]))"#, "[l m]; "),
+        (r#"sum by (l) (rate({a="b"} | label_format l="{{.m}}" [1m]))"#, "[l m]; "),
+        (r#"sum by (l) (rate({a="b"} | label_format l="{{.}}" [1m]))"#, "all; "),
+        (r#"sum by (l) (rate({a="b"} | label_format l="{{__line__}}" [1m]))"#, "[l]; "),
+        (r#"sum by (l) (rate({a="b"} | label_format l="m" [1m]))"#, "[l]; "),
+        (r#"sum without (l) (rate({a="b"} | json [1m]))"#, "all; "),
+        (r#"max by (l) (rate({a="b"} | json [1m]))"#, "all; "),
+        (r#"sum by (l) (max_over_time({a="b"} | json | unwrap x [1m]))"#, "all; "),
+        (r#"max_over_time({a="b"} | json | unwrap x | y=1 [1m]) by (l)"#, "[l x y]; "),
+        (r#"sum by (l) (sum_over_time({a="b"} | unwrap x [1m]))"#, "[l x]; "),
+        (r#"sum by (__error__) (rate({a="b"} | json [1m]))"#, "[__error__] errors; "),
+        (r#"rate({a="b"} | json | __error__="" [1m])"#, "all errors; "),
+        (r#"sum(rate({a="b"}[1m])) / sum(bytes_rate({c="d"}[2m]))"#, "[];  + []; "),
         ("1 + vector(1)", ""),
     ] {
         assert_eq!(describe(query), want, "{query}");

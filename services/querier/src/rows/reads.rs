@@ -1,6 +1,6 @@
 //! Derives from a query which rows it needs: streams, time range and texts that lines must contain.
 
-use larch_logql::{Expr, LineOp, LineOperand, LogExpr, Scan, Stage, Steps, regex_memory, scans};
+use larch_logql::{Expr, LineOp, LineOperand, LogExpr, Scan, Stage, Steps, matcher_regex_bytes, scans};
 use larch_proto::{Direction, NeedleGroup, Selector};
 use larch_store::needle_groups;
 use larch_types::{Span, Timestamp};
@@ -30,13 +30,12 @@ const SELECTOR_COPIES: usize = 3;
 impl Read {
     /// Memory of the read while it is open, without rows. Each tenant of a query has its own copy, also of the regexes.
     pub(crate) fn open_bytes(&self) -> u64 {
-        let matchers: Vec<_> = self.any_of.iter().flat_map(|selector| selector.matchers.clone()).collect();
+        let matchers = self.any_of.iter().flat_map(|selector| &selector.matchers);
         let texts: usize =
-            matchers.iter().map(|one| size_of_val(one) + one.name.len() + one.value.len()).sum();
+            matchers.clone().map(|one| size_of_val(one) + one.name.len() + one.value.len()).sum();
         let needles = self.needles.iter().flat_map(|group| &group.any_of);
         let needles: usize = needles.map(|one| size_of_val(one) + one.text.len()).sum();
-        let programs = regex_memory(&Expr::Log(LogExpr { matchers, pipeline: Vec::new() }), 0);
-        (CALL_BYTES + SELECTOR_COPIES * (texts + needles)) as u64 + programs
+        (CALL_BYTES + SELECTOR_COPIES * (texts + needles)) as u64 + matcher_regex_bytes(matchers)
     }
 }
 

@@ -127,7 +127,7 @@ fn read_until(most: u64) -> u64 {
     let is_stopped = || totals.counters.chunks.load(Ordering::Relaxed) >= most;
     let incomplete = process_chunks(works, &query, &mut thread, &ChunkTotals::default(), is_stopped);
     assert!(incomplete.is_ok_and(|incomplete| incomplete.is_empty()), "no other pages are needed");
-    let shown = query.finish(vec![thread.result]).unwrap().len();
+    let shown = query.merge(vec![thread.result]).unwrap().finish().len();
     let read = totals.counters.chunks.load(Ordering::Relaxed);
     // All chunks have the same rows.
     assert_eq!(shown, if read == 0 { 0 } else { ROWS as usize });
