@@ -7,13 +7,12 @@
 use std::hint::black_box;
 use std::time::Instant;
 
-use larch_logql::LevelDetector;
 use larch_logql::stage::{
-    Comparison, CompiledStage, Decolorize, DropLabels, Hints, Json, JsonPath, JsonPaths, KeepLabels,
-    LabelFilter, LabelFormat, LabelFormatItem, LabelTarget, LineFilter, LineFilterOp, LineFormat,
-    LineOperand, Logfmt, LogfmtFlags, LogfmtKeys, Pattern, PatternPart, Pipeline, Quantity, Regexp, Row,
-    StageError, Unpack,
+    CompiledStage, Decolorize, DropLabels, Hints, Json, JsonPath, JsonPaths, KeepLabels, LabelFilter,
+    LabelFormat, LabelTarget, LineFilter, LineFormat, Logfmt, LogfmtFlags, LogfmtKeys, Pattern, Pipeline,
+    Quantity, Regexp, Row, StageError, Unpack,
 };
+use larch_logql::{CompareOp, FormatValue, LevelDetector, LineOp, LineOperand};
 use larch_types::{Labels, MatchOp, Timestamp};
 
 const ROUNDS: u32 = 15;
@@ -57,19 +56,9 @@ fn lines() -> Lines {
     all
 }
 
-fn filter(op: LineFilterOp, texts: &[&str]) -> Result<CompiledStage, StageError> {
-    let operands: Vec<_> = texts.iter().map(|text| LineOperand::Text(text.as_bytes().to_vec())).collect();
+fn filter(op: LineOp, texts: &[&str]) -> Result<CompiledStage, StageError> {
+    let operands: Vec<_> = texts.iter().map(|text| LineOperand::Text((*text).into())).collect();
     Ok(CompiledStage::LineFilter(LineFilter::new(op, &operands)?))
-}
-
-/// `<name>` is a capture and `<_>` a gap.
-fn parts(pattern: &[&str]) -> Vec<PatternPart> {
-    let part = |text: &&str| match text.strip_prefix('<').and_then(|text| text.strip_suffix('>')) {
-        Some("_") => PatternPart::Unnamed,
-        Some(name) => PatternPart::Capture(name.to_owned()),
-        None => PatternPart::Literal(text.as_bytes().to_vec()),
-    };
-    pattern.iter().map(part).collect()
 }
 
 fn logfmt() -> CompiledStage {
@@ -77,18 +66,17 @@ fn logfmt() -> CompiledStage {
 }
 
 fn measure_filters(lines: &Lines) -> Result<(), StageError> {
-    use LineFilterOp::{Contains, Fits, Matches};
-    let gaps = LineOperand::Pattern(parts(&["<_>", "level=error", "<_>", "status=500", "<_>"]));
+    use LineOp::{Contains, Pattern, Regex};
     let ip = LineOperand::Ip("10.0.0.0/9".to_owned());
     for (name, rows, stage) in [
         ("|= word", &lines.logfmt, filter(Contains, &["level=error"])?),
         ("|= absent", &lines.logfmt, filter(Contains, &["OutOfMemory"])?),
         ("|= three words", &lines.logfmt, filter(Contains, &["OutOfMemory", "panic", "level=error"])?),
-        ("|~ words", &lines.logfmt, filter(Matches, &["OutOfMemory|panic|level=error"])?),
-        ("|~ gap", &lines.logfmt, filter(Matches, &["level=error.*status=5"])?),
-        ("|~ classes", &lines.logfmt, filter(Matches, &[r"status=5\d\d"])?),
-        ("|~ any case", &lines.logfmt, filter(Matches, &["(?i)LEVEL=ERROR"])?),
-        ("|> gaps", &lines.logfmt, CompiledStage::LineFilter(LineFilter::new(Fits, &[gaps])?)),
+        ("|~ words", &lines.logfmt, filter(Regex, &["OutOfMemory|panic|level=error"])?),
+        ("|~ gap", &lines.logfmt, filter(Regex, &["level=error.*status=5"])?),
+        ("|~ classes", &lines.logfmt, filter(Regex, &[r"status=5\d\d"])?),
+        ("|~ any case", &lines.logfmt, filter(Regex, &["(?i)LEVEL=ERROR"])?),
+        ("|> gaps", &lines.logfmt, filter(Pattern, &["<_>level=error<_>status=500<_>"])?),
         ("|= ip", &lines.access, CompiledStage::LineFilter(LineFilter::new(Contains, &[ip])?)),
     ] {
         measure(name, rows, vec![stage]);
@@ -101,10 +89,7 @@ fn measure_parsers(lines: &Lines) -> Result<(), StageError> {
     let path = |name: &str, path: &str| JsonPath::parse(path).map(|path| (name.to_owned(), path));
     let paths = vec![path("status", "http.status")?, path("tag", "tags[1]")?];
     let keys = vec![("status".to_owned(), "status".to_owned()), ("size".to_owned(), "size".to_owned())];
-    let access = parts(&[
-        "<ip>", " - ", "<_>", " [", "<time>", "] \"", "<method>", " ", "<path>", " ", "<_>", "\" ",
-        "<status>", " ",
-    ]);
+    let access = larch_logql::Pattern::for_parser(r#"<ip> - <_> [<time>] "<method> <path> <_>" <status> "#)?;
     let groups = r#"^(?P<ip>\S+) \S+ (?P<user>\S+) \[(?P<time>[^\]]+)\] "(?P<method>\w+) (?P<path>\S+)"#;
     for (name, rows, stage) in [
         ("json", &lines.json, CompiledStage::Json(Json::new(all()))),
@@ -116,7 +101,7 @@ fn measure_parsers(lines: &Lines) -> Result<(), StageError> {
             &lines.logfmt,
             CompiledStage::LogfmtKeys(LogfmtKeys::new(LogfmtFlags::default(), keys, all())?),
         ),
-        ("pattern", &lines.access, CompiledStage::Pattern(Pattern::new(&access, all()))),
+        ("pattern", &lines.access, CompiledStage::Pattern(Pattern::new(access.parts(), all()))),
         ("regexp", &lines.access, CompiledStage::Regexp(Box::new(Regexp::new(groups, all())?))),
         ("unpack", &lines.packed, CompiledStage::Unpack(Unpack::new(all()))),
         ("decolorize", &lines.colored, CompiledStage::Decolorize(Decolorize)),
@@ -129,12 +114,18 @@ fn measure_parsers(lines: &Lines) -> Result<(), StageError> {
 
 /// Measures stages that need labels. The times include the `logfmt` stage that makes the labels.
 fn measure_labels(lines: &Lines) -> Result<(), StageError> {
-    let number = LabelFilter::quantity("status", Comparison::GreaterOrEqual, Quantity::Number(500.0));
-    let size = LabelFilter::quantity("size", Comparison::Greater, Quantity::Bytes(30_000));
+    let number = LabelFilter::quantity("status", CompareOp::GreaterOrEqual, Quantity::Number(500.0));
+    let size = LabelFilter::quantity("size", CompareOp::Greater, Quantity::Bytes(30_000));
     let both = LabelFilter::and(vec![LabelFilter::text("level", MatchOp::Regex, "warn|error")?, number]);
     let selected = || ["ts", "caller", "trace_id"].map(|name| LabelTarget::Name(name.into())).to_vec();
-    let rename = LabelFormatItem::Rename { to: "code".to_owned(), from: "status".to_owned() };
-    let make = LabelFormatItem::Template { to: "call".to_owned(), text: "{{.method}} {{.path}}".to_owned() };
+    let rename = larch_logql::LabelFormat {
+        label: "code".to_owned(),
+        value: FormatValue::Rename("status".to_owned()),
+    };
+    let make = larch_logql::LabelFormat {
+        label: "call".to_owned(),
+        value: FormatValue::Template("{{.method}} {{.path}}".to_owned()),
+    };
     for (name, stage) in [
         (
             "label filter, text",

@@ -25,11 +25,11 @@ use std::collections::BTreeSet;
 use larch_types::Timestamp;
 
 use crate::analysis::{LabelNeed, range_scan};
-use crate::ast::{FormatValue, LabelFilter, LabelTarget, Stage};
+use crate::ast::{Conversion, FormatValue, LabelFilter, LabelTarget, Stage};
 use crate::compile;
 use crate::eval::{EvalError, RangeQuery};
 use crate::order::{front_filters, needed_stages};
-use crate::stage::{self, Conversion, Hints, Row, Unwrap};
+use crate::stage::{self, Hints, Row, Unwrap};
 use crate::{build, pattern::Pattern};
 use instance::Instance;
 use logfmt::LogfmtKeysRule;

@@ -3,6 +3,7 @@
 use larch_template::ParseError;
 use larch_types::ErrorKind;
 
+use crate::pattern::InvalidPattern;
 use crate::regex::RegexError;
 
 /// The value of the label `__error__`.
@@ -32,6 +33,8 @@ impl ErrorName {
 pub enum StageError {
     #[error(transparent)]
     Regex(#[from] RegexError),
+    #[error(transparent)]
+    Pattern(#[from] InvalidPattern),
     #[error("ip: invalid operation")]
     IpOperation,
     #[error("ip: invalid pattern: {}", larch_types::quoted(.0))]

@@ -4,10 +4,11 @@ use std::sync::LazyLock;
 
 use larch_types::{Labels, Timestamp};
 
+use crate::ast::{LineOp, LineOperand};
+use crate::pattern::PatternPart;
 use crate::stage::{
-    CompiledStage, Decolorize, Hints, IpPattern, Json, JsonPath, JsonPaths, LabelRef, LineFilter,
-    LineFilterOp, LineFormat, LineOperand, Logfmt, LogfmtFlags, LogfmtKeys, Pattern, PatternPart, Regexp,
-    Row, StageError, Unpack,
+    CompiledStage, Decolorize, Hints, IpPattern, Json, JsonPath, JsonPaths, LabelRef, LineFilter, LineFormat,
+    Logfmt, LogfmtFlags, LogfmtKeys, Pattern, Regexp, Row, StageError, Unpack,
 };
 
 /// The stages are built once, because that takes far longer than running them.
@@ -93,15 +94,15 @@ fn check_hints(line: &[u8]) {
 
 /// Pairs of a filter and its negation.
 fn filters() -> Result<Vec<[LineFilter; 2]>, StageError> {
-    let texts = [LineOperand::Text(b"a".to_vec()), LineOperand::Text(b"=1".to_vec())];
+    let texts = [LineOperand::Text("a".into()), LineOperand::Text("=1".into())];
     let ip = [LineOperand::Ip("10.0.0.0/8".to_owned())];
-    let pattern = [LineOperand::Pattern(vec![PatternPart::Unnamed, PatternPart::Literal(b"a".to_vec())])];
+    let pattern = [LineOperand::Text("<_>a".into())];
     let mut pairs = Vec::new();
     for (op, opposite, operands) in [
-        (LineFilterOp::Contains, LineFilterOp::NotContains, &texts[..]),
-        (LineFilterOp::Matches, LineFilterOp::NotMatches, &texts[..]),
-        (LineFilterOp::Contains, LineFilterOp::NotContains, &ip[..]),
-        (LineFilterOp::Fits, LineFilterOp::NotFits, &pattern[..]),
+        (LineOp::Contains, LineOp::NotContains, &texts[..]),
+        (LineOp::Regex, LineOp::NotRegex, &texts[..]),
+        (LineOp::Contains, LineOp::NotContains, &ip[..]),
+        (LineOp::Pattern, LineOp::NotPattern, &pattern[..]),
     ] {
         pairs.push([LineFilter::new(op, operands)?, LineFilter::new(opposite, operands)?]);
     }

@@ -3,18 +3,9 @@
 use larch_template::{parse_float, parse_size};
 use larch_types::{MatchOp, Span};
 
+use crate::ast::CompareOp;
 use crate::regex::{Flavor, Regex};
 use crate::stage::{ErrorName, IpPattern, Row, StageError};
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Comparison {
-    Equal,
-    NotEqual,
-    Greater,
-    GreaterOrEqual,
-    Less,
-    LessOrEqual,
-}
 
 /// The type of the operand decides how the label's value is parsed.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -30,7 +21,7 @@ pub struct LabelFilter(Condition);
 #[derive(Debug, Clone)]
 enum Condition {
     Text { name: Box<str>, test: TextTest },
-    Quantity { name: Box<str>, comparison: Comparison, with: Quantity },
+    Quantity { name: Box<str>, comparison: CompareOp, with: Quantity },
     Ip { name: Box<str>, pattern: IpPattern, negated: bool },
     And(Vec<LabelFilter>),
     Or(Vec<LabelFilter>),
@@ -67,7 +58,7 @@ impl LabelFilter {
         Ok(Self(Condition::Text { name: name.into(), test }))
     }
 
-    pub fn quantity(name: &str, comparison: Comparison, with: Quantity) -> Self {
+    pub fn quantity(name: &str, comparison: CompareOp, with: Quantity) -> Self {
         Self(Condition::Quantity { name: name.into(), comparison, with })
     }
 
@@ -121,7 +112,7 @@ impl TextTest {
     }
 }
 
-fn quantity(row: &mut Row<'_>, name: &str, comparison: Comparison, with: Quantity) -> bool {
+fn quantity(row: &mut Row<'_>, name: &str, comparison: CompareOp, with: Quantity) -> bool {
     let Some(value) = row.labels.get(name) else {
         return false;
     };
@@ -150,7 +141,7 @@ fn quantity(row: &mut Row<'_>, name: &str, comparison: Comparison, with: Quantit
     }
 }
 
-impl Comparison {
+impl CompareOp {
     fn holds<T: PartialOrd>(self, value: &T, with: &T) -> bool {
         match self {
             Self::Equal => value == with,

@@ -5,19 +5,11 @@ use std::sync::Arc;
 
 use larch_template::{ExecError, Template};
 
+use crate::ast::{self, FormatValue};
 use crate::regex::compile_for_template;
 use crate::stage::labels::{DETAILS_LABEL, ERROR_LABEL};
 use crate::stage::line_format::execute;
 use crate::stage::{ErrorName, Row, StageError};
-
-/// One item of the list.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum LabelFormatItem {
-    /// `to=from`
-    Rename { to: String, from: String },
-    /// `to="template"`
-    Template { to: String, text: String },
-}
 
 #[derive(Debug)]
 pub struct LabelFormat {
@@ -37,19 +29,18 @@ enum Source {
 }
 
 impl LabelFormat {
-    pub fn new(items: &[LabelFormatItem]) -> Result<Self, StageError> {
+    pub fn new(items: &[ast::LabelFormat]) -> Result<Self, StageError> {
         let mut built: Vec<Item> = Vec::with_capacity(items.len());
-        for item in items {
-            let (LabelFormatItem::Rename { to, .. } | LabelFormatItem::Template { to, .. }) = item;
+        for ast::LabelFormat { label: to, value } in items {
             if to == ERROR_LABEL || to == DETAILS_LABEL {
                 return Err(StageError::FormattedError(to.clone()));
             }
             if built.iter().any(|known| *known.to == **to) {
                 return Err(StageError::FormattedTwice(to.clone()));
             }
-            let source = match item {
-                LabelFormatItem::Rename { from, .. } => Source::Label(from.as_str().into()),
-                LabelFormatItem::Template { text, .. } => {
+            let source = match value {
+                FormatValue::Rename(from) => Source::Label(from.as_str().into()),
+                FormatValue::Template(text) => {
                     let parsed = Template::parse("label", text, compile_for_template);
                     let invalid = |error| StageError::LabelTemplate { label: to.clone(), error };
                     Source::Template(Box::new(parsed.map_err(invalid)?))

@@ -2,17 +2,8 @@
 
 use memchr::memmem;
 
+use crate::pattern::PatternPart;
 use crate::stage::{Hints, Row};
-
-/// A part of a valid pattern, which has no adjacent captures.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum PatternPart {
-    Literal(Vec<u8>),
-    /// `<name>`
-    Capture(String),
-    /// `<_>`
-    Unnamed,
-}
 
 #[derive(Debug, Clone)]
 enum Step {

@@ -4,7 +4,9 @@ use larch_types::{ByteSize, Labels, MatchOp, Matcher, Span, Timestamp};
 use proptest::prelude::*;
 
 use super::*;
+use crate::ast::{self, CompareOp, Conversion, FormatValue, LineOp, LineOperand, Text};
 use crate::budget::{BudgetError, MemoryPool, QueryBudget, StopFlag};
+use crate::pattern::PatternPart;
 use crate::regex::LabelMatcher;
 
 /// Labels of the stream, metadata and line of a row; its stages; and the expected line and labels, or `-`
@@ -104,9 +106,9 @@ fn names_of_json_are_bounded() {
 #[test]
 fn one_row_does_not_outgrow_its_query() {
     let stream = Labels::default();
-    let item = |n: usize| LabelFormatItem::Template {
-        to: format!("l{n}"),
-        text: r#"{{repeat 4000000 "x"}}"#.to_owned(),
+    let item = |n: usize| ast::LabelFormat {
+        label: format!("l{n}"),
+        value: FormatValue::Template(r#"{{repeat 4000000 "x"}}"#.to_owned()),
     };
     let stages =
         (0..1000).map(|n| CompiledStage::LabelFormat(LabelFormat::new(&[item(n)]).unwrap())).collect();
@@ -125,7 +127,7 @@ fn a_stopped_query_does_not_finish_its_row() {
     let (pool, stop) = (MemoryPool::new(ByteSize::gib(1)), StopFlag::default());
     let mut row = Row::within(Timestamp::EPOCH, &QueryBudget::of_pool(ByteSize::gib(1), &pool, stop.clone()));
     row.load(&stream, Timestamp::EPOCH, b"x");
-    let renamed = LabelFormatItem::Template { to: "a".to_owned(), text: "b".to_owned() };
+    let renamed = ast::LabelFormat { label: "a".to_owned(), value: FormatValue::Template("b".to_owned()) };
     let pipeline =
         Pipeline::new(vec![CompiledStage::LabelFormat(LabelFormat::new(&[renamed]).unwrap()), json()]);
     assert!(pipeline.run(&mut row));
@@ -152,22 +154,8 @@ fn logfmt_keys(strict: bool, extractions: &[(&str, &str)]) -> CompiledStage {
     CompiledStage::LogfmtKeys(LogfmtKeys::new(flags, extractions, Hints::all()).unwrap())
 }
 
-/// `<name>` is a capture and `<_>` a gap.
 fn parts(pattern: &str) -> Vec<PatternPart> {
-    let mut parts = Vec::new();
-    let mut rest = pattern;
-    while let Some((literal, tail)) = rest.split_once('<') {
-        if !literal.is_empty() {
-            parts.push(PatternPart::Literal(literal.as_bytes().to_vec()));
-        }
-        let (name, tail) = tail.split_once('>').unwrap();
-        parts.push(if name == "_" { PatternPart::Unnamed } else { PatternPart::Capture(name.to_owned()) });
-        rest = tail;
-    }
-    if !rest.is_empty() {
-        parts.push(PatternPart::Literal(rest.as_bytes().to_vec()));
-    }
-    parts
+    crate::pattern::Pattern::for_parser(pattern).unwrap().parts().to_vec()
 }
 
 fn pattern(text: &str) -> CompiledStage {
@@ -186,7 +174,7 @@ fn text_filter(name: &str, op: MatchOp, value: &str) -> LabelFilter {
     LabelFilter::text(name, op, value).unwrap()
 }
 
-fn number_filter(name: &str, comparison: Comparison, number: f64) -> LabelFilter {
+fn number_filter(name: &str, comparison: CompareOp, number: f64) -> LabelFilter {
     LabelFilter::quantity(name, comparison, Quantity::Number(number))
 }
 
@@ -200,10 +188,14 @@ fn label_format(items: &[(&str, &str)]) -> CompiledStage {
 }
 
 /// A source that starts with `=` is the name of a label.
-fn format_items(items: &[(&str, &str)]) -> Vec<LabelFormatItem> {
+fn format_items(items: &[(&str, &str)]) -> Vec<ast::LabelFormat> {
     let item = |(to, source): &(&str, &str)| match source.strip_prefix('=') {
-        Some(from) => LabelFormatItem::Rename { to: (*to).to_owned(), from: from.to_owned() },
-        None => LabelFormatItem::Template { to: (*to).to_owned(), text: (*source).to_owned() },
+        Some(from) => {
+            ast::LabelFormat { label: (*to).to_owned(), value: FormatValue::Rename(from.to_owned()) }
+        }
+        None => {
+            ast::LabelFormat { label: (*to).to_owned(), value: FormatValue::Template((*source).to_owned()) }
+        }
     };
     items.iter().map(item).collect()
 }
@@ -228,13 +220,12 @@ fn keep_labels(items: &[(&str, MatchOp, &str)]) -> CompiledStage {
     CompiledStage::Keep(KeepLabels::new(selected(items)))
 }
 
-fn filter(op: LineFilterOp, operands: &[&str]) -> LineFilter {
+fn filter(op: LineOp, operands: &[&str]) -> LineFilter {
     let operands: Vec<_> = operands
         .iter()
-        .map(|text| match (text.strip_prefix("ip:"), op) {
-            (Some(ip), _) => LineOperand::Ip(ip.to_owned()),
-            (None, LineFilterOp::Fits | LineFilterOp::NotFits) => LineOperand::Pattern(parts(text)),
-            (None, _) => LineOperand::Text(text.as_bytes().to_vec()),
+        .map(|text| match text.strip_prefix("ip:") {
+            Some(ip) => LineOperand::Ip(ip.to_owned()),
+            None => LineOperand::Text((*text).into()),
         })
         .collect();
     LineFilter::new(op, &operands).unwrap()
@@ -245,34 +236,34 @@ const OBJECT_FAULT: &str =
 
 #[test]
 fn line_filters() {
-    use LineFilterOp::{Contains, Fits, Matches, NotContains, NotFits, NotMatches};
+    use LineOp::{Contains, NotContains, NotPattern, NotRegex, Pattern, Regex};
     let lines = ["level=info dur=5ms", "level=error dur=1.2s", "", "LEVEL=ERROR"];
     for (op, operands, want) in [
         (Contains, &["error"][..], "B"),
-        (Matches, &["(?i)error"], "BD"),
+        (Regex, &["(?i)error"], "BD"),
         (NotContains, &["error"], "ACD"),
         (Contains, &[""], "ABCD"),
         (NotContains, &[""], ""),
-        (NotMatches, &[""], ""),
-        (Matches, &[".+"], "ABD"),
-        (NotMatches, &[".+"], "C"),
+        (NotRegex, &[""], ""),
+        (Regex, &[".+"], "ABD"),
+        (NotRegex, &[".+"], "C"),
         (Contains, &["info", "LEVEL"], "AD"),
         (NotContains, &["info", "LEVEL"], "BC"),
-        (Matches, &["^level"], "AB"),
-        (Matches, &["s$"], "AB"),
+        (Regex, &["^level"], "AB"),
+        (Regex, &["s$"], "AB"),
         (Contains, &["", "info"], "ABCD"),
-        (Matches, &["x|.*"], "ABCD"),
-        (Matches, &["er.*dur|er.*ms"], "B"),
-        (Fits, &["level=<_> dur=<_>"], "AB"),
-        (Fits, &["level=<_>"], "AB"),
-        (Fits, &["<_>level=<_>"], ""),
-        (Fits, &["info"], ""),
-        (Fits, &["<_>=5ms", "LEVEL=ERROR"], "AD"),
-        (NotFits, &["level=<_>"], "CD"),
-        (Fits, &[""], "C"),
-        (NotFits, &[""], "ABD"),
-        (Matches, &["ERR", "inf."], "AD"),
-        (NotMatches, &["ERR", "inf."], "BC"),
+        (Regex, &["x|.*"], "ABCD"),
+        (Regex, &["er.*dur|er.*ms"], "B"),
+        (Pattern, &["level=<_> dur=<_>"], "AB"),
+        (Pattern, &["level=<_>"], "AB"),
+        (Pattern, &["<_>level=<_>"], ""),
+        (Pattern, &["info"], ""),
+        (Pattern, &["<_>=5ms", "LEVEL=ERROR"], "AD"),
+        (NotPattern, &["level=<_>"], "CD"),
+        (Pattern, &[""], "C"),
+        (NotPattern, &[""], "ABD"),
+        (Regex, &["ERR", "inf."], "AD"),
+        (NotRegex, &["ERR", "inf."], "BC"),
     ] {
         let filter = filter(op, operands);
         let mut kept = String::new();
@@ -287,12 +278,12 @@ fn line_filters() {
 
 #[test]
 fn line_filters_on_bytes_that_are_no_text() {
-    let bytes = [LineOperand::Text(b"a\xff".to_vec())];
+    let bytes = [LineOperand::Text(Text::new(*b"a\xff"))];
     for (line, want) in [(&b"xa\xffx"[..], true), ("a\u{ff}".as_bytes(), false)] {
-        assert_eq!(LineFilter::new(LineFilterOp::Contains, &bytes).unwrap().keeps(line), want);
-        assert_eq!(LineFilter::new(LineFilterOp::NotContains, &bytes).unwrap().keeps(line), !want);
+        assert_eq!(LineFilter::new(LineOp::Contains, &bytes).unwrap().keeps(line), want);
+        assert_eq!(LineFilter::new(LineOp::NotContains, &bytes).unwrap().keeps(line), !want);
     }
-    let error = LineFilter::new(LineFilterOp::Matches, &bytes).unwrap_err();
+    let error = LineFilter::new(LineOp::Regex, &bytes).unwrap_err();
     assert_eq!(error.to_string(), "error parsing regexp: invalid UTF-8: `a\u{fffd}`");
 }
 
@@ -307,45 +298,41 @@ fn patterns_in_line_filters_find_the_first_occurrence() {
         ("a<_>b", "axb", true),
         ("[<_>] <_> Partition <_> offline (<_>)", "[t] E Partition 5 offline (k)", true),
     ] {
-        assert_eq!(
-            filter(LineFilterOp::Fits, &[pattern]).keeps(line.as_bytes()),
-            want,
-            "{pattern} on {line}"
-        );
+        assert_eq!(filter(LineOp::Pattern, &[pattern]).keeps(line.as_bytes()), want, "{pattern} on {line}");
     }
 }
 
 #[test]
 fn addresses_in_line_filters() {
     for (op, operands, line, want) in [
-        (LineFilterOp::Contains, &["ip:10.0.0.0/8"][..], "from 10.2.3.4:80", true),
-        (LineFilterOp::Contains, &["ip:10.0.0.1-10.0.0.9"], "10.0.0.10", false),
-        (LineFilterOp::NotContains, &["ip:10.0.0.1"], "no address", true),
-        (LineFilterOp::Contains, &["ip:::1"], "addr=[::1]:3100", true),
-        (LineFilterOp::Contains, &["ip:10.0.0.1"], "ip 10.0.0.1.", false),
-        (LineFilterOp::Contains, &["ip:10.0.0.1", "broken"], "broken", true),
+        (LineOp::Contains, &["ip:10.0.0.0/8"][..], "from 10.2.3.4:80", true),
+        (LineOp::Contains, &["ip:10.0.0.1-10.0.0.9"], "10.0.0.10", false),
+        (LineOp::NotContains, &["ip:10.0.0.1"], "no address", true),
+        (LineOp::Contains, &["ip:::1"], "addr=[::1]:3100", true),
+        (LineOp::Contains, &["ip:10.0.0.1"], "ip 10.0.0.1.", false),
+        (LineOp::Contains, &["ip:10.0.0.1", "broken"], "broken", true),
     ] {
         assert_eq!(filter(op, operands).keeps(line.as_bytes()), want, "{operands:?} on {line}");
     }
     let ip = [LineOperand::Ip("10.0.0.1".to_owned())];
-    for op in [LineFilterOp::Matches, LineFilterOp::NotMatches, LineFilterOp::Fits, LineFilterOp::NotFits] {
+    for op in [LineOp::Regex, LineOp::NotRegex, LineOp::Pattern, LineOp::NotPattern] {
         assert_eq!(LineFilter::new(op, &ip).unwrap_err().to_string(), "ip: invalid operation");
     }
-    let bad = LineFilter::new(LineFilterOp::Contains, &[LineOperand::Ip("abc".to_owned())]).unwrap_err();
+    let bad = LineFilter::new(LineOp::Contains, &[LineOperand::Ip("abc".to_owned())]).unwrap_err();
     assert_eq!(bad.to_string(), r#"ip: invalid pattern: "abc""#);
 }
 
 #[test]
 fn line_filters_see_the_line_as_it_is_then() {
-    let x = || CompiledStage::LineFilter(filter(LineFilterOp::Contains, &["x"]));
-    let error = || CompiledStage::LineFilter(filter(LineFilterOp::Contains, &["error"]));
+    let x = || CompiledStage::LineFilter(filter(LineOp::Contains, &["x"]));
+    let error = || CompiledStage::LineFilter(filter(LineOp::Contains, &["error"]));
     check_row(&[], b"abc", vec![line_format("x"), x()], "x", "");
     check_row(&[], b"abc", vec![x(), line_format("x")], "-", "");
     let red = b"\x1b[31mer\x1b[0mror";
     check_row(&[], red, vec![CompiledStage::Decolorize(Decolorize), error()], "error", "");
     check_row(&[], red, vec![json(), error(), CompiledStage::Decolorize(Decolorize)], "-", "");
     let packed = br#"{"_entry":"hello","k":"v"}"#;
-    let hello = CompiledStage::LineFilter(filter(LineFilterOp::NotContains, &["_entry"]));
+    let hello = CompiledStage::LineFilter(filter(LineOp::NotContains, &["_entry"]));
     check_row(&[], packed, vec![unpack(), hello], "hello", "k=v");
 }
 
@@ -569,13 +556,13 @@ fn packed_lines() {
 
 #[test]
 fn label_filters() {
-    use Comparison::{Equal, Greater, GreaterOrEqual, Less, NotEqual};
+    use CompareOp::{Equal, Greater, GreaterOrEqual, Less, NotEqual};
     let line = "n=5 d=250ms s=2KB w=hot e=oops day=2d shot=shot";
     let fails = |details: &str| format!("__error__=LabelFilterErr __error_details__={details}");
-    let millis = |name: &str, comparison: Comparison, millis: i64| {
+    let millis = |name: &str, comparison: CompareOp, millis: i64| {
         LabelFilter::quantity(name, comparison, Quantity::Duration(Span::from_millis(millis)))
     };
-    let bytes = |name: &str, comparison: Comparison, bytes: u64| {
+    let bytes = |name: &str, comparison: CompareOp, bytes: u64| {
         LabelFilter::quantity(name, comparison, Quantity::Bytes(bytes))
     };
     let number = number_filter;
@@ -641,14 +628,14 @@ fn label_filters() {
 
 #[test]
 fn filters_on_errors() {
-    let note = || CompiledStage::LabelFilter(number_filter("w", Comparison::Greater, 5.0));
+    let note = || CompiledStage::LabelFilter(number_filter("w", CompareOp::Greater, 5.0));
     let error = |op: MatchOp, value: &str| CompiledStage::LabelFilter(text_filter("__error__", op, value));
     let line = "w=hot addr=x";
     let want = "__error__=LabelFilterErr __error_details__=strconv.ParseFloat: parsing \"hot\": invalid syntax addr=x w=hot";
     check_row(&[], line.as_bytes(), vec![logfmt(false, false), note(), error(MatchOp::Equal, "")], "-", "");
     check_labels(line, vec![logfmt(false, false), note(), error(MatchOp::Equal, "LabelFilterErr")], want);
     // The first details stay, and IP filters keep rows that have an error.
-    let second = LabelFilter::quantity("addr", Comparison::Equal, Quantity::Bytes(1));
+    let second = LabelFilter::quantity("addr", CompareOp::Equal, Quantity::Bytes(1));
     check_labels(line, vec![logfmt(false, false), note(), CompiledStage::LabelFilter(second)], want);
     let ip = LabelFilter::ip("addr", false, "1.1.1.1").unwrap();
     check_labels(line, vec![logfmt(false, false), note(), CompiledStage::LabelFilter(ip)], want);

@@ -5,16 +5,8 @@ use std::error::Error;
 use larch_template::{InvalidFloat, parse_float, parse_size};
 use larch_types::Span;
 
+use crate::ast::Conversion;
 use crate::stage::{ErrorName, Row};
-
-/// How the text is converted.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Conversion {
-    Number,
-    /// `duration(x)` and `duration_seconds(x)`: a duration in seconds.
-    Duration,
-    Bytes,
-}
 
 #[derive(Debug, Clone)]
 pub struct Unwrap {
@@ -60,9 +52,11 @@ impl Unwrap {
                 InvalidFloat::Range { value, .. } => error_of(value, &error),
                 InvalidFloat::Syntax(_) => error_of(0.0, &error),
             }),
-            Conversion::Duration => Span::parse_go(&String::from_utf8_lossy(value))
-                .map(seconds)
-                .map_err(|error| error_of(0.0, &error)),
+            Conversion::Duration | Conversion::DurationSeconds => {
+                Span::parse_go(&String::from_utf8_lossy(value))
+                    .map(seconds)
+                    .map_err(|error| error_of(0.0, &error))
+            }
             Conversion::Bytes => {
                 parse_size(value).map(|bytes| bytes as f64).map_err(|error| error_of(0.0, &error))
             }
