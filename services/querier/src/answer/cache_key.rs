@@ -3,18 +3,16 @@
 //! There is no key while an ingester has rows for the answer. The key is computed before any row is read, so
 //! a row that arrives later changes the next key: it is then in an ingester or in another segment.
 
-use futures_util::{StreamExt, TryStreamExt};
+use futures_util::StreamExt;
 use larch_logql::{Expr, Steps, parse, parse_log};
-use larch_proto::{
-    PieceTenant, PlanRequest, PlanTarget, PlannedSegment, Question, ReadBatch, ReadHead, ReadRequest,
-};
+use larch_proto::{PieceTenant, PlanRequest, PlanTarget, Question, ReadBatch, ReadHead};
 use larch_rpc::{CallError, StreamResponse};
 use larch_types::SegmentId;
 use xxhash_rust::xxh3::Xxh3Default;
 
-use super::stats::whole_read;
-use crate::ingesters::Answer;
-use crate::rows::{Read, ask_planner, log_read, may_expire, metric_reads, needs_new_plan, plan_scope};
+use crate::rows::{
+    Read, ReadAnswer, fetch_plan, log_read, may_expire, metric_reads, needs_new_plan, plan_scope,
+};
 use crate::task::Task;
 
 /// Returns `None` if the answer must not be cached.
@@ -54,7 +52,9 @@ fn reads(task: &Task, question: &Question) -> Option<Vec<Read>> {
             let reads = metric_reads(&expr, steps?, task.range);
             Some(reads.into_iter().map(|one| one.read).collect())
         }
-        Question::Volume { any_of, .. } | Question::Stats { any_of } => Some(vec![whole_read(task, any_of)]),
+        Question::Volume { any_of, .. } | Question::Stats { any_of } => {
+            Some(vec![Read::all(any_of.clone(), task.range)])
+        }
         Question::Labels { .. } | Question::Estimate { .. } | Question::Patterns { .. } => None,
     }
 }
@@ -82,42 +82,21 @@ async fn hash_read(
     if may_expire(context, &tenant.tenant, read.start) {
         return Ok(false);
     }
-    let request = ReadRequest {
-        selection: selection.clone(),
-        needles: read.needles.clone(),
-        direction: read.direction,
-        limit: 1,
-        tombstones_known: Vec::new(),
-        chunks: None,
-    };
     let mut answers = context
-        .ask_ingesters(&tenant.tenant, |ingester| {
-            let (call, request) = (context.tenant_context(&tenant.tenant), request.clone());
-            async move { ingester.read(call, request).await }
-        })
+        .read_tenant(&tenant.tenant, &Read { limit: 1, ..read.clone() }, selection.clone(), None)
         .await?;
     for answer in &mut answers {
         if holds_rows(&mut answer.answer).await? {
             return Ok(false);
         }
     }
-    let heads =
-        answers.iter().map(|answer: &Answer<StreamResponse<ReadHead, ReadBatch>>| &answer.answer.head);
+    let heads = answers.iter().map(|answer: &ReadAnswer| &answer.answer.head);
     // The heads name segments that ingesters have just handed over.
     let scope = plan_scope(context, selection, heads);
     let request = PlanRequest { scope, needles: read.needles.clone(), of: PlanTarget::Segments };
-    let (mut deletes, mut ids) = ask_planner(&context.deps, &tenant.tenant, |planner| {
-        let (call, request) = (context.tenant_context(&tenant.tenant), request.clone());
-        async move {
-            let answer = planner.plan(call, request).await?;
-            context.warnings.add(&answer.head.warnings);
-            let deletes: Vec<u128> = answer.head.tombstones.iter().map(|one| one.id.as_u128()).collect();
-            let segments: Vec<PlannedSegment> = answer.body.try_collect().await?;
-            let ids: Vec<SegmentId> = segments.iter().map(|segment| segment.entry.id).collect();
-            Ok((deletes, ids))
-        }
-    })
-    .await?;
+    let (head, segments) = fetch_plan(context, &tenant.tenant, &request).await?;
+    let mut deletes: Vec<u128> = head.tombstones.iter().map(|one| one.id.as_u128()).collect();
+    let mut ids: Vec<SegmentId> = segments.iter().map(|segment| segment.entry.id).collect();
     deletes.sort_unstable();
     ids.sort_unstable();
     ids.dedup();

@@ -3,8 +3,6 @@
 //!
 //! It uses the histograms of ingesters and segments, and reads only the rows that no histogram covers.
 
-use std::sync::Arc;
-
 use larch_logql::{CountedRows, EvalError, LabelNeed, MetricEvaluation, MetricExpr, Steps, countable};
 use larch_proto::{CountedLabels, QueryStatistics, Selector};
 use larch_rpc::CallError;
@@ -104,7 +102,7 @@ fn add_counts(
 /// Passes only uncounted rows to the evaluation.
 struct UncountedRows {
     evaluation: MetricEvaluation,
-    ranges: Arc<UncountedRanges>,
+    ranges: UncountedRanges,
 }
 
 impl Evaluation for UncountedRows {

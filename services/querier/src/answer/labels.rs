@@ -8,10 +8,10 @@ use larch_proto::{
     TextBatch,
 };
 use larch_rpc::{CallError, CallStream};
-use larch_types::{ErrorKind, Labels, ORIGINAL_TENANT_LABEL, TENANT_LABEL, TenantId};
+use larch_types::{Labels, ORIGINAL_TENANT_LABEL, TENANT_LABEL, TenantId};
 
 use super::output::{Output, PART_BYTES, PART_ITEMS};
-use crate::rows::{QueryContext, ask_planner, is_visible, plan_scope};
+use crate::rows::{QueryContext, ask_planner, invalid_stream, is_visible, plan_scope};
 use crate::task::Task;
 
 /// Maximum number of tenants that are queried at the same time.
@@ -92,9 +92,8 @@ async fn ask_tenant(
     let Some(selection) = context.selection(tenant, any_of, task.range) else { return Ok(none) };
     let request = LabelsRequest { selection, query: to_stored_query(context, query) };
     let answers = context
-        .ask_ingesters(&tenant.tenant, |ingester| {
-            let (call, request) = (context.tenant_context(&tenant.tenant), request.clone());
-            async move { ingester.labels(call, request).await }
+        .ask_ingesters(&tenant.tenant, &request, |ingester, call, request| async move {
+            ingester.labels(call, request).await
         })
         .await?;
     let mut result = TenantAnswers { tenant: tenant.tenant.clone(), ingesters: answers.len(), ..none };
@@ -102,9 +101,8 @@ async fn ask_tenant(
         let heads = answers.iter().map(|answer| &answer.answer.head);
         let scope = plan_scope(context, request.selection, heads);
         let request = PlanLabelsRequest { scope, query: request.query };
-        let plan = ask_planner(&context.deps, &tenant.tenant, |planner| {
-            let (call, request) = (context.tenant_context(&tenant.tenant), request.clone());
-            async move { planner.labels(call, request).await }
+        let plan = ask_planner(context, &tenant.tenant, &request, |planner, call, request| async move {
+            planner.labels(call, request).await
         })
         .await?;
         context.warnings.add(&plan.head.warnings);
@@ -140,10 +138,7 @@ fn to_result_text(
         LabelsQuery::Names | LabelsQuery::Values(_) => Ok(text),
         LabelsQuery::Series => {
             let labels = text.parse::<Labels>().and_then(|stored| stored.with_tenant(tenant));
-            labels.map(|labels| labels.canonical()).map_err(|error| {
-                let text = format!("invalid labels of a stored stream: {error}");
-                CallError::new(ErrorKind::Internal, text)
-            })
+            labels.map(|labels| labels.canonical()).map_err(|error| invalid_stream(&error))
         }
     }
 }

@@ -31,9 +31,8 @@ pub(super) async fn answer(
         let Some(selection) = context.selection(tenant, any_of, task.range) else { continue };
         let request = PatternsRequest { selection, step };
         let answers = context
-            .ask_ingesters(&tenant.tenant, |ingester| {
-                let (call, request) = (context.tenant_context(&tenant.tenant), request.clone());
-                async move { ingester.patterns(call, request).await }
+            .ask_ingesters(&tenant.tenant, &request, |ingester, call, request| async move {
+                ingester.patterns(call, request).await
             })
             .await?;
         statistics.ingesters_asked = statistics.ingesters_asked.max(answers.len() as u64);

@@ -4,17 +4,16 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use larch_logql::LabelSet;
-use larch_proto::{CountedLabels, QueryStatistics, SampleSeries, Selector};
+use larch_proto::{QueryStatistics, SampleSeries, Selector};
 use larch_rpc::CallError;
 use larch_types::{
     ErrorKind, Labels, Span, StreamId, TENANT_LABEL, TenantId, Timestamp, canonical_pairs, write_canonical,
 };
 
 use super::output::{Output, to_pairs};
-use super::stats::whole_read;
 use super::{samples, statistics};
-use crate::counts::{Borders, CountQuery, CountResult, CountedStream, count};
-use crate::rows::{Budget, OpenRows, Stream, result_labels};
+use crate::counts::{CountResult, CountedStream, count_buckets};
+use crate::rows::{Budget, Stream, invalid_stream, result_labels};
 use crate::task::Task;
 
 /// How bytes are grouped.
@@ -26,40 +25,35 @@ pub(super) struct VolumeGrouping<'a> {
     pub(super) step: Span,
 }
 
+impl VolumeGrouping<'_> {
+    /// Number of the bucket. Buckets start at multiples of the step since 1970.
+    fn bucket(&self, time: Timestamp) -> i64 {
+        if self.step.is_zero() { 0 } else { time.nanos().div_euclid(self.step.nanos().max(1)) }
+    }
+}
+
 pub(super) async fn answer(
     task: &Task,
     any_of: &[Selector],
     grouping: &VolumeGrouping<'_>,
     output: &Output,
 ) -> Result<QueryStatistics, CallError> {
-    let mut volumes = Volumes::new(any_of, grouping, task.range.0, task.max_series);
+    let mut volumes = Volumes::new(task, any_of, grouping);
     let has_several_tenants = task.context.has_several_tenants();
-    let mut budget = task.context.budget();
-    let query = CountQuery {
-        any_of: any_of.to_vec(),
-        borders: Borders::of_buckets(grouping.step, task.range),
-        labels: CountedLabels::default(),
-    };
-    let (mut rows, heads, uncounted) = match count(&task.context, &query).await? {
-        Ok(CountResult { counts, rows, ranges, heads }) => {
-            let mut places = Vec::new();
-            for (CountedStream { tenant, text, .. }, cells) in counts.by_stream() {
-                volumes.find(&result_pairs(has_several_tenants, tenant, text)?, &mut places, &mut budget)?;
-                for one in cells {
-                    volumes.add(&places, one.cell.time, one.cell.line_bytes, &mut budget)?;
-                }
-            }
-            (rows, heads, Some(ranges))
+    let CountResult { counts, mut rows, ranges, heads } =
+        count_buckets(&task.context, any_of, grouping.step, task.range).await?;
+    let mut places = Vec::new();
+    for (CountedStream { tenant, text, .. }, cells) in counts.by_stream() {
+        volumes.find(&result_pairs(has_several_tenants, tenant, text)?, &mut places)?;
+        for one in cells {
+            volumes.add(&places, one.cell.time, one.cell.line_bytes)?;
         }
-        Err(_) => {
-            let OpenRows { rows, heads } = task.context.open(&[whole_read(task, any_of)]).await?;
-            (rows, heads, None)
-        }
-    };
+    }
+    drop(counts);
     while let Some(batch) = rows.next_batch().await? {
         for row in &batch {
-            if uncounted.as_ref().is_none_or(|ranges| ranges.contains(row.stream.id, row.timestamp)) {
-                volumes.add_row(&row.stream, row.timestamp, row.line.len() as u64, &mut budget)?;
+            if ranges.contains(row.stream.id, row.timestamp) {
+                volumes.add_row(&row.stream, row.timestamp, row.line.len() as u64)?;
             }
         }
     }
@@ -80,9 +74,7 @@ fn result_pairs<'a>(
     if has_several_tenants {
         return Ok(owned_pairs(&result_labels(has_several_tenants, tenant, text)?));
     }
-    let pairs = canonical_pairs(text).map_err(|error| {
-        CallError::new(ErrorKind::Internal, format!("invalid labels of a stored stream: {error}"))
-    })?;
+    let pairs = canonical_pairs(text).map_err(|error| invalid_stream(&error))?;
     Ok(pairs.into_iter().map(|(name, value)| (Cow::Borrowed(name), value)).collect())
 }
 
@@ -109,72 +101,46 @@ struct Volumes<'a> {
     series: Vec<(LabelSet, BTreeMap<u32, u64>)>,
     /// Buffer for canonical labels.
     text: String,
+    budget: Budget,
 }
 
 impl<'a> Volumes<'a> {
-    fn new(
-        any_of: &'a [Selector],
-        grouping: &'a VolumeGrouping<'a>,
-        start: Timestamp,
-        max_series: usize,
-    ) -> Self {
-        let mut volumes = Self {
+    fn new(task: &Task, any_of: &'a [Selector], grouping: &'a VolumeGrouping<'a>) -> Self {
+        Self {
             grouping,
             names: grouping_labels(any_of, grouping),
-            first_bucket: 0,
-            max_series,
+            first_bucket: grouping.bucket(task.range.0),
+            max_series: task.max_series,
             of_stream: HashMap::new(),
             places: HashMap::new(),
             series: Vec::new(),
             text: String::new(),
-        };
-        volumes.first_bucket = volumes.bucket(start);
-        volumes
-    }
-
-    /// Number of the bucket. Buckets start at multiples of the step since 1970.
-    fn bucket(&self, time: Timestamp) -> i64 {
-        if self.grouping.step.is_zero() {
-            0
-        } else {
-            time.nanos().div_euclid(self.grouping.step.nanos().max(1))
+            budget: task.context.budget(),
         }
     }
 
-    fn add_row(
-        &mut self,
-        stream: &Stream,
-        time: Timestamp,
-        line_bytes: u64,
-        budget: &mut Budget,
-    ) -> Result<(), CallError> {
+    fn add_row(&mut self, stream: &Stream, time: Timestamp, line_bytes: u64) -> Result<(), CallError> {
         let places = match self.of_stream.remove(&stream.id) {
             Some(places) => places,
             None => {
                 let mut places = Vec::new();
-                self.find(&owned_pairs(stream.labels()), &mut places, budget)?;
-                budget.take(CELL_BYTES * (places.len() + 1))?;
+                self.find(&owned_pairs(stream.labels()), &mut places)?;
+                self.budget.take(CELL_BYTES * (places.len() + 1))?;
                 places
             }
         };
-        self.add(&places, time, line_bytes, budget)?;
+        self.add(&places, time, line_bytes)?;
         self.of_stream.insert(stream.id, places);
         Ok(())
     }
 
     /// Adds bytes to the bucket of this time in each series.
-    fn add(
-        &mut self,
-        places: &[usize],
-        time: Timestamp,
-        line_bytes: u64,
-        budget: &mut Budget,
-    ) -> Result<(), CallError> {
-        let bucket = u32::try_from(self.bucket(time) - self.first_bucket).unwrap_or(u32::MAX);
+    fn add(&mut self, places: &[usize], time: Timestamp, line_bytes: u64) -> Result<(), CallError> {
+        let bucket = u32::try_from(self.grouping.bucket(time) - self.first_bucket).unwrap_or(u32::MAX);
         for place in places {
             let sums = &mut self.series[*place].1;
             if !sums.contains_key(&bucket) {
-                budget.take(CELL_BYTES)?;
+                self.budget.take(CELL_BYTES)?;
             }
             *sums.entry(bucket).or_default() += line_bytes;
         }
@@ -182,12 +148,7 @@ impl<'a> Volumes<'a> {
     }
 
     /// Finds the series of a stream. There is none if the stream lacks a target label.
-    fn find(
-        &mut self,
-        labels: &Pairs<'_>,
-        places: &mut Vec<usize>,
-        budget: &mut Budget,
-    ) -> Result<(), CallError> {
+    fn find(&mut self, labels: &Pairs<'_>, places: &mut Vec<usize>) -> Result<(), CallError> {
         places.clear();
         let has = |wanted: &String| wanted != TENANT_LABEL && labels.iter().any(|(name, _)| name == wanted);
         if !self.grouping.target_labels.iter().all(has) {
@@ -203,15 +164,15 @@ impl<'a> Volumes<'a> {
             .collect();
         if self.grouping.by_label_names {
             for label in named.chunks(1) {
-                places.push(self.place(label, budget)?);
+                places.push(self.place(label)?);
             }
         } else {
-            places.push(self.place(&named, budget)?);
+            places.push(self.place(&named)?);
         }
         Ok(())
     }
 
-    fn place(&mut self, labels: &[(&str, &str)], budget: &mut Budget) -> Result<usize, CallError> {
+    fn place(&mut self, labels: &[(&str, &str)]) -> Result<usize, CallError> {
         self.text.clear();
         write_canonical(&mut self.text, labels.iter().copied());
         if let Some(place) = self.places.get(&self.text) {
@@ -222,7 +183,7 @@ impl<'a> Volumes<'a> {
                 format!("the query hit the max number of series limit (limit: {} series)", self.max_series);
             return Err(CallError::new(ErrorKind::Invalid, text));
         }
-        budget.take(
+        self.budget.take(
             CELL_BYTES + labels.iter().map(|(n, v)| 2 * (n.len() + v.len()) + CELL_BYTES).sum::<usize>(),
         )?;
         let place = self.series.len();

@@ -1,10 +1,8 @@
 //! Requests histograms from the ingesters and then from a planner.
 
-use std::sync::Arc;
-
 use futures_util::{StreamExt, TryStreamExt, stream};
-use larch_proto::{HistogramBatch, HistogramRequest, PieceTenant, PlanHistogramRequest, ReadHead, Selection};
-use larch_rpc::{CallError, CallStream, Ingester, Planner};
+use larch_proto::{HistogramBatch, HistogramRequest, PieceTenant, PlanHistogramRequest, Selection};
+use larch_rpc::{CallError, CallStream};
 use larch_types::{ErrorKind, TenantId};
 
 use super::CountQuery;
@@ -65,16 +63,13 @@ async fn ask_tenant(
         labels: query.labels.clone(),
     };
     let answers = context
-        .ask_ingesters(tenant, |ingester: Arc<dyn Ingester>| {
-            let (call, request) = (context.tenant_context(tenant), request.clone());
-            async move { ingester.histogram(call, request).await }
+        .ask_ingesters(tenant, &request, |ingester, call, request| async move {
+            ingester.histogram(call, request).await
         })
         .await?;
     let mut histograms = TenantHistograms { tenant: tenant.clone(), bodies: Vec::new(), heads: Vec::new() };
-    let mut read_heads: Vec<ReadHead> = Vec::new();
     for answer in answers {
         histograms.bodies.push(answer.answer.body);
-        read_heads.push(answer.answer.head.clone());
         histograms.heads.push(AnswerHead {
             tenant: tenant.clone(),
             node: answer.node,
@@ -85,13 +80,12 @@ async fn ask_tenant(
         return Ok(Some(histograms));
     }
     let request = PlanHistogramRequest {
-        scope: plan_scope(context, selection, read_heads.iter()),
+        scope: plan_scope(context, selection, histograms.heads.iter().map(|answer| &answer.head)),
         minutes_per_cell: cells.minutes_per_cell,
         labels: query.labels.clone(),
     };
-    let planned = ask_planner(&context.deps, tenant, |planner: Arc<dyn Planner>| {
-        let (call, request) = (context.tenant_context(tenant), request.clone());
-        async move { planner.histogram(call, request).await }
+    let planned = ask_planner(context, tenant, &request, |planner, call, request| async move {
+        planner.histogram(call, request).await
     });
     match planned.await {
         // Histograms include deleted rows, so the rows must be read.

@@ -13,9 +13,9 @@ use std::sync::Arc;
 
 use larch_proto::{CountedLabels, Selector};
 use larch_rpc::CallError;
-use larch_types::{StreamId, TenantId, Timestamp};
+use larch_types::{Span, StreamId, TenantId, Timestamp};
 
-use crate::rows::{AnswerHead, MergedRows, OpenRows, QueryContext};
+use crate::rows::{AnswerHead, MergedRows, OpenRows, QueryContext, Read};
 
 pub(crate) use borders::Borders;
 pub(crate) use uncounted::UncountedRanges;
@@ -34,7 +34,7 @@ pub(crate) struct CountResult {
     pub(crate) counts: Counts,
     pub(crate) rows: MergedRows,
     /// `rows` may also contain counted rows. Only rows in these ranges are uncounted.
-    pub(crate) ranges: Arc<UncountedRanges>,
+    pub(crate) ranges: UncountedRanges,
     pub(crate) heads: Vec<AnswerHead>,
 }
 
@@ -127,8 +127,25 @@ pub(crate) async fn count(
     }
     let (counts, gaps) = table.finish();
     let reads = uncounted::plan_reads(&query.any_of, &cells.partial, &gaps);
-    let ranges = Arc::new(UncountedRanges::new(cells.partial, gaps));
+    let ranges = UncountedRanges::new(cells.partial, gaps);
     let OpenRows { rows, heads: row_heads } = context.open(&reads).await?;
     heads.extend(row_heads);
     Ok(Ok(CountResult { counts, rows, ranges, heads }))
+}
+
+/// Counts rows in buckets of this width, or in a single one for zero. Where reading the rows is better, all of them
+/// are uncounted.
+pub(crate) async fn count_buckets(
+    context: &QueryContext,
+    any_of: &[Selector],
+    width: Span,
+    range: (Timestamp, Timestamp),
+) -> Result<CountResult, CallError> {
+    let borders = Borders::of_buckets(width, range);
+    let query = CountQuery { any_of: any_of.to_vec(), borders, labels: CountedLabels::default() };
+    if let Ok(result) = count(context, &query).await? {
+        return Ok(result);
+    }
+    let OpenRows { rows, heads } = context.open(&[Read::all(query.any_of, range)]).await?;
+    Ok(CountResult { counts: Counts::default(), rows, ranges: UncountedRanges::all(), heads })
 }

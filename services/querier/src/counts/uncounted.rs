@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use larch_proto::{Direction, Selector};
+use larch_proto::Selector;
 use larch_types::{MatchOp, Matcher, StreamId, Timestamp};
 
 use super::borders::{NANOS_PER_MINUTE, is_in_ranges};
@@ -25,15 +25,22 @@ pub(crate) struct UncountedRanges {
     /// Ranges of all streams, ascending.
     partial: Vec<(i64, i64)>,
     gaps: HashMap<StreamId, Vec<(i64, i64)>>,
+    /// Whether nothing was counted.
+    is_all: bool,
 }
 
 impl UncountedRanges {
     pub(super) fn new(partial: Vec<(i64, i64)>, gaps: Vec<StreamGaps>) -> Self {
-        Self { partial, gaps: gaps.into_iter().map(|gaps| (gaps.id, gaps.ranges)).collect() }
+        Self { partial, gaps: gaps.into_iter().map(|gaps| (gaps.id, gaps.ranges)).collect(), is_all: false }
+    }
+
+    pub(super) fn all() -> Self {
+        Self { is_all: true, ..Self::default() }
     }
 
     pub(crate) fn contains(&self, stream: StreamId, time: Timestamp) -> bool {
-        is_in_ranges(&self.partial, time.nanos())
+        self.is_all
+            || is_in_ranges(&self.partial, time.nanos())
             || self.gaps.get(&stream).is_some_and(|gaps| is_in_ranges(gaps, time.nanos()))
     }
 }
@@ -62,14 +69,8 @@ pub(super) fn partial_read_bytes(any_of: &[Selector], partial: &[(i64, i64)]) ->
 }
 
 fn read(any_of: Vec<Selector>, start: i64, end: i64) -> Read {
-    Read {
-        any_of,
-        start: Timestamp::from_nanos(start.saturating_add(1)),
-        end: Timestamp::from_nanos(end.saturating_add(1)),
-        needles: Vec::new(),
-        direction: Direction::Forward,
-        limit: 0,
-    }
+    let after = |nanos: i64| Timestamp::from_nanos(nanos.saturating_add(1));
+    Read::all(any_of, (after(start), after(end)))
 }
 
 /// Other streams can have these labels and more. Their rows are ignored later.

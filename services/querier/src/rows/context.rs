@@ -38,15 +38,16 @@ impl QueryContext {
         self.tenants.len() > 1
     }
 
-    pub(crate) fn tenant_context(&self, tenant: &TenantId) -> TenantContext {
+    pub(super) fn tenant_context(&self, tenant: &TenantId) -> TenantContext {
         TenantContext { tenant: tenant.clone(), call: self.call.clone() }
     }
 
-    /// Calls the ingesters that may hold rows of the tenant, and collects their warnings.
-    pub(crate) async fn ask_ingesters<T: Response, F>(
+    /// Sends a request to the ingesters that may hold rows of the tenant, and collects their warnings.
+    pub(crate) async fn ask_ingesters<R: Clone, T: Response, F>(
         &self,
         tenant: &TenantId,
-        call: impl Fn(Arc<dyn Ingester>) -> F,
+        request: &R,
+        call: impl Fn(Arc<dyn Ingester>, TenantContext, R) -> F,
     ) -> Result<Vec<Answer<T>>, CallError>
     where
         F: Future<Output = Result<T, CallError>>,
@@ -54,7 +55,9 @@ impl QueryContext {
         if self.deps.config.querier.query_store_only {
             return Ok(Vec::new());
         }
-        let mut answers = self.deps.ingesters.ask(&self.tenant_context(tenant), call).await?;
+        let context = self.tenant_context(tenant);
+        let call = |ingester| call(ingester, context.clone(), request.clone());
+        let mut answers = self.deps.ingesters.ask(&context, call).await?;
         for head in answers.iter_mut().filter_map(|answer| answer.answer.head()) {
             self.warnings.add(&head.warnings);
         }

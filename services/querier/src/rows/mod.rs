@@ -24,12 +24,12 @@ pub(crate) use chunks::{ChunkPlace, Pages, PlannedUnits, Reader, Unit, group_chu
 pub(crate) use context::{OPEN_AT_ONCE, QueryContext};
 pub(crate) use hide::may_expire;
 pub(crate) use merge::{MergedRows, refuse_bytes};
-pub(crate) use open::{AnswerHead, OpenRows, OpenSources, ReadSources, TenantSegments};
-pub(crate) use planner::{ask_planner, explain_missing_segment, needs_new_plan, plan_scope};
+pub(crate) use open::{AnswerHead, OpenRows, OpenSources, ReadAnswer, ReadSources, TenantSegments};
+pub(crate) use planner::{ask_planner, explain_missing_segment, fetch_plan, needs_new_plan, plan_scope};
 pub(crate) use reads::{RangeRead, Read, log_needles, log_read, metric_reads};
 pub(crate) use row::{InputRows, QueryRow};
 pub(crate) use source::rows_of_batch;
 pub(crate) use statistics::{RowTotals, SegmentTotals};
-pub(crate) use stream::{Stream, Streams, identify, result_labels};
+pub(crate) use stream::{Stream, Streams, identify, invalid_stream, result_labels};
 pub(crate) use tenants::{is_visible, rename_tenant_label};
 pub(crate) use warnings::Warnings;

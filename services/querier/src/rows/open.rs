@@ -67,6 +67,8 @@ pub(crate) struct AnswerHead {
     pub(crate) head: ReadHead,
 }
 
+pub(crate) type ReadAnswer = Answer<StreamResponse<ReadHead, ReadBatch>>;
+
 /// One read of one tenant, and the ingesters' answers to it.
 struct TenantRead<'a> {
     /// Index of the read.
@@ -74,7 +76,7 @@ struct TenantRead<'a> {
     read: &'a Read,
     tenant: &'a TenantId,
     selection: Selection,
-    answers: Vec<Answer<StreamResponse<ReadHead, ReadBatch>>>,
+    answers: Vec<ReadAnswer>,
 }
 
 /// The planner's part of a [`TenantRead`]. Futures cannot refer to the read itself, because its
@@ -185,26 +187,32 @@ impl QueryContext {
         let mut calls = Vec::new();
         for tenant in &self.tenants {
             for (number, read) in reads.iter().enumerate() {
-                if let Some(selection) = self.selection(tenant, &read.any_of, (read.start, read.end)) {
-                    calls.push(self.read_tenant(number, read, &tenant.tenant, selection, chunks));
-                }
+                let Some(selection) = self.selection(tenant, &read.any_of, (read.start, read.end)) else {
+                    continue;
+                };
+                let tenant = &tenant.tenant;
+                calls.push(async move {
+                    let answers = self.read_tenant(tenant, read, selection.clone(), chunks).await?;
+                    Ok::<_, CallError>(TenantRead { number, read, tenant, selection, answers })
+                });
             }
         }
         stream::iter(calls).buffered(OPEN_AT_ONCE).try_collect().await
     }
 
+    /// Sends one read of one tenant to the ingesters.
+    ///
     /// The limit applies to each source. Sources also return all other rows with the time of the last one:
     /// copies of these rows may have other push stamps, so sources would truncate them differently.
-    async fn read_tenant<'a>(
+    pub(crate) async fn read_tenant(
         &self,
-        number: usize,
-        read: &'a Read,
-        tenant: &'a TenantId,
+        tenant: &TenantId,
+        read: &Read,
         selection: Selection,
         chunks: Option<ChunkOffer>,
-    ) -> Result<TenantRead<'a>, CallError> {
+    ) -> Result<Vec<ReadAnswer>, CallError> {
         let request = ReadRequest {
-            selection: selection.clone(),
+            selection,
             needles: read.needles.clone(),
             direction: read.direction,
             limit: read.limit,
@@ -212,13 +220,10 @@ impl QueryContext {
             // The first few rows are smaller than their chunks.
             chunks: chunks.filter(|_| read.limit == 0),
         };
-        let answers = self
-            .ask_ingesters(tenant, move |ingester| {
-                let (call, request) = (self.tenant_context(tenant), request.clone());
-                async move { ingester.read(call, request).await }
-            })
-            .await?;
-        Ok(TenantRead { number, read, tenant, selection, answers })
+        self.ask_ingesters(tenant, &request, |ingester, call, request| async move {
+            ingester.read(call, request).await
+        })
+        .await
     }
 
     fn reader(&self, one: &TenantRead<'_>, totals: &SegmentTotals) -> Result<Reader, CallError> {

@@ -7,15 +7,16 @@ use std::sync::Arc;
 
 use futures_util::TryStreamExt;
 use larch_membership::ServiceKind;
-use larch_proto::{PlanRequest, PlanScope, PlanTarget, PlannedSegment, ReadHead, SegmentEntry, Selection};
-use larch_rpc::{CallError, Planner, name_wait};
+use larch_proto::{
+    PlanHead, PlanRequest, PlanScope, PlanTarget, PlannedSegment, ReadHead, SegmentEntry, Selection,
+};
+use larch_rpc::{CallError, Planner, TenantContext, name_wait};
 use larch_types::{ErrorKind, SegmentId, StreamId, TenantId};
 
 use super::context::QueryContext;
 use super::hide::hide_rows;
 use super::reads::Read;
 use super::statistics::PlanExtent;
-use crate::deps::Deps;
 
 /// Builds the scope of a plan. It includes the segments that ingesters have handed over and that the catalog
 /// may not show yet.
@@ -40,14 +41,16 @@ pub(crate) fn plan_scope<'a>(
 
 /// Calls a planner. A tenant always uses the same one, which has its footers in the cache. If it is
 /// unavailable, the next one is called, and comes first for a while.
-pub(crate) async fn ask_planner<T, F>(
-    deps: &Deps,
+pub(crate) async fn ask_planner<R: Clone, T, F>(
+    context: &QueryContext,
     tenant: &TenantId,
-    call: impl Fn(Arc<dyn Planner>) -> F,
+    request: &R,
+    call: impl Fn(Arc<dyn Planner>, TenantContext, R) -> F,
 ) -> Result<T, CallError>
 where
     F: Future<Output = Result<T, CallError>>,
 {
+    let deps = &context.deps;
     let view = deps.members.view();
     let mut planners: Vec<_> = view.active(ServiceKind::Planner).collect();
     let first = StreamId::of_canonical(tenant.as_str()).as_u128() % planners.len().max(1) as u128;
@@ -57,7 +60,12 @@ where
         CallError::new(ErrorKind::Unavailable, "no index gateway is available to find stored segments");
     for planner in planners {
         let party = format!("the index gateway at {}", planner.address);
-        match name_wait(party, Box::pin(call(deps.transport.planner(&planner.address)))).await {
+        let answer = Box::pin(call(
+            deps.transport.planner(&planner.address),
+            context.tenant_context(tenant),
+            request.clone(),
+        ));
+        match name_wait(party, answer).await {
             Err(error) if error.kind() == ErrorKind::Unavailable => {
                 deps.planner_suspects.add(planner.node);
                 unavailable = error;
@@ -66,6 +74,22 @@ where
         }
     }
     Err(unavailable)
+}
+
+/// Fetches a whole plan, and collects its warnings.
+pub(crate) async fn fetch_plan(
+    context: &QueryContext,
+    tenant: &TenantId,
+    request: &PlanRequest,
+) -> Result<(PlanHead, Vec<PlannedSegment>), CallError> {
+    let (head, segments) = ask_planner(context, tenant, request, |planner, call, request| async move {
+        let answer = planner.plan(call, request).await?;
+        let segments: Vec<PlannedSegment> = answer.body.try_collect().await?;
+        Ok((answer.head, segments))
+    })
+    .await?;
+    context.warnings.add(&head.warnings);
+    Ok((head, segments))
 }
 
 /// Finds the chunks that a read needs.
@@ -80,16 +104,7 @@ pub(super) async fn plan(
         None => PlanTarget::AllRows,
     };
     let request = PlanRequest { scope, needles: read.needles.clone(), of };
-    let (head, segments) = ask_planner(&context.deps, tenant, |planner| {
-        let (call, request) = (context.tenant_context(tenant), request.clone());
-        async move {
-            let answer = planner.plan(call, request).await?;
-            let segments: Vec<PlannedSegment> = answer.body.try_collect().await?;
-            Ok((answer.head, segments))
-        }
-    })
-    .await?;
-    context.warnings.add(&head.warnings);
+    let (head, segments) = fetch_plan(context, tenant, &request).await?;
     let segments = hide_rows(context, tenant, read, &head.tombstones, segments).await?;
     refuse_too_many(context.deps.limits.limits(tenant).max_chunks_per_query, &segments)?;
     let extent = PlanExtent {

@@ -28,6 +28,11 @@ const CALL_BYTES: usize = 4 << 10;
 const SELECTOR_COPIES: usize = 3;
 
 impl Read {
+    /// All rows of the streams in a time range, oldest first.
+    pub(crate) fn all(any_of: Vec<Selector>, (start, end): (Timestamp, Timestamp)) -> Self {
+        Self { any_of, start, end, needles: Vec::new(), direction: Direction::Forward, limit: 0 }
+    }
+
     /// Memory of the read while it is open, without rows. Each tenant of a query has its own copy, also of the regexes.
     pub(crate) fn open_bytes(&self) -> u64 {
         let matchers = self.any_of.iter().flat_map(|selector| &selector.matchers);
