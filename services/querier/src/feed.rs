@@ -3,7 +3,7 @@
 use std::pin::pin;
 
 use futures_util::future::{Either, select};
-use larch_logql::{EvalError, LogEvaluation, MetricEvaluation};
+use larch_logql::{EvalError, LogEvaluation};
 use larch_rpc::CallError;
 use larch_types::Timestamp;
 
@@ -24,16 +24,6 @@ impl Evaluation for LogEvaluation {
 
     fn wants_behind(&self, time: Timestamp) -> bool {
         LogEvaluation::wants_behind(self, time)
-    }
-}
-
-impl Evaluation for MetricEvaluation {
-    fn add_rows(&mut self, rows: &InputRows<'_>) -> Result<(), EvalError> {
-        self.add(rows.iter())
-    }
-
-    fn wants_behind(&self, _: Timestamp) -> bool {
-        true
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use larch_logql::{EvalLimits, QueryBudget, StopFlag};
+use larch_logql::{EvalLimits, MetricExpr, QueryBudget, Steps, StopFlag};
 use larch_proto::Piece;
 use larch_rpc::{CallContext, CallError};
 use larch_store::MAX_VIEW_AGE;
@@ -10,7 +10,7 @@ use larch_types::{ErrorKind, Span, TenantId, Timestamp};
 
 use crate::cpu::Cpu;
 use crate::deps::Deps;
-use crate::rows::{QueryContext, Warnings};
+use crate::rows::{QueryContext, Warnings, rename_tenant_label};
 
 pub(crate) struct Task {
     pub(crate) context: QueryContext,
@@ -62,6 +62,21 @@ impl Task {
             is_cacheable: piece.is_cacheable && !piece.no_cache,
             cached_key: piece.cached_key,
         })
+    }
+
+    /// Compiles a metric query for the streams as they appear in the result. Regexes may take half a second.
+    pub(crate) async fn build_metric<T: Send + 'static>(
+        &self,
+        metric: &MetricExpr,
+        steps: Steps,
+        build: fn(&MetricExpr, Steps, Timestamp, &EvalLimits) -> T,
+    ) -> Result<T, CallError> {
+        let mut metric = metric.clone();
+        if self.context.has_several_tenants() {
+            metric.selectors_mut().into_iter().for_each(|matchers| rename_tenant_label(matchers));
+        }
+        let (now, limits) = (self.now, self.limits);
+        self.cpu.run(move |_| build(&metric, steps, now, &limits)).await
     }
 
     /// Runs a step that reads chunks of this size, or merges their results.

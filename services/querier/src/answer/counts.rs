@@ -6,7 +6,7 @@
 use larch_logql::{CountedRows, EvalError, LabelNeed, MetricEvaluation, MetricExpr, Steps, countable};
 use larch_proto::{CountedLabels, QueryStatistics, Selector};
 use larch_rpc::CallError;
-use larch_types::{ErrorKind, Span, Timestamp};
+use larch_types::Timestamp;
 
 use super::output::Output;
 use super::{samples, statistics};
@@ -14,7 +14,7 @@ use crate::counts::{
     Borders, CountQuery, CountRefusal, CountResult, CountedStream, Counts, UncountedRanges, count,
 };
 use crate::feed::{Evaluation, feed};
-use crate::rows::{InputRows, rename_tenant_label, result_labels, to_call_error};
+use crate::rows::{InputRows, nanos, result_labels, to_call_error};
 use crate::task::Task;
 
 /// Returns the reason if the query must be answered from rows.
@@ -22,16 +22,11 @@ pub(super) async fn answer(
     task: &Task,
     metric: &MetricExpr,
     steps: Steps,
-    step: Span,
     output: &Output,
 ) -> Result<Result<QueryStatistics, CountRefusal>, CallError> {
     let Some(query) = count_query(metric, steps, task.range) else { return Ok(Err(CountRefusal::Query)) };
     let has_several_tenants = task.context.has_several_tenants();
-    let (mut metric, now, limits) = (metric.clone(), task.now, task.limits);
-    if has_several_tenants {
-        metric.selectors_mut().into_iter().for_each(|matchers| rename_tenant_label(matchers));
-    }
-    let built = task.cpu.run(move |_| MetricEvaluation::new(&metric, steps, now, &limits)).await?;
+    let built = task.build_metric(metric, steps, MetricEvaluation::new).await?;
     // Answering from rows reports errors of the query.
     let Ok(evaluation) = built else { return Ok(Err(CountRefusal::Query)) };
     let evaluation = evaluation.within(&task.context.memory);
@@ -47,11 +42,8 @@ pub(super) async fn answer(
         feed(&task.cpu, &mut rows, UncountedRows { evaluation, ranges }).await?;
     let passed = evaluation.passed();
     let finished = task.cpu.run(move |stop| evaluation.finish_while(|| !stop.is_set())).await?;
-    let run_ns = u64::try_from(clock.monotonic().since(begun).as_nanos()).unwrap_or(u64::MAX);
-    let answer = finished
-        .map_err(|error| to_call_error(&error))?
-        .ok_or_else(|| CallError::new(ErrorKind::Cancelled, "the query was cancelled"))?;
-    samples::send(samples::to_series(answer, steps, step), output).await?;
+    let run_ns = nanos(clock.monotonic().since(begun));
+    samples::send_answer(finished, steps, output).await?;
     let mut statistics = statistics::of_rows(&rows, &heads, passed, run_ns);
     statistics.streams = statistics.streams.max(counted_streams);
     Ok(Ok(statistics))

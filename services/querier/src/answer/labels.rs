@@ -10,7 +10,7 @@ use larch_proto::{
 use larch_rpc::{CallError, CallStream};
 use larch_types::{Labels, ORIGINAL_TENANT_LABEL, TENANT_LABEL, TenantId};
 
-use super::output::{Output, PART_BYTES, PART_ITEMS};
+use super::output::Output;
 use crate::rows::{QueryContext, ask_planner, invalid_stream, is_visible, plan_scope};
 use crate::task::Task;
 
@@ -29,26 +29,24 @@ pub(super) async fn answer(
     let context = &task.context;
     let mut texts = BTreeSet::new();
     let mut budget = context.budget();
-    let (mut ingesters, mut batches, mut segments) = (0, 0, 0);
+    let mut statistics = QueryStatistics::default();
     if let LabelsQuery::Values(name) = query
         && name == TENANT_LABEL
         && context.has_several_tenants()
     {
         let seen = context.tenants.iter().filter(|tenant| is_visible(tenant));
         texts.extend(seen.map(|tenant| tenant.tenant.to_string()));
-        return send(texts, output).await.map(|()| QueryStatistics::default());
+        return send(texts, output).await.map(|()| statistics);
     }
     let calls: Vec<_> =
         context.tenants.iter().map(|tenant| ask_tenant(task, tenant, query, any_of)).collect();
     let mut answers = stream::iter(calls).buffered(TENANTS_AT_ONCE);
-    while let Some(TenantAnswers { tenant, ingesters: asked, segments: planned, bodies }) =
-        answers.try_next().await?
-    {
-        ingesters = ingesters.max(asked);
-        segments += planned;
+    while let Some(TenantAnswers { tenant, ingesters, segments, bodies }) = answers.try_next().await? {
+        statistics.ingesters_asked = statistics.ingesters_asked.max(ingesters as u64);
+        statistics.segments_planned += segments;
         for (is_ingester, mut body) in bodies {
             while let Some(batch) = body.try_next().await? {
-                batches += u64::from(is_ingester);
+                statistics.ingester_batches += u64::from(is_ingester);
                 for text in batch.texts {
                     let text = to_result_text(context, query, &tenant, text)?;
                     let bytes = TEXT_BYTES + text.len();
@@ -63,12 +61,7 @@ pub(super) async fn answer(
         texts.insert(TENANT_LABEL.to_owned());
     }
     send(texts, output).await?;
-    Ok(QueryStatistics {
-        ingesters_asked: ingesters as u64,
-        ingester_batches: batches,
-        segments_planned: segments,
-        ..QueryStatistics::default()
-    })
+    Ok(statistics)
 }
 
 struct TenantAnswers {
@@ -144,17 +137,6 @@ fn to_result_text(
 }
 
 async fn send(texts: BTreeSet<String>, output: &Output) -> Result<(), CallError> {
-    let (mut part, mut bytes) = (Vec::new(), 0);
-    for text in texts {
-        bytes += text.len();
-        part.push(text);
-        if part.len() == PART_ITEMS || bytes >= PART_BYTES {
-            output.send(ResultPart::Texts(TextBatch { texts: std::mem::take(&mut part) })).await?;
-            bytes = 0;
-        }
-    }
-    if !part.is_empty() {
-        output.send(ResultPart::Texts(TextBatch { texts: part })).await?;
-    }
-    Ok(())
+    let texts: Vec<String> = texts.into_iter().collect();
+    output.send_list(texts, |text| (1, text.len()), |texts| ResultPart::Texts(TextBatch { texts })).await
 }

@@ -8,7 +8,7 @@ use larch_engine::LogQuery;
 use larch_logql::{Direction as Order, EntryLabels, LogParams, LogRow, Origin, parse_log};
 use larch_proto::{AnswerPath, Direction, EntryBatch, ResultEntry, ResultLabels, ResultPart, ResultStream};
 use larch_rpc::CallError;
-use larch_types::{ErrorKind, Span, StreamId, Timestamp};
+use larch_types::{ErrorKind, Span, StreamId};
 
 use super::output::{Output, PART_BYTES, PART_ITEMS, to_pairs};
 use super::{Execution, invalid_stage, statistics};
@@ -16,33 +16,30 @@ use crate::rows::{Stream, log_read, rename_tenant_label};
 use crate::scan::scan_logs;
 use crate::task::Task;
 
-/// Which rows of a query are returned, and in which order.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct LogOptions {
-    /// The start is included, the end is not.
-    pub(super) range: (Timestamp, Timestamp),
-    pub(super) direction: Direction,
-    pub(super) limit: u64,
-    /// Minimum time between two rows. Zero returns all rows.
-    pub(super) interval: Span,
-    /// For templates that use the current time.
-    pub(super) now: Timestamp,
-}
-
+/// `interval` is the minimum time between two rows. Zero returns all rows.
 pub(super) async fn answer(
     task: &Task,
     query: &str,
-    options: LogOptions,
+    direction: Direction,
+    limit: u64,
+    interval: Span,
     output: &Output,
 ) -> Result<Execution, CallError> {
     let mut log = parse_log(query).map_err(|error| CallError::new(ErrorKind::Invalid, error.to_string()))?;
     // With an interval, any number of rows may be skipped, so the read has no limit.
-    let limit = if options.interval.is_zero() { options.limit } else { 0 };
-    let read = log_read(&log, options.range, options.direction, limit);
+    let read = log_read(&log, task.range, direction, if interval.is_zero() { limit } else { 0 });
     if task.context.has_several_tenants() {
         rename_tenant_label(&mut log.matchers);
     }
-    let (params, limits) = (options.params(), task.limits);
+    let params = LogParams {
+        start: task.range.0,
+        end: task.range.1,
+        direction: if direction == Direction::Forward { Order::Forward } else { Order::Backward },
+        limit: usize::try_from(limit).unwrap_or(usize::MAX),
+        interval,
+        now: task.now,
+    };
+    let limits = task.limits;
     // Compiling regexes may take half a second.
     let built = task.cpu.run(move |_| LogQuery::new(&log, params, &limits)).await?;
     let engine = match built {
@@ -56,22 +53,6 @@ pub(super) async fn answer(
     let rows = std::mem::take(&mut scan.rows);
     send(rows, |id| scan.stream(id), output).await?;
     Ok(Execution::new(AnswerPath::Columns, statistics::of_log_scan(&scan)))
-}
-
-impl LogOptions {
-    fn params(self) -> LogParams {
-        LogParams {
-            start: self.range.0,
-            end: self.range.1,
-            direction: match self.direction {
-                Direction::Forward => Order::Forward,
-                Direction::Backward => Order::Backward,
-            },
-            limit: usize::try_from(self.limit).unwrap_or(usize::MAX),
-            interval: self.interval,
-            now: self.now,
-        }
-    }
 }
 
 async fn send<'s>(

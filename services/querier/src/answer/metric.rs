@@ -8,7 +8,7 @@ use larch_types::{ErrorKind, Span, Timestamp};
 
 use super::output::Output;
 use super::{Execution, counts, invalid_stage, samples, statistics};
-use crate::rows::{Read, metric_reads, rename_tenant_label, to_call_error};
+use crate::rows::{Read, metric_reads, nanos};
 use crate::scan::scan_metric;
 use crate::task::Task;
 
@@ -28,15 +28,11 @@ pub(super) async fn answer(
     };
     let steps = if step.is_zero() { Some(Steps::at(start)) } else { Steps::range(start, end, step) };
     let steps = steps.ok_or_else(|| invalid("invalid start, end or step".to_owned()))?;
-    let refusal = match counts::answer(task, metric, steps, step, output).await? {
+    let refusal = match counts::answer(task, metric, steps, output).await? {
         Ok(statistics) => return Ok(Execution::new(AnswerPath::Histograms, statistics)),
         Err(refusal) => refusal,
     };
-    let (mut metric, now, limits) = (metric.clone(), task.now, task.limits);
-    if task.context.has_several_tenants() {
-        metric.selectors_mut().into_iter().for_each(|matchers| rename_tenant_label(matchers));
-    }
-    let built = task.cpu.run(move |_| MetricQuery::new(&metric, steps, now, &limits)).await?;
+    let built = task.build_metric(metric, steps, MetricQuery::new).await?;
     let reads = metric_reads(&expr, steps, task.range);
     let engine = match built {
         Ok(engine) => engine.within(&task.context.memory),
@@ -60,11 +56,8 @@ pub(super) async fn answer(
             (answer, scanned)
         })
         .await?;
-    let finish_ns = u64::try_from(clock.monotonic().since(begun).as_nanos()).unwrap_or(u64::MAX);
-    let answer = finished
-        .map_err(|error| to_call_error(&error))?
-        .ok_or_else(|| CallError::new(ErrorKind::Cancelled, "the query was cancelled"))?;
-    samples::send(samples::to_series(answer, steps, step), output).await?;
+    let finish_ns = nanos(clock.monotonic().since(begun));
+    samples::send_answer(finished, steps, output).await?;
     let statistics = statistics::of_metric_scan(&scanned, passed, finish_ns);
     Ok(Execution::new(AnswerPath::Columns, statistics).with_reason("histograms", refusal))
 }

@@ -79,9 +79,7 @@ async fn answer_with_retry(
 async fn answer_once(task: &Task, question: &Question, output: &Output) -> Result<ResultSummary, CallError> {
     let Execution { path, statistics, reasons } = match question {
         Question::Logs { query, direction, limit, interval } => {
-            let (direction, limit, interval) = (*direction, *limit, *interval);
-            let options = logs::LogOptions { range: task.range, direction, limit, interval, now: task.now };
-            logs::answer(task, query, options, output).await?
+            logs::answer(task, query, *direction, *limit, *interval, output).await?
         }
         Question::Metric { query, start, end, step } => {
             metric::answer(task, query, *start, *end, *step, output).await?

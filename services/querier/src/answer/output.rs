@@ -27,6 +27,28 @@ impl Output {
             .map_err(|_| CallError::new(ErrorKind::Cancelled, "the frontend does not need the answer"))
     }
 
+    /// Sends a list in as many parts as it needs. `size` returns the items and the bytes of an element.
+    pub(super) async fn send_list<T>(
+        &self,
+        list: Vec<T>,
+        size: fn(&T) -> (usize, usize),
+        to_part: fn(Vec<T>) -> ResultPart,
+    ) -> Result<(), CallError> {
+        let mut part = Vec::new();
+        let (mut items, mut bytes) = (0, 0);
+        for element in list {
+            let (more_items, more_bytes) = size(&element);
+            items += more_items;
+            bytes += more_bytes;
+            part.push(element);
+            if items >= PART_ITEMS || bytes >= PART_BYTES {
+                self.send(to_part(std::mem::take(&mut part))).await?;
+                (items, bytes) = (0, 0);
+            }
+        }
+        if part.is_empty() { Ok(()) } else { self.send(to_part(part)).await }
+    }
+
     /// Sends the last part. Does nothing if the report has ended.
     pub(crate) async fn end(self, end: Result<ResultPart, CallError>) {
         self.0.send(end).await.ok();

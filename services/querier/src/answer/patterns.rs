@@ -9,7 +9,7 @@ use larch_proto::{
 use larch_rpc::CallError;
 use larch_types::{Span, StreamId, Timestamp};
 
-use super::output::{Output, PART_ITEMS};
+use super::output::Output;
 use crate::rows::Budget;
 use crate::task::Task;
 
@@ -46,7 +46,11 @@ pub(super) async fn answer(
         }
         patterns.add_to(&mut sums);
     }
-    send(sums, output).await?;
+    let mut all = Vec::with_capacity(sums.len());
+    for ((text, level), counts) in sums {
+        all.push(PatternSeries { text, level, counts: counts.into_iter().collect() });
+    }
+    output.send_list(all, |one| (1 + one.counts.len(), 0), ResultPart::Patterns).await?;
     Ok(statistics)
 }
 
@@ -87,23 +91,4 @@ impl TenantPatterns {
             }
         }
     }
-}
-
-async fn send(
-    sums: BTreeMap<(String, String), BTreeMap<Timestamp, u64>>,
-    output: &Output,
-) -> Result<(), CallError> {
-    let (mut part, mut items) = (Vec::new(), 0);
-    for ((text, level), counts) in sums {
-        items += 1 + counts.len();
-        part.push(PatternSeries { text, level, counts: counts.into_iter().collect() });
-        if items >= PART_ITEMS {
-            output.send(ResultPart::Patterns(std::mem::take(&mut part))).await?;
-            items = 0;
-        }
-    }
-    if !part.is_empty() {
-        output.send(ResultPart::Patterns(part)).await?;
-    }
-    Ok(())
 }

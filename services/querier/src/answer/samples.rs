@@ -2,15 +2,27 @@
 
 use std::collections::BTreeMap;
 
-use larch_logql::{LabelSet, MetricAnswer, Steps};
+use larch_logql::{EvalError, LabelSet, MetricAnswer, Steps};
 use larch_proto::{ResultPart, SampleSeries};
 use larch_rpc::CallError;
-use larch_types::{Span, Timestamp};
+use larch_types::{ErrorKind, Span, Timestamp};
 
-use super::output::{Output, PART_ITEMS, to_pairs};
+use super::output::{Output, to_pairs};
+use crate::rows::to_call_error;
+
+/// Sends the result of an evaluation, which has no answer if the query was cancelled.
+pub(super) async fn send_answer(
+    result: Result<Option<MetricAnswer>, EvalError>,
+    steps: Steps,
+    output: &Output,
+) -> Result<(), CallError> {
+    let answer = result.map_err(|error| to_call_error(&error))?;
+    let answer = answer.ok_or_else(|| CallError::new(ErrorKind::Cancelled, "the query was cancelled"))?;
+    send(to_series(answer, steps), output).await
+}
 
 /// Keeps the order of the answer, because a query can sort it.
-pub(super) fn to_series(answer: MetricAnswer, steps: Steps, step: Span) -> Vec<SampleSeries> {
+fn to_series(answer: MetricAnswer, steps: Steps) -> Vec<SampleSeries> {
     let single = |labels: &LabelSet, value: f64| SampleSeries {
         labels: to_pairs(labels),
         steps: vec![0],
@@ -25,7 +37,7 @@ pub(super) fn to_series(answer: MetricAnswer, steps: Steps, step: Span) -> Vec<S
         MetricAnswer::Matrix(matrix) => {
             let mut all = Vec::with_capacity(matrix.len());
             for series in matrix {
-                all.extend(number_points(&series.labels, &series.points, steps.start(), step));
+                all.extend(number_points(&series.labels, &series.points, steps.start(), steps.step()));
             }
             all
         }
@@ -63,19 +75,7 @@ fn number_points(
 
 /// Never splits a series: it has at most 100,000 points, which fit into a message.
 pub(super) async fn send(series: Vec<SampleSeries>, output: &Output) -> Result<(), CallError> {
-    let (mut part, mut items) = (Vec::new(), 0);
-    for one in series {
-        items += 1 + one.steps.len();
-        part.push(one);
-        if items >= PART_ITEMS {
-            output.send(ResultPart::Samples(std::mem::take(&mut part))).await?;
-            items = 0;
-        }
-    }
-    if !part.is_empty() {
-        output.send(ResultPart::Samples(part)).await?;
-    }
-    Ok(())
+    output.send_list(series, |one| (1 + one.steps.len(), 0), ResultPart::Samples).await
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ use larch_types::{ByteSize, ErrorKind, StreamId, Timestamp};
 use super::budget::Budget;
 use super::row::QueryRow;
 use super::source::Source;
-use super::statistics::{RowTotals, SegmentTotals};
+use super::statistics::{RowTotals, SegmentTotals, nanos};
 use super::stream::Streams;
 
 /// Limits on one batch: some milliseconds of work for an evaluation.
@@ -84,8 +84,7 @@ impl MergedRows {
     pub(crate) async fn next_batch(&mut self) -> Result<Option<Vec<QueryRow>>, CallError> {
         let begun = self.clock.monotonic();
         let batch = self.fill_batch().await;
-        self.totals.fetch_ns +=
-            u64::try_from(self.clock.monotonic().since(begun).as_nanos()).unwrap_or(u64::MAX);
+        self.totals.fetch_ns += nanos(self.clock.monotonic().since(begun));
         let batch = batch?;
         Ok((!batch.is_empty()).then_some(batch))
     }

@@ -21,7 +21,7 @@ use super::merge::MergedRows;
 use super::planner::{plan, plan_scope};
 use super::reads::Read;
 use super::source::{Origin, Source};
-use super::statistics::{PlanExtent, SegmentTotals};
+use super::statistics::{PlanExtent, SegmentTotals, nanos};
 use super::stored::StoredRows;
 use super::stream::Streams;
 use crate::cpu::Cpu;
@@ -256,7 +256,7 @@ impl QueryContext {
         let plans: Vec<(PlanExtent, Vec<PlannedSegment>)> =
             stream::iter(calls).buffered(OPEN_AT_ONCE).try_collect().await?;
         let duration = self.deps.env.clock.monotonic().since(begun);
-        totals.plan_ns = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
+        totals.plan_ns = nanos(duration);
         for (extent, segments) in &plans {
             totals.in_range.add(*extent);
             totals.add_planned(segments);

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use larch_proto::{PlannedSegment, QueryStatistics};
 
@@ -135,4 +136,9 @@ impl SegmentTotals {
         statistics.pages_from_cache += read(&counters.pages_from_cache);
         statistics.page_bytes_from_cache += read(&counters.page_bytes_from_cache);
     }
+}
+
+/// A duration as statistics report it.
+pub(crate) fn nanos(duration: Duration) -> u64 {
+    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }

@@ -18,7 +18,7 @@ use super::plan::{KnownStreams, PlannedUnit, ReadPlan};
 use super::threads::{Thread, Threads};
 use crate::rows::{
     AnswerHead, ChunkPlace, Pages, RangeRead, Read, ReadSources, RowTotals, SegmentTotals, invalid_plan,
-    refuse_bytes, to_call_error,
+    nanos, refuse_bytes, to_call_error,
 };
 use crate::task::Task;
 
@@ -70,7 +70,7 @@ pub(crate) async fn scan_metric(
     let mut rows = scan.ingester_totals;
     rows.rows += scan.chunk_totals.rows.load(Ordering::Relaxed);
     rows.line_bytes += scan.chunk_totals.bytes.load(Ordering::Relaxed);
-    rows.fetch_ns = u64::try_from(fetching.as_nanos()).unwrap_or(u64::MAX);
+    rows.fetch_ns = nanos(fetching);
     let accumulators = scan.threads.take_results();
     Ok(MetricScan { query: scan.query, accumulators, streams: scan.streams.table, heads, rows, segments })
 }

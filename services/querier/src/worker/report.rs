@@ -16,6 +16,7 @@ use tracing::{Instrument, debug, info, info_span};
 use super::Worker;
 use crate::answer::{Output, answer, question_bytes, question_kind, question_text};
 use crate::cpu::{Cpu, LONG_QUERY_BYTES};
+use crate::rows::nanos;
 use crate::slots::Slot;
 use crate::task::{Task, paying_tenant};
 
@@ -87,7 +88,7 @@ impl Worker {
     ) {
         let clock = &self.deps.env.clock;
         let begun = clock.monotonic();
-        let wait_ns = u64::try_from(begun.since(received).as_nanos()).unwrap_or(u64::MAX);
+        let wait_ns = nanos(begun.since(received));
         let end = match slot {
             Err(error) => Err(error),
             Ok(slot) => self.run_task(piece, call, slot, output.clone()).await,

@@ -14,16 +14,15 @@ use std::sync::Arc;
 
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use larch_engine::{LogEntries, LogQuery, Overlaps};
-use larch_logql::{EvalError, LogRow, Origin};
+use larch_logql::{LogRow, Origin};
 use larch_rpc::CallError;
-use larch_runtime::Clock;
-use larch_types::{Monotonic, SegmentId, StreamId};
+use larch_types::{SegmentId, StreamId};
 
 use super::plan::{KnownStreams, ReadPlan, SourceUnit};
 use super::threads::Threads;
 use crate::feed::feed;
 use crate::rows::{
-    AnswerHead, MergedRows, OpenSources, Read, ReadSources, RowTotals, SegmentTotals, Stream, Streams,
+    AnswerHead, MergedRows, OpenSources, Read, ReadSources, RowTotals, SegmentTotals, Stream, Streams, nanos,
     refuse_bytes, to_call_error,
 };
 use crate::task::Task;
@@ -81,33 +80,19 @@ pub(crate) async fn scan_logs(task: &Task, query: LogQuery, read: &Read) -> Resu
         totals.add(rows.totals());
         ingester_streams = rows.into_streams();
     }
-    totals.fetch_ns = nanos_since(clock, begun);
+    totals.fetch_ns = nanos(clock.monotonic().since(begun));
     let begun = clock.monotonic();
     let (query, entries) = (Arc::clone(&scan.query), scan.threads.take_results());
-    let result = task.cpu.run(move |_| merge_entries(&query, entries)).await?;
-    let LogResult { rows, passed, duplicates } = result.map_err(|error| to_call_error(&error))?;
+    let merged = task.cpu.run(move |_| {
+        query.merge(entries).map(|all| (all.passed(), all.duplicates(), all.finish_with_origins()))
+    });
+    let (passed, duplicates, rows) = merged.await?.map_err(|error| to_call_error(&error))?;
     scan.chunk_totals.add_to(&mut totals);
     totals.duplicates += duplicates;
     totals.rows = totals.rows.saturating_sub(duplicates);
-    let run_ns = nanos_since(clock, begun);
+    let run_ns = nanos(clock.monotonic().since(begun));
     let chunk_streams = scan.streams.streams;
     Ok(LogScan { rows, passed, run_ns, heads, totals, segments, chunk_streams, ingester_streams })
-}
-
-fn nanos_since(clock: &dyn Clock, begun: Monotonic) -> u64 {
-    u64::try_from(clock.monotonic().since(begun).as_nanos()).unwrap_or(u64::MAX)
-}
-
-struct LogResult {
-    rows: Vec<(Origin, LogRow)>,
-    passed: u64,
-    duplicates: u64,
-}
-
-fn merge_entries(query: &LogQuery, entries: Vec<LogEntries>) -> Result<LogResult, EvalError> {
-    let all = query.merge(entries)?;
-    let (passed, duplicates) = (all.passed(), all.duplicates());
-    Ok(LogResult { rows: all.finish_with_origins(), passed, duplicates })
 }
 
 struct Scan<'a> {
