@@ -12,7 +12,7 @@ use larch_store::{Deletes, Segments};
 use larch_types::ByteSize;
 use tokio::sync::Semaphore;
 
-use crate::cpu::shared_threads;
+use crate::cpu::{Cpu, shared_threads};
 use crate::ingesters::Ingesters;
 use crate::metrics::Metrics;
 use crate::priority::LowPriority;
@@ -61,6 +61,11 @@ impl Deps {
             metrics: Metrics::new(&frame.metrics),
             config,
         })
+    }
+
+    /// Runs the steps of work that has no slot of a worker.
+    pub(crate) fn cpu(&self) -> Cpu {
+        Cpu::new(&self.env, self.metrics.panics.clone(), None)
     }
 }
 

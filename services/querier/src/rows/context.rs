@@ -9,6 +9,9 @@ use larch_rpc::{CallContext, CallError, Ingester, TenantContext};
 use larch_types::{StreamShard, TenantId, Timestamp};
 
 use super::budget::Budget;
+use super::chunks::Reader;
+use super::reads::Read;
+use super::statistics::ReadCounters;
 use super::tenants::is_visible;
 use super::warnings::Warnings;
 use crate::deps::Deps;
@@ -66,6 +69,16 @@ impl QueryContext {
 
     pub(crate) fn budget(&self) -> Budget {
         Budget::new(&self.memory)
+    }
+
+    pub(super) fn reader(
+        &self,
+        tenant: &TenantId,
+        read: &Read,
+        counters: &Arc<ReadCounters>,
+    ) -> Result<Reader, CallError> {
+        let (segments, counters) = (self.deps.segments.clone(), Arc::clone(counters));
+        Reader::new(segments, tenant.clone(), read, self.deps.cpu(), counters, self.call.deadline)
     }
 
     /// Builds the selection for one tenant. `None` if the caller may not see any of its streams.

@@ -13,7 +13,7 @@ use larch_engine::{DeletedRows, HiddenRows, ReadFailure, RowHider, StreamRules};
 use larch_logql::{EvalError, QueryBudget};
 use larch_proto::{ChunkStream, PlannedChunk, PlannedSegment, SegmentEntry, Tombstone};
 use larch_rpc::CallError;
-use larch_segment::{ChunkDirectory, Columns, Decoder};
+use larch_segment::{Columns, Decoder};
 use larch_store::FilterThreads;
 use larch_types::{ErrorKind, Labels, Span, StreamId, TenantId, Timestamp};
 
@@ -21,7 +21,6 @@ use super::budget::to_call_error;
 use super::chunks::{ChunkPlace, Pages, Reader, invalid_plan};
 use super::context::QueryContext;
 use super::reads::Read;
-use crate::cpu::Cpu;
 
 /// Chunks whose pages are fetched in parallel.
 const CHUNKS_AHEAD: usize = 8;
@@ -58,9 +57,7 @@ pub(super) async fn hide_rows(
     if !hidden.touches(read.start, read.end.minus(Span::from_nanos(1))) {
         return Ok(plan);
     }
-    let cpu = Cpu::new(&deps.env, deps.metrics.panics.clone(), None);
-    let reader =
-        Reader::new(deps.segments.clone(), tenant.clone(), read, cpu, Arc::default(), context.call.deadline)?;
+    let reader = context.reader(tenant, read, &Arc::default())?;
     hide(context, tenant, &reader, hidden, plan).await
 }
 
@@ -146,15 +143,13 @@ impl SegmentPart<'_> {
         if !is_touched {
             return Ok((chunk, None));
         }
-        let directory = ChunkDirectory::decode(&chunk.directory, self.entry.object_bytes)
-            .map_err(|error| CallError::new(error.kind(), format!("segment {}: {error}", self.entry.id)))?;
-        let place = Arc::new(ChunkPlace { entry: Arc::clone(&self.entry), directory });
+        let place = ChunkPlace::of(&self.entry, &chunk)?;
         let columns = if self.hidden.may_be_deleted(first, last) {
             Columns { stamps: false, ..Columns::ALL }
         } else {
             Columns::default()
         };
-        let pages = self.reader.pages(&[(&place, columns)]).await?.pop().unwrap_or_default();
+        let pages = self.reader.pages_of(&place, columns).await?;
         Ok((chunk, Some((place, pages))))
     }
 
@@ -166,7 +161,8 @@ impl SegmentPart<'_> {
         place: Arc<ChunkPlace>,
         pages: Pages,
     ) -> Result<(RowHider, Vec<ChunkStream>), CallError> {
-        let (rules, planned, at) = (Arc::clone(&self.rules), chunk.streams.clone(), Arc::clone(&place));
+        let (rules, at) = (Arc::clone(&self.rules), Arc::clone(&place));
+        let planned = chunk.streams.clone();
         // The hider has the budget of the query.
         let step = self.threads.run(self.tenant, move |_| {
             let (mut decoder, mut visible) = (Decoder::new(), Vec::new());
@@ -184,9 +180,7 @@ impl SegmentPart<'_> {
         });
         match step.await.map_err(internal)? {
             Ok(done) => Ok(done),
-            Err(ReadFailure::Plan) => Err(invalid_plan()),
-            Err(ReadFailure::Query(error)) => Err(to_call_error(&error)),
-            Err(ReadFailure::Chunk(error)) => Err(self.reader.report_unreadable(&place, error).await),
+            Err(failure) => Err(self.reader.report(&place, failure).await),
         }
     }
 }

@@ -24,7 +24,6 @@ use super::source::{Origin, Source};
 use super::statistics::{PlanExtent, SegmentTotals, nanos};
 use super::stored::StoredRows;
 use super::stream::Streams;
-use crate::cpu::Cpu;
 use crate::ingesters::Answer;
 
 /// Chunks of ingesters may take a quarter of the memory of a query. Further rows arrive one by one.
@@ -112,7 +111,7 @@ impl QueryContext {
         let (mut sources, mut heads) = (Vec::new(), Vec::new());
         for (one, segments) in tenant_reads.iter().zip(plans) {
             if !segments.is_empty() {
-                let reader = self.reader(one, &totals)?;
+                let reader = self.reader(one.tenant, one.read, &totals.counters)?;
                 let rows = StoredRows::new(reader, one.tenant.clone(), segments, self.deps.chunks_ahead)?;
                 let origin = Origin::Segments(Box::new(rows));
                 sources.push(Source::new(one.number, one.tenant.clone(), one.read.direction, origin));
@@ -141,7 +140,8 @@ impl QueryContext {
                 segments.extend(plans);
             }
             if !segments.is_empty() {
-                let (tenant, mut reader) = (one.tenant.clone(), self.reader(one, &totals)?);
+                let (tenant, mut reader) =
+                    (one.tenant.clone(), self.reader(one.tenant, one.read, &totals.counters)?);
                 reader.received = Some(received);
                 segments_by_read[one.number].push(TenantSegments { tenant, reader, segments });
             }
@@ -224,19 +224,6 @@ impl QueryContext {
             ingester.read(call, request).await
         })
         .await
-    }
-
-    fn reader(&self, one: &TenantRead<'_>, totals: &SegmentTotals) -> Result<Reader, CallError> {
-        let cpu = Cpu::new(&self.deps.env, self.deps.metrics.panics.clone(), None);
-        let counters = Arc::clone(&totals.counters);
-        Reader::new(
-            self.deps.segments.clone(),
-            one.tenant.clone(),
-            one.read,
-            cpu,
-            counters,
-            self.call.deadline,
-        )
     }
 
     /// Returns the planned segments of each read.

@@ -10,11 +10,11 @@ use super::plan::{INGESTERS, KnownStreams};
 use crate::cpu::Cpu;
 use crate::rows::{InputRows, MergedRows, QueryRow, to_call_error};
 
-/// Where rows of one read are added.
+/// Where the rows and chunks of one read are added. All its threads share it.
 pub(super) struct RowTarget {
     pub(super) query: Arc<MetricQuery>,
     /// Numbers of the query's ranges that the read serves.
-    pub(super) ranges: Arc<[usize]>,
+    pub(super) ranges: Vec<usize>,
     pub(super) deduplicator: Arc<Deduplicator>,
 }
 
@@ -22,7 +22,7 @@ pub(super) struct RowTarget {
 /// segments, so that the engine knows which rows may have copies there.
 pub(super) async fn add_all(
     cpu: &Cpu,
-    target: RowTarget,
+    target: &Arc<RowTarget>,
     rows: &mut MergedRows,
     streams: &mut KnownStreams,
     covered: &mut Vec<Coverage>,
@@ -42,15 +42,14 @@ pub(super) async fn add_all(
             let is_contested = times_by_stream.get(&stream).is_some_and(|times| times.iter().any(has_time));
             flags.push((stream, is_contested, is_tied(&batch, number)));
         }
-        let RowTarget { query, ranges, deduplicator } = &target;
-        let (query, ranges, deduplicator) = (Arc::clone(query), Arc::clone(ranges), Arc::clone(deduplicator));
+        let target = Arc::clone(target);
         let step = move |_: &_| {
             let inputs = InputRows::new(&batch);
             let mut loose = Vec::with_capacity(flags.len());
             for (row, (stream, is_contested, is_tied)) in inputs.iter().zip(flags) {
                 loose.push(LooseRow { stream, row, is_contested, is_tied });
             }
-            query.read_rows(&ranges, &loose, &mut accumulator, &deduplicator)?;
+            target.query.read_rows(&target.ranges, &loose, &mut accumulator, &target.deduplicator)?;
             Ok(accumulator)
         };
         accumulator = cpu.run(step).await?.map_err(|error| to_call_error(&error))?;

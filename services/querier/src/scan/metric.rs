@@ -1,7 +1,6 @@
 //! Scans rows and chunks for a metric query.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -16,9 +15,10 @@ use larch_types::Timestamp;
 use super::ingester_rows::{RowTarget, add_all};
 use super::plan::{KnownStreams, PlannedUnit, ReadPlan};
 use super::threads::{Thread, Threads};
+use super::totals::ChunkTotals;
 use crate::rows::{
-    AnswerHead, ChunkPlace, Pages, RangeRead, Read, ReadSources, RowTotals, SegmentTotals, invalid_plan,
-    nanos, refuse_bytes, to_call_error,
+    AnswerHead, ChunkPlace, Pages, RangeRead, Read, ReadSources, Reader, RowTotals, SegmentTotals, nanos,
+    refuse_bytes,
 };
 use crate::task::Task;
 
@@ -55,7 +55,8 @@ pub(crate) async fn scan_metric(
         ingester_totals: RowTotals::default(),
         chunk_totals: Arc::default(),
     };
-    let (mut heads, mut segments, mut fetching) = (Vec::new(), SegmentTotals::default(), Duration::ZERO);
+    let (mut heads, mut segments) = (Vec::new(), SegmentTotals::default());
+    let mut fetching = Duration::ZERO;
     for group in range_reads.chunks(OPEN_READS) {
         let reads: Vec<Read> = group.iter().map(|one| one.read.clone()).collect();
         let open = task.context.open_sources(&reads).await?;
@@ -68,8 +69,7 @@ pub(crate) async fn scan_metric(
         segments.add(&open.segments);
     }
     let mut rows = scan.ingester_totals;
-    rows.rows += scan.chunk_totals.rows.load(Ordering::Relaxed);
-    rows.line_bytes += scan.chunk_totals.bytes.load(Ordering::Relaxed);
+    scan.chunk_totals.add_to(&mut rows);
     rows.fetch_ns = nanos(fetching);
     let accumulators = scan.threads.take_results();
     Ok(MetricScan { query: scan.query, accumulators, streams: scan.streams.table, heads, rows, segments })
@@ -84,12 +84,6 @@ struct Scan<'a> {
     streams: KnownStreams,
     ingester_totals: RowTotals,
     chunk_totals: Arc<ChunkTotals>,
-}
-
-#[derive(Default)]
-struct ChunkTotals {
-    rows: AtomicU64,
-    bytes: AtomicU64,
 }
 
 /// A chunk, and the columns that the query needs of it.
@@ -110,24 +104,23 @@ impl ChunkWork {
 impl Scan<'_> {
     async fn read(&mut self, read: &Read, ranges: &[usize], sources: ReadSources) -> Result<(), CallError> {
         let ReadSources { mut rows, segments } = sources;
-        let ranges: Arc<[usize]> = ranges.into();
         let (mut plan, mut budget) = (ReadPlan::default(), self.task.context.budget());
         for planned in segments {
             plan.add(planned, &mut self.streams, &mut budget)?;
         }
         let (mut thread, permit) = self.threads.take().await?;
         let (query, deduplicator) = (Arc::clone(&self.query), Arc::clone(&self.deduplicator));
-        let target = RowTarget { query, ranges: Arc::clone(&ranges), deduplicator };
+        let target = Arc::new(RowTarget { query, ranges: ranges.to_vec(), deduplicator });
         let (streams, covered) = (&mut self.streams, &mut plan.covered);
-        thread.result = add_all(&self.task.cpu, target, &mut rows, streams, covered, thread.result).await?;
+        thread.result = add_all(&self.task.cpu, &target, &mut rows, streams, covered, thread.result).await?;
         self.threads.put_back(thread, permit);
         self.ingester_totals.add(rows.totals());
-        let overlaps = Arc::new(Overlaps::of(plan.covered));
+        let overlaps = Overlaps::of(plan.covered);
         let window = (read.start, read.end);
-        let units = plan.units.into_iter().map(|unit| self.read_unit(unit, &ranges, &overlaps, window));
+        let units = plan.units.into_iter().map(|unit| self.read_unit(unit, &target, &overlaps, window));
         let mut running = stream::iter(units).buffer_unordered(self.threads.count + PREFETCHED_UNITS);
         while running.try_next().await?.is_some() {
-            let bytes = self.ingester_totals.line_bytes + self.chunk_totals.bytes.load(Ordering::Relaxed);
+            let bytes = self.ingester_totals.line_bytes + self.chunk_totals.bytes();
             refuse_bytes(bytes, self.task.context.max_bytes)?;
         }
         Ok(())
@@ -137,8 +130,8 @@ impl Scan<'_> {
     async fn read_unit(
         &self,
         planned: PlannedUnit,
-        ranges: &Arc<[usize]>,
-        overlaps: &Arc<Overlaps>,
+        target: &Arc<RowTarget>,
+        overlaps: &Overlaps,
         window: (Timestamp, Timestamp),
     ) -> Result<(), CallError> {
         let mut chunks = Vec::with_capacity(planned.unit.chunks.len());
@@ -148,74 +141,82 @@ impl Scan<'_> {
                 .streams
                 .iter()
                 .any(|stream| stream.contested.touches(chunk.first.nanos(), chunk.last.nanos()));
-            let needed = self.query.columns_to_read(ranges, is_contested);
+            let needed = self.query.columns_to_read(&target.ranges, is_contested);
             chunks.push(ChunkWork { place: Arc::clone(place), rows, needed });
         }
         while !chunks.is_empty() {
             let pages = chunks.iter().map(|chunk| chunk.pages()).collect();
             let Some(entry) = chunks.first().map(|chunk| Arc::clone(&chunk.place.entry)) else { break };
             let pages = planned.reader.fetch(&entry, pages).await?;
-            let fetched = chunks.into_iter().zip(pages).collect();
-            chunks = self.scan_chunks(&planned, ranges, fetched).await?;
+            let fetched = FetchedChunks {
+                chunks: chunks.into_iter().zip(pages).collect(),
+                target: Arc::clone(target),
+                reader: Arc::clone(&planned.reader),
+                totals: Arc::clone(&self.chunk_totals),
+            };
+            chunks = self.scan_chunks(fetched).await?;
         }
         Ok(())
     }
 
     /// Returns the chunks that need more columns.
-    async fn scan_chunks(
-        &self,
-        planned: &PlannedUnit,
-        ranges: &Arc<[usize]>,
-        fetched: Vec<(ChunkWork, Pages)>,
-    ) -> Result<Vec<ChunkWork>, CallError> {
+    async fn scan_chunks(&self, fetched: FetchedChunks) -> Result<Vec<ChunkWork>, CallError> {
         let (mut thread, permit) = self.threads.take().await?;
-        let (query, ranges, deduplicator) =
-            (Arc::clone(&self.query), Arc::clone(ranges), Arc::clone(&self.deduplicator));
-        let (reader, totals) = (Arc::clone(&planned.reader), Arc::clone(&self.chunk_totals));
-        let raw_bytes = fetched.iter().map(|(work, _)| work.place.directory.info().raw_bytes).sum();
-        let step = move |stop: &StopFlag| {
-            let mut incomplete = Vec::new();
-            for (mut work, pages) in fetched {
-                // The query was cancelled, so its partial results are not needed.
-                if stop.is_set() {
-                    break;
-                }
-                let chunk = work.place.directory.chunk(pages);
-                let Thread { result, decoder } = &mut thread;
-                let read = query.read_chunk(&ranges, &work.rows, &chunk, decoder, result, &deduplicator);
-                let info = *chunk.info();
-                chunk.recycle(decoder);
-
-                match read {
-                    Ok(rows) => {
-                        reader.count_chunk();
-                        let raw_bytes = info.raw_bytes;
-                        if work.needed.lines {
-                            reader.count_decompressed(raw_bytes);
-                        }
-                        let bytes = raw_bytes * rows / (info.rows as u64).max(1);
-                        totals.rows.fetch_add(rows, Ordering::Relaxed);
-                        totals.bytes.fetch_add(bytes, Ordering::Relaxed);
-                    }
-                    Err(ReadFailure::Chunk(ReadError::NotFetched(_))) if work.needed != ColumnSet::ALL => {
-                        work.needed = ColumnSet::ALL;
-                        incomplete.push(work);
-                    }
-                    Err(failure) => return Err((work.place, failure)),
-                }
-            }
-            Ok((thread, incomplete))
-        };
-        match self.task.scan(raw_bytes, step).await? {
+        let reader = Arc::clone(&fetched.reader);
+        let raw_bytes = fetched.chunks.iter().map(|(work, _)| work.place.directory.info().raw_bytes).sum();
+        let step = self.task.scan(raw_bytes, move |stop| {
+            fetched.scan(&mut thread, stop).map(|incomplete| (thread, incomplete))
+        });
+        match step.await? {
             Ok((thread, incomplete)) => {
                 self.threads.put_back(thread, permit);
                 Ok(incomplete)
             }
-            Err((_, ReadFailure::Query(error))) => Err(to_call_error(&error)),
-            Err((_, ReadFailure::Plan)) => Err(invalid_plan()),
-            Err((place, ReadFailure::Chunk(error))) => {
-                Err(planned.reader.report_unreadable(&place, error).await)
-            }
+            Err((place, failure)) => Err(reader.report(&place, failure).await),
         }
+    }
+}
+
+/// Chunks with their pages: the work of one step on a thread.
+struct FetchedChunks {
+    chunks: Vec<(ChunkWork, Pages)>,
+    target: Arc<RowTarget>,
+    reader: Arc<Reader>,
+    totals: Arc<ChunkTotals>,
+}
+
+impl FetchedChunks {
+    /// Returns the chunks that need more columns.
+    fn scan(
+        self,
+        thread: &mut Thread<MetricAccumulator>,
+        stop: &StopFlag,
+    ) -> Result<Vec<ChunkWork>, (Arc<ChunkPlace>, ReadFailure)> {
+        let RowTarget { query, ranges, deduplicator } = &*self.target;
+        let Thread { result, decoder } = thread;
+        let mut incomplete = Vec::new();
+        for (mut work, pages) in self.chunks {
+            // The query was cancelled, so its partial results are not needed.
+            if stop.is_set() {
+                break;
+            }
+            let chunk = work.place.directory.chunk(pages);
+            match query.read_chunk(ranges, &work.rows, &chunk, decoder, result, deduplicator) {
+                Ok(rows) => {
+                    self.reader.count_chunk();
+                    if work.needed.lines {
+                        self.reader.count_decompressed(chunk.info().raw_bytes);
+                    }
+                    self.totals.add(&chunk, rows);
+                }
+                Err(ReadFailure::Chunk(ReadError::NotFetched(_))) if work.needed != ColumnSet::ALL => {
+                    work.needed = ColumnSet::ALL;
+                    incomplete.push(work);
+                }
+                Err(failure) => return Err((work.place, failure)),
+            }
+            chunk.recycle(decoder);
+        }
+        Ok(incomplete)
     }
 }

@@ -8,6 +8,7 @@ mod logs;
 mod metric;
 mod plan;
 mod threads;
+mod totals;
 
 pub(crate) use logs::{LogScan, scan_logs};
 pub(crate) use metric::{MetricScan, scan_metric};

@@ -58,8 +58,7 @@ enum Wake {
 impl<'a> Feed<'a> {
     pub(super) fn new(session: &'a Session, scope: Scope, frames: mpsc::Sender<String>) -> Self {
         let deps = &session.tails.deps;
-        let cpu = Cpu::new(&deps.env, deps.metrics.panics.clone(), None)
-            .in_turns(&session.tails.evaluators, &session.tenant);
+        let cpu = deps.cpu().in_turns(&session.tails.evaluators, &session.tenant);
         let max_memory = deps.config.querier.engine.max_memory;
         Self {
             session,
@@ -132,11 +131,6 @@ impl<'a> Feed<'a> {
         self.buffer.add_backlog(backlog.rows.into_iter().rev().map(|(_, row)| row));
     }
 
-    fn count(&self, rows: &[LogRow]) {
-        let bytes: usize = rows.iter().map(|row| row.line.len()).sum();
-        self.session.tails.deps.metrics.tail_bytes.add(bytes as u64);
-    }
-
     async fn wake(&self, events: &mut mpsc::Receiver<Event>, views: &mut watch::Receiver<Arc<View>>) -> Wake {
         let room = pin!(async {
             // Reserving fails if the client is gone. The session then drops this feed.
@@ -175,7 +169,7 @@ impl<'a> Feed<'a> {
     fn send_frame(&mut self) {
         let Ok(room) = self.frames.clone().try_reserve_owned() else { return };
         let (rows, dropped) = self.buffer.take_frame();
-        self.count(&rows);
+        self.session.tails.deps.metrics.tail_bytes.add(rows.iter().map(|row| row.line.len() as u64).sum());
         room.send(self.session.shape.frame(&rows, &dropped));
     }
 
@@ -195,8 +189,8 @@ impl<'a> Feed<'a> {
         subscriber: &Subscriber,
         events: &mpsc::Sender<Event>,
     ) {
-        let (subscriber, events, scope) = (subscriber.clone(), events.clone(), self.scope.clone());
-        let deps = Arc::clone(&self.session.tails.deps);
+        let (subscriber, events) = (subscriber.clone(), events.clone());
+        let (scope, deps) = (self.scope.clone(), Arc::clone(&self.session.tails.deps));
         self.scope.spawn("tail of an ingester", async move {
             scope.until_cancelled(subscriber.follow(&deps, node, subscription, events)).await;
         });

@@ -43,6 +43,15 @@ pub(super) enum Event {
     Gap,
 }
 
+/// The time without a subscription to an ingester.
+struct Outage {
+    since: Monotonic,
+    /// Whether the last subscription ended with an error.
+    is_broken: bool,
+    /// Whether the client was told.
+    is_reported: bool,
+}
+
 pub(super) type Subscription = StreamResponse<TailStart, TailEvent>;
 
 impl Subscriber {
@@ -91,12 +100,12 @@ impl Subscriber {
     ) {
         let clock = &deps.env.clock;
         let (mut last, mut wait) = (None, FIRST_WAIT);
-        let (mut since, mut is_broken, mut is_reported) = (self.began, false, false);
+        let mut outage = Outage { since: self.began, is_broken: false, is_reported: false };
         loop {
             // The ingester may have restarted on another machine.
             let member = deps.members.view().find(ServiceKind::Ingester, node).cloned();
             if let (None, Some(member)) = (&subscription, &member) {
-                let missed_for = Some(clock.monotonic().since(since) + SLOWEST_CALL);
+                let missed_for = Some(clock.monotonic().since(outage.since) + SLOWEST_CALL);
                 let answer = self.call(deps, &member.address, last, missed_for).await;
                 subscription =
                     answer.inspect_err(|error| debug!(%node, %error, "cannot subscribe to an ingester")).ok();
@@ -106,12 +115,15 @@ impl Subscriber {
             if let Some(subscription) = subscription.take() {
                 let _open = deps.metrics.tailed_ingesters.hold(1);
                 let forwarded = forward(node, subscription, &mut last, &events).await;
-                is_broken = forwarded.inspect_err(|error| debug!(%node, %error, "lost an ingester")).is_err();
-                (since, is_reported, wait) = (clock.monotonic(), false, FIRST_WAIT);
+                let is_broken =
+                    forwarded.inspect_err(|error| debug!(%node, %error, "lost an ingester")).is_err();
+                outage = Outage { since: clock.monotonic(), is_broken, is_reported: false };
+                wait = FIRST_WAIT;
             }
-            let may_miss_rows = is_broken || member.is_some_and(|member| member.state == MemberState::Active);
-            if may_miss_rows && !is_reported && clock.monotonic().since(since) >= REPORT_AFTER {
-                is_reported = true;
+            let may_miss_rows =
+                outage.is_broken || member.is_some_and(|member| member.state == MemberState::Active);
+            if may_miss_rows && !outage.is_reported && clock.monotonic().since(outage.since) >= REPORT_AFTER {
+                outage.is_reported = true;
                 drop(events.send(Event::Gap).await);
             }
             deps.env.sleep(deps.env.random.jitter(wait, 0.5)).await;

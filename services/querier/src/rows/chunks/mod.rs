@@ -5,7 +5,7 @@ mod received;
 mod ties;
 mod units;
 
-pub(crate) use reader::{ChunkPlace, Pages, Reader};
+pub(crate) use reader::{ChunkPlace, Pages, Reader, invalid_plan};
 pub(crate) use received::ReceivedPages;
 pub(crate) use ties::{LateStamps, LateTie};
-pub(crate) use units::{PlannedUnits, Unit, group_chunks, invalid_plan};
+pub(crate) use units::{PlannedUnits, Unit, group_chunks};

@@ -6,14 +6,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use futures_util::TryFutureExt;
-use larch_proto::{Direction, SegmentEntry};
+use larch_engine::ReadFailure;
+use larch_proto::{Direction, PlannedChunk, SegmentEntry};
 use larch_rpc::{CallError, Deadline};
 use larch_segment::{ChunkDirectory, Column, Columns, PageRef, ReadError};
 use larch_store::{FetchedPages, Needles, SegmentError, Segments};
-use larch_types::{TenantId, Timestamp};
+use larch_types::{ErrorKind, TenantId, Timestamp};
 
 use super::received::ReceivedPages;
 use crate::cpu::Cpu;
+use crate::rows::budget::to_call_error;
 use crate::rows::reads::Read;
 use crate::rows::statistics::ReadCounters;
 
@@ -39,6 +41,14 @@ pub(crate) struct ChunkPlace {
     pub(crate) directory: ChunkDirectory<'static>,
 }
 
+impl ChunkPlace {
+    pub(crate) fn of(entry: &Arc<SegmentEntry>, chunk: &PlannedChunk) -> Result<Arc<Self>, CallError> {
+        let directory = ChunkDirectory::decode(&chunk.directory, entry.object_bytes)
+            .map_err(|error| CallError::new(error.kind(), format!("segment {}: {error}", entry.id)))?;
+        Ok(Arc::new(Self { entry: Arc::clone(entry), directory }))
+    }
+}
+
 pub(crate) type Pages = Vec<(PageRef, Bytes)>;
 
 impl Reader {
@@ -52,7 +62,7 @@ impl Reader {
     ) -> Result<Self, CallError> {
         let needles =
             Needles::new(&read.needles).map_err(|error| CallError::new(error.kind(), error.to_string()))?;
-        let (direction, start, end) = (read.direction, read.start, read.end);
+        let Read { direction, start, end, .. } = *read;
         Ok(Self { segments, received: None, tenant, needles, direction, start, end, cpu, counters, deadline })
     }
 
@@ -72,6 +82,11 @@ impl Reader {
             refs.push(pages);
         }
         self.fetch(&place.entry, refs).await
+    }
+
+    /// Like `pages`, for one chunk.
+    pub(crate) async fn pages_of(&self, place: &ChunkPlace, columns: Columns) -> Result<Pages, CallError> {
+        Ok(self.pages(&[(place, columns)]).await?.pop().unwrap_or_default())
     }
 
     /// Fetches pages of chunks that are all in one segment. Returns the pages of each chunk.
@@ -113,6 +128,15 @@ impl Reader {
         add(&self.counters.decompressed_bytes, bytes);
     }
 
+    /// Builds the error for a chunk that the engine could not read.
+    pub(crate) async fn report(&self, place: &ChunkPlace, failure: ReadFailure) -> CallError {
+        match failure {
+            ReadFailure::Query(error) => to_call_error(&error),
+            ReadFailure::Plan => invalid_plan(),
+            ReadFailure::Chunk(error) => self.report_unreadable(place, error).await,
+        }
+    }
+
     /// Builds the error for an unreadable chunk. Removes its pages from the cache, because the object itself
     /// may be intact.
     pub(crate) async fn report_unreadable(&self, place: &ChunkPlace, error: ReadError) -> CallError {
@@ -129,6 +153,12 @@ impl Reader {
         };
         CallError::new(error.kind(), text)
     }
+}
+
+/// Error for a plan whose rows or streams do not exist. Plans of other processes are checked when they are
+/// received, so this is a bug.
+pub(crate) fn invalid_plan() -> CallError {
+    CallError::new(ErrorKind::Internal, "a plan refers to rows or streams that do not exist")
 }
 
 fn add(counter: &AtomicU64, amount: u64) {

@@ -45,7 +45,7 @@ impl LateStamps {
 
     async fn read(&self) -> Result<Stamps, CallError> {
         let columns = Columns { stamps: true, ..Columns::default() };
-        let pages = self.reader.pages(&[(&self.place, columns)]).await?.pop().unwrap_or_default();
+        let pages = self.reader.pages_of(&self.place, columns).await?;
         let place = Arc::clone(&self.place);
         let read = self.reader.cpu.run(move |_| {
             let chunk = place.directory.chunk(pages);

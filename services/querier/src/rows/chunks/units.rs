@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use larch_proto::{Direction, PlannedChunk, PlannedSegment};
 use larch_rpc::CallError;
-use larch_segment::{ChunkDirectory, FORMAT_VERSION};
+use larch_segment::FORMAT_VERSION;
 use larch_types::{ErrorKind, Timestamp};
 
 use super::reader::ChunkPlace;
@@ -48,10 +48,8 @@ pub(crate) fn group_chunks(
         let entry = Arc::new(segment.entry);
         let mut unit: Option<Unit> = None;
         for chunk in segment.chunks {
-            let directory = ChunkDirectory::decode(&chunk.directory, entry.object_bytes)
-                .map_err(|error| CallError::new(error.kind(), format!("segment {}: {error}", entry.id)))?;
+            let place = ChunkPlace::of(&entry, &chunk)?;
             let bytes: u64 = chunk.pages.iter().map(|page| u64::from(page.bytes)).sum();
-            let place = Arc::new(ChunkPlace { entry: Arc::clone(&entry), directory });
             match &mut unit {
                 Some(unit) if unit.has_room_for(bytes) => unit.add(place, chunk, bytes),
                 _ => units.extend(unit.replace(Unit::new(number, place, chunk, bytes))),
@@ -65,12 +63,6 @@ pub(crate) fn group_chunks(
         Direction::Backward => units.sort_by_key(|unit| unit.last),
     }
     Ok(PlannedUnits { streams, units })
-}
-
-/// Error for a plan whose rows or streams do not exist. Plans of other processes are checked when they are
-/// received, so this is a bug.
-pub(crate) fn invalid_plan() -> CallError {
-    CallError::new(ErrorKind::Internal, "a plan refers to rows or streams that do not exist")
 }
 
 impl Unit {

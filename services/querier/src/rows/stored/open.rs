@@ -85,7 +85,7 @@ async fn open_chunk(
         return Ok(None);
     }
     if !has.lines {
-        let lines = reader.pages(&[(&place, LINES)]).await?.pop().unwrap_or_default();
+        let lines = reader.pages_of(&place, LINES).await?;
         kept.extend(lines);
         candidates = find_candidates(reader, &place, &chunk, true, kept.clone()).await?;
     }
@@ -93,7 +93,7 @@ async fn open_chunk(
         return Ok(None);
     }
     if !has.metadata {
-        kept = reader.pages(&[(&place, DETAILS)]).await?.pop().unwrap_or_default();
+        kept = reader.pages_of(&place, DETAILS).await?;
     }
     kept.retain(|(page, _)| DETAILS.has(page.column) && page.column != Column::Times);
     let (lines, starts) = candidates.lines.unwrap_or_default();
@@ -118,7 +118,8 @@ async fn find_candidates(
     has_lines: bool,
     pages: Pages,
 ) -> Result<CandidateRows, CallError> {
-    let (inner, at, streams) = (Arc::clone(reader), Arc::clone(place), chunk.streams.clone());
+    let (inner, at) = (Arc::clone(reader), Arc::clone(place));
+    let streams = chunk.streams.clone();
     let search = reader.cpu.run(move |_| {
         let chunk = at.directory.chunk(pages);
         let times = chunk.times()?;

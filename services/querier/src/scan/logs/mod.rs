@@ -20,6 +20,7 @@ use larch_types::{SegmentId, StreamId};
 
 use super::plan::{KnownStreams, ReadPlan, SourceUnit};
 use super::threads::Threads;
+use super::totals::ChunkTotals;
 use crate::feed::feed;
 use crate::rows::{
     AnswerHead, MergedRows, OpenSources, Read, ReadSources, RowTotals, SegmentTotals, Stream, Streams, nanos,
@@ -28,7 +29,7 @@ use crate::rows::{
 use crate::task::Task;
 use chunks::{LogChunk, LogChunks};
 use ingester_rows::IngesterEntries;
-use step::{ChunkTotals, ChunkWork, process_chunks};
+use step::{ChunkWork, StepFailure, process_chunks};
 
 /// Most chunks that are fetched together. Their lines are in memory at the same time.
 const MAX_BATCH: usize = 8;
@@ -190,7 +191,7 @@ impl Scan<'_> {
         self.threads.put_back(thread, permit);
         match incomplete {
             Ok(incomplete) => Ok(incomplete),
-            Err(failure) => Err(failure.into_error().await),
+            Err(StepFailure { reader, place, failure }) => Err(reader.report(&place, failure).await),
         }
     }
 }

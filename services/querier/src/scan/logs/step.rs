@@ -2,18 +2,17 @@
 //! rows.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use larch_engine::{ChunkPages, LogEntries, LogQuery, ReadFailure, Survivors};
 use larch_logql::EvalError;
 use larch_proto::SegmentEntry;
-use larch_rpc::CallError;
 use larch_segment::{Chunk, Column, Columns, PageRef, ReadError};
 use larch_types::SegmentId;
 
 use super::chunks::LogChunk;
-use crate::rows::{ChunkPlace, Pages, Reader, RowTotals, invalid_plan, to_call_error};
+use crate::rows::{ChunkPlace, Pages, Reader};
 use crate::scan::threads::Thread;
+use crate::scan::totals::ChunkTotals;
 
 /// A chunk, and the pages that have been fetched.
 pub(super) struct ChunkWork {
@@ -26,18 +25,11 @@ pub(super) struct ChunkWork {
     pages: Pages,
 }
 
-/// Rows and bytes of all chunks so far.
-#[derive(Default)]
-pub(super) struct ChunkTotals {
-    rows: AtomicU64,
-    bytes: AtomicU64,
-}
-
 /// An error, and the chunk that it occurred in.
 pub(super) struct StepFailure {
-    reader: Arc<Reader>,
-    place: Arc<ChunkPlace>,
-    failure: ReadFailure,
+    pub(super) reader: Arc<Reader>,
+    pub(super) place: Arc<ChunkPlace>,
+    pub(super) failure: ReadFailure,
 }
 
 /// Processes chunks until the query is cancelled. Returns those that need more columns.
@@ -162,30 +154,7 @@ impl ChunkWork {
 
     fn count(&self, chunk: &Chunk, survivors: &Survivors, totals: &ChunkTotals) {
         self.chunk.reader.count_chunk();
-        let (raw_bytes, rows) = (chunk.info().raw_bytes, chunk.rows() as u64);
-        self.chunk.reader.count_decompressed(raw_bytes);
-        totals.rows.fetch_add(survivors.rows_examined(), Ordering::Relaxed);
-        totals.bytes.fetch_add(raw_bytes * survivors.rows_examined() / rows.max(1), Ordering::Relaxed);
-    }
-}
-
-impl ChunkTotals {
-    pub(super) fn bytes(&self) -> u64 {
-        self.bytes.load(Ordering::Relaxed)
-    }
-
-    pub(super) fn add_to(&self, totals: &mut RowTotals) {
-        totals.rows += self.rows.load(Ordering::Relaxed);
-        totals.line_bytes += self.bytes();
-    }
-}
-
-impl StepFailure {
-    pub(super) async fn into_error(self) -> CallError {
-        match self.failure {
-            ReadFailure::Query(error) => to_call_error(&error),
-            ReadFailure::Plan => invalid_plan(),
-            ReadFailure::Chunk(error) => self.reader.report_unreadable(&self.place, error).await,
-        }
+        self.chunk.reader.count_decompressed(chunk.info().raw_bytes);
+        totals.add(chunk, survivors.rows_examined());
     }
 }

@@ -16,11 +16,12 @@ use larch_telemetry::Registry;
 use larch_types::{ByteSize, Labels, NodeId, PushStamp, SegmentId, Span, StreamId, Timestamp};
 
 use super::chunks::LogChunk;
-use super::step::{ChunkTotals, ChunkWork, process_chunks};
+use super::step::{ChunkWork, process_chunks};
 use crate::cpu::Cpu;
 use crate::metrics::Metrics;
 use crate::rows::{ChunkPlace, Read, Reader, SegmentTotals};
 use crate::scan::threads::Thread;
+use crate::scan::totals::ChunkTotals;
 
 const ROWS: u32 = 50;
 
