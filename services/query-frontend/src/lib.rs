@@ -16,7 +16,6 @@ mod plan;
 mod queue;
 mod role;
 mod run;
-mod selectors;
 mod settings;
 mod sizes;
 mod split;

@@ -146,7 +146,8 @@ pub(crate) fn split_instants(first: Timestamp, last: Timestamp, step: Span, leng
     pieces
 }
 
-fn floor(time: Timestamp, interval: Span) -> Timestamp {
+/// The last multiple of the interval since 1970 that is not after the time.
+pub(crate) fn floor(time: Timestamp, interval: Span) -> Timestamp {
     time.minus(Span::from_nanos(time.nanos().rem_euclid(interval.nanos())))
 }
 

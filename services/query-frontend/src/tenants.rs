@@ -8,7 +8,6 @@ use larch_proto::{AccessPolicy, PieceTenant};
 use larch_types::{Matcher, ORIGINAL_TENANT_LABEL, TENANT_LABEL, TenantId, TenantSet};
 
 use crate::error::ReadError;
-use crate::selectors::change_selectors;
 
 /// Tenants that a query selects, and the query without matchers on the tenant.
 pub(crate) struct TenantSelection {
@@ -26,39 +25,28 @@ pub(crate) fn select_tenants(
 ) -> Result<TenantSelection, ReadError> {
     // Selectors are compiled here, by ingesters and by planners before a querier checks the whole query.
     check_matcher_regexes(scans(&expr).iter().flat_map(|scan| scan.matchers))?;
-    if tenants.single().is_ok() {
-        return Ok(TenantSelection {
-            tenants: visible(tenants, tenants.as_slice()),
-            expr,
-            query: text.to_owned(),
-        });
-    }
-    let mut chosen: Option<Vec<TenantId>> = None;
-    let mut changed = false;
-    change_selectors(&mut expr, &mut |matchers| {
-        let before = matchers.clone();
-        let here = choose(tenants, matchers)?;
-        changed |= before != *matchers;
-        if chosen.as_ref().is_some_and(|known| *known != here) {
-            return Err(ReadError::TenantsDiffer);
-        }
-        chosen = Some(here);
-        Ok(())
-    })?;
-    let chosen = chosen.unwrap_or_else(|| tenants.as_slice().to_vec());
-    let query = if changed { expr.to_string() } else { text.to_owned() };
-    if changed {
+    let selectors = match &mut expr {
+        Expr::Log(log) => vec![&mut log.matchers],
+        Expr::Metric(metric) => metric.selectors_mut(),
+    };
+    let names_tenant =
+        |matcher: &Matcher| matcher.name == TENANT_LABEL || matcher.name == ORIGINAL_TENANT_LABEL;
+    let changes =
+        tenants.single().is_err() && selectors.iter().any(|matchers| matchers.iter().any(names_tenant));
+    let tenants = select_tenants_of_selectors(tenants, selectors)?;
+    let query = if changes { expr.to_string() } else { text.to_owned() };
+    if changes {
         // The remaining selector may match all streams, which is not allowed.
         parse(&query)?;
     }
-    Ok(TenantSelection { tenants: visible(tenants, &chosen), expr, query })
+    Ok(TenantSelection { tenants, expr, query })
 }
 
 /// Selects the tenants of plain selectors. A selector with matchers on the tenant only selects all their
 /// streams.
 pub(crate) fn select_tenants_of_selectors(
     tenants: &TenantSet,
-    selectors: &mut [Vec<Matcher>],
+    selectors: Vec<&mut Vec<Matcher>>,
 ) -> Result<Vec<PieceTenant>, ReadError> {
     if tenants.single().is_ok() {
         return Ok(visible(tenants, tenants.as_slice()));
@@ -156,9 +144,9 @@ mod tests {
     fn rejects_selectors_with_only_tenant_matchers() {
         let error = selected("a|b", r#"{__tenant_id__="a"}"#).unwrap_err();
         assert!(error.starts_with("parse error : queries require at least one regexp"), "{error}");
-        let mut alone = [larch_logql::parse_selector(r#"{__tenant_id__="a"}"#).unwrap()];
-        let tenants = select_tenants_of_selectors(&"a|b".parse().unwrap(), &mut alone).unwrap();
-        assert_eq!((tenants.len(), alone[0].len()), (2, 0));
+        let mut alone = larch_logql::parse_selector(r#"{__tenant_id__="a"}"#).unwrap();
+        let tenants = select_tenants_of_selectors(&"a|b".parse().unwrap(), vec![&mut alone]).unwrap();
+        assert_eq!((tenants.len(), alone.len()), (2, 0));
         assert!(tenants[0].policy.is_none() && tenants[1].policy.is_some());
     }
 }

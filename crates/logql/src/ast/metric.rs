@@ -17,15 +17,15 @@ pub enum MetricExpr {
 }
 
 impl MetricExpr {
-    /// The matchers of all selectors, in any order, for changes. It uses a list instead of recursion, because
-    /// expressions may be very deep.
+    /// The matchers of all selectors, in the order of the text, for changes. It uses a list instead of
+    /// recursion, because expressions may be very deep.
     pub fn selectors_mut(&mut self) -> Vec<&mut Vec<Matcher>> {
         let (mut found, mut waiting) = (Vec::new(), vec![self]);
         while let Some(expr) = waiting.pop() {
             match expr {
                 Self::Range(aggregation) => found.push(&mut aggregation.range.log.matchers),
                 Self::Vector(aggregation) => waiting.push(&mut aggregation.expr),
-                Self::Binary(binary) => waiting.extend([&mut binary.left, &mut binary.right]),
+                Self::Binary(binary) => waiting.extend([&mut binary.right, &mut binary.left]),
                 Self::LabelReplace(replace) => waiting.push(&mut replace.expr),
                 Self::Literal(_) | Self::VectorOf(_) => {}
             }
@@ -142,5 +142,23 @@ impl Side {
             Self::Left => "left",
             Self::Right => "right",
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::parse_metric;
+
+    #[test]
+    fn changes_every_selector() {
+        let query = r#"sum(rate({a="1"}[1m])) / label_replace(rate({b="2"}[1m]),"x","y","z","") + vector(1)"#;
+        let mut expr = parse_metric(query).unwrap();
+        let mut met = Vec::new();
+        for matchers in expr.selectors_mut() {
+            met.push(matchers[0].to_string());
+            matchers[0].value = "changed".to_owned();
+        }
+        assert_eq!(met, [r#"a="1""#, r#"b="2""#]);
+        assert_eq!(expr.to_string().matches("changed").count(), 2);
     }
 }

@@ -3,6 +3,7 @@
 mod estimate;
 mod explain;
 mod logs;
+mod metadata;
 mod metric;
 mod pieces;
 
@@ -10,13 +11,14 @@ use std::sync::Arc;
 
 use larch_api::{Bounds, ExplainedPiece, Statistics, explains};
 use larch_logql::Memory;
-use larch_proto::{PieceTenant, Question};
+use larch_proto::PieceTenant;
 use larch_rpc::Deadline;
 use larch_types::{Monotonic, Span};
 use parking_lot::Mutex;
 
 use explain::{describe_piece, explain_result};
-pub(super) use logs::LogQuery;
+pub(super) use logs::LogParams;
+pub(super) use metadata::StreamSelection;
 pub(super) use metric::MetricQuery;
 use pieces::PieceList;
 
@@ -26,10 +28,10 @@ use crate::error::ReadError;
 use crate::frontend::Frontend;
 use crate::join;
 use crate::limits::{LimitError, ReadLimits};
-use crate::plan::{PieceTemplate, Range, build_piece};
+use crate::observe::{Client, QueryRecord};
+use crate::plan::PieceTemplate;
 use crate::queue::Owner;
 use crate::run::{CachePolicy, Job, PieceResult, ResultCache, Sharing};
-use crate::split::split_evenly;
 
 /// An explanation repeats each piece in the statistics, in the record of the query and in the response.
 const EXPLAINED_COPIES: u64 = 3;
@@ -39,21 +41,13 @@ pub(super) struct Execution<'a> {
     pub(super) frontend: &'a Frontend,
     pub(super) request: &'a ReadRequest,
     pub(super) limits: ReadLimits,
+    pub(super) record: QueryRecord,
     started: Monotonic,
     /// Deadline for all pieces of the request.
     deadline: Deadline,
     owner: Owner,
     /// Pieces and how they were run, if the request asks for an explanation.
     explained: Option<Mutex<Vec<ExplainedPiece>>>,
-}
-
-/// A query for anything but rows and samples, such as labels or volumes.
-pub(super) struct MetadataQuery {
-    pub(super) tenants: Vec<PieceTenant>,
-    pub(super) question: Question,
-    pub(super) range: Range,
-    /// Zero disables the limit.
-    pub(super) max_series: u32,
 }
 
 /// Merged results of a query, and its cost.
@@ -65,7 +59,13 @@ pub(super) struct QueryResult {
 }
 
 impl<'a> Execution<'a> {
-    pub(super) fn begin(frontend: &'a Frontend, request: &'a ReadRequest) -> Self {
+    /// `op` names the endpoint in logs and metrics.
+    pub(super) fn begin(frontend: &'a Frontend, request: &'a ReadRequest, op: &'static str) -> Self {
+        let client = Client {
+            user: request.user.clone(),
+            tags: request.tags.clone(),
+            headers: request.logged_headers.clone(),
+        };
         let mut limits = frontend.limits_of(&request.tenants);
         if let Some(own) = &request.header_limits {
             limits.tighten(own);
@@ -76,6 +76,7 @@ impl<'a> Execution<'a> {
             frontend,
             request,
             limits,
+            record: QueryRecord::start(&frontend.observer, op, client),
             started: frontend.env.clock.monotonic(),
             explained: explains(&request.form).then(Mutex::default),
         }
@@ -90,50 +91,8 @@ impl<'a> Execution<'a> {
         Ok(Some(bounds))
     }
 
-    /// Runs the query. Returns an empty result if no tenant or no time remains.
-    pub(super) async fn run_metadata_query(&self, query: MetadataQuery) -> Result<QueryResult, ReadError> {
-        self.check_enabled()?;
-        let MetadataQuery { tenants, question, range, max_series } = query;
-        if tenants.is_empty() || range.0 >= range.1 {
-            return Ok(self.finish(Vec::new(), PieceCounts::default()));
-        }
-        let ranges = match &question {
-            Question::Labels { .. } => self.metadata_ranges(range),
-            _ => vec![range],
-        };
-        let caches = &self.frontend.caches;
-        let freshness = self.limits.stats_freshness;
-        let cache_policy = match &question {
-            Question::Stats { .. } => self.cache_policy(caches.stats.as_ref(), freshness),
-            Question::Volume { .. } => self.cache_policy(caches.volume.as_ref(), freshness),
-            _ => None,
-        };
-        let template = self.piece_template(tenants, max_series);
-        let mut pieces = self.new_pieces();
-        for range in &ranges {
-            pieces.push(build_piece(&template, question.clone(), *range, None))?;
-        }
-        let results = self.run_pieces(pieces, Sharing::Shared(cache_policy)).await?;
-        Ok(self.finish(results, PieceCounts { ranges: ranges.len(), shards: 0 }))
-    }
-
     fn check_enabled(&self) -> Result<(), LimitError> {
         if self.limits.parallelism == 0 { Err(LimitError::Disabled) } else { Ok(()) }
-    }
-
-    /// Splits the range of a label query. The recent window can have a different interval.
-    fn metadata_ranges(&self, (start, end): Range) -> Vec<Range> {
-        let limits = &self.limits;
-        let recent = self.request.now.minus(limits.recent_metadata_window).clamp(start, end);
-        if limits.recent_metadata_window.is_zero() || recent >= end {
-            return split_evenly((start, end), limits.metadata_interval);
-        }
-        let mut ranges = Vec::new();
-        if start < recent {
-            ranges.extend(split_evenly((start, recent), limits.metadata_interval));
-        }
-        ranges.extend(split_evenly((recent, end), limits.recent_metadata_interval));
-        ranges
     }
 
     /// Allows caching for ranges that are old enough. Newer rows are still in ingesters and may change.

@@ -9,6 +9,7 @@ use larch_api::JsonBody;
 use tracing::Span;
 
 use super::endpoint::Endpoint;
+use super::execute::Execution;
 use super::request::{RawRequest, ReadRequest, read_tenants};
 use super::response::{error_response, json_response};
 use super::{detected, index, labels, query};
@@ -16,7 +17,6 @@ use crate::compute::run_request;
 use crate::error::ReadError;
 use crate::frontend::Frontend;
 use crate::limits::LimitError;
-use crate::observe::{Client, QueryRecord};
 
 const SERVER_TIMING: HeaderName = HeaderName::from_static("server-timing");
 
@@ -40,14 +40,9 @@ async fn receive(
 async fn answer(frontend: Arc<Frontend>, endpoint: Endpoint, raw: RawRequest) -> Result<Response, ReadError> {
     let request = ReadRequest::parse(&frontend, raw)?;
     Span::current().record("tenant", request.user.as_str());
-    let client = Client {
-        user: request.user.clone(),
-        tags: request.tags.clone(),
-        headers: request.logged_headers.clone(),
-    };
-    let mut record = QueryRecord::start(&frontend.observer, endpoint.name(), client);
-    let mut response = match dispatch(&frontend, &endpoint, &request, &mut record).await {
-        Ok(body) => json_response(body, Some(request.memory)),
+    let mut execution = Execution::begin(&frontend, &request, endpoint.name());
+    let mut response = match dispatch(&mut execution, &endpoint).await {
+        Ok(body) => json_response(body, Some(Arc::clone(&request.memory))),
         Err(error) => {
             if error == ReadError::Limit(LimitError::Blocked) {
                 frontend.observer.metrics.blocked.with([&request.user]).inc();
@@ -55,35 +50,28 @@ async fn answer(frontend: Arc<Frontend>, endpoint: Endpoint, raw: RawRequest) ->
             error_response(&error)
         }
     };
-    if let Some(value) = record.server_timing().and_then(|text| HeaderValue::try_from(text).ok()) {
+    if let Some(value) = execution.record.server_timing().and_then(|text| HeaderValue::try_from(text).ok()) {
         response.headers_mut().insert(SERVER_TIMING, value);
     }
-    record.finish(response.status().as_u16());
+    execution.record.finish(response.status().as_u16());
     Ok(response)
 }
 
-async fn dispatch(
-    frontend: &Frontend,
-    endpoint: &Endpoint,
-    request: &ReadRequest,
-    record: &mut QueryRecord,
-) -> Result<JsonBody, ReadError> {
+async fn dispatch(execution: &mut Execution<'_>, endpoint: &Endpoint) -> Result<JsonBody, ReadError> {
     match endpoint {
-        Endpoint::QueryRange => query::range(frontend, request, record).await,
-        Endpoint::Query => query::instant(frontend, request, record).await,
-        Endpoint::LegacyQuery => query::legacy(frontend, request, record).await,
-        Endpoint::Labels { legacy } => labels::names(frontend, request, record, *legacy).await,
-        Endpoint::LabelValues { name, legacy } => {
-            labels::values(frontend, request, record, name, *legacy).await
-        }
-        Endpoint::Series => labels::series(frontend, request, record).await,
-        Endpoint::IndexStats => index::stats(frontend, request, record).await,
-        Endpoint::Volume => index::volume(frontend, request, record, false).await,
-        Endpoint::VolumeRange => index::volume(frontend, request, record, true).await,
-        Endpoint::Shards => index::shards(frontend, request, record).await,
-        Endpoint::Patterns => index::patterns(frontend, request, record).await,
-        Endpoint::DetectedLabels => detected::labels(frontend, request, record).await,
-        Endpoint::DetectedFields => detected::fields(frontend, request, record).await,
-        Endpoint::DetectedFieldValues { name } => detected::values(frontend, request, record, name).await,
+        Endpoint::QueryRange => query::range(execution).await,
+        Endpoint::Query => query::instant(execution).await,
+        Endpoint::LegacyQuery => query::legacy(execution).await,
+        Endpoint::Labels { legacy } => labels::names(execution, *legacy).await,
+        Endpoint::LabelValues { name, legacy } => labels::values(execution, name, *legacy).await,
+        Endpoint::Series => labels::series(execution).await,
+        Endpoint::IndexStats => index::stats(execution).await,
+        Endpoint::Volume => index::volume(execution, false).await,
+        Endpoint::VolumeRange => index::volume(execution, true).await,
+        Endpoint::Shards => index::shards(execution).await,
+        Endpoint::Patterns => index::patterns(execution).await,
+        Endpoint::DetectedLabels => detected::labels(execution).await,
+        Endpoint::DetectedFields => detected::fields(execution).await,
+        Endpoint::DetectedFieldValues { name } => detected::values(execution, name).await,
     }
 }

@@ -5,68 +5,45 @@ use std::sync::Arc;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use larch_api::{
-    Aggregation, Bounds, JsonBody, PatternsRequest, SelectorRequest, VolumeRequest,
+    Aggregation, JsonBody, PatternsRequest, SelectorRequest, VolumeRequest,
     drilldown_limits as limits_answer, index_statistics, patterns as pattern_answer, shards as shard_answer,
     volumes,
 };
 use larch_launch::INTERFACE_VERSION;
 use larch_logql::{ParseError, parse_any_selector, parse_selector};
 use larch_proto::{Estimate, Question};
-use larch_types::{Matcher, Span};
+use larch_types::Matcher;
 
-use super::execute::{Execution, MetadataQuery, QueryResult};
-use super::labels::{metadata_facts, select_streams};
-use super::request::ReadRequest;
+use super::execute::{Execution, StreamSelection};
 use super::response::{error_response, json_response};
 use crate::error::ReadError;
 use crate::frontend::Frontend;
 use crate::join;
-use crate::observe::{QueryParams, QueryRecord, QueryType};
+use crate::observe::{QueryParams, QueryType};
 use crate::run::add_estimate;
+use crate::split::floor;
 
-/// Ingesters count patterns in intervals of this length. Shorter steps are rounded up to it.
-const SHORTEST_PATTERN_STEP: Span = Span::from_secs(10);
-
-pub(super) async fn stats(
-    frontend: &Frontend,
-    request: &ReadRequest,
-    record: &mut QueryRecord,
-) -> Result<JsonBody, ReadError> {
-    let params = SelectorRequest::read(&request.form, request.now)?;
-    record.set_params(metadata_facts(QueryType::Stats, &params.query, params.bounds));
-    let total = estimate(frontend, request, record, parse_selector(&params.query)?, params.bounds).await?;
-    Ok(JsonBody::whole(index_statistics(&total)))
+pub(super) async fn stats(execution: &mut Execution<'_>) -> Result<JsonBody, ReadError> {
+    let params = SelectorRequest::read(&execution.request.form, execution.request.now)?;
+    Ok(JsonBody::whole(index_statistics(&count(execution, QueryType::Stats, &params).await?)))
 }
 
 /// Returns a single shard with all streams, because clients cannot plan shards here.
-pub(super) async fn shards(
-    frontend: &Frontend,
-    request: &ReadRequest,
-    record: &mut QueryRecord,
-) -> Result<JsonBody, ReadError> {
-    let params = SelectorRequest::read_shards(&request.form, request.now)?;
-    record.set_params(metadata_facts(QueryType::Shards, &params.query, params.bounds));
-    let total = estimate(frontend, request, record, parse_selector(&params.query)?, params.bounds).await?;
-    Ok(JsonBody::whole(shard_answer(&total)))
+pub(super) async fn shards(execution: &mut Execution<'_>) -> Result<JsonBody, ReadError> {
+    let params = SelectorRequest::read_shards(&execution.request.form, execution.request.now)?;
+    Ok(JsonBody::whole(shard_answer(&count(execution, QueryType::Shards, &params).await?)))
 }
 
-async fn estimate(
-    frontend: &Frontend,
-    request: &ReadRequest,
-    record: &mut QueryRecord,
-    matchers: Vec<Matcher>,
-    bounds: Bounds,
+async fn count(
+    execution: &mut Execution<'_>,
+    query_type: QueryType,
+    params: &SelectorRequest,
 ) -> Result<Estimate, ReadError> {
-    let execution = Execution::begin(frontend, request);
-    let (tenants, any_of) = select_streams(&execution, vec![matchers])?;
-    let Some(bounds) = execution.clamp(bounds)? else { return Ok(Estimate::default()) };
-    let question = Question::Stats { any_of };
-    let range = (bounds.start, bounds.end);
-    let result =
-        execution.run_metadata_query(MetadataQuery { tenants, question, range, max_series: 0 }).await?;
-    record.set_statistics(&result.statistics);
+    execution.record.params = Some(QueryParams::new(query_type, &params.query, params.bounds));
+    let selection = execution.select_streams(vec![parse_selector(&params.query)?], params.bounds)?;
     let mut total = Estimate::default();
-    for piece in &result.results {
+    let Some(StreamSelection { tenants, any_of, range }) = selection else { return Ok(total) };
+    for piece in execution.run_metadata_query(tenants, Question::Stats { any_of }, range).await? {
         add_estimate(&mut total, &piece.stats);
     }
     Ok(total)
@@ -79,69 +56,50 @@ fn volume_selector(query: &str) -> Result<Vec<Matcher>, ParseError> {
 }
 
 /// Returns bytes by labels, in total or for each step.
-pub(super) async fn volume(
-    frontend: &Frontend,
-    request: &ReadRequest,
-    record: &mut QueryRecord,
-    by_step: bool,
-) -> Result<JsonBody, ReadError> {
-    let execution = Execution::begin(frontend, request);
+pub(super) async fn volume(execution: &mut Execution<'_>, by_step: bool) -> Result<JsonBody, ReadError> {
     if !execution.limits.volume_enabled {
         return Err(ReadError::VolumeDisabled);
     }
     let params = if by_step {
-        VolumeRequest::read_range(&request.form, request.now)?
+        VolumeRequest::read_range(&execution.request.form, execution.request.now)?
     } else {
-        VolumeRequest::read(&request.form, request.now)?
+        VolumeRequest::read(&execution.request.form, execution.request.now)?
     };
     let matchers = volume_selector(&params.query)?;
-    let facts = metadata_facts(QueryType::Volume, &params.query, params.bounds);
-    record.set_params(QueryParams { step: params.step, limit: params.limit, ..facts });
-    let (tenants, any_of) = select_streams(&execution, vec![matchers])?;
-    let Some(bounds) = execution.clamp(params.bounds)? else { return Ok(JsonBody::whole(volumes(&[]))) };
+    let logged = QueryParams::new(QueryType::Volume, &params.query, params.bounds);
+    execution.record.params = Some(QueryParams { step: params.step, limit: params.limit, ..logged });
+    let selection = execution.select_streams(vec![matchers], params.bounds)?;
+    let Some(StreamSelection { tenants, any_of, range }) = selection else {
+        return Ok(JsonBody::whole(volumes(&[])));
+    };
     let question = Question::Volume {
         any_of,
         target_labels: params.target_labels,
         by_label_names: params.aggregation == Aggregation::LabelNames,
         step: params.step,
     };
-    let range = (bounds.start, bounds.end);
-    let max_series = execution.limits.volume_series;
-    let QueryResult { mut results, statistics, .. } =
-        execution.run_metadata_query(MetadataQuery { tenants, question, range, max_series }).await?;
-    record.set_statistics(&statistics);
+    let mut results = execution.run_metadata_query(tenants, question, range).await?;
     let series = join::volumes(&mut results, range, params.step, params.limit);
     Ok(JsonBody::whole(volumes(&series)))
 }
 
-pub(super) async fn patterns(
-    frontend: &Frontend,
-    request: &ReadRequest,
-    record: &mut QueryRecord,
-) -> Result<JsonBody, ReadError> {
-    if !frontend.config.frontend.pattern_ingester_enabled {
+pub(super) async fn patterns(execution: &mut Execution<'_>) -> Result<JsonBody, ReadError> {
+    if !execution.frontend.config.frontend.pattern_ingester_enabled {
         return Err(ReadError::PatternsDisabled);
     }
-    let params = PatternsRequest::read(&request.form, request.now)?;
-    let matchers = parse_selector(&params.query)?;
-    let facts = metadata_facts(QueryType::Patterns, &params.query, params.bounds);
-    record.set_params(QueryParams { step: params.step, ..facts });
-    let execution = Execution::begin(frontend, request);
-    let (tenants, any_of) = select_streams(&execution, vec![matchers])?;
-    let Some(bounds) = execution.clamp(params.bounds)? else {
+    let PatternsRequest { query, bounds, step } =
+        PatternsRequest::read(&execution.request.form, execution.request.now)?;
+    let matchers = parse_selector(&query)?;
+    let logged = QueryParams::new(QueryType::Patterns, &query, bounds);
+    execution.record.params = Some(QueryParams { step, ..logged });
+    let selection = execution.select_streams(vec![matchers], bounds)?;
+    let Some(StreamSelection { tenants, any_of, range: (start, end) }) = selection else {
         return Ok(JsonBody::whole(pattern_answer(&[])));
     };
-    let step = params.step.max(SHORTEST_PATTERN_STEP);
     // Rows are counted at the start of their interval, which may be before the start of the range.
-    let into_step = Span::from_nanos(bounds.start.nanos().rem_euclid(step.nanos()));
-    let query = MetadataQuery {
-        tenants,
-        question: Question::Patterns { any_of, step },
-        range: (bounds.start.minus(into_step), bounds.end),
-        max_series: 0,
-    };
-    let QueryResult { mut results, statistics, .. } = execution.run_metadata_query(query).await?;
-    record.set_statistics(&statistics);
+    let range = (floor(start, step), end);
+    let mut results =
+        execution.run_metadata_query(tenants, Question::Patterns { any_of, step }, range).await?;
     Ok(JsonBody::whole(pattern_answer(&join::patterns(&mut results))))
 }
 

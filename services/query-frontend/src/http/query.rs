@@ -1,37 +1,26 @@
 //! Endpoints for range and instant queries.
 
 use larch_api::{
-    Bounds, EncodingFlags, InstantRequest, JsonBody, LogRows, RangeRequest, Statistics, legacy_logs, logs,
-    metric,
+    Bounds, InstantRequest, JsonBody, LogRows, RangeRequest, Statistics, legacy_logs, logs, metric,
 };
 use larch_logql::{
-    Expr, LineFilter, LineOp, LineOperand, LogExpr, MetricAnswer, Stage, Steps, Text, check_pattern_filters,
+    Expr, LineFilter, LineOp, LineOperand, MetricAnswer, Stage, Steps, Text, check_pattern_filters,
     check_stages, parse, parse_log, parse_metric,
 };
 use larch_proto::Direction;
 use larch_types::{Span, Timestamp};
 
-use super::execute::{Execution, LogQuery, MetricQuery, QueryResult};
-use super::request::ReadRequest;
+use super::execute::{Execution, LogParams, MetricQuery, QueryResult};
 use crate::check::{check_query, query_type_of};
 use crate::compute::hold_answer;
 use crate::error::ReadError;
-use crate::frontend::Frontend;
 use crate::join;
 use crate::limits::LimitError;
-use crate::observe::{QueryParams, QueryRecord, RangeType};
+use crate::observe::QueryParams;
 use crate::tenants::{TenantSelection, select_tenants};
 
 /// Instant log queries return rows of the last hour.
 const INSTANT_REACH: Span = Span::from_hours(1);
-
-/// Parameters of a log query.
-struct LogParams {
-    bounds: Bounds,
-    limit: u32,
-    direction: Direction,
-    interval: Span,
-}
 
 /// Instants at which a metric query is evaluated.
 #[derive(Clone, Copy)]
@@ -41,184 +30,142 @@ struct Times {
     step: Span,
 }
 
-pub(super) async fn range(
-    frontend: &Frontend,
-    request: &ReadRequest,
-    record: &mut QueryRecord,
-) -> Result<JsonBody, ReadError> {
-    let params = RangeRequest::read(&request.form, request.now)?;
-    let expr = parse(&params.query)?;
-    let facts = query_facts(&params.query, &expr, RangeType::Range, params.bounds, params.limit);
-    record.set_params(QueryParams { step: params.step, ..facts });
-    let execution = Execution::begin(frontend, request);
-    match &expr {
-        Expr::Log(_) => {
-            let RangeRequest { bounds, limit, direction, interval, query, .. } = params;
-            let rows = LogParams { bounds, limit, direction, interval };
-            answer_log(&execution, record, &query, expr, rows).await
-        }
-        Expr::Metric(_) => {
-            let times = Times { bounds: params.bounds, step: params.step };
-            answer_metric(&execution, record, &params.query, expr, times).await
-        }
+impl Times {
+    fn at(time: Timestamp) -> Self {
+        Self { bounds: Bounds { start: time, end: time }, step: Span::ZERO }
     }
 }
 
-pub(super) async fn instant(
-    frontend: &Frontend,
-    request: &ReadRequest,
-    record: &mut QueryRecord,
-) -> Result<JsonBody, ReadError> {
-    let params = InstantRequest::read(&request.form, request.now)?;
-    let expr = parse(&params.query)?;
-    let at = Bounds { start: params.time, end: params.time };
-    record.set_params(query_facts(&params.query, &expr, RangeType::Instant, at, params.limit));
-    let execution = Execution::begin(frontend, request);
+pub(super) async fn range(execution: &mut Execution<'_>) -> Result<JsonBody, ReadError> {
+    let RangeRequest { query, bounds, limit, direction, step, interval } =
+        RangeRequest::read(&execution.request.form, execution.request.now)?;
+    let expr = parse(&query)?;
+    let logged = QueryParams::new(query_type_of(&expr), &query, bounds);
+    execution.record.params = Some(QueryParams { step, limit, ..logged });
     match &expr {
         Expr::Log(_) => {
-            let bounds = Bounds { start: params.time.minus(INSTANT_REACH), end: params.time };
+            answer_log(execution, &query, expr, LogParams { bounds, limit, direction, interval }).await
+        }
+        Expr::Metric(_) => answer_metric(execution, &query, expr, Times { bounds, step }).await,
+    }
+}
+
+pub(super) async fn instant(execution: &mut Execution<'_>) -> Result<JsonBody, ReadError> {
+    let InstantRequest { query, time, limit, .. } =
+        InstantRequest::read(&execution.request.form, execution.request.now)?;
+    let expr = parse(&query)?;
+    let times = Times::at(time);
+    let logged = QueryParams::new(query_type_of(&expr), &query, times.bounds);
+    execution.record.params = Some(QueryParams { is_instant: true, limit, ..logged });
+    match &expr {
+        Expr::Log(_) => {
+            let bounds = Bounds { start: time.minus(INSTANT_REACH), end: time };
             // Instant queries always return the newest rows.
-            let direction = Direction::Backward;
-            let rows = LogParams { bounds, limit: params.limit, direction, interval: Span::ZERO };
-            answer_log(&execution, record, &params.query, expr, rows).await
+            let params = LogParams { bounds, limit, direction: Direction::Backward, interval: Span::ZERO };
+            answer_log(execution, &query, expr, params).await
         }
-        Expr::Metric(_) => {
-            let times = Times { bounds: at, step: Span::ZERO };
-            answer_metric(&execution, record, &params.query, expr, times).await
-        }
+        Expr::Metric(_) => answer_metric(execution, &query, expr, times).await,
     }
 }
 
-pub(super) async fn legacy(
-    frontend: &Frontend,
-    request: &ReadRequest,
-    record: &mut QueryRecord,
-) -> Result<JsonBody, ReadError> {
-    let params = RangeRequest::read(&request.form, request.now)?;
-    let (log, query) = legacy_query(&params.query, request.form.get("regexp"))?;
-    let expr = Expr::Log(log);
-    record.set_params(query_facts(&query, &expr, RangeType::Range, params.bounds, params.limit));
-    let execution = Execution::begin(frontend, request);
-    let RangeRequest { bounds, limit, direction, .. } = params;
-    let rows = LogParams { bounds, limit, direction, interval: Span::ZERO };
-    let (rows, result) = run_log(&execution, &query, expr, rows, false).await?;
-    record.set_statistics(&result.statistics);
-    Ok(legacy_logs(rows, &result.statistics))
+pub(super) async fn legacy(execution: &mut Execution<'_>) -> Result<JsonBody, ReadError> {
+    let request = execution.request;
+    let RangeRequest { query, bounds, limit, direction, .. } =
+        RangeRequest::read(&request.form, request.now)?;
+    let (expr, query) = legacy_query(&query, request.form.get("regexp"))?;
+    let logged = QueryParams::new(query_type_of(&expr), &query, bounds);
+    execution.record.params = Some(QueryParams { limit, ..logged });
+    let params = LogParams { bounds, limit, direction, interval: Span::ZERO };
+    let (rows, _) = run_log(execution, &query, expr, params, false).await?;
+    Ok(legacy_logs(rows, &execution.record.statistics))
 }
 
 /// Adds the filter that old clients send as a separate parameter.
-fn legacy_query(query: &str, regexp: &str) -> Result<(LogExpr, String), ReadError> {
+fn legacy_query(query: &str, regexp: &str) -> Result<(Expr, String), ReadError> {
     if regexp.is_empty() {
         return match parse(query)? {
-            Expr::Log(log) => Ok((log, query.to_owned())),
+            expr @ Expr::Log(_) => Ok((expr, query.to_owned())),
             Expr::Metric(_) => Err(ReadError::LegacyMetric),
         };
     }
     let mut log = parse_log(query)?;
     let operands = vec![LineOperand::Text(Text::from(regexp))];
     log.pipeline.push(Stage::LineFilter(LineFilter { op: LineOp::Regex, operands }));
-    let expr = Expr::Log(log.clone());
+    let expr = Expr::Log(log);
     check_stages(&expr)?;
-    Ok((log, expr.to_string()))
-}
-
-fn query_facts(query: &str, expr: &Expr, range: RangeType, bounds: Bounds, limit: u32) -> QueryParams {
-    QueryParams {
-        query: query.to_owned(),
-        query_type: query_type_of(expr),
-        range,
-        bounds,
-        step: Span::ZERO,
-        limit,
-    }
+    let text = expr.to_string();
+    Ok((expr, text))
 }
 
 async fn answer_log(
-    execution: &Execution<'_>,
-    record: &mut QueryRecord,
+    execution: &mut Execution<'_>,
     query: &str,
     expr: Expr,
     params: LogParams,
 ) -> Result<JsonBody, ReadError> {
-    let flags: EncodingFlags = execution.request.flags.clone();
-    let (rows, result) = run_log(execution, query, expr, params, flags.categorizes()).await?;
-    record.set_statistics(&result.statistics);
-    Ok(logs(rows, &flags, &result.statistics, &result.warnings))
+    let flags = &execution.request.flags;
+    let (rows, warnings) = run_log(execution, query, expr, params, flags.categorizes()).await?;
+    Ok(logs(rows, flags, &execution.record.statistics, &warnings))
 }
 
+/// Returns the rows of a log query with its warnings, and records its cost.
 async fn run_log(
-    execution: &Execution<'_>,
+    execution: &mut Execution<'_>,
     query: &str,
     expr: Expr,
     params: LogParams,
     is_categorized: bool,
-) -> Result<(LogRows, QueryResult), ReadError> {
-    let limits = &execution.limits;
-    if limits.entries > 0 && params.limit > limits.entries {
-        return Err(LimitError::Entries { requested: params.limit, limit: limits.entries }.into());
-    }
-    check_query(&expr, query, limits, &execution.request.tags)?;
+) -> Result<(LogRows, Vec<String>), ReadError> {
+    let limit = params.limit;
+    execution.check_log_query(&expr, query, limit)?;
     check_pattern_filters(&expr)?;
-    let Some(bounds) = execution.clamp(params.bounds)? else { return Ok(Default::default()) };
-    let TenantSelection { tenants, expr, query } = select_tenants(&execution.request.tenants, expr, query)?;
-    let LogParams { limit, direction, interval, .. } = params;
-    let range = (bounds.start, bounds.end);
-    let query = LogQuery { tenants, expr: &expr, text: query, range, direction, limit, interval };
-    let mut result = execution.run_log_query(query).await?;
-    let rows = join::rows(&mut result.results, is_categorized, params.limit);
-    result.statistics.entries = rows.rows();
-    Ok((rows, result))
+    let mut result = execution.run_log_query(expr, query, params).await?;
+    let rows = join::rows(&mut result.results, is_categorized, limit);
+    execution.record.statistics = Statistics { entries: rows.rows(), ..result.statistics };
+    Ok((rows, result.warnings))
 }
 
 /// Evaluates a metric query at one time, for other services.
 pub(super) async fn samples_at(
-    frontend: &Frontend,
-    request: &ReadRequest,
-    record: &mut QueryRecord,
+    execution: &mut Execution<'_>,
     query: &str,
     time: Timestamp,
 ) -> Result<MetricAnswer, ReadError> {
-    let expr = Expr::Metric(parse_metric(query)?);
-    let bounds = Bounds { start: time, end: time };
-    record.set_params(query_facts(query, &expr, RangeType::Instant, bounds, 0));
-    let execution = Execution::begin(frontend, request);
-    let (answer, statistics, _) =
-        evaluate_metric(&execution, query, expr, Times { bounds, step: Span::ZERO }).await?;
-    record.set_statistics(&statistics);
+    let (expr, times) = (Expr::Metric(parse_metric(query)?), Times::at(time));
+    let logged = QueryParams::new(query_type_of(&expr), query, times.bounds);
+    execution.record.params = Some(QueryParams { is_instant: true, ..logged });
+    let (answer, _) = evaluate_metric(execution, query, expr, times).await?;
     Ok(answer)
 }
 
 async fn answer_metric(
-    execution: &Execution<'_>,
-    record: &mut QueryRecord,
+    execution: &mut Execution<'_>,
     query: &str,
     expr: Expr,
     times: Times,
 ) -> Result<JsonBody, ReadError> {
-    let time = times.bounds.end;
-    let (answer, statistics, warnings) = evaluate_metric(execution, query, expr, times).await?;
-    record.set_statistics(&statistics);
-    Ok(metric(answer, time, &statistics, &warnings))
+    let (answer, warnings) = evaluate_metric(execution, query, expr, times).await?;
+    Ok(metric(answer, times.bounds.end, &execution.record.statistics, &warnings))
 }
 
-/// Returns the answer of a metric query with its statistics and warnings.
+/// Returns the answer of a metric query with its warnings, and records its cost.
 async fn evaluate_metric(
-    execution: &Execution<'_>,
+    execution: &mut Execution<'_>,
     query: &str,
     expr: Expr,
     times: Times,
-) -> Result<(MetricAnswer, Statistics, Vec<String>), ReadError> {
+) -> Result<(MetricAnswer, Vec<String>), ReadError> {
     check_query(&expr, query, &execution.limits, &execution.request.tags)?;
     check_pattern_filters(&expr)?;
     let (answer, result) = match execution.clamp(times.bounds)? {
         None => (empty_answer(times.step), QueryResult::default()),
         Some(bounds) => run_metric(execution, query, expr, Times { bounds, ..times }).await?,
     };
-    let QueryResult { mut statistics, mut warnings, .. } = result;
+    let QueryResult { statistics, mut warnings, .. } = result;
     let answer = limit_series(execution, answer, &mut warnings)?;
     hold_answer(&execution.request.memory, join::answer_bytes(&answer))?;
-    statistics.entries = join::count_points(&answer);
-    Ok((answer, statistics, warnings))
+    execution.record.statistics = Statistics { entries: join::count_points(&answer), ..statistics };
+    Ok((answer, warnings))
 }
 
 fn empty_answer(step: Span) -> MetricAnswer {

@@ -10,12 +10,12 @@ use larch_proto::{InstantRequest, InstantResponse, InstantSample, Pair};
 use larch_rpc::{CallError, Queries, TenantContext};
 use larch_types::{TenantId, TenantSet};
 
+use super::execute::Execution;
 use super::query::samples_at;
 use super::request::ReadRequest;
 use crate::compute::{paying_tenant, run_request};
 use crate::error::ReadError;
 use crate::frontend::Frontend;
-use crate::observe::{Client, QueryRecord};
 
 /// Serves the queries of rulers.
 pub(crate) struct RuleQueries(pub(crate) Arc<Frontend>);
@@ -41,10 +41,9 @@ async fn answer(
     read: ReadRequest,
     request: InstantRequest,
 ) -> Result<InstantResponse, ReadError> {
-    let client = Client { user: read.user.clone(), tags: read.tags.clone(), headers: String::new() };
-    let mut record = QueryRecord::start(&frontend.observer, "query", client);
-    let found = Box::pin(samples_at(&frontend, &read, &mut record, &request.query, request.time)).await;
-    record.finish(found.as_ref().map_or_else(|error| error.kind().http(), |_| 200));
+    let mut execution = Execution::begin(&frontend, &read, "query");
+    let found = Box::pin(samples_at(&mut execution, &request.query, request.time)).await;
+    execution.record.finish(found.as_ref().map_or_else(|error| error.kind().http(), |_| 200));
     Ok(InstantResponse { samples: samples(found?) })
 }
 

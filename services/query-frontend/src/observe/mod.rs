@@ -4,4 +4,4 @@ mod metrics;
 mod record;
 
 pub(crate) use metrics::Metrics;
-pub(crate) use record::{Client, QueryObserver, QueryParams, QueryRecord, QueryType, RangeType, fnv1};
+pub(crate) use record::{Client, QueryObserver, QueryParams, QueryRecord, QueryType, fnv1};

@@ -24,8 +24,10 @@ pub(crate) struct QueryObserver {
 
 /// The client of a request, for logs and metrics.
 pub(crate) struct Client {
+    /// Tenants as in the request header.
     pub(crate) user: String,
     pub(crate) tags: QueryTags,
+    /// Request headers to log, as text.
     pub(crate) headers: String,
 }
 
@@ -33,17 +35,13 @@ pub(crate) struct Client {
 pub(crate) struct QueryRecord {
     observer: Arc<QueryObserver>,
     op: &'static str,
-    /// Tenants as in the request header.
-    user: String,
-    tags: QueryTags,
-    /// Request headers to log, as text.
-    headers: String,
+    client: Client,
     started: Monotonic,
     /// Wall-clock time at the start.
     now: Timestamp,
-    /// `None` until the parameters are parsed.
-    params: Option<QueryParams>,
-    statistics: Statistics,
+    /// `None` until the parameters are parsed. Queries that fail before are not logged.
+    pub(crate) params: Option<QueryParams>,
+    pub(crate) statistics: Statistics,
     /// `None` if the client disconnected.
     status: Option<u16>,
     span: LogSpan,
@@ -55,7 +53,7 @@ pub(crate) struct QueryRecord {
 pub(crate) struct QueryParams {
     pub(crate) query: String,
     pub(crate) query_type: QueryType,
-    pub(crate) range: RangeType,
+    pub(crate) is_instant: bool,
     pub(crate) bounds: Bounds,
     pub(crate) step: Span,
     pub(crate) limit: u32,
@@ -79,10 +77,15 @@ pub(crate) enum QueryType {
     DetectedFields,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum RangeType {
-    Instant,
-    Range,
+impl QueryParams {
+    /// A query over a time range, without step and limit.
+    pub(crate) fn new(query_type: QueryType, query: &str, bounds: Bounds) -> Self {
+        Self { query: query.to_owned(), query_type, is_instant: false, bounds, step: Span::ZERO, limit: 0 }
+    }
+
+    fn range_type(&self) -> &'static str {
+        if self.is_instant { "instant" } else { "range" }
+    }
 }
 
 impl QueryType {
@@ -103,15 +106,6 @@ impl QueryType {
     }
 }
 
-impl RangeType {
-    const fn name(self) -> &'static str {
-        match self {
-            Self::Instant => "instant",
-            Self::Range => "range",
-        }
-    }
-}
-
 /// Longer queries get `latency=slow` in the log.
 const SLOW_QUERY: Duration = Duration::from_secs(10);
 /// Status for disconnected clients, introduced by nginx.
@@ -121,12 +115,9 @@ const MAX_LOGGED_QUERY_BYTES: usize = 16 * 1024;
 
 impl QueryRecord {
     pub(crate) fn start(observer: &Arc<QueryObserver>, op: &'static str, client: Client) -> Self {
-        let Client { user, tags, headers } = client;
         Self {
             op,
-            user,
-            tags,
-            headers,
+            client,
             started: observer.env.clock.monotonic(),
             now: observer.env.clock.now(),
             params: None,
@@ -136,15 +127,6 @@ impl QueryRecord {
             _in_progress: observer.metrics.in_progress.hold(1),
             observer: Arc::clone(observer),
         }
-    }
-
-    /// Sets the parameters. Queries that fail before are not logged.
-    pub(crate) fn set_params(&mut self, params: QueryParams) {
-        self.params = Some(params);
-    }
-
-    pub(crate) fn set_statistics(&mut self, statistics: &Statistics) {
-        self.statistics = statistics.clone();
     }
 
     /// Returns the value of the `Server-Timing` header, which browsers show, if it is enabled.
@@ -173,12 +155,12 @@ impl QueryRecord {
         info!(
             caller = "metrics.go",
             component = "frontend",
-            org_id = self.user,
+            org_id = self.client.user,
             latency = latency_type(duration),
             query = &params.query[..end],
             query_hash = fnv1(params.query.as_bytes()),
             query_type = params.query_type.name(),
-            range_type = params.range.name(),
+            range_type = params.range_type(),
             length = params.bounds.length().to_go(),
             start_delta = self.now.since(params.bounds.start).to_go(),
             end_delta = self.now.since(params.bounds.end).to_go(),
@@ -209,8 +191,8 @@ impl QueryRecord {
             cache_result_hit = stats.results_found,
             ingester_chunk_head_bytes = byte_text(cost.ingester_bytes),
             ingester_total_lines_sent = cost.ingester_rows,
-            source = self.tags.source().unwrap_or_default(),
-            query_tags = self.tags.as_str(),
+            source = self.client.tags.source().unwrap_or_default(),
+            query_tags = self.client.tags.as_str(),
             "query"
         );
         self.log_details(&params.query[..end], params, status, duration);
@@ -222,7 +204,7 @@ impl QueryRecord {
         let limit = self.observer.slow_threshold;
         if limit.is_negative() || (!limit.is_zero() && duration > limit.to_std()) {
             info!(
-                org_id = self.user,
+                org_id = self.client.user,
                 time_taken = go_text(duration),
                 path = self.op,
                 param_query = query,
@@ -230,13 +212,13 @@ impl QueryRecord {
                 param_end = %params.bounds.end,
                 param_step = params.step.to_go(),
                 param_limit = params.limit,
-                request_headers = self.headers,
+                request_headers = self.client.headers,
                 "slow query detected"
             );
         }
         if self.observer.reports_timing {
             info!(
-                org_id = self.user,
+                org_id = self.client.user,
                 path = self.op,
                 param_query = query,
                 response_time = go_text(duration),
@@ -246,20 +228,20 @@ impl QueryRecord {
                 split_queries = stats.splits,
                 sharded_queries = stats.shards,
                 status,
-                request_headers = self.headers,
+                request_headers = self.client.headers,
                 "query stats"
             );
         }
     }
 
     fn count(&self, params: &QueryParams, status: &str, duration: Duration) {
-        let (metrics, query_type, range) =
-            (&self.observer.metrics, params.query_type.name(), params.range.name());
+        let metrics = &self.observer.metrics;
+        let (query_type, range) = (params.query_type.name(), params.range_type());
         metrics.latency.with([status, query_type, range]).observe_duration(duration);
         let is_sharded = if self.statistics.shards > 0 { "true" } else { "false" };
         let speed_labels = [status, query_type, range, latency_type(duration), is_sharded];
         metrics.bytes_per_second.with(speed_labels).observe(self.statistics.bytes_per_second() as f64);
-        metrics.bytes.with([&self.user]).add(self.statistics.bytes());
+        metrics.bytes.with([&self.client.user]).add(self.statistics.bytes());
         metrics.count_pieces(query_type, &self.statistics);
     }
 }
@@ -269,7 +251,7 @@ impl Drop for QueryRecord {
         let duration = self.elapsed();
         let status = self.status.unwrap_or(CLIENT_CLOSED_REQUEST);
         let status_text = status.to_string();
-        self.observer.metrics.queries.with([self.op, &self.user, &status_text]).inc();
+        self.observer.metrics.queries.with([self.op, &self.client.user, &status_text]).inc();
         if let Some(params) = &self.params {
             self.count(params, &status_text, duration);
             self.span.in_scope(|| self.log(params, status, duration));
@@ -282,7 +264,7 @@ fn latency_type(duration: Duration) -> &'static str {
 }
 
 fn go_text(time: Duration) -> String {
-    Span::from_nanos(i64::try_from(time.as_nanos()).unwrap_or(i64::MAX)).to_go()
+    Span::from(time).to_go()
 }
 
 /// 32-bit FNV-1 hash. Loki uses it to identify queries in logs and in blocking rules.

@@ -1,34 +1,69 @@
 //! Runs log queries range by range until there are enough rows.
 
+use larch_api::Bounds;
 use larch_logql::{Expr, reads_clock};
 use larch_proto::{Direction, Piece, PieceTenant, Question};
 use larch_types::{Span, Timestamp};
 
 use super::{Execution, PieceCounts, QueryResult};
-use crate::check::query_type_of;
+use crate::check::{check_query, query_type_of};
 use crate::error::ReadError;
 use crate::join::merge_rows;
+use crate::limits::LimitError;
 use crate::observe::QueryType;
 use crate::plan::{PieceTemplate, Range, build_piece, list_shards};
 use crate::run::{PieceResult, Sharing};
 use crate::split::{Extent, split_growing};
+use crate::tenants::{TenantSelection, select_tenants};
 
-/// A log query for the selected tenants.
-pub(in crate::http) struct LogQuery<'q> {
-    pub(in crate::http) tenants: Vec<PieceTenant>,
-    /// Without matchers on the tenant, as in `text`.
-    pub(in crate::http) expr: &'q Expr,
-    pub(in crate::http) text: String,
-    pub(in crate::http) range: Range,
-    pub(in crate::http) direction: Direction,
+/// Parameters of a log query.
+pub(in crate::http) struct LogParams {
+    pub(in crate::http) bounds: Bounds,
     pub(in crate::http) limit: u32,
+    pub(in crate::http) direction: Direction,
     /// Minimum time between returned rows; zero returns all.
     pub(in crate::http) interval: Span,
 }
 
+/// A log query for the selected tenants.
+struct LogQuery {
+    tenants: Vec<PieceTenant>,
+    /// Without matchers on the tenant, as in `text`.
+    expr: Expr,
+    text: String,
+    range: Range,
+    direction: Direction,
+    limit: u32,
+    interval: Span,
+}
+
 impl Execution<'_> {
+    /// Checks the limits on the text of a query and on the number of its rows.
+    pub(in crate::http) fn check_log_query(
+        &self,
+        expr: &Expr,
+        text: &str,
+        requested: u32,
+    ) -> Result<(), LimitError> {
+        let limit = self.limits.entries;
+        if limit > 0 && requested > limit {
+            return Err(LimitError::Entries { requested, limit });
+        }
+        check_query(expr, text, &self.limits, &self.request.tags)
+    }
+
     /// Returns rows in the order of the answer, at most `limit`.
-    pub(in crate::http) async fn run_log_query(&self, query: LogQuery<'_>) -> Result<QueryResult, ReadError> {
+    pub(in crate::http) async fn run_log_query(
+        &self,
+        expr: Expr,
+        text: &str,
+        params: LogParams,
+    ) -> Result<QueryResult, ReadError> {
+        let LogParams { bounds, limit, direction, interval } = params;
+        let Some(Bounds { start, end }) = self.clamp(bounds)? else { return Ok(QueryResult::default()) };
+        let TenantSelection { tenants, expr, query: text } =
+            select_tenants(&self.request.tenants, expr, text)?;
+        let query = LogQuery { tenants, expr, text, range: (start, end), direction, limit, interval };
         self.check_enabled()?;
         if query.tenants.is_empty() || query.range.0 >= query.range.1 {
             return Ok(self.finish(Vec::new(), PieceCounts::default()));
@@ -64,12 +99,12 @@ impl Execution<'_> {
     }
 
     /// Splits the range. Without a filter, the first rows are the result, so no estimate is needed.
-    async fn split_log_query(&self, query: &LogQuery<'_>) -> Result<(Vec<Range>, Option<Extent>), ReadError> {
+    async fn split_log_query(&self, query: &LogQuery) -> Result<(Vec<Range>, Option<Extent>), ReadError> {
         let interval = self.limits.split_interval;
-        if query_type_of(query.expr) != QueryType::Filter {
+        if query_type_of(&query.expr) != QueryType::Filter {
             return Ok((split_growing(query.range, interval, query.direction, None), None));
         }
-        let extent = self.estimate_extent(&query.tenants, query.expr, query.range, true).await?;
+        let extent = self.estimate_extent(&query.tenants, &query.expr, query.range, true).await?;
         if extent.bytes <= self.limits.shard_bytes {
             self.check_pieces(&extent, 1, 1)?;
             return Ok((vec![query.range], Some(extent)));
@@ -82,8 +117,8 @@ impl Execution<'_> {
         Ok((ranges, Some(extent)))
     }
 
-    fn log_sharing(&self, query: &LogQuery<'_>) -> Sharing {
-        if reads_clock(query.expr) {
+    fn log_sharing(&self, query: &LogQuery) -> Sharing {
+        if reads_clock(&query.expr) {
             return Sharing::Private;
         }
         let cache = self.frontend.caches.results.as_ref();
@@ -94,7 +129,7 @@ impl Execution<'_> {
 /// Builds one piece for each shard of a time range.
 fn build_log_pieces(
     template: &PieceTemplate,
-    query: &LogQuery<'_>,
+    query: &LogQuery,
     range: Range,
     limit: u32,
     shards: u32,
@@ -110,7 +145,7 @@ fn build_log_pieces(
 }
 
 /// Returns the number of shards for one range, assuming that the bytes are spread evenly over time.
-fn count_shards(extent: &Option<Extent>, query: &LogQuery<'_>, range: Range) -> u32 {
+fn count_shards(extent: &Option<Extent>, query: &LogQuery, range: Range) -> u32 {
     let Some(extent) = extent else { return 1 };
     let nanos = |(start, end): Range| u128::from(end.since(start).nanos().unsigned_abs());
     let bytes = u128::from(extent.bytes) * nanos(range) / nanos(query.range).max(1);
@@ -118,7 +153,7 @@ fn count_shards(extent: &Option<Extent>, query: &LogQuery<'_>, range: Range) -> 
 }
 
 /// Returns the part of a range that is at least the interval away from the last returned row.
-fn skip_interval((start, end): Range, last_shown: Option<Timestamp>, query: &LogQuery<'_>) -> Option<Range> {
+fn skip_interval((start, end): Range, last_shown: Option<Timestamp>, query: &LogQuery) -> Option<Range> {
     let (start, end) = match last_shown.filter(|_| !query.interval.is_zero()) {
         None => (start, end),
         Some(last) if query.direction == Direction::Forward => (start.max(last.plus(query.interval)), end),

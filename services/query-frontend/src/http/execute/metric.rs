@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use larch_logql::{
     EvalLimits, Expr, MetricAnswer, MetricEvaluation, MetricExpr, QueryBudget, SplitQuery, Steps, StopFlag,
-    reach, reads_clock, split_metric,
+    VectorOp, reach, reads_clock, split_metric,
 };
 use larch_proto::{PieceTenant, Question};
 use larch_types::{ByteSize, Span};
@@ -16,7 +16,6 @@ use crate::frontend::MERGE_MEMORY;
 use crate::join::{self, SampleOrigin};
 use crate::plan::{PieceTemplate, Range, build_piece, list_shards, row_range};
 use crate::run::Sharing;
-use crate::selectors::has_sort;
 use crate::split::{Extent, split_instants};
 
 /// A metric query for the selected tenants.
@@ -236,4 +235,35 @@ fn round_up(interval: Span, length: Span) -> Span {
     let nanos = interval.nanos().max(1);
     let cells = length.nanos() / nanos + i64::from(length.nanos() % nanos > 0);
     Span::from_nanos(nanos.saturating_mul(cells))
+}
+
+/// Returns true if the query sorts its series with `sort` or `sort_desc`.
+fn has_sort(metric: &MetricExpr) -> bool {
+    match metric {
+        MetricExpr::Vector(vector) => {
+            matches!(vector.op, VectorOp::Sort | VectorOp::SortDesc) || has_sort(&vector.expr)
+        }
+        MetricExpr::Binary(binary) => has_sort(&binary.left) || has_sort(&binary.right),
+        MetricExpr::LabelReplace(replace) => has_sort(&replace.expr),
+        MetricExpr::Range(_) | MetricExpr::Literal(_) | MetricExpr::VectorOf(_) => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use larch_logql::parse_metric;
+
+    use super::*;
+
+    #[test]
+    fn sorting_queries() {
+        for (query, want) in [
+            (r#"sort(rate({a="1"}[1m]))"#, true),
+            (r#"1 + sort_desc(rate({a="1"}[1m]))"#, true),
+            (r#"topk(2, rate({a="1"}[1m]))"#, false),
+            ("vector(1)", false),
+        ] {
+            assert_eq!(has_sort(&parse_metric(query).unwrap()), want, "{query}");
+        }
+    }
 }
