@@ -180,7 +180,7 @@ pub(crate) fn volumes(
     }
     let mut volumes: Vec<Volume> = table
         .into_iter()
-        // Sums of bytes are evaluation numbers far below 2^53.
+        // Sums of bytes are whole numbers far below 2^53.
         .map(|(labels, sums)| Volume {
             labels,
             bytes: sums.into_iter().map(|(t, v)| (t, v as u64)).collect(),
@@ -241,7 +241,7 @@ pub(crate) fn sum_statistics(results: &[PieceResult]) -> (Statistics, Vec<String
     let mut stats = Statistics::default();
     let mut warnings: Vec<String> = Vec::new();
     for piece in results {
-        add_statistics(&mut stats.cost, &piece.summary.statistics);
+        stats.cost = add_statistics(&stats.cost, &piece.summary.statistics);
         stats.queue += piece.queued;
         stats.results_asked += u64::from(piece.was_looked_up);
         if piece.is_from_cache {
@@ -257,65 +257,34 @@ pub(crate) fn sum_statistics(results: &[PieceResult]) -> (Statistics, Vec<String
     (stats, warnings)
 }
 
-/// Destructuring makes the compiler reject a new field that is not added here.
-fn add_statistics(total: &mut QueryStatistics, piece: &QueryStatistics) {
-    let QueryStatistics {
-        streams,
-        line_bytes,
-        metadata_bytes,
-        rows,
-        rows_after_filters,
-        duplicate_rows,
-        segments_planned,
-        chunks_planned,
-        chunks_read,
-        pages_read,
-        page_bytes,
-        decompressed_bytes,
-        pages_from_cache,
-        page_bytes_from_cache,
-        ingesters_asked,
-        ingester_batches,
-        ingester_rows,
-        ingester_bytes,
-        plan_ns,
-        fetch_ns,
-        run_ns,
-        wait_ns,
-        segments_in_range,
-        chunks_of_segments,
-        chunks_in_time,
-        chunks_of_streams,
-    } = piece;
-    for (sum, figure) in [
-        (&mut total.streams, streams),
-        (&mut total.line_bytes, line_bytes),
-        (&mut total.metadata_bytes, metadata_bytes),
-        (&mut total.rows, rows),
-        (&mut total.rows_after_filters, rows_after_filters),
-        (&mut total.duplicate_rows, duplicate_rows),
-        (&mut total.segments_planned, segments_planned),
-        (&mut total.chunks_planned, chunks_planned),
-        (&mut total.chunks_read, chunks_read),
-        (&mut total.pages_read, pages_read),
-        (&mut total.page_bytes, page_bytes),
-        (&mut total.decompressed_bytes, decompressed_bytes),
-        (&mut total.pages_from_cache, pages_from_cache),
-        (&mut total.page_bytes_from_cache, page_bytes_from_cache),
-        (&mut total.ingesters_asked, ingesters_asked),
-        (&mut total.ingester_batches, ingester_batches),
-        (&mut total.ingester_rows, ingester_rows),
-        (&mut total.ingester_bytes, ingester_bytes),
-        (&mut total.plan_ns, plan_ns),
-        (&mut total.fetch_ns, fetch_ns),
-        (&mut total.run_ns, run_ns),
-        (&mut total.wait_ns, wait_ns),
-        (&mut total.segments_in_range, segments_in_range),
-        (&mut total.chunks_of_segments, chunks_of_segments),
-        (&mut total.chunks_in_time, chunks_in_time),
-        (&mut total.chunks_of_streams, chunks_of_streams),
-    ] {
-        *sum = sum.saturating_add(*figure);
+fn add_statistics(total: &QueryStatistics, piece: &QueryStatistics) -> QueryStatistics {
+    QueryStatistics {
+        streams: total.streams.saturating_add(piece.streams),
+        line_bytes: total.line_bytes.saturating_add(piece.line_bytes),
+        metadata_bytes: total.metadata_bytes.saturating_add(piece.metadata_bytes),
+        rows: total.rows.saturating_add(piece.rows),
+        rows_after_filters: total.rows_after_filters.saturating_add(piece.rows_after_filters),
+        duplicate_rows: total.duplicate_rows.saturating_add(piece.duplicate_rows),
+        segments_planned: total.segments_planned.saturating_add(piece.segments_planned),
+        chunks_planned: total.chunks_planned.saturating_add(piece.chunks_planned),
+        chunks_read: total.chunks_read.saturating_add(piece.chunks_read),
+        pages_read: total.pages_read.saturating_add(piece.pages_read),
+        page_bytes: total.page_bytes.saturating_add(piece.page_bytes),
+        decompressed_bytes: total.decompressed_bytes.saturating_add(piece.decompressed_bytes),
+        pages_from_cache: total.pages_from_cache.saturating_add(piece.pages_from_cache),
+        page_bytes_from_cache: total.page_bytes_from_cache.saturating_add(piece.page_bytes_from_cache),
+        ingesters_asked: total.ingesters_asked.saturating_add(piece.ingesters_asked),
+        ingester_batches: total.ingester_batches.saturating_add(piece.ingester_batches),
+        ingester_rows: total.ingester_rows.saturating_add(piece.ingester_rows),
+        ingester_bytes: total.ingester_bytes.saturating_add(piece.ingester_bytes),
+        plan_ns: total.plan_ns.saturating_add(piece.plan_ns),
+        fetch_ns: total.fetch_ns.saturating_add(piece.fetch_ns),
+        run_ns: total.run_ns.saturating_add(piece.run_ns),
+        wait_ns: total.wait_ns.saturating_add(piece.wait_ns),
+        segments_in_range: total.segments_in_range.saturating_add(piece.segments_in_range),
+        chunks_of_segments: total.chunks_of_segments.saturating_add(piece.chunks_of_segments),
+        chunks_in_time: total.chunks_in_time.saturating_add(piece.chunks_in_time),
+        chunks_of_streams: total.chunks_of_streams.saturating_add(piece.chunks_of_streams),
     }
 }
 

@@ -34,7 +34,10 @@ pub(crate) fn routes(frontend: Arc<Frontend>) -> Router {
         ("/api/prom/label", Endpoint::Labels { legacy: true }),
         ("/api/prom/series", Endpoint::Series),
     ] {
-        router = router.route(path, endpoint_handler(move || endpoint.clone()));
+        let handler = move |State(frontend): State<Arc<Frontend>>, request: Request| {
+            handle(frontend, endpoint.clone(), request)
+        };
+        router = router.route(path, get(handler.clone()).post(handler));
     }
     let values = |legacy| named_handler(move |name| Endpoint::LabelValues { name, legacy });
     router = router
@@ -50,14 +53,6 @@ pub(crate) fn routes(frontend: Arc<Frontend>) -> Router {
         router = router.layer(from_fn(compress));
     }
     router.with_state(frontend)
-}
-
-fn endpoint_handler(
-    endpoint: impl Fn() -> Endpoint + Clone + Send + Sync + 'static,
-) -> MethodRouter<Arc<Frontend>> {
-    let handler =
-        move |State(frontend): State<Arc<Frontend>>, request: Request| handle(frontend, endpoint(), request);
-    get(handler.clone()).post(handler)
 }
 
 fn named_handler(

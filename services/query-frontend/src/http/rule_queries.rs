@@ -29,7 +29,8 @@ impl Queries for RuleQueries {
     ) -> Result<InstantResponse, CallError> {
         let frontend = &self.0;
         let read = read_request(frontend, context, &request)?;
-        let (tenants, memory, bytes) = (read.tenants.clone(), Arc::clone(&read.memory), request.query.len());
+        let (tenants, memory) = (read.tenants.clone(), Arc::clone(&read.memory));
+        let bytes = request.query.len();
         let work = Box::pin(answer(Arc::clone(frontend), read, request));
         let found = run_request(frontend, &tenants, &memory, bytes, work).await;
         found.map_err(|error| CallError::new(error.kind(), error.to_string()))

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use larch_proto::{Direction, EntryBatch, ResultEntry, ResultStream};
-use larch_types::{Labels, StreamOrder, Timestamp};
+use larch_types::{Labels, StreamOrder};
 
 use crate::error::ReadError;
 use crate::run::PieceResult;
@@ -38,17 +38,13 @@ pub(crate) fn merge_rows(
     // The sort is stable, so rows of one stream with equal timestamps keep their order.
     match direction {
         Direction::Forward => merged.entries.sort_by_key(|entry| (entry.timestamp, order(entry))),
-        Direction::Backward => merged.entries.sort_by_key(|entry| (newest_first(entry), order(entry))),
+        Direction::Backward => merged.entries.sort_by_key(|entry| (Reverse(entry.timestamp), order(entry))),
     }
     merged.entries.truncate(usize::try_from(limit).unwrap_or(usize::MAX));
     if let Some(first) = results.first_mut() {
         first.entries = vec![merged];
     }
     Ok(())
-}
-
-fn newest_first(entry: &ResultEntry) -> Reverse<Timestamp> {
-    Reverse(entry.timestamp)
 }
 
 /// Memory is exhausted long before either reaches 2^32.
@@ -69,6 +65,7 @@ fn order_of(stream: &ResultStream, has_several_tenants: bool) -> Result<StreamOr
 mod tests {
     use bytes::Bytes;
     use larch_proto::ResultLabels;
+    use larch_types::Timestamp;
 
     use super::*;
 

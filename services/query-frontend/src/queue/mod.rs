@@ -18,7 +18,7 @@ use larch_rpc::{CallError, Deadline};
 use larch_runtime::{Env, OrderedWatch};
 use larch_types::{ErrorKind, Monotonic, NodeId};
 use parking_lot::Mutex;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::mpsc;
 
 pub(crate) use fifo::QueuePosition;
 pub(crate) use metrics::QueueMetrics;
@@ -153,10 +153,6 @@ impl Queue {
         let changed = change(&mut self.scheduler.lock());
         self.changed.modify(|count| *count = count.wrapping_add(1));
         changed
-    }
-
-    fn changes(&self) -> watch::Receiver<u64> {
-        self.changed.subscribe()
     }
 
     pub(crate) fn now(&self) -> Monotonic {

@@ -29,7 +29,7 @@ impl WorkQueue for WorkQueueService {
     ) -> Result<CallStream<Assignment>, CallError> {
         let number = self.0.change(|scheduler| scheduler.enter(request.worker, request.concurrency));
         let pull = Pull {
-            changes: self.0.changes(),
+            changes: self.0.changed.subscribe(),
             queue: Arc::clone(&self.0),
             worker: request.worker,
             number,

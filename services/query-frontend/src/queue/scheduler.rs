@@ -233,7 +233,7 @@ impl Scheduler {
     }
 
     /// Removes workers that did not reconnect in time, and forgets those that left long ago.
-    pub(super) fn lose_absent(&mut self, now: Monotonic, patience: Duration) -> bool {
+    pub(super) fn lose_absent(&mut self, now: Monotonic, patience: Duration) {
         let forget_after = self.forget_after;
         self.disconnected.retain(|_, since| now.since(*since) < forget_after);
         let fifo = &self.fifo;
@@ -241,10 +241,9 @@ impl Scheduler {
         let is_late = |worker: &Worker| worker.absent_since.is_some_and(|since| now.since(since) >= patience);
         let late: Vec<NodeId> =
             self.workers.iter().filter(|(_, worker)| is_late(worker)).map(|(node, _)| *node).collect();
-        for node in &late {
-            self.lose(*node, now);
+        for node in late {
+            self.lose(node, now);
         }
-        !late.is_empty()
     }
 
     /// A running report continues, because it may still be complete.

@@ -14,8 +14,8 @@ use crate::error::ReadError;
 use crate::settings::{QueryRangeSettings, ResultsCacheSettings};
 
 /// A cached result, and the hash of the data that it was computed from.
-pub(crate) struct CachedResult {
-    pub(super) data_hash: u128,
+struct CachedResult {
+    data_hash: u128,
     result: Arc<PieceResult>,
 }
 
@@ -25,6 +25,14 @@ pub(crate) struct ResultCache {
     clock: Arc<dyn Clock>,
     watch: CacheWatch,
     max_result_bytes: u64,
+}
+
+/// The place of a piece in a cache, and the result that was there when the piece began.
+#[derive(Clone)]
+pub(super) struct CacheLookup {
+    cache: Arc<ResultCache>,
+    key: Arc<str>,
+    cached: Option<Arc<CachedResult>>,
 }
 
 /// Caches by type of query. Types without their own backend share the first cache.
@@ -86,7 +94,7 @@ impl ResultCache {
         Self { entries, clock, watch, max_result_bytes: bound.capacity() / MAX_SHARE }
     }
 
-    pub(super) async fn get(&self, key: &Arc<str>) -> Option<Arc<CachedResult>> {
+    pub(super) async fn look_up(self: &Arc<Self>, key: &Arc<str>) -> CacheLookup {
         let started = self.clock.monotonic();
         let cached = cache_call(self.entries.get(key)).await;
         self.watch.asked(1);
@@ -94,17 +102,20 @@ impl ResultCache {
         if let Some(cached) = &cached {
             self.watch.found(cached.result.bytes);
         }
-        cached
+        CacheLookup { cache: Arc::clone(self), key: Arc::clone(key), cached }
+    }
+}
+
+impl CacheLookup {
+    /// The hash that a querier must confirm.
+    pub(super) fn data_hash(&self) -> Option<u128> {
+        self.cached.as_ref().map(|cached| cached.data_hash)
     }
 
     /// Returns the cached result if the querier confirms it. Otherwise returns the new result and caches it
     /// if allowed.
-    pub(super) async fn resolve(
-        &self,
-        key: Arc<str>,
-        cached: Option<Arc<CachedResult>>,
-        result: PieceResult,
-    ) -> Result<Arc<PieceResult>, ReadError> {
+    pub(super) async fn resolve(self, result: PieceResult) -> Result<Arc<PieceResult>, ReadError> {
+        let Self { cache, key, cached } = self;
         if result.summary.unchanged {
             let text = || "it confirmed a result that is not cached".to_owned();
             let cached = cached.ok_or_else(|| ReadError::Malformed(text()))?;
@@ -112,18 +123,22 @@ impl ResultCache {
             let mut confirmed = (*cached.result).clone();
             confirmed.summary.statistics = result.summary.statistics;
             confirmed.summary.warnings = result.summary.warnings;
-            confirmed.started = result.started;
-            (confirmed.queued, confirmed.was_looked_up, confirmed.is_from_cache) =
-                (result.queued, true, true);
-            return Ok(Arc::new(confirmed));
+            let PieceResult { started, queued, .. } = result;
+            return Ok(Arc::new(PieceResult {
+                started,
+                queued,
+                was_looked_up: true,
+                is_from_cache: true,
+                ..confirmed
+            }));
         }
         let result = Arc::new(PieceResult { was_looked_up: true, ..result });
         if let Some(data_hash) = result.summary.cache_key
-            && result.bytes <= self.max_result_bytes
+            && result.bytes <= cache.max_result_bytes
         {
             let cached = CachedResult { data_hash, result: Arc::clone(&result) };
-            self.watch.added(result.bytes);
-            cache_call(self.entries.insert(key, Arc::new(cached))).await;
+            cache.watch.added(result.bytes);
+            cache_call(cache.entries.insert(key, Arc::new(cached))).await;
         }
         Ok(result)
     }

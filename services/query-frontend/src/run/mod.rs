@@ -21,6 +21,7 @@ pub(crate) use gather::{PieceResult, add_estimate};
 use crate::error::ReadError;
 use crate::observe::Metrics;
 use crate::queue::{Owner, Queue};
+use caches::CacheLookup;
 use flights::{Flights, piece_key};
 use retry::PieceRun;
 use series::SeriesCount;
@@ -109,22 +110,20 @@ impl Runner {
             Sharing::Shared(policy) => policy,
         };
         let key = piece_key(&piece);
-        let cache = policy.as_ref().filter(|policy| piece.end <= policy.until);
-        let cache = cache.map(|policy| Arc::clone(&policy.cache));
-        let cached = match &cache {
-            Some(cache) => cache.get(&key).await,
-            None => None,
+        let lookup = match policy {
+            Some(policy) if piece.end <= policy.until => Some(policy.cache.look_up(&key).await),
+            _ => None,
         };
-        piece.is_cacheable = cache.is_some();
-        piece.cached_key = cached.as_ref().map(|cached| cached.data_hash);
+        piece.is_cacheable = lookup.is_some();
+        piece.cached_key = lookup.as_ref().and_then(CacheLookup::data_hash);
         let arrived = self.queue.now();
         loop {
             let (run, flight_memory) = (self.piece_run(job, piece.clone()), Arc::clone(&memory));
-            let (cache, cache_key, cached) = (cache.clone(), Arc::clone(&key), cached.clone());
+            let lookup = lookup.clone();
             let (answer, is_own) = self.flights.enter(&key, move || async move {
                 let result = run.run(&flight_memory).await?;
-                match cache {
-                    Some(cache) => cache.resolve(cache_key, cached, result).await,
+                match lookup {
+                    Some(lookup) => lookup.resolve(result).await,
                     None => Ok(Arc::new(result)),
                 }
             });
