@@ -2,6 +2,25 @@
 //!
 //! It consists of pure functions that parse requests and write answers. It must not run queries, listen, or read a
 //! clock.
+//!
+//! ```
+//! use larch_api::{Form, RangeRequest, name_list};
+//! use larch_types::{Span, Timestamp};
+//!
+//! let now = Timestamp::from_secs(1_790_000_000);
+//! let form = Form::parse(b"", "query=%7Bapp%3D%22shop%22%7D&since=15m")?;
+//! let request = RangeRequest::read(&form, now)?;
+//! assert_eq!(request.query, r#"{app="shop"}"#);
+//! assert_eq!(request.bounds.length(), Span::from_mins(15));
+//!
+//! let error = RangeRequest::read(&Form::parse(b"", "limit=0")?, now).unwrap_err();
+//! assert_eq!(error.to_string(), "limit must be a positive value");
+//!
+//! // A body is written part by part, as fast as the client reads it.
+//! let body: Vec<u8> = name_list(vec!["app".to_owned()]).flatten().collect();
+//! assert_eq!(body, b"{\"status\":\"success\",\"data\":[\"app\"]}\n");
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod answer;
 mod fuzz;

@@ -1,14 +1,42 @@
 //! Runs LogQL over chunks of stored rows, column by column.
 //!
 //! [`MetricQuery`] runs metric queries, [`LogQuery`] runs log queries. The caller builds the query once, then
-//! any number of threads read chunks in parallel, each into an accumulator of its own. `finish` merges the
-//! accumulators into the answer.
+//! any number of threads read chunks in parallel, each into an accumulator of its own. The query then merges
+//! the accumulators into the answer.
 //!
 //! A chunk is read in three steps: timestamps select the rows in the time range, line filters search whole
 //! pages of lines, and only the remaining rows are decoded and pass through the other stages. Results equal
 //! those of the reference evaluator in `larch-logql`, whose stages and arithmetic also run here.
 //!
 //! This crate does no I/O and reads no clock. Callers fetch the pages.
+//!
+//! The example reads rows that are not in a chunk yet. [`LogQuery::survivors`] and
+//! [`LogQuery::read_survivors`] read a chunk into the same partial result.
+//!
+//! ```
+//! use larch_engine::LogQuery;
+//! use larch_logql::{Direction, EvalLimits, InputRow, LogParams, parse_log};
+//! use larch_types::{ByteSize, Labels, PushStamp, RowOrder, Span, StreamId, Timestamp};
+//!
+//! let (start, end) = (Timestamp::EPOCH, Timestamp::from_secs(60));
+//! let direction = Direction::Backward;
+//! let params = LogParams { start, end, direction, limit: 1, interval: Span::ZERO, now: end };
+//! let limits = EvalLimits { max_series: 0, max_range: None, max_memory: ByteSize::mib(1) };
+//! let query = LogQuery::new(&parse_log(r#"{app="shop"} |= "error""#)?, params, &limits)?;
+//!
+//! let labels = Labels::from_pairs([("app", "shop")])?;
+//! let mut entries = query.entries();
+//! for (second, line) in [(10, "old error"), (20, "new error"), (30, "fine")] {
+//!     let order = RowOrder { timestamp: Timestamp::from_secs(second), stamp: PushStamp(0), index: 0 };
+//!     let (stream, line) = (StreamId::of(&labels), line.as_bytes());
+//!     let row = InputRow { stream, labels: &labels, order, line, metadata: &[], level: None };
+//!     query.read_rows([row], &mut entries)?;
+//! }
+//!
+//! let rows = query.merge(vec![entries])?.finish();
+//! assert_eq!(&*rows[0].line, b"new error");
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod accumulator;
 mod by_form;

@@ -5,6 +5,27 @@
 //! [`parse`] makes a tree ([`Expr`]) from a query. Its errors have Loki's texts and positions. Printing a
 //! tree gives its text on one line, and [`pretty`] breaks it into lines; both texts parse to the same tree.
 //! [`LogEvaluation`] and [`MetricEvaluation`] evaluate a tree over rows.
+//!
+//! ```
+//! use larch_logql::{EvalLimits, InputRow, MetricAnswer, MetricEvaluation, Steps, parse_metric};
+//! use larch_types::{ByteSize, Labels, PushStamp, RowOrder, StreamId, Timestamp};
+//!
+//! let query = parse_metric(r#"sum(count_over_time({app="shop"} | logfmt | status >= 500 [1m]))"#)?;
+//! let limits = EvalLimits { max_series: 100, max_range: None, max_memory: ByteSize::mib(1) };
+//! let now = Timestamp::from_secs(60);
+//! let mut evaluation = MetricEvaluation::new(&query, Steps::at(now), now, &limits)?;
+//!
+//! let labels = Labels::from_pairs([("app", "shop")])?;
+//! for (second, line) in [(10, "status=200"), (20, "status=500"), (30, "status=503")] {
+//!     let order = RowOrder { timestamp: Timestamp::from_secs(second), stamp: PushStamp(0), index: 0 };
+//!     let (stream, line) = (StreamId::of(&labels), line.as_bytes());
+//!     evaluation.add([InputRow { stream, labels: &labels, order, line, metadata: &[], level: None }])?;
+//! }
+//!
+//! let MetricAnswer::Vector(samples) = evaluation.finish()? else { panic!("the query is instant") };
+//! assert_eq!(samples[0].value, 2.0);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod analysis;
 mod ast;

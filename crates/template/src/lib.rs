@@ -1,15 +1,27 @@
 //! Go's template language, as LogQL uses it in `line_format` and `label_format`, and as Prometheus uses it in
 //! alerting rules.
 //!
-//! ```text
-//! template   {{ .method }} took {{ .duration | upper }}
-//! fields     method="GET"  duration="30ms"
-//! output     GET took 30MS
-//! ```
-//!
 //! The crate knows nothing about streams, pipeline stages or queries: a template gets named fields, a log
 //! line and two timestamps, and returns text. It does not read the clock. Limits on steps, text length and
 //! depth keep every execution short. Output and error texts are exactly those of Go.
+//!
+//! ```
+//! use larch_template::{Input, Template};
+//!
+//! // The caller compiles regexes. This template has none.
+//! let no_regexes = |_: &str| Err("no regexes".to_owned());
+//! let template = Template::parse("line", "{{ .method }} took {{ .duration | upper }}", no_regexes)?;
+//!
+//! let fields = [("method", "GET".as_bytes()), ("duration", "30ms".as_bytes())];
+//! let get = |name: &str| fields.iter().find(|(field, _)| *field == name).map(|(_, value)| *value);
+//! let all = || fields.to_vec();
+//! let input = Input { get: &get, all: &all, line: b"", timestamp: 0, now: 0, is_stopped: &|| false };
+//!
+//! let mut out = Vec::new();
+//! template.execute(&input, &mut out)?;
+//! assert_eq!(out, b"GET took 30MS");
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod alert;
 mod ast;

@@ -3,6 +3,23 @@
 //!
 //! This crate does no I/O, reads no clock, draws no random numbers and knows no wire format. Only settings
 //! values (`Span`, `ByteSize`, `Secret`) implement serde; domain types deliberately do not.
+//!
+//! ```
+//! use larch_types::{ByteSize, Labels, Span, StreamId, TenantId};
+//!
+//! let tenant: TenantId = "team.a".parse()?;
+//! assert_eq!(tenant.key(), "team%2Ea");
+//! assert!("..".parse::<TenantId>().is_err());
+//!
+//! // A stream has one text and one id, in whatever order its labels arrive.
+//! let labels = Labels::from_pairs([("pod", "p1"), ("app", "shop")])?;
+//! assert_eq!(labels.canonical(), r#"{app="shop", pod="p1"}"#);
+//! assert_eq!(StreamId::of(&labels), StreamId::of_canonical(&labels.canonical()));
+//!
+//! assert_eq!("1h30m".parse::<Span>()?, Span::from_mins(90));
+//! assert_eq!("256KB".parse::<ByteSize>()?, ByteSize::kib(256));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod address;
 mod error;
