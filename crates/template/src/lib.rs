@@ -46,8 +46,8 @@ pub use alert::{AlertInput, AlertSample, AlertWork};
 pub use exec::ExecError;
 pub use functions::{RegexCompiler, expand};
 pub use go::{
-    InvalidFloat, InvalidInt, InvalidSize, RegexText, Rune, decode_rune, format_float, parse_float,
-    parse_int, parse_size, quote_bytes, trim_space, underscores_separate_digits,
+    InvalidFloat, InvalidSize, RegexText, Rune, decode_rune, format_float, parse_float, parse_size,
+    quote_bytes, trim_space, underscores_separate_digits,
 };
 pub use input::Input;
 pub use input_usage::InputUsage;

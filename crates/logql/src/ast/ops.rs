@@ -181,24 +181,6 @@ impl Conversion {
 }
 
 impl BinaryOp {
-    pub const ALL: [Self; 15] = [
-        Self::Or,
-        Self::And,
-        Self::Unless,
-        Self::Equal,
-        Self::NotEqual,
-        Self::Less,
-        Self::LessOrEqual,
-        Self::Greater,
-        Self::GreaterOrEqual,
-        Self::Add,
-        Self::Subtract,
-        Self::Multiply,
-        Self::Divide,
-        Self::Modulo,
-        Self::Power,
-    ];
-
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Or => "or",

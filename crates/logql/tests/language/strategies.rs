@@ -12,6 +12,24 @@ use proptest::option;
 use proptest::prelude::*;
 use proptest::sample::select;
 
+const BINARY_OPS: [BinaryOp; 15] = [
+    BinaryOp::Or,
+    BinaryOp::And,
+    BinaryOp::Unless,
+    BinaryOp::Equal,
+    BinaryOp::NotEqual,
+    BinaryOp::Less,
+    BinaryOp::LessOrEqual,
+    BinaryOp::Greater,
+    BinaryOp::GreaterOrEqual,
+    BinaryOp::Add,
+    BinaryOp::Subtract,
+    BinaryOp::Multiply,
+    BinaryOp::Divide,
+    BinaryOp::Modulo,
+    BinaryOp::Power,
+];
+
 const REGEXES: [&str; 6] = [".*", "", "x|y", "[a-z]+\\d", "(?i)a\"b", "^$"];
 
 fn name() -> BoxedStrategy<String> {
@@ -258,7 +276,7 @@ fn matching() -> BoxedStrategy<VectorMatching> {
 }
 
 fn binary(inner: BoxedStrategy<MetricExpr>) -> BoxedStrategy<MetricExpr> {
-    (select(BinaryOp::ALL.to_vec()), any::<bool>(), option::of(matching()), inner.clone(), inner)
+    (select(BINARY_OPS.to_vec()), any::<bool>(), option::of(matching()), inner.clone(), inner)
         .prop_map(|(op, return_bool, matching, left, right)| {
             let is_literal = |operand: &MetricExpr| matches!(operand, MetricExpr::Literal(_));
             // The parser computes operations on two literals and refuses literals as operands of set

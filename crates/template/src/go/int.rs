@@ -5,7 +5,7 @@ use crate::go::quote_bytes;
 
 /// Error of [`parse_int`], with Go's texts.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum InvalidInt {
+pub(crate) enum InvalidInt {
     #[error("strconv.ParseInt: parsing {}: invalid syntax", quote_bytes(.0))]
     Syntax(Vec<u8>),
     #[error("strconv.ParseInt: parsing {}: value out of range", quote_bytes(.0))]
@@ -14,7 +14,7 @@ pub enum InvalidInt {
 
 /// Parses an integer. `base` is 10, or 0 for Go's literals with prefix and underscores: `0x1f`, `0b1`,
 /// `0o17`, `017`, `1_000`.
-pub fn parse_int(text: &[u8], base: u32) -> Result<i64, InvalidInt> {
+pub(crate) fn parse_int(text: &[u8], base: u32) -> Result<i64, InvalidInt> {
     let syntax = || InvalidInt::Syntax(text.to_vec());
     let (negative, body) = match text.first() {
         Some(b'-') => (true, &text[1..]),
