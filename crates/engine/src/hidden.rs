@@ -14,7 +14,7 @@ use larch_types::{ByteSize, Labels, PushStamp, RowOrder, StreamId, Timestamp, To
 
 use crate::error::ReadFailure;
 
-/// The rules for the rows of one tenant at one moment.
+/// The expired and deleted rows of one tenant at one moment.
 #[derive(Debug, Default)]
 pub struct HiddenRows {
     expiry: Option<Arc<Expiry>>,
@@ -73,7 +73,7 @@ impl HiddenRows {
         Self { expiry: retention.map(|retention| Arc::new(Expiry { retention, now })), deletes }
     }
 
-    /// The same rules with only these delete requests, which are sorted.
+    /// The same retention with only these delete requests, which are sorted.
     #[must_use]
     pub fn only(&self, ids: &[TombstoneId]) -> Self {
         let deletes = self.deletes.iter().filter(|delete| ids.binary_search(&delete.id).is_ok());
@@ -166,26 +166,26 @@ const MATCH_ROWS: usize = 256;
 /// Maximum number of streams to remember. When it is exceeded, the cache is cleared.
 const MAX_STREAMS: usize = 100_000;
 
-/// The streams of a hider may name this many delete requests together, 4 bytes each. Callers keep the rules of all streams
-/// of a segment, so further streams find their requests again for each chunk.
+/// The streams of a hider may name this many delete requests together, 4 bytes each. Callers keep the visibility of all
+/// streams of a segment, so further streams find their requests again for each chunk.
 const MAX_STREAM_DELETES: usize = 1 << 20;
 
-/// Finds the hidden rows of chunks. It remembers the rules of each stream.
+/// Finds the hidden rows of chunks. It remembers the visibility of each stream.
 ///
 /// Tenants define this work, so it must not run on async threads.
 pub struct RowHider {
     hidden: Arc<HiddenRows>,
     budget: Arc<QueryBudget>,
-    streams: HashMap<StreamId, Arc<StreamRules>>,
+    streams: HashMap<StreamId, Arc<StreamVisibility>>,
     stream_deletes: usize,
     last_request: Option<TombstoneId>,
     /// Rows that were hidden by each delete request.
     deleted: Vec<u64>,
 }
 
-/// The rules for one stream.
+/// The expiry and the delete requests that decide which rows of one stream are visible.
 #[derive(Debug)]
-pub struct StreamRules {
+pub struct StreamVisibility {
     id: StreamId,
     labels: Labels,
     expiry: Timestamp,
@@ -216,12 +216,12 @@ impl RowHider {
         self.hidden.deletes().zip(self.deleted.iter().copied())
     }
 
-    /// The rules for a stream. `labels` is only called for unknown streams.
+    /// The visibility of a stream. `labels` is only called for unknown streams.
     pub fn stream<E>(
         &mut self,
         id: StreamId,
         labels: impl FnOnce() -> Result<Labels, E>,
-    ) -> Result<Arc<StreamRules>, E> {
+    ) -> Result<Arc<StreamVisibility>, E> {
         if let Some(known) = self.streams.get(&id) {
             return Ok(Arc::clone(known));
         }
@@ -230,12 +230,12 @@ impl RowHider {
         let has_room = self.stream_deletes < MAX_STREAM_DELETES;
         let deletes = if has_room { self.hidden.matching(&labels, &self.budget).ok() } else { None };
         self.stream_deletes += deletes.as_ref().map_or(0, Vec::len);
-        let rules = Arc::new(StreamRules { id, expiry, deletes, labels });
+        let visibility = Arc::new(StreamVisibility { id, expiry, deletes, labels });
         if self.streams.len() >= MAX_STREAMS {
             self.streams.clear();
         }
-        self.streams.insert(id, Arc::clone(&rules));
-        Ok(rules)
+        self.streams.insert(id, Arc::clone(&visibility));
+        Ok(visibility)
     }
 
     /// Passes the visible parts of a range of rows to `found`. The rows belong to the stream and are sorted by time.
@@ -244,7 +244,7 @@ impl RowHider {
     /// Needs the times of the chunk, and all columns if a delete request touches them.
     pub fn visible(
         &mut self,
-        rules: &StreamRules,
+        visibility: &StreamVisibility,
         chunk: &Chunk,
         rows: Range<usize>,
         applied: &[TombstoneId],
@@ -253,13 +253,13 @@ impl RowHider {
     ) -> Result<(), ReadFailure> {
         let times = chunk.times()?.get(rows.clone()).ok_or(ReadFailure::Plan)?;
         let before = |time: Timestamp| rows.start + times.partition_point(|row| *row < time.nanos());
-        let mut next = before(rules.expiry);
+        let mut next = before(visibility.expiry);
         // By row of `rows`. Empty until a delete request touches one.
         let mut is_deleted = Vec::new();
         self.budget.check().map_err(EvalError::from)?;
-        let indexes = match &rules.deletes {
+        let indexes = match &visibility.deletes {
             Some(known) => Cow::Borrowed(known.as_slice()),
-            None => Cow::Owned(self.hidden.matching(&rules.labels, &self.budget)?),
+            None => Cow::Owned(self.hidden.matching(&visibility.labels, &self.budget)?),
         };
         for index in indexes.iter().map(|index| *index as usize) {
             let delete = &self.hidden.deletes[index];
@@ -270,7 +270,7 @@ impl RowHider {
             self.budget.check().map_err(EvalError::from)?;
             self.last_request = Some(delete.id);
             is_deleted.resize(rows.len(), false);
-            let deleted = find_deleted(delete, rules, chunk, range, decoder, &self.budget)?;
+            let deleted = find_deleted(delete, visibility, chunk, range, decoder, &self.budget)?;
             self.deleted[index] += deleted.len() as u64;
             deleted.into_iter().for_each(|row| is_deleted[row - rows.start] = true);
         }
@@ -287,7 +287,7 @@ impl RowHider {
     }
 }
 
-impl StreamRules {
+impl StreamVisibility {
     /// Whether rows between these times, both inclusive, can be hidden.
     pub fn touches(&self, hidden: &HiddenRows, first: Timestamp, last: Timestamp) -> bool {
         let touches = |index: &u32| hidden.deletes[*index as usize].touches(first, last);
@@ -310,7 +310,7 @@ impl StreamRules {
 /// The rows that the query of the delete request returns.
 fn find_deleted(
     delete: &DeletedRows,
-    rules: &StreamRules,
+    visibility: &StreamVisibility,
     chunk: &Chunk,
     range: Range<usize>,
     decoder: &mut Decoder,
@@ -337,8 +337,8 @@ fn find_deleted(
         }
         let (times, levels) = (chunk.times()?, chunk.levels(decoder)?);
         let input = rows.iter().zip(&metadata).map(|(row, metadata)| InputRow {
-            stream: rules.id,
-            labels: &rules.labels,
+            stream: visibility.id,
+            labels: &visibility.labels,
             order: RowOrder {
                 timestamp: Timestamp::from_nanos(times[*row]),
                 // Only results with several rows are ordered.

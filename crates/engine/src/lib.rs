@@ -68,7 +68,7 @@ pub use accumulator::MetricAccumulator;
 pub use chunk_rows::{ChunkRows, StreamRows};
 pub use dedup::Deduplicator;
 pub use error::ReadFailure;
-pub use hidden::{DeletedRows, HiddenRows, InvalidDelete, RowHider, StreamRules, request_id};
+pub use hidden::{DeletedRows, HiddenRows, InvalidDelete, RowHider, StreamVisibility, request_id};
 pub use logs::{ChunkPages, LogEntries, LogQuery, Survivors};
 pub use loose::LooseRow;
 pub use overlap::{ContestedTimes, Coverage, Overlaps};

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use larch_engine::{RowHider, StreamRules};
+use larch_engine::{RowHider, StreamVisibility};
 use larch_segment::{Chunk, Columns, Corrupt, Decoder, ReadError, RowStamp, Segment, SeriesSpan, StreamRank};
 use larch_types::{Labels, SegmentId, StreamId};
 
@@ -19,7 +19,7 @@ pub(super) struct Cursor<'s> {
     stream: u32,
     /// `None` behind the last stream.
     rank: Option<StreamRank>,
-    rules: Option<Arc<StreamRules>>,
+    rules: Option<Arc<StreamVisibility>>,
     /// Chunks of the stream that are not read yet.
     spans: VecDeque<SeriesSpan>,
     /// The last chunk that was read. The next stream may begin in it.
@@ -71,7 +71,7 @@ impl<'s> Cursor<'s> {
         Ok(())
     }
 
-    pub(super) fn start_rows(&mut self, rules: &Arc<StreamRules>) {
+    pub(super) fn start_rows(&mut self, rules: &Arc<StreamVisibility>) {
         self.rules = Some(Arc::clone(rules));
     }
 

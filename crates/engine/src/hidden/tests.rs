@@ -47,13 +47,13 @@ fn visible(hidden: HiddenRows, applied: &[u128]) -> [Vec<i64>; 2] {
     let chunk = segment.chunk_of(&bytes, 0, Columns::ALL).unwrap();
     for run in chunk.streams(&mut decoder).unwrap().to_vec() {
         let id = segment.index().stream_id(run.stream).unwrap();
-        let rules = hider.stream(id, || segment.index().labels(run.stream)).unwrap();
-        let is_b = usize::from(rules.labels.get("app") == Some("b"));
+        let visibility = hider.stream(id, || segment.index().labels(run.stream)).unwrap();
+        let is_b = usize::from(visibility.labels.get("app") == Some("b"));
         let mut keep = |rows: Range<usize>| {
             let hours = rows.map(|row| (NOW.nanos() - chunk.times().unwrap()[row]) / 3_600_000_000_000);
             found[is_b].extend(hours);
         };
-        hider.visible(&rules, &chunk, run.range(), &applied, &mut decoder, &mut keep).unwrap();
+        hider.visible(&visibility, &chunk, run.range(), &applied, &mut decoder, &mut keep).unwrap();
         found[is_b].reverse();
     }
     found
@@ -105,9 +105,9 @@ fn try_visible(filter: RowFilter, budget: &Arc<QueryBudget>) -> Vec<Result<usize
     let mut found = Vec::new();
     for run in chunk.streams(&mut decoder).unwrap().to_vec() {
         let id = segment.index().stream_id(run.stream).unwrap();
-        let (rules, mut rows) = (hider.stream(id, || segment.index().labels(run.stream)).unwrap(), 0);
-        let done =
-            hider.visible(&rules, &chunk, run.range(), &[], &mut decoder, &mut |part| rows += part.len());
+        let (visibility, mut rows) = (hider.stream(id, || segment.index().labels(run.stream)).unwrap(), 0);
+        let done = hider
+            .visible(&visibility, &chunk, run.range(), &[], &mut decoder, &mut |part| rows += part.len());
         assert!(done.is_ok() || rows == 0);
         found.push(done.map(|()| rows).map_err(|error| error.to_string()));
     }

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use larch_engine::{HiddenRows, ReadFailure, RowHider, StreamRules};
+use larch_engine::{HiddenRows, ReadFailure, RowHider, StreamVisibility};
 use larch_logql::QueryBudget;
 use larch_proto::SegmentEntry;
 use larch_rpc::CallError;
@@ -19,7 +19,7 @@ use crate::needles::possible_chunks;
 use crate::selection::VisibleSelection;
 
 /// The streams that only their rows can decide about, by chunk.
-type OpenStreams = BTreeMap<u32, Vec<(u32, Arc<StreamRules>)>>;
+type OpenStreams = BTreeMap<u32, Vec<(u32, Arc<StreamVisibility>)>>;
 
 pub(super) struct HiddenStreams<'a> {
     pub(super) selection: &'a VisibleSelection,
@@ -85,7 +85,7 @@ impl HiddenStreams<'_> {
         hider: RowHider,
         number: u32,
         filters: &[(TombstoneId, OrdinalSet)],
-        open: Vec<(u32, Arc<StreamRules>)>,
+        open: Vec<(u32, Arc<StreamVisibility>)>,
         streams: &mut OrdinalSet,
     ) -> Result<RowHider, CallError> {
         let Self { selection, segments, tenant, entry, segment, .. } = *self;

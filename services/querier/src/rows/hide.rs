@@ -9,7 +9,7 @@
 use std::sync::Arc;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use larch_engine::{DeletedRows, HiddenRows, ReadFailure, RowHider, StreamRules};
+use larch_engine::{DeletedRows, HiddenRows, ReadFailure, RowHider, StreamVisibility};
 use larch_logql::{EvalError, QueryBudget};
 use larch_proto::{ChunkStream, PlannedChunk, PlannedSegment, SegmentEntry, Tombstone};
 use larch_rpc::CallError;
@@ -75,12 +75,12 @@ async fn hide(
     for mut segment in plan {
         let streams = std::mem::take(&mut segment.streams);
         let step = threads.run(tenant, move |budget| {
-            rules_of(&mut hider, &streams, budget).map(|rules| (hider, streams, rules))
+            visibility_of(&mut hider, &streams, budget).map(|visibility| (hider, streams, visibility))
         });
-        let rules;
-        (hider, segment.streams, rules) = step.await.map_err(internal)??;
+        let visibility;
+        (hider, segment.streams, visibility) = step.await.map_err(internal)??;
         let entry = Arc::new(segment.entry.clone());
-        let part = SegmentPart { threads, tenant, reader, entry, hidden: &hidden, rules };
+        let part = SegmentPart { threads, tenant, reader, entry, hidden: &hidden, visibility };
         let chunks = std::mem::take(&mut segment.chunks);
         let calls: Vec<_> = chunks.into_iter().map(|chunk| part.fetch(chunk)).collect();
         let mut fetched = stream::iter(calls).buffered(CHUNKS_AHEAD);
@@ -100,17 +100,18 @@ async fn hide(
     Ok(visible)
 }
 
-fn rules_of(
+fn visibility_of(
     hider: &mut RowHider,
     streams: &[String],
     budget: &QueryBudget,
-) -> Result<Arc<[Arc<StreamRules>]>, CallError> {
-    let mut rules = Vec::with_capacity(streams.len());
+) -> Result<Arc<[Arc<StreamVisibility>]>, CallError> {
+    let mut visibility = Vec::with_capacity(streams.len());
     for text in streams {
         budget.check().map_err(|error| to_call_error(&EvalError::from(error)))?;
-        rules.push(hider.stream(StreamId::of_canonical(text), || text.parse::<Labels>()).map_err(internal)?);
+        visibility
+            .push(hider.stream(StreamId::of_canonical(text), || text.parse::<Labels>()).map_err(internal)?);
     }
-    Ok(rules.into())
+    Ok(visibility.into())
 }
 
 fn internal(error: impl std::fmt::Display) -> CallError {
@@ -125,7 +126,7 @@ struct SegmentPart<'a> {
     entry: Arc<SegmentEntry>,
     hidden: &'a HiddenRows,
     /// By index in the part's streams.
-    rules: Arc<[Arc<StreamRules>]>,
+    visibility: Arc<[Arc<StreamVisibility>]>,
 }
 
 impl SegmentPart<'_> {
@@ -137,8 +138,8 @@ impl SegmentPart<'_> {
         let (first, last) = (chunk.first, chunk.last);
         let mut is_touched = false;
         for part in &chunk.streams {
-            let rules = self.rules.get(part.stream as usize).ok_or_else(invalid_plan)?;
-            is_touched |= rules.touches(self.hidden, first, last);
+            let visibility = self.visibility.get(part.stream as usize).ok_or_else(invalid_plan)?;
+            is_touched |= visibility.touches(self.hidden, first, last);
         }
         if !is_touched {
             return Ok((chunk, None));
@@ -161,17 +162,17 @@ impl SegmentPart<'_> {
         place: Arc<ChunkPlace>,
         pages: Pages,
     ) -> Result<(RowHider, Vec<ChunkStream>), CallError> {
-        let (rules, at) = (Arc::clone(&self.rules), Arc::clone(&place));
+        let (visibility, at) = (Arc::clone(&self.visibility), Arc::clone(&place));
         let planned = chunk.streams.clone();
         // The hider has the budget of the query.
         let step = self.threads.run(self.tenant, move |_| {
             let (mut decoder, mut visible) = (Decoder::new(), Vec::new());
             let chunk = at.directory.chunk(pages);
             for part in planned {
-                let rules = rules.get(part.stream as usize).ok_or(ReadFailure::Plan)?;
+                let visibility = visibility.get(part.stream as usize).ok_or(ReadFailure::Plan)?;
                 let rows = part.first_row as usize..part.first_row as usize + part.rows as usize;
                 let applied = &at.entry.tombstones_applied;
-                hider.visible(rules, &chunk, rows, applied, &mut decoder, &mut |rows| {
+                hider.visible(visibility, &chunk, rows, applied, &mut decoder, &mut |rows| {
                     let (first_row, rows) = (rows.start as u32, rows.len() as u32);
                     visible.push(ChunkStream { first_row, rows, ..part });
                 })?;
