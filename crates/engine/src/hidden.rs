@@ -10,7 +10,7 @@ use std::sync::Arc;
 use larch_limits::Retention;
 use larch_logql::{EvalError, InputRow, QueryBudget, RequiredNeedles, RowFilter, StopFlag};
 use larch_segment::{Chunk, Decoder};
-use larch_types::{ByteSize, Labels, PushStamp, RowOrder, StreamId, Timestamp, TombstoneId};
+use larch_types::{ByteSize, DeleteRequestId, Labels, PushStamp, RowOrder, StreamId, Timestamp};
 
 use crate::error::ReadFailure;
 
@@ -30,7 +30,7 @@ struct Expiry {
 /// The rows that a delete request matches.
 #[derive(Debug, Clone)]
 pub struct DeletedRows {
-    id: TombstoneId,
+    id: DeleteRequestId,
     filter: Arc<RowFilter>,
     /// Inclusive.
     start: Timestamp,
@@ -44,13 +44,17 @@ pub struct DeletedRows {
 pub struct InvalidDelete(String);
 
 /// The id of a delete request in the API: eight hexadecimal digits.
-pub fn request_id(id: TombstoneId) -> String {
+pub fn request_id(id: DeleteRequestId) -> String {
     format!("{:08x}", id.as_u128() as u32)
 }
 
 impl DeletedRows {
     /// Compiles the query, whatever its size. Servers use [`DeletedRows::of`] with a cached filter.
-    pub fn new(id: TombstoneId, query: &str, range: (Timestamp, Timestamp)) -> Result<Self, InvalidDelete> {
+    pub fn new(
+        id: DeleteRequestId,
+        query: &str,
+        range: (Timestamp, Timestamp),
+    ) -> Result<Self, InvalidDelete> {
         let filter = RowFilter::new(query, u64::MAX);
         if let Some(problem) = filter.problem() {
             return Err(InvalidDelete(problem.to_owned()));
@@ -59,7 +63,7 @@ impl DeletedRows {
     }
 
     /// If the filter has a problem, reading a row that it could match fails.
-    pub fn of(id: TombstoneId, filter: Arc<RowFilter>, (start, end): (Timestamp, Timestamp)) -> Self {
+    pub fn of(id: DeleteRequestId, filter: Arc<RowFilter>, (start, end): (Timestamp, Timestamp)) -> Self {
         Self { id, filter, start, end }
     }
 
@@ -75,7 +79,7 @@ impl HiddenRows {
 
     /// The same retention with only these delete requests, which are sorted.
     #[must_use]
-    pub fn only(&self, ids: &[TombstoneId]) -> Self {
+    pub fn only(&self, ids: &[DeleteRequestId]) -> Self {
         let deletes = self.deletes.iter().filter(|delete| ids.binary_search(&delete.id).is_ok());
         Self { expiry: self.expiry.clone(), deletes: deletes.cloned().collect() }
     }
@@ -129,7 +133,7 @@ impl HiddenRows {
         &self,
         first: Timestamp,
         last: Timestamp,
-    ) -> impl Iterator<Item = (TombstoneId, &RequiredNeedles)> {
+    ) -> impl Iterator<Item = (DeleteRequestId, &RequiredNeedles)> {
         let needs_lines =
             move |delete: &&DeletedRows| !delete.filter.matches_all_rows() && delete.touches(first, last);
         self.deletes.iter().filter(needs_lines).map(|delete| (delete.id, delete.filter.needles()))
@@ -152,7 +156,7 @@ impl HiddenRows {
     }
 
     /// Ids of all delete requests.
-    pub fn deletes(&self) -> impl Iterator<Item = TombstoneId> {
+    pub fn deletes(&self) -> impl Iterator<Item = DeleteRequestId> {
         self.deletes.iter().map(|delete| delete.id)
     }
 }
@@ -178,7 +182,7 @@ pub struct RowHider {
     budget: Arc<QueryBudget>,
     streams: HashMap<StreamId, Arc<StreamVisibility>>,
     stream_deletes: usize,
-    last_request: Option<TombstoneId>,
+    last_request: Option<DeleteRequestId>,
     /// Rows that were hidden by each delete request.
     deleted: Vec<u64>,
 }
@@ -207,12 +211,12 @@ impl RowHider {
     }
 
     /// The delete request whose filter ran last. After a failure, it is the likely cause.
-    pub fn last_request(&self) -> Option<TombstoneId> {
+    pub fn last_request(&self) -> Option<DeleteRequestId> {
         self.last_request
     }
 
     /// The number of rows that each delete request has hidden so far. A row counts for each request that matches it.
-    pub fn deleted_rows(&self) -> impl Iterator<Item = (TombstoneId, u64)> {
+    pub fn deleted_rows(&self) -> impl Iterator<Item = (DeleteRequestId, u64)> {
         self.hidden.deletes().zip(self.deleted.iter().copied())
     }
 
@@ -247,7 +251,7 @@ impl RowHider {
         visibility: &StreamVisibility,
         chunk: &Chunk,
         rows: Range<usize>,
-        applied: &[TombstoneId],
+        applied: &[DeleteRequestId],
         decoder: &mut Decoder,
         found: &mut impl FnMut(Range<usize>),
     ) -> Result<(), ReadFailure> {

@@ -21,7 +21,7 @@ use larch_logql::{EvalError, MemoryPool, QueryBudget, StopFlag};
 use larch_segment::{
     BuiltSegment, Decoder, Effort, OpenError, Provenance, ReadError, Row, Segment, SegmentWriter, WriteError,
 };
-use larch_types::{ByteSize, ErrorKind, SegmentId, StreamId, Timestamp, TombstoneId};
+use larch_types::{ByteSize, DeleteRequestId, ErrorKind, SegmentId, StreamId, Timestamp};
 
 use cursor::{Cursor, RowRef};
 use proof::RowSum;
@@ -35,7 +35,7 @@ pub struct MergeInput {
     pub id: SegmentId,
     pub bytes: Bytes,
     /// Delete requests whose rows are not in the segment any more, sorted.
-    pub applied: Vec<TombstoneId>,
+    pub applied: Vec<DeleteRequestId>,
     /// Damaged chunks whose rows a repair gives up.
     pub skipped_chunks: BTreeSet<u32>,
 }
@@ -47,7 +47,7 @@ pub struct MergeOutput {
     pub segment: Option<BuiltSegment>,
     pub counts: RowCounts,
     /// Rows that each delete request removed.
-    pub deleted: Vec<(TombstoneId, u64)>,
+    pub deleted: Vec<(DeleteRequestId, u64)>,
 }
 
 /// Every row of the inputs, except those of skipped chunks, is in exactly one of these counts.
@@ -69,7 +69,7 @@ pub enum MergeError {
     Other { wanted: SegmentId, found: SegmentId },
     /// The filter of this request failed, or was the last to run before a stop.
     #[error("apply delete request {0}: {1}")]
-    Delete(TombstoneId, #[source] EvalError),
+    Delete(DeleteRequestId, #[source] EvalError),
     #[error(transparent)]
     Write(#[from] WriteError),
     /// A bug or a memory error. The output is discarded.

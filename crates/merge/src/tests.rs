@@ -111,14 +111,14 @@ fn merged_rows_are_the_union_of_all_inputs() {
 fn expired_and_deleted_rows_are_left_out() {
     let delete = |id: u128, query: &str, from: i64, to: i64| {
         let range = (Timestamp::from_nanos(from), Timestamp::from_nanos(to));
-        DeletedRows::new(TombstoneId::from_u128(id), query, range).unwrap()
+        DeletedRows::new(DeleteRequestId::from_u128(id), query, range).unwrap()
     };
     for seed in 0..40 {
         let random = Random::from_seed(seed);
         let all = random_rows(&random, 200);
         let mut inputs = [build(1, &all), build(2, &all)];
         // The second input no longer has rows that match request 8, so it is not applied there.
-        inputs[1].applied = vec![TombstoneId::from_u128(8)];
+        inputs[1].applied = vec![DeleteRequestId::from_u128(8)];
         let limits = LimitsSettings { retention_period: Span::from_nanos(30), ..Default::default() };
         let retention = Retention::new(&limits).unwrap();
         let deletes = vec![

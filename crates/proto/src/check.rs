@@ -4,7 +4,7 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use bytes::Bytes;
-use larch_types::{Address, ErrorKind, NodeId, Span, TenantId, TombstoneId};
+use larch_types::{Address, DeleteRequestId, ErrorKind, NodeId, Span, TenantId};
 
 /// Error for a message that decodes but has an invalid field.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -100,15 +100,15 @@ pub(crate) fn to_node_ids(nodes: &[NodeId]) -> Vec<Bytes> {
     nodes.iter().map(|node| to_id(node.as_u128())).collect()
 }
 
-pub(crate) fn tombstone_ids(field: &str, ids: &[Bytes]) -> Result<Vec<TombstoneId>, InvalidMessage> {
+pub(crate) fn tombstone_ids(field: &str, ids: &[Bytes]) -> Result<Vec<DeleteRequestId>, InvalidMessage> {
     let mut checked = Vec::with_capacity(ids.len());
     for (index, bytes) in ids.iter().enumerate() {
-        checked.push(TombstoneId::from_u128(id(&format!("{field}[{index}]"), bytes)?));
+        checked.push(DeleteRequestId::from_u128(id(&format!("{field}[{index}]"), bytes)?));
     }
     Ok(checked)
 }
 
-pub(crate) fn to_tombstone_ids(ids: &[TombstoneId]) -> Vec<Bytes> {
+pub(crate) fn to_tombstone_ids(ids: &[DeleteRequestId]) -> Vec<Bytes> {
     ids.iter().map(|id| to_id(id.as_u128())).collect()
 }
 

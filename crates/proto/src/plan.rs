@@ -4,7 +4,7 @@ use std::num::{NonZeroU32, NonZeroU64};
 use std::time::Duration;
 
 use bytes::Bytes;
-use larch_types::{Timestamp, TombstoneId};
+use larch_types::{DeleteRequestId, Timestamp};
 
 use crate::check::{
     list, minutes_per_cell, missing, place, required, to_list, to_nanos, to_tombstone_ids, tombstone_ids,
@@ -22,7 +22,7 @@ pub struct PlanScope {
     /// Segments that ingesters reported as announced in the same query. The planner may not know them yet.
     pub announced: Vec<SegmentEntry>,
     pub max_view_age: Duration,
-    pub tombstones_known: Vec<TombstoneId>,
+    pub tombstones_known: Vec<DeleteRequestId>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

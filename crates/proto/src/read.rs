@@ -3,7 +3,7 @@
 use std::num::NonZeroU32;
 
 use bytes::Bytes;
-use larch_types::{NodeId, TombstoneId};
+use larch_types::{DeleteRequestId, NodeId};
 
 use crate::check::{
     list, minutes_per_cell, missing, node_id, required, to_id, to_list, to_tombstone_ids, tombstone_ids,
@@ -23,7 +23,7 @@ pub struct ReadRequest {
     /// Maximum number of rows. Further rows with the same time as the last one are returned, too. 0 means no
     /// limit.
     pub limit: u64,
-    pub tombstones_known: Vec<TombstoneId>,
+    pub tombstones_known: Vec<DeleteRequestId>,
     /// Lets the node send encoded chunks instead of their rows. Use it only without a limit.
     pub chunks: Option<ChunkOffer>,
 }
@@ -71,7 +71,7 @@ pub struct LabelsRequest {
 pub struct HistogramRequest {
     pub selection: Selection,
     pub minutes_per_cell: NonZeroU32,
-    pub tombstones_known: Vec<TombstoneId>,
+    pub tombstones_known: Vec<DeleteRequestId>,
     /// Rows whose metadata contain one of these labels are reported as gaps.
     pub labels: CountedLabels,
 }
@@ -91,7 +91,7 @@ pub struct ReadHead {
     /// Segments that the node has announced recently.
     pub handed_over: Vec<SegmentEntry>,
     /// Delete requests that were applied to the rows.
-    pub tombstones_applied: Vec<TombstoneId>,
+    pub tombstones_applied: Vec<DeleteRequestId>,
     /// Why rows may be missing from the answer.
     pub warnings: Vec<String>,
     /// Open and recent comparisons of a node that has restarted.

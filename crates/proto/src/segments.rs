@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use larch_types::{Day, InvalidDay, NodeId, SegmentId, Timestamp, TombstoneId};
+use larch_types::{Day, DeleteRequestId, InvalidDay, NodeId, SegmentId, Timestamp};
 
 use crate::check::{
     id, list, missing, node_id, optional, required, to_id, to_list, to_tombstone_ids, tombstone_ids,
@@ -57,13 +57,13 @@ pub struct SegmentEntry {
     /// Labels that are not listed can have any value.
     pub label_summaries: Vec<LabelSummary>,
     /// Delete requests whose rows are already missing from the segment.
-    pub tombstones_applied: Vec<TombstoneId>,
+    pub tombstones_applied: Vec<DeleteRequestId>,
 }
 
 /// Accepted delete request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tombstone {
-    pub id: TombstoneId,
+    pub id: DeleteRequestId,
     /// LogQL query: a stream selector with optional line filters.
     pub query: String,
     /// Inclusive.
@@ -229,7 +229,12 @@ impl TryFrom<wire::types::Tombstone> for Tombstone {
 
     fn try_from(tombstone: wire::types::Tombstone) -> Result<Self, InvalidMessage> {
         let (start, end) = range(tombstone.start_ns, tombstone.end_ns)?;
-        Ok(Self { id: TombstoneId::from_u128(id("id", &tombstone.id)?), query: tombstone.query, start, end })
+        Ok(Self {
+            id: DeleteRequestId::from_u128(id("id", &tombstone.id)?),
+            query: tombstone.query,
+            start,
+            end,
+        })
     }
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use larch_types::{FactId, NodeId, SegmentId, TombstoneId};
+use larch_types::{DeleteRequestId, FactId, NodeId, SegmentId};
 use tokio::task::JoinError;
 
 use crate::clock::{Clock, SystemClock};
@@ -66,8 +66,8 @@ impl Env {
         FactId::new(self.unix_millis(), self.random.next_u128())
     }
 
-    pub fn new_tombstone_id(&self) -> TombstoneId {
-        TombstoneId::new(self.unix_millis(), self.random.next_u128())
+    pub fn new_tombstone_id(&self) -> DeleteRequestId {
+        DeleteRequestId::new(self.unix_millis(), self.random.next_u128())
     }
 
     fn unix_millis(&self) -> u64 {

@@ -1,6 +1,6 @@
 //! Footer and trailer at the end of a segment: provenance, totals and the table of sections.
 
-use larch_types::{NodeId, SegmentId, Timestamp, TombstoneId};
+use larch_types::{DeleteRequestId, NodeId, SegmentId, Timestamp};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::error::{Corrupt, OpenError, Section};
@@ -17,7 +17,7 @@ pub struct Provenance {
     /// Other outputs of the same merge.
     pub siblings: Vec<SegmentId>,
     /// Delete requests that were already applied to the rows.
-    pub tombstones: Vec<TombstoneId>,
+    pub tombstones: Vec<DeleteRequestId>,
 }
 
 impl Provenance {
@@ -109,7 +109,7 @@ impl Footer {
             uploader: NodeId::from_u128(cursor.u128_le()?),
             inputs: read_ids(&mut cursor)?.into_iter().map(SegmentId::from_u128).collect(),
             siblings: read_ids(&mut cursor)?.into_iter().map(SegmentId::from_u128).collect(),
-            tombstones: read_ids(&mut cursor)?.into_iter().map(TombstoneId::from_u128).collect(),
+            tombstones: read_ids(&mut cursor)?.into_iter().map(DeleteRequestId::from_u128).collect(),
         };
         let totals = Totals {
             rows: cursor.varint()?,

@@ -79,7 +79,7 @@ ulid_type! {
 
 ulid_type! {
     /// Accepted delete request.
-    TombstoneId, "tombstone"
+    DeleteRequestId, "delete request"
 }
 
 /// Identifies and orders pushes. The distributor sets it once per push, before replication. Rows of a stream

@@ -42,7 +42,7 @@ mod time;
 
 pub use address::{Address, InvalidAddress};
 pub use error::{ErrorKind, KindRow};
-pub use ids::{FactId, InvalidId, NodeId, PushStamp, SegmentId, TombstoneId};
+pub use ids::{DeleteRequestId, FactId, InvalidId, NodeId, PushStamp, SegmentId};
 pub use labels::{InvalidLabels, Label, Labels, write_canonical};
 pub use labels_text::canonical_pairs;
 pub use matcher::{MatchOp, Matcher};

@@ -10,7 +10,7 @@ use larch_proto::{PlanScope, SegmentEntry, Tombstone};
 use larch_rpc::CallError;
 use larch_segment::Corrupt;
 use larch_store::{DeleteRequest, DeleteState, Deletes, Segments, filter_may_match, filter_streams};
-use larch_types::{ErrorKind, TenantId, Timestamp, TombstoneId};
+use larch_types::{DeleteRequestId, ErrorKind, TenantId, Timestamp};
 
 use crate::failure::{corrupt, failed, panicked};
 use crate::selection::VisibleSelection;
@@ -21,7 +21,7 @@ const PARALLEL_SEGMENTS: usize = 16;
 /// A request in the time range of the plan.
 #[derive(Clone)]
 struct Candidate {
-    id: TombstoneId,
+    id: DeleteRequestId,
     start: Timestamp,
     end: Timestamp,
     filter: Arc<RowFilter>,
@@ -66,7 +66,7 @@ pub(crate) async fn find(
         }
         let calls: Vec<_> =
             entries.iter().map(|entry| matching(segments, tenant, entry, selection, &open)).collect();
-        let found: Vec<Vec<TombstoneId>> =
+        let found: Vec<Vec<DeleteRequestId>> =
             stream::iter(calls).buffered(PARALLEL_SEGMENTS).try_collect().await?;
         ids.extend(found.into_iter().flatten());
         open.retain(|candidate| !ids.contains(&candidate.id));
@@ -88,7 +88,7 @@ async fn matching(
     entry: &SegmentEntry,
     selection: &VisibleSelection,
     candidates: &[Candidate],
-) -> Result<Vec<TombstoneId>, CallError> {
+) -> Result<Vec<DeleteRequestId>, CallError> {
     let is_open = |one: &&Candidate| {
         one.start <= entry.last
             && entry.first < one.end

@@ -20,8 +20,8 @@ use larch_store::{
 };
 use larch_telemetry::Registry;
 use larch_types::{
-    ErrorKind, FactId, Monotonic, NodeId, RequestId, SegmentId, Span, StreamShard, TenantId, Timestamp,
-    TombstoneId, TraceContext,
+    DeleteRequestId, ErrorKind, FactId, Monotonic, NodeId, RequestId, SegmentId, Span, StreamShard, TenantId,
+    Timestamp, TraceContext,
 };
 
 use crate::metrics::Metrics;
@@ -455,8 +455,8 @@ async fn deletes_are_named_while_segments_have_their_rows() {
     let fixture = Fixture::with(limits);
     let lines: &[Line<'_>] = &[(r#"{app="a"}"#, 5, "x"), (r#"{app="b"}"#, 7, "x")];
     let entry = fixture.put(1, day(0), lines).await;
-    let (id, deletes) = (TombstoneId::from_u128(9), Deletes::new(fixture.store.clone(), Env::system()));
-    let heads = async |selector: &str, entry: &SegmentEntry, known: Vec<TombstoneId>| {
+    let (id, deletes) = (DeleteRequestId::from_u128(9), Deletes::new(fixture.store.clone(), Env::system()));
+    let heads = async |selector: &str, entry: &SegmentEntry, known: Vec<DeleteRequestId>| {
         let announced = vec![entry.clone()];
         let scope = PlanScope { announced, tombstones_known: known, ..scope(selector, 0, 50) };
         let of = PlanTarget::AllRows;
@@ -508,7 +508,7 @@ async fn streams_without_a_visible_row_have_no_labels() {
     for (id, query) in [(1, r#"{app=~".+"} |= "x""#), (2, r#"{app="whole"}"#)] {
         let (start, end) = (Timestamp::from_secs(ago(60)), Timestamp::from_secs(now));
         let new = NewDelete { query: query.to_owned(), start, end, created: end };
-        deletes.create(&tenant(), TombstoneId::from_u128(id), new).await.unwrap();
+        deletes.create(&tenant(), DeleteRequestId::from_u128(id), new).await.unwrap();
     }
     for (end, want) in [(now, &["later", "old-and-new", "some"][..]), (ago(10), &["old-and-new", "some"])] {
         let scope = PlanScope { announced: vec![entry.clone()], ..scope(r#"{app=~".+"}"#, ago(240), end) };
@@ -538,7 +538,7 @@ async fn labels_read_lines_only_if_a_delete_request_may_match_them() {
         let (start, end) = (Timestamp::EPOCH, Timestamp::from_secs(10));
         let new = NewDelete { query: format!(r#"{{app=~".+"}} |= "{needle}""#), start, end, created: end };
         let deletes = Deletes::new(fixture.store.clone(), Env::system());
-        deletes.create(&tenant(), TombstoneId::from_u128(1), new).await.unwrap();
+        deletes.create(&tenant(), DeleteRequestId::from_u128(1), new).await.unwrap();
         let scope = scope(r#"{app="a"}"#, 0, 100);
         if is_read {
             let request = PlanLabelsRequest { scope, query: LabelsQuery::Names };

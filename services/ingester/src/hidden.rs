@@ -5,7 +5,7 @@ use larch_launch::TenantLimits;
 use larch_rpc::CallError;
 use larch_runtime::Env;
 use larch_store::{DeleteState, Deletes};
-use larch_types::{ErrorKind, TenantId, TombstoneId};
+use larch_types::{DeleteRequestId, ErrorKind, TenantId};
 
 use crate::selection::panicked;
 
@@ -17,7 +17,11 @@ pub(crate) struct HiddenRules {
 
 impl HiddenRules {
     /// Includes delete requests that the caller knows, even if this process does not know them yet.
-    pub(crate) async fn of(&self, tenant: &TenantId, known: &[TombstoneId]) -> Result<HiddenRows, CallError> {
+    pub(crate) async fn of(
+        &self,
+        tenant: &TenantId,
+        known: &[DeleteRequestId],
+    ) -> Result<HiddenRows, CallError> {
         if !self.limits.is_retention_enabled() {
             return Ok(HiddenRows::default());
         }

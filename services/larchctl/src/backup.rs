@@ -9,7 +9,7 @@ use larch_store::{
     CareError, CopyDirection, CopyPart, CopyRoute, CopyTotals, DELETES_LEASE, DeleteDocument, DeleteState,
     Deletes, Finding, NewDelete, copy_marks, copy_tenant,
 };
-use larch_types::{Span, TenantId, Timestamp, TombstoneId};
+use larch_types::{DeleteRequestId, Span, TenantId, Timestamp};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -224,7 +224,7 @@ impl Transfer<'_> {
         tenant: &TenantId,
         target: &TenantId,
         part: CopyPart,
-    ) -> Result<Vec<TombstoneId>, CareError> {
+    ) -> Result<Vec<DeleteRequestId>, CareError> {
         let route = CopyRoute {
             from: (&self.from.store, &self.from.catalog, tenant),
             to: (&self.to.store, &self.to.catalog, target),

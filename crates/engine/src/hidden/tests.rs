@@ -35,12 +35,12 @@ fn retention(hours: i64, of_b: i64) -> Retention {
 
 fn delete(id: u128, query: &str, hours: Range<i64>) -> DeletedRows {
     let (start, end) = (NOW.minus(Span::from_hours(hours.end)), NOW.minus(Span::from_hours(hours.start)));
-    DeletedRows::new(TombstoneId::from_u128(id), query, (start, end)).unwrap()
+    DeletedRows::new(DeleteRequestId::from_u128(id), query, (start, end)).unwrap()
 }
 
 /// The visible hours of streams `a` and `b`, newest first.
 fn visible(hidden: HiddenRows, applied: &[u128]) -> [Vec<i64>; 2] {
-    let applied: Vec<TombstoneId> = applied.iter().map(|id| TombstoneId::from_u128(*id)).collect();
+    let applied: Vec<DeleteRequestId> = applied.iter().map(|id| DeleteRequestId::from_u128(*id)).collect();
     let (segment, bytes) = segment(8);
     let (mut hider, mut decoder) = (RowHider::new(Arc::new(hidden)), Decoder::new());
     let mut found = [Vec::new(), Vec::new()];
@@ -93,12 +93,12 @@ fn ranges_without_hidden_rows_are_known() {
     let hours = |hours: i64| NOW.minus(Span::from_hours(hours));
     assert!(!hidden.touches(hours(2), hours(1)) && hidden.touches(hours(3), hours(1)));
     assert!(!hidden.may_expire(hours(5)) && hidden.may_expire(hours(6)));
-    assert!(DeletedRows::new(TombstoneId::from_u128(1), "rate({a=\"b\"}[1m])", (NOW, NOW)).is_err());
+    assert!(DeletedRows::new(DeleteRequestId::from_u128(1), "rate({a=\"b\"}[1m])", (NOW, NOW)).is_err());
 }
 
 /// The visible rows of each stream, or the error.
 fn try_visible(filter: RowFilter, budget: &Arc<QueryBudget>) -> Vec<Result<usize, String>> {
-    let delete = DeletedRows::of(TombstoneId::from_u128(1), Arc::new(filter), (Timestamp::EPOCH, NOW));
+    let delete = DeletedRows::of(DeleteRequestId::from_u128(1), Arc::new(filter), (Timestamp::EPOCH, NOW));
     let mut hider = RowHider::new(Arc::new(HiddenRows::new(None, NOW, vec![delete]))).within(budget);
     let ((segment, bytes), mut decoder) = (segment(8), Decoder::new());
     let chunk = segment.chunk_of(&bytes, 0, Columns::ALL).unwrap();

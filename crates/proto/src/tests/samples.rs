@@ -4,8 +4,8 @@ use std::num::{NonZeroU32, NonZeroU64};
 use std::time::Duration;
 
 use larch_types::{
-    ErrorKind, MatchOp, Matcher, NodeId, PushStamp, SegmentId, Span, StreamShard, TenantId, Timestamp,
-    TombstoneId, TraceContext, WriteShard,
+    DeleteRequestId, ErrorKind, MatchOp, Matcher, NodeId, PushStamp, SegmentId, Span, StreamShard, TenantId,
+    Timestamp, TraceContext, WriteShard,
 };
 use prost::Message;
 
@@ -31,8 +31,8 @@ fn node(dice: &mut Dice<'_>) -> NodeId {
     NodeId::from_u128(dice.u128())
 }
 
-fn tombstone_id(dice: &mut Dice<'_>) -> TombstoneId {
-    TombstoneId::from_u128(dice.u128())
+fn tombstone_id(dice: &mut Dice<'_>) -> DeleteRequestId {
+    DeleteRequestId::from_u128(dice.u128())
 }
 
 fn time(dice: &mut Dice<'_>) -> Timestamp {

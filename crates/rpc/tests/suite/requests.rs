@@ -12,8 +12,8 @@ use larch_proto::{
 };
 use larch_rpc::{CallContext, Deadline, TenantContext};
 use larch_types::{
-    MatchOp, Matcher, NodeId, PushStamp, SegmentId, Span, StreamShard, Timestamp, TombstoneId, TraceContext,
-    WriteShard,
+    DeleteRequestId, MatchOp, Matcher, NodeId, PushStamp, SegmentId, Span, StreamShard, Timestamp,
+    TraceContext, WriteShard,
 };
 
 /// Deadline for tests that do not test deadlines: long enough for any machine.
@@ -50,8 +50,8 @@ fn needles() -> Vec<NeedleGroup> {
     vec![NeedleGroup { any_of: vec![needle] }]
 }
 
-fn tombstone() -> TombstoneId {
-    TombstoneId::from_u128(u128::MAX)
+fn tombstone() -> DeleteRequestId {
+    DeleteRequestId::from_u128(u128::MAX)
 }
 
 pub(crate) fn segment_entry() -> SegmentEntry {

@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use larch_types::TombstoneId;
+use larch_types::DeleteRequestId;
 
 use super::content::{Content, Finding, Problem};
 use super::copy_plan::{CopyDirection, CopyPart, CopyPlan, CopyRoute, Object, plan_copy};
@@ -42,7 +42,7 @@ pub struct CopyReport {
     /// Damaged objects of the source, which were not copied. Sorted by name.
     pub findings: Vec<Finding>,
     /// The delete requests of the source, copied or not.
-    pub requests: Vec<TombstoneId>,
+    pub requests: Vec<DeleteRequestId>,
 }
 
 /// When an object of the target counts as present.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use larch_proto::{EmbeddedLocation, LabelSummary, Partition, SegmentEntry};
-use larch_types::{FactId, NodeId, SegmentId, Timestamp, TombstoneId};
+use larch_types::{DeleteRequestId, FactId, NodeId, SegmentId, Timestamp};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::cursor::Cursor;
@@ -413,11 +413,11 @@ fn embedded(cursor: &mut Cursor<'_>) -> Result<Option<EmbeddedLocation>, DecodeE
     }
 }
 
-fn tombstones(cursor: &mut Cursor<'_>) -> Result<Vec<TombstoneId>, DecodeError> {
+fn tombstones(cursor: &mut Cursor<'_>) -> Result<Vec<DeleteRequestId>, DecodeError> {
     let count = cursor.count(ID_BYTES)?;
     let mut ids = Vec::with_capacity(count);
     for _ in 0..count {
-        ids.push(TombstoneId::from_u128(cursor.u128()?));
+        ids.push(DeleteRequestId::from_u128(cursor.u128()?));
     }
     Ok(ids)
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use larch_types::{SegmentId, TenantId, Timestamp, TombstoneId};
+use larch_types::{DeleteRequestId, SegmentId, TenantId, Timestamp};
 
 use super::document::{DeleteReport, LogEntry, MAX_BYTES, NewDelete, RemovedRows, decode, encode};
 use super::known::Part;
@@ -17,10 +17,10 @@ const LOST_QUERY: &str = r#"{delete_request="lost"}"#;
 /// A document with content that readers need. Of the others, they only need the name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DeleteDocument {
-    Request(TombstoneId),
+    Request(DeleteRequestId),
     LogEntry(u64),
-    Rewrite(TombstoneId, SegmentId),
-    Report(TombstoneId),
+    Rewrite(DeleteRequestId, SegmentId),
+    Report(DeleteRequestId),
 }
 
 impl DeleteDocument {
@@ -71,7 +71,7 @@ pub(crate) async fn unlisted_requests(
     tenant: &TenantId,
     listed: &[ListedObject],
 ) -> Result<Vec<DeleteDocument>, CareError> {
-    let (mut named, mut found) = (BTreeSet::<TombstoneId>::new(), BTreeSet::new());
+    let (mut named, mut found) = (BTreeSet::<DeleteRequestId>::new(), BTreeSet::new());
     for ListedObject { name, .. } in listed {
         match DeleteDocument::of_name(name) {
             Some(DeleteDocument::Request(id)) => found.extend([id]),
@@ -79,7 +79,7 @@ pub(crate) async fn unlisted_requests(
                 match store.get(&entry.key(tenant)?, MAX_BYTES).await {
                     Ok(bytes) => {
                         let entry = decode::<LogEntry>(&bytes).ok();
-                        named.extend(entry.and_then(|entry| entry.id.parse::<TombstoneId>().ok()));
+                        named.extend(entry.and_then(|entry| entry.id.parse::<DeleteRequestId>().ok()));
                     }
                     Err(error) if error.failure().is_transient() => return Err(error.into()),
                     // The caller finds the damage when it reads the entry.
@@ -121,8 +121,9 @@ impl Deletes {
     }
 
     /// Adds copied requests to the log, so that running readers find them. Returns the number of those that it lacked.
-    pub async fn complete_log(&self, tenant: &TenantId, ids: &[TombstoneId]) -> Result<u64, CareError> {
-        let mut unnamed: BTreeMap<String, TombstoneId> = ids.iter().map(|id| (id.to_string(), *id)).collect();
+    pub async fn complete_log(&self, tenant: &TenantId, ids: &[DeleteRequestId]) -> Result<u64, CareError> {
+        let mut unnamed: BTreeMap<String, DeleteRequestId> =
+            ids.iter().map(|id| (id.to_string(), *id)).collect();
         let mut number = 0;
         while let Some(entry) = self.log_entry(tenant, number).await? {
             unnamed.remove(&entry.id);

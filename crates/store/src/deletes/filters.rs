@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use larch_logql::{QueryBudget, RowFilter};
-use larch_types::{TenantId, TombstoneId};
+use larch_types::{DeleteRequestId, TenantId};
 
 use super::Deletes;
 use crate::filter_threads::{FilterPanic, FilterThreads};
@@ -20,7 +20,7 @@ pub(super) struct Filters {
     compiling: tokio::sync::Mutex<()>,
 }
 
-type KnownFilters = BTreeMap<TombstoneId, Arc<RowFilter>>;
+type KnownFilters = BTreeMap<DeleteRequestId, Arc<RowFilter>>;
 
 impl Deletes {
     /// The threads on which filters must run.
@@ -35,7 +35,7 @@ impl Deletes {
     pub async fn filters(
         &self,
         tenant: &TenantId,
-        wanted: &[(TombstoneId, &str)],
+        wanted: &[(DeleteRequestId, &str)],
     ) -> Result<Vec<Arc<RowFilter>>, FilterPanic> {
         if wanted.is_empty() {
             return Ok(Vec::new());
@@ -58,7 +58,7 @@ impl Deletes {
 }
 
 impl Filters {
-    fn cached(&self, wanted: &[(TombstoneId, &str)]) -> Option<Vec<Arc<RowFilter>>> {
+    fn cached(&self, wanted: &[(DeleteRequestId, &str)]) -> Option<Vec<Arc<RowFilter>>> {
         let (known, mut room) = (lock(&self.known), MAX_FILTER_BYTES);
         let mut found = Vec::with_capacity(wanted.len());
         for (id, _) in wanted {
@@ -73,7 +73,7 @@ impl Filters {
 /// The result is incomplete if the budget is stopped, but then nobody waits for it.
 fn compile(
     known: &Mutex<KnownFilters>,
-    wanted: &[(TombstoneId, String)],
+    wanted: &[(DeleteRequestId, String)],
     budget: &QueryBudget,
 ) -> Vec<Arc<RowFilter>> {
     let (mut found, mut room) = (Vec::with_capacity(wanted.len()), MAX_FILTER_BYTES);
@@ -87,7 +87,7 @@ fn compile(
     // Queriers ask only for some requests, and never learn which of the others are cancelled.
     let mut known = lock(known);
     if bytes_of(&known) > MAX_FILTER_BYTES {
-        let ids: BTreeSet<TombstoneId> = wanted.iter().take(found.len()).map(|(id, _)| *id).collect();
+        let ids: BTreeSet<DeleteRequestId> = wanted.iter().take(found.len()).map(|(id, _)| *id).collect();
         known.retain(|id, _| ids.contains(id));
     }
     found

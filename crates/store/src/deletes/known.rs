@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
 
-use larch_types::{SegmentId, TombstoneId};
+use larch_types::{DeleteRequestId, SegmentId};
 
 use super::document::NewDelete;
 use super::{DeleteRequest, DeleteState, DeleteStep};
@@ -66,20 +66,20 @@ impl FromStr for Part {
 /// The known documents of a tenant. They only grow.
 #[derive(Debug, Default)]
 pub(super) struct KnownDeletes {
-    requests: BTreeMap<TombstoneId, NewDelete>,
-    marks: BTreeMap<TombstoneId, BTreeSet<Part>>,
+    requests: BTreeMap<DeleteRequestId, NewDelete>,
+    marks: BTreeMap<DeleteRequestId, BTreeSet<Part>>,
 }
 
 impl KnownDeletes {
-    pub(super) fn has(&self, id: TombstoneId) -> bool {
+    pub(super) fn has(&self, id: DeleteRequestId) -> bool {
         self.requests.contains_key(&id)
     }
 
-    pub(super) fn add_request(&mut self, id: TombstoneId, request: NewDelete) {
+    pub(super) fn add_request(&mut self, id: DeleteRequestId, request: NewDelete) {
         self.requests.insert(id, request);
     }
 
-    pub(super) fn add_mark(&mut self, id: TombstoneId, part: Part) {
+    pub(super) fn add_mark(&mut self, id: DeleteRequestId, part: Part) {
         if matches!(part, Part::Started | Part::Report | Part::Cancelled) {
             self.marks.entry(id).or_default().insert(part);
         }

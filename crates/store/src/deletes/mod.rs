@@ -26,7 +26,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use larch_runtime::Env;
-use larch_types::{Monotonic, SegmentId, TenantId, Timestamp, TombstoneId};
+use larch_types::{DeleteRequestId, Monotonic, SegmentId, TenantId, Timestamp};
 
 use crate::early_refresh::EarlyRefresh;
 use crate::error::{Operation, StoreError};
@@ -61,7 +61,7 @@ const MAX_LOG_TRIES: u32 = 20;
 /// A delete request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeleteRequest {
-    pub id: TombstoneId,
+    pub id: DeleteRequestId,
     /// A log query. Rows that it returns are deleted.
     pub query: String,
     /// Inclusive.
@@ -153,7 +153,7 @@ impl Deletes {
     pub async fn with(
         &self,
         tenant: &TenantId,
-        known_elsewhere: &[TombstoneId],
+        known_elsewhere: &[DeleteRequestId],
     ) -> Result<Arc<Vec<DeleteRequest>>, CareError> {
         let (slot, env) = (self.slot(tenant), &self.0.env);
         if slot.is_recent(env.clock.monotonic(), MAX_AGE) {
@@ -178,7 +178,12 @@ impl Deletes {
     }
 
     /// Stores a new request. This process knows it at once.
-    pub async fn create(&self, tenant: &TenantId, id: TombstoneId, new: NewDelete) -> Result<(), CareError> {
+    pub async fn create(
+        &self,
+        tenant: &TenantId,
+        id: DeleteRequestId,
+        new: NewDelete,
+    ) -> Result<(), CareError> {
         self.put(tenant, id, Part::Request, &new).await?;
         let slot = self.slot(tenant);
         let mut state = slot.state.lock().await;
@@ -189,7 +194,7 @@ impl Deletes {
     }
 
     /// Makes the rows visible again.
-    pub async fn cancel(&self, tenant: &TenantId, id: TombstoneId) -> Result<(), CareError> {
+    pub async fn cancel(&self, tenant: &TenantId, id: DeleteRequestId) -> Result<(), CareError> {
         self.mark(tenant, id, Part::Cancelled).await?;
         let slot = self.slot(tenant);
         let mut state = slot.state.lock().await;
@@ -197,13 +202,13 @@ impl Deletes {
     }
 
     /// Records that rows may be removed from now on. Returns false if the request was cancelled.
-    pub async fn start(&self, tenant: &TenantId, id: TombstoneId) -> Result<bool, CareError> {
+    pub async fn start(&self, tenant: &TenantId, id: DeleteRequestId) -> Result<bool, CareError> {
         self.mark(tenant, id, Part::Started).await?;
         Ok(!self.is_cancelled(tenant, id).await?)
     }
 
     /// Asks the store, because a listing may lag.
-    pub async fn is_cancelled(&self, tenant: &TenantId, id: TombstoneId) -> Result<bool, CareError> {
+    pub async fn is_cancelled(&self, tenant: &TenantId, id: DeleteRequestId) -> Result<bool, CareError> {
         match self.0.store.head(&key(tenant, id, Part::Cancelled)?).await {
             Ok(_) => Ok(true),
             Err(error) if error.is_missing() => Ok(false),
@@ -215,7 +220,7 @@ impl Deletes {
     pub async fn reached(
         &self,
         tenant: &TenantId,
-        id: TombstoneId,
+        id: DeleteRequestId,
         step: DeleteStep,
     ) -> Result<Option<Timestamp>, CareError> {
         match self.0.store.head(&key(tenant, id, step.into())?).await {
@@ -226,12 +231,12 @@ impl Deletes {
     }
 
     /// Records [`DeleteStep::Uploaded`].
-    pub async fn mark_uploaded(&self, tenant: &TenantId, id: TombstoneId) -> Result<(), CareError> {
+    pub async fn mark_uploaded(&self, tenant: &TenantId, id: DeleteRequestId) -> Result<(), CareError> {
         self.mark(tenant, id, Part::Uploaded).await
     }
 
     /// Records [`DeleteStep::Erased`].
-    pub async fn mark_erased(&self, tenant: &TenantId, id: TombstoneId) -> Result<(), CareError> {
+    pub async fn mark_erased(&self, tenant: &TenantId, id: DeleteRequestId) -> Result<(), CareError> {
         self.mark(tenant, id, Part::Erased).await
     }
 
@@ -239,7 +244,7 @@ impl Deletes {
     pub async fn add_removed(
         &self,
         tenant: &TenantId,
-        id: TombstoneId,
+        id: DeleteRequestId,
         segment: SegmentId,
         removed: &RemovedRows,
     ) -> Result<(), CareError> {
@@ -247,7 +252,11 @@ impl Deletes {
     }
 
     /// All rewrites for a request.
-    pub async fn removed(&self, tenant: &TenantId, id: TombstoneId) -> Result<Vec<RemovedRows>, CareError> {
+    pub async fn removed(
+        &self,
+        tenant: &TenantId,
+        id: DeleteRequestId,
+    ) -> Result<Vec<RemovedRows>, CareError> {
         let mut all = Vec::new();
         for object in list(&self.0.store, &Folder::documents(tenant, DocumentKind::Deletes)).await? {
             if let Some((of, part @ Part::Removed(_))) = part_of(&object.name)
@@ -263,7 +272,7 @@ impl Deletes {
     pub async fn finish(
         &self,
         tenant: &TenantId,
-        id: TombstoneId,
+        id: DeleteRequestId,
         report: &DeleteReport,
     ) -> Result<(), CareError> {
         self.put(tenant, id, Part::Report, report).await?;
@@ -275,7 +284,7 @@ impl Deletes {
     pub async fn report(
         &self,
         tenant: &TenantId,
-        id: TombstoneId,
+        id: DeleteRequestId,
     ) -> Result<Option<DeleteReport>, CareError> {
         match self.get(tenant, id, Part::Report).await {
             Ok(report) => Ok(Some(report)),
@@ -284,13 +293,13 @@ impl Deletes {
         }
     }
 
-    async fn mark(&self, tenant: &TenantId, id: TombstoneId, part: Part) -> Result<(), CareError> {
+    async fn mark(&self, tenant: &TenantId, id: DeleteRequestId, part: Part) -> Result<(), CareError> {
         self.put(tenant, id, part, &document::Mark::at(self.0.env.clock.now())).await?;
         self.learn_mark(tenant, id, part).await;
         Ok(())
     }
 
-    async fn learn_mark(&self, tenant: &TenantId, id: TombstoneId, part: Part) {
+    async fn learn_mark(&self, tenant: &TenantId, id: DeleteRequestId, part: Part) {
         let slot = self.slot(tenant);
         let mut state = slot.state.lock().await;
         state.known.add_mark(id, part);
@@ -382,7 +391,7 @@ impl Deletes {
     async fn read(
         &self,
         tenant: &TenantId,
-        id: TombstoneId,
+        id: DeleteRequestId,
         state: &mut TenantState,
     ) -> Result<(), CareError> {
         if !state.known.has(id) {
@@ -394,7 +403,7 @@ impl Deletes {
     async fn get<T: serde::de::DeserializeOwned>(
         &self,
         tenant: &TenantId,
-        id: TombstoneId,
+        id: DeleteRequestId,
         part: Part,
     ) -> Result<T, CareError> {
         self.get_document(&key(tenant, id, part)?).await
@@ -408,7 +417,7 @@ impl Deletes {
     async fn put(
         &self,
         tenant: &TenantId,
-        id: TombstoneId,
+        id: DeleteRequestId,
         part: Part,
         document: &impl serde::Serialize,
     ) -> Result<(), CareError> {
@@ -449,7 +458,7 @@ fn damaged(key: &str, problem: &str) -> CareError {
     CareError::Document { key: key.to_owned(), problem: format!("{problem}; run `larchctl repair`") }
 }
 
-fn key(tenant: &TenantId, id: TombstoneId, part: Part) -> Result<Key, CareError> {
+fn key(tenant: &TenantId, id: DeleteRequestId, part: Part) -> Result<Key, CareError> {
     let parts = [id.to_string(), part.to_string()];
     Key::document(tenant, DocumentKind::Deletes, &[&parts[0], &parts[1]]).map_err(CareError::Name)
 }
@@ -458,7 +467,7 @@ fn log_key(tenant: &TenantId, number: u64) -> Result<Key, CareError> {
     Key::document(tenant, DocumentKind::Deletes, &["log", &number.to_string()]).map_err(CareError::Name)
 }
 
-fn part_of(name: &str) -> Option<(TombstoneId, Part)> {
+fn part_of(name: &str) -> Option<(DeleteRequestId, Part)> {
     let parts = parse_document_name(name)?;
     let [id, part] = parts.as_slice() else { return None };
     Some((id.parse().ok()?, part.parse().ok()?))

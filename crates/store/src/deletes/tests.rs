@@ -15,8 +15,8 @@ fn new(query: &str) -> NewDelete {
     NewDelete { query: query.to_owned(), start: at(1), end: at(5), created: at(6) }
 }
 
-fn id(number: u128) -> TombstoneId {
-    TombstoneId::from_u128(number)
+fn id(number: u128) -> DeleteRequestId {
+    DeleteRequestId::from_u128(number)
 }
 
 /// Two processes with the same store.

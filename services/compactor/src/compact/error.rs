@@ -5,7 +5,7 @@ use std::time::Duration;
 use larch_engine::request_id;
 use larch_merge::MergeError;
 use larch_store::{CareError, CatalogError, SegmentError, StoreError};
-use larch_types::{ErrorKind, SegmentId, TombstoneId};
+use larch_types::{DeleteRequestId, ErrorKind, SegmentId};
 
 use crate::sweep::SweepError;
 
@@ -20,10 +20,10 @@ pub(crate) enum CompactError {
     #[error(transparent)]
     Clock(#[from] SweepError),
     #[error("delete request {} is set aside: {}", request_id(*.0), .1)]
-    SetAside(TombstoneId, String),
+    SetAside(DeleteRequestId, String),
     /// `requests` shared the time. They are sorted.
     #[error("applying delete requests to segments took more than {}s; use cheaper filters", .limit.as_secs())]
-    Slow { limit: Duration, requests: Vec<TombstoneId> },
+    Slow { limit: Duration, requests: Vec<DeleteRequestId> },
     #[error("merging panicked")]
     Panic,
 }
@@ -41,7 +41,7 @@ impl CompactError {
     }
 
     /// The delete request that has exceeded its time or memory alone, if that is the problem.
-    pub(crate) fn failed_request(&self) -> Option<TombstoneId> {
+    pub(crate) fn failed_request(&self) -> Option<DeleteRequestId> {
         match self {
             Self::Merge(MergeError::Delete(id, _)) => Some(*id),
             Self::Slow { requests, .. } if requests.len() == 1 => requests.first().copied(),

@@ -14,7 +14,7 @@ use larch_store::{
     DeleteReport, DeleteRequest, DeleteState, DeleteStep, FactKind, FactName, Folder, Input, Key,
     MAX_UNUSED_CACHE_AGE, RemovedRows, partitions_of, survey,
 };
-use larch_types::{FactId, SegmentId, Span, TenantId, Timestamp, TombstoneId};
+use larch_types::{DeleteRequestId, FactId, SegmentId, Span, TenantId, Timestamp};
 use tracing::info;
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -36,7 +36,7 @@ const MAX_WAITS: usize = 100_000;
 #[derive(Debug, Default)]
 pub(super) struct Finisher {
     disks: IngesterDisks,
-    waits: BTreeMap<TombstoneId, Wait>,
+    waits: BTreeMap<DeleteRequestId, Wait>,
 }
 
 /// The reason for which a request is not processed yet.
@@ -95,7 +95,7 @@ impl Finisher {
     async fn is_still_waiting(
         &self,
         context: &CompactContext,
-        id: TombstoneId,
+        id: DeleteRequestId,
         now: Timestamp,
     ) -> Result<bool, CompactError> {
         match self.waits.get(&id) {
@@ -152,7 +152,7 @@ impl Finisher {
         Ok(first.map_or(Progress::Done(removed), Progress::Waiting))
     }
 
-    fn remember(&mut self, tenant: &TenantId, id: TombstoneId, wait: Wait) {
+    fn remember(&mut self, tenant: &TenantId, id: DeleteRequestId, wait: Wait) {
         let waits_for = wait.describe();
         if self.waits.get(&id).is_none_or(|known| known.describe() != waits_for) {
             info!(user = %tenant, delete_request_id = request_id(id), waits_for, "delete request is not processed yet");

@@ -13,7 +13,7 @@ use std::time::Duration;
 use larch_logql::{StopFlag, StopOnDrop};
 use larch_merge::MergeError;
 use larch_runtime::Env;
-use larch_types::{Monotonic, TenantId, TombstoneId};
+use larch_types::{DeleteRequestId, Monotonic, TenantId};
 
 use super::CompactError;
 
@@ -43,11 +43,11 @@ struct State {
 struct SlowTenant {
     since: Monotonic,
     /// Requests, with their problems.
-    set_aside: BTreeMap<TombstoneId, String>,
+    set_aside: BTreeMap<DeleteRequestId, String>,
     /// The request with which each group begins, except for the first group.
-    groups: BTreeSet<TombstoneId>,
+    groups: BTreeSet<DeleteRequestId>,
     /// The group of the current pass. `None` is the first.
-    turn: Option<TombstoneId>,
+    turn: Option<DeleteRequestId>,
     rests_until: Monotonic,
 }
 
@@ -68,7 +68,7 @@ impl Lane {
     pub(super) async fn compute<T: Send + 'static>(
         self,
         env: &Env,
-        requests: Vec<TombstoneId>,
+        requests: Vec<DeleteRequestId>,
         raw_bytes: u64,
         work: impl FnOnce(&StopFlag) -> Result<T, MergeError> + Send + 'static,
     ) -> Result<T, CompactError> {
@@ -116,7 +116,7 @@ impl SlowTenants {
     pub(super) fn split(
         &self,
         tenant: &TenantId,
-        requests: &[TombstoneId],
+        requests: &[DeleteRequestId],
         wasted: Duration,
         now: Monotonic,
     ) {
@@ -128,7 +128,7 @@ impl SlowTenants {
     }
 
     /// Whether the request is in the group of the current pass.
-    pub(super) fn has_turn(&self, tenant: &TenantId, id: TombstoneId) -> bool {
+    pub(super) fn has_turn(&self, tenant: &TenantId, id: DeleteRequestId) -> bool {
         let state = self.lock();
         state
             .tenants
@@ -144,14 +144,14 @@ impl SlowTenants {
         slow.turn.is_some()
     }
 
-    pub(super) fn set_aside(&self, tenant: &TenantId, id: TombstoneId, problem: String) {
+    pub(super) fn set_aside(&self, tenant: &TenantId, id: DeleteRequestId, problem: String) {
         if let Some(slow) = self.lock().tenants.get_mut(tenant) {
             slow.set_aside.insert(id, problem);
         }
     }
 
     /// The reason for which a request is set aside.
-    pub(crate) fn problem(&self, tenant: &TenantId, id: TombstoneId) -> Option<String> {
+    pub(crate) fn problem(&self, tenant: &TenantId, id: DeleteRequestId) -> Option<String> {
         self.lock().tenants.get(tenant)?.set_aside.get(&id).cloned()
     }
 

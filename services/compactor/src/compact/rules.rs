@@ -8,7 +8,7 @@ use larch_engine::{DeletedRows, HiddenRows, request_id};
 use larch_limits::{DeletionMode, Retention};
 use larch_proto::SegmentEntry;
 use larch_store::{DeleteRequest, DeleteState};
-use larch_types::{Span, TenantId, Timestamp, TombstoneId};
+use larch_types::{DeleteRequestId, Span, TenantId, Timestamp};
 use tracing::{error, info};
 
 use super::{CompactContext, CompactError};
@@ -25,7 +25,7 @@ pub(crate) struct Rules {
     /// Delete requests whose rows are removed.
     pub(crate) deletes: Vec<DeleteRequest>,
     /// Due requests that cannot be applied now. They are not in `deletes`.
-    pub(crate) set_aside: Vec<(TombstoneId, String)>,
+    pub(crate) set_aside: Vec<(DeleteRequestId, String)>,
     /// Changes when the rules change.
     pub(crate) digest: u64,
     /// Rows that expired before this time are removed.
@@ -39,7 +39,7 @@ impl Rules {
         context: &CompactContext,
         tenant: &TenantId,
         in_force: Vec<DeleteRequest>,
-        only: Option<&[TombstoneId]>,
+        only: Option<&[DeleteRequestId]>,
         now: Timestamp,
     ) -> Result<Self, CompactError> {
         let expired_at = now.minus(CLOCK_MARGIN);
@@ -83,7 +83,7 @@ impl Rules {
     }
 
     /// The delete requests for the times of a segment that are not applied to it yet. They are sorted.
-    pub(crate) fn open_deletes(&self, entries: &[SegmentEntry]) -> Vec<TombstoneId> {
+    pub(crate) fn open_deletes(&self, entries: &[SegmentEntry]) -> Vec<DeleteRequestId> {
         let is_open = |delete: &&DeleteRequest| {
             let touches = |entry: &&SegmentEntry| delete.start <= entry.last && entry.first < delete.end;
             entries

@@ -12,7 +12,7 @@ use larch_segment::{BuiltSegment, Provenance, Segment};
 use larch_store::{
     Input, Key, LATEST_FACT, RemovedRows, SegmentError, SegmentPlace, embedding_add, entry_of,
 };
-use larch_types::{SegmentId, TenantId, TombstoneId};
+use larch_types::{DeleteRequestId, SegmentId, TenantId};
 use tracing::info;
 
 use super::rules::Rules;
@@ -90,7 +90,7 @@ async fn record_deleted(
     tenant: &TenantId,
     id: SegmentId,
     entries: &[SegmentEntry],
-    deleted: &[(TombstoneId, u64)],
+    deleted: &[(DeleteRequestId, u64)],
 ) -> Result<(), CompactError> {
     let place = |entry| SegmentPlace::of(tenant, entry).key.name().to_owned();
     let replaced: Vec<String> = entries.iter().map(place).collect();
@@ -116,11 +116,12 @@ pub(crate) async fn remove(
 }
 
 /// Delete requests whose rows the output does not have: those applied now, and those applied to all inputs before.
-fn applied_deletes(entries: &[SegmentEntry], hidden: &HiddenRows) -> Vec<TombstoneId> {
-    let mut applied: Vec<TombstoneId> = hidden.deletes().collect();
+fn applied_deletes(entries: &[SegmentEntry], hidden: &HiddenRows) -> Vec<DeleteRequestId> {
+    let mut applied: Vec<DeleteRequestId> = hidden.deletes().collect();
     if let Some((first, others)) = entries.split_first() {
-        let is_in_all =
-            |id: &&TombstoneId| others.iter().all(|entry| entry.tombstones_applied.binary_search(id).is_ok());
+        let is_in_all = |id: &&DeleteRequestId| {
+            others.iter().all(|entry| entry.tombstones_applied.binary_search(id).is_ok())
+        };
         applied.extend(first.tombstones_applied.iter().filter(is_in_all));
     }
     applied.sort_unstable();

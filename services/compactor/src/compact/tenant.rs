@@ -12,7 +12,7 @@ use std::time::Duration;
 use larch_merge::MergeError;
 use larch_proto::{Partition, SegmentEntry};
 use larch_store::{CareError, CatalogSets, DeleteState, Survey, partitions_of, survey, survey_tenant};
-use larch_types::{SegmentId, TenantId, Timestamp, TombstoneId};
+use larch_types::{DeleteRequestId, SegmentId, TenantId, Timestamp};
 use tracing::{error, info};
 
 use super::erase::may_have_deleted_rows;
@@ -53,13 +53,13 @@ pub(crate) struct ExaminedDays {
 
 /// Segments without deleted rows, with the digest of the rules. The first request of the rules tells the groups of the slow
 /// lane apart.
-type CleanSegments = HashMap<(SegmentId, Option<TombstoneId>), u64>;
+type CleanSegments = HashMap<(SegmentId, Option<DeleteRequestId>), u64>;
 
 #[derive(Debug)]
 struct Pass {
     /// A time before the first listing.
     started: Timestamp,
-    deletes: Vec<TombstoneId>,
+    deletes: Vec<DeleteRequestId>,
     /// Earlier days are done.
     day: Option<Partition>,
     /// Whether rows of the current day were removed.

@@ -8,7 +8,7 @@ use larch_launch::Frame;
 use larch_membership::{Member, ServiceKind};
 use larch_proto::{CountedLabels, HistogramRequest, PlanEstimateRequest, PlanScope, Selection};
 use larch_rpc::{CallContext, CallError, Deadline, TenantContext};
-use larch_types::{Address, RequestId, TenantId, Timestamp, TombstoneId, TraceContext};
+use larch_types::{Address, DeleteRequestId, RequestId, TenantId, Timestamp, TraceContext};
 
 /// Time for one try. Readers load the request from the store. All tries together stay below 15 s.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -16,7 +16,7 @@ const TRIES: u32 = 3;
 const BETWEEN_TRIES: Duration = Duration::from_secs(1);
 
 /// Returns the readers that did not confirm the request. They may show its rows for a few more minutes.
-pub(super) async fn confirm(frame: &Frame, tenant: &TenantId, id: TombstoneId) -> Vec<Address> {
+pub(super) async fn confirm(frame: &Frame, tenant: &TenantId, id: DeleteRequestId) -> Vec<Address> {
     let mut missing = Vec::new();
     for attempt in 0..TRIES {
         if attempt > 0 {
@@ -42,7 +42,12 @@ pub(super) async fn confirm(frame: &Frame, tenant: &TenantId, id: TombstoneId) -
 }
 
 /// Reads nothing, but names the request. A reader that does not know it has to load it first.
-async fn ask(frame: &Frame, tenant: &TenantId, id: TombstoneId, member: &Member) -> Result<(), CallError> {
+async fn ask(
+    frame: &Frame,
+    tenant: &TenantId,
+    id: DeleteRequestId,
+    member: &Member,
+) -> Result<(), CallError> {
     let (any_of, policy, shard) = (Vec::new(), None, None);
     let nothing = Selection { any_of, policy, start: Timestamp::EPOCH, end: Timestamp::EPOCH, shard };
     let context = context(frame, tenant);

@@ -17,7 +17,7 @@ use larch_limits::DeletionMode;
 use larch_logql::RowFilter;
 use larch_runtime::plain;
 use larch_store::{CareError, DeleteReport, DeleteRequest, DeleteState, NewDelete};
-use larch_types::{Span, TenantId, Timestamp, TombstoneId};
+use larch_types::{DeleteRequestId, Span, TenantId, Timestamp};
 use serde::Serialize;
 use tracing::{error, info};
 
@@ -171,7 +171,7 @@ impl DeleteApi {
     }
 
     /// Checks the limits, and stores a new request.
-    async fn store(&self, tenant: &TenantId, new: &NewDelete) -> Result<TombstoneId, Failure> {
+    async fn store(&self, tenant: &TenantId, new: &NewDelete) -> Result<DeleteRequestId, Failure> {
         let Frame { deletes, limits, env, .. } = &self.frame;
         let _turn = turn(&self.turns.create, tenant).await?;
         let known = deletes.of(tenant, Duration::ZERO).await?;

@@ -99,7 +99,7 @@ pub(super) fn check_counts(
 
 #[cfg(test)]
 mod tests {
-    use larch_types::{Timestamp, TombstoneId};
+    use larch_types::{DeleteRequestId, Timestamp};
 
     use super::*;
 
@@ -120,7 +120,7 @@ mod tests {
             (64, Cancelled, 0, 1 << 16, FilterOnly, Err(Refusal::Recent)),
         ] {
             let (id, query, created) =
-                (TombstoneId::from_u128(1), "x".repeat(length), now.minus(Span::from_days(days)));
+                (DeleteRequestId::from_u128(1), "x".repeat(length), now.minus(Span::from_days(days)));
             let known = vec![DeleteRequest { id, query, start: now, end: now, created, state }; count];
             assert_eq!(check_counts(&known, &new, mode), want, "{count} {state:?} {days}");
         }

@@ -12,7 +12,7 @@ use larch_proto::SegmentEntry;
 use larch_rpc::CallError;
 use larch_segment::{Columns, Corrupt, Decoder, OrdinalSet, RowFinder, Segment};
 use larch_store::{SegmentError, SegmentPlace, Segments, needle_groups};
-use larch_types::{ErrorKind, Span, StreamId, TenantId, Timestamp, TombstoneId};
+use larch_types::{DeleteRequestId, ErrorKind, Span, StreamId, TenantId, Timestamp};
 
 use crate::failure::{corrupt, failed};
 use crate::needles::possible_chunks;
@@ -66,7 +66,7 @@ impl HiddenStreams<'_> {
         &self,
         first: Timestamp,
         last: Timestamp,
-    ) -> Result<Vec<(TombstoneId, OrdinalSet)>, CallError> {
+    ) -> Result<Vec<(DeleteRequestId, OrdinalSet)>, CallError> {
         let Self { segments, tenant, entry, segment, .. } = *self;
         let mut filters = Vec::new();
         for (id, needles) in self.hidden.line_filters(first, last).collect::<Vec<_>>() {
@@ -84,7 +84,7 @@ impl HiddenStreams<'_> {
         &self,
         hider: RowHider,
         number: u32,
-        filters: &[(TombstoneId, OrdinalSet)],
+        filters: &[(DeleteRequestId, OrdinalSet)],
         open: Vec<(u32, Arc<StreamVisibility>)>,
         streams: &mut OrdinalSet,
     ) -> Result<RowHider, CallError> {

@@ -219,7 +219,7 @@ fn patterns_of_deleted_and_expired_rows_are_not_returned() {
         let app = &[("app", MatchOp::Equal, "a")];
         assert_eq!(fixture.read("acme", app, 60).await.len(), 3);
         let limits = LimitsSettings { retention_period: Span::from_hours(1), ..LimitsSettings::default() };
-        let id = larch_types::TombstoneId::from_u128(1);
+        let id = larch_types::DeleteRequestId::from_u128(1);
         let delete = DeletedRows::new(id, r#"{app="a"} |= "lost""#, (ago(40), ago(20))).unwrap();
         let hidden = HiddenRows::new(larch_limits::Retention::new(&limits).ok(), now, vec![delete]);
         let found = fixture.read_without(hidden, "acme", app, 60).await;

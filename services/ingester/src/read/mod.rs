@@ -23,7 +23,7 @@ use larch_proto::{
 use larch_rpc::{CallError, StreamResponse, TenantContext};
 use larch_runtime::FairQueue;
 use larch_segment::{ChunkInfo, OrdinalSet};
-use larch_types::{TenantId, Timestamp, TombstoneId};
+use larch_types::{DeleteRequestId, TenantId, Timestamp};
 
 use crate::backup::BackupLog;
 use crate::hidden::HiddenRules;
@@ -139,7 +139,7 @@ impl Reader {
         &self,
         context: &TenantContext,
         selection: Selection,
-        known: &[TombstoneId],
+        known: &[DeleteRequestId],
     ) -> Result<VisibleSelection, CallError> {
         let hidden = self.hidden.of(&context.tenant, known);
         let hidden = context.call.deadline.before_reply().wait_for("the object store", hidden).await?;

@@ -11,7 +11,7 @@ use larch_proto::{
 };
 use larch_segment::{Provenance, RowParts};
 use larch_types::{
-    Labels, MatchOp, Monotonic, NodeId, SegmentId, Span, StreamOrder, StreamShard, Timestamp, TombstoneId,
+    DeleteRequestId, Labels, MatchOp, Monotonic, NodeId, SegmentId, Span, StreamOrder, StreamShard, Timestamp,
 };
 use proptest::prelude::*;
 
@@ -124,7 +124,7 @@ fn visible(selection: &Selection) -> VisibleSelection {
 fn hidden(expiry: i64) -> HiddenRows {
     let limits = LimitsSettings { retention_period: Span::from_nanos(100), ..Default::default() };
     let range = (Timestamp::from_nanos(0), Timestamp::from_nanos(4));
-    let delete = DeletedRows::new(TombstoneId::from_u128(1), r#"{app="b"} |= "error""#, range).unwrap();
+    let delete = DeletedRows::new(DeleteRequestId::from_u128(1), r#"{app="b"} |= "error""#, range).unwrap();
     HiddenRows::new(Some(Retention::new(&limits).unwrap()), Timestamp::from_nanos(expiry + 100), vec![delete])
 }
 

@@ -22,7 +22,7 @@ use larch_store::{
     CareError, CatalogSets, Content, DeleteState, Deletes, FactKind, FactName, Failure, Input, Key,
     LATEST_FACT, SegmentPlace, embedding_add, entry_of,
 };
-use larch_types::TombstoneId;
+use larch_types::DeleteRequestId;
 
 use super::Repair;
 use super::inputs::{FoundInputs, Reach};
@@ -146,7 +146,7 @@ impl Repair<'_> {
     async fn load_deleted(&self, entry: &SegmentEntry) -> Result<Deleted, CareError> {
         let deletes = Deletes::new(self.tool.store.clone(), self.tool.env.clone());
         let mut rows = Vec::new();
-        let mut unknown: BTreeSet<TombstoneId> = entry.tombstones_applied.iter().copied().collect();
+        let mut unknown: BTreeSet<DeleteRequestId> = entry.tombstones_applied.iter().copied().collect();
         for request in
             deletes.of(self.tenant, Duration::ZERO).await?.iter().filter(|request| !request.is_lost())
         {
@@ -172,7 +172,7 @@ impl Repair<'_> {
         deleted: &Deleted,
         is_whole: bool,
     ) -> Result<Option<Replacement>, String> {
-        let applied: BTreeSet<TombstoneId> =
+        let applied: BTreeSet<DeleteRequestId> =
             deleted.rows.deletes().chain(old.tombstones_applied.iter().copied()).collect();
         let provenance = Provenance {
             inputs: if is_whole { vec![old.id] } else { Vec::new() },

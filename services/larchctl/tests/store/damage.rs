@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use larch_proto::SegmentEntry;
 use larch_segment::{Columns, Decoder};
 use larch_store::{DeleteReport, DeleteState, Deletes, NewDelete, SegmentPlace, partitions_of};
-use larch_types::{TenantId, TombstoneId};
+use larch_types::{DeleteRequestId, TenantId};
 
 use super::*;
 
-const DELETE: TombstoneId = TombstoneId::from_u128(77);
+const DELETE: DeleteRequestId = DeleteRequestId::from_u128(77);
 
 impl Installation {
     /// The file of a separate segment of the first day.
@@ -101,7 +101,7 @@ impl Installation {
             let (start, end) = (Timestamp::from_secs(5), Timestamp::from_secs(15));
             let new = NewDelete { query: r#"{app="a"}"#.to_owned(), start, end, created: end };
             let deletes = Deletes::new(tool.store.clone(), tool.env.clone());
-            deletes.create(&tenant.parse().unwrap(), TombstoneId::from_u128(id), new).await.unwrap();
+            deletes.create(&tenant.parse().unwrap(), DeleteRequestId::from_u128(id), new).await.unwrap();
             Ok(())
         });
     }

@@ -9,20 +9,20 @@ use std::time::Duration;
 
 use larch_proto::{CountedLabels, HistogramRequest, Selection};
 use larch_rpc::{CallError, Deadline, Ingester, TenantContext};
-use larch_types::{ErrorKind, NodeId, Timestamp, TombstoneId};
+use larch_types::{DeleteRequestId, ErrorKind, NodeId, Timestamp};
 
 /// Time for a few small reads from the store.
 const LOAD_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The requests that ingesters are told to load.
 #[derive(Default)]
-pub(super) struct MissedDeletes(BTreeMap<NodeId, Vec<TombstoneId>>);
+pub(super) struct MissedDeletes(BTreeMap<NodeId, Vec<DeleteRequestId>>);
 
 impl MissedDeletes {
     /// Takes the requests that each answer has applied, and returns the ingesters to ask again. An ingester is asked again
     /// only once: if it still omits a request, that one is cancelled or newer than the read.
-    pub(super) fn find(&mut self, applied: &BTreeMap<NodeId, &[TombstoneId]>) -> Vec<NodeId> {
-        let all: BTreeSet<TombstoneId> = applied.values().flat_map(|ids| ids.iter().copied()).collect();
+    pub(super) fn find(&mut self, applied: &BTreeMap<NodeId, &[DeleteRequestId]>) -> Vec<NodeId> {
+        let all: BTreeSet<DeleteRequestId> = applied.values().flat_map(|ids| ids.iter().copied()).collect();
         let mut nodes = Vec::new();
         for (node, ids) in applied {
             if ids.len() < all.len() && !self.0.contains_key(node) {

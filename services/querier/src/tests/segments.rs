@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use larch_limits::LimitsSettings;
 use larch_proto::{Direction, LabelsQuery, Piece, Question, ResultPart, TieOrder, Tombstone};
-use larch_types::{ByteSize, ErrorKind, PushStamp, Span, StreamShard, Timestamp, TombstoneId};
+use larch_types::{ByteSize, DeleteRequestId, ErrorKind, PushStamp, Span, StreamShard, Timestamp};
 use proptest::prelude::*;
 
 use super::fakes::{FakeIngester, PieceReport, PushedRow};
@@ -367,7 +367,7 @@ async fn corrupt_objects_fail_the_query() {
 #[tokio::test]
 async fn deleted_rows_are_not_returned() {
     let delete = |id, query: &str, end| Tombstone {
-        id: TombstoneId::from_u128(id),
+        id: DeleteRequestId::from_u128(id),
         query: query.to_owned(),
         start: Timestamp::EPOCH,
         end: Timestamp::from_secs(end),

@@ -3,14 +3,14 @@
 use larch_proto::NodeReport;
 use larch_ring::{NodeInfo, NodeState};
 use larch_store::{DeleteReport, FactKind, FactName, NewDelete, NodeFact, NodeRegistry};
-use larch_types::TombstoneId;
+use larch_types::DeleteRequestId;
 
 use super::*;
 
 /// Six segments and a request that matches rows in five of them.
 struct Deletion {
     one: Compactor,
-    id: TombstoneId,
+    id: DeleteRequestId,
     all: BTreeSet<TestRow>,
     kept: BTreeSet<TestRow>,
 }

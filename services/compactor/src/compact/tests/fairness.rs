@@ -1,14 +1,14 @@
 //! One tenant does not hold up the others, and requests that cannot be applied do no harm.
 
 use larch_store::{DeleteState, NewDelete};
-use larch_types::TombstoneId;
+use larch_types::DeleteRequestId;
 
 use super::*;
 use crate::metrics::VerifyMetrics;
 use crate::verify::{Verifier, VerifyOptions};
 
 impl Compactor {
-    async fn delete(&self, tenant: &TenantId, query: &str) -> TombstoneId {
+    async fn delete(&self, tenant: &TenantId, query: &str) -> DeleteRequestId {
         let (id, end) = (self.context.env.new_tombstone_id(), self.context.env.clock.now());
         let new =
             NewDelete { query: query.to_owned(), start: end.minus(Span::from_hours(1)), end, created: end };
