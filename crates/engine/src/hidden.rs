@@ -10,11 +10,11 @@ use std::sync::Arc;
 use larch_limits::Retention;
 use larch_logql::{EvalError, InputRow, QueryBudget, RequiredNeedles, RowFilter, StopFlag};
 use larch_segment::{Chunk, Decoder};
-use larch_types::{ByteSize, Labels, PushStamp, RowOrder, StreamId, Timestamp, TombstoneId};
+use larch_types::{ByteSize, DeleteRequestId, Labels, PushStamp, RowOrder, StreamId, Timestamp};
 
 use crate::error::ReadFailure;
 
-/// The rules for the rows of one tenant at one moment.
+/// The expired and deleted rows of one tenant at one moment.
 #[derive(Debug, Default)]
 pub struct HiddenRows {
     expiry: Option<Arc<Expiry>>,
@@ -30,7 +30,7 @@ struct Expiry {
 /// The rows that a delete request matches.
 #[derive(Debug, Clone)]
 pub struct DeletedRows {
-    id: TombstoneId,
+    id: DeleteRequestId,
     filter: Arc<RowFilter>,
     /// Inclusive.
     start: Timestamp,
@@ -44,13 +44,17 @@ pub struct DeletedRows {
 pub struct InvalidDelete(String);
 
 /// The id of a delete request in the API: eight hexadecimal digits.
-pub fn request_id(id: TombstoneId) -> String {
+pub fn request_id(id: DeleteRequestId) -> String {
     format!("{:08x}", id.as_u128() as u32)
 }
 
 impl DeletedRows {
     /// Compiles the query, whatever its size. Servers use [`DeletedRows::of`] with a cached filter.
-    pub fn new(id: TombstoneId, query: &str, range: (Timestamp, Timestamp)) -> Result<Self, InvalidDelete> {
+    pub fn new(
+        id: DeleteRequestId,
+        query: &str,
+        range: (Timestamp, Timestamp),
+    ) -> Result<Self, InvalidDelete> {
         let filter = RowFilter::new(query, u64::MAX);
         if let Some(problem) = filter.problem() {
             return Err(InvalidDelete(problem.to_owned()));
@@ -59,17 +63,12 @@ impl DeletedRows {
     }
 
     /// If the filter has a problem, reading a row that it could match fails.
-    pub fn of(id: TombstoneId, filter: Arc<RowFilter>, (start, end): (Timestamp, Timestamp)) -> Self {
+    pub fn of(id: DeleteRequestId, filter: Arc<RowFilter>, (start, end): (Timestamp, Timestamp)) -> Self {
         Self { id, filter, start, end }
     }
 
     fn touches(&self, first: Timestamp, last: Timestamp) -> bool {
         self.start <= last && first < self.end
-    }
-
-    /// Returns false if the line proves that the row does not match.
-    fn may_match(&self, line: &[u8]) -> bool {
-        self.filter.needles().0.iter().all(|any_of| any_of.0.iter().any(|needle| needle.is_in(line)))
     }
 }
 
@@ -78,9 +77,9 @@ impl HiddenRows {
         Self { expiry: retention.map(|retention| Arc::new(Expiry { retention, now })), deletes }
     }
 
-    /// The same rules with only these delete requests, which are sorted.
+    /// The same retention with only these delete requests, which are sorted.
     #[must_use]
-    pub fn only(&self, ids: &[TombstoneId]) -> Self {
+    pub fn only(&self, ids: &[DeleteRequestId]) -> Self {
         let deletes = self.deletes.iter().filter(|delete| ids.binary_search(&delete.id).is_ok());
         Self { expiry: self.expiry.clone(), deletes: deletes.cloned().collect() }
     }
@@ -134,7 +133,7 @@ impl HiddenRows {
         &self,
         first: Timestamp,
         last: Timestamp,
-    ) -> impl Iterator<Item = (TombstoneId, &RequiredNeedles)> {
+    ) -> impl Iterator<Item = (DeleteRequestId, &RequiredNeedles)> {
         let needs_lines =
             move |delete: &&DeletedRows| !delete.filter.matches_all_rows() && delete.touches(first, last);
         self.deletes.iter().filter(needs_lines).map(|delete| (delete.id, delete.filter.needles()))
@@ -157,7 +156,7 @@ impl HiddenRows {
     }
 
     /// Ids of all delete requests.
-    pub fn deletes(&self) -> impl Iterator<Item = TombstoneId> {
+    pub fn deletes(&self) -> impl Iterator<Item = DeleteRequestId> {
         self.deletes.iter().map(|delete| delete.id)
     }
 }
@@ -171,26 +170,26 @@ const MATCH_ROWS: usize = 256;
 /// Maximum number of streams to remember. When it is exceeded, the cache is cleared.
 const MAX_STREAMS: usize = 100_000;
 
-/// The streams of a hider may name this many delete requests together, 4 bytes each. Callers keep the rules of all streams
-/// of a segment, so further streams find their requests again for each chunk.
+/// The streams of a hider may name this many delete requests together, 4 bytes each. Callers keep the visibility of all
+/// streams of a segment, so further streams find their requests again for each chunk.
 const MAX_STREAM_DELETES: usize = 1 << 20;
 
-/// Finds the hidden rows of chunks. It remembers the rules of each stream.
+/// Finds the hidden rows of chunks. It remembers the visibility of each stream.
 ///
 /// Tenants define this work, so it must not run on async threads.
 pub struct RowHider {
     hidden: Arc<HiddenRows>,
     budget: Arc<QueryBudget>,
-    streams: HashMap<StreamId, Arc<StreamRules>>,
+    streams: HashMap<StreamId, Arc<StreamVisibility>>,
     stream_deletes: usize,
-    last_request: Option<TombstoneId>,
+    last_request: Option<DeleteRequestId>,
     /// Rows that were hidden by each delete request.
     deleted: Vec<u64>,
 }
 
-/// The rules for one stream.
+/// The expiry and the delete requests that decide which rows of one stream are visible.
 #[derive(Debug)]
-pub struct StreamRules {
+pub struct StreamVisibility {
     id: StreamId,
     labels: Labels,
     expiry: Timestamp,
@@ -212,21 +211,21 @@ impl RowHider {
     }
 
     /// The delete request whose filter ran last. After a failure, it is the likely cause.
-    pub fn last_request(&self) -> Option<TombstoneId> {
+    pub fn last_request(&self) -> Option<DeleteRequestId> {
         self.last_request
     }
 
     /// The number of rows that each delete request has hidden so far. A row counts for each request that matches it.
-    pub fn deleted_rows(&self) -> impl Iterator<Item = (TombstoneId, u64)> {
+    pub fn deleted_rows(&self) -> impl Iterator<Item = (DeleteRequestId, u64)> {
         self.hidden.deletes().zip(self.deleted.iter().copied())
     }
 
-    /// The rules for a stream. `labels` is only called for unknown streams.
+    /// The visibility of a stream. `labels` is only called for unknown streams.
     pub fn stream<E>(
         &mut self,
         id: StreamId,
         labels: impl FnOnce() -> Result<Labels, E>,
-    ) -> Result<Arc<StreamRules>, E> {
+    ) -> Result<Arc<StreamVisibility>, E> {
         if let Some(known) = self.streams.get(&id) {
             return Ok(Arc::clone(known));
         }
@@ -235,12 +234,12 @@ impl RowHider {
         let has_room = self.stream_deletes < MAX_STREAM_DELETES;
         let deletes = if has_room { self.hidden.matching(&labels, &self.budget).ok() } else { None };
         self.stream_deletes += deletes.as_ref().map_or(0, Vec::len);
-        let rules = Arc::new(StreamRules { id, expiry, deletes, labels });
+        let visibility = Arc::new(StreamVisibility { id, expiry, deletes, labels });
         if self.streams.len() >= MAX_STREAMS {
             self.streams.clear();
         }
-        self.streams.insert(id, Arc::clone(&rules));
-        Ok(rules)
+        self.streams.insert(id, Arc::clone(&visibility));
+        Ok(visibility)
     }
 
     /// Passes the visible parts of a range of rows to `found`. The rows belong to the stream and are sorted by time.
@@ -249,22 +248,22 @@ impl RowHider {
     /// Needs the times of the chunk, and all columns if a delete request touches them.
     pub fn visible(
         &mut self,
-        rules: &StreamRules,
+        visibility: &StreamVisibility,
         chunk: &Chunk,
         rows: Range<usize>,
-        applied: &[TombstoneId],
+        applied: &[DeleteRequestId],
         decoder: &mut Decoder,
         found: &mut impl FnMut(Range<usize>),
     ) -> Result<(), ReadFailure> {
         let times = chunk.times()?.get(rows.clone()).ok_or(ReadFailure::Plan)?;
         let before = |time: Timestamp| rows.start + times.partition_point(|row| *row < time.nanos());
-        let mut next = before(rules.expiry);
+        let mut next = before(visibility.expiry);
         // By row of `rows`. Empty until a delete request touches one.
         let mut is_deleted = Vec::new();
         self.budget.check().map_err(EvalError::from)?;
-        let indexes = match &rules.deletes {
+        let indexes = match &visibility.deletes {
             Some(known) => Cow::Borrowed(known.as_slice()),
-            None => Cow::Owned(self.hidden.matching(&rules.labels, &self.budget)?),
+            None => Cow::Owned(self.hidden.matching(&visibility.labels, &self.budget)?),
         };
         for index in indexes.iter().map(|index| *index as usize) {
             let delete = &self.hidden.deletes[index];
@@ -275,7 +274,7 @@ impl RowHider {
             self.budget.check().map_err(EvalError::from)?;
             self.last_request = Some(delete.id);
             is_deleted.resize(rows.len(), false);
-            let deleted = find_deleted(delete, rules, chunk, range, decoder, &self.budget)?;
+            let deleted = find_deleted(delete, visibility, chunk, range, decoder, &self.budget)?;
             self.deleted[index] += deleted.len() as u64;
             deleted.into_iter().for_each(|row| is_deleted[row - rows.start] = true);
         }
@@ -292,7 +291,7 @@ impl RowHider {
     }
 }
 
-impl StreamRules {
+impl StreamVisibility {
     /// Whether rows between these times, both inclusive, can be hidden.
     pub fn touches(&self, hidden: &HiddenRows, first: Timestamp, last: Timestamp) -> bool {
         let touches = |index: &u32| hidden.deletes[*index as usize].touches(first, last);
@@ -315,7 +314,7 @@ impl StreamRules {
 /// The rows that the query of the delete request returns.
 fn find_deleted(
     delete: &DeletedRows,
-    rules: &StreamRules,
+    visibility: &StreamVisibility,
     chunk: &Chunk,
     range: Range<usize>,
     decoder: &mut Decoder,
@@ -333,7 +332,8 @@ fn find_deleted(
     }
     let mut deleted = Vec::new();
     let lines = chunk.lines(decoder)?;
-    let candidates: Vec<usize> = range.filter(|row| delete.may_match(lines.get(*row))).collect();
+    let candidates: Vec<usize> =
+        range.filter(|row| delete.filter.needles().may_match(lines.get(*row))).collect();
     for rows in candidates.chunks(MATCH_ROWS) {
         let mut metadata = Vec::with_capacity(rows.len());
         for row in rows {
@@ -341,8 +341,8 @@ fn find_deleted(
         }
         let (times, levels) = (chunk.times()?, chunk.levels(decoder)?);
         let input = rows.iter().zip(&metadata).map(|(row, metadata)| InputRow {
-            stream: rules.id,
-            labels: &rules.labels,
+            stream: visibility.id,
+            labels: &visibility.labels,
             order: RowOrder {
                 timestamp: Timestamp::from_nanos(times[*row]),
                 // Only results with several rows are ordered.

@@ -5,7 +5,29 @@
 //! [`parse`] makes a tree ([`Expr`]) from a query. Its errors have Loki's texts and positions. Printing a
 //! tree gives its text on one line, and [`pretty`] breaks it into lines; both texts parse to the same tree.
 //! [`LogEvaluation`] and [`MetricEvaluation`] evaluate a tree over rows.
+//!
+//! ```
+//! use larch_logql::{EvalLimits, InputRow, MetricAnswer, MetricEvaluation, Steps, parse_metric};
+//! use larch_types::{ByteSize, Labels, PushStamp, RowOrder, StreamId, Timestamp};
+//!
+//! let query = parse_metric(r#"sum(count_over_time({app="shop"} | logfmt | status >= 500 [1m]))"#)?;
+//! let limits = EvalLimits { max_series: 100, max_range: None, max_memory: ByteSize::mib(1) };
+//! let now = Timestamp::from_secs(60);
+//! let mut evaluation = MetricEvaluation::new(&query, Steps::at(now), now, &limits)?;
+//!
+//! let labels = Labels::from_pairs([("app", "shop")])?;
+//! for (second, line) in [(10, "status=200"), (20, "status=500"), (30, "status=503")] {
+//!     let order = RowOrder { timestamp: Timestamp::from_secs(second), stamp: PushStamp(0), index: 0 };
+//!     let (stream, line) = (StreamId::of(&labels), line.as_bytes());
+//!     evaluation.add([InputRow { stream, labels: &labels, order, line, metadata: &[], level: None }])?;
+//! }
+//!
+//! let MetricAnswer::Vector(samples) = evaluation.finish()? else { panic!("the query is instant") };
+//! assert_eq!(samples[0].value, 2.0);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
+mod analysis;
 mod ast;
 mod budget;
 mod build;
@@ -14,7 +36,6 @@ mod compile;
 mod discover;
 mod error;
 mod eval;
-mod facts;
 mod float;
 mod forms;
 mod fuzz;
@@ -29,6 +50,10 @@ mod row_filter;
 /// Its types share names with the AST nodes that they execute.
 pub mod stage;
 
+pub use analysis::{
+    Countable, CountedRange, LabelNeed, LineSearch, Merge, Reach, Scan, SplitQuery, Subquery, countable,
+    line_search, range_scan, reach, reads_clock, scans, split_metric,
+};
 pub use ast::{
     BinaryExpr, BinaryOp, CompareOp, Conversion, Expr, Extraction, FormatValue, Group, Grouping, LabelFilter,
     LabelFormat, LabelReplace, LabelTarget, LineFilter, LineOp, LineOperand, LogExpr, LogRange, Logfmt,
@@ -46,12 +71,7 @@ pub use error::{MAX_QUERY_BYTES, ParseError, SemanticError};
 pub use eval::{
     CountedRows, Direction, EntryLabels, EvalError, EvalLimits, Identity, InputRow, LabelSet, LivePipeline,
     LogEvaluation, LogParams, LogRow, MetricAnswer, MetricEvaluation, MetricProgram, Origin, Point,
-    RangeQuery, Sample, SampleWindow, Sampler, Series, SeriesLabels, Steps, StreamKey, StreamRows,
-    evaluate_window, group_rows, quantile_of,
-};
-pub use facts::{
-    Countable, CountedRange, Division, LabelNeed, Leg, LineNeed, LineSearch, Merge, Reach, Scan, countable,
-    divide, line_search, range_scan, reach, reads_clock, scans,
+    RangeQuery, Sample, SampleWindow, Sampler, Series, SeriesLabels, Steps, evaluate_window, quantile_of,
 };
 pub use forms::{FormPart, FormReader, FormReading, LineForm, SlotBytes};
 pub use fuzz::fuzz_parse;
@@ -63,5 +83,5 @@ pub use regex::{
     AnyOf, Flavor, LabelMatcher, Needle, Regex, RegexError, RegexFault, RequiredNeedles,
     compile_for_template, fuzz_regex,
 };
-pub use regexes::{check_matcher_regexes, needs_automaton, regex_memory};
+pub use regexes::{check_matcher_regexes, matcher_regex_bytes, needs_automaton};
 pub use row_filter::RowFilter;

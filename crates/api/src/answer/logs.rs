@@ -4,15 +4,14 @@ use std::collections::HashMap;
 
 use bytes::Bytes;
 use larch_proto::{EntryBatch, Pair, ResultLabels};
-use larch_types::Timestamp;
+use larch_types::{Timestamp, write_canonical};
 
 use super::Statistics;
-use super::label_text::{canonical, object, pairs};
-use super::lists::string_array;
+use super::body::{Envelope, GroupFormat, JsonBody};
+use super::label_text::{object, pairs};
 use super::numbers::whole;
-use super::pieces::{Frame, GroupFormat, Pieces};
 use super::statistics::{Fractions, statistics};
-use super::strings::{Escaping, string};
+use super::strings::{Escaping, string, string_array};
 use crate::EncodingFlags;
 
 /// Rows of a log query, grouped by the labels that the response shows for a stream.
@@ -103,7 +102,9 @@ impl LogRows {
     fn ordered(streams: Vec<ShownStream>) -> Vec<(String, ShownStream)> {
         let mut ordered = Vec::with_capacity(streams.len());
         for stream in streams.into_iter().filter(|stream| !stream.rows.is_empty()) {
-            ordered.push((canonical(&stream.labels), stream));
+            let mut text = String::new();
+            write_canonical(&mut text, pairs(&stream.labels));
+            ordered.push((text, stream));
         }
         ordered.sort_by(|left, right| left.0.cmp(&right.0));
         ordered
@@ -123,7 +124,7 @@ fn sorted(mut labels: Vec<Pair>) -> Vec<Pair> {
 }
 
 /// The answer of `query_range` and `query`.
-pub fn logs(rows: LogRows, flags: &EncodingFlags, stats: &Statistics, warnings: &[String]) -> Pieces {
+pub fn logs(rows: LogRows, flags: &EncodingFlags, stats: &Statistics, warnings: &[String]) -> JsonBody {
     let mut begin = b"{\"status\":\"success\",".to_vec();
     if !warnings.is_empty() {
         begin.extend_from_slice(b"\"warnings\":");
@@ -143,7 +144,7 @@ pub fn logs(rows: LogRows, flags: &EncodingFlags, stats: &Statistics, warnings: 
     let LogRows { streams, own_labels, .. } = rows;
     let ordered = LogRows::ordered(streams).into_iter();
     let streams = ordered.map(|(_, stream)| (stream.labels, stream.rows)).collect();
-    Pieces::groups(Frame { begin, end }, streams, Streams { own_labels })
+    JsonBody::groups(Envelope { begin, end }, streams, Streams { own_labels })
 }
 
 struct Streams {
@@ -187,14 +188,14 @@ fn own_labels(out: &mut Vec<u8>, own: &OwnLabels) {
 }
 
 /// The answer of the legacy `/api/prom/query`.
-pub fn legacy_logs(rows: LogRows, stats: &Statistics) -> Pieces {
+pub fn legacy_logs(rows: LogRows, stats: &Statistics) -> JsonBody {
     let begin = b"{\"streams\":[".to_vec();
     let mut end = b"],\"stats\":".to_vec();
     statistics(&mut end, stats, Fractions::SixDigits);
     end.extend_from_slice(b"}\n");
     let ordered = LogRows::ordered(rows.streams).into_iter();
     let streams = ordered.map(|(labels, stream)| (labels, stream.rows)).collect();
-    Pieces::groups(Frame { begin, end }, streams, LegacyStreams)
+    JsonBody::groups(Envelope { begin, end }, streams, LegacyStreams)
 }
 
 struct LegacyStreams;

@@ -1,12 +1,12 @@
 //! Responses of the read endpoints. The JSON is written directly, without a tree of values. Some clients read it
 //! in one pass and rely on the order of its keys.
 
+mod body;
 mod explain;
 mod label_text;
 mod lists;
 mod logs;
 mod numbers;
-mod pieces;
 mod samples;
 mod statistics;
 mod strings;
@@ -15,19 +15,17 @@ mod strings;
 mod tests;
 
 pub(crate) use label_text::object;
-pub(crate) use lists::string_array;
 pub(crate) use numbers::whole as number;
-pub(crate) use strings::{Escaping, string};
+pub(crate) use strings::{Escaping, string, string_array};
 
-pub use explain::{ExplainedPiece, Explanation, PathTaken, explains};
+pub use body::JsonBody;
+pub use explain::{ExplainedPiece, explains};
 pub use lists::{
     DetectedField, DetectedLabel, Volume, detected_fields, detected_labels, detected_values,
     drilldown_limits, format_answer, index_statistics, legacy_list, name_list, patterns, series, shards,
     volumes,
 };
 pub use logs::{LogRows, legacy_logs, logs};
-pub use numbers::{byte_text, sample_value};
-pub use pieces::Pieces;
+pub use numbers::byte_text;
 pub use samples::metric;
 pub use statistics::Statistics;
-pub use strings::{json_string, json_text};

@@ -181,24 +181,6 @@ impl Conversion {
 }
 
 impl BinaryOp {
-    pub const ALL: [Self; 15] = [
-        Self::Or,
-        Self::And,
-        Self::Unless,
-        Self::Equal,
-        Self::NotEqual,
-        Self::Less,
-        Self::LessOrEqual,
-        Self::Greater,
-        Self::GreaterOrEqual,
-        Self::Add,
-        Self::Subtract,
-        Self::Multiply,
-        Self::Divide,
-        Self::Modulo,
-        Self::Power,
-    ];
-
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Or => "or",
@@ -234,6 +216,27 @@ impl BinaryOp {
                 | Self::Greater
                 | Self::GreaterOrEqual
         )
+    }
+
+    /// Returns `None` if a comparison is false. If it is true, it returns the left operand.
+    pub(crate) fn apply(self, left: f64, right: f64) -> Option<f64> {
+        let holds = match self {
+            Self::Equal => left == right,
+            Self::NotEqual => left != right,
+            Self::Less => left < right,
+            Self::LessOrEqual => left <= right,
+            Self::Greater => left > right,
+            Self::GreaterOrEqual => left >= right,
+            Self::Add => return Some(left + right),
+            Self::Subtract => return Some(left - right),
+            Self::Multiply => return Some(left * right),
+            Self::Divide => return Some(if right == 0.0 { f64::NAN } else { left / right }),
+            Self::Modulo => return Some(if right == 0.0 { f64::NAN } else { left % right }),
+            Self::Power => return Some(left.powf(right)),
+            // Set operators compare labels, not values.
+            Self::Or | Self::And | Self::Unless => return Some(left),
+        };
+        holds.then_some(left)
     }
 
     /// Operators with higher numbers bind tighter.

@@ -3,10 +3,9 @@
 
 use std::fmt;
 
-use larch_types::{Label, Labels, quote_into};
+use larch_types::{Label, Labels, write_canonical};
 
 use crate::ast::Grouping;
-use crate::eval::EvalError;
 
 /// Labels sorted by name, without duplicate names. Sets are ordered by names, then values; a prefix sorts
 /// first.
@@ -88,18 +87,6 @@ impl LabelSet {
     }
 }
 
-impl LabelSet {
-    /// Fails if a series has an error, unless the query selects errors explicitly.
-    pub fn refuse_error(&self) -> Result<(), EvalError> {
-        match self.get("__error__") {
-            Some(error) if !error.is_empty() && self.get("__preserve_error__") != Some("true") => {
-                Err(EvalError::Pipeline { error: error.to_owned(), series: self.clone() })
-            }
-            _ => Ok(()),
-        }
-    }
-}
-
 impl From<&Labels> for LabelSet {
     fn from(labels: &Labels) -> Self {
         Self(labels.iter().cloned().collect())
@@ -118,16 +105,8 @@ impl<'a> IntoIterator for &'a LabelSet {
 impl fmt::Display for LabelSet {
     /// `{a="1", b=""}` with Go-quoted values.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut out = String::from("{");
-        for (index, label) in self.0.iter().enumerate() {
-            if index > 0 {
-                out.push_str(", ");
-            }
-            out.push_str(&label.name);
-            out.push('=');
-            quote_into(&mut out, &label.value);
-        }
-        out.push('}');
+        let mut out = String::new();
+        write_canonical(&mut out, self.0.iter().map(|label| (&*label.name, &*label.value)));
         f.write_str(&out)
     }
 }

@@ -163,7 +163,7 @@ impl Parser<'_> {
     fn combine(&mut self, left: Operand, operator: Operator, right: Operand) -> Result<Operand, ParseError> {
         let Operator { op, return_bool, matching } = operator;
         let start = left.start;
-        let expr = match value_legs(op, left.expr, right.expr) {
+        let expr = match value_operands(op, left.expr, right.expr) {
             Ok((MetricExpr::Literal(left), MetricExpr::Literal(right))) => {
                 MetricExpr::Literal(fold(op, left, right))
             }
@@ -224,45 +224,30 @@ fn yields_to(left: BinaryOp, right: BinaryOp) -> bool {
 }
 
 /// Checks that an operator can work on both operands.
-fn value_legs(op: BinaryOp, left: Expr, right: Expr) -> Result<(MetricExpr, MetricExpr), SemanticError> {
-    let left = value_leg(op, Side::Left, left)?;
-    let right = value_leg(op, Side::Right, right)?;
+fn value_operands(op: BinaryOp, left: Expr, right: Expr) -> Result<(MetricExpr, MetricExpr), SemanticError> {
+    let left = value_operand(op, Side::Left, left)?;
+    let right = value_operand(op, Side::Right, right)?;
     if op.is_set() {
-        for (side, leg) in [(Side::Left, &left), (Side::Right, &right)] {
-            if let MetricExpr::Literal(value) = leg {
-                return Err(SemanticError::LiteralLeg { op, side, value: *value });
+        for (side, operand) in [(Side::Left, &left), (Side::Right, &right)] {
+            if let MetricExpr::Literal(value) = operand {
+                return Err(SemanticError::LiteralOperand { op, side, value: *value });
             }
         }
     }
     Ok((left, right))
 }
 
-fn value_leg(op: BinaryOp, side: Side, leg: Expr) -> Result<MetricExpr, SemanticError> {
-    match leg {
+fn value_operand(op: BinaryOp, side: Side, operand: Expr) -> Result<MetricExpr, SemanticError> {
+    match operand {
         Expr::Metric(metric) => Ok(metric),
-        Expr::Log(log) => Err(SemanticError::LogLeg { op, side, has_pipeline: !log.pipeline.is_empty() }),
+        Expr::Log(log) => Err(SemanticError::LogOperand { op, side, has_pipeline: !log.pipeline.is_empty() }),
     }
 }
 
 /// Computes an operator on two literals. Comparisons give 1 or 0, and dividing by zero gives NaN.
 fn fold(op: BinaryOp, left: f64, right: f64) -> f64 {
-    let truth = |holds: bool| if holds { 1.0 } else { 0.0 };
-    match op {
-        // Literals cannot be operands of set operators: see `value_legs`.
-        BinaryOp::Or | BinaryOp::And | BinaryOp::Unless => f64::NAN,
-        BinaryOp::Equal => truth(left == right),
-        BinaryOp::NotEqual => truth(left != right),
-        BinaryOp::Less => truth(left < right),
-        BinaryOp::LessOrEqual => truth(left <= right),
-        BinaryOp::Greater => truth(left > right),
-        BinaryOp::GreaterOrEqual => truth(left >= right),
-        BinaryOp::Add => left + right,
-        BinaryOp::Subtract => left - right,
-        BinaryOp::Multiply => left * right,
-        BinaryOp::Divide if right == 0.0 => f64::NAN,
-        BinaryOp::Divide => left / right,
-        BinaryOp::Modulo if right == 0.0 => f64::NAN,
-        BinaryOp::Modulo => left % right,
-        BinaryOp::Power => left.powf(right),
+    match op.apply(left, right) {
+        Some(_) if op.is_comparison() => 1.0,
+        result => result.unwrap_or(0.0),
     }
 }

@@ -3,6 +3,7 @@
 
 use std::fmt::{self, Write};
 
+use larch_template::format_float;
 use larch_types::{Span, quoted};
 
 use super::canonical;
@@ -10,7 +11,6 @@ use crate::ast::{
     BinaryExpr, BinaryOp, Expr, LabelReplace, LogExpr, LogRange, MetricExpr, RangeAggregation, Side, Stage,
     Unwrap, VectorAggregation,
 };
-use crate::float::shortest;
 
 /// The longest line in bytes, without its indentation.
 const MAX_LINE: usize = 100;
@@ -102,7 +102,7 @@ fn metric(out: &mut String, metric: &MetricExpr, level: usize) -> fmt::Result {
 fn range_aggregation(out: &mut String, aggregation: &RangeAggregation, level: usize) -> fmt::Result {
     line(out, level, &|out| writeln!(out, "{}(", aggregation.op.as_str()))?;
     if let Some(quantile) = aggregation.quantile {
-        line(out, level + 1, &|out| writeln!(out, "{},", shortest(quantile)))?;
+        line(out, level + 1, &|out| writeln!(out, "{},", format_float(quantile)))?;
     }
     log_range(out, &aggregation.range, level + 1)?;
     out.push('\n');
@@ -167,27 +167,33 @@ fn label_replace(out: &mut String, replace: &LabelReplace, level: usize) -> fmt:
 }
 
 fn binary_expr(out: &mut String, binary: &BinaryExpr, level: usize) -> fmt::Result {
-    leg(out, &binary.left, Side::Left, binary.op, level)?;
+    operand(out, &binary.left, Side::Left, binary.op, level)?;
     out.push('\n');
     line(out, level, &|out| canonical::operator(out, binary, ", "))?;
     out.push('\n');
-    leg(out, &binary.right, Side::Right, binary.op, level)
+    operand(out, &binary.right, Side::Right, binary.op, level)
 }
 
 /// Writes an operand. An operation on several lines has parentheses only if the text would otherwise have
 /// another meaning.
-fn leg(out: &mut String, leg: &MetricExpr, side: Side, parent: BinaryOp, level: usize) -> fmt::Result {
-    let needs_parentheses = match leg {
+fn operand(
+    out: &mut String,
+    operand: &MetricExpr,
+    side: Side,
+    parent: BinaryOp,
+    level: usize,
+) -> fmt::Result {
+    let needs_parentheses = match operand {
         MetricExpr::Binary(inner) => {
-            regroups(inner.op, side, parent) && !fits(&|out| canonical::metric(out, leg))
+            regroups(inner.op, side, parent) && !fits(&|out| canonical::metric(out, operand))
         }
         _ => false,
     };
     if !needs_parentheses {
-        return metric(out, leg, level + 1);
+        return metric(out, operand, level + 1);
     }
     line(out, level + 1, &|out| out.write_str("(\n"))?;
-    metric(out, leg, level + 1)?;
+    metric(out, operand, level + 1)?;
     out.push('\n');
     line(out, level + 1, &|out| out.write_char(')'))
 }

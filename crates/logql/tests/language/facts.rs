@@ -1,11 +1,11 @@
-//! The facts about queries that planners use.
+//! The properties of queries that planners use.
 
 use larch_logql::{
-    Expr, LabelNeed, LineNeed, Needle, divide, parse, parse_metric, reach, reads_clock, run_order, scans,
+    Expr, LabelNeed, Needle, parse, parse_metric, reach, reads_clock, run_order, scans, split_metric,
 };
 use larch_types::Span;
 
-/// Renders the needs of a scan as `labels; line; needles`.
+/// Renders the needs of a scan as `labels; needles`.
 fn describe(query: &str) -> String {
     let expr = parse(query).expect(query);
     let mut out = Vec::new();
@@ -14,18 +14,13 @@ fn describe(query: &str) -> String {
             LabelNeed::All => "all".to_owned(),
             LabelNeed::Only(names) => format!("[{}]", names.into_iter().collect::<Vec<_>>().join(" ")),
         };
-        let line = match scan.line {
-            LineNeed::Nothing => "nothing",
-            LineNeed::Length => "length",
-            LineNeed::Content => "content",
-        };
         let mut needles = Vec::new();
         for any_of in scan.needles.0 {
             let any_of: Vec<String> = any_of.0.iter().map(needle).collect();
             needles.push(any_of.join("|"));
         }
         let errors = if scan.groups_errors { " errors" } else { "" };
-        out.push(format!("{labels}{errors}; {line}; {}", needles.join(" ")));
+        out.push(format!("{labels}{errors}; {}", needles.join(" ")));
     }
     out.join(" + ")
 }
@@ -39,43 +34,43 @@ fn needle(needle: &Needle) -> String {
 #[test]
 fn reads() {
     for (query, want) in [
-        (r#"{a="b"} | json | x="y""#, "all; content; "),
-        (r#"{a="b"} |= "x" or "y" |= "z" != "n" |~ "re""#, r#"all; content; "x"|"y" "z" "re""#),
-        (r#"{a="b"} | json |= "x" | level="e" |= "y""#, r#"all; content; "x" "y""#),
+        (r#"{a="b"} | json | x="y""#, "all; "),
+        (r#"{a="b"} |= "x" or "y" |= "z" != "n" |~ "re""#, r#"all; "x"|"y" "z" "re""#),
+        (r#"{a="b"} | json |= "x" | level="e" |= "y""#, r#"all; "x" "y""#),
         // These stages may change the line.
-        (r#"{a="b"} |= "x" | line_format "l" |= "y""#, r#"all; content; "x""#),
-        (r#"{a="b"} | unpack |= "y""#, "all; content; "),
-        (r#"{a="b"} | decolorize |= "y""#, "all; content; "),
+        (r#"{a="b"} |= "x" | line_format "l" |= "y""#, r#"all; "x""#),
+        (r#"{a="b"} | unpack |= "y""#, "all; "),
+        (r#"{a="b"} | decolorize |= "y""#, "all; "),
         // If one operand can match any line, the other operands are useless as needles.
-        (r#"{a="b"} |= "" or "x""#, "all; content; "),
-        (r#"{a="b"} |= ip("1.2.3.4") or "x""#, "all; content; "),
-        (r#"{a="b"} |> "<_> error <_> code=<_>""#, r#"all; content; " error " " code=""#),
-        (r#"{a="b"} |> "<_>ab" or "c<_>def""#, r#"all; content; "ab"|"def""#),
-        (r#"{a="b"} |~ "code=5\\d\\d.*(get|put)" !~ "x""#, r#"all; content; "code=5" "get"|"put""#),
-        (r#"{a="b"} |~ "(?i)Timeout" or "refused""#, r#"all; content; "refused"|"timeout"i"#),
-        (r#"{a="b"} |~ "a|.*""#, "all; content; "),
-        (r#"{a="b"} |> "<_>" !> "x""#, "all; content; "),
-        (r#"count_over_time({a="b"}[1m])"#, "all; nothing; "),
-        (r#"bytes_rate({a="b"} | x="y" | drop z [1m])"#, "all; length; "),
-        (r#"count_over_time({a="b"} |= "x" [1m])"#, r#"all; content; "x""#),
+        (r#"{a="b"} |= "" or "x""#, "all; "),
+        (r#"{a="b"} |= ip("1.2.3.4") or "x""#, "all; "),
+        (r#"{a="b"} |> "<_> error <_> code=<_>""#, r#"all; " error " " code=""#),
+        (r#"{a="b"} |> "<_>ab" or "c<_>def""#, r#"all; "ab"|"def""#),
+        (r#"{a="b"} |~ "code=5\\d\\d.*(get|put)" !~ "x""#, r#"all; "code=5" "get"|"put""#),
+        (r#"{a="b"} |~ "(?i)Timeout" or "refused""#, r#"all; "refused"|"timeout"i"#),
+        (r#"{a="b"} |~ "a|.*""#, "all; "),
+        (r#"{a="b"} |> "<_>" !> "x""#, "all; "),
+        (r#"count_over_time({a="b"}[1m])"#, "all; "),
+        (r#"bytes_rate({a="b"} | x="y" | drop z [1m])"#, "all; "),
+        (r#"count_over_time({a="b"} |= "x" [1m])"#, r#"all; "x""#),
         // The query needs no labels of the parser.
-        (r#"sum(count_over_time({a="b"} | json [1m]))"#, "[]; nothing; "),
-        (r#"sum(bytes_over_time({a="b"} | unpack [1m]))"#, "[]; content; "),
-        (r#"sum(count_over_time({a="b"} | json | x_extracted > 5 [1m]))"#, "[x x_extracted]; content; "),
-        (r#"sum by (l) (rate({a="b"} | logfmt | x="1" or y=2 [1m]))"#, "[l x y]; content; "),
-        (r#"sum by (l) (rate({a="b"} | label_format l=m [1m]))"#, "[l m]; nothing; "),
-        (r#"sum by (l) (rate({a="b"} | label_format l="{{.m}}" [1m]))"#, "[l m]; nothing; "),
-        (r#"sum by (l) (rate({a="b"} | label_format l="{{.}}" [1m]))"#, "all; nothing; "),
-        (r#"sum by (l) (rate({a="b"} | label_format l="{{__line__}}" [1m]))"#, "[l]; content; "),
-        (r#"sum by (l) (rate({a="b"} | label_format l="m" [1m]))"#, "[l]; nothing; "),
-        (r#"sum without (l) (rate({a="b"} | json [1m]))"#, "all; content; "),
-        (r#"max by (l) (rate({a="b"} | json [1m]))"#, "all; content; "),
-        (r#"sum by (l) (max_over_time({a="b"} | json | unwrap x [1m]))"#, "all; content; "),
-        (r#"max_over_time({a="b"} | json | unwrap x | y=1 [1m]) by (l)"#, "[l x y]; content; "),
-        (r#"sum by (l) (sum_over_time({a="b"} | unwrap x [1m]))"#, "[l x]; nothing; "),
-        (r#"sum by (__error__) (rate({a="b"} | json [1m]))"#, "[__error__] errors; content; "),
-        (r#"rate({a="b"} | json | __error__="" [1m])"#, "all errors; content; "),
-        (r#"sum(rate({a="b"}[1m])) / sum(bytes_rate({c="d"}[2m]))"#, "[]; nothing;  + []; length; "),
+        (r#"sum(count_over_time({a="b"} | json [1m]))"#, "[]; "),
+        (r#"sum(bytes_over_time({a="b"} | unpack [1m]))"#, "[]; "),
+        (r#"sum(count_over_time({a="b"} | json | x_extracted > 5 [1m]))"#, "[x x_extracted]; "),
+        (r#"sum by (l) (rate({a="b"} | logfmt | x="1" or y=2 [1m]))"#, "[l x y]; "),
+        (r#"sum by (l) (rate({a="b"} | label_format l=m [1m]))"#, "[l m]; "),
+        (r#"sum by (l) (rate({a="b"} | label_format l="{{.m}}" [1m]))"#, "[l m]; "),
+        (r#"sum by (l) (rate({a="b"} | label_format l="{{.}}" [1m]))"#, "all; "),
+        (r#"sum by (l) (rate({a="b"} | label_format l="{{__line__}}" [1m]))"#, "[l]; "),
+        (r#"sum by (l) (rate({a="b"} | label_format l="m" [1m]))"#, "[l]; "),
+        (r#"sum without (l) (rate({a="b"} | json [1m]))"#, "all; "),
+        (r#"max by (l) (rate({a="b"} | json [1m]))"#, "all; "),
+        (r#"sum by (l) (max_over_time({a="b"} | json | unwrap x [1m]))"#, "all; "),
+        (r#"max_over_time({a="b"} | json | unwrap x | y=1 [1m]) by (l)"#, "[l x y]; "),
+        (r#"sum by (l) (sum_over_time({a="b"} | unwrap x [1m]))"#, "[l x]; "),
+        (r#"sum by (__error__) (rate({a="b"} | json [1m]))"#, "[__error__] errors; "),
+        (r#"rate({a="b"} | json | __error__="" [1m])"#, "all errors; "),
+        (r#"sum(rate({a="b"}[1m])) / sum(bytes_rate({c="d"}[2m]))"#, "[];  + []; "),
         ("1 + vector(1)", ""),
     ] {
         assert_eq!(describe(query), want, "{query}");
@@ -117,21 +112,21 @@ fn filters_run_early() {
     }
 }
 
-/// Renders each leg with its merge function, or `whole` if the query cannot be divided.
-fn describe_legs(query: &str, piece: Option<Span>) -> String {
+/// Renders each subquery with its merge function, or `whole` if the query cannot be split.
+fn describe_subqueries(query: &str, piece: Option<Span>) -> String {
     let metric = parse_metric(query).expect(query);
-    let Some(division) = divide(&metric, piece) else { return "whole".to_owned() };
-    let mut legs = Vec::new();
-    for leg in &division.legs {
-        let parts: Vec<String> = leg.parts.iter().map(ToString::to_string).collect();
-        let how = leg.merge.map_or_else(|| "whole".to_owned(), |merge| format!("{merge:?}"));
-        legs.push(format!("{how} {}", parts.join(" ++ ")));
+    let Some(split) = split_metric(&metric, piece) else { return "whole".to_owned() };
+    let mut subqueries = Vec::new();
+    for subquery in &split.subqueries {
+        let parts: Vec<String> = subquery.parts.iter().map(ToString::to_string).collect();
+        let how = subquery.merge.map_or_else(|| "whole".to_owned(), |merge| format!("{merge:?}"));
+        subqueries.push(format!("{how} {}", parts.join(" ++ ")));
     }
-    legs.join("; ")
+    subqueries.join("; ")
 }
 
 #[test]
-fn legs() {
+fn subqueries() {
     for (query, want) in [
         (r#"count_over_time({a="b"} | json [1m])"#, r#"Sum count_over_time({a="b"} | json[1m])"#),
         (r#"rate({a="b"} | drop pod [1m])"#, r#"Sum count_over_time({a="b"} | drop pod[1m])"#),
@@ -187,7 +182,7 @@ fn legs() {
         ("vector(1)", "whole"),
         ("1", "whole"),
     ] {
-        assert_eq!(describe_legs(query, None), want, "{query}");
+        assert_eq!(describe_subqueries(query, None), want, "{query}");
     }
 }
 
@@ -215,7 +210,7 @@ fn pieces_of_ranges() {
         (r#"count_over_time({a="b"}[1h])"#, r#"Sum count_over_time({a="b"}[1h])"#),
         (r#"count_over_time({a="b"}[290y])"#, r#"Sum count_over_time({a="b"}[290y])"#),
     ] {
-        let found = describe_legs(query, Some(Span::from_hours(1)));
+        let found = describe_subqueries(query, Some(Span::from_hours(1)));
         // The printer shows years as hours.
         assert_eq!(found.replace("2540400h0m0s", "290y"), want, "{query}");
     }

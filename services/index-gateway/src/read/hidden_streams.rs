@@ -6,20 +6,20 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use larch_engine::{HiddenRows, ReadFailure, RowHider, StreamRules};
+use larch_engine::{HiddenRows, ReadFailure, RowHider, StreamVisibility};
 use larch_logql::QueryBudget;
 use larch_proto::SegmentEntry;
 use larch_rpc::CallError;
 use larch_segment::{Columns, Corrupt, Decoder, OrdinalSet, RowFinder, Segment};
 use larch_store::{SegmentError, SegmentPlace, Segments, needle_groups};
-use larch_types::{ErrorKind, Span, StreamId, TenantId, Timestamp, TombstoneId};
+use larch_types::{DeleteRequestId, ErrorKind, Span, StreamId, TenantId, Timestamp};
 
 use crate::failure::{corrupt, failed};
 use crate::needles::possible_chunks;
 use crate::selection::VisibleSelection;
 
 /// The streams that only their rows can decide about, by chunk.
-type OpenStreams = BTreeMap<u32, Vec<(u32, Arc<StreamRules>)>>;
+type OpenStreams = BTreeMap<u32, Vec<(u32, Arc<StreamVisibility>)>>;
 
 pub(super) struct HiddenStreams<'a> {
     pub(super) selection: &'a VisibleSelection,
@@ -66,7 +66,7 @@ impl HiddenStreams<'_> {
         &self,
         first: Timestamp,
         last: Timestamp,
-    ) -> Result<Vec<(TombstoneId, OrdinalSet)>, CallError> {
+    ) -> Result<Vec<(DeleteRequestId, OrdinalSet)>, CallError> {
         let Self { segments, tenant, entry, segment, .. } = *self;
         let mut filters = Vec::new();
         for (id, needles) in self.hidden.line_filters(first, last).collect::<Vec<_>>() {
@@ -84,8 +84,8 @@ impl HiddenStreams<'_> {
         &self,
         hider: RowHider,
         number: u32,
-        filters: &[(TombstoneId, OrdinalSet)],
-        open: Vec<(u32, Arc<StreamRules>)>,
+        filters: &[(DeleteRequestId, OrdinalSet)],
+        open: Vec<(u32, Arc<StreamVisibility>)>,
         streams: &mut OrdinalSet,
     ) -> Result<RowHider, CallError> {
         let Self { selection, segments, tenant, entry, segment, .. } = *self;

@@ -8,10 +8,10 @@ use larch_proto::{
     TextBatch,
 };
 use larch_rpc::{CallError, CallStream};
-use larch_types::{ErrorKind, Labels, ORIGINAL_TENANT_LABEL, TENANT_LABEL, TenantId};
+use larch_types::{Labels, ORIGINAL_TENANT_LABEL, TENANT_LABEL, TenantId};
 
-use super::output::{Output, PART_BYTES, PART_ITEMS};
-use crate::rows::{QueryContext, ask_planner, is_visible, plan_scope};
+use super::output::Output;
+use crate::rows::{QueryContext, ask_planner, invalid_stream, is_visible, plan_scope};
 use crate::task::Task;
 
 /// Maximum number of tenants that are queried at the same time.
@@ -29,26 +29,24 @@ pub(super) async fn answer(
     let context = &task.context;
     let mut texts = BTreeSet::new();
     let mut budget = context.budget();
-    let (mut ingesters, mut batches, mut segments) = (0, 0, 0);
+    let mut statistics = QueryStatistics::default();
     if let LabelsQuery::Values(name) = query
         && name == TENANT_LABEL
         && context.has_several_tenants()
     {
         let seen = context.tenants.iter().filter(|tenant| is_visible(tenant));
         texts.extend(seen.map(|tenant| tenant.tenant.to_string()));
-        return send(texts, output).await.map(|()| QueryStatistics::default());
+        return send(texts, output).await.map(|()| statistics);
     }
     let calls: Vec<_> =
         context.tenants.iter().map(|tenant| ask_tenant(task, tenant, query, any_of)).collect();
     let mut answers = stream::iter(calls).buffered(TENANTS_AT_ONCE);
-    while let Some(TenantAnswers { tenant, ingesters: asked, segments: planned, bodies }) =
-        answers.try_next().await?
-    {
-        ingesters = ingesters.max(asked);
-        segments += planned;
+    while let Some(TenantAnswers { tenant, ingesters, segments, bodies }) = answers.try_next().await? {
+        statistics.ingesters_asked = statistics.ingesters_asked.max(ingesters as u64);
+        statistics.segments_planned += segments;
         for (is_ingester, mut body) in bodies {
             while let Some(batch) = body.try_next().await? {
-                batches += u64::from(is_ingester);
+                statistics.ingester_batches += u64::from(is_ingester);
                 for text in batch.texts {
                     let text = to_result_text(context, query, &tenant, text)?;
                     let bytes = TEXT_BYTES + text.len();
@@ -63,12 +61,7 @@ pub(super) async fn answer(
         texts.insert(TENANT_LABEL.to_owned());
     }
     send(texts, output).await?;
-    Ok(QueryStatistics {
-        ingesters_asked: ingesters as u64,
-        ingester_batches: batches,
-        segments_planned: segments,
-        ..QueryStatistics::default()
-    })
+    Ok(statistics)
 }
 
 struct TenantAnswers {
@@ -92,9 +85,8 @@ async fn ask_tenant(
     let Some(selection) = context.selection(tenant, any_of, task.range) else { return Ok(none) };
     let request = LabelsRequest { selection, query: to_stored_query(context, query) };
     let answers = context
-        .ask_ingesters(&tenant.tenant, |ingester| {
-            let (call, request) = (context.tenant_context(&tenant.tenant), request.clone());
-            async move { ingester.labels(call, request).await }
+        .ask_ingesters(&tenant.tenant, &request, |ingester, call, request| async move {
+            ingester.labels(call, request).await
         })
         .await?;
     let mut result = TenantAnswers { tenant: tenant.tenant.clone(), ingesters: answers.len(), ..none };
@@ -102,9 +94,8 @@ async fn ask_tenant(
         let heads = answers.iter().map(|answer| &answer.answer.head);
         let scope = plan_scope(context, request.selection, heads);
         let request = PlanLabelsRequest { scope, query: request.query };
-        let plan = ask_planner(&context.deps, &tenant.tenant, |planner| {
-            let (call, request) = (context.tenant_context(&tenant.tenant), request.clone());
-            async move { planner.labels(call, request).await }
+        let plan = ask_planner(context, &tenant.tenant, &request, |planner, call, request| async move {
+            planner.labels(call, request).await
         })
         .await?;
         context.warnings.add(&plan.head.warnings);
@@ -140,26 +131,12 @@ fn to_result_text(
         LabelsQuery::Names | LabelsQuery::Values(_) => Ok(text),
         LabelsQuery::Series => {
             let labels = text.parse::<Labels>().and_then(|stored| stored.with_tenant(tenant));
-            labels.map(|labels| labels.canonical()).map_err(|error| {
-                let text = format!("invalid labels of a stored stream: {error}");
-                CallError::new(ErrorKind::Internal, text)
-            })
+            labels.map(|labels| labels.canonical()).map_err(|error| invalid_stream(&error))
         }
     }
 }
 
 async fn send(texts: BTreeSet<String>, output: &Output) -> Result<(), CallError> {
-    let (mut part, mut bytes) = (Vec::new(), 0);
-    for text in texts {
-        bytes += text.len();
-        part.push(text);
-        if part.len() == PART_ITEMS || bytes >= PART_BYTES {
-            output.send(ResultPart::Texts(TextBatch { texts: std::mem::take(&mut part) })).await?;
-            bytes = 0;
-        }
-    }
-    if !part.is_empty() {
-        output.send(ResultPart::Texts(TextBatch { texts: part })).await?;
-    }
-    Ok(())
+    let texts: Vec<String> = texts.into_iter().collect();
+    output.send_list(texts, |text| (1, text.len()), |texts| ResultPart::Texts(TextBatch { texts })).await
 }

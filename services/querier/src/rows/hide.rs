@@ -9,11 +9,11 @@
 use std::sync::Arc;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use larch_engine::{DeletedRows, HiddenRows, ReadFailure, RowHider, StreamRules};
+use larch_engine::{DeletedRows, HiddenRows, ReadFailure, RowHider, StreamVisibility};
 use larch_logql::{EvalError, QueryBudget};
 use larch_proto::{ChunkStream, PlannedChunk, PlannedSegment, SegmentEntry, Tombstone};
 use larch_rpc::CallError;
-use larch_segment::{ChunkDirectory, Columns, Decoder};
+use larch_segment::{Columns, Decoder};
 use larch_store::FilterThreads;
 use larch_types::{ErrorKind, Labels, Span, StreamId, TenantId, Timestamp};
 
@@ -21,7 +21,6 @@ use super::budget::to_call_error;
 use super::chunks::{ChunkPlace, Pages, Reader, invalid_plan};
 use super::context::QueryContext;
 use super::reads::Read;
-use crate::cpu::Cpu;
 
 /// Chunks whose pages are fetched in parallel.
 const CHUNKS_AHEAD: usize = 8;
@@ -41,26 +40,24 @@ pub(super) async fn hide_rows(
     context: &QueryContext,
     tenant: &TenantId,
     read: &Read,
-    tombstones: &[Tombstone],
+    requests: &[Tombstone],
     plan: Vec<PlannedSegment>,
 ) -> Result<Vec<PlannedSegment>, CallError> {
     if plan.is_empty() {
         return Ok(plan);
     }
     let deps = &context.deps;
-    let queries: Vec<_> = tombstones.iter().map(|delete| (delete.id, delete.query.as_str())).collect();
+    let queries: Vec<_> = requests.iter().map(|delete| (delete.id, delete.query.as_str())).collect();
     let filters = deps.deletes.filters(tenant, &queries).await.map_err(internal)?;
     let mut deletes = Vec::with_capacity(filters.len());
-    for (delete, filter) in tombstones.iter().zip(filters) {
+    for (delete, filter) in requests.iter().zip(filters) {
         deletes.push(DeletedRows::of(delete.id, filter, (delete.start, delete.end)));
     }
     let hidden = hidden_rows(context, tenant, deletes);
     if !hidden.touches(read.start, read.end.minus(Span::from_nanos(1))) {
         return Ok(plan);
     }
-    let cpu = Cpu::new(&deps.env, deps.metrics.panics.clone(), None);
-    let reader =
-        Reader::new(deps.segments.clone(), tenant.clone(), read, cpu, Arc::default(), context.call.deadline)?;
+    let reader = context.reader(tenant, read, &Arc::default())?;
     hide(context, tenant, &reader, hidden, plan).await
 }
 
@@ -78,18 +75,18 @@ async fn hide(
     for mut segment in plan {
         let streams = std::mem::take(&mut segment.streams);
         let step = threads.run(tenant, move |budget| {
-            rules_of(&mut hider, &streams, budget).map(|rules| (hider, streams, rules))
+            visibility_of(&mut hider, &streams, budget).map(|visibility| (hider, streams, visibility))
         });
-        let rules;
-        (hider, segment.streams, rules) = step.await.map_err(internal)??;
+        let visibility;
+        (hider, segment.streams, visibility) = step.await.map_err(internal)??;
         let entry = Arc::new(segment.entry.clone());
-        let within = Within { threads, tenant, reader, entry, hidden: &hidden, rules };
+        let part = SegmentPart { threads, tenant, reader, entry, hidden: &hidden, visibility };
         let chunks = std::mem::take(&mut segment.chunks);
-        let calls: Vec<_> = chunks.into_iter().map(|chunk| within.fetch(chunk)).collect();
+        let calls: Vec<_> = chunks.into_iter().map(|chunk| part.fetch(chunk)).collect();
         let mut fetched = stream::iter(calls).buffered(CHUNKS_AHEAD);
         while let Some((mut chunk, pages)) = fetched.try_next().await? {
             if let Some((place, pages)) = pages {
-                (hider, chunk.streams) = within.remove_hidden(hider, &chunk, place, pages).await?;
+                (hider, chunk.streams) = part.remove_hidden(hider, &chunk, place, pages).await?;
             }
             if !chunk.streams.is_empty() {
                 segment.chunks.push(chunk);
@@ -103,35 +100,36 @@ async fn hide(
     Ok(visible)
 }
 
-fn rules_of(
+fn visibility_of(
     hider: &mut RowHider,
     streams: &[String],
     budget: &QueryBudget,
-) -> Result<Arc<[Arc<StreamRules>]>, CallError> {
-    let mut rules = Vec::with_capacity(streams.len());
+) -> Result<Arc<[Arc<StreamVisibility>]>, CallError> {
+    let mut visibility = Vec::with_capacity(streams.len());
     for text in streams {
         budget.check().map_err(|error| to_call_error(&EvalError::from(error)))?;
-        rules.push(hider.stream(StreamId::of_canonical(text), || text.parse::<Labels>()).map_err(internal)?);
+        visibility
+            .push(hider.stream(StreamId::of_canonical(text), || text.parse::<Labels>()).map_err(internal)?);
     }
-    Ok(rules.into())
+    Ok(visibility.into())
 }
 
 fn internal(error: impl std::fmt::Display) -> CallError {
     CallError::new(ErrorKind::Internal, error.to_string())
 }
 
-/// A part of a plan.
-struct Within<'a> {
+/// The planned chunks of one segment, while their hidden rows are removed.
+struct SegmentPart<'a> {
     threads: &'a FilterThreads,
     tenant: &'a TenantId,
     reader: &'a Reader,
     entry: Arc<SegmentEntry>,
     hidden: &'a HiddenRows,
     /// By index in the part's streams.
-    rules: Arc<[Arc<StreamRules>]>,
+    visibility: Arc<[Arc<StreamVisibility>]>,
 }
 
-impl Within<'_> {
+impl SegmentPart<'_> {
     /// Fetches the pages that tell which rows are hidden. `None` if all rows are visible.
     async fn fetch(
         &self,
@@ -140,21 +138,19 @@ impl Within<'_> {
         let (first, last) = (chunk.first, chunk.last);
         let mut is_touched = false;
         for part in &chunk.streams {
-            let rules = self.rules.get(part.stream as usize).ok_or_else(invalid_plan)?;
-            is_touched |= rules.touches(self.hidden, first, last);
+            let visibility = self.visibility.get(part.stream as usize).ok_or_else(invalid_plan)?;
+            is_touched |= visibility.touches(self.hidden, first, last);
         }
         if !is_touched {
             return Ok((chunk, None));
         }
-        let directory = ChunkDirectory::decode(&chunk.directory, self.entry.object_bytes)
-            .map_err(|error| CallError::new(error.kind(), format!("segment {}: {error}", self.entry.id)))?;
-        let place = Arc::new(ChunkPlace { entry: Arc::clone(&self.entry), directory });
+        let place = ChunkPlace::of(&self.entry, &chunk)?;
         let columns = if self.hidden.may_be_deleted(first, last) {
             Columns { stamps: false, ..Columns::ALL }
         } else {
             Columns::default()
         };
-        let pages = self.reader.pages(&[(&place, columns)]).await?.pop().unwrap_or_default();
+        let pages = self.reader.pages_of(&place, columns).await?;
         Ok((chunk, Some((place, pages))))
     }
 
@@ -166,16 +162,17 @@ impl Within<'_> {
         place: Arc<ChunkPlace>,
         pages: Pages,
     ) -> Result<(RowHider, Vec<ChunkStream>), CallError> {
-        let (rules, planned, at) = (Arc::clone(&self.rules), chunk.streams.clone(), Arc::clone(&place));
+        let (visibility, at) = (Arc::clone(&self.visibility), Arc::clone(&place));
+        let planned = chunk.streams.clone();
         // The hider has the budget of the query.
         let step = self.threads.run(self.tenant, move |_| {
             let (mut decoder, mut visible) = (Decoder::new(), Vec::new());
             let chunk = at.directory.chunk(pages);
             for part in planned {
-                let rules = rules.get(part.stream as usize).ok_or(ReadFailure::Plan)?;
+                let visibility = visibility.get(part.stream as usize).ok_or(ReadFailure::Plan)?;
                 let rows = part.first_row as usize..part.first_row as usize + part.rows as usize;
                 let applied = &at.entry.tombstones_applied;
-                hider.visible(rules, &chunk, rows, applied, &mut decoder, &mut |rows| {
+                hider.visible(visibility, &chunk, rows, applied, &mut decoder, &mut |rows| {
                     let (first_row, rows) = (rows.start as u32, rows.len() as u32);
                     visible.push(ChunkStream { first_row, rows, ..part });
                 })?;
@@ -184,9 +181,7 @@ impl Within<'_> {
         });
         match step.await.map_err(internal)? {
             Ok(done) => Ok(done),
-            Err(ReadFailure::Plan) => Err(invalid_plan()),
-            Err(ReadFailure::Query(error)) => Err(to_call_error(&error)),
-            Err(ReadFailure::Chunk(error)) => Err(self.reader.report_unreadable(&place, error).await),
+            Err(failure) => Err(self.reader.report(&place, failure).await),
         }
     }
 }

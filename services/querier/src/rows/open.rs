@@ -21,10 +21,9 @@ use super::merge::MergedRows;
 use super::planner::{plan, plan_scope};
 use super::reads::Read;
 use super::source::{Origin, Source};
-use super::statistics::{PlanExtent, SegmentTotals};
+use super::statistics::{PlanExtent, SegmentTotals, nanos};
 use super::stored::StoredRows;
 use super::stream::Streams;
-use crate::cpu::Cpu;
 use crate::ingesters::Answer;
 
 /// Chunks of ingesters may take a quarter of the memory of a query. Further rows arrive one by one.
@@ -67,6 +66,8 @@ pub(crate) struct AnswerHead {
     pub(crate) head: ReadHead,
 }
 
+pub(crate) type ReadAnswer = Answer<StreamResponse<ReadHead, ReadBatch>>;
+
 /// One read of one tenant, and the ingesters' answers to it.
 struct TenantRead<'a> {
     /// Index of the read.
@@ -74,7 +75,7 @@ struct TenantRead<'a> {
     read: &'a Read,
     tenant: &'a TenantId,
     selection: Selection,
-    answers: Vec<Answer<StreamResponse<ReadHead, ReadBatch>>>,
+    answers: Vec<ReadAnswer>,
 }
 
 /// The planner's part of a [`TenantRead`]. Futures cannot refer to the read itself, because its
@@ -110,7 +111,7 @@ impl QueryContext {
         let (mut sources, mut heads) = (Vec::new(), Vec::new());
         for (one, segments) in tenant_reads.iter().zip(plans) {
             if !segments.is_empty() {
-                let reader = self.reader(one, &totals)?;
+                let reader = self.reader(one.tenant, one.read, &totals.counters)?;
                 let rows = StoredRows::new(reader, one.tenant.clone(), segments, self.deps.chunks_ahead)?;
                 let origin = Origin::Segments(Box::new(rows));
                 sources.push(Source::new(one.number, one.tenant.clone(), one.read.direction, origin));
@@ -139,7 +140,8 @@ impl QueryContext {
                 segments.extend(plans);
             }
             if !segments.is_empty() {
-                let (tenant, mut reader) = (one.tenant.clone(), self.reader(one, &totals)?);
+                let (tenant, mut reader) =
+                    (one.tenant.clone(), self.reader(one.tenant, one.read, &totals.counters)?);
                 reader.received = Some(received);
                 segments_by_read[one.number].push(TenantSegments { tenant, reader, segments });
             }
@@ -185,26 +187,32 @@ impl QueryContext {
         let mut calls = Vec::new();
         for tenant in &self.tenants {
             for (number, read) in reads.iter().enumerate() {
-                if let Some(selection) = self.selection(tenant, &read.any_of, (read.start, read.end)) {
-                    calls.push(self.read_tenant(number, read, &tenant.tenant, selection, chunks));
-                }
+                let Some(selection) = self.selection(tenant, &read.any_of, (read.start, read.end)) else {
+                    continue;
+                };
+                let tenant = &tenant.tenant;
+                calls.push(async move {
+                    let answers = self.read_tenant(tenant, read, selection.clone(), chunks).await?;
+                    Ok::<_, CallError>(TenantRead { number, read, tenant, selection, answers })
+                });
             }
         }
         stream::iter(calls).buffered(OPEN_AT_ONCE).try_collect().await
     }
 
+    /// Sends one read of one tenant to the ingesters.
+    ///
     /// The limit applies to each source. Sources also return all other rows with the time of the last one:
-    /// copies of these rows may have other push stamps, so sources would cut them differently.
-    async fn read_tenant<'a>(
+    /// copies of these rows may have other push stamps, so sources would truncate them differently.
+    pub(crate) async fn read_tenant(
         &self,
-        number: usize,
-        read: &'a Read,
-        tenant: &'a TenantId,
+        tenant: &TenantId,
+        read: &Read,
         selection: Selection,
         chunks: Option<ChunkOffer>,
-    ) -> Result<TenantRead<'a>, CallError> {
+    ) -> Result<Vec<ReadAnswer>, CallError> {
         let request = ReadRequest {
-            selection: selection.clone(),
+            selection,
             needles: read.needles.clone(),
             direction: read.direction,
             limit: read.limit,
@@ -212,26 +220,10 @@ impl QueryContext {
             // The first few rows are smaller than their chunks.
             chunks: chunks.filter(|_| read.limit == 0),
         };
-        let answers = self
-            .ask_ingesters(tenant, move |ingester| {
-                let (call, request) = (self.tenant_context(tenant), request.clone());
-                async move { ingester.read(call, request).await }
-            })
-            .await?;
-        Ok(TenantRead { number, read, tenant, selection, answers })
-    }
-
-    fn reader(&self, one: &TenantRead<'_>, totals: &SegmentTotals) -> Result<Reader, CallError> {
-        let cpu = Cpu::new(&self.deps.env, self.deps.metrics.panics.clone(), None);
-        let counters = Arc::clone(&totals.counters);
-        Reader::new(
-            self.deps.segments.clone(),
-            one.tenant.clone(),
-            one.read,
-            cpu,
-            counters,
-            self.call.deadline,
-        )
+        self.ask_ingesters(tenant, &request, |ingester, call, request| async move {
+            ingester.read(call, request).await
+        })
+        .await
     }
 
     /// Returns the planned segments of each read.
@@ -251,7 +243,7 @@ impl QueryContext {
         let plans: Vec<(PlanExtent, Vec<PlannedSegment>)> =
             stream::iter(calls).buffered(OPEN_AT_ONCE).try_collect().await?;
         let duration = self.deps.env.clock.monotonic().since(begun);
-        totals.plan_ns = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
+        totals.plan_ns = nanos(duration);
         for (extent, segments) in &plans {
             totals.in_range.add(*extent);
             totals.add_planned(segments);

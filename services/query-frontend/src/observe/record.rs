@@ -1,5 +1,5 @@
-//! Collects facts about one query and logs them in one line at its end. The keys equal Loki's, because alerts
-//! and dashboards read them.
+//! Collects the parameters and the cost of one query, and logs them in one line at its end. The keys equal
+//! Loki's, because alerts and dashboards read them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,8 +24,10 @@ pub(crate) struct QueryObserver {
 
 /// The client of a request, for logs and metrics.
 pub(crate) struct Client {
+    /// Tenants as in the request header.
     pub(crate) user: String,
     pub(crate) tags: QueryTags,
+    /// Request headers to log, as text.
     pub(crate) headers: String,
 }
 
@@ -33,17 +35,13 @@ pub(crate) struct Client {
 pub(crate) struct QueryRecord {
     observer: Arc<QueryObserver>,
     op: &'static str,
-    /// Tenants as in the request header.
-    user: String,
-    tags: QueryTags,
-    /// Request headers to log, as text.
-    headers: String,
+    client: Client,
     started: Monotonic,
     /// Wall-clock time at the start.
     now: Timestamp,
-    /// `None` until the parameters are parsed.
-    facts: Option<QueryFacts>,
-    statistics: Statistics,
+    /// `None` until the parameters are parsed. Queries that fail before are not logged.
+    pub(crate) params: Option<QueryParams>,
+    pub(crate) statistics: Statistics,
     /// `None` if the client disconnected.
     status: Option<u16>,
     span: LogSpan,
@@ -52,10 +50,10 @@ pub(crate) struct QueryRecord {
 
 /// Parameters of a query.
 #[derive(Debug, Clone)]
-pub(crate) struct QueryFacts {
+pub(crate) struct QueryParams {
     pub(crate) query: String,
     pub(crate) query_type: QueryType,
-    pub(crate) range: RangeType,
+    pub(crate) is_instant: bool,
     pub(crate) bounds: Bounds,
     pub(crate) step: Span,
     pub(crate) limit: u32,
@@ -79,10 +77,15 @@ pub(crate) enum QueryType {
     DetectedFields,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum RangeType {
-    Instant,
-    Range,
+impl QueryParams {
+    /// A query over a time range, without step and limit.
+    pub(crate) fn new(query_type: QueryType, query: &str, bounds: Bounds) -> Self {
+        Self { query: query.to_owned(), query_type, is_instant: false, bounds, step: Span::ZERO, limit: 0 }
+    }
+
+    fn range_type(&self) -> &'static str {
+        if self.is_instant { "instant" } else { "range" }
+    }
 }
 
 impl QueryType {
@@ -103,48 +106,27 @@ impl QueryType {
     }
 }
 
-impl RangeType {
-    const fn name(self) -> &'static str {
-        match self {
-            Self::Instant => "instant",
-            Self::Range => "range",
-        }
-    }
-}
-
 /// Longer queries get `latency=slow` in the log.
 const SLOW_QUERY: Duration = Duration::from_secs(10);
 /// Status for disconnected clients, introduced by nginx.
-const CLIENT_GONE: u16 = 499;
+const CLIENT_CLOSED_REQUEST: u16 = 499;
 /// Log lines are truncated at 64 KiB, and the keys after the query must fit.
 const MAX_LOGGED_QUERY_BYTES: usize = 16 * 1024;
 
 impl QueryRecord {
     pub(crate) fn start(observer: &Arc<QueryObserver>, op: &'static str, client: Client) -> Self {
-        let Client { user, tags, headers } = client;
         Self {
             op,
-            user,
-            tags,
-            headers,
+            client,
             started: observer.env.clock.monotonic(),
             now: observer.env.clock.now(),
-            facts: None,
+            params: None,
             statistics: Statistics::default(),
             status: None,
             span: LogSpan::current(),
             _in_progress: observer.metrics.in_progress.hold(1),
             observer: Arc::clone(observer),
         }
-    }
-
-    /// Sets the parameters. Queries that fail before are not logged.
-    pub(crate) fn set_facts(&mut self, facts: QueryFacts) {
-        self.facts = Some(facts);
-    }
-
-    pub(crate) fn set_statistics(&mut self, statistics: &Statistics) {
-        self.statistics = statistics.clone();
     }
 
     /// Returns the value of the `Server-Timing` header, which browsers show, if it is enabled.
@@ -166,26 +148,26 @@ impl QueryRecord {
         self.observer.env.clock.monotonic().since(self.started)
     }
 
-    fn log(&self, facts: &QueryFacts, status: u16, duration: Duration) {
+    fn log(&self, params: &QueryParams, status: u16, duration: Duration) {
         let stats = &self.statistics;
         let cost = &stats.cost;
-        let end = facts.query.floor_char_boundary(MAX_LOGGED_QUERY_BYTES);
+        let end = params.query.floor_char_boundary(MAX_LOGGED_QUERY_BYTES);
         info!(
             caller = "metrics.go",
             component = "frontend",
-            org_id = self.user,
+            org_id = self.client.user,
             latency = latency_type(duration),
-            query = &facts.query[..end],
-            query_hash = fnv1(facts.query.as_bytes()),
-            query_type = facts.query_type.name(),
-            range_type = facts.range.name(),
-            length = facts.bounds.length().to_go(),
-            start_delta = self.now.since(facts.bounds.start).to_go(),
-            end_delta = self.now.since(facts.bounds.end).to_go(),
-            step = facts.step.to_go(),
+            query = &params.query[..end],
+            query_hash = fnv1(params.query.as_bytes()),
+            query_type = params.query_type.name(),
+            range_type = params.range_type(),
+            length = params.bounds.length().to_go(),
+            start_delta = self.now.since(params.bounds.start).to_go(),
+            end_delta = self.now.since(params.bounds.end).to_go(),
+            step = params.step.to_go(),
             duration = go_text(duration),
             status,
-            limit = facts.limit,
+            limit = params.limit,
             returned_lines = stats.entries,
             throughput = byte_text(stats.bytes_per_second()),
             total_bytes = byte_text(stats.bytes()),
@@ -209,34 +191,34 @@ impl QueryRecord {
             cache_result_hit = stats.results_found,
             ingester_chunk_head_bytes = byte_text(cost.ingester_bytes),
             ingester_total_lines_sent = cost.ingester_rows,
-            source = self.tags.source().unwrap_or_default(),
-            query_tags = self.tags.as_str(),
+            source = self.client.tags.source().unwrap_or_default(),
+            query_tags = self.client.tags.as_str(),
             "query"
         );
-        self.log_details(&facts.query[..end], facts, status, duration);
+        self.log_details(&params.query[..end], params, status, duration);
     }
 
     /// Writes the optional log lines for slow queries and statistics.
-    fn log_details(&self, query: &str, facts: &QueryFacts, status: u16, duration: Duration) {
+    fn log_details(&self, query: &str, params: &QueryParams, status: u16, duration: Duration) {
         let stats = &self.statistics;
         let limit = self.observer.slow_threshold;
         if limit.is_negative() || (!limit.is_zero() && duration > limit.to_std()) {
             info!(
-                org_id = self.user,
+                org_id = self.client.user,
                 time_taken = go_text(duration),
                 path = self.op,
                 param_query = query,
-                param_start = %facts.bounds.start,
-                param_end = %facts.bounds.end,
-                param_step = facts.step.to_go(),
-                param_limit = facts.limit,
-                request_headers = self.headers,
+                param_start = %params.bounds.start,
+                param_end = %params.bounds.end,
+                param_step = params.step.to_go(),
+                param_limit = params.limit,
+                request_headers = self.client.headers,
                 "slow query detected"
             );
         }
         if self.observer.reports_timing {
             info!(
-                org_id = self.user,
+                org_id = self.client.user,
                 path = self.op,
                 param_query = query,
                 response_time = go_text(duration),
@@ -246,20 +228,20 @@ impl QueryRecord {
                 split_queries = stats.splits,
                 sharded_queries = stats.shards,
                 status,
-                request_headers = self.headers,
+                request_headers = self.client.headers,
                 "query stats"
             );
         }
     }
 
-    fn count(&self, facts: &QueryFacts, status: &str, duration: Duration) {
-        let (metrics, query_type, range) =
-            (&self.observer.metrics, facts.query_type.name(), facts.range.name());
+    fn count(&self, params: &QueryParams, status: &str, duration: Duration) {
+        let metrics = &self.observer.metrics;
+        let (query_type, range) = (params.query_type.name(), params.range_type());
         metrics.latency.with([status, query_type, range]).observe_duration(duration);
         let is_sharded = if self.statistics.shards > 0 { "true" } else { "false" };
         let speed_labels = [status, query_type, range, latency_type(duration), is_sharded];
         metrics.bytes_per_second.with(speed_labels).observe(self.statistics.bytes_per_second() as f64);
-        metrics.bytes.with([&self.user]).add(self.statistics.bytes());
+        metrics.bytes.with([&self.client.user]).add(self.statistics.bytes());
         metrics.count_pieces(query_type, &self.statistics);
     }
 }
@@ -267,12 +249,12 @@ impl QueryRecord {
 impl Drop for QueryRecord {
     fn drop(&mut self) {
         let duration = self.elapsed();
-        let status = self.status.unwrap_or(CLIENT_GONE);
+        let status = self.status.unwrap_or(CLIENT_CLOSED_REQUEST);
         let status_text = status.to_string();
-        self.observer.metrics.queries.with([self.op, &self.user, &status_text]).inc();
-        if let Some(facts) = &self.facts {
-            self.count(facts, &status_text, duration);
-            self.span.in_scope(|| self.log(facts, status, duration));
+        self.observer.metrics.queries.with([self.op, &self.client.user, &status_text]).inc();
+        if let Some(params) = &self.params {
+            self.count(params, &status_text, duration);
+            self.span.in_scope(|| self.log(params, status, duration));
         }
     }
 }
@@ -282,7 +264,7 @@ fn latency_type(duration: Duration) -> &'static str {
 }
 
 fn go_text(time: Duration) -> String {
-    Span::from_nanos(i64::try_from(time.as_nanos()).unwrap_or(i64::MAX)).to_go()
+    Span::from(time).to_go()
 }
 
 /// 32-bit FNV-1 hash. Loki uses it to identify queries in logs and in blocking rules.

@@ -4,10 +4,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use larch_types::{MatchOp, Timestamp};
+use larch_types::Timestamp;
 
-use super::plan::{Operator, Plan, evaluate, plan, sorts};
-use crate::ast::{Grouping, MetricExpr, RangeAggregation, RangeOp};
+use super::RangeQuery;
+use super::plan::{Leaf, Operator, Plan, evaluate, plan, sorts};
+use crate::ast::{MetricExpr, RangeOp};
 use crate::budget::Memory;
 use crate::check::check_metric_stages;
 use crate::eval::vector::Vector;
@@ -22,57 +23,22 @@ pub struct MetricProgram {
     max_series: usize,
 }
 
-/// A range aggregation of a query.
-#[derive(Debug, Clone)]
-pub struct RangeQuery {
-    pub aggregation: RangeAggregation,
-    /// The grouping of a sum right above it, which is applied to the samples.
-    pub pushed: Option<Grouping>,
-}
-
-/// An input of the operators, by index.
-#[derive(Debug, Clone, Copy)]
-pub(super) enum Leaf {
-    Range(usize),
-    Leg(usize),
-}
-
-impl RangeQuery {
-    /// The labels of the result of `absent_over_time`: labels that the selector requires to have exactly one
-    /// value.
-    pub fn absent_labels(&self) -> LabelSet {
-        let mut labels: Vec<(&str, &str)> = Vec::new();
-        let mut seen: Vec<&str> = Vec::new();
-        for matcher in &self.aggregation.range.log.matchers {
-            let name = matcher.name.as_str();
-            if matcher.op == MatchOp::Equal && !seen.contains(&name) {
-                labels.push((name, &matcher.value));
-            } else {
-                labels.retain(|(known, _)| *known != name);
-            }
-            seen.push(name);
-        }
-        labels.retain(|(_, value)| !value.is_empty());
-        LabelSet::from_pairs(labels)
-    }
-}
-
 impl MetricProgram {
     /// Refuses invalid queries.
     pub fn new(expr: &MetricExpr, steps: Steps, limits: &EvalLimits) -> Result<Self, EvalError> {
-        Self::with_legs(expr, steps, limits, &[])
+        Self::with_subqueries(expr, steps, limits, &[])
     }
 
-    /// Like `new`, with legs that were evaluated elsewhere.
-    pub(super) fn with_legs(
+    /// Like `new`, with subqueries that were evaluated elsewhere.
+    pub(super) fn with_subqueries(
         expr: &MetricExpr,
         steps: Steps,
         limits: &EvalLimits,
-        legs: &[&MetricExpr],
+        subqueries: &[&MetricExpr],
     ) -> Result<Self, EvalError> {
         check_metric_stages(expr)?;
         let mut ranges = Vec::new();
-        let plan = plan(expr, steps, limits, legs, &mut ranges)?;
+        let plan = plan(expr, steps, limits, subqueries, &mut ranges)?;
         Ok(Self { plan, ranges, steps, max_series: limits.max_series })
     }
 
@@ -113,15 +79,15 @@ impl MetricProgram {
         memory: &mut Memory,
         go_on: impl FnMut() -> bool,
     ) -> Result<Option<MetricAnswer>, EvalError> {
-        // Other leaves occur only in the program of a divided query.
+        // Other leaves occur only in the program of a split query.
         let mut series = |leaf, time| match leaf {
             Leaf::Range(place) => range(place, time),
-            Leaf::Leg(_) => Ok(Vector::new()),
+            Leaf::Subquery(_) => Ok(Vector::new()),
         };
         self.finish_leaves(&mut series, memory, go_on)
     }
 
-    /// Like `finish_while`, with the series of ranges and of legs.
+    /// Like `finish_while`, with the series of ranges and of subqueries.
     pub(super) fn finish_leaves(
         &self,
         series: &mut dyn FnMut(Leaf, Timestamp) -> Result<Vector, EvalError>,

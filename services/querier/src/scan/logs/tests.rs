@@ -16,11 +16,12 @@ use larch_telemetry::Registry;
 use larch_types::{ByteSize, Labels, NodeId, PushStamp, SegmentId, Span, StreamId, Timestamp};
 
 use super::chunks::LogChunk;
-use super::step::{ChunkTotals, ChunkWork, process_chunks};
+use super::step::{ChunkWork, process_chunks};
 use crate::cpu::Cpu;
 use crate::metrics::Metrics;
 use crate::rows::{ChunkPlace, Read, Reader, SegmentTotals};
 use crate::scan::threads::Thread;
+use crate::scan::totals::ChunkTotals;
 
 const ROWS: u32 = 50;
 
@@ -127,7 +128,7 @@ fn read_until(most: u64) -> u64 {
     let is_stopped = || totals.counters.chunks.load(Ordering::Relaxed) >= most;
     let incomplete = process_chunks(works, &query, &mut thread, &ChunkTotals::default(), is_stopped);
     assert!(incomplete.is_ok_and(|incomplete| incomplete.is_empty()), "no other pages are needed");
-    let shown = query.finish(vec![thread.result]).unwrap().len();
+    let shown = query.merge(vec![thread.result]).unwrap().finish().len();
     let read = totals.counters.chunks.load(Ordering::Relaxed);
     // All chunks have the same rows.
     assert_eq!(shown, if read == 0 { 0 } else { ROWS as usize });

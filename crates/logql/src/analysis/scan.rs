@@ -1,18 +1,18 @@
-//! Lists the reads of a query, and the parts of a row that each one needs.
+//! Lists the reads of a query, and the lines and labels that each one needs.
 //!
-//! `rate({a="b"} |= "x" [5m]) / rate({a="b"}[5m])` has two reads. The first one needs lines, and only those
-//! with an `x`; the second one needs no lines.
+//! `rate({a="b"} |= "x" [5m]) / rate({a="b"}[5m])` has two reads. The first one needs only lines with an
+//! `x`; the second one needs all rows.
 
 use std::collections::BTreeSet;
 
 use larch_types::{Matcher, Span};
 
+use crate::analysis::line_search::pattern_needles;
 use crate::ast::{
-    Expr, FormatValue, Grouping, LabelFilter, LineFilter, LineOp, LineOperand, LogExpr, MetricExpr,
+    Expr, FormatValue, Grouping, LabelFilter, LineFilter, LineOp, LineOperand, LogExpr, LogRange, MetricExpr,
     RangeAggregation, RangeOp, Stage, Unwrap, VectorAggregation, VectorOp,
 };
 use crate::compile;
-use crate::facts::line_search::pattern_needles;
 use crate::regex::{self, RequiredNeedles};
 
 /// A read: a whole log query, or one range of a metric query.
@@ -25,18 +25,9 @@ pub struct Scan<'a> {
     pub offset: Span,
     /// Literals that a line must contain to pass.
     pub needles: RequiredNeedles,
-    pub line: LineNeed,
     pub labels: LabelNeed,
     /// Whether the query reads `__error__`. If not, a row with a parser error makes it fail.
     pub groups_errors: bool,
-}
-
-/// The part of a line that a read needs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum LineNeed {
-    Nothing,
-    Length,
-    Content,
 }
 
 /// Labels that can affect the result. Parsers may skip all others, and stop as soon as they have found these.
@@ -65,39 +56,43 @@ pub fn scans(expr: &Expr) -> Vec<Scan<'_>> {
             range: Span::ZERO,
             offset: Span::ZERO,
             needles: needles(&log.pipeline),
-            line: LineNeed::Content,
             labels: LabelNeed::All,
             groups_errors: false,
         }),
-        Expr::Metric(metric) => collect(metric, None, &mut found),
+        Expr::Metric(metric) => {
+            for (aggregation, pushed) in range_aggregations(metric) {
+                found.push(range_scan(aggregation, pushed));
+            }
+        }
     }
     found
 }
 
 /// The reach of all ranges together. `None` if the query reads no rows.
 pub fn reach(metric: &MetricExpr) -> Option<Reach> {
-    let mut found = Vec::new();
-    collect(metric, None, &mut found);
-    let back = |scan: &Scan| Span::from_nanos(scan.offset.nanos().saturating_add(scan.range.nanos()));
+    let found: Vec<&LogRange> = range_aggregations(metric).into_iter().map(|(one, _)| &one.range).collect();
+    let back = |one: &&LogRange| Span::from_nanos(one.offset.nanos().saturating_add(one.range.nanos()));
     Some(Reach {
         back: found.iter().map(back).max()?,
-        front: found.iter().map(|scan| scan.offset).min()?,
-        longest_range: found.iter().map(|scan| scan.range).max()?,
+        front: found.iter().map(|one| one.offset).min()?,
+        longest_range: found.iter().map(|one| one.range).max()?,
     })
 }
 
-/// For `pushed`, see [`pushed_grouping`].
-fn collect<'a>(metric: &'a MetricExpr, pushed: Option<&'a Grouping>, found: &mut Vec<Scan<'a>>) {
-    match metric {
-        MetricExpr::Range(aggregation) => found.push(range_scan(aggregation, pushed)),
-        MetricExpr::Vector(aggregation) => collect(&aggregation.expr, pushed_grouping(aggregation), found),
-        MetricExpr::Binary(binary) => {
-            collect(&binary.left, None, found);
-            collect(&binary.right, None, found);
+/// The range aggregations of a query in the order of its text, each with its [`pushed_grouping`].
+pub(crate) fn range_aggregations(metric: &MetricExpr) -> Vec<(&RangeAggregation, Option<&Grouping>)> {
+    // Without recursion, because expressions may be very deep.
+    let (mut found, mut waiting) = (Vec::new(), vec![(metric, None)]);
+    while let Some((expr, pushed)) = waiting.pop() {
+        match expr {
+            MetricExpr::Range(aggregation) => found.push((&**aggregation, pushed)),
+            MetricExpr::Vector(vector) => waiting.push((&vector.expr, pushed_grouping(vector))),
+            MetricExpr::Binary(binary) => waiting.extend([(&binary.right, None), (&binary.left, None)]),
+            MetricExpr::LabelReplace(replace) => waiting.push((&replace.expr, None)),
+            MetricExpr::Literal(_) | MetricExpr::VectorOf(_) => {}
         }
-        MetricExpr::LabelReplace(replace) => collect(&replace.expr, None, found),
-        MetricExpr::Literal(_) | MetricExpr::VectorOf(_) => {}
     }
+    found
 }
 
 /// The grouping of a `sum by` right above a range. Samples can be grouped while they are made, so that other
@@ -140,16 +135,12 @@ pub fn range_scan<'a>(aggregation: &'a RangeAggregation, pushed: Option<&Groupin
     let groups_errors = named.labels.contains("__error__");
     let labels =
         if keeps_named_only && !named.may_be_any { LabelNeed::Only(named.labels) } else { LabelNeed::All };
-    let counts_bytes = matches!(aggregation.op, RangeOp::BytesOverTime | RangeOp::BytesRate);
-    let least = if counts_bytes { LineNeed::Length } else { LineNeed::Nothing };
-    let skips_parsers = labels == LabelNeed::Only(BTreeSet::new());
     Scan {
         matchers: &range.log.matchers,
         pipeline: &range.log.pipeline,
         range: range.range,
         offset: range.offset,
         needles: needles(&range.log.pipeline),
-        line: least.max(line_need(&range.log.pipeline, skips_parsers)),
         labels,
         groups_errors,
     }
@@ -209,27 +200,6 @@ fn labels_named(log: &LogExpr, unwrap: Option<&Unwrap>) -> LabelUsage {
         unwrap.filters.iter().for_each(|filter| named.add_filter(filter));
     }
     named
-}
-
-fn line_need(pipeline: &[Stage], skips_parsers: bool) -> LineNeed {
-    for stage in pipeline {
-        let reads_line = match stage {
-            Stage::LineFilter(_) | Stage::Regexp(_) | Stage::LineFormat(_) | Stage::Decolorize => true,
-            Stage::Json(_) | Stage::Logfmt(_) | Stage::Pattern(_) => !skips_parsers,
-            // It replaces the line, whose length may be needed.
-            Stage::Unpack => true,
-            // A template may read the line.
-            Stage::LabelFormat(formats) => formats.iter().any(|format| match &format.value {
-                FormatValue::Rename(_) => false,
-                FormatValue::Template(text) => compile::template_uses(text).line,
-            }),
-            Stage::LabelFilter(_) | Stage::Drop(_) | Stage::Keep(_) => false,
-        };
-        if reads_line {
-            return LineNeed::Content;
-        }
-    }
-    LineNeed::Nothing
 }
 
 /// Literals that the stored line must contain. Filters behind a stage that changes the line do not count.

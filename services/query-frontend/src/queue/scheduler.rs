@@ -1,4 +1,4 @@
-//! State of the queue. All operations return immediately.
+//! Assigns queued pieces to workers. All operations return immediately.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use super::fifo::{Fifo, QueuePosition};
 use super::{Event, Owner, QueueError, Share};
 
 #[derive(Default)]
-pub(super) struct State {
+pub(super) struct Scheduler {
     fifo: Fifo,
     pieces: BTreeMap<u64, QueuedPiece>,
     workers: BTreeMap<NodeId, Worker>,
@@ -90,7 +90,7 @@ pub(super) enum PullOutcome {
     Closed,
 }
 
-impl State {
+impl Scheduler {
     pub(super) fn new(max_waiting: usize, forget_after: Duration) -> Self {
         Self { max_waiting, forget_after, ..Self::default() }
     }
@@ -233,7 +233,7 @@ impl State {
     }
 
     /// Removes workers that did not reconnect in time, and forgets those that left long ago.
-    pub(super) fn lose_absent(&mut self, now: Monotonic, patience: Duration) -> bool {
+    pub(super) fn lose_absent(&mut self, now: Monotonic, patience: Duration) {
         let forget_after = self.forget_after;
         self.disconnected.retain(|_, since| now.since(*since) < forget_after);
         let fifo = &self.fifo;
@@ -241,10 +241,9 @@ impl State {
         let is_late = |worker: &Worker| worker.absent_since.is_some_and(|since| now.since(since) >= patience);
         let late: Vec<NodeId> =
             self.workers.iter().filter(|(_, worker)| is_late(worker)).map(|(node, _)| *node).collect();
-        for node in &late {
-            self.lose(*node, now);
+        for node in late {
+            self.lose(node, now);
         }
-        !late.is_empty()
     }
 
     /// A running report continues, because it may still be complete.
