@@ -4,9 +4,10 @@
 //! Without a pool, the kernel clears the pages of every new buffer, and the allocator keeps freed ones for a
 //! while. On a busy node this costs an eighth of the CPU time and a hundred megabytes.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 
 /// Smaller buffers are not pooled, because the allocator handles them fast enough.
 const MIN_BYTES: usize = 64 << 10;
@@ -55,7 +56,7 @@ impl BufferPool {
     }
 
     fn take(&self, capacity: usize) -> Vec<u8> {
-        let mut idle = self.0.idle.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut idle = self.0.idle.lock();
         match idle.iter().position(|buffer| buffer.capacity() >= capacity) {
             Some(place) if capacity >= MIN_BYTES => idle.swap_remove(place),
             // Rounds up, so that requests for similar sizes can share buffers.
@@ -70,7 +71,7 @@ impl Inner {
         if buffer.capacity() < MIN_BYTES {
             return;
         }
-        let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut idle = self.idle.lock();
         let held: usize = idle.iter().map(Vec::capacity).sum();
         if held + buffer.capacity() <= self.max_bytes {
             idle.push(buffer);
@@ -97,7 +98,7 @@ mod tests {
     const LARGE: usize = 300 << 10;
 
     fn idle(pool: &BufferPool) -> Vec<usize> {
-        pool.0.idle.lock().unwrap().iter().map(Vec::capacity).collect()
+        pool.0.idle.lock().iter().map(Vec::capacity).collect()
     }
 
     #[test]

@@ -1,8 +1,8 @@
 //! Random numbers. Code gets the generator as an argument, so that a simulator can repeat a run.
 
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
@@ -21,16 +21,12 @@ impl Random {
         Self(Mutex::new(StdRng::seed_from_u64(seed)))
     }
 
-    fn with<T>(&self, draw: impl FnOnce(&mut StdRng) -> T) -> T {
-        draw(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
-    }
-
     pub fn next_u64(&self) -> u64 {
-        self.with(RngExt::random)
+        self.0.lock().random()
     }
 
     pub fn next_u128(&self) -> u128 {
-        self.with(RngExt::random)
+        self.0.lock().random()
     }
 
     /// Returns a number below `bound`, or 0 if the bound is 0.
@@ -38,13 +34,13 @@ impl Random {
         if bound == 0 {
             return 0;
         }
-        self.with(|random| random.random_range(0..bound))
+        self.0.lock().random_range(0..bound)
     }
 
     /// Returns a time between `base` and `base * (1 + share)`, so that periodic work of many processes does not
     /// coincide.
     pub fn jitter(&self, base: Duration, share: f64) -> Duration {
-        let factor: f64 = self.with(RngExt::random);
+        let factor: f64 = self.0.lock().random();
         base + base.mul_f64(share.clamp(0.0, 1.0) * factor)
     }
 }

@@ -7,11 +7,12 @@
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::panic::AssertUnwindSafe;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::{Either, select};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio_util::sync::CancellationToken;
@@ -193,12 +194,8 @@ impl Scope {
 }
 
 impl Tasks {
-    fn lock(&self) -> std::sync::MutexGuard<'_, TaskTable> {
-        self.running.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn enter(&self, name: &'static str) -> Option<u64> {
-        let mut running = self.lock();
+        let mut running = self.running.lock();
         if running.closed {
             return None;
         }
@@ -210,27 +207,27 @@ impl Tasks {
     }
 
     fn remember(&self, id: u64, handle: AbortHandle) {
-        if let Some(task) = self.lock().tasks.get_mut(&id) {
+        if let Some(task) = self.running.lock().tasks.get_mut(&id) {
             task.1 = Some(handle);
         }
     }
 
     fn leave(&self, id: u64) {
-        let mut running = self.lock();
+        let mut running = self.running.lock();
         running.tasks.remove(&id);
         self.count.send_replace(running.tasks.len());
     }
 
     fn names(&self) -> Vec<&'static str> {
-        self.lock().tasks.values().map(|(name, _)| *name).collect()
+        self.running.lock().tasks.values().map(|(name, _)| *name).collect()
     }
 
     fn refuse_new(&self) {
-        self.lock().closed = true;
+        self.running.lock().closed = true;
     }
 
     fn abort(&self) {
-        for (_, handle) in self.lock().tasks.values() {
+        for (_, handle) in self.running.lock().tasks.values() {
             if let Some(handle) = handle {
                 handle.abort();
             }

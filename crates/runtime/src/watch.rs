@@ -2,8 +2,7 @@
 //!
 //! A watch channel of tokio wakes its receivers in random order, which no seed replays. Here each has its own channel.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 #[derive(Debug, Default)]
@@ -21,11 +20,11 @@ impl<T: Clone> OrderedWatch<T> {
     }
 
     pub fn get(&self) -> T {
-        self.lock().value.clone()
+        self.0.lock().value.clone()
     }
 
     pub fn modify(&self, change: impl FnOnce(&mut T)) {
-        let State { value, subscribers } = &mut *self.lock();
+        let State { value, subscribers } = &mut *self.0.lock();
         change(value);
         subscribers.retain(|subscriber| subscriber.send(value.clone()).is_ok());
         let first = subscribers.len().min(1);
@@ -33,14 +32,10 @@ impl<T: Clone> OrderedWatch<T> {
     }
 
     pub fn subscribe(&self) -> watch::Receiver<T> {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         let (sender, receiver) = watch::channel(state.value.clone());
         state.subscribers.retain(|subscriber| !subscriber.is_closed());
         state.subscribers.push(sender);
         receiver
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State<T>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,11 +1,11 @@
 //! Logs rejected pushes. The rate is limited per tenant, because clients can cause any number of them.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
 
 use larch_limits::TokenBucket;
 use larch_telemetry::{Counter, Family, Registry, Spec};
 use larch_types::{Monotonic, TenantId};
+use parking_lot::Mutex;
 use tracing::warn;
 
 use crate::settings::WriteFailureSettings;
@@ -67,7 +67,7 @@ impl FailureLog {
         }
         // The burst must allow the longest line.
         let burst = self.rate.max(MAX_LINE_BYTES as u64);
-        let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut buckets = self.buckets.lock();
         if buckets.len() >= MAX_TENANTS && !buckets.contains_key(tenant) {
             buckets.clear();
         }

@@ -4,10 +4,11 @@
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 use larch_telemetry::{Registry, Spec};
 use larch_types::TenantId;
+use parking_lot::Mutex;
 
 /// Counter for all pushes in the process. Clones share it.
 #[derive(Debug, Clone)]
@@ -76,9 +77,9 @@ impl Inflight {
         let most_pushes = u64::from(if most_pushes == 0 { DEFAULT_PUSHES } else { most_pushes });
         let inflight = Self(Arc::new(Inner { bound, most_pushes, state: Mutex::default() }));
         let shown = inflight.clone();
-        metrics.gauge_fn(INFLIGHT, move || vec![([], shown.lock().total.bytes as f64)]);
+        metrics.gauge_fn(INFLIGHT, move || vec![([], shown.0.state.lock().total.bytes as f64)]);
         let shown = inflight.clone();
-        metrics.gauge_fn(PUSHES, move || vec![([], shown.lock().total.pushes as f64)]);
+        metrics.gauge_fn(PUSHES, move || vec![([], shown.0.state.lock().total.pushes as f64)]);
         inflight
     }
 
@@ -98,7 +99,7 @@ impl Inflight {
     }
 
     fn register(&self, tenant: Option<TenantId>) -> Result<HeldBytes, InflightLimitReached> {
-        let mut state = self.lock();
+        let mut state = self.0.state.lock();
         let own = state.load_of(tenant.as_ref()).pushes;
         let reserved = if own == 0 { 0 } else { own + 1 };
         if state.total.pushes + 1 + reserved > self.0.most_pushes {
@@ -106,10 +107,6 @@ impl Inflight {
         }
         state.change(tenant.as_ref(), |load| load.pushes += 1);
         Ok(HeldBytes { inflight: self.clone(), tenant, bytes: AtomicU64::new(0), client: None })
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -140,7 +137,7 @@ impl HeldBytes {
         if self.tenant.is_some() && held + bytes > most_for_one_push(self.inflight.0.bound) {
             return Err(InflightLimitReached);
         }
-        let mut state = self.inflight.lock();
+        let mut state = self.inflight.0.state.lock();
         let own = state.load_of(self.tenant.as_ref()).bytes;
         let reserved = if own > held { own + bytes } else { 0 };
         let is_alone = state.total.bytes == held;
@@ -155,7 +152,7 @@ impl HeldBytes {
     /// Releases memory after it was freed.
     pub(crate) fn shrink(&self, bytes: usize) {
         let bytes = (bytes as u64).min(self.bytes.load(Ordering::Relaxed));
-        self.inflight.lock().change(self.tenant.as_ref(), |load| load.bytes -= bytes);
+        self.inflight.0.state.lock().change(self.tenant.as_ref(), |load| load.bytes -= bytes);
         self.bytes.fetch_sub(bytes, Ordering::Relaxed);
     }
 
@@ -170,7 +167,7 @@ impl HeldBytes {
 impl Drop for HeldBytes {
     fn drop(&mut self) {
         let bytes = *self.bytes.get_mut();
-        self.inflight.lock().change(self.tenant.as_ref(), |load| {
+        self.inflight.0.state.lock().change(self.tenant.as_ref(), |load| {
             load.bytes -= bytes;
             load.pushes -= 1;
         });
@@ -196,7 +193,7 @@ mod tests {
         assert_eq!(third.grow(6), Err(InflightLimitReached));
         assert_eq!(third.grow(5), Ok(()));
         drop((second, third));
-        assert_eq!(inflight.lock().total.bytes, 0);
+        assert_eq!(inflight.0.state.lock().total.bytes, 0);
     }
 
     #[test]
@@ -210,7 +207,7 @@ mod tests {
         let third = inflight.hold().unwrap();
         assert_eq!(inflight.hold().err(), Some(InflightLimitReached));
         drop((second, third));
-        assert_eq!(inflight.lock().total.pushes, 0);
+        assert_eq!(inflight.0.state.lock().total.pushes, 0);
     }
 
     #[test]
@@ -247,7 +244,7 @@ mod tests {
         drop(guard);
         assert_eq!(held.grow(1), Err(InflightLimitReached));
         drop(held);
-        assert!(inflight.lock().tenants.is_empty());
+        assert!(inflight.0.state.lock().tenants.is_empty());
     }
 
     #[test]

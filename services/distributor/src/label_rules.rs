@@ -3,13 +3,13 @@
 //! Each distributor counts label values on its own.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use larch_limits::{DeniedAction, LabelRules};
 use larch_logql::normalized_name;
 use larch_telemetry::{Counter, Family};
 use larch_types::{Monotonic, TenantId};
+use parking_lot::Mutex;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::service_name::SERVICE_NAME;
@@ -143,7 +143,7 @@ impl LabelValues {
     fn exceeds(&self, fixes: &LabelFixes<'_>, name: &str, value: &str, most: usize) -> bool {
         let LabelFixes { tenant, rules, now, .. } = *fixes;
         let length = rules.values_window.to_std();
-        let mut tenants = self.tenants.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tenants = self.tenants.lock();
         if tenants.len() >= MAX_TENANTS && !tenants.contains_key(tenant) {
             tenants.retain(|_, window| now.since(window.began) < Duration::from_hours(1));
             if tenants.len() >= MAX_TENANTS {

@@ -2,12 +2,12 @@
 
 use std::collections::HashMap;
 use std::fmt;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use larch_limits::{LimitsSettings, RateStrategy, TokenBucket};
 use larch_membership::{Members, ServiceKind};
 use larch_types::{Monotonic, TenantId};
+use parking_lot::Mutex;
 
 /// One token bucket per tenant, and one per policy with its own rate.
 #[derive(Debug)]
@@ -68,7 +68,7 @@ impl RateLimiter {
         limits: &LimitsSettings,
         demands: &[Demand],
     ) -> Result<(), RateExceeded> {
-        let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut buckets = self.buckets.lock();
         let mut exceeded = Vec::new();
         let mut longest = Some(Duration::ZERO);
         for demand in demands {

@@ -1,11 +1,12 @@
 //! A tenant's limits, compiled for checking rows.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use larch_limits::{LimitsSettings, PriorityStream, ShardStreamsSettings};
 use larch_logql::{FieldFinder, LabelMatcher, LevelDetector, parse_any_selector};
 use larch_types::Labels;
+use parking_lot::Mutex;
 use tracing::warn;
 
 use crate::attributes::OtlpRules;
@@ -155,7 +156,7 @@ impl RuleBook {
     }
 
     pub(crate) fn rules(&self, limits: Arc<LimitsSettings>) -> Arc<Rules> {
-        let mut made = self.made.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut made = self.made.lock();
         let key = Arc::as_ptr(&limits).addr();
         if let Some(rules) = made.get(&key) {
             return Arc::clone(rules);

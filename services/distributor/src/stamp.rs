@@ -1,9 +1,8 @@
 //! Push stamps, which define the order of rows with equal timestamps.
 
-use std::sync::{Mutex, PoisonError};
-
 use larch_runtime::Env;
 use larch_types::PushStamp;
+use parking_lot::Mutex;
 
 /// Creates increasing stamps, even if the clock steps back.
 #[derive(Debug)]
@@ -28,7 +27,7 @@ impl Stamps {
 
     pub(crate) fn next(&self, env: &Env) -> PushStamp {
         let millis = u64::try_from(env.clock.now().nanos() / NANOS_PER_MILLI).unwrap_or(0);
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last.lock();
         // 44 bits of milliseconds cover the whole range of timestamps.
         *last = (millis << NUMBER_BITS).max(last.saturating_add(1));
         PushStamp(u128::from(*last) << 64 | u128::from(self.giver))

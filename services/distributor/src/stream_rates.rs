@@ -4,13 +4,14 @@
 //! push of a stream is never split, because its rate is unknown.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use larch_limits::ShardStreamsSettings;
 use larch_runtime::Clock;
 use larch_telemetry::{Counter, DURATION_BUCKETS, Family, Histogram, Registry, Spec};
 use larch_types::{Monotonic, StreamId, TenantId};
+use parking_lot::Mutex;
 
 /// Rates of the streams that this distributor receives. Clones share their state.
 #[derive(Clone)]
@@ -108,11 +109,11 @@ impl StreamRates {
         if !settings.enabled {
             return 1;
         }
-        let mut known = lock(&self.known);
+        let mut known = self.known.lock();
         if known.looked.is_none_or(|looked| now.since(looked) >= LOOK_EVERY) {
             drop(known);
             self.look_over(now);
-            known = lock(&self.known);
+            known = self.known.lock();
         }
         let key = (tenant.clone(), part.stream);
         if !known.streams.contains_key(&key) {
@@ -135,7 +136,7 @@ impl StreamRates {
     /// Removes inactive streams and exports the rates of the others.
     fn look_over(&self, now: Monotonic) {
         let started = self.clock.monotonic();
-        let mut known = lock(&self.known);
+        let mut known = self.known.lock();
         known.looked = Some(now);
         let before = known.streams.len();
         let TrackedStreams { streams, counts, .. } = &mut *known;
@@ -155,10 +156,6 @@ impl StreamRates {
         let took = self.clock.monotonic().since(started);
         self.looks.with(["look over rates", "200"]).observe_duration(took);
     }
-}
-
-fn lock(known: &Mutex<TrackedStreams>) -> MutexGuard<'_, TrackedStreams> {
-    known.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl StreamActivity {
@@ -211,7 +208,7 @@ fn show(known: &Arc<Mutex<TrackedStreams>>, metrics: &Registry) {
     for (spec, number) in numbers {
         let known = Arc::downgrade(known);
         metrics.gauge_fn(spec, move || match known.upgrade() {
-            Some(known) => vec![([], number(&lock(&known)))],
+            Some(known) => vec![([], number(&known.lock()))],
             None => Vec::new(),
         });
     }

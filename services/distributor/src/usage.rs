@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 use larch_telemetry::{Counter, Family, MAX_SERIES, Registry, Spec};
 use larch_types::{Labels, TenantId};
+use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
 
 use crate::metrics::{Reason, Volume};
@@ -119,7 +119,7 @@ impl UsageBook {
     }
 
     fn change(&self, tenant: &TenantId, change: impl FnOnce(&mut Usage)) {
-        let mut tenants = self.tenants.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tenants = self.tenants.lock();
         if tenants.contains_key(tenant) || tenants.len() < MAX_TENANTS {
             change(tenants.entry(tenant.clone()).or_default());
         }
@@ -127,7 +127,7 @@ impl UsageBook {
 
     /// Returns the usage of one tenant.
     pub(crate) fn of_tenant(&self, tenant: &TenantId) -> Json {
-        let tenants = self.tenants.lock().unwrap_or_else(PoisonError::into_inner);
+        let tenants = self.tenants.lock();
         let usage = tenants.get(tenant).cloned().unwrap_or_default();
         let mut shown = totals(tenant, &usage);
         let values = |values: BTreeMap<String, Volume>| -> Json {
@@ -143,7 +143,7 @@ impl UsageBook {
 
     /// Returns the totals of all tenants, without label values.
     pub(crate) fn of_all(&self) -> Json {
-        let tenants = self.tenants.lock().unwrap_or_else(PoisonError::into_inner);
+        let tenants = self.tenants.lock();
         tenants.iter().map(|(tenant, usage)| totals(tenant, usage)).collect()
     }
 }

@@ -4,7 +4,7 @@
 //! whose 200 would look like a delivery. Secrets only go to the configured server.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -12,6 +12,7 @@ use http::header::{AUTHORIZATION, LOCATION, USER_AGENT};
 use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, Uri};
 use larch_limits::RemoteWriteTls;
 use larch_runtime::{ClientTls, HttpClient, HttpClientError, HttpOptions, Proxy, TlsError};
+use parking_lot::Mutex;
 use url::{Position, Url};
 
 use crate::credentials::{Credentials, CredentialsError, basic_header, split_credentials};
@@ -148,7 +149,7 @@ impl Endpoint {
     fn client(&self, url: &Url) -> Result<HttpClient, TlsError> {
         let kind =
             ClientKind { is_trusted: is_same_server(&self.url, url), is_secure: url.scheme() == "https" };
-        let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut clients = self.clients.lock();
         if let Some(client) = clients.get(&kind) {
             return Ok(client.clone());
         }

@@ -32,7 +32,9 @@ pub(crate) async fn keep_adopting(ruler: Arc<Ruler>, scope: Scope) {
             for tenant in tenants.iter().filter(|tenant| ruler.is_enabled(tenant)) {
                 match find_orphans(&ruler, tenant).await {
                     Some(found) => orphans.extend(found),
-                    None => orphans.extend(ruler.adopted().iter().filter(|id| id.tenant == *tenant).cloned()),
+                    None => {
+                        orphans.extend(ruler.adopted.lock().iter().filter(|id| id.tenant == *tenant).cloned())
+                    }
                 }
             }
             // The owner gets one interval to load a new file.
@@ -53,7 +55,7 @@ async fn find_orphans(ruler: &Ruler, tenant: &TenantId) -> Option<Vec<GroupId>> 
         for group in groups.iter().filter(|group| ruler.forbidden_source(tenant, group).is_none()) {
             let id =
                 GroupId { tenant: tenant.clone(), namespace: namespace.clone(), name: group.name.clone() };
-            let (owner, is_adopted) = (ruler.owner(&id), ruler.adopted().contains(&id));
+            let (owner, is_adopted) = (ruler.owner(&id), ruler.adopted.lock().contains(&id));
             // If two rulers have adopted a group at the same time, the one with the lower id keeps it.
             let is_covered = others.iter().any(|(node, groups)| {
                 groups.contains(&id) && (!is_adopted || *node == owner || *node < ruler.node)
@@ -88,7 +90,7 @@ async fn other_groups(
 
 /// Replaces the adopted groups, and reloads the tenants for which they change.
 fn adopt(ruler: &Ruler, orphans: BTreeSet<GroupId>) {
-    let before = std::mem::replace(&mut *ruler.adopted(), orphans.clone());
+    let before = std::mem::replace(&mut *ruler.adopted.lock(), orphans.clone());
     for id in orphans.difference(&before) {
         warn!(group = %id, "the owner of the group lacks it, so this ruler evaluates it: give all rulers the same files");
     }

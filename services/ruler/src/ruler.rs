@@ -1,7 +1,7 @@
 //! State that all parts of the ruler share.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use larch_api::Tenancy;
@@ -14,6 +14,7 @@ use larch_rpc::{CallError, Deadline, GrpcClientSettings, Transport};
 use larch_rules::{RuleGroup, RuleNamespaces};
 use larch_runtime::{Env, StartError};
 use larch_types::{Address, ByteSize, ErrorKind, NodeId, Span, TenantId};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::sync::Notify;
 
@@ -69,9 +70,9 @@ pub(crate) struct Ruler {
     pub(crate) crashes: CrashGuard,
     /// Wakes the task that loads rules.
     pub(crate) changed: Notify,
-    groups: Mutex<BTreeMap<GroupId, Arc<RunningGroup>>>,
+    pub(crate) groups: Mutex<BTreeMap<GroupId, Arc<RunningGroup>>>,
     /// Groups that this ruler evaluates because their owner lacks them.
-    adopted: Mutex<BTreeSet<GroupId>>,
+    pub(crate) adopted: Mutex<BTreeSet<GroupId>>,
     /// Tenants whose rules may have changed.
     touched: Mutex<BTreeSet<TenantId>>,
 }
@@ -167,14 +168,6 @@ impl Ruler {
         })
     }
 
-    pub(crate) fn groups(&self) -> MutexGuard<'_, BTreeMap<GroupId, Arc<RunningGroup>>> {
-        self.groups.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(crate) fn adopted(&self) -> MutexGuard<'_, BTreeSet<GroupId>> {
-        self.adopted.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Whether the rules of a tenant are evaluated.
     pub(crate) fn is_enabled(&self, tenant: &TenantId) -> bool {
         let (enabled, disabled) = (&self.settings.enabled_tenants, &self.settings.disabled_tenants);
@@ -184,18 +177,18 @@ impl Ruler {
 
     /// Loads the rules of a tenant soon.
     pub(crate) fn touch(&self, tenant: &TenantId) {
-        self.touched.lock().unwrap_or_else(PoisonError::into_inner).insert(tenant.clone());
+        self.touched.lock().insert(tenant.clone());
         self.changed.notify_one();
     }
 
     pub(crate) fn take_touched(&self) -> BTreeSet<TenantId> {
-        std::mem::take(&mut *self.touched.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut *self.touched.lock())
     }
 
     /// The groups of a tenant that this ruler evaluates, sorted by namespace and name.
     pub(crate) fn groups_of(&self, tenant: &TenantId) -> Vec<Arc<RunningGroup>> {
         let first = GroupId { tenant: tenant.clone(), namespace: String::new(), name: String::new() };
-        let groups = self.groups();
+        let groups = self.groups.lock();
         groups
             .range(first..)
             .take_while(|(id, _)| id.tenant == *tenant)
@@ -242,7 +235,7 @@ impl Ruler {
 
     /// Whether this ruler evaluates the group.
     pub(crate) fn owns(&self, id: &GroupId) -> bool {
-        !self.settings.enable_sharding || self.owner(id) == self.node || self.adopted().contains(id)
+        !self.settings.enable_sharding || self.owner(id) == self.node || self.adopted.lock().contains(id)
     }
 
     /// The ruler to which the ring assigns the group.

@@ -4,13 +4,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use futures_util::future::{Either, select};
 use larch_membership::ServiceKind;
 use larch_rules::{RuleGroup, RuleNamespaces};
 use larch_runtime::Scope;
 use larch_types::{NodeId, TenantId};
+use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tracing::{error, info, warn};
 
@@ -120,7 +121,7 @@ impl Loads {
     async fn round(self: &Arc<Self>, reason: Reason, is_complete: &mut bool) {
         let mut known = self.ruler.take_touched();
         if reason != Reason::Touch {
-            known.extend(self.tenants().watched.iter().cloned());
+            known.extend(self.tenants.lock().watched.iter().cloned());
         }
         known.iter().for_each(|tenant| self.start(tenant));
         if !*is_complete {
@@ -139,7 +140,9 @@ impl Loads {
 
     /// Loads the rules of a tenant in the background.
     fn start(self: &Arc<Self>, tenant: &TenantId) {
-        if !self.ruler.is_enabled(tenant) || self.tenants().loading.insert(tenant.clone(), true).is_some() {
+        if !self.ruler.is_enabled(tenant)
+            || self.tenants.lock().loading.insert(tenant.clone(), true).is_some()
+        {
             return;
         }
         let (loads, tenant) = (Arc::clone(self), tenant.clone());
@@ -152,7 +155,7 @@ impl Loads {
 
     /// Returns whether the tenant must be loaded. If not, its task must end.
     fn take_request(&self, tenant: &TenantId) -> bool {
-        let mut tenants = self.tenants();
+        let mut tenants = self.tenants.lock();
         let is_requested = tenants.loading.insert(tenant.clone(), false) == Some(true);
         if !is_requested {
             tenants.loading.remove(tenant);
@@ -166,7 +169,7 @@ impl Loads {
         let namespaces = ruler.load_rules(tenant, &ruler.loaders).await;
         drop(permit);
         set_member(
-            &mut self.tenants().watched,
+            &mut self.tenants.lock().watched,
             tenant,
             !namespaces.as_ref().is_ok_and(RuleNamespaces::is_empty),
         );
@@ -184,13 +187,9 @@ impl Loads {
             ruler.metrics.reload_successful.with([name]).set(1);
             ruler.metrics.reload_time.with([name]).set(ruler.env.clock.now().as_secs_f64());
         }
-        let mut tenants = self.tenants();
+        let mut tenants = self.tenants.lock();
         set_member(&mut tenants.running, tenant, is_running);
         ruler.metrics.managers.set(i64::try_from(tenants.running.len()).unwrap_or(i64::MAX));
-    }
-
-    fn tenants(&self) -> MutexGuard<'_, Tenants> {
-        self.tenants.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -227,7 +226,7 @@ async fn apply(ruler: &Arc<Ruler>, scope: &Scope, tenant: &TenantId, namespaces:
             error!(group = %id, %source, "the group may not read the logs of this tenant and is not evaluated");
             continue;
         }
-        let running = ruler.groups().get(&id).map(Arc::clone);
+        let running = ruler.groups.lock().get(&id).map(Arc::clone);
         let is_current = |running: &Arc<RunningGroup>| {
             let is_due =
                 running.disabled.as_ref().is_some_and(|disabled| disabled.until <= ruler.env.clock.now());
@@ -270,12 +269,12 @@ async fn replace(
     metrics.rules.with(labels).set(i64::try_from(started.group().rules.len()).unwrap_or(i64::MAX));
     metrics.interval.with(labels).set(started.schedule.interval().as_secs_f64());
     metrics.disabled.with(labels).set(i64::from(started.disabled.is_some()));
-    ruler.groups().insert(id, started);
+    ruler.groups.lock().insert(id, started);
 }
 
 async fn stop(ruler: &Ruler, running: &RunningGroup, is_deleted: bool) {
     running.stop().await;
-    ruler.groups().remove(&running.id);
+    ruler.groups.lock().remove(&running.id);
     ruler.remote.forget(&running.id);
     let labels = ruler.group_labels(&running.id);
     ruler.metrics.groups.forget([&labels[0], &labels[1]]);

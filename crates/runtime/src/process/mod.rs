@@ -8,9 +8,10 @@ mod module;
 mod phase;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
+use parking_lot::{Mutex, RwLock};
 use tracing::{Instrument, debug, error, error_span, info, warn};
 
 pub use module::{Module, StartError, State};
@@ -44,11 +45,11 @@ impl Process {
     /// Adds a module, which starts after all modules that were added before. Call it before `start`.
     pub fn add(&self, module: Arc<dyn Module>) {
         let part = Part { module, scope: self.0.scope.child(), state: Mutex::new(State::New) };
-        self.0.parts.write().unwrap_or_else(PoisonError::into_inner).push(Arc::new(part));
+        self.0.parts.write().push(Arc::new(part));
     }
 
     fn parts(&self) -> Vec<Arc<Part>> {
-        self.0.parts.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.parts.read().clone()
     }
 
     /// Starts all modules in order. After an error, the caller must still stop the process, because earlier
@@ -166,11 +167,11 @@ impl Process {
 
 impl Part {
     fn get(&self) -> State {
-        *self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.state.lock()
     }
 
     fn set(&self, state: State) {
-        *self.state.lock().unwrap_or_else(PoisonError::into_inner) = state;
+        *self.state.lock() = state;
     }
 }
 

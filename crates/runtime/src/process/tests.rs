@@ -19,7 +19,7 @@ struct Recorder {
 
 impl Recorder {
     fn note(&self, what: &str) {
-        self.journal.lock().unwrap().push(format!("{} {what}", self.name));
+        self.journal.lock().push(format!("{} {what}", self.name));
     }
 }
 
@@ -83,7 +83,7 @@ async fn starts_in_order_and_stops_phase_by_phase_backwards() {
     assert_eq!(process.readiness(), Err("Application is stopping".to_owned()));
     let want = "store start, http start, http withdraw, store withdraw, http refuse, store refuse, http drain, store drain, http flush, \
                 store flush, http leave, store leave, http close, store close";
-    assert_eq!(journal.lock().unwrap().join(", "), want);
+    assert_eq!(journal.lock().join(", "), want);
     assert_eq!(process.states(), [("store", State::Terminated), ("http", State::Terminated)]);
 }
 
@@ -97,7 +97,7 @@ async fn a_failed_start_names_itself_and_stops_what_ran() {
     process.stop(&BUDGETS).await;
     let states = [("store", State::Terminated), ("wal", State::Failed), ("http", State::New)];
     assert_eq!(process.states(), states);
-    assert!(!journal.lock().unwrap().iter().any(|line| line.starts_with("http")));
+    assert!(!journal.lock().iter().any(|line| line.starts_with("http")));
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,10 +4,11 @@
 //! so that clients cannot block others by opening connections without using them.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use larch_telemetry::{Gauge, GaugeGuard};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
@@ -106,7 +107,7 @@ impl Connections {
 
     fn enter(&self) -> Entry {
         let connection = Connection::new();
-        let mut open = self.lock();
+        let mut open = self.0.open.lock();
         let number = open.next;
         open.next += 1;
         open.connections.insert(number, connection.clone());
@@ -117,28 +118,26 @@ impl Connections {
     /// if there are none, those without a request.
     fn evict(&self, count: usize) {
         let mut found: Vec<(Usage, Connection)> = self
+            .0
+            .open
             .lock()
             .connections
             .values()
-            .map(|connection| (*connection.lock(), connection.clone()))
+            .map(|connection| (*connection.0.usage.lock(), connection.clone()))
             .collect();
         let has_strangers = found.iter().any(|(usage, _)| usage.is_stranger);
         found.retain(|(usage, _)| if has_strangers { usage.is_stranger } else { usage.requests == 0 });
         found.sort_by_key(|(usage, _)| usage.idle_since);
         for (_, connection) in found.into_iter().take(count) {
-            connection.lock().is_evicted = true;
+            connection.0.usage.lock().is_evicted = true;
             connection.close();
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Open> {
-        self.0.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Drop for Entry {
     fn drop(&mut self) {
-        self.connections.lock().connections.remove(&self.number);
+        self.connections.0.open.lock().connections.remove(&self.number);
     }
 }
 
@@ -154,29 +153,29 @@ impl Connection {
     }
 
     pub(super) fn begin_request(&self) -> ActiveRequest {
-        self.lock().requests += 1;
+        self.0.usage.lock().requests += 1;
         ActiveRequest(self.clone())
     }
 
     pub(super) fn has_requests(&self) -> bool {
-        self.lock().requests > 0
+        self.0.usage.lock().requests > 0
     }
 
     fn idle_since(&self) -> Option<Instant> {
-        let usage = *self.lock();
+        let usage = *self.0.usage.lock();
         (usage.requests == 0).then_some(usage.idle_since)
     }
 
     pub(super) fn set_stranger(&self, is_stranger: bool) {
-        self.lock().is_stranger = is_stranger;
+        self.0.usage.lock().is_stranger = is_stranger;
     }
 
     pub(super) fn is_stranger(&self) -> bool {
-        self.lock().is_stranger
+        self.0.usage.lock().is_stranger
     }
 
     pub(super) fn is_evicted(&self) -> bool {
-        self.lock().is_evicted
+        self.0.usage.lock().is_evicted
     }
 
     pub(super) fn close(&self) {
@@ -202,15 +201,11 @@ impl Connection {
             }
         }
     }
-
-    fn lock(&self) -> MutexGuard<'_, Usage> {
-        self.0.usage.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Drop for ActiveRequest {
     fn drop(&mut self) {
-        let mut usage = self.0.lock();
+        let mut usage = self.0.0.usage.lock();
         usage.requests -= 1;
         usage.idle_since = Instant::now();
     }
@@ -243,7 +238,7 @@ mod tests {
         let admission = connections.admit().await;
         assert_eq!(connections.0.gauge.get(), 3);
         drop((admission, request, open));
-        assert_eq!((connections.0.gauge.get(), connections.lock().connections.len()), (0, 0));
+        assert_eq!((connections.0.gauge.get(), connections.0.open.lock().connections.len()), (0, 0));
     }
 
     #[tokio::test(start_paused = true)]

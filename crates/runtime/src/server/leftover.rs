@@ -5,7 +5,7 @@
 
 use std::future::poll_fn;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -17,6 +17,7 @@ use bytes::Bytes;
 use http::header::{CONNECTION, EXPECT, HeaderValue};
 use http::{HeaderMap, Version};
 use http_body::{Body as HttpBody, Frame, SizeHint};
+use parking_lot::Mutex;
 
 /// The same limit as in Go's servers. Above it, closing the connection is cheaper.
 const MAX_BYTES: u64 = 256 << 10;
@@ -37,7 +38,7 @@ pub(super) async fn read_leftover(request: Request, next: Next) -> Response {
     let mut response = next.run(Request::from_parts(parts, body)).await;
     // The handler may have moved the body to a task that still reads it.
     let Some(leftover) = Arc::into_inner(lent) else { return response };
-    let leftover = leftover.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let leftover = leftover.into_inner();
     if leftover.is_end_stream() {
         return response;
     }
@@ -75,15 +76,9 @@ async fn discard(mut body: Body) -> bool {
     }
 }
 
-/// A body that [`read_leftover`] gets back after the handler has ended.
+/// A body that [`read_leftover`] gets back after the handler has ended. The lock is never contended, because
+/// the body is taken back only after this is dropped.
 struct LentBody(Arc<Mutex<Body>>);
-
-impl LentBody {
-    fn with<R>(&self, read: impl FnOnce(&mut Body) -> R) -> R {
-        // Never contended, because the body is taken back only after `self` is dropped.
-        read(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
-    }
-}
 
 impl HttpBody for LentBody {
     type Data = Bytes;
@@ -93,14 +88,14 @@ impl HttpBody for LentBody {
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        self.with(|body| Pin::new(body).poll_frame(cx))
+        Pin::new(&mut *self.0.lock()).poll_frame(cx)
     }
 
     fn is_end_stream(&self) -> bool {
-        self.with(|body| body.is_end_stream())
+        self.0.lock().is_end_stream()
     }
 
     fn size_hint(&self) -> SizeHint {
-        self.with(|body| body.size_hint())
+        self.0.lock().size_hint()
     }
 }

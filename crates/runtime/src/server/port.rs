@@ -1,11 +1,12 @@
 //! The HTTP and gRPC ports as modules of the process.
 
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use axum::Router;
 use futures_util::future::BoxFuture;
 use larch_telemetry::Registry;
+use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tracing::info;
 
@@ -83,11 +84,11 @@ impl Server {
 
     /// The address that it listens on, after the start.
     pub fn address(&self) -> Option<SocketAddr> {
-        *self.address.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.address.lock()
     }
 
     async fn listen(&self, scope: &Scope) -> Result<(), StartError> {
-        let routes = self.routes.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let routes = self.routes.lock().take();
         let routes = routes.ok_or_else(|| StartError::new("a server cannot be started twice"))?;
         let (settings, observer) = (&self.settings, Arc::clone(&self.observer));
         let (host, port, tls, alpn) = match self.protocol {
@@ -113,7 +114,7 @@ impl Server {
         };
         let address =
             socket.local_addr().map_err(|error| StartError::caused_by("read the address", error))?;
-        *self.address.lock().unwrap_or_else(PoisonError::into_inner) = Some(address);
+        *self.address.lock() = Some(address);
         let gate = self.gate.clone();
         let (bounds, router) = match self.protocol {
             Protocol::Http => {

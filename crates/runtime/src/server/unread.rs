@@ -8,13 +8,14 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::io;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use axum::body::Body;
 use bytes::Bytes;
 use http_body::{Body as HttpBody, Frame, SizeHint};
+use parking_lot::Mutex;
 
 /// Minimum speed. A slower client counts as not reading. Mobile networks are ten times as fast.
 const MIN_BYTES_PER_SECOND: u64 = 4 << 10;
@@ -54,7 +55,7 @@ impl UnreadAnswers {
         }
         let answer = Answer { body: Some(body), waits_for_client: true, taken: 0, was_waiting: false };
         let answer = Arc::new(Mutex::new(answer));
-        let mut list = lock(&self.0);
+        let mut list = self.0.lock();
         let number = list.next;
         list.next += 1;
         list.answers.insert(number, Arc::clone(&answer));
@@ -66,10 +67,10 @@ impl UnreadAnswers {
         let min_bytes = interval.as_secs().saturating_mul(MIN_BYTES_PER_SECOND).max(1);
         loop {
             tokio::time::sleep(interval).await;
-            let answers: Vec<_> = lock(&self.0).answers.values().cloned().collect();
+            let answers: Vec<_> = self.0.lock().answers.values().cloned().collect();
             for answer in answers {
                 // Dropped without holding the lock, because dropping a body can run any code.
-                drop(lock(&answer).check(min_bytes));
+                drop(answer.lock().check(min_bytes));
             }
         }
     }
@@ -84,10 +85,6 @@ impl Answer {
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl HttpBody for WatchedBody {
     type Data = Bytes;
     type Error = axum::Error;
@@ -96,7 +93,7 @@ impl HttpBody for WatchedBody {
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        let mut answer = lock(&self.answer);
+        let mut answer = self.answer.lock();
         let Some(body) = &mut answer.body else {
             return Poll::Ready(Some(Err(axum::Error::new(io::Error::from(io::ErrorKind::TimedOut)))));
         };
@@ -110,17 +107,17 @@ impl HttpBody for WatchedBody {
     }
 
     fn is_end_stream(&self) -> bool {
-        lock(&self.answer).body.as_ref().is_some_and(Body::is_end_stream)
+        self.answer.lock().body.as_ref().is_some_and(Body::is_end_stream)
     }
 
     fn size_hint(&self) -> SizeHint {
-        lock(&self.answer).body.as_ref().map_or_else(SizeHint::default, Body::size_hint)
+        self.answer.lock().body.as_ref().map_or_else(SizeHint::default, Body::size_hint)
     }
 }
 
 impl Drop for WatchedBody {
     fn drop(&mut self) {
-        lock(&self.list.0).answers.remove(&self.number);
+        self.list.0.lock().answers.remove(&self.number);
     }
 }
 

@@ -3,9 +3,10 @@
 use std::fmt;
 use std::io::{self, Write};
 use std::str::FromStr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use larch_types::{Timestamp, TraceContext};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tracing::level_filters::LevelFilter;
 use tracing::span::{Attributes, Id, Record};
@@ -122,7 +123,7 @@ impl LogLayer {
 
     fn write(&self, line: String) {
         match &self.sink {
-            Sink::Direct(out) => write_line(&mut *out.lock().unwrap_or_else(PoisonError::into_inner), &line),
+            Sink::Direct(out) => write_line(&mut *out.lock(), &line),
             Sink::Queue(queue) => {
                 if !queue.push(line) {
                     self.dropped.inc();

@@ -6,9 +6,11 @@
 
 use std::collections::VecDeque;
 use std::io::{self, Write};
-use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
+
+use parking_lot::{Condvar, Mutex};
 
 /// About ten thousand average lines. This is more than a burst of errors writes while the reader is busy,
 /// and takes little memory.
@@ -53,7 +55,7 @@ impl Queue {
 
     /// Queues a line without blocking. Returns false if it was dropped.
     pub(crate) fn push(&self, line: String) -> bool {
-        let mut state = self.0.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.0.state.lock();
         if state.bytes + line.len() > MAX_QUEUED_BYTES {
             state.dropped += 1;
             return false;
@@ -66,10 +68,8 @@ impl Queue {
 
     /// Waits until all lines are written, for at most `budget`. Returns false on timeout.
     pub(crate) fn flush(&self, budget: Duration) -> bool {
-        let state = self.0.state.lock().unwrap_or_else(PoisonError::into_inner);
         let busy = |state: &mut State| state.writing || !state.lines.is_empty();
-        let waited = self.0.emptied.wait_timeout_while(state, budget, busy);
-        !waited.unwrap_or_else(PoisonError::into_inner).1.timed_out()
+        !self.0.emptied.wait_while_for(&mut self.0.state.lock(), busy, budget).timed_out()
     }
 
     fn write_all(&self, mut out: impl Write, describe_dropped: &DescribeDropped) {
@@ -83,7 +83,7 @@ impl Queue {
     }
 
     fn next(&self) -> (String, u64) {
-        let mut state = self.0.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.0.state.lock();
         state.writing = false;
         loop {
             if let Some(line) = state.lines.pop_front() {
@@ -92,7 +92,7 @@ impl Queue {
                 return (line, std::mem::take(&mut state.dropped));
             }
             self.0.emptied.notify_all();
-            state = self.0.filled.wait(state).unwrap_or_else(PoisonError::into_inner);
+            self.0.filled.wait(&mut state);
         }
     }
 }

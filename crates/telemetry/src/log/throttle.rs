@@ -1,9 +1,9 @@
 //! Limits the rate of log lines that clients can trigger.
 
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use larch_types::Monotonic;
+use parking_lot::Mutex;
 
 /// Lets a few events pass in each period and counts the others.
 #[derive(Debug)]
@@ -38,7 +38,7 @@ impl Throttle {
     /// }
     /// ```
     pub fn admit(&self, now: Monotonic) -> Option<u64> {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         if state.opened.is_none_or(|opened| now.since(opened) >= self.period) {
             state.opened = Some(now);
             state.passed = 0;

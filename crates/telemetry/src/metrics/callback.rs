@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
+use parking_lot::RwLock;
 use prometheus_client::encoding::MetricEncoder;
 
 use super::encode::{FamilyHeader, SampleNames, Source, label_pairs, write_counter, write_float_gauge};
@@ -30,12 +31,12 @@ impl<const N: usize> Callbacks<N> {
     }
 
     pub(crate) fn add(&self, callback: impl Fn() -> Vec<Sample<N>> + Send + Sync + 'static) {
-        self.0.callbacks.write().unwrap_or_else(PoisonError::into_inner).push(Arc::new(callback));
+        self.0.callbacks.write().push(Arc::new(callback));
     }
 
     /// Computes all series. If two callbacks return the same labels, the first one wins.
     fn samples(&self) -> BTreeMap<[String; N], f64> {
-        let callbacks = self.0.callbacks.read().unwrap_or_else(PoisonError::into_inner).clone();
+        let callbacks = self.0.callbacks.read().clone();
         let mut samples = BTreeMap::new();
         for callback in callbacks {
             for (values, value) in callback() {

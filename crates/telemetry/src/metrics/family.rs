@@ -2,7 +2,9 @@
 
 use std::cmp::Ordering;
 use std::fmt;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
+
+use parking_lot::RwLock;
 
 use super::encode::{FamilyHeader, SampleNames, Series, Source, label_pairs};
 
@@ -45,7 +47,7 @@ impl<M: Clone, const N: usize> Family<M, N> {
     /// Hot paths should keep the result.
     pub fn with(&self, values: [&str; N]) -> M {
         let values = values.map(truncate);
-        let series = self.0.series.read().unwrap_or_else(PoisonError::into_inner);
+        let series = self.0.series.read();
         if let Ok(index) = find(&series, values) {
             return series[index].1.clone();
         }
@@ -55,14 +57,14 @@ impl<M: Clone, const N: usize> Family<M, N> {
 
     /// Removes a series from further scrapes. Existing handles keep working, but are not visible any more.
     pub fn remove(&self, values: [&str; N]) {
-        let mut series = self.0.series.write().unwrap_or_else(PoisonError::into_inner);
+        let mut series = self.0.series.write();
         if let Ok(index) = find(&series, values.map(truncate)) {
             series.remove(index);
         }
     }
 
     fn insert(&self, values: [&str; N]) -> M {
-        let mut series = self.0.series.write().unwrap_or_else(PoisonError::into_inner);
+        let mut series = self.0.series.write();
         let values = if series.len() < MAX_SERIES { values } else { [OVERFLOW_VALUE; N] };
         match find(&series, values) {
             Ok(index) => series[index].1.clone(),
@@ -94,7 +96,7 @@ pub(crate) fn truncate(value: &str) -> &str {
 
 impl<M: Series, const N: usize> Source for Family<M, N> {
     fn encode(&self, head: FamilyHeader<'_, '_>, names: SampleNames) -> fmt::Result {
-        let series = self.0.series.read().unwrap_or_else(PoisonError::into_inner).clone();
+        let series = self.0.series.read().clone();
         if series.is_empty() {
             return Ok(());
         }
@@ -150,7 +152,7 @@ mod tests {
         }
         assert_eq!(family.with([OVERFLOW_VALUE]).get(), 3);
         assert_eq!(family.with(["agent-0"]).get(), 1);
-        assert_eq!(family.0.series.read().unwrap().len(), MAX_SERIES + 1);
+        assert_eq!(family.0.series.read().len(), MAX_SERIES + 1);
     }
 
     #[test]

@@ -3,7 +3,9 @@
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
+
+use parking_lot::RwLock;
 
 use super::accept::Format;
 use super::callback::{Callbacks, Sample};
@@ -97,7 +99,7 @@ impl Registry {
     }
 
     fn entries(&self) -> Vec<Arc<Entry>> {
-        let entries = self.0.entries.read().unwrap_or_else(PoisonError::into_inner);
+        let entries = self.0.entries.read();
         entries.values().cloned().collect()
     }
 
@@ -121,7 +123,7 @@ impl Registry {
         make: impl FnOnce() -> S,
     ) -> S {
         let info = MetricInfo::new(spec, kind, &self.0.namespace);
-        let mut entries = self.0.entries.write().unwrap_or_else(PoisonError::into_inner);
+        let mut entries = self.0.entries.write();
         if let Some(entry) = entries.get(&info.name) {
             assert!(
                 entry.info == info,

@@ -2,8 +2,9 @@
 
 use std::collections::VecDeque;
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use prometheus_client::encoding::{MetricEncoder, NoLabelSet};
 
 use super::encode::{SampleNames, Series, write_float_gauge};
@@ -38,7 +39,7 @@ impl Summary {
         if !value.is_finite() {
             return;
         }
-        let mut state = self.lock();
+        let mut state = self.0.state.lock();
         if state.latest.len() == self.0.window {
             state.latest.pop_front();
         }
@@ -47,13 +48,9 @@ impl Summary {
         state.count += 1;
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns the recent observations in ascending order, and the sum and count of all.
     fn read(&self) -> (Vec<f64>, f64, u64) {
-        let state = self.lock();
+        let state = self.0.state.lock();
         let mut latest: Vec<f64> = state.latest.iter().copied().collect();
         let (sum, count) = (state.sum, state.count);
         drop(state);

@@ -1,8 +1,8 @@
 //! Traces as received by a collector and written to the log.
 
 use std::io::{self, Write};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use larch_types::{Timestamp, TraceContext};
@@ -13,6 +13,7 @@ use opentelemetry_proto::tonic::collector::trace::v1::{
     ExportTracePartialSuccess, ExportTraceServiceRequest, ExportTraceServiceResponse,
 };
 use opentelemetry_proto::tonic::trace::v1::Span as ProtoSpan;
+use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tonic::transport::server::TcpIncoming;
@@ -33,7 +34,7 @@ struct Lines(Arc<Mutex<String>>);
 
 impl Write for Lines {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.lock().unwrap().push_str(std::str::from_utf8(bytes).unwrap());
+        self.0.lock().push_str(std::str::from_utf8(bytes).unwrap());
         Ok(bytes.len())
     }
 
@@ -67,7 +68,7 @@ fn with_lines(act: impl FnOnce()) -> Vec<String> {
     let lines = Lines::default();
     let (subscriber, _) = subscriber_over(log_options(&Registry::default()), lines.clone());
     tracing::subscriber::with_default(subscriber, act);
-    let text = lines.0.lock().unwrap();
+    let text = lines.0.lock();
     text.lines().map(|line| line.split_once(" msg=").unwrap().1.to_owned()).collect()
 }
 
@@ -115,7 +116,7 @@ impl TraceService for Collector {
         &self,
         request: Request<ExportTraceServiceRequest>,
     ) -> Result<Response<ExportTraceServiceResponse>, Status> {
-        self.received.lock().unwrap().push(request.into_inner());
+        self.received.lock().push(request.into_inner());
         let partial = ExportTracePartialSuccess { rejected_spans: self.rejected, ..Default::default() };
         let partial_success = (self.rejected > 0).then_some(partial);
         Ok(Response::new(ExportTraceServiceResponse { partial_success }))
@@ -125,7 +126,7 @@ impl TraceService for Collector {
 impl Collector {
     fn spans(&self) -> Vec<ProtoSpan> {
         let mut spans = Vec::new();
-        for request in &*self.received.lock().unwrap() {
+        for request in &*self.received.lock() {
             for resource in &request.resource_spans {
                 for scope in &resource.scope_spans {
                     spans.extend(scope.spans.iter().cloned());
@@ -202,7 +203,7 @@ async fn ended_spans_are_exported() {
     assert_eq!(push.span_id, outgoing.unwrap().span_id().to_be_bytes(), "the parent of remote spans");
     assert!(request.attributes.iter().any(|attribute| attribute.key == "tenant"));
     assert_eq!(push.events[0].name, "disk full");
-    let received = collector.received.lock().unwrap();
+    let received = collector.received.lock();
     let resource = received[0].resource_spans[0].resource.clone().unwrap();
     assert_eq!(resource.attributes.len(), 1);
     assert_eq!(resource.attributes[0].key, "service.name");
@@ -261,7 +262,7 @@ async fn spans_are_sent_in_batches() {
     let collector = Collector::default();
     exported(&collector, |_| {}, || (0..1300).for_each(|_| drop(info_span!("span")))).await;
     assert_eq!(collector.spans().len(), 1300);
-    assert!(collector.received.lock().unwrap().len() >= 3);
+    assert!(collector.received.lock().len() >= 3);
 }
 
 #[tokio::test]
@@ -309,5 +310,5 @@ async fn an_unreachable_collector_is_logged_once() {
     assert!(finished);
     let text = metrics.encode(Format::Prometheus);
     assert!(text.contains("larch_trace_spans_dropped_total{reason=\"export_failed\"} 1000\n"), "{text}");
-    assert_eq!(lines.0.lock().unwrap().matches("span export failed").count(), 1);
+    assert_eq!(lines.0.lock().matches("span export failed").count(), 1);
 }

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use larch_runtime::Random;
 use larch_wal::{Dir, DirFile, DirLock, FileName, LockError, Space};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use super::fuse::Fuse;
@@ -94,13 +95,13 @@ impl SimDir {
 
     /// Number of syncs, removals and power cuts so far.
     pub fn version(&self) -> u64 {
-        self.state().version
+        self.disk.state.lock().version
     }
 
     /// A copy with only the files and bytes that are certain to survive a power cut.
     #[must_use]
     pub fn synced(&self) -> Self {
-        let (state, copy) = (self.state(), Self::new(0));
+        let (state, copy) = (self.disk.state.lock(), Self::new(0));
         for (name, file) in state.durable_names.iter().filter(|(name, _)| state.names.contains_key(*name)) {
             let Content { bytes, synced, .. } = &state.files[*file];
             copy.overwrite(name, &bytes[..bytes.len().min(*synced)]).expect("an empty disk has room");
@@ -111,7 +112,7 @@ impl SimDir {
     /// A copy of all files as they are now, like the snapshot of a volume.
     #[must_use]
     pub fn snapshot(&self) -> Self {
-        let (state, copy) = (self.state(), Self::new(self.disk.random.next_u64()));
+        let (state, copy) = (self.disk.state.lock(), Self::new(self.disk.random.next_u64()));
         for (name, file) in &state.names {
             let mut new = copy.create(name).expect("names are unique");
             new.append(&state.files[*file].bytes).and_then(|()| new.sync()).expect("an empty disk has room");
@@ -128,17 +129,13 @@ impl SimDir {
     /// Locks the state for a call that changes something.
     fn change(&self) -> io::Result<MutexGuard<'_, State>> {
         self.fuse.call().map_err(io::Error::other)?;
-        Ok(self.state())
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.disk.state.lock().unwrap_or_else(PoisonError::into_inner)
+        Ok(self.disk.state.lock())
     }
 
     /// Simulates a power cut. Unsynced names are lost. Unsynced data is lost, kept, or cut at a random byte.
     /// Open files become unusable, and the lock is released.
     pub fn power_cut(&self) {
-        let mut state = self.state();
+        let mut state = self.disk.state.lock();
         state.epoch += 1;
         self.note_change(&mut state);
         state.locked = false;
@@ -161,22 +158,22 @@ impl SimDir {
 
     /// Sets the size of the disk in bytes.
     pub fn set_capacity(&self, bytes: u64) {
-        self.state().capacity = bytes;
+        self.disk.state.lock().capacity = bytes;
     }
 
     pub fn set_read_only(&self, read_only: bool) {
-        self.state().read_only = read_only;
+        self.disk.state.lock().read_only = read_only;
     }
 
     /// Makes the next `count` syncs of files or of the directory fail. As on a real disk, unsynced data of
     /// such a file may be lost even if a later sync succeeds.
     pub fn fail_syncs(&self, count: u32) {
-        self.state().failing_syncs = count;
+        self.disk.state.lock().failing_syncs = count;
     }
 
     /// Deletes all files, like `rm -r` while processes have them open.
     pub fn delete_all(&self) {
-        let mut state = self.state();
+        let mut state = self.disk.state.lock();
         state.names.clear();
         state.durable_names.clear();
         state.used = 0;
@@ -184,7 +181,7 @@ impl SimDir {
 
     /// Inverts one byte of a file.
     pub fn damage(&self, name: &FileName, offset: u64) {
-        let mut state = self.state();
+        let mut state = self.disk.state.lock();
         let Some(file) = state.names.get(name).copied() else { return };
         let byte = usize::try_from(offset).ok().and_then(|offset| state.files[file].bytes.get_mut(offset));
         if let Some(byte) = byte {
@@ -194,12 +191,12 @@ impl SimDir {
 
     /// Prevents the creation of files with this suffix. `None` allows all.
     pub fn refuse_names(&self, end: Option<&str>) {
-        self.state().refused_names = end.map(ToOwned::to_owned);
+        self.disk.state.lock().refused_names = end.map(ToOwned::to_owned);
     }
 
     /// Prevents the removal of files with this suffix. `None` allows all.
     pub fn keep_names(&self, end: Option<&str>) {
-        self.state().kept_names = end.map(ToOwned::to_owned);
+        self.disk.state.lock().kept_names = end.map(ToOwned::to_owned);
     }
 }
 
@@ -238,7 +235,7 @@ impl Dir for SimDir {
     }
 
     fn list(&self) -> io::Result<Vec<FileName>> {
-        Ok(self.state().names.keys().cloned().collect())
+        Ok(self.disk.state.lock().names.keys().cloned().collect())
     }
 
     fn create(&self, name: &FileName) -> io::Result<Box<dyn DirFile>> {
@@ -257,14 +254,14 @@ impl Dir for SimDir {
     }
 
     fn open(&self, name: &FileName) -> io::Result<Box<dyn DirFile>> {
-        let state = self.state();
+        let state = self.disk.state.lock();
         let file = *state.names.get(name).ok_or(io::ErrorKind::NotFound)?;
         Ok(Box::new(SimFile { dir: self.clone(), file, epoch: state.epoch }))
     }
 
     /// It is no step at which the power can go, as nothing depends on its success.
     fn overwrite(&self, name: &FileName, bytes: &[u8]) -> io::Result<()> {
-        let mut state = self.state();
+        let mut state = self.disk.state.lock();
         state.writable()?;
         let file = match state.names.get(name) {
             Some(file) => *file,
@@ -318,7 +315,7 @@ impl Dir for SimDir {
     }
 
     fn space(&self) -> io::Result<Space> {
-        let state = self.state();
+        let state = self.disk.state.lock();
         Ok(Space { total: state.capacity, available: state.capacity.saturating_sub(state.used) })
     }
 }
@@ -333,7 +330,7 @@ impl DirLock for SimLock {}
 
 impl Drop for SimLock {
     fn drop(&mut self) {
-        let mut state = self.dir.state();
+        let mut state = self.dir.disk.state.lock();
         // After a power cut, another process may hold the lock.
         if state.epoch == self.epoch {
             state.locked = false;
@@ -356,7 +353,7 @@ impl SimFile {
     }
 
     fn alive(&self) -> io::Result<MutexGuard<'_, State>> {
-        let state = self.dir.state();
+        let state = self.dir.disk.state.lock();
         if state.epoch == self.epoch { Ok(state) } else { Err(io::Error::other("simulated: power was cut")) }
     }
 }

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, UNIX_EPOCH};
 
 use async_trait::async_trait;
@@ -21,6 +21,7 @@ use object_store::{
     CopyOptions, GetOptions, GetResult, ListResult, MultipartId, MultipartUpload, ObjectMeta, ObjectStore,
     ObjectStoreExt, PutMultipartOptions, PutOptions, PutPayload, PutResult, Result,
 };
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::clock::SimClock;
@@ -156,7 +157,7 @@ impl SimStore {
 
     /// Makes reads of these objects fail like those of a bad sector.
     pub fn set_unreadable(&self, keys: &[&str]) {
-        *lock(&self.0.unreadable) = keys.iter().map(ToString::to_string).collect();
+        *self.0.unreadable.lock() = keys.iter().map(ToString::to_string).collect();
     }
 
     /// Makes this many of 1000 modifying calls take effect but report an error.
@@ -183,7 +184,7 @@ impl SimStore {
 
     /// Like [`SimStore::set_list_lag`], but existing objects stay listed.
     pub fn lag_new_objects(&self, lag: Duration) {
-        *lock(&self.0.lag_since) = Some(self.0.env.clock.monotonic());
+        *self.0.lag_since.lock() = Some(self.0.env.clock.monotonic());
         self.set_list_lag(lag);
     }
 
@@ -208,7 +209,7 @@ impl SimStore {
     /// Removes the delayed writes that are due, oldest first.
     fn take_due_writes(&self) -> Vec<(Path, PutPayload)> {
         let now = self.0.env.clock.monotonic();
-        let mut delayed_writes = lock(&self.0.delayed_writes);
+        let mut delayed_writes = self.0.delayed_writes.lock();
         let (mut take_due_writes, rest): (Vec<_>, Vec<_>) =
             delayed_writes.drain(..).partition(|(due, ..)| *due <= now);
         *delayed_writes = rest;
@@ -220,7 +221,7 @@ impl SimStore {
         let delay = self.0.env.random.below(self.0.put_delay_ms.load(Ordering::Relaxed).saturating_add(1));
         let since_start = self.0.env.clock.monotonic().since(Monotonic::from_start(Duration::ZERO));
         let due = Monotonic::from_start(since_start + Duration::from_millis(delay));
-        lock(&self.0.delayed_writes).push((due, path.clone(), payload));
+        self.0.delayed_writes.lock().push((due, path.clone(), payload));
     }
 
     /// Simulates the response: a modifying call may have succeeded but report an error.
@@ -243,12 +244,12 @@ impl SimStore {
     fn note_put(&self, path: &Path) {
         self.note_change();
         let (monotonic, now) = (self.0.env.clock.monotonic(), self.0.clock.now());
-        lock(&self.0.put_at).entry(path.clone()).or_insert((monotonic, now));
+        self.0.put_at.lock().entry(path.clone()).or_insert((monotonic, now));
     }
 
     /// Sets the object's modification time from the clock of the store.
     fn with_store_time(&self, meta: ObjectMeta) -> ObjectMeta {
-        let put = lock(&self.0.put_at).get(&meta.location).copied();
+        let put = self.0.put_at.lock().get(&meta.location).copied();
         let nanos = put.and_then(|(_, now)| u64::try_from(now.nanos()).ok()).unwrap_or(0);
         ObjectMeta { last_modified: (UNIX_EPOCH + Duration::from_nanos(nanos)).into(), ..meta }
     }
@@ -268,8 +269,8 @@ impl SimStore {
             if page != u64::MAX && index.is_multiple_of(page) {
                 lag = Duration::from_millis(self.0.env.random.below(most.saturating_add(1)));
             }
-            let put = lock(&self.0.put_at).get(&meta.location).copied();
-            if put.is_none_or(|(put, _)| now.since(put) >= lag || Some(put) < *lock(&self.0.lag_since)) {
+            let put = self.0.put_at.lock().get(&meta.location).copied();
+            if put.is_none_or(|(put, _)| now.since(put) >= lag || Some(put) < *self.0.lag_since.lock()) {
                 shown.push(self.with_store_time(meta));
             }
         }
@@ -280,10 +281,6 @@ impl SimStore {
 fn fault(fault: Fault) -> object_store::Error {
     let source = Box::new(HttpError::new(HttpErrorKind::Interrupted, fault));
     object_store::Error::Generic { store: "sim", source }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn millis(duration: Duration) -> u64 {
@@ -324,7 +321,7 @@ impl ObjectStore for SimStore {
 
     async fn get_opts(&self, path: &Path, options: GetOptions) -> Result<GetResult> {
         self.simulate_request().await?;
-        if lock(&self.0.unreadable).iter().any(|key| key == path.as_ref()) {
+        if self.0.unreadable.lock().iter().any(|key| key == path.as_ref()) {
             let source = Box::new(std::io::Error::other("simulated: bad sector"));
             return Err(object_store::Error::Generic { store: "sim", source });
         }
@@ -339,7 +336,7 @@ impl ObjectStore for SimStore {
             async move {
                 store.simulate_request().await?;
                 store.0.objects.delete(&path).await?;
-                lock(&store.0.put_at).remove(&path);
+                store.0.put_at.lock().remove(&path);
                 store.note_change();
                 store.answer(path)
             }

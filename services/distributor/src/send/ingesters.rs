@@ -1,7 +1,7 @@
 //! Calls to single ingesters, with a limit on bytes in flight and a circuit breaker for each.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use larch_launch::Frame;
@@ -13,6 +13,7 @@ use larch_ring::Roster;
 use larch_rpc::{CallContext, CallError, TenantContext};
 use larch_runtime::Scope;
 use larch_types::{ErrorKind, NodeId};
+use parking_lot::Mutex;
 
 use crate::metrics::Metrics;
 
@@ -112,12 +113,12 @@ impl Ingesters {
     }
 
     pub(super) fn is_suspect(&self, node: NodeId) -> bool {
-        self.lock().suspects.contains(&node)
+        self.state.lock().suspects.contains(&node)
     }
 
     /// Makes pushes avoid an ingester until it answers a probe, or until gossip has noticed its failure.
     pub(super) fn suspect(self: &Arc<Self>, node: NodeId) {
-        if self.lock().suspects.insert(node) {
+        if self.state.lock().suspects.insert(node) {
             self.spawn("distributor-probe", Arc::clone(self).probe(node));
         }
     }
@@ -134,11 +135,11 @@ impl Ingesters {
                 break;
             }
         }
-        self.lock().suspects.remove(&node);
+        self.state.lock().suspects.remove(&node);
     }
 
     fn reserve(&self, to: &Member, row_bytes: usize) -> Result<Reservation<'_>, CallError> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let in_flight = state.bytes_in_flight.entry(to.node).or_default();
         if *in_flight >= MAX_BYTES_IN_FLIGHT {
             let text = format!(
@@ -182,15 +183,11 @@ impl Ingesters {
     fn context(&self, timeout: Duration) -> CallContext {
         CallContext::background(self.frame.env.random.next_u128(), timeout)
     }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Drop for Reservation<'_> {
     fn drop(&mut self) {
-        let in_flight = &mut self.ingesters.lock().bytes_in_flight;
+        let in_flight = &mut self.ingesters.state.lock().bytes_in_flight;
         match in_flight.get_mut(&self.node) {
             Some(bytes) if *bytes > self.bytes => *bytes -= self.bytes,
             _ => drop(in_flight.remove(&self.node)),

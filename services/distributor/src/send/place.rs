@@ -4,12 +4,13 @@
 //! so a retried push goes to the same ingesters.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use larch_membership::{ServiceKind, View};
 use larch_proto::{AppendEntry, AppendStream};
 use larch_ring::Ring;
 use larch_types::{NodeId, RingKey, TenantId, WriteShard};
+use parking_lot::Mutex;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// Caches the ring until the members change.
@@ -37,7 +38,7 @@ impl RingBook {
     /// The ring of all known ingesters.
     pub(super) fn ring(&self, view: &View) -> Arc<Ring> {
         let nodes = || view.of(ServiceKind::Ingester).map(|member| member.node);
-        let mut made = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut made = self.0.lock();
         match &*made {
             Some(ring) if ring.nodes().iter().copied().eq(nodes()) => Arc::clone(ring),
             _ => {

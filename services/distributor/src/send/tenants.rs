@@ -1,12 +1,12 @@
 //! Per-tenant state of the sender: how many primaries the tenant needs, and the numbers of its attempts.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use larch_proto::AttemptId;
 use larch_runtime::Env;
 use larch_types::{Monotonic, NodeId, TenantId};
+use parking_lot::Mutex;
 
 /// The rate of a tenant is measured over this time.
 const WINDOW: Duration = Duration::from_secs(10);
@@ -73,7 +73,7 @@ impl Tenants {
 
     fn with<T>(&self, tenant: &TenantId, work: impl FnOnce(&mut Tenant, Monotonic) -> T) -> T {
         let now = self.env.clock.monotonic();
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.lock();
         if known.len() > MAX_TENANTS {
             known.clear();
         }

@@ -47,7 +47,7 @@ fn stores_all_parts_of_a_row() {
             distributor.rows(),
             [r#"{app="a", b="2", service_name="a"} an error � trace_id= 7 [error]"#]
         );
-        let kept = distributor.ingesters[0].kept.lock().unwrap();
+        let kept = distributor.ingesters[0].kept.lock();
         let (context, request) = &kept[0];
         assert_eq!(context.tenant.as_str(), "t");
         assert!(!context.call.deadline.has_passed());

@@ -124,8 +124,8 @@ fn counts_rejections_of_ingesters_once() {
                     let failure = || Failure { kind: ErrorKind::TooMany, text: "too much".to_owned() };
                     labels.contains("app=\"b\"").then(failure)
                 };
-                *ingester.refuse.lock().unwrap() = Some(Box::new(refusal));
-                *ingester.reason.lock().unwrap() = Some(reason);
+                *ingester.refuse.lock() = Some(Box::new(refusal));
+                *ingester.reason.lock() = Some(reason);
             }
             let body = push_body(&distributor, &[(r#"{"app":"a"}"#, "12345"), (r#"{"app":"b"}"#, "1234567")]);
             assert_eq!(distributor.push_json(&body).await.status, 429);

@@ -77,7 +77,7 @@ fn stores_rows_as_over_http() {
                 "{app=\"a\", service_name=\"a\"} not \u{fffd} utf-8 trace_id=7 [unknown]",
             ]
         );
-        let (context, _) = distributor.ingesters[0].kept.lock().unwrap()[0].clone();
+        let (context, _) = distributor.ingesters[0].kept.lock()[0].clone();
         assert_eq!(context.tenant.as_str(), "acme");
         let received = distributor.scraped("loki_distributor_lines_received_total");
         let labels = r#"tenant="acme",is_internal_stream="false",policy="",format="loki""#;

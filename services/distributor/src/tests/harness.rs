@@ -1,7 +1,7 @@
 //! A distributor with fake ingesters in a simulated process.
 
 use std::future::Future;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use axum::Router;
@@ -22,6 +22,7 @@ use larch_store::{Backing, Catalog, Deletes, Segments, Store, StoreOptions};
 use larch_telemetry::{Format, Registry};
 use larch_testkit::sim;
 use larch_types::{Address, ErrorKind, NodeId, Timestamp};
+use parking_lot::Mutex;
 use prost::Message as _;
 use tower::ServiceExt;
 
@@ -164,7 +165,7 @@ impl TestDistributor {
     }
 
     pub(super) fn kept(&self) -> Vec<AppendRequest> {
-        self.ingesters[0].kept.lock().unwrap().iter().map(|(_, request)| request.clone()).collect()
+        self.ingesters[0].kept.lock().iter().map(|(_, request)| request.clone()).collect()
     }
 
     /// Returns the stored rows with labels, metadata, level and line.
@@ -217,18 +218,18 @@ impl Ingester for FakeIngester {
         context: TenantContext,
         request: AppendRequest,
     ) -> Result<AppendResponse, CallError> {
-        let refuse = self.refuse.lock().unwrap();
+        let refuse = self.refuse.lock();
         let refusal = |labels: &str| refuse.as_ref().and_then(|refuse| refuse(labels));
         let outcomes = request
             .streams
             .iter()
             .map(|stream| {
                 let refusal = refusal(&stream.labels);
-                let reason = refusal.as_ref().and(*self.reason.lock().unwrap());
+                let reason = refusal.as_ref().and(*self.reason.lock());
                 StreamOutcome { refusal, reason, ..StreamOutcome::default() }
             })
             .collect();
-        self.kept.lock().unwrap().push((context, request));
+        self.kept.lock().push((context, request));
         Ok(AppendResponse {
             node: self.node,
             outcomes,

@@ -81,7 +81,7 @@ fn all_formats_store_the_same_rows() {
             headers.extend(encoding.map(|encoding| ("content-encoding", encoding)));
             assert_eq!(distributor.push(OTLP, &headers, body).await, answer(204, ""), "{headers:?}");
             assert_eq!(distributor.rows(), [row("boom"), row("again")], "{headers:?}");
-            distributor.ingesters[0].kept.lock().unwrap().clear();
+            distributor.ingesters[0].kept.lock().clear();
         }
         let counted = distributor.scraped("loki_distributor_lines_received_total");
         assert_eq!(counted.len(), 1);
@@ -156,7 +156,7 @@ fn temporary_errors_make_collectors_retry() {
             (ErrorKind::Invalid, 400),
         ] {
             let failure = Failure { kind, text: "why".to_owned() };
-            *distributor.ingesters[0].refuse.lock().unwrap() = Some(Box::new(move |_| Some(failure.clone())));
+            *distributor.ingesters[0].refuse.lock() = Some(Box::new(move |_| Some(failure.clone())));
             let answered = distributor.push(OTLP, &[PROTOBUF], body.clone()).await;
             assert_eq!((answered.status, answered.text.as_str()), (status, "why"), "{kind:?}");
         }

@@ -17,7 +17,7 @@ fn refuse(ingester: &FakeIngester, app: &'static str, kind: ErrorKind) {
     let refusal = move |labels: &str| {
         labels.contains(&of_app).then(|| Failure { kind, text: format!("{app} is refused") })
     };
-    *ingester.refuse.lock().unwrap() = Some(Box::new(refusal));
+    *ingester.refuse.lock() = Some(Box::new(refusal));
 }
 
 fn answer(status: u16, text: &str) -> Answer {

@@ -180,7 +180,7 @@ impl<'a> Evaluator<'a> {
                     Progress::Done(found) => found,
                     Progress::Needs(query) => return Ok(Step::Needs(query, expansion, budget.prepaid)),
                 };
-                let (samples, mut status) = (found.len(), group.status());
+                let (samples, mut status) = (found.len(), group.status.lock());
                 let alerts = &mut status.rules[index].alerts;
                 let transitions = alerts.update(timing, found, group.group().limit, now)?;
                 Ok(Step::Done(Outcome {

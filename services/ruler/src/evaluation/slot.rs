@@ -78,7 +78,7 @@ pub(super) async fn evaluate(
     if !group.scope.is_cancelled() {
         let took = ruler.env.clock.monotonic().since(begun);
         {
-            let mut status = group.status();
+            let mut status = group.status.lock();
             (status.evaluated_at, status.took) = (Some(now), took.max(Duration::from_nanos(1)));
         }
         publish(ruler, group, now, series, &mut carry.last_save).await;
@@ -120,7 +120,7 @@ fn report(
     if ruler.settings.query_stats_enabled {
         info!(group = %group.id, rule = rule.name, query = rule.expr, ?took, "evaluated rule");
     }
-    let mut status = group.status();
+    let mut status = group.status.lock();
     let status = &mut status.rules[index];
     (status.evaluated_at, status.took) = (Some(now), took);
     match result {
@@ -166,7 +166,7 @@ async fn publish(
         let _mark = ruler.crashes.mark(group.fingerprint);
         notify(&ruler, &group, now);
         // The alerts of failed rules go on, and so must their series.
-        series.extend(group.status().rules.iter().flat_map(|rule| alert_series(&rule.alerts)));
+        series.extend(group.status.lock().rules.iter().flat_map(|rule| alert_series(&rule.alerts)));
         ruler.remote.write(&group.id, now.minus(group.group().query_offset), series);
     });
     if let Err(error) = sent.await
@@ -184,7 +184,7 @@ fn notify(ruler: &Ruler, group: &RunningGroup, now: Timestamp) {
     // Alertmanagers must not resolve the alert before another ruler can take over.
     let valid_until = now.plus(lifetime).plus(ruler.takeover_delay);
     let mut notifications = Vec::new();
-    let mut status = group.status();
+    let mut status = group.status.lock();
     for (rule, program) in status.rules.iter_mut().zip(&group.program.rules) {
         for (labels, alert) in rule.alerts.take_unsent(resend_delay, now) {
             notifications.push(Notification {

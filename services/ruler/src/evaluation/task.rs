@@ -31,17 +31,17 @@ pub(crate) async fn start(
     let status = GroupStatus::unknown(&prepared.program);
     let group = Arc::new(RunningGroup::new(id, prepared, schedule, status, scope.child()));
     if let Some(disabled) = &group.disabled {
-        for rule in &mut group.status().rules {
+        for rule in &mut group.status.lock().rules {
             (rule.health, rule.last_error) = (Health::Bad, disabled.reason.clone());
         }
         return group;
     }
     let mut is_known = false;
     // Before its first evaluation, a group has not loaded its alerts.
-    if let Some(before) = before.filter(|before| before.status().evaluated_at.is_some()) {
+    if let Some(before) = before.filter(|before| before.status.lock().evaluated_at.is_some()) {
         let now = Arc::clone(&group);
         let adapted = ruler.loaders.run(&group.id.tenant, move |_| {
-            *now.status() = before.status().adapted(&before.program, &now.program);
+            *now.status.lock() = before.status.lock().adapted(&before.program, &now.program);
         });
         is_known = adapted.await.is_ok();
     }
@@ -51,7 +51,7 @@ pub(crate) async fn start(
 
 async fn run(ruler: Arc<Ruler>, group: Arc<RunningGroup>, mut is_known: bool) {
     let mut carry = Carry::new(&ruler, &group);
-    let mut last = group.status().evaluated_at;
+    let mut last = group.status.lock().evaluated_at;
     if ruler.settings.enable_sharding && !is_known {
         group.scope.until_cancelled(ruler.env.sleep(HANDOVER)).await;
     }
@@ -70,7 +70,7 @@ async fn run(ruler: Arc<Ruler>, group: Arc<RunningGroup>, mut is_known: bool) {
             let Some(loaded) = load(&ruler, &group).await else { continue };
             carry.last_save = loaded;
             is_known = true;
-            last = group.status().evaluated_at;
+            last = group.status.lock().evaluated_at;
         }
         let slot = group.schedule.last(ruler.env.clock.now());
         // The clock went back, or another ruler has evaluated this time already.
@@ -87,7 +87,7 @@ async fn run(ruler: Arc<Ruler>, group: Arc<RunningGroup>, mut is_known: bool) {
 fn count_slots(ruler: &Ruler, group: &RunningGroup, last: Option<Timestamp>, slot: Timestamp) {
     let labels = ruler.group_labels(&group.id);
     let labels = [labels[0].as_str(), labels[1].as_str()];
-    let has_run = group.status().took > Duration::ZERO;
+    let has_run = group.status.lock().took > Duration::ZERO;
     let missed = last.filter(|_| has_run).map_or(0, |last| group.schedule.missed(last, slot));
     ruler.metrics.groups.iterations.with(labels).add(1 + missed);
     ruler.metrics.groups.missed.with(labels).add(missed);

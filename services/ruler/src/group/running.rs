@@ -1,12 +1,12 @@
 //! A group that this ruler evaluates.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use larch_logql::Memory;
 use larch_rules::{GroupProgram, RuleGroup, Schedule};
 use larch_runtime::Scope;
 use larch_types::Timestamp;
+use parking_lot::Mutex;
 use tracing::warn;
 
 use super::{GroupId, GroupStatus};
@@ -42,7 +42,7 @@ pub(crate) struct RunningGroup {
     memory: Mutex<Vec<Memory>>,
     pub(crate) disabled: Option<Disabled>,
     pub(crate) schedule: Schedule,
-    status: Mutex<GroupStatus>,
+    pub(crate) status: Mutex<GroupStatus>,
     /// The scope of its task.
     pub(crate) scope: Scope,
 }
@@ -68,10 +68,6 @@ impl RunningGroup {
         }
     }
 
-    pub(crate) fn status(&self) -> MutexGuard<'_, GroupStatus> {
-        self.status.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(crate) fn group(&self) -> &RuleGroup {
         &self.program.group
     }
@@ -81,6 +77,6 @@ impl RunningGroup {
         if let Err(late) = self.scope.close(STOP_BUDGET).await {
             warn!(group = %self.id, %late, "stopped an evaluation");
         }
-        self.memory.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self.memory.lock().clear();
     }
 }

@@ -130,7 +130,7 @@ impl AlertStore {
         let bytes = match read.ok_or(WorkError::Cancelled)? {
             Ok(bytes) => bytes,
             Err(error) if error.is_missing() => {
-                *group.status() = GroupStatus::unknown(&group.program);
+                *group.status.lock() = GroupStatus::unknown(&group.program);
                 return Ok(LastSave::default());
             }
             Err(error) => return Err(error.into()),
@@ -138,7 +138,7 @@ impl AlertStore {
         let (inner, tolerance) = (Arc::clone(group), self.outage_tolerance);
         let loaded = self.workers.run_in(&group.scope, &group.id.tenant, move |_| {
             let (status, last) = restored_status(&bytes, &inner.program, now.minus(tolerance))?;
-            *inner.status() = status;
+            *inner.status.lock() = status;
             Ok(last)
         });
         loaded.await?.map_err(|error| SavedAlertsError::Invalid { key: key.to_string(), error })
@@ -191,7 +191,7 @@ fn change(
     last: &LastSave,
     interval: Span,
 ) -> Result<Option<Change>, serde_json::Error> {
-    let status = group.status();
+    let status = group.status.lock();
     let now = status.evaluated_at.unwrap_or(Timestamp::EPOCH);
     let alerts = saved_alerts(&group.program, &status);
     drop(status);

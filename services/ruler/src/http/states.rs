@@ -142,7 +142,7 @@ pub(crate) fn shown_groups(groups: &[Arc<RunningGroup>]) -> Vec<Value> {
 }
 
 fn shown_group(group: &RunningGroup) -> Value {
-    let status = group.status().clone();
+    let status = group.status.lock().clone();
     let rules: Vec<Value> = group
         .program
         .rules

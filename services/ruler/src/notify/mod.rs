@@ -10,13 +10,14 @@ mod relabel;
 mod resolver;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use larch_launch::{Frame, TenantLimits};
 use larch_limits::{AlertmanagerSettings, shown_url};
 use larch_runtime::{Env, Scope};
 use larch_telemetry::{Counter, DURATION_BUCKETS, Family, Gauge, Histogram, Registry, Spec};
 use larch_types::{TenantId, Timestamp};
+use parking_lot::Mutex;
 use tracing::{error, warn};
 
 use crate::settings::RulerSettings;
@@ -121,7 +122,7 @@ impl Notifier {
         for notification in notifications {
             let Some(labels) = targets.relabeling.apply(notification.labels) else { continue };
             let notification = Notification { labels, ..notification };
-            for running in targets.queues().values() {
+            for running in targets.queues.lock().values() {
                 running.queue.push(notification.clone());
             }
         }
@@ -133,7 +134,7 @@ impl Notifier {
         let limits = self.limits.limits(tenant);
         let own = &limits.ruler_alertmanager_config;
         let settings = if own.alertmanager_url.is_empty() { &self.common } else { own };
-        let mut targets = self.targets.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut targets = self.targets.lock();
         if let Some(known) = targets.get(tenant) {
             if known.settings == *settings {
                 return Some(Arc::clone(known));
@@ -170,13 +171,9 @@ impl Notifier {
 }
 
 impl Targets {
-    fn queues(&self) -> MutexGuard<'_, BTreeMap<String, RunningQueue>> {
-        self.queues.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Starts queues for new Alertmanagers and stops those of others.
     fn set_urls(&self, urls: &[String]) {
-        let mut queues = self.queues();
+        let mut queues = self.queues.lock();
         queues.retain(|url, running| {
             let stays = urls.contains(url);
             if !stays {
@@ -287,7 +284,7 @@ mod tests {
         };
         targets.set_urls(&["http://a/x", "http://a/y", "http://a/z", "http://b/x"].map(str::to_owned));
         let names: Vec<_> =
-            targets.queues().values().map(|running| running.queue.name().to_owned()).collect();
+            targets.queues.lock().values().map(|running| running.queue.name().to_owned()).collect();
         assert_eq!(names, ["http://a", "http://a#2", "http://a#3", "http://b"]);
         targets.scope.cancel();
     }

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use larch_runtime::{Env, Scope};
 use larch_types::{Span, TenantId, Timestamp};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tracing::warn;
 
@@ -65,7 +66,7 @@ impl Queue {
 
     /// Replaces an older notification of the same alert. If the queue is full, the oldest ones are dropped.
     pub(super) fn push(&self, notification: Notification) {
-        let mut waiting = self.lock();
+        let mut waiting = self.waiting.lock();
         waiting.push(notification);
         while (waiting.by_number.len() > self.capacity || waiting.bytes > MAX_WAITING_BYTES)
             && waiting.pop().is_some()
@@ -80,7 +81,7 @@ impl Queue {
     /// The next batch. Removes alerts that are over.
     fn take(&self) -> Vec<Notification> {
         let now = self.env.clock.now();
-        let mut waiting = self.lock();
+        let mut waiting = self.waiting.lock();
         let (mut batch, mut bytes) = (Vec::new(), 0);
         while batch.len() < MAX_BATCH
             && bytes < MAX_BATCH_BYTES
@@ -99,7 +100,7 @@ impl Queue {
 
     /// Returns a failed batch to the queue, without alerts for which a newer notification has arrived.
     fn put_back(&self, batch: Vec<Notification>) {
-        let mut waiting = self.lock();
+        let mut waiting = self.waiting.lock();
         for notification in batch {
             let has_room = waiting.by_number.len() < self.capacity
                 && waiting.bytes + notification.bytes() <= MAX_WAITING_BYTES;
@@ -108,10 +109,6 @@ impl Queue {
             }
         }
         self.show_length(&waiting);
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, Backlog> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn show_length(&self, waiting: &Backlog) {
@@ -216,7 +213,7 @@ mod tests {
                 generator_url: String::new(),
             });
         }
-        assert_eq!(queue.lock().by_number.len(), 31);
+        assert_eq!(queue.waiting.lock().by_number.len(), 31);
         let numbers: Vec<String> = queue.take().iter().map(|first| first.labels["number"].clone()).collect();
         assert_eq!(numbers, ["19"]);
     }

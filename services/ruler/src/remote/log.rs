@@ -10,13 +10,14 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use larch_launch::OpenDir;
 use larch_runtime::{Env, Scope, StartError};
 use larch_types::{Monotonic, TenantId, Timestamp};
 use larch_wal::{AppendError, Log, LogMetrics, LogSettings, Outcomes, Position, Recovery, SyncMode};
+use parking_lot::Mutex;
 use tracing::warn;
 
 use crate::settings::WalSettings;
@@ -187,7 +188,7 @@ impl SampleLog {
 
     /// Notes how many targets get a record.
     pub(super) fn expect(&self, record: &Record, targets: usize) {
-        let (mut unsent, position) = (self.lock(), record.position);
+        let (mut unsent, position) = (self.0.unsent.lock(), record.position);
         unsent.end = unsent.end.max(position.next());
         if targets > 0 {
             unsent.targets.insert(position, targets);
@@ -204,7 +205,7 @@ impl SampleLog {
 
     /// Notes that a target has a record, or will never take it. Frees the log up to the first unsent record.
     pub(super) fn sent(&self, positions: impl IntoIterator<Item = Position>) {
-        let mut unsent = self.lock();
+        let mut unsent = self.0.unsent.lock();
         for position in positions {
             if let Some(left) = unsent.targets.get_mut(&position) {
                 *left -= 1;
@@ -230,10 +231,6 @@ impl SampleLog {
 
     pub(super) fn used_bytes(&self) -> u64 {
         self.0.log.used_bytes()
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, Unsent> {
-        self.0.unsent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -13,7 +13,7 @@ mod metrics;
 mod queue;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use larch_launch::{Frame, TenantLimits};
@@ -22,6 +22,7 @@ use larch_proto::{RemoteSample, encode_remote_write};
 use larch_runtime::{Env, Scope, StartError};
 use larch_types::{Labels, TenantId, Timestamp};
 use larch_wal::LogMetrics;
+use parking_lot::Mutex;
 use tracing::{error, warn};
 
 use crate::group::GroupId;
@@ -132,7 +133,7 @@ impl RemoteWrite {
 
     /// Forgets a group that this ruler no longer evaluates. Its series continue on another ruler, or end there.
     pub(crate) fn forget(&self, id: &GroupId) {
-        self.lock_last().remove(id);
+        self.last.lock().remove(id);
     }
 
     /// The samples, and markers for series that the group does not write any more.
@@ -140,7 +141,7 @@ impl RemoteWrite {
         let labels: BTreeSet<Labels> = series.iter().map(|series| series.labels.clone()).collect();
         let mut samples: Vec<RemoteSample> =
             series.iter().map(|series| sample(&series.labels, series.value, time)).collect();
-        let before = self.lock_last().insert(id.clone(), labels.clone()).unwrap_or_default();
+        let before = self.last.lock().insert(id.clone(), labels.clone()).unwrap_or_default();
         samples.extend(before.difference(&labels).map(|ended| sample(ended, f64::from_bits(STALE), time)));
         samples
     }
@@ -157,7 +158,7 @@ impl RemoteWrite {
     /// The queues of the current targets of a tenant.
     fn queues(&self, running: &Resources, tenant: &TenantId) -> Vec<Arc<Queue>> {
         let settings = self.settings_of(tenant);
-        let mut all = self.targets.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.targets.lock();
         let targets = all.entry(tenant.clone()).or_default();
         // A target has no queue while its certificates cannot be read.
         if targets.settings != settings || settings.keys().any(|name| !targets.queues.contains_key(name)) {
@@ -214,10 +215,6 @@ impl RemoteWrite {
         }
         settings.retain(|_, target| !target.url.is_empty());
         settings
-    }
-
-    fn lock_last(&self) -> std::sync::MutexGuard<'_, BTreeMap<GroupId, BTreeSet<Labels>>> {
-        self.last.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

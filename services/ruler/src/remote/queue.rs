@@ -1,12 +1,13 @@
 //! The samples that wait for one remote-write target.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use larch_limits::QueueSettings;
 use larch_runtime::{Env, Scope};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tracing::warn;
 
@@ -48,7 +49,7 @@ impl Queue {
     }
 
     pub(super) fn set_target(&self, target: Target) {
-        *self.target.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(target);
+        *self.target.lock() = Arc::new(target);
     }
 
     /// A closed queue drops its samples, so that a target that left the settings does not fill the log.
@@ -61,12 +62,12 @@ impl Queue {
     }
 
     fn target(&self) -> Arc<Target> {
-        Arc::clone(&self.target.lock().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.target.lock())
     }
 
     pub(super) fn push(&self, record: Record) {
         self.target().metrics.highest.set(record.time.as_secs_f64());
-        let mut waiting = self.lock();
+        let mut waiting = self.waiting.lock();
         waiting.bytes += record.bytes();
         waiting.samples += u64::from(record.samples);
         waiting.records.push_back(record);
@@ -87,7 +88,7 @@ impl Queue {
 
     fn take(&self) -> Vec<Record> {
         let limit = self.target().settings.max_samples_per_send as usize * BYTES_PER_SAMPLE;
-        let (mut waiting, mut batch, mut bytes) = (self.lock(), Vec::new(), 0);
+        let (mut waiting, mut batch, mut bytes) = (self.waiting.lock(), Vec::new(), 0);
         while let Some(next) = waiting.records.front()
             && (batch.is_empty() || bytes + next.request.len() <= limit)
             && let Some(record) = waiting.pop()
@@ -154,10 +155,6 @@ impl Queue {
             Some(encoded) => target.client.send(encoded).await,
             None => Ok(()),
         }
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, Backlog> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,13 +1,14 @@
 //! Rules in the object store: one object per group, `<tenant>/rules/<namespace>/<group>`, with its YAML.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_rules::{RuleGroup, RuleNamespaces, read_group};
 use larch_store::{DocumentKind, Folder, Key, ObjectInfo, Store, parse_document_name};
 use larch_types::TenantId;
+use parking_lot::Mutex;
 
 use super::RuleStoreError;
 use crate::work::Workers;
@@ -58,7 +59,7 @@ impl RuleObjects {
         }
         let read = |StoredGroup { namespace, name, info }| async move {
             let names = (namespace, name);
-            let known = self.lock().get(tenant).and_then(|known| known.get(&names)).cloned();
+            let known = self.known.lock().get(tenant).and_then(|known| known.get(&names)).cloned();
             let group = match known {
                 Some((known, group)) if known == info => Some(group),
                 _ => self.read(tenant, &names.0, &names.1, workers).await?,
@@ -73,9 +74,9 @@ impl RuleObjects {
             known.insert(names, (info, group));
         }
         if known.is_empty() {
-            self.lock().remove(tenant);
+            self.known.lock().remove(tenant);
         } else {
-            self.lock().insert(tenant.clone(), known);
+            self.known.lock().insert(tenant.clone(), known);
         }
         Ok(namespaces)
     }
@@ -106,7 +107,7 @@ impl RuleObjects {
     ) -> Result<(), RuleStoreError> {
         let stored = self.store.put(&key(tenant, namespace, name)?, Bytes::from(text)).await;
         // The size and time of an object may be those of its predecessor.
-        if let Some(known) = self.lock().get_mut(tenant) {
+        if let Some(known) = self.known.lock().get_mut(tenant) {
             known.remove(&(namespace.to_owned(), name.to_owned()));
         }
         Ok(stored?)
@@ -144,10 +145,6 @@ impl RuleObjects {
                 return Ok(found);
             }
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<TenantId, KnownGroups>> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -65,7 +65,7 @@ fn a_refused_history_does_not_delay_others() {
         attack(&ruler, &group("g", "vector(2)", "labels: {at: '{{ now }}'}")).await;
         seconds(&house, 20).await;
         check_neighbor(&house, &ruler).await;
-        assert_eq!(house.frontend.pushed.lock().unwrap().len(), 1);
+        assert_eq!(house.frontend.pushed.lock().len(), 1);
         ruler.stop().await;
     });
 }

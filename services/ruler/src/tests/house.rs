@@ -1,7 +1,7 @@
 //! Rulers that share a store, a query-frontend with prepared results, and a clock that jumps.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -20,6 +20,7 @@ use larch_store::{Backing, Catalog, Deletes, Segments, Store, StoreOptions};
 use larch_telemetry::Registry;
 use larch_testkit::sim;
 use larch_types::{Address, ErrorKind, NodeId, Timestamp};
+use parking_lot::Mutex;
 use serde_json::Value;
 
 use crate::role::{Config, with_config};
@@ -122,30 +123,30 @@ impl Frontend {
             let (name, value) = sample.split_once('=').unwrap();
             series.insert(name.to_owned(), value.parse().unwrap());
         }
-        self.results.lock().unwrap().insert(query.to_owned(), series);
+        self.results.lock().insert(query.to_owned(), series);
     }
 
     pub(super) fn set_down(&self, is_down: bool) {
-        *self.is_down.lock().unwrap() = is_down;
+        *self.is_down.lock() = is_down;
     }
 
     /// All queries so far, with their times.
     pub(super) fn take_asked(&self) -> Vec<(String, Timestamp)> {
-        std::mem::take(&mut *self.asked.lock().unwrap())
+        std::mem::take(&mut *self.asked.lock())
     }
 }
 
 #[async_trait]
 impl Queries for Frontend {
     async fn instant(&self, _: TenantContext, request: InstantRequest) -> Result<InstantResponse, CallError> {
-        if *self.is_down.lock().unwrap_or_else(PoisonError::into_inner) {
+        if *self.is_down.lock() {
             return Err(CallError::new(ErrorKind::Internal, "broken"));
         }
-        self.asked.lock().unwrap().push((request.query.clone(), request.time));
+        self.asked.lock().push((request.query.clone(), request.time));
         if request.query.contains("hangs") {
             std::future::pending::<()>().await;
         }
-        let series = self.results.lock().unwrap().get(&request.query).cloned().unwrap_or_default();
+        let series = self.results.lock().get(&request.query).cloned().unwrap_or_default();
         let sample = |(name, value): (String, f64)| InstantSample {
             labels: vec![Pair { name: "series".into(), value: name.into() }],
             value,
@@ -160,7 +161,7 @@ impl Pushes for Frontend {
         if context.tenant.as_str() == "hostile" {
             return Err(CallError::new(ErrorKind::TooMany, "rate limit"));
         }
-        self.pushed.lock().unwrap().push(String::from_utf8_lossy(&request.body).into_owned());
+        self.pushed.lock().push(String::from_utf8_lossy(&request.body).into_owned());
         Ok(())
     }
 }

@@ -117,7 +117,7 @@ fn changes_of_alerts_are_log_lines() {
         house.wait(4).await;
         house.frontend.set(QUERY, "");
         house.wait(2).await;
-        let pushed = house.frontend.pushed.lock().unwrap().clone();
+        let pushed = house.frontend.pushed.lock().clone();
         assert_eq!(pushed.len(), 3, "{pushed:?}");
         assert!(pushed[0].contains(r#"{rule_group="g", rule_namespace="n", service_name="alert-history"}"#));
         for (push, change) in pushed.iter().zip([
@@ -148,7 +148,7 @@ fn an_evaluation_that_is_handed_over_leaves_no_history() {
         assert_eq!(first.alerts().await.len(), 10);
         let second = house.start("ruler:2", config).await;
         house.world.env.sleep(Duration::from_secs(6)).await;
-        assert_eq!(house.frontend.pushed.lock().unwrap().len(), 0);
+        assert_eq!(house.frontend.pushed.lock().len(), 0);
         first.stop().await;
         second.stop().await;
     });

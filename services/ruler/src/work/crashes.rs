@@ -12,12 +12,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use larch_launch::OpenDir;
 use larch_runtime::Env;
 use larch_types::{Span, Timestamp};
 use larch_wal::{Dir, DirLock, FileName};
+use parking_lot::Mutex;
 use tracing::{debug, warn};
 
 /// The number of crashes that disables a group.
@@ -75,7 +76,7 @@ impl CrashGuard {
 
     pub(crate) fn mark(&self, fingerprint: u64) -> Option<Mark<'_>> {
         let journal = self.journal()?;
-        let mut slots = journal.slots();
+        let mut slots = journal.slots.lock();
         let slot = (0..=slots.len()).find(|slot| !slots.contains(slot))?;
         slots.insert(slot);
         drop(slots);
@@ -124,10 +125,6 @@ impl Journal {
         Ok(Self { dir, _lock: lock, crashes, slots: Mutex::default() })
     }
 
-    fn slots(&self) -> MutexGuard<'_, BTreeSet<usize>> {
-        self.slots.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// A broken disk must not stop alerts.
     fn write_slot(&self, slot: usize, fingerprint: u64) {
         if let Err(error) = write(&*self.dir, &format!("running-{slot}"), [fingerprint.cast_signed(), 0]) {
@@ -150,7 +147,7 @@ impl Crashes {
 impl Drop for Mark<'_> {
     fn drop(&mut self) {
         self.journal.write_slot(self.slot, 0);
-        self.journal.slots().remove(&self.slot);
+        self.journal.slots.lock().remove(&self.slot);
     }
 }
 

@@ -1,10 +1,11 @@
 //! The memory that each tenant may use for one purpose.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 use larch_logql::{Memory, MemoryPool, QueryBudget, StopFlag};
 use larch_types::{ByteSize, TenantId};
+use parking_lot::Mutex;
 
 pub(crate) struct TenantMemory {
     pool: Arc<MemoryPool>,
@@ -20,7 +21,7 @@ impl TenantMemory {
 
     /// An empty part of the tenant's budget.
     pub(crate) fn of(&self, tenant: &TenantId) -> Memory {
-        let mut budgets = self.budgets.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut budgets = self.budgets.lock();
         if let Some(budget) = budgets.get(tenant).and_then(Weak::upgrade) {
             return Memory::of(&budget);
         }

@@ -1,10 +1,11 @@
 //! Complete log lines, as written to standard error.
 
 use std::io::{self, Write};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use expect_test::{Expect, expect};
 use larch_types::Timestamp;
+use parking_lot::Mutex;
 use tracing::{debug, error, info, info_span, warn};
 
 use super::*;
@@ -16,7 +17,7 @@ struct CapturedWrites(Arc<Mutex<Vec<String>>>);
 
 impl Write for CapturedWrites {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.lock().unwrap().push(String::from_utf8(bytes.to_vec()).unwrap());
+        self.0.lock().push(String::from_utf8(bytes.to_vec()).unwrap());
         Ok(bytes.len())
     }
 
@@ -38,7 +39,7 @@ fn written(options: LogOptions, act: impl FnOnce(&LevelHandle)) -> Vec<String> {
     let out = CapturedWrites::default();
     let (subscriber, level) = subscriber_over(options, out.clone());
     tracing::subscriber::with_default(subscriber, || act(&level));
-    std::mem::take(&mut out.0.lock().unwrap())
+    std::mem::take(&mut out.0.lock())
 }
 
 #[track_caller]

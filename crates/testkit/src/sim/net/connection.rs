@@ -35,7 +35,7 @@ impl Connection {
     ) -> Result<T, CallError> {
         let env = &self.net.env;
         let (latency, lost) = {
-            let faults = self.net.faults();
+            let faults = self.net.faults.lock();
             (faults.latency, faults.lost_answers_per_mille)
         };
         let exchange = self.receive(async {
@@ -57,7 +57,7 @@ impl Connection {
             return stream;
         }
         let (sender, receiver) = mpsc::channel(IN_FLIGHT);
-        let scope = self.net.faults().streams.entry(self.to.clone()).or_default().clone();
+        let scope = self.net.faults.lock().streams.entry(self.to.clone()).or_default().clone();
         let serve = self.net.pause(&self.to).run(self.clone().serve(stream, sender));
         scope.clone().spawn("simulated stream", async move {
             scope.until_cancelled(serve).await;
@@ -75,7 +75,7 @@ impl Connection {
     }
 
     pub(super) fn breaks_reads(&self) -> bool {
-        self.net.faults().broken_reads.contains(&self.to)
+        self.net.faults.lock().broken_reads.contains(&self.to)
     }
 
     /// The message `None` is the regular end of the stream.

@@ -4,12 +4,13 @@ mod connection;
 mod services;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use larch_rpc::LocalTransport;
 use larch_runtime::{Env, Pause, Scope};
 use larch_types::Address;
+use parking_lot::Mutex;
 
 /// Network as seen from one node. All nodes share the services and faults, but partitions depend on the pair
 /// of nodes.
@@ -54,12 +55,12 @@ impl SimNet {
 
     /// Sets the latency. Each call takes between one and two times as long.
     pub fn set_latency(&self, latency: Duration) {
-        self.faults().latency = latency;
+        self.faults.lock().latency = latency;
     }
 
     /// Makes this many of 1000 calls succeed on the server but fail for the caller.
     pub fn lose_answers(&self, per_mille: u64) {
-        self.faults().lost_answers_per_mille = per_mille;
+        self.faults.lock().lost_answers_per_mille = per_mille;
     }
 
     /// Partitions two nodes: calls between them get no response.
@@ -70,50 +71,46 @@ impl SimNet {
 
     /// Like [`SimNet::cut`], but calls in the other direction still work.
     pub fn cut_one_way(&self, from: &Address, to: &Address) {
-        self.faults().cut.insert((from.clone(), to.clone()));
+        self.faults.lock().cut.insert((from.clone(), to.clone()));
     }
 
     pub fn is_cut(&self, from: &Address, to: &Address) -> bool {
-        let faults = self.faults();
+        let faults = self.faults.lock();
         let has_vanished = faults.vanished.contains(from) || faults.vanished.contains(to);
         (has_vanished && from != to) || faults.cut.contains(&(from.clone(), to.clone()))
     }
 
     /// Drops all packets from and to a machine, so that nobody sees its connections close.
     pub fn vanish(&self, address: &Address) {
-        self.faults().vanished.insert(address.clone());
+        self.faults.lock().vanished.insert(address.clone());
     }
 
     /// Removes the services of a process that has ended, and breaks the streams that it served.
     pub fn end_process(&self, address: &Address) {
         self.services.remove(address);
-        self.faults().streams.remove(address).inspect(|scope| scope.cancel());
+        self.faults.lock().streams.remove(address).inspect(|scope| scope.cancel());
     }
 
     /// Makes reads of an ingester fail after their head.
     pub fn break_reads(&self, address: &Address) {
-        self.faults().broken_reads.insert(address.clone());
+        self.faults.lock().broken_reads.insert(address.clone());
     }
 
     /// The switch that suspends calls to this address.
     pub fn pause(&self, address: &Address) -> Pause {
-        self.faults().pauses.entry(address.clone()).or_default().clone()
+        self.faults.lock().pauses.entry(address.clone()).or_default().clone()
     }
 
     /// Ends all partitions and broken reads.
     pub fn heal_all(&self) {
-        let mut faults = self.faults();
+        let mut faults = self.faults.lock();
         faults.cut.clear();
         faults.vanished.clear();
         faults.broken_reads.clear();
     }
 
     pub fn heal(&self, one: &Address, other: &Address) {
-        self.faults().cut.retain(|(from, to)| (from, to) != (one, other) && (to, from) != (one, other));
-    }
-
-    fn faults(&self) -> std::sync::MutexGuard<'_, Faults> {
-        self.faults.lock().unwrap_or_else(PoisonError::into_inner)
+        self.faults.lock().cut.retain(|(from, to)| (from, to) != (one, other) && (to, from) != (one, other));
     }
 }
 
