@@ -8,6 +8,9 @@ use std::sync::Arc;
 use http::{HeaderMap, HeaderValue};
 use tokio::sync::watch;
 
+/// More requests in flight would only wait for memory and processors. Endpoints have lower bounds of their own.
+pub(super) const MAX_IN_FLIGHT: usize = 4_096;
+
 /// The gate only reads the first name in this header. Endpoints validate it.
 const TENANT_HEADER: &str = "x-scope-orgid";
 

@@ -13,12 +13,13 @@ use larch_types::{ErrorKind, Span};
 
 use crate::server::connections::Connection;
 use crate::server::descriptors::{GRPC_SHARE, connection_bound};
-use crate::server::gate::Gate;
+use crate::server::gate::{Gate, MAX_IN_FLIGHT};
 use crate::server::http::{MAX_HEAD_BYTES, hold_with_body};
 use crate::server::io::Patience;
 use crate::server::listener::Bounds;
-use crate::server::observe::{Observer, observe};
-use crate::server::port::{MAX_IN_FLIGHT, Routes};
+use crate::server::observe::observe;
+use crate::server::observer::Observer;
+use crate::server::routes::Routes;
 use crate::settings::ServerSettings;
 
 pub(super) const ALPN: &[&[u8]] = &[b"h2"];

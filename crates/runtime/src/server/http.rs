@@ -21,9 +21,10 @@ use crate::server::host::OwnHosts;
 use crate::server::io::Patience;
 use crate::server::leftover::read_leftover;
 use crate::server::listener::Bounds;
-use crate::server::observe::{Observer, observe};
+use crate::server::observe::observe;
+use crate::server::observer::Observer;
 use crate::server::path::Redirect;
-use crate::server::port::Routes;
+use crate::server::routes::Routes;
 use crate::settings::ServerSettings;
 
 pub(super) const ALPN: &[&[u8]] = &[b"h2", b"http/1.1"];

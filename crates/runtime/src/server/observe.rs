@@ -1,161 +1,59 @@
 //! Middleware that counts, times and logs every request, and answers 500 after a panic.
 
+use std::net::SocketAddr;
 use std::panic::AssertUnwindSafe;
+use std::pin::Pin;
 use std::sync::Arc;
-use std::time::Duration;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::task::{Context, Poll};
 
 use axum::body::Body;
-use axum::extract::{MatchedPath, Request, State};
+use axum::extract::{ConnectInfo, Request, State};
 use axum::middleware::Next;
 use axum::response::Response;
+use bytes::Bytes;
 use futures_util::FutureExt;
-use http::{Method, StatusCode};
-use larch_telemetry::{
-    Counter, DURATION_BUCKETS, Family, Gauge, Histogram, Registry, Spec, Throttle, panics,
-};
-use larch_types::RequestId;
-use tracing::{Instrument, error};
+use http::{HeaderMap, Method, StatusCode};
+use http_body::{Frame, SizeHint};
+use larch_telemetry::{GaugeGuard, join_trace};
+use larch_types::{ErrorKind, Monotonic, RequestId, TraceContext};
+use tracing::{Instrument, Span, debug, error, field, info, info_span, warn};
 
-use crate::Env;
 use crate::scope::panic_message;
 use crate::server::answers::{method_not_allowed, plain};
-use crate::server::connections::Connection;
-use crate::server::record::{ObservedBody, Record};
-use crate::server::request_id::header_value;
-use crate::server::source::SourceFinder;
-use crate::settings::ServerSettings;
+use crate::server::observer::{Observer, Protocol};
+use crate::server::request_id::{header_value, request_id};
 
-/// Protocol of a listener. The labels for route and status have different meanings for the two protocols.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Protocol {
-    Http,
-    Grpc,
+/// Methods that metrics name. Clients can invent others, and each would get its own series.
+const METHODS: [&str; 7] = ["GET", "POST", "PUT", "PATCH", "DELETE", "HEAD", "OPTIONS"];
+
+/// Data of one request. Writes metrics and a log line when it is dropped: after the last byte of the response, or
+/// when the client disconnects.
+struct Record {
+    observer: Arc<Observer>,
+    span: Span,
+    request_id: RequestId,
+    method: String,
+    route: String,
+    path: String,
+    source: String,
+    headers: String,
+    begun: Monotonic,
+    received: Arc<AtomicU64>,
+    sent: u64,
+    websocket: bool,
+    outcome: Outcome,
+    _inflight: GaugeGuard,
 }
 
-impl Protocol {
-    /// Name in log lines and errors.
-    pub(crate) const fn name(self) -> &'static str {
-        match self {
-            Self::Http => "HTTP",
-            Self::Grpc => "gRPC",
-        }
-    }
-
-    /// Label in metrics.
-    pub(crate) const fn label(self) -> &'static str {
-        match self {
-            Self::Http => "http",
-            Self::Grpc => "grpc",
-        }
-    }
-}
-
-/// Metrics and log settings of a listener.
-pub(crate) struct Observer {
-    pub(crate) env: Env,
-    pub(crate) protocol: Protocol,
-    pub(crate) duration: Family<Histogram, 4>,
-    pub(crate) inflight: Family<Gauge, 2>,
-    pub(crate) received: Family<Histogram, 2>,
-    pub(crate) sent: Family<Histogram, 2>,
-    pub(crate) panics: Counter,
-    pub(crate) source: Option<SourceFinder>,
-    /// Logs requests at info instead of debug.
-    pub(crate) at_info: bool,
-    /// Headers that are not logged. `None` if no headers are logged.
-    pub(crate) hidden_headers: Option<Vec<String>>,
-    pub(crate) failures: Throttle,
-}
-
-/// From 1 MiB to 250 MiB, as dashboards of Loki expect.
-const SIZE_BUCKETS: [f64; 8] =
-    [1048576.0, 2621440.0, 5242880.0, 10485760.0, 26214400.0, 52428800.0, 104857600.0, 262144000.0];
-
-/// If a backend is down, every request fails. A few lines a second are enough; they include the number of
-/// suppressed lines.
-const FAILURES_LOGGED_A_SECOND: u32 = 5;
-
-/// Never logged, because they contain credentials.
-const SECRET_HEADERS: [&str; 4] = ["authorization", "cookie", "proxy-authorization", "x-csrf-token"];
-
-impl Observer {
-    pub(crate) fn new(
-        env: Env,
-        protocol: Protocol,
-        settings: &ServerSettings,
-        metrics: &Registry,
-    ) -> Arc<Self> {
-        let hidden_headers = settings.log_request_headers.then(|| {
-            let mut hidden: Vec<String> = SECRET_HEADERS.map(str::to_owned).into();
-            hidden.extend(
-                settings.log_request_exclude_headers_list.iter().map(|name| name.to_ascii_lowercase()),
-            );
-            hidden
-        });
-        Arc::new(Self {
-            env,
-            protocol,
-            duration: metrics.histogram(DURATION, &DURATION_BUCKETS),
-            inflight: metrics.gauge(INFLIGHT),
-            received: metrics.histogram(RECEIVED, &SIZE_BUCKETS),
-            sent: metrics.histogram(SENT, &SIZE_BUCKETS),
-            panics: panics(metrics),
-            source: SourceFinder::new(settings),
-            at_info: settings.log_request_at_info_level_enabled,
-            hidden_headers,
-            failures: Throttle::new(FAILURES_LOGGED_A_SECOND, Duration::from_secs(1)),
-        })
-    }
-
-    pub(crate) fn route(&self, request: &Request) -> String {
-        match (self.protocol, request.extensions().get::<MatchedPath>()) {
-            (_, None) => "other".to_owned(),
-            (Protocol::Grpc, Some(_)) => {
-                // A service matches any method, so strangers could invent names.
-                let path = request.uri().path();
-                let is_member =
-                    request.extensions().get::<Connection>().is_some_and(|peer| !peer.is_stranger());
-                let method = path.splitn(3, '/').nth(2).unwrap_or_default();
-                if is_member || CLIENT_METHODS.contains(&method) { path } else { "other" }.to_owned()
-            }
-            (Protocol::Http, Some(template)) => route_name(template.as_str()),
-        }
-    }
-}
-
-/// The gRPC methods that clients may call.
-const CLIENT_METHODS: [&str; 3] = ["Push", "Check", "Watch"];
-
-const DURATION: Spec<4> = Spec {
-    name: "loki_request_duration_seconds",
-    help: "Time from the head of a request to the last byte of its response.",
-    labels: ["method", "route", "status_code", "ws"],
-};
-const INFLIGHT: Spec<2> =
-    Spec { name: "loki_inflight_requests", help: "Open requests.", labels: ["method", "route"] };
-const RECEIVED: Spec<2> = Spec {
-    name: "loki_request_message_bytes",
-    help: "Size of request bodies as received, before decompression.",
-    labels: ["method", "route"],
-};
-const SENT: Spec<2> = Spec {
-    name: "loki_response_message_bytes",
-    help: "Size of response bodies as sent, after compression.",
-    labels: ["method", "route"],
-};
-
-/// `/loki/api/v1/label/{name}/values` becomes `loki_api_v1_label_name_values`.
-fn route_name(template: &str) -> String {
-    let mut name = String::with_capacity(template.len());
-    for c in template.chars() {
-        if c.is_ascii_alphanumeric() {
-            name.push(c.to_ascii_lowercase());
-        } else if !name.is_empty() && !name.ends_with('_') {
-            name.push('_');
-        }
-    }
-    name.truncate(name.trim_end_matches('_').len());
-    if name.is_empty() { "root".to_owned() } else { name }
+/// Result of a request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Outcome {
+    /// The client disconnected before a response was sent.
+    Cancelled,
+    Http(StatusCode),
+    /// Number of the gRPC status. It is known once the trailers are sent.
+    Grpc(Option<i32>),
 }
 
 /// The middleware. It runs inside the router, where the route is known.
@@ -181,23 +79,186 @@ pub(crate) async fn observe(State(observer): State<Arc<Observer>>, request: Requ
     let mut response = answering.instrument(span).await;
     response.headers_mut().insert(RequestId::HEADER, header_value(&record.request_id));
     record.answered(&response);
-    response.map(|body| Body::new(ObservedBody::new(body, record)))
+    response.map(|body| Body::new(ObservedBody { body, record }))
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+impl Record {
+    /// Adds the [`RequestId`] to the extensions of the request, for handlers.
+    fn begin(observer: &Arc<Observer>, mut request: Request) -> (Self, Request) {
+        let headers = request.headers();
+        let method = match observer.protocol {
+            Protocol::Http if METHODS.contains(&request.method().as_str()) => request.method().to_string(),
+            Protocol::Http => "other".to_owned(),
+            Protocol::Grpc => "gRPC".to_owned(),
+        };
+        let route = observer.route(&request);
+        let request_id = request_id(headers, &observer.env.random);
+        let span = info_span!("request", request_id = request_id.as_str(), tenant = field::Empty);
+        let incoming =
+            headers.get(TraceContext::HEADER).and_then(|parent| parent.to_str().ok()?.parse().ok());
+        join_trace(&span, incoming, observer.env.random.next_u128());
+        let peer = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|info| info.0);
+        let received = Arc::new(AtomicU64::new(0));
+        let record = Self {
+            span,
+            request_id,
+            path: request.uri().path().to_owned(),
+            source: observer.source.as_ref().map(|finder| finder.find(headers, peer)).unwrap_or_default(),
+            headers: observer
+                .hidden_headers
+                .as_ref()
+                .map(|hidden| shown(headers, hidden))
+                .unwrap_or_default(),
+            begun: observer.env.clock.monotonic(),
+            received: Arc::clone(&received),
+            sent: 0,
+            websocket: headers.get(http::header::UPGRADE).is_some_and(|upgrade| upgrade == "websocket"),
+            outcome: Outcome::Cancelled,
+            _inflight: observer.inflight.with([&method, &route]).hold(1),
+            observer: Arc::clone(observer),
+            method,
+            route,
+        };
+        request.extensions_mut().insert(record.request_id.clone());
+        (record, request.map(|body| Body::new(CountedBody { body, received })))
+    }
 
-    #[test]
-    fn routes_are_named_as_dashboards_know_them() {
-        for (template, name) in [
-            ("/loki/api/v1/push", "loki_api_v1_push"),
-            ("/loki/api/v1/label/{name}/values", "loki_api_v1_label_name_values"),
-            ("/api/prom/rules/{namespace}/{groupName}", "api_prom_rules_namespace_groupname"),
-            ("/ready", "ready"),
-            ("/", "root"),
-        ] {
-            assert_eq!(route_name(template), name);
+    /// Reads the status from the head of the response.
+    fn answered(&mut self, response: &Response) {
+        self.outcome = match self.observer.protocol {
+            Protocol::Http => Outcome::Http(response.status()),
+            Protocol::Grpc => Outcome::Grpc(grpc_status(response.headers())),
+        };
+    }
+
+    fn status(&self) -> String {
+        match &self.outcome {
+            Outcome::Cancelled => "499".to_owned(),
+            Outcome::Http(status) => status.as_u16().to_string(),
+            Outcome::Grpc(Some(0)) => "success".to_owned(),
+            Outcome::Grpc(Some(1)) | Outcome::Grpc(None) => "cancel".to_owned(),
+            // `Unknown` is the status of errors without a kind.
+            Outcome::Grpc(Some(2)) => "error".to_owned(),
+            Outcome::Grpc(Some(code)) => ErrorKind::from_grpc(*code).http().to_string(),
         }
+    }
+
+    /// Whether operators should see the request. 503 is normal while a process starts, stops or is overloaded.
+    fn failed(&self) -> bool {
+        let status = match &self.outcome {
+            Outcome::Cancelled | Outcome::Grpc(None | Some(0)) => return false,
+            Outcome::Http(status) => status.as_u16(),
+            Outcome::Grpc(Some(code)) => ErrorKind::from_grpc(*code).http(),
+        };
+        status >= 500 && status != 503
+    }
+
+    fn log(&self, status: &str, duration_ms: u64) {
+        let (method, path) = (&self.method, &self.path);
+        let source = (!self.source.is_empty()).then_some(self.source.as_str());
+        let headers = (!self.headers.is_empty()).then_some(self.headers.as_str());
+        if self.failed() {
+            if let Some(suppressed) = self.observer.failures.admit(self.observer.env.clock.monotonic()) {
+                warn!(method, path, status, duration_ms, source, headers, suppressed, "request failed");
+            }
+        } else if self.observer.at_info {
+            info!(method, path, status, duration_ms, source, headers, "request");
+        } else {
+            debug!(method, path, status, duration_ms, source, headers, "request");
+        }
+    }
+}
+
+impl Drop for Record {
+    fn drop(&mut self) {
+        let took = self.observer.env.clock.monotonic().since(self.begun);
+        let (status, websocket) = (self.status(), if self.websocket { "true" } else { "false" });
+        let observer = &self.observer;
+        observer.duration.with([&self.method, &self.route, &status, websocket]).observe(took.as_secs_f64());
+        let received = self.received.load(Ordering::Relaxed);
+        observer.received.with([&self.method, &self.route]).observe(received as f64);
+        observer.sent.with([&self.method, &self.route]).observe(self.sent as f64);
+        let duration_ms = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
+        self.span.in_scope(|| self.log(&status, duration_ms));
+    }
+}
+
+fn grpc_status(headers: &HeaderMap) -> Option<i32> {
+    headers.get("grpc-status")?.to_str().ok()?.parse().ok()
+}
+
+fn shown(headers: &HeaderMap, hidden: &[String]) -> String {
+    let mut out = String::new();
+    for (name, value) in headers {
+        if !hidden.iter().any(|hidden| hidden == name.as_str()) {
+            out.push_str(&format!("{name}: {}; ", String::from_utf8_lossy(value.as_bytes())));
+        }
+    }
+    out
+}
+
+/// Request body that counts its bytes.
+struct CountedBody {
+    body: Body,
+    received: Arc<AtomicU64>,
+}
+
+impl http_body::Body for CountedBody {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        let polled = Pin::new(&mut self.body).poll_frame(cx);
+        if let Poll::Ready(Some(Ok(frame))) = &polled {
+            let size = frame.data_ref().map_or(0, |data| data.len() as u64);
+            self.received.fetch_add(size, Ordering::Relaxed);
+        }
+        polled
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
+
+/// Response body. The record is written when it ends.
+struct ObservedBody {
+    body: Body,
+    record: Record,
+}
+
+impl http_body::Body for ObservedBody {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        let this = &mut *self;
+        let polled = this.record.span.in_scope(|| Pin::new(&mut this.body).poll_frame(cx));
+        if let Poll::Ready(Some(Ok(frame))) = &polled {
+            this.record.sent += frame.data_ref().map_or(0, |data| data.len() as u64);
+            if let (Outcome::Grpc(status), Some(trailers)) = (&mut this.record.outcome, frame.trailers_ref())
+            {
+                *status = grpc_status(trailers);
+            }
+        }
+        polled
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
     }
 }

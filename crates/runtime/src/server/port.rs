@@ -3,35 +3,22 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use axum::Router;
 use futures_util::future::BoxFuture;
 use larch_telemetry::Registry;
 use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tracing::info;
 
-use crate::server::gate::Gate;
+use crate::server::gate::{Gate, MAX_IN_FLIGHT};
 use crate::server::handshake::{Handshake, MemberTrust};
 use crate::server::host::OwnHosts;
 use crate::server::listener::{Listener, declare};
-use crate::server::observe::{Observer, Protocol};
+use crate::server::observer::{Observer, Protocol};
+use crate::server::routes::Routes;
 use crate::server::{grpc, http};
 use crate::settings::ServerSettings;
 use crate::tls::server_config;
 use crate::{Env, Module, Scope, StartError, StopPhase};
-
-/// Routes of a port.
-#[derive(Default)]
-pub struct Routes {
-    /// Operational pages. They are served as long as the process runs, also while it stops or is overloaded.
-    pub admin: Router,
-    /// All other routes. Requests are refused while the process stops, and bounded in number.
-    pub data: Router,
-    /// Like `data`, but these routes bound the size of their bodies themselves, with error texts of their own.
-    pub self_bounded: Router,
-    /// gRPC services that only members of the cluster may call.
-    pub internal: Router,
-}
 
 /// The HTTP or the gRPC port.
 pub struct Server {
@@ -45,9 +32,6 @@ pub struct Server {
     routes: Mutex<Option<Routes>>,
     address: Mutex<Option<SocketAddr>>,
 }
-
-/// More requests in flight would only wait for memory and processors. Endpoints have lower bounds of their own.
-pub(super) const MAX_IN_FLIGHT: usize = 4_096;
 
 impl Server {
     pub fn http(settings: ServerSettings, env: Env, metrics: Registry, routes: Routes) -> Self {
