@@ -12,8 +12,7 @@ mod trace;
 
 pub use install::{InstallError, Options, Telemetry, install};
 pub use log::{
-    Clock, LevelHandle, LogFormat, LogLevel, LogOptions, Throttle, UnknownLogFormat, UnknownLogLevel,
-    subscriber_over,
+    Clock, LevelHandle, LogFormat, LogLevel, LogOptions, Throttle, UnknownLogLevel, subscriber_over,
 };
 pub use metrics::{
     BuildInfo, Counter, DURATION_BUCKETS, Family, FloatCounter, FloatGauge, Format, Gauge, GaugeGuard,

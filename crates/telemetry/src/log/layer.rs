@@ -2,12 +2,10 @@
 
 use std::fmt;
 use std::io::{self, Write};
-use std::str::FromStr;
 use std::sync::Arc;
 
 use larch_types::{Timestamp, TraceContext};
 use parking_lot::Mutex;
-use serde::{Deserialize, Serialize};
 use tracing::level_filters::LevelFilter;
 use tracing::span::{Attributes, Id, Record};
 use tracing::subscriber::Interest;
@@ -17,36 +15,12 @@ use tracing_subscriber::registry::LookupSpan;
 
 use super::fields::{Fields, Value};
 use super::level::{LevelHandle, LogLevel};
-use super::line::Line;
+use super::line::{Line, LogFormat};
 use super::queue::{Queue, write_line};
 use crate::metrics::{Counter, Registry, dropped_log_lines, internal_log_messages};
 
 /// Clock for the timestamps of log lines.
 pub type Clock = Arc<dyn Fn() -> Timestamp + Send + Sync>;
-
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum LogFormat {
-    #[default]
-    Logfmt,
-    Json,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("unrecognized log format {}", larch_types::quoted(.0))]
-pub struct UnknownLogFormat(String);
-
-impl FromStr for LogFormat {
-    type Err = UnknownLogFormat;
-
-    fn from_str(text: &str) -> Result<Self, UnknownLogFormat> {
-        match text {
-            "logfmt" => Ok(Self::Logfmt),
-            "json" => Ok(Self::Json),
-            _ => Err(UnknownLogFormat(text.to_owned())),
-        }
-    }
-}
 
 /// Settings for log lines.
 #[derive(Clone)]

@@ -10,14 +10,23 @@
 
 use std::fmt::Write;
 
+use serde::{Deserialize, Serialize};
+
 use super::fields::{Fields, Value};
-use super::layer::LogFormat;
 
 /// Further fields are dropped at this size. It also limits the memory of a full queue.
 const MAX_LINE_BYTES: usize = 64 * 1024;
 
 /// Keys that every line begins with. Fields with these names are printed as `field_level` and so on.
 const RESERVED_KEYS: [&str; 4] = ["ts", "level", "target", "msg"];
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum LogFormat {
+    #[default]
+    Logfmt,
+    Json,
+}
 
 pub(crate) struct Line {
     format: LogFormat,

@@ -10,7 +10,8 @@ mod tests;
 mod throttle;
 
 pub(crate) use layer::LogLayer;
-pub use layer::{Clock, LogFormat, LogOptions, UnknownLogFormat, subscriber_over};
+pub use layer::{Clock, LogOptions, subscriber_over};
 pub use level::{LevelHandle, LogLevel, UnknownLogLevel};
+pub use line::LogFormat;
 pub(crate) use queue::Queue;
 pub use throttle::Throttle;

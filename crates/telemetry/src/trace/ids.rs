@@ -1,11 +1,13 @@
 //! Generates trace and span ids from the random source of the process.
 
 use std::fmt;
+use std::sync::Arc;
 
 use opentelemetry::trace::{SpanId, TraceId};
 use opentelemetry_sdk::trace::IdGenerator;
 
-use super::layer::RandomIds;
+/// Random source for trace and span ids.
+pub type RandomIds = Arc<dyn Fn() -> u128 + Send + Sync>;
 
 pub(crate) struct SpanIds(pub(crate) RandomIds);
 

@@ -1,7 +1,6 @@
 //! Sets up the export of spans.
 
 use std::fmt;
-use std::sync::Arc;
 
 use opentelemetry::trace::TracerProvider;
 use opentelemetry_proto::transform::common::tonic::ResourceAttributesWithSchema;
@@ -16,12 +15,9 @@ use tracing_opentelemetry::OpenTelemetryLayer;
 use tracing_subscriber::registry::LookupSpan;
 
 use super::export::ExportTask;
-use super::ids::SpanIds;
+use super::ids::{RandomIds, SpanIds};
 use super::queue::SpanQueue;
 use crate::metrics::{Registry, Spec};
-
-/// Random source for trace and span ids.
-pub type RandomIds = Arc<dyn Fn() -> u128 + Send + Sync>;
 
 /// Maximum number of events per span. Every log line within a span becomes one, and the full log exists
 /// anyway.

@@ -13,6 +13,7 @@ mod tests;
 
 pub use context::{join_trace, outgoing_trace};
 pub use export::ExportTask;
-pub use layer::{InvalidEndpoint, RandomIds, TraceOptions};
+pub use ids::RandomIds;
+pub use layer::{InvalidEndpoint, TraceOptions};
 pub(crate) use layer::{span_layer, start};
 pub(crate) use queue::SpanQueue;
