@@ -4,6 +4,9 @@ use axum::body::Body;
 use http::header::{CONTENT_TYPE, HeaderValue, RETRY_AFTER, X_CONTENT_TYPE_OPTIONS};
 use http::{Response, StatusCode};
 
+/// Seconds after which a refused client may try again.
+const RETRY_SECONDS: HeaderValue = HeaderValue::from_static("1");
+
 /// Plain text with the headers that Go's servers send. Errors of operational pages end with a line feed, which the
 /// caller adds. Every 503 has `Retry-After`.
 pub fn plain(status: StatusCode, text: impl Into<String>) -> Response<Body> {
@@ -35,11 +38,4 @@ pub(crate) fn method_not_allowed() -> Response<Body> {
     let mut response = Response::new(Body::empty());
     *response.status_mut() = StatusCode::METHOD_NOT_ALLOWED;
     response
-}
-
-/// Seconds after which a refused client may try again.
-const RETRY_SECONDS: HeaderValue = HeaderValue::from_static("1");
-
-pub(crate) fn unavailable(reason: &str) -> Response<Body> {
-    plain(StatusCode::SERVICE_UNAVAILABLE, format!("{reason}\n"))
 }

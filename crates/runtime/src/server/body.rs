@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http_body::{Body, Frame, SizeHint};
+use http_body_util::BodyExt;
 use tokio::time::Sleep;
 
 /// Reasons why a request's body could not be read completely.
@@ -52,8 +53,7 @@ impl<B: Body<Data = Bytes, Error: Error + 'static> + Unpin> Body for BoundedBody
         let this = &mut *self;
         match Pin::new(&mut this.inner).poll_frame(cx) {
             Poll::Ready(Some(Ok(frame))) => {
-                let size = frame.data_ref().map_or(0, |data| data.len() as u64);
-                match this.left.checked_sub(size) {
+                match this.left.checked_sub(data_bytes(&frame)) {
                     Some(left) => this.left = left,
                     None => return Poll::Ready(Some(Err(BodyError::TooLarge))),
                 }
@@ -83,6 +83,11 @@ impl<B: Body<Data = Bytes, Error: Error + 'static> + Unpin> Body for BoundedBody
     }
 }
 
+/// Trailers count as empty.
+pub(super) fn data_bytes(frame: &Frame<Bytes>) -> u64 {
+    frame.data_ref().map_or(0, |data| data.len() as u64)
+}
+
 /// Hyper reports invalid chunked encoding as invalid input or invalid data.
 fn broken_or_malformed(error: &(dyn Error + 'static)) -> BodyError {
     let mut cause = Some(error);
@@ -96,37 +101,11 @@ fn broken_or_malformed(error: &(dyn Error + 'static)) -> BodyError {
     BodyError::Broken
 }
 
-/// A body that keeps a value until it is sent or dropped.
-#[derive(Debug)]
-pub(crate) struct KeepingBody<K> {
-    inner: axum::body::Body,
-    _kept: K,
-}
-
-impl<K> KeepingBody<K> {
-    pub(crate) fn new(inner: axum::body::Body, kept: K) -> Self {
-        Self { inner, _kept: kept }
-    }
-}
-
-impl<K: Unpin> Body for KeepingBody<K> {
-    type Data = Bytes;
-    type Error = axum::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        Pin::new(&mut self.inner).poll_frame(cx)
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.inner.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.inner.size_hint()
-    }
+/// Keeps a value until the body is sent or dropped, which may be long after its handler has ended.
+pub(super) fn keep_with_body(body: axum::body::Body, kept: impl Send + 'static) -> axum::body::Body {
+    axum::body::Body::new(body.inspect_frame(move |_| {
+        let _owned_by_the_closure = &kept;
+    }))
 }
 
 #[cfg(test)]

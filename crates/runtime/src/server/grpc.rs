@@ -11,10 +11,10 @@ use axum::response::Response;
 use http::HeaderValue;
 use larch_types::{ErrorKind, Span};
 
+use crate::server::body::keep_with_body;
 use crate::server::connections::Connection;
 use crate::server::descriptors::{GRPC_SHARE, connection_bound};
 use crate::server::gate::{Gate, MAX_IN_FLIGHT};
-use crate::server::http::{MAX_HEAD_BYTES, hold_with_body};
 use crate::server::io::Patience;
 use crate::server::listener::Bounds;
 use crate::server::observe::observe;
@@ -40,7 +40,6 @@ pub(super) fn bounds(settings: &ServerSettings) -> Bounds {
         idle: if idle == Span::MAX { DEFAULT_IDLE } else { idle.to_std() },
         // A querier may pause reading from one ingester while it processes rows of others.
         unread: Duration::MAX,
-        head_bytes: MAX_HEAD_BYTES,
         has_members: true,
         http2_only: true,
         http2_streams: Some(settings.grpc_server_max_concurrent_streams).filter(|streams| *streams > 0),
@@ -88,7 +87,7 @@ async fn refuse_strangers(request: Request, next: Next) -> Response {
 
 async fn pass_gate(State(gate): State<Gate>, request: Request, next: Next) -> Response {
     match gate.enter(request.headers()) {
-        Ok(pass) => hold_with_body(next.run(request).await, pass),
+        Ok(permit) => next.run(request).await.map(|body| keep_with_body(body, permit)),
         Err(_) => status(ErrorKind::Unavailable.grpc(), "too many calls in flight"),
     }
 }

@@ -12,11 +12,11 @@ use http::StatusCode;
 use http::header::LOCATION;
 use larch_types::Span;
 
-use crate::server::answers::{method_not_allowed, not_found, plain, unavailable};
-use crate::server::body::{BoundedBody, KeepingBody};
+use crate::server::answers::{method_not_allowed, not_found, plain};
+use crate::server::body::{BoundedBody, keep_with_body};
 use crate::server::descriptors::{HTTP_SHARE, connection_bound};
 use crate::server::foreign::{allow_links, check_host, refuse_foreign_pages};
-use crate::server::gate::{Gate, Pass};
+use crate::server::gate::Gate;
 use crate::server::host::OwnHosts;
 use crate::server::io::Patience;
 use crate::server::leftover::read_leftover;
@@ -28,8 +28,6 @@ use crate::server::routes::Routes;
 use crate::settings::ServerSettings;
 
 pub(super) const ALPN: &[&[u8]] = &[b"h2", b"http/1.1"];
-/// The default of Go's servers. Requests with large cookies and long queries fit.
-pub(super) const MAX_HEAD_BYTES: usize = 1 << 20;
 /// Endpoints that take more bound their bodies themselves.
 const MAX_BODY_BYTES: u64 = 100 << 20;
 /// Connections if no bound is set. Each idle one costs some kilobytes.
@@ -51,7 +49,6 @@ pub(super) fn bounds(settings: &ServerSettings) -> Bounds {
         },
         idle: time_or_unbounded(settings.http_server_idle_timeout),
         unread: time_or_unbounded(settings.http_server_write_timeout),
-        head_bytes: MAX_HEAD_BYTES,
         has_members: false,
         http2_only: false,
         http2_streams: Some(HTTP2_STREAMS),
@@ -76,8 +73,7 @@ pub(super) fn router(
     let own_hosts = Arc::new(own_hosts);
     let read_timeout = settings.http_server_read_timeout.to_std();
     let bounded = |routes: Router, max_bytes: u64| {
-        let bound = BodyBound { max_bytes, read_timeout };
-        routes.layer(from_fn(move |request: Request, next: Next| bound_body(request, next, bound)))
+        routes.layer(from_fn(move |request, next| bound_body(request, next, max_bytes, read_timeout)))
     };
     let data = bounded(routes.data, MAX_BODY_BYTES).merge(bounded(routes.self_bounded, u64::MAX));
     let gated = data
@@ -109,14 +105,7 @@ async fn redirect(request: Request, next: Next) -> Response {
     response
 }
 
-#[derive(Clone, Copy)]
-struct BodyBound {
-    max_bytes: u64,
-    read_timeout: Duration,
-}
-
-async fn bound_body(request: Request, next: Next, bound: BodyBound) -> Response {
-    let BodyBound { max_bytes, read_timeout } = bound;
+async fn bound_body(request: Request, next: Next, max_bytes: u64, read_timeout: Duration) -> Response {
     let announced = request.headers().get(http::header::CONTENT_LENGTH);
     let announced = announced.and_then(|length| length.to_str().ok()?.parse::<u64>().ok());
     if announced.is_some_and(|length| length > max_bytes) {
@@ -129,12 +118,7 @@ async fn bound_body(request: Request, next: Next, bound: BodyBound) -> Response 
 
 async fn pass_gate(State(gate): State<Gate>, request: Request, next: Next) -> Response {
     match gate.enter(request.headers()) {
-        Ok(pass) => hold_with_body(next.run(request).await, pass),
-        Err(error) => unavailable(&error.to_string()),
+        Ok(permit) => next.run(request).await.map(|body| keep_with_body(body, permit)),
+        Err(error) => plain(StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n")),
     }
-}
-
-/// Keeps the pass until the body is sent, which may be long after the handler has ended.
-pub(super) fn hold_with_body(response: Response, pass: Pass) -> Response {
-    response.map(|body| Body::new(KeepingBody::new(body, pass)))
 }

@@ -3,7 +3,6 @@
 //! A client that is still sending may not see the response, and cannot reuse its connection, until the server
 //! has read the whole body. Go's servers do this, and clients rely on it.
 
-use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -14,10 +13,13 @@ use axum::extract::Request;
 use axum::middleware::Next;
 use axum::response::Response;
 use bytes::Bytes;
+use http::Version;
 use http::header::{CONNECTION, EXPECT, HeaderValue};
-use http::{HeaderMap, Version};
 use http_body::{Body as HttpBody, Frame, SizeHint};
+use http_body_util::BodyExt;
 use parking_lot::Mutex;
+
+use crate::server::body::BoundedBody;
 
 /// The same limit as in Go's servers. Above it, closing the connection is cheaper.
 const MAX_BYTES: u64 = 256 << 10;
@@ -31,7 +33,8 @@ pub(super) async fn read_leftover(request: Request, next: Next) -> Response {
     if has_own_stream || request.body().is_end_stream() {
         return next.run(request).await;
     }
-    let expects_continue = expects_continue(request.headers());
+    // Such a client sends the body only after `100 Continue`, which reading would trigger in vain.
+    let expects_continue = request.headers().contains_key(EXPECT);
     let (parts, body) = request.into_parts();
     let lent = Arc::new(Mutex::new(body));
     let body = Body::new(LentBody(Arc::clone(&lent)));
@@ -49,31 +52,18 @@ pub(super) async fn read_leftover(request: Request, next: Next) -> Response {
     response
 }
 
-/// This client sends the body only after `100 Continue`, which reading would trigger. The body would then be
-/// discarded.
-fn expects_continue(headers: &HeaderMap) -> bool {
-    headers.contains_key(EXPECT)
-}
-
 /// Reads to the end of the body within the limits. Returns whether the end was reached.
-async fn discard(mut body: Body) -> bool {
+async fn discard(body: Body) -> bool {
     if body.size_hint().lower() > MAX_BYTES {
         return false;
     }
-    let mut left = MAX_BYTES;
-    loop {
-        match poll_fn(|cx| Pin::new(&mut body).poll_frame(cx)).await {
-            None => return true,
-            Some(Err(_)) => return false,
-            Some(Ok(frame)) => {
-                let size = frame.data_ref().map_or(0, |data| data.len() as u64);
-                match left.checked_sub(size) {
-                    Some(rest) => left = rest,
-                    None => return false,
-                }
-            }
+    let mut rest = BoundedBody::new(body, MAX_BYTES, Duration::ZERO);
+    while let Some(frame) = rest.frame().await {
+        if frame.is_err() {
+            return false;
         }
     }
+    true
 }
 
 /// A body that [`read_leftover`] gets back after the handler has ended. The lock is never contended, because

@@ -20,7 +20,7 @@ use tower::ServiceExt;
 use tracing::{debug, warn};
 
 use crate::Scope;
-use crate::server::body::KeepingBody;
+use crate::server::body::keep_with_body;
 use crate::server::connections::{Admission, CLOSE_TIME, Connection, Connections};
 use crate::server::handshake::{Accepted, Credential, Handshake};
 use crate::server::io::{GuardedIo, Patience};
@@ -36,7 +36,6 @@ pub(crate) struct Bounds {
     pub(crate) idle: Duration,
     /// Interval at which unread responses are checked.
     pub(crate) unread: Duration,
-    pub(crate) head_bytes: usize,
     /// Whether the port tells members from strangers. When it is full, it closes connections of strangers at once.
     pub(crate) has_members: bool,
     pub(crate) http2_only: bool,
@@ -63,6 +62,9 @@ const EXPIRY_NOTICE: Duration = Duration::from_secs(10);
 
 /// Time for its running calls to finish then: twice the default timeout of queries.
 const EXPIRY_GRACE: Duration = Duration::from_mins(2);
+
+/// The default of Go's servers. Requests with large cookies and long queries fit.
+const MAX_HEAD_BYTES: u32 = 1 << 20;
 
 /// Longer than a TLS handshake takes over a slow network.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -196,7 +198,7 @@ impl Shared {
             let (router, active, unread) = (self.router.clone(), connection.begin_request(), unread.clone());
             async move {
                 let response = answer(router, request.map(Body::new), peer).await;
-                let watched = |body| unread.watch(Body::new(KeepingBody::new(body, active)));
+                let watched = |body| unread.watch(keep_with_body(body, active));
                 Ok::<_, std::convert::Infallible>(response.map(watched))
             }
         });
@@ -263,14 +265,9 @@ fn builder(bounds: &Bounds) -> auto::Builder<TokioExecutor> {
         builder = builder.http2_only();
     }
     // `GuardedIo` has the timeout for heads, because it can distinguish an idle connection from a slow head.
-    builder
-        .http1()
-        .timer(TokioTimer::new())
-        .header_read_timeout(None)
-        .max_buf_size(bounds.head_bytes.max(8192));
-    let head_list = u32::try_from(bounds.head_bytes).unwrap_or(u32::MAX);
+    builder.http1().timer(TokioTimer::new()).header_read_timeout(None).max_buf_size(MAX_HEAD_BYTES as usize);
     let mut http2 = builder.http2();
-    http2.timer(TokioTimer::new()).max_header_list_size(head_list);
+    http2.timer(TokioTimer::new()).max_header_list_size(MAX_HEAD_BYTES);
     http2.max_concurrent_streams(bounds.http2_streams);
     http2.initial_stream_window_size(STREAM_WINDOW).initial_connection_window_size(CONNECTION_WINDOW);
     if let Some((after, within)) = bounds.http2_keepalive {

@@ -15,12 +15,14 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 use http::{HeaderMap, Method, StatusCode};
 use http_body::{Frame, SizeHint};
+use http_body_util::BodyExt;
 use larch_telemetry::{GaugeGuard, join_trace};
 use larch_types::{ErrorKind, Monotonic, RequestId, TraceContext};
 use tracing::{Instrument, Span, debug, error, field, info, info_span, warn};
 
 use crate::scope::panic_message;
 use crate::server::answers::{method_not_allowed, plain};
+use crate::server::body::data_bytes;
 use crate::server::observer::{Observer, Protocol};
 use crate::server::request_id::{header_value, request_id};
 
@@ -120,7 +122,10 @@ impl Record {
             route,
         };
         request.extensions_mut().insert(record.request_id.clone());
-        (record, request.map(|body| Body::new(CountedBody { body, received })))
+        let count = move |frame: &Frame<Bytes>| {
+            received.fetch_add(data_bytes(frame), Ordering::Relaxed);
+        };
+        (record, request.map(|body| Body::new(body.inspect_frame(count))))
     }
 
     /// Reads the status from the head of the response.
@@ -197,37 +202,6 @@ fn shown(headers: &HeaderMap, hidden: &[String]) -> String {
     out
 }
 
-/// Request body that counts its bytes.
-struct CountedBody {
-    body: Body,
-    received: Arc<AtomicU64>,
-}
-
-impl http_body::Body for CountedBody {
-    type Data = Bytes;
-    type Error = axum::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        let polled = Pin::new(&mut self.body).poll_frame(cx);
-        if let Poll::Ready(Some(Ok(frame))) = &polled {
-            let size = frame.data_ref().map_or(0, |data| data.len() as u64);
-            self.received.fetch_add(size, Ordering::Relaxed);
-        }
-        polled
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
-    }
-}
-
 /// Response body. The record is written when it ends.
 struct ObservedBody {
     body: Body,
@@ -245,7 +219,7 @@ impl http_body::Body for ObservedBody {
         let this = &mut *self;
         let polled = this.record.span.in_scope(|| Pin::new(&mut this.body).poll_frame(cx));
         if let Poll::Ready(Some(Ok(frame))) = &polled {
-            this.record.sent += frame.data_ref().map_or(0, |data| data.len() as u64);
+            this.record.sent += data_bytes(frame);
             if let (Outcome::Grpc(status), Some(trailers)) = (&mut this.record.outcome, frame.trailers_ref())
             {
                 *status = grpc_status(trailers);

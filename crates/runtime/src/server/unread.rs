@@ -17,6 +17,8 @@ use bytes::Bytes;
 use http_body::{Body as HttpBody, Frame, SizeHint};
 use parking_lot::Mutex;
 
+use crate::server::body::data_bytes;
+
 /// Minimum speed. A slower client counts as not reading. Mobile networks are ten times as fast.
 const MIN_BYTES_PER_SECOND: u64 = 4 << 10;
 
@@ -101,7 +103,7 @@ impl HttpBody for WatchedBody {
         let has_more = !body.is_end_stream();
         answer.waits_for_client = polled.is_ready() && has_more;
         if let Poll::Ready(Some(Ok(frame))) = &polled {
-            answer.taken += frame.data_ref().map_or(0, |data| data.len() as u64);
+            answer.taken += data_bytes(frame);
         }
         polled
     }
@@ -176,8 +178,8 @@ mod tests {
     async fn an_answer_that_was_never_touched_is_dropped() {
         let unread = UnreadAnswers::default();
         let held = Arc::new(());
-        let kept = crate::server::body::KeepingBody::new(Body::from("x"), Arc::clone(&held));
-        let _body = unread.watch(Body::new(kept));
+        let kept = crate::server::body::keep_with_body(Body::from("x"), Arc::clone(&held));
+        let _body = unread.watch(kept);
         drop(tokio::time::timeout(INTERVAL * 3, unread.give_up_unread(INTERVAL)).await);
         assert_eq!(Arc::strong_count(&held), 1);
     }
