@@ -10,7 +10,7 @@ use futures_util::future::{Either, select};
 use larch_membership::ServiceKind;
 use larch_rules::{RuleGroup, RuleNamespaces};
 use larch_runtime::Scope;
-use larch_types::{NodeId, TenantId};
+use larch_types::{NodeId, TenantId, with_causes};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tracing::{error, info, warn};
@@ -177,7 +177,7 @@ impl Loads {
             Ok(namespaces) => namespaces,
             Err(error) => {
                 ruler.metrics.reload_successful.with([name]).set(0);
-                error!(tenant = name, error = %chain(&error), "cannot load rules, keeping the old ones");
+                error!(tenant = name, error = %with_causes(&error), "cannot load rules, keeping the old ones");
                 return;
             }
         };
@@ -282,15 +282,4 @@ async fn stop(ruler: &Ruler, running: &RunningGroup, is_deleted: bool) {
     if is_deleted && let Err(error) = ruler.alerts.delete(&running.id).await {
         warn!(group = %running.id, %error, "cannot delete the stored states of alerts");
     }
-}
-
-/// The error and its causes in one line.
-fn chain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        text.push_str(&format!(": {error}"));
-        cause = error.source();
-    }
-    text
 }

@@ -118,12 +118,6 @@ impl HttpClient {
 impl HttpClientError {
     /// The error and its causes in one line.
     pub fn with_causes(&self) -> String {
-        let mut text = self.to_string();
-        let mut cause = std::error::Error::source(self);
-        while let Some(error) = cause {
-            text.push_str(&format!(": {error}"));
-            cause = error.source();
-        }
-        text
+        larch_types::with_causes(self)
     }
 }

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use larch_types::with_causes;
 use parking_lot::{Mutex, RwLock};
 use tracing::{Instrument, debug, error, error_span, info, warn};
 
@@ -63,7 +64,7 @@ impl Process {
             let span = error_span!("start", module);
             if let Err(error) = part.module.start(&part.scope).instrument(span).await {
                 part.set(State::Failed);
-                error!(module, error = %error.with_causes(), "module failed to start");
+                error!(module, error = %with_causes(&error), "module failed to start");
                 return Err(error);
             }
             part.set(State::Running);

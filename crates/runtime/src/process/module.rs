@@ -45,17 +45,6 @@ impl StartError {
     ) -> Self {
         Self { message: message.into(), source: Some(Box::new(source)) }
     }
-
-    /// The message and its causes on one line.
-    pub(super) fn with_causes(&self) -> String {
-        let mut text = self.message.clone();
-        let mut cause = std::error::Error::source(self);
-        while let Some(error) = cause {
-            text.push_str(&format!(": {error}"));
-            cause = error.source();
-        }
-        text
-    }
 }
 
 /// State of a module, as shown in `/services`.
