@@ -8,6 +8,9 @@ use tracing::{Instrument, debug_span, trace};
 
 use crate::{Env, Scope};
 
+/// Maximum random delay, as a fraction of the interval. It spreads the work of processes that started together.
+const JITTER: f64 = 0.1;
+
 /// Work that is repeated at an interval. Tests call [`Job::run_once`] directly.
 pub trait Job: Send + 'static {
     const NAME: &'static str;
@@ -27,27 +30,12 @@ pub enum Next {
     Stop,
 }
 
-/// How often a job runs.
-#[derive(Debug, Clone, Copy)]
-pub struct Rhythm {
-    pub every: Duration,
-    /// Maximum random delay, as a fraction of the interval. It spreads the work of processes that started
-    /// together.
-    pub jitter: f64,
-}
-
-impl Rhythm {
-    pub const fn every(every: Duration) -> Self {
-        Self { every, jitter: 0.1 }
-    }
-}
-
 /// Runs a job until it ends or the scope stops. The first pass starts after one interval.
-pub fn spawn_job<J: Job>(scope: &Scope, env: &Env, rhythm: Rhythm, mut job: J) {
+pub fn spawn_job<J: Job>(scope: &Scope, env: &Env, interval: Duration, mut job: J) {
     let (inner, env) = (scope.clone(), env.clone());
     scope.spawn(J::NAME, async move {
         loop {
-            let wait = env.random.jitter(rhythm.every, rhythm.jitter);
+            let wait = env.random.jitter(interval, JITTER);
             if inner.until_cancelled(env.sleep(wait)).await.is_none() {
                 return;
             }
@@ -92,10 +80,10 @@ mod tests {
         let (scope, env) = (Scope::default(), Env::system());
         let passes = Arc::new(AtomicU32::new(0));
         let job = Counter { passes: Arc::clone(&passes), plan: vec![Next::Stop, Next::Wait, Next::Again] };
-        spawn_job(&scope, &env, Rhythm { every: Duration::from_secs(10), jitter: 0.0 }, job);
+        spawn_job(&scope, &env, Duration::from_secs(10), job);
         tokio::time::sleep(Duration::from_secs(9)).await;
         assert_eq!(passes.load(Ordering::Relaxed), 0);
-        tokio::time::sleep(Duration::from_secs(2)).await;
+        tokio::time::sleep(Duration::from_secs(3)).await;
         assert_eq!(passes.load(Ordering::Relaxed), 2, "one pass and one again");
         tokio::time::sleep(Duration::from_secs(100)).await;
         assert_eq!(passes.load(Ordering::Relaxed), 3, "stopped itself");
@@ -107,7 +95,7 @@ mod tests {
         let (scope, env) = (Scope::default(), Env::system());
         let passes = Arc::new(AtomicU32::new(0));
         let job = Counter { passes: Arc::clone(&passes), plan: Vec::new() };
-        spawn_job(&scope, &env, Rhythm::every(Duration::from_secs(3600)), job);
+        spawn_job(&scope, &env, Duration::from_secs(3600), job);
         scope.close(Duration::from_secs(1)).await.unwrap();
         assert_eq!(passes.load(Ordering::Relaxed), 0);
     }

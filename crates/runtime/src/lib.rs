@@ -25,7 +25,7 @@ pub use clock::{Clock, SystemClock};
 pub use env::{Compute, Env};
 pub use fair::{FairQueue, Turn};
 pub use http_client::{Connect, ConnectError, HttpClient, HttpClientError, HttpOptions, Proxy};
-pub use job::{Job, Next, Rhythm, spawn_job};
+pub use job::{Job, Next, spawn_job};
 pub use pause::Pause;
 pub use process::{Budgets, Module, Process, StartError, State, StopPhase};
 pub use random::Random;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures_util::TryStreamExt;
 use futures_util::future::BoxFuture;
-use larch_runtime::{Budgets, Env, Job, Module, Next, Process, Rhythm, Scope, StartError, spawn_job};
+use larch_runtime::{Budgets, Env, Job, Module, Next, Process, Scope, StartError, spawn_job};
 use larch_testkit::sim::{SimDir, SimStore, World, run};
 use larch_types::{Span, Timestamp};
 use larch_wal::Dir;
@@ -62,7 +62,7 @@ impl Module for Heartbeat {
         Box::pin(async move {
             let World { env, wal_dir, store, .. } = self.world.clone();
             let job = Beat { dir: wal_dir, store, env: env.clone(), beats: 0 };
-            spawn_job(scope, &env, Rhythm::every(Duration::from_secs(10)), job);
+            spawn_job(scope, &env, Duration::from_secs(10), job);
             Ok(())
         })
     }

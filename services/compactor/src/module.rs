@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use larch_membership::ServiceKind;
-use larch_runtime::{Job, Module, Next, Rhythm, Scope, StartError, StopPhase, spawn_job};
+use larch_runtime::{Job, Module, Next, Scope, StartError, StopPhase, spawn_job};
 use larch_types::{Address, Timestamp};
 
 use crate::compact::{CompactContext, CompactJob, Lane};
@@ -45,16 +45,11 @@ impl Module for CompactorModule {
         Box::pin(async {
             let CompactContext { env, members, node, .. } = &self.compact;
             let sweep = SweepJob::new(self.sweep.clone(), env.clone(), self.metrics.clone());
-            spawn_job(scope, env, Rhythm::every(self.sweep_interval), sweep);
+            spawn_job(scope, env, self.sweep_interval, sweep);
             let compact = CompactJob::new(self.compact.clone());
-            spawn_job(scope, env, Rhythm::every(self.compaction_interval), compact);
+            spawn_job(scope, env, self.compaction_interval, compact);
             let job = CompactJob::new(CompactContext { lane: Lane::Slow, ..self.compact.clone() });
-            spawn_job(
-                scope,
-                env,
-                Rhythm::every(self.compaction_interval),
-                SlowJob { job, scope: scope.clone() },
-            );
+            spawn_job(scope, env, self.compaction_interval, SlowJob { job, scope: scope.clone() });
             if self.verify.bytes_per_second > 0 {
                 let (verifier, inner) =
                     (Verifier::new(self.compact.clone(), self.verify.clone()), scope.clone());

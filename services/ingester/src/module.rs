@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use larch_launch::Frame;
 use larch_membership::ServiceKind;
-use larch_runtime::{Job, Module, Next, Rhythm, Scope, StartError, StopPhase, spawn_job};
+use larch_runtime::{Job, Module, Next, Scope, StartError, StopPhase, spawn_job};
 use larch_types::{Monotonic, Timestamp};
 use larch_wal::{AppendError, Dir, LogMetrics, LogSettings, SyncMode, forget_node};
 use tracing::error;
@@ -120,7 +120,7 @@ impl IngesterModule {
         if frame.limits.is_retention_enabled() {
             ingester.start_turnover();
         }
-        spawn_job(scope, &frame.env, Rhythm::every(FORGET_EVERY), ForgetIdle(Arc::downgrade(&ingester)));
+        spawn_job(scope, &frame.env, FORGET_EVERY, ForgetIdle(Arc::downgrade(&ingester)));
         if let Some(patterns) = &self.patterns {
             patterns.start(scope);
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use larch_launch::{Blocks, Frame, IdleSetting, Role, Service};
 use larch_membership::ServiceKind;
-use larch_runtime::{Module, Rhythm, Scope, StartError, StopPhase, spawn_job};
+use larch_runtime::{Module, Scope, StartError, StopPhase, spawn_job};
 use larch_types::NodeId;
 
 use crate::frontend::Frontend;
@@ -83,12 +83,7 @@ impl Module for QueueModule {
 
     fn start<'a>(&'a self, scope: &'a Scope) -> BoxFuture<'a, Result<(), StartError>> {
         Box::pin(async move {
-            spawn_job(
-                scope,
-                &self.frame.env,
-                Rhythm::every(SWEEP_INTERVAL),
-                AbsenceSweep(Arc::downgrade(&self.queue)),
-            );
+            spawn_job(scope, &self.frame.env, SWEEP_INTERVAL, AbsenceSweep(Arc::downgrade(&self.queue)));
             let here = self.frame.here.clone();
             self.frame
                 .local

@@ -12,7 +12,7 @@ use arc_swap::ArcSwap;
 use futures_util::future::BoxFuture;
 use larch_config::{Problem, without_credentials};
 use larch_limits::{InvalidRetention, LimitsSettings, OperationalSettings, Overrides, Retention};
-use larch_runtime::{Env, Job, Module, Next, Rhythm, Scope, StartError, spawn_job};
+use larch_runtime::{Env, Job, Module, Next, Scope, StartError, spawn_job};
 use larch_telemetry::{Family, Gauge, Registry, Spec};
 use larch_types::{TenantId, Timestamp};
 use tracing::{info, warn};
@@ -229,7 +229,7 @@ impl Module for OverridesModule {
         Box::pin(async move {
             self.metrics.successful.set(1);
             if let Some(reload) = self.load().await.map_err(StartError::new)? {
-                spawn_job(scope, &self.env, Rhythm::every(self.period), reload);
+                spawn_job(scope, &self.env, self.period, reload);
             }
             Ok(())
         })

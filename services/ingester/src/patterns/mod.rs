@@ -21,7 +21,7 @@ use std::time::Duration;
 use larch_launch::{Frame, TenantLimits};
 use larch_limits::LimitsSettings;
 use larch_proto::AppendResponse;
-use larch_runtime::{Env, Job, Next, Rhythm, Scope, spawn_job};
+use larch_runtime::{Env, Job, Next, Scope, spawn_job};
 use larch_telemetry::Registry;
 use larch_types::{Span, TenantId, Timestamp};
 
@@ -101,9 +101,9 @@ impl Patterns {
                 }
             });
         }
-        let tee = Rhythm::every(self.settings.tee_config.batch_flush_interval.to_std());
+        let tee = self.settings.tee_config.batch_flush_interval.to_std();
         spawn_job(scope, &self.env, tee, Flush(Arc::downgrade(self)));
-        spawn_job(scope, &self.env, Rhythm::every(FORGET_EVERY), Forget(Arc::downgrade(self)));
+        spawn_job(scope, &self.env, FORGET_EVERY, Forget(Arc::downgrade(self)));
     }
 
     /// Queues the lines of a push. `response` is the answer to the push.
