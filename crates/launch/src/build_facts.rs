@@ -1,6 +1,6 @@
 //! Version and build information. Packagers set the `LARCH_BUILD_*` variables at compile time.
 
-use larch_runtime::BuildFacts;
+use larch_runtime::BuildDetails;
 use larch_telemetry::BuildInfo;
 
 /// Larch's own version.
@@ -22,8 +22,8 @@ const fn or_unknown(given: Option<&'static str>) -> &'static str {
     }
 }
 
-pub(crate) const fn facts() -> BuildFacts {
-    BuildFacts {
+pub(crate) const fn facts() -> BuildDetails {
+    BuildDetails {
         interface_version: INTERFACE_VERSION,
         revision: REVISION,
         branch: BRANCH,

@@ -14,25 +14,25 @@ const MIN_BYTES: usize = 64 << 10;
 
 /// Cheap to clone; clones share their buffers.
 #[derive(Debug, Clone)]
-pub struct BufferPool(Arc<Inner>);
+pub struct BufferPool(Arc<FreeBuffers>);
 
 #[derive(Debug)]
-struct Inner {
-    /// Maximum size of all idle buffers together.
+struct FreeBuffers {
+    /// Maximum size of all free buffers together.
     max_bytes: usize,
-    idle: Mutex<Vec<Vec<u8>>>,
+    free: Mutex<Vec<Vec<u8>>>,
 }
 
 /// A buffer that returns to its pool when the last reader drops it.
 struct PooledBuffer {
     buffer: Vec<u8>,
-    pool: Arc<Inner>,
+    pool: Arc<FreeBuffers>,
 }
 
 impl BufferPool {
-    /// Creates a pool whose idle buffers take at most `max_bytes` together.
+    /// Creates a pool whose free buffers take at most `max_bytes` together.
     pub fn new(max_bytes: usize) -> Self {
-        Self(Arc::new(Inner { max_bytes, idle: Mutex::default() }))
+        Self(Arc::new(FreeBuffers { max_bytes, free: Mutex::default() }))
     }
 
     /// Returns a buffer of this length with arbitrary content.
@@ -56,9 +56,9 @@ impl BufferPool {
     }
 
     fn take(&self, capacity: usize) -> Vec<u8> {
-        let mut idle = self.0.idle.lock();
-        match idle.iter().position(|buffer| buffer.capacity() >= capacity) {
-            Some(place) if capacity >= MIN_BYTES => idle.swap_remove(place),
+        let mut free = self.0.free.lock();
+        match free.iter().position(|buffer| buffer.capacity() >= capacity) {
+            Some(place) if capacity >= MIN_BYTES => free.swap_remove(place),
             // Rounds up, so that requests for similar sizes can share buffers.
             _ if capacity >= MIN_BYTES => Vec::with_capacity(capacity.next_multiple_of(4 * MIN_BYTES)),
             _ => Vec::with_capacity(capacity),
@@ -66,15 +66,15 @@ impl BufferPool {
     }
 }
 
-impl Inner {
+impl FreeBuffers {
     fn give_back(&self, buffer: Vec<u8>) {
         if buffer.capacity() < MIN_BYTES {
             return;
         }
-        let mut idle = self.idle.lock();
-        let held: usize = idle.iter().map(Vec::capacity).sum();
+        let mut free = self.free.lock();
+        let held: usize = free.iter().map(Vec::capacity).sum();
         if held + buffer.capacity() <= self.max_bytes {
-            idle.push(buffer);
+            free.push(buffer);
         }
     }
 }
@@ -97,8 +97,8 @@ mod tests {
 
     const LARGE: usize = 300 << 10;
 
-    fn idle(pool: &BufferPool) -> Vec<usize> {
-        pool.0.idle.lock().iter().map(Vec::capacity).collect()
+    fn free(pool: &BufferPool) -> Vec<usize> {
+        pool.0.free.lock().iter().map(Vec::capacity).collect()
     }
 
     #[test]
@@ -110,9 +110,9 @@ mod tests {
         let all = pool.share(buffer);
         let part = all.slice(10..20);
         drop(all);
-        assert_eq!((part.as_ref(), idle(&pool).len()), (&[7; 10][..], 0));
+        assert_eq!((part.as_ref(), free(&pool).len()), (&[7; 10][..], 0));
         drop(part);
-        assert_eq!(idle(&pool).len(), 1);
+        assert_eq!(free(&pool).len(), 1);
 
         let again = pool.empty(LARGE - 1);
         assert_eq!((again.as_ptr(), again.len()), (address, 0));
@@ -121,14 +121,14 @@ mod tests {
     }
 
     #[test]
-    fn idle_buffers_have_a_bound_and_small_ones_are_not_kept() {
+    fn free_buffers_have_a_bound_and_small_ones_are_not_kept() {
         let pool = BufferPool::new(1 << 20);
         let buffers: Vec<Bytes> = (0..5).map(|_| pool.share(pool.empty(LARGE))).collect();
         drop(buffers);
-        assert!(idle(&pool).iter().sum::<usize>() <= 1 << 20);
-        let kept = idle(&pool).len();
+        assert!(free(&pool).iter().sum::<usize>() <= 1 << 20);
+        let kept = free(&pool).len();
         drop(pool.share(pool.empty(100)));
-        assert_eq!(idle(&pool).len(), kept);
+        assert_eq!(free(&pool).len(), kept);
         assert_eq!(pool.empty(2 << 20).capacity(), 2 << 20, "none is large enough");
     }
 }

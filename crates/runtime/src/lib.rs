@@ -27,13 +27,13 @@ pub use fair::{FairQueue, Turn};
 pub use http_client::{Connect, ConnectError, HttpClient, HttpClientError, HttpOptions, Proxy};
 pub use job::{Job, Next, spawn_job};
 pub use pause::Pause;
-pub use process::{Budgets, Module, Process, StartError, State, StopPhase};
+pub use process::{Budgets, Module, ModuleState, Process, StartError, StopPhase};
 pub use random::Random;
 pub use read_threads::ReadThreads;
 pub use scope::{Failure, LateTasks, Scope};
 
 pub use server::{
-    AdminPages, BodyError, BoundedBody, BuildFacts, MemberTrust, Routes, Server, json, plain,
+    AdminPages, BodyError, BoundedBody, BuildDetails, MemberTrust, Routes, Server, json, plain,
     raise_descriptor_limit,
 };
 pub use settings::{ClientAuthType, ServerSettings, ServerTlsSettings, TlsVersion, client_tls_files};

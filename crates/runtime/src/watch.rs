@@ -1,4 +1,4 @@
-//! A value whose changes wake its subscribers in a predictable order. Each is first in turn.
+//! A value whose changes wake its subscribers in a predictable order. The subscribers take turns at being first.
 //!
 //! A watch channel of tokio wakes its receivers in random order, which no seed replays. Here each has its own channel.
 
@@ -6,17 +6,17 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 #[derive(Debug, Default)]
-pub struct OrderedWatch<T>(Mutex<State<T>>);
+pub struct OrderedWatch<T>(Mutex<Subscriptions<T>>);
 
 #[derive(Debug, Default)]
-struct State<T> {
+struct Subscriptions<T> {
     value: T,
     subscribers: Vec<watch::Sender<T>>,
 }
 
 impl<T: Clone> OrderedWatch<T> {
     pub fn new(value: T) -> Self {
-        Self(Mutex::new(State { value, subscribers: Vec::new() }))
+        Self(Mutex::new(Subscriptions { value, subscribers: Vec::new() }))
     }
 
     pub fn get(&self) -> T {
@@ -24,7 +24,7 @@ impl<T: Clone> OrderedWatch<T> {
     }
 
     pub fn modify(&self, change: impl FnOnce(&mut T)) {
-        let State { value, subscribers } = &mut *self.0.lock();
+        let Subscriptions { value, subscribers } = &mut *self.0.lock();
         change(value);
         subscribers.retain(|subscriber| subscriber.send(value.clone()).is_ok());
         let first = subscribers.len().min(1);
@@ -32,10 +32,10 @@ impl<T: Clone> OrderedWatch<T> {
     }
 
     pub fn subscribe(&self) -> watch::Receiver<T> {
-        let mut state = self.0.lock();
-        let (sender, receiver) = watch::channel(state.value.clone());
-        state.subscribers.retain(|subscriber| !subscriber.is_closed());
-        state.subscribers.push(sender);
+        let mut subscriptions = self.0.lock();
+        let (sender, receiver) = watch::channel(subscriptions.value.clone());
+        subscriptions.subscribers.retain(|subscriber| !subscriber.is_closed());
+        subscriptions.subscribers.push(sender);
         receiver
     }
 }

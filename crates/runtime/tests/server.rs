@@ -11,7 +11,7 @@ use axum::routing::{get, post};
 use axum::{Extension, Router};
 use http_body_util::BodyExt;
 use larch_runtime::{
-    AdminPages, Budgets, BuildFacts, ClientTls, Env, Module, Process, Routes, Server, ServerSettings,
+    AdminPages, Budgets, BuildDetails, ClientTls, Env, Module, Process, Routes, Server, ServerSettings,
     ServerTlsSettings, StopPhase, TlsVersion,
 };
 use larch_telemetry::Registry;
@@ -68,7 +68,7 @@ async fn start(settings: ServerSettings, data: Router) -> TestServer {
     let env = Env::system();
     let metrics = Registry::default();
     let process = Process::new(env.clone());
-    let build = BuildFacts {
+    let build = BuildDetails {
         interface_version: "3.7.0",
         revision: "r",
         branch: "b",

@@ -63,7 +63,7 @@ pub struct Connect {
     handshake_timeout: Duration,
 }
 
-type Connecting = BoxFuture<'static, Result<Wire, ConnectError>>;
+type WireFuture = BoxFuture<'static, Result<Wire, ConnectError>>;
 
 impl Connect {
     pub fn new(options: &HttpOptions) -> Self {
@@ -81,7 +81,7 @@ impl Connect {
         }
     }
 
-    fn connect_directly(&self, uri: Uri) -> Connecting {
+    fn connect_directly(&self, uri: Uri) -> WireFuture {
         let host = authority(&uri);
         let stream = self.tcp.clone().call(uri.clone());
         let wire = stream
@@ -90,7 +90,7 @@ impl Connect {
         if is_secure(&uri) { self.add_tls(&uri, Box::pin(wire)) } else { Box::pin(wire) }
     }
 
-    fn connect_through(&self, proxy: &Proxy, uri: Uri) -> Connecting {
+    fn connect_through(&self, proxy: &Proxy, uri: Uri) -> WireFuture {
         let direct = Self { proxy: None, server_name: None, ..self.clone() };
         if !is_secure(&uri) {
             let wire = direct.connect_directly(proxy.uri.clone());
@@ -106,7 +106,7 @@ impl Connect {
         self.add_tls(&uri, Box::pin(wire))
     }
 
-    fn add_tls(&self, uri: &Uri, wire: Connecting) -> Connecting {
+    fn add_tls(&self, uri: &Uri, wire: WireFuture) -> WireFuture {
         let (host, tls, limit) = (authority(uri), self.tls.clone(), self.handshake_timeout);
         let host_name = uri.host().unwrap_or_default().trim_matches(['[', ']']).to_owned();
         let name = self.server_name.clone().unwrap_or(host_name);
@@ -127,7 +127,7 @@ impl Connect {
 impl Service<Uri> for Connect {
     type Response = Wire;
     type Error = ConnectError;
-    type Future = BoxFuture<'static, Result<Wire, ConnectError>>;
+    type Future = WireFuture;
 
     fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), ConnectError>> {
         Poll::Ready(Ok(()))

@@ -15,63 +15,67 @@ use larch_types::with_causes;
 use parking_lot::{Mutex, RwLock};
 use tracing::{Instrument, debug, error, error_span, info, warn};
 
-pub use module::{Module, StartError, State};
+pub use module::{Module, ModuleState, StartError};
 pub use phase::{Budgets, StopPhase};
 
 use crate::{Env, Failure, Scope};
 
 /// The modules of one process and their states. Cheap to clone.
 #[derive(Clone)]
-pub struct Process(Arc<Inner>);
+pub struct Process(Arc<ProcessModules>);
 
-struct Inner {
+struct ProcessModules {
     env: Env,
     scope: Scope,
-    parts: RwLock<Vec<Arc<Part>>>,
+    entries: RwLock<Vec<Arc<ModuleEntry>>>,
     stopping: AtomicBool,
 }
 
-struct Part {
+struct ModuleEntry {
     module: Arc<dyn Module>,
     scope: Scope,
-    state: Mutex<State>,
+    state: Mutex<ModuleState>,
 }
 
 impl Process {
     pub fn new(env: Env) -> Self {
-        let (scope, parts, stopping) = (Scope::default(), RwLock::default(), AtomicBool::new(false));
-        Self(Arc::new(Inner { env, scope, parts, stopping }))
+        Self(Arc::new(ProcessModules {
+            env,
+            scope: Scope::default(),
+            entries: RwLock::default(),
+            stopping: AtomicBool::new(false),
+        }))
     }
 
     /// Adds a module, which starts after all modules that were added before. Call it before `start`.
     pub fn add(&self, module: Arc<dyn Module>) {
-        let part = Part { module, scope: self.0.scope.child(), state: Mutex::new(State::New) };
-        self.0.parts.write().push(Arc::new(part));
+        let entry = ModuleEntry { module, scope: self.0.scope.child(), state: Mutex::new(ModuleState::New) };
+        self.0.entries.write().push(Arc::new(entry));
     }
 
-    fn parts(&self) -> Vec<Arc<Part>> {
-        self.0.parts.read().clone()
+    fn entries(&self) -> Vec<Arc<ModuleEntry>> {
+        self.0.entries.read().clone()
     }
 
     /// Starts all modules in order. After an error, the caller must still stop the process, because earlier
     /// modules are running.
     pub async fn start(&self) -> Result<(), StartError> {
         let begun = self.0.env.clock.monotonic();
-        let parts = self.parts();
-        for part in &parts {
-            let module = part.module.name();
-            part.set(State::Starting);
+        let entries = self.entries();
+        for entry in &entries {
+            let module = entry.module.name();
+            entry.set_state(ModuleState::Starting);
             let span = error_span!("start", module);
-            if let Err(error) = part.module.start(&part.scope).instrument(span).await {
-                part.set(State::Failed);
+            if let Err(error) = entry.module.start(&entry.scope).instrument(span).await {
+                entry.set_state(ModuleState::Failed);
                 error!(module, error = %with_causes(&error), "module failed to start");
                 return Err(error);
             }
-            part.set(State::Running);
+            entry.set_state(ModuleState::Running);
             debug!(module, "module started");
         }
         let took = self.0.env.clock.monotonic().since(begun);
-        info!(modules = parts.len(), took_ms = took.as_millis(), "started");
+        info!(modules = entries.len(), took_ms = took.as_millis(), "started");
         Ok(())
     }
 
@@ -94,28 +98,28 @@ impl Process {
     pub async fn stop(&self, budgets: &Budgets) {
         self.announce_stop();
         let begun = self.0.env.clock.monotonic();
-        let mut parts = self.parts();
+        let mut entries = self.entries();
         // A signal can interrupt a start that has already spawned tasks.
-        for part in parts.iter().filter(|part| part.get() == State::Starting) {
-            part.scope.cancel();
+        for entry in entries.iter().filter(|entry| entry.state() == ModuleState::Starting) {
+            entry.scope.cancel();
         }
-        parts.retain(|part| matches!(part.get(), State::Running | State::Failed));
+        entries.retain(|entry| matches!(entry.state(), ModuleState::Running | ModuleState::Failed));
         for phase in StopPhase::ALL {
-            for part in parts.iter().rev() {
-                if part.get() != State::Failed {
-                    part.set(State::Stopping);
+            for entry in entries.iter().rev() {
+                if entry.state() != ModuleState::Failed {
+                    entry.set_state(ModuleState::Stopping);
                 }
-                self.stop_part(part, phase, budgets).await;
+                self.stop_module(entry, phase, budgets).await;
             }
         }
         let took = self.0.env.clock.monotonic().since(begun);
         info!(took_ms = took.as_millis(), "stopped");
     }
 
-    async fn stop_part(&self, part: &Part, phase: StopPhase, budgets: &Budgets) {
-        let (module, budget) = (part.module.name(), budgets.of(phase));
+    async fn stop_module(&self, entry: &ModuleEntry, phase: StopPhase, budgets: &Budgets) {
+        let (module, budget) = (entry.module.name(), budgets.of(phase));
         let span = error_span!("stop", module, phase = phase.name());
-        if tokio::time::timeout(budget, part.module.stop(phase)).instrument(span).await.is_err() {
+        if tokio::time::timeout(budget, entry.module.stop(phase)).instrument(span).await.is_err() {
             warn!(
                 module,
                 phase = phase.name(),
@@ -126,11 +130,11 @@ impl Process {
         if phase != StopPhase::Close {
             return;
         }
-        if let Err(late) = part.scope.close(budget).await {
+        if let Err(late) = entry.scope.close(budget).await {
             warn!(module, tasks = %late, "tasks did not stop in time, aborted");
         }
-        if part.get() != State::Failed {
-            part.set(State::Terminated);
+        if entry.state() != ModuleState::Failed {
+            entry.set_state(ModuleState::Terminated);
         }
     }
 
@@ -139,10 +143,10 @@ impl Process {
         if self.0.stopping.load(Ordering::Relaxed) {
             return Err("Application is stopping".to_owned());
         }
-        let mut others: BTreeMap<State, usize> = BTreeMap::new();
-        for part in self.parts() {
-            if part.get() != State::Running {
-                *others.entry(part.get()).or_default() += 1;
+        let mut others: BTreeMap<ModuleState, usize> = BTreeMap::new();
+        for entry in self.entries() {
+            if entry.state() != ModuleState::Running {
+                *others.entry(entry.state()).or_default() += 1;
             }
         }
         if !others.is_empty() {
@@ -152,8 +156,8 @@ impl Process {
             }
             return Err(text);
         }
-        for part in self.parts() {
-            if let Some(reason) = part.module.unready() {
+        for entry in self.entries() {
+            if let Some(reason) = entry.module.unready() {
                 return Err(reason);
             }
         }
@@ -161,17 +165,17 @@ impl Process {
     }
 
     /// All modules with their states, in start order.
-    pub fn states(&self) -> Vec<(&'static str, State)> {
-        self.parts().iter().map(|part| (part.module.name(), part.get())).collect()
+    pub fn states(&self) -> Vec<(&'static str, ModuleState)> {
+        self.entries().iter().map(|entry| (entry.module.name(), entry.state())).collect()
     }
 }
 
-impl Part {
-    fn get(&self) -> State {
+impl ModuleEntry {
+    fn state(&self) -> ModuleState {
         *self.state.lock()
     }
 
-    fn set(&self, state: State) {
+    fn set_state(&self, state: ModuleState) {
         *self.state.lock() = state;
     }
 }

@@ -47,9 +47,9 @@ impl StartError {
     }
 }
 
-/// State of a module, as shown in `/services`.
+/// ModuleState of a module, as shown in `/services`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum State {
+pub enum ModuleState {
     New,
     Starting,
     Running,
@@ -58,7 +58,7 @@ pub enum State {
     Failed,
 }
 
-impl State {
+impl ModuleState {
     pub const fn name(self) -> &'static str {
         match self {
             Self::New => "New",

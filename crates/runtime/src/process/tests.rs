@@ -84,7 +84,7 @@ async fn starts_in_order_and_stops_phase_by_phase_backwards() {
     let want = "store start, http start, http withdraw, store withdraw, http refuse, store refuse, http drain, store drain, http flush, \
                 store flush, http leave, store leave, http close, store close";
     assert_eq!(journal.lock().join(", "), want);
-    assert_eq!(process.states(), [("store", State::Terminated), ("http", State::Terminated)]);
+    assert_eq!(process.states(), [("store", ModuleState::Terminated), ("http", ModuleState::Terminated)]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -95,7 +95,8 @@ async fn a_failed_start_names_itself_and_stops_what_ran() {
     assert_eq!(process.start().await.unwrap_err().to_string(), "no disk");
     assert_eq!(process.readiness(), Err("Some services are not Running:\nNew: 1\nFailed: 1".to_owned()));
     process.stop(&BUDGETS).await;
-    let states = [("store", State::Terminated), ("wal", State::Failed), ("http", State::New)];
+    let states =
+        [("store", ModuleState::Terminated), ("wal", ModuleState::Failed), ("http", ModuleState::New)];
     assert_eq!(process.states(), states);
     assert!(!journal.lock().iter().any(|line| line.starts_with("http")));
 }
@@ -109,7 +110,7 @@ async fn a_late_phase_is_left_behind() {
     let begun = tokio::time::Instant::now();
     process.stop(&BUDGETS).await;
     assert_eq!(begun.elapsed().as_secs(), 3, "the budget of the flush and no more");
-    assert_eq!(process.states(), [("ingester", State::Terminated)]);
+    assert_eq!(process.states(), [("ingester", ModuleState::Terminated)]);
 }
 
 #[tokio::test(start_paused = true)]

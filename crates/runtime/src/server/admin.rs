@@ -24,14 +24,14 @@ pub struct AdminPages {
     pub metrics: Registry,
     /// `None` if the log level cannot be changed, as in tests.
     pub level: Option<LevelHandle>,
-    pub build: BuildFacts,
+    pub build: BuildDetails,
     /// Serves `/metrics`.
     pub show_metrics: bool,
 }
 
 /// Response of `/loki/api/v1/status/buildinfo`.
 #[derive(Debug, Clone)]
-pub struct BuildFacts {
+pub struct BuildDetails {
     /// The Loki version whose API is served. Grafana enables features depending on it.
     pub interface_version: &'static str,
     pub revision: &'static str,

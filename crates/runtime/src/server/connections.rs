@@ -1,4 +1,4 @@
-//! Open connections of one listener.
+//! ConnectionTable connections of one listener.
 //!
 //! Their number is limited. When the limit is reached, the connections that have been idle for longest are closed,
 //! so that clients cannot block others by opening connections without using them.
@@ -21,33 +21,33 @@ pub(super) const CLOSE_TIME: Duration = Duration::from_secs(1);
 
 /// Cheap to clone.
 #[derive(Clone)]
-pub(super) struct Connections(Arc<Inner>);
+pub(super) struct Connections(Arc<ConnectionLimit>);
 
-struct Inner {
-    places: Arc<Semaphore>,
+struct ConnectionLimit {
+    permits: Arc<Semaphore>,
     bound: usize,
-    open: Mutex<Open>,
+    open: Mutex<ConnectionTable>,
     gauge: Gauge,
 }
 
 #[derive(Default)]
-struct Open {
+struct ConnectionTable {
     next: u64,
     connections: BTreeMap<u64, Connection>,
 }
 
 /// A permit for one connection. It belongs to the socket, which outlives the HTTP connection if that becomes a
 /// websocket.
-pub(super) struct Place {
+pub(super) struct ConnectionPermit {
     _permit: OwnedSemaphorePermit,
     _counted: GaugeGuard,
 }
 
 /// One connection that speaks HTTP. Cheap to clone.
 #[derive(Clone)]
-pub(super) struct Connection(Arc<ConnectionState>);
+pub(super) struct Connection(Arc<ConnectionActivity>);
 
-struct ConnectionState {
+struct ConnectionActivity {
     usage: Mutex<Usage>,
     /// Notified when the connection must close for another client.
     must_close: Notify,
@@ -67,7 +67,7 @@ pub(super) struct ActiveRequest(Connection);
 
 /// A new connection.
 pub(super) struct Admission {
-    pub(super) place: Place,
+    pub(super) permit: ConnectionPermit,
     pub(super) entry: Entry,
 }
 
@@ -81,8 +81,8 @@ pub(super) struct Entry {
 impl Connections {
     pub(super) fn new(bound: usize, gauge: Gauge) -> Self {
         let bound = bound.clamp(1, Semaphore::MAX_PERMITS);
-        let places = Arc::new(Semaphore::new(bound));
-        Self(Arc::new(Inner { places, bound, open: Mutex::default(), gauge }))
+        let permits = Arc::new(Semaphore::new(bound));
+        Self(Arc::new(ConnectionLimit { permits, bound, open: Mutex::default(), gauge }))
     }
 
     /// Waits for a permit. Closes idle connections if none is free.
@@ -91,16 +91,16 @@ impl Connections {
     /// Dropping the future takes no permit.
     pub(super) async fn admit(&self) -> Admission {
         loop {
-            let mut permit = Arc::clone(&self.0.places).try_acquire_owned().ok();
+            let mut permit = Arc::clone(&self.0.permits).try_acquire_owned().ok();
             if permit.is_none() {
                 self.evict(self.0.bound.div_ceil(FREED_SHARE));
-                let waiting = Arc::clone(&self.0.places).acquire_owned();
+                let waiting = Arc::clone(&self.0.permits).acquire_owned();
                 // Other connections may become idle in the meantime, so try again after a timeout.
                 permit = tokio::time::timeout(CLOSE_TIME, waiting).await.ok().and_then(Result::ok);
             }
             if let Some(permit) = permit {
-                let place = Place { _permit: permit, _counted: self.0.gauge.hold(1) };
-                return Admission { place, entry: self.enter() };
+                let permit = ConnectionPermit { _permit: permit, _counted: self.0.gauge.hold(1) };
+                return Admission { permit, entry: self.enter() };
             }
         }
     }
@@ -149,7 +149,7 @@ impl Connection {
             is_stranger: false,
             is_evicted: false,
         });
-        Self(Arc::new(ConnectionState { usage, must_close: Notify::new() }))
+        Self(Arc::new(ConnectionActivity { usage, must_close: Notify::new() }))
     }
 
     pub(super) fn begin_request(&self) -> ActiveRequest {

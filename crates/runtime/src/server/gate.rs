@@ -3,7 +3,6 @@
 //! A tenant gets at most as many requests as remain free, so that its slow requests cannot lock out other tenants.
 
 use std::collections::HashMap;
-use std::sync::Arc;
 
 use http::{HeaderMap, HeaderValue};
 use tokio::sync::watch;
@@ -16,20 +15,17 @@ const TENANT_HEADER: &str = "x-scope-orgid";
 
 /// Counts open requests. Cheap to clone.
 #[derive(Debug, Clone)]
-pub(super) struct Gate(Arc<Inner>);
-
-#[derive(Debug)]
-struct Inner {
+pub(super) struct Gate {
     bound: usize,
-    state: watch::Sender<GateState>,
+    requests: watch::Sender<OpenRequests>,
 }
 
 #[derive(Debug)]
-struct GateState {
-    inside: usize,
+struct OpenRequests {
+    total: usize,
     /// Open requests by tenant. No count is 0.
     tenants: HashMap<HeaderValue, usize>,
-    open: bool,
+    is_accepting: bool,
 }
 
 /// Reasons to refuse a request.
@@ -43,38 +39,38 @@ pub(super) enum GateError {
 
 /// Counts one request until its response is written.
 #[derive(Debug)]
-pub(super) struct Pass {
+pub(super) struct GatePermit {
     gate: Gate,
     tenant: Option<HeaderValue>,
 }
 
 impl Gate {
     pub(super) fn new(bound: usize) -> Self {
-        let state = GateState { inside: 0, tenants: HashMap::new(), open: true };
-        Self(Arc::new(Inner { bound, state: watch::Sender::new(state) }))
+        let requests = OpenRequests { total: 0, tenants: HashMap::new(), is_accepting: true };
+        Self { bound, requests: watch::Sender::new(requests) }
     }
 
-    pub(super) fn enter(&self, headers: &HeaderMap) -> Result<Pass, GateError> {
+    pub(super) fn enter(&self, headers: &HeaderMap) -> Result<GatePermit, GateError> {
         let tenant = first_tenant(headers);
         let mut outcome = Ok(());
-        self.0.state.send_if_modified(|state| {
-            let own = tenant.as_ref().and_then(|tenant| state.tenants.get(tenant)).copied().unwrap_or(0);
-            if !state.open {
+        self.requests.send_if_modified(|requests| {
+            let own = tenant.as_ref().and_then(|tenant| requests.tenants.get(tenant)).copied().unwrap_or(0);
+            if !requests.is_accepting {
                 outcome = Err(GateError::Stopping);
-            } else if state.inside + own >= self.0.bound {
+            } else if requests.total + own >= self.bound {
                 outcome = Err(GateError::Full);
             } else {
-                state.inside += 1;
-                state.tenants.extend(tenant.clone().map(|tenant| (tenant, own + 1)));
+                requests.total += 1;
+                requests.tenants.extend(tenant.clone().map(|tenant| (tenant, own + 1)));
             }
             outcome.is_ok()
         });
-        outcome.map(|()| Pass { gate: self.clone(), tenant })
+        outcome.map(|()| GatePermit { gate: self.clone(), tenant })
     }
 
     /// Refuses all further requests.
     pub(super) fn close(&self) {
-        self.0.state.send_modify(|state| state.open = false);
+        self.requests.send_modify(|requests| requests.is_accepting = false);
     }
 
     /// Resolves once there are no open requests.
@@ -82,9 +78,9 @@ impl Gate {
     /// # Cancel safety
     /// May be dropped and called again.
     pub(super) async fn empty(&self) {
-        let mut state = self.0.state.subscribe();
+        let mut requests = self.requests.subscribe();
         // The sender is a field of `self`, so waiting cannot fail.
-        drop(state.wait_for(|state| state.inside == 0).await);
+        drop(requests.wait_for(|requests| requests.total == 0).await);
     }
 }
 
@@ -94,14 +90,14 @@ fn first_tenant(headers: &HeaderMap) -> Option<HeaderValue> {
     HeaderValue::from_bytes(name.trim_ascii()).ok()
 }
 
-impl Drop for Pass {
+impl Drop for GatePermit {
     fn drop(&mut self) {
-        self.gate.0.state.send_modify(|state| {
-            state.inside = state.inside.saturating_sub(1);
+        self.gate.requests.send_modify(|requests| {
+            requests.total = requests.total.saturating_sub(1);
             if let Some(tenant) = self.tenant.take()
-                && let Some(own @ 2..) = state.tenants.remove(&tenant)
+                && let Some(own @ 2..) = requests.tenants.remove(&tenant)
             {
-                state.tenants.insert(tenant, own - 1);
+                requests.tenants.insert(tenant, own - 1);
             }
         });
     }
@@ -131,7 +127,7 @@ mod tests {
     #[test]
     fn a_tenant_gets_as_many_requests_as_remain_free() {
         let gate = Gate::new(8);
-        let fill = |tenant: &'static str| -> Vec<Pass> {
+        let fill = |tenant: &'static str| -> Vec<GatePermit> {
             let mut headers = HeaderMap::new();
             headers.insert(TENANT_HEADER, HeaderValue::from_static(tenant));
             std::iter::from_fn(|| gate.enter(&headers).ok()).collect()
@@ -140,6 +136,6 @@ mod tests {
         assert_eq!(passes.each_ref().map(Vec::len), [4, 2, 1]);
         assert_eq!(["a:1", "a|a", " a |b"].map(|alias| fill(alias).len()), [0, 0, 0]);
         drop(passes);
-        assert!(gate.0.state.borrow().tenants.is_empty());
+        assert!(gate.requests.borrow().tenants.is_empty());
     }
 }

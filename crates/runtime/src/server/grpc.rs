@@ -15,7 +15,7 @@ use crate::server::body::keep_with_body;
 use crate::server::connections::Connection;
 use crate::server::descriptors::{GRPC_SHARE, connection_bound};
 use crate::server::gate::{Gate, MAX_IN_FLIGHT};
-use crate::server::io::Patience;
+use crate::server::io::ClientTimeouts;
 use crate::server::listener::Bounds;
 use crate::server::observe::observe;
 use crate::server::observer::Observer;
@@ -29,14 +29,14 @@ const DEFAULT_CONNECTIONS: usize = 4_096;
 /// Default time without a call after which a connection is closed. Clients reconnect when necessary.
 const DEFAULT_IDLE: Duration = Duration::from_secs(5 * 60);
 /// Time for a handshake, and for a write to make progress. The keepalive notices a silent peer earlier.
-const PATIENCE: Duration = Duration::from_secs(20);
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(20);
 
 pub(super) fn bounds(settings: &ServerSettings) -> Bounds {
     let idle = settings.grpc_server_max_connection_idle;
     let answer_within = settings.grpc_server_keepalive_timeout.to_std();
     Bounds {
         connections: connection_bound(settings.grpc_listen_conn_limit, DEFAULT_CONNECTIONS, GRPC_SHARE),
-        patience: Patience { head: PATIENCE, write: PATIENCE },
+        timeouts: ClientTimeouts { head: CLIENT_TIMEOUT, write: CLIENT_TIMEOUT },
         idle: if idle == Span::MAX { DEFAULT_IDLE } else { idle.to_std() },
         // A querier may pause reading from one ingester while it processes rows of others.
         unread: Duration::MAX,

@@ -44,7 +44,7 @@ pub(super) struct Handshake {
     pub(super) trust: MemberTrust,
 }
 
-pub(super) struct Accepted {
+pub(super) struct AcceptedStream {
     pub(super) stream: Box<dyn Stream>,
     /// `None` for a stranger.
     pub(super) credential: Option<Credential>,
@@ -52,11 +52,11 @@ pub(super) struct Accepted {
 
 impl Handshake {
     /// The caller must set a timeout.
-    pub(super) async fn accept(&self, stream: TcpStream, first_byte: u8) -> io::Result<Accepted> {
+    pub(super) async fn accept(&self, stream: TcpStream, first_byte: u8) -> io::Result<AcceptedStream> {
         let keys = self.trust.keyring.get();
         let unchecked = keys.allows_plain_calls().then_some(Credential::Unchecked);
         if self.allows_plain_text && first_byte != TLS_HANDSHAKE {
-            return Ok(Accepted { stream: Box::new(stream), credential: unchecked });
+            return Ok(AcceptedStream { stream: Box::new(stream), credential: unchecked });
         }
         let start = LazyConfigAcceptor::new(Acceptor::default(), buffered(stream)).await?;
         let name = start.client_hello().server_name().unwrap_or_default().to_owned();
@@ -66,13 +66,13 @@ impl Handshake {
                 return Err(io::Error::other("the peer has another secret"));
             };
             let stream = start.into_stream(Arc::clone(&key.server)).await?;
-            return Ok(Accepted { stream: Box::new(stream), credential: Some(Credential::Key(key)) });
+            return Ok(AcceptedStream { stream: Box::new(stream), credential: Some(Credential::Key(key)) });
         }
         let certificate = self.certificate.clone().ok_or_else(|| io::Error::other("the port has no TLS"))?;
         let stream = start.into_stream(certificate).await?;
         let is_trusted = self.trust.accepts_certificates && stream.get_ref().1.peer_certificates().is_some();
         let credential = if is_trusted { Some(Credential::Certificate) } else { unchecked };
-        Ok(Accepted { stream: Box::new(stream), credential })
+        Ok(AcceptedStream { stream: Box::new(stream), credential })
     }
 
     /// Resolves when the credential no longer makes a member.

@@ -18,7 +18,7 @@ use crate::server::descriptors::{HTTP_SHARE, connection_bound};
 use crate::server::foreign::{allow_links, check_host, refuse_foreign_pages};
 use crate::server::gate::Gate;
 use crate::server::host::OwnHosts;
-use crate::server::io::Patience;
+use crate::server::io::ClientTimeouts;
 use crate::server::leftover::read_leftover;
 use crate::server::listener::Bounds;
 use crate::server::observe::observe;
@@ -43,7 +43,7 @@ pub(super) fn bounds(settings: &ServerSettings) -> Bounds {
     };
     Bounds {
         connections: connection_bound(settings.http_listen_conn_limit, DEFAULT_CONNECTIONS, HTTP_SHARE),
-        patience: Patience {
+        timeouts: ClientTimeouts {
             head: time_or_unbounded(head),
             write: time_or_unbounded(settings.http_server_write_timeout),
         },

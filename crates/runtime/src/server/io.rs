@@ -16,7 +16,7 @@ use crate::server::connections::Connection;
 
 /// Timeouts for the client.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Patience {
+pub(super) struct ClientTimeouts {
     /// Maximum time from the first to the last byte of a request's head.
     pub(super) head: Duration,
     /// Maximum time without progress while a response is written.
@@ -28,7 +28,7 @@ const HTTP2_PREFACE: &[u8] = b"PRI * HT";
 
 pub(super) struct GuardedIo<S, K> {
     inner: S,
-    patience: Patience,
+    timeouts: ClientTimeouts,
     connection: Connection,
     /// Whether bytes have arrived since the last response.
     head_begun: bool,
@@ -40,10 +40,10 @@ pub(super) struct GuardedIo<S, K> {
 }
 
 impl<S, K> GuardedIo<S, K> {
-    pub(super) fn new(inner: S, patience: Patience, connection: Connection, kept: K) -> Self {
+    pub(super) fn new(inner: S, timeouts: ClientTimeouts, connection: Connection, kept: K) -> Self {
         Self {
             inner,
-            patience,
+            timeouts,
             connection,
             head_begun: false,
             is_http2: false,
@@ -91,7 +91,7 @@ impl<S: AsyncRead + Unpin, K: Unpin> AsyncRead for GuardedIo<S, K> {
                 Poll::Ready(done)
             }
             Poll::Pending if this.is_reading_head() => {
-                poll_timer(&mut this.read_timer, this.patience.head, cx)
+                poll_timer(&mut this.read_timer, this.timeouts.head, cx)
             }
             Poll::Pending => {
                 (this.head_begun, this.read_timer) = (false, None);
@@ -108,7 +108,7 @@ impl<S: AsyncWrite + Unpin, K> GuardedIo<S, K> {
             (self.write_timer, self.head_begun, self.read_timer) = (None, false, None);
             return polled;
         }
-        match poll_timer(&mut self.write_timer, self.patience.write, cx) {
+        match poll_timer(&mut self.write_timer, self.timeouts.write, cx) {
             Poll::Ready(Err(error)) => Poll::Ready(Err(error)),
             _ => Poll::Pending,
         }
@@ -149,10 +149,11 @@ mod tests {
 
     use super::*;
 
-    const PATIENCE: Patience = Patience { head: Duration::from_secs(30), write: Duration::from_secs(10) };
+    const CLIENT_TIMEOUT: ClientTimeouts =
+        ClientTimeouts { head: Duration::from_secs(30), write: Duration::from_secs(10) };
 
     fn guarded(server: DuplexStream) -> GuardedIo<DuplexStream, ()> {
-        GuardedIo::new(server, PATIENCE, Connection::new(), ())
+        GuardedIo::new(server, CLIENT_TIMEOUT, Connection::new(), ())
     }
 
     async fn seconds_until_error<T>(wait: impl Future<Output = io::Result<T>>) -> u64 {

@@ -22,8 +22,8 @@ use tracing::{debug, warn};
 use crate::Scope;
 use crate::server::body::keep_with_body;
 use crate::server::connections::{Admission, CLOSE_TIME, Connection, Connections};
-use crate::server::handshake::{Accepted, Credential, Handshake};
-use crate::server::io::{GuardedIo, Patience};
+use crate::server::handshake::{AcceptedStream, Credential, Handshake};
+use crate::server::io::{ClientTimeouts, GuardedIo};
 use crate::server::path::{PathCleanup, clean};
 use crate::server::unread::UnreadAnswers;
 
@@ -31,7 +31,7 @@ use crate::server::unread::UnreadAnswers;
 #[derive(Debug, Clone)]
 pub(crate) struct Bounds {
     pub(crate) connections: usize,
-    pub(crate) patience: Patience,
+    pub(crate) timeouts: ClientTimeouts,
     /// Time without a request after which a connection is closed.
     pub(crate) idle: Duration,
     /// Interval at which unread responses are checked.
@@ -93,7 +93,7 @@ impl Listener {
     }
 
     async fn accept(self, scope: Scope, connections: Connections) {
-        let shared = Arc::new(Shared {
+        let server = Arc::new(ConnectionServer {
             handshake: self.handshake,
             builder: builder(&self.bounds),
             bounds: self.bounds,
@@ -111,9 +111,9 @@ impl Listener {
             };
             // Further clients wait in the kernel's queue, which has a limit.
             let Some(admission) = scope.until_cancelled(connections.admit()).await else { return };
-            let (shared, inner) = (Arc::clone(&shared), scope.clone());
+            let (server, inner) = (Arc::clone(&server), scope.clone());
             scope.spawn("connection", async move {
-                if let Err(error) = shared.serve(stream, peer, admission, &inner).await {
+                if let Err(error) = server.serve(stream, peer, admission, &inner).await {
                     debug!(%peer, %error, "connection ended early");
                 }
             });
@@ -135,8 +135,8 @@ const CONNECTIONS_LIMIT: Spec<1> = Spec {
     labels: ["protocol"],
 };
 
-/// State shared by all connections of a listener.
-struct Shared {
+/// Serves the connections of a listener.
+struct ConnectionServer {
     handshake: Handshake,
     builder: auto::Builder<TokioExecutor>,
     bounds: Bounds,
@@ -155,14 +155,14 @@ enum CloseReason {
 
 type ConnectionError = Box<dyn std::error::Error + Send + Sync>;
 
-impl Shared {
+impl ConnectionServer {
     /// Returns `None` if the connection must close before its handshake has ended.
     async fn accept(
         &self,
         stream: TcpStream,
         connection: &Connection,
         scope: &Scope,
-    ) -> std::io::Result<Option<Accepted>> {
+    ) -> std::io::Result<Option<AcceptedStream>> {
         // Responses are written in large pieces, so waiting for more data would only delay them.
         stream.set_nodelay(true)?;
         let closed = pin!(self.asked_to_close(connection, None, scope));
@@ -187,11 +187,11 @@ impl Shared {
         let connection = admission.entry.connection.clone();
         connection.set_stranger(self.bounds.has_members);
         let accepted = self.accept(stream, &connection, scope).await?;
-        let Some(Accepted { stream, credential }) = accepted else { return Ok(()) };
+        let Some(AcceptedStream { stream, credential }) = accepted else { return Ok(()) };
         let credential = credential.filter(|_| self.bounds.has_members);
         connection.set_stranger(self.bounds.has_members && credential.is_none());
-        let Admission { place, entry: _entry } = admission;
-        let io = TokioIo::new(GuardedIo::new(stream, self.bounds.patience, connection.clone(), place));
+        let Admission { permit, entry: _entry } = admission;
+        let io = TokioIo::new(GuardedIo::new(stream, self.bounds.timeouts, connection.clone(), permit));
         let unread = UnreadAnswers::default();
         let service = service_fn(|mut request: Request<Incoming>| {
             request.extensions_mut().insert(connection.clone());
@@ -287,12 +287,12 @@ async fn answer(router: axum::Router, mut request: Request<Body>, peer: SocketAd
         Ok(response) => response,
         Err(never) => match never {},
     };
-    only_what_is_served(&mut response);
+    remove_head_from_allow(&mut response);
     response
 }
 
 /// Removes HEAD from `Allow`: the router adds it to each GET route, but it is refused.
-fn only_what_is_served(response: &mut Response<Body>) {
+fn remove_head_from_allow(response: &mut Response<Body>) {
     let Some(allowed) = response.headers().get(ALLOW).and_then(|value| value.to_str().ok()) else { return };
     let served: Vec<&str> = allowed.split(',').map(str::trim).filter(|method| *method != "HEAD").collect();
     if let Ok(served) = HeaderValue::try_from(served.join(", ")) {

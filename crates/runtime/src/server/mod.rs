@@ -24,7 +24,7 @@ mod routes;
 mod source;
 mod unread;
 
-pub use admin::{AdminPages, BuildFacts};
+pub use admin::{AdminPages, BuildDetails};
 pub use answers::{json, plain};
 pub use body::{BodyError, BoundedBody};
 pub use descriptors::raise_descriptor_limit;

@@ -24,10 +24,10 @@ const MIN_BYTES_PER_SECOND: u64 = 4 << 10;
 
 /// The open responses of one connection. Cheap to clone.
 #[derive(Clone, Default)]
-pub(super) struct UnreadAnswers(Arc<Mutex<List>>);
+pub(super) struct UnreadAnswers(Arc<Mutex<AnswerTable>>);
 
 #[derive(Default)]
-struct List {
+struct AnswerTable {
     next: u64,
     answers: BTreeMap<u64, Arc<Mutex<Answer>>>,
 }
@@ -38,7 +38,7 @@ struct Answer {
     /// Whether the client must read a piece before the next one is created.
     waits_for_client: bool,
     /// Bytes read by the client since the last check.
-    taken: u64,
+    bytes_read: u64,
     /// Whether the response was waiting for the client at the last check.
     was_waiting: bool,
 }
@@ -55,7 +55,7 @@ impl UnreadAnswers {
         if body.is_end_stream() {
             return body;
         }
-        let answer = Answer { body: Some(body), waits_for_client: true, taken: 0, was_waiting: false };
+        let answer = Answer { body: Some(body), waits_for_client: true, bytes_read: 0, was_waiting: false };
         let answer = Arc::new(Mutex::new(answer));
         let mut list = self.0.lock();
         let number = list.next;
@@ -81,8 +81,8 @@ impl UnreadAnswers {
 impl Answer {
     /// Removes the body if the client has read too little of it since the last check.
     fn check(&mut self, min_bytes: u64) -> Option<Body> {
-        let is_unread = self.waits_for_client && self.was_waiting && self.taken < min_bytes;
-        (self.was_waiting, self.taken) = (self.waits_for_client, 0);
+        let is_unread = self.waits_for_client && self.was_waiting && self.bytes_read < min_bytes;
+        (self.was_waiting, self.bytes_read) = (self.waits_for_client, 0);
         if is_unread { self.body.take() } else { None }
     }
 }
@@ -103,7 +103,7 @@ impl HttpBody for WatchedBody {
         let has_more = !body.is_end_stream();
         answer.waits_for_client = polled.is_ready() && has_more;
         if let Poll::Ready(Some(Ok(frame))) = &polled {
-            answer.taken += data_bytes(frame);
+            answer.bytes_read += data_bytes(frame);
         }
         polled
     }

@@ -67,10 +67,10 @@ impl MemberConnector {
     }
 }
 
-type Encrypted = TlsStream<BufReader<TcpStream>>;
+type TlsConnection = TlsStream<BufReader<TcpStream>>;
 
 impl ClientCertificates {
-    async fn start_tls(&self, stream: TcpStream, address: &Address) -> io::Result<Encrypted> {
+    async fn start_tls(&self, stream: TcpStream, address: &Address) -> io::Result<TlsConnection> {
         start_tls(stream, &self.config, self.server_name.as_deref().unwrap_or(address.host())).await
     }
 }
@@ -81,7 +81,7 @@ async fn connect_tcp(address: &Address) -> io::Result<TcpStream> {
     Ok(stream)
 }
 
-async fn start_tls(stream: TcpStream, config: &Arc<ClientConfig>, name: &str) -> io::Result<Encrypted> {
+async fn start_tls(stream: TcpStream, config: &Arc<ClientConfig>, name: &str) -> io::Result<TlsConnection> {
     let name = ServerName::try_from(name.to_owned()).map_err(io::Error::other)?;
     TlsConnector::from(Arc::clone(config)).connect(name, buffered(stream)).await
 }

@@ -12,10 +12,10 @@ use super::ClusterKey;
 
 /// The current keys of a process. Clones share the same state.
 #[derive(Debug, Clone, Default)]
-pub struct Keyring(Arc<Shared>);
+pub struct Keyring(Arc<KeyWatch>);
 
 #[derive(Debug, Default)]
-struct Shared {
+struct KeyWatch {
     keys: watch::Sender<Keys>,
     unknown_key: Notify,
     unknown_keys: AtomicU64,
@@ -30,7 +30,7 @@ pub struct Keys {
     pub allows_plain_gossip: bool,
     /// Whether gossip shows a member whose version cannot use keys.
     pub has_keyless_member: bool,
-    /// Whether such members are a thing of the past. Gossip that shows one is then a recording.
+    /// Whether the cluster no longer accepts such members. Gossip that shows one is then a replay by an attacker.
     pub is_closed: bool,
 }
 
