@@ -21,16 +21,16 @@ pub(crate) type DescribeDropped = Box<dyn Fn(u64) -> String + Send>;
 
 /// Queue of log lines. Clones share it.
 #[derive(Clone)]
-pub(crate) struct Queue(Arc<Shared>);
+pub(crate) struct Queue(Arc<SharedBacklog>);
 
-struct Shared {
-    state: Mutex<State>,
+struct SharedBacklog {
+    backlog: Mutex<Backlog>,
     filled: Condvar,
     emptied: Condvar,
 }
 
 #[derive(Default)]
-struct State {
+struct Backlog {
     lines: VecDeque<String>,
     bytes: usize,
     dropped: u64,
@@ -43,8 +43,11 @@ impl Queue {
         out: impl Write + Send + 'static,
         describe_dropped: DescribeDropped,
     ) -> io::Result<Self> {
-        let shared =
-            Shared { state: Mutex::new(State::default()), filled: Condvar::new(), emptied: Condvar::new() };
+        let shared = SharedBacklog {
+            backlog: Mutex::new(Backlog::default()),
+            filled: Condvar::new(),
+            emptied: Condvar::new(),
+        };
         let queue = Self(Arc::new(shared));
         let writer = queue.clone();
         thread::Builder::new()
@@ -55,21 +58,21 @@ impl Queue {
 
     /// Queues a line without blocking. Returns false if it was dropped.
     pub(crate) fn push(&self, line: String) -> bool {
-        let mut state = self.0.state.lock();
-        if state.bytes + line.len() > MAX_QUEUED_BYTES {
-            state.dropped += 1;
+        let mut backlog = self.0.backlog.lock();
+        if backlog.bytes + line.len() > MAX_QUEUED_BYTES {
+            backlog.dropped += 1;
             return false;
         }
-        state.bytes += line.len();
-        state.lines.push_back(line);
+        backlog.bytes += line.len();
+        backlog.lines.push_back(line);
         self.0.filled.notify_one();
         true
     }
 
     /// Waits until all lines are written, for at most `budget`. Returns false on timeout.
     pub(crate) fn flush(&self, budget: Duration) -> bool {
-        let busy = |state: &mut State| state.writing || !state.lines.is_empty();
-        !self.0.emptied.wait_while_for(&mut self.0.state.lock(), busy, budget).timed_out()
+        let busy = |backlog: &mut Backlog| backlog.writing || !backlog.lines.is_empty();
+        !self.0.emptied.wait_while_for(&mut self.0.backlog.lock(), busy, budget).timed_out()
     }
 
     fn write_all(&self, mut out: impl Write, describe_dropped: &DescribeDropped) {
@@ -83,16 +86,16 @@ impl Queue {
     }
 
     fn next(&self) -> (String, u64) {
-        let mut state = self.0.state.lock();
-        state.writing = false;
+        let mut backlog = self.0.backlog.lock();
+        backlog.writing = false;
         loop {
-            if let Some(line) = state.lines.pop_front() {
-                state.bytes -= line.len();
-                state.writing = true;
-                return (line, std::mem::take(&mut state.dropped));
+            if let Some(line) = backlog.lines.pop_front() {
+                backlog.bytes -= line.len();
+                backlog.writing = true;
+                return (line, std::mem::take(&mut backlog.dropped));
             }
             self.0.emptied.notify_all();
-            self.0.filled.wait(&mut state);
+            self.0.filled.wait(&mut backlog);
         }
     }
 }

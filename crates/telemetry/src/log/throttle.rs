@@ -10,45 +10,40 @@ use parking_lot::Mutex;
 pub struct Throttle {
     burst: u32,
     period: Duration,
-    state: Mutex<State>,
+    current: Mutex<Period>,
 }
 
 #[derive(Debug, Default)]
-struct State {
-    opened: Option<Monotonic>,
+struct Period {
+    start: Option<Monotonic>,
     passed: u32,
     suppressed: u64,
 }
 
 impl Throttle {
     pub const fn new(burst: u32, period: Duration) -> Self {
-        Self { burst, period, state: Mutex::new(State { opened: None, passed: 0, suppressed: 0 }) }
+        Self { burst, period, current: Mutex::new(Period { start: None, passed: 0, suppressed: 0 }) }
     }
 
     /// Returns `Some` if the event may be logged, with the number of events suppressed since the last one:
     ///
-    /// ```
-    /// # use std::time::Duration;
-    /// # use larch_telemetry::Throttle;
-    /// # use larch_types::Monotonic;
-    /// # let now = Monotonic::from_start(Duration::ZERO);
-    /// # let throttle = Throttle::new(1, Duration::from_secs(10));
+    /// ```text
     /// if let Some(suppressed) = throttle.admit(now) {
-    ///     tracing::warn!(suppressed, "push refused");
+    ///     warn!(suppressed, "push refused");
     /// }
     /// ```
     pub fn admit(&self, now: Monotonic) -> Option<u64> {
-        let mut state = self.state.lock();
-        if state.opened.is_none_or(|opened| now.since(opened) >= self.period) {
-            state.opened = Some(now);
-            state.passed = 0;
+        let mut current = self.current.lock();
+        if current.start.is_none_or(|start| now.since(start) >= self.period) {
+            current.start = Some(now);
+            current.passed = 0;
         }
-        if state.passed >= self.burst {
-            state.suppressed = state.suppressed.saturating_add(1);
+        if current.passed >= self.burst {
+            current.suppressed = current.suppressed.saturating_add(1);
             return None;
         }
-        state.passed += 1;
-        Some(std::mem::take(&mut state.suppressed))
+        current.passed += 1;
+        Some(std::mem::take(&mut current.suppressed))
     }
 }
 

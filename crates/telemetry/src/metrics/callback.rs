@@ -17,26 +17,25 @@ pub type Sample<const N: usize> = ([String; N], f64);
 type Callback<const N: usize> = Arc<dyn Fn() -> Vec<Sample<N>> + Send + Sync>;
 
 /// Callbacks of a metric. Several services in a process can each add one.
-pub(crate) struct Callbacks<const N: usize>(Arc<Inner<N>>);
-
-struct Inner<const N: usize> {
+#[derive(Clone)]
+pub(crate) struct Callbacks<const N: usize> {
     kind: MetricKind,
     labels: [&'static str; N],
-    callbacks: RwLock<Vec<Callback<N>>>,
+    callbacks: Arc<RwLock<Vec<Callback<N>>>>,
 }
 
 impl<const N: usize> Callbacks<N> {
     pub(crate) fn new(kind: MetricKind, labels: [&'static str; N]) -> Self {
-        Self(Arc::new(Inner { kind, labels, callbacks: RwLock::new(Vec::new()) }))
+        Self { kind, labels, callbacks: Arc::default() }
     }
 
     pub(crate) fn add(&self, callback: impl Fn() -> Vec<Sample<N>> + Send + Sync + 'static) {
-        self.0.callbacks.write().push(Arc::new(callback));
+        self.callbacks.write().push(Arc::new(callback));
     }
 
     /// Computes all series. If two callbacks return the same labels, the first one wins.
     fn samples(&self) -> BTreeMap<[String; N], f64> {
-        let callbacks = self.0.callbacks.read().clone();
+        let callbacks = self.callbacks.read().clone();
         let mut samples = BTreeMap::new();
         for callback in callbacks {
             for (values, value) in callback() {
@@ -47,6 +46,15 @@ impl<const N: usize> Callbacks<N> {
             }
         }
         samples
+    }
+
+    fn write(&self, encoder: MetricEncoder<'_>, names: SampleNames, value: f64) -> fmt::Result {
+        match self.kind {
+            MetricKind::Counter => write_counter(encoder, names, value),
+            MetricKind::Gauge | MetricKind::Histogram | MetricKind::Summary => {
+                write_float_gauge(encoder, value)
+            }
+        }
     }
 }
 
@@ -61,26 +69,9 @@ impl<const N: usize> Source for Callbacks<N> {
             if N == 0 {
                 return self.write(encoder, names, value);
             }
-            let labels = label_pairs(self.0.labels, &values);
+            let labels = label_pairs(self.labels, &values);
             self.write(encoder.encode_family(&labels)?, names, value)?;
         }
         Ok(())
-    }
-}
-
-impl<const N: usize> Callbacks<N> {
-    fn write(&self, encoder: MetricEncoder<'_>, names: SampleNames, value: f64) -> fmt::Result {
-        match self.0.kind {
-            MetricKind::Counter => write_counter(encoder, names, value),
-            MetricKind::Gauge | MetricKind::Histogram | MetricKind::Summary => {
-                write_float_gauge(encoder, value)
-            }
-        }
-    }
-}
-
-impl<const N: usize> Clone for Callbacks<N> {
-    fn clone(&self) -> Self {
-        Self(Arc::clone(&self.0))
     }
 }

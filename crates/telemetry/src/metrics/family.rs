@@ -20,9 +20,9 @@ pub const MAX_LABEL_VALUE_BYTES: usize = 256;
 pub const OVERFLOW_VALUE: &str = "other";
 
 /// All series of a metric. Clones share them.
-pub struct Family<M, const N: usize>(Arc<Inner<M, N>>);
+pub struct Family<M, const N: usize>(Arc<SeriesTable<M, N>>);
 
-struct Inner<M, const N: usize> {
+struct SeriesTable<M, const N: usize> {
     labels: [&'static str; N],
     make: Box<dyn Fn() -> M + Send + Sync>,
     /// Sorted by label values. Lookups then need no allocation, and scrapes have a stable order.
@@ -35,7 +35,7 @@ type KeyedSeries<M, const N: usize> = (Arc<[Box<str>; N]>, M);
 
 impl<M: Clone, const N: usize> Family<M, N> {
     pub(crate) fn new(labels: [&'static str; N], make: Box<dyn Fn() -> M + Send + Sync>) -> Self {
-        let family = Self(Arc::new(Inner { labels, make, series: RwLock::new(Vec::new()) }));
+        let family = Self(Arc::new(SeriesTable { labels, make, series: RwLock::new(Vec::new()) }));
         if N == 0 {
             // A metric without labels has exactly one series, visible from the start.
             family.with([""; N]);

@@ -23,9 +23,9 @@ use super::summary::Summary;
 /// name but another kind, other labels or another help text panic. They are constants, so the first test with
 /// both services finds the conflict.
 #[derive(Clone)]
-pub struct Registry(Arc<Inner>);
+pub struct Registry(Arc<Declarations>);
 
-struct Inner {
+struct Declarations {
     namespace: Namespace,
     /// Metrics by exposed name.
     entries: RwLock<BTreeMap<String, Arc<Entry>>>,
@@ -33,7 +33,7 @@ struct Inner {
 
 impl Registry {
     pub fn new(namespace: Namespace) -> Self {
-        Self(Arc::new(Inner { namespace, entries: RwLock::default() }))
+        Self(Arc::new(Declarations { namespace, entries: RwLock::default() }))
     }
 
     pub fn counter<const N: usize>(&self, spec: Spec<N>) -> Family<Counter, N> {

@@ -11,18 +11,15 @@ use super::encode::{SampleNames, Series, write_float_gauge};
 
 /// Computes quantiles within the process, for dashboards that expect them. Clones share the observations.
 #[derive(Debug, Clone)]
-pub struct Summary(Arc<Inner>);
-
-#[derive(Debug)]
-struct Inner {
-    quantiles: Box<[f64]>,
+pub struct Summary {
+    quantiles: Arc<[f64]>,
     /// Number of observations that quantiles are computed from.
     window: usize,
-    state: Mutex<State>,
+    observations: Arc<Mutex<Observations>>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct Observations {
     latest: VecDeque<f64>,
     sum: f64,
     count: u64,
@@ -30,8 +27,7 @@ struct State {
 
 impl Summary {
     pub(crate) fn new(quantiles: &[f64], window: usize) -> Self {
-        let quantiles = quantiles.into();
-        Self(Arc::new(Inner { quantiles, window: window.max(1), state: Mutex::default() }))
+        Self { quantiles: quantiles.into(), window: window.max(1), observations: Arc::default() }
     }
 
     /// Records a value. Infinite and NaN values are ignored, as they would corrupt the sum.
@@ -39,21 +35,21 @@ impl Summary {
         if !value.is_finite() {
             return;
         }
-        let mut state = self.0.state.lock();
-        if state.latest.len() == self.0.window {
-            state.latest.pop_front();
+        let mut observations = self.observations.lock();
+        if observations.latest.len() == self.window {
+            observations.latest.pop_front();
         }
-        state.latest.push_back(value);
-        state.sum += value;
-        state.count += 1;
+        observations.latest.push_back(value);
+        observations.sum += value;
+        observations.count += 1;
     }
 
     /// Returns the recent observations in ascending order, and the sum and count of all.
     fn read(&self) -> (Vec<f64>, f64, u64) {
-        let state = self.0.state.lock();
-        let mut latest: Vec<f64> = state.latest.iter().copied().collect();
-        let (sum, count) = (state.sum, state.count);
-        drop(state);
+        let observations = self.observations.lock();
+        let mut latest: Vec<f64> = observations.latest.iter().copied().collect();
+        let (sum, count) = (observations.sum, observations.count);
+        drop(observations);
         latest.sort_by(f64::total_cmp);
         (latest, sum, count)
     }
@@ -70,7 +66,7 @@ impl Series for Summary {
         let (latest, sum, count) = self.read();
         // Encoded like a histogram without buckets, which consists of a sum and a count.
         encoder.encode_histogram::<NoLabelSet>(sum, count, &[], None)?;
-        for share in &self.0.quantiles {
+        for share in &*self.quantiles {
             let labels = [("quantile", share.to_string())];
             write_float_gauge(encoder.encode_family(&labels)?, quantile(&latest, *share))?;
         }
