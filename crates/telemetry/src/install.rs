@@ -9,7 +9,7 @@ use crate::log::{LevelHandle, LogLayer, LogOptions, Queue};
 use crate::trace::{self, ExportTask, InvalidEndpoint, SpanQueue, TraceOptions, span_layer};
 
 /// Settings for the logs and traces of a process.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct Options {
     pub log: LogOptions,
     /// `None` disables the export of spans.
@@ -38,14 +38,12 @@ pub struct Telemetry {
 pub fn install(options: Options) -> Result<Telemetry, InstallError> {
     let Options { log, trace } = options;
     let export = trace.map(trace::start).transpose().map_err(InstallError::Export)?;
-    let (tracer, spans, export) = match export {
-        Some(export) => (Some(export.tracer), Some(export.queue), Some(export.task)),
-        None => (None, None, None),
-    };
     let (layer, lines) = LogLayer::over_stderr(log).map_err(InstallError::Thread)?;
     let level = layer.level.clone();
-    let subscriber = tracing_subscriber::registry().with(layer).with(tracer.map(span_layer));
+    let spans = export.as_ref().map(|export| span_layer(export.tracer.clone()));
+    let subscriber = tracing_subscriber::registry().with(layer).with(spans);
     tracing::subscriber::set_global_default(subscriber).map_err(|_| InstallError::Installed)?;
+    let (spans, export) = export.map(|export| (export.queue, export.task)).unzip();
     Ok(Telemetry { level, lines, spans, export })
 }
 

@@ -1,6 +1,5 @@
 //! `tracing` layer that turns events into log lines.
 
-use std::fmt;
 use std::io::{self, Write};
 use std::sync::Arc;
 
@@ -30,15 +29,6 @@ pub struct LogOptions {
     pub clock: Clock,
     /// Registry for the metrics about log lines.
     pub metrics: Registry,
-}
-
-impl fmt::Debug for LogOptions {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("LogOptions")
-            .field("level", &self.level)
-            .field("format", &self.format)
-            .finish_non_exhaustive()
-    }
 }
 
 /// Creates a subscriber that writes to `out` synchronously, and the handle of its level. For tests with

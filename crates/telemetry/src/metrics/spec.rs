@@ -1,6 +1,5 @@
 //! Declarations of metrics, and the namespace of their names.
 
-use std::fmt;
 use std::str::FromStr;
 
 /// Prefix of metric names that Loki's dashboards expect.
@@ -88,12 +87,6 @@ impl Namespace {
 impl Default for Namespace {
     fn default() -> Self {
         Self(DEFAULT_NAMESPACE.into())
-    }
-}
-
-impl fmt::Display for Namespace {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
     }
 }
 

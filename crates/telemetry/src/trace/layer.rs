@@ -1,7 +1,5 @@
 //! Sets up the export of spans.
 
-use std::fmt;
-
 use opentelemetry::trace::TracerProvider;
 use opentelemetry_proto::transform::common::tonic::ResourceAttributesWithSchema;
 use opentelemetry_sdk::Resource;
@@ -39,16 +37,6 @@ pub struct TraceOptions {
     pub random: RandomIds,
     /// Registry for the metrics about spans.
     pub metrics: Registry,
-}
-
-impl fmt::Debug for TraceOptions {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("TraceOptions")
-            .field("endpoint", &self.endpoint)
-            .field("service_name", &self.service_name)
-            .field("sample_ratio", &self.sample_ratio)
-            .finish_non_exhaustive()
-    }
 }
 
 #[derive(Debug, thiserror::Error)]

@@ -4,7 +4,6 @@
 //! counted. OpenTelemetry's own processors start threads or block on shutdown, and do not report how many
 //! spans they drop.
 
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -29,7 +28,7 @@ pub(crate) enum Message {
 }
 
 /// Sending half of the queue. Clones share it.
-#[derive(Clone)]
+#[derive(Debug, Clone)]
 pub(crate) struct SpanQueue {
     messages: mpsc::Sender<Message>,
     bytes: Arc<Semaphore>,
@@ -79,12 +78,6 @@ impl SpanProcessor for SpanQueue {
 
     fn shutdown_with_timeout(&self, _: Duration) -> OTelSdkResult {
         Ok(())
-    }
-}
-
-impl fmt::Debug for SpanQueue {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("SpanQueue")
     }
 }
 
