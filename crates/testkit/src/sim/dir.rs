@@ -22,11 +22,11 @@ pub struct SimDir {
 #[derive(Debug)]
 struct Disk {
     random: Random,
-    state: Mutex<State>,
+    state: Mutex<FileSystem>,
 }
 
 #[derive(Debug)]
-struct State {
+struct FileSystem {
     /// Files as the running program sees them.
     names: BTreeMap<FileName, usize>,
     /// Files that exist after a power cut.
@@ -63,7 +63,7 @@ const DEFAULT_CAPACITY: u64 = 1 << 30;
 
 impl SimDir {
     pub fn new(seed: u64) -> Self {
-        let state = State {
+        let state = FileSystem {
             names: BTreeMap::new(),
             durable_names: BTreeMap::new(),
             files: Vec::new(),
@@ -121,13 +121,13 @@ impl SimDir {
         copy
     }
 
-    fn note_change(&self, state: &mut State) {
+    fn note_change(&self, state: &mut FileSystem) {
         state.version += 1;
         self.changes.notify_one();
     }
 
     /// Locks the state for a call that changes something.
-    fn change(&self) -> io::Result<MutexGuard<'_, State>> {
+    fn change(&self) -> io::Result<MutexGuard<'_, FileSystem>> {
         self.fuse.call().map_err(io::Error::other)?;
         Ok(self.disk.state.lock())
     }
@@ -200,7 +200,7 @@ impl SimDir {
     }
 }
 
-impl State {
+impl FileSystem {
     fn writable(&self) -> io::Result<()> {
         if self.read_only { Err(io::ErrorKind::ReadOnlyFilesystem.into()) } else { Ok(()) }
     }
@@ -259,7 +259,7 @@ impl Dir for SimDir {
         Ok(Box::new(SimFile { dir: self.clone(), file, epoch: state.epoch }))
     }
 
-    /// It is no step at which the power can go, as nothing depends on its success.
+    /// Does not count on the fuse, because nothing depends on its success.
     fn overwrite(&self, name: &FileName, bytes: &[u8]) -> io::Result<()> {
         let mut state = self.disk.state.lock();
         state.writable()?;
@@ -347,12 +347,12 @@ struct SimFile {
 
 impl SimFile {
     /// Locks the state for a call that changes something.
-    fn changed(&self) -> io::Result<MutexGuard<'_, State>> {
+    fn changed(&self) -> io::Result<MutexGuard<'_, FileSystem>> {
         self.dir.fuse.call().map_err(io::Error::other)?;
         self.alive()
     }
 
-    fn alive(&self) -> io::Result<MutexGuard<'_, State>> {
+    fn alive(&self) -> io::Result<MutexGuard<'_, FileSystem>> {
         let state = self.dir.disk.state.lock();
         if state.epoch == self.epoch { Ok(state) } else { Err(io::Error::other("simulated: power was cut")) }
     }

@@ -7,16 +7,16 @@ use tokio::sync::Notify;
 
 /// Counts disk writes and store requests, and fails all from a chosen one on. Clones share the count.
 #[derive(Debug, Clone, Default)]
-pub struct Fuse(Arc<Inner>);
+pub struct Fuse(Arc<CallCount>);
 
 #[derive(Debug)]
-struct Inner {
+struct CallCount {
     calls: AtomicU64,
     blows_at: AtomicU64,
     blown: Notify,
 }
 
-impl Default for Inner {
+impl Default for CallCount {
     fn default() -> Self {
         Self { calls: AtomicU64::new(0), blows_at: AtomicU64::new(u64::MAX), blown: Notify::new() }
     }

@@ -29,10 +29,10 @@ use super::fuse::Fuse;
 
 /// In-memory object store with configurable faults. Clones share it.
 #[derive(Debug, Clone)]
-pub struct SimStore(Arc<Inner>, Fuse);
+pub struct SimStore(Arc<Bucket>, Fuse);
 
 #[derive(Debug)]
-struct Inner {
+struct Bucket {
     env: Env,
     /// Clock of the store. It does not follow jumps of the machines' clocks.
     clock: SimClock,
@@ -70,7 +70,7 @@ enum Fault {
 
 impl SimStore {
     pub fn new(env: Env) -> Self {
-        let inner = Inner {
+        let inner = Bucket {
             env,
             clock: SimClock::new(),
             objects: InMemory::new(),
@@ -133,7 +133,7 @@ impl SimStore {
         if is_hanging { self.0.hang.begin() } else { self.0.hang.end() }
     }
 
-    /// Replaces all objects, as when a lost bucket is restored from a backup. See [`SimStore::contents`].
+    /// Replaces all objects, as when a lost bucket is restored from a copy. See [`SimStore::contents`].
     pub fn restore(&self, contents: &[(String, Bytes)]) {
         let objects = &self.0.objects;
         let path = |text: &str| Path::parse(text).expect("a path of this store");
@@ -210,11 +210,11 @@ impl SimStore {
     fn take_due_writes(&self) -> Vec<(Path, PutPayload)> {
         let now = self.0.env.clock.monotonic();
         let mut delayed_writes = self.0.delayed_writes.lock();
-        let (mut take_due_writes, rest): (Vec<_>, Vec<_>) =
+        let (mut due_writes, rest): (Vec<_>, Vec<_>) =
             delayed_writes.drain(..).partition(|(due, ..)| *due <= now);
         *delayed_writes = rest;
-        take_due_writes.sort_by_key(|(due, ..)| *due);
-        take_due_writes.into_iter().map(|(_, path, payload)| (path, payload)).collect()
+        due_writes.sort_by_key(|(due, ..)| *due);
+        due_writes.into_iter().map(|(_, path, payload)| (path, payload)).collect()
     }
 
     fn send_later(&self, path: &Path, payload: PutPayload) {
