@@ -20,9 +20,9 @@ use crate::templates::{
 pub struct Expansion {
     samples: Vec<Sample>,
     answers: QueryAnswers,
-    /// For the first samples.
+    /// Alerts of the samples that are expanded so far.
     found: Vec<FoundAlert>,
-    /// Of the earlier calls.
+    /// Steps that earlier calls have spent.
     spent_steps: usize,
     /// Counted apart, because an alert is useful without its annotations, but not without its labels.
     annotation_steps: usize,

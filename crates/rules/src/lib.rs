@@ -31,7 +31,7 @@ pub use group::{Rule, RuleGroup, RuleNamespaces};
 pub use program::{GroupProgram, InvalidRule, Record, RuleError, RuleKind, RuleProgram};
 pub use read::{InvalidRules, read_file, read_group};
 pub use schedule::Schedule;
-pub use shared::SharedLegs;
+pub use shared::SharedQueries;
 pub use templates::TemplateContext;
 pub use trial::{LogLine, Trial, TrialRule, TrialStep};
 pub use write::{fingerprint, write_group, write_namespaces};

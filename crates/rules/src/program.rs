@@ -10,7 +10,7 @@ use crate::alerts::{ActiveAlerts, AlertTiming};
 use crate::budget::{OverBudget, RuleBudget, pair_bytes, series_bytes};
 use crate::check::{EXPR_BYTES_PER_STEP, check};
 use crate::group::{Rule, RuleGroup};
-use crate::shared::{SharedLegs, share};
+use crate::shared::{SharedQueries, share};
 
 /// Maximum size of the labels and annotations that a rule adds to an alert. Real ones have a few kilobytes.
 pub(crate) const MAX_ALERT_BYTES: usize = 1 << 20;
@@ -53,7 +53,7 @@ pub struct RuleProgram {
     /// As written.
     pub annotations: BTreeMap<String, String>,
     /// The queries to run instead of the expression, if another rule needs one of them too.
-    pub shared: Option<SharedLegs>,
+    pub shared: Option<SharedQueries>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

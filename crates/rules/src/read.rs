@@ -18,9 +18,9 @@ impl From<Problem> for InvalidRules {
     }
 }
 
-/// The handling of unknown keys.
+/// How to treat unknown keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Unknown {
+enum UnknownKeys {
     Refused,
     /// Clients of the API may be newer than this version.
     Ignored,
@@ -29,9 +29,9 @@ enum Unknown {
 /// Reads a rule file: `groups:` with a list. Unknown keys are errors.
 pub fn read_file(name: &str, text: &str) -> Result<Vec<RuleGroup>, InvalidRules> {
     let root = parse_yaml(name, text)?;
-    check_keys(&root, &["groups"], Unknown::Refused)?;
+    check_keys(&root, &["groups"], UnknownKeys::Refused)?;
     let groups = root.child("groups").map(Node::elements).unwrap_or_default();
-    groups.iter().map(|group| read_node(group, Unknown::Refused)).collect()
+    groups.iter().map(|group| read_node(group, UnknownKeys::Refused)).collect()
 }
 
 /// Reads a single group. Unknown keys are ignored.
@@ -40,14 +40,14 @@ pub fn read_group(text: &str) -> Result<RuleGroup, InvalidRules> {
     if root.child("name").is_none() && root.child("rules").is_none() {
         return Err(problem(&root, "has neither a name nor rules"));
     }
-    read_node(&root, Unknown::Ignored)
+    read_node(&root, UnknownKeys::Ignored)
 }
 
 const GROUP_KEYS: [&str; 7] =
     ["name", "interval", "query_offset", "limit", "rules", "labels", "source_tenants"];
 const RULE_KEYS: [&str; 7] = ["record", "alert", "expr", "for", "keep_firing_for", "labels", "annotations"];
 
-fn read_node(node: &Node, unknown: Unknown) -> Result<RuleGroup, InvalidRules> {
+fn read_node(node: &Node, unknown: UnknownKeys) -> Result<RuleGroup, InvalidRules> {
     check_keys(node, &GROUP_KEYS, unknown)?;
     let mut group = RuleGroup {
         name: text(node, "name")?,
@@ -81,11 +81,11 @@ fn problem(node: &Node, text: impl ToString) -> InvalidRules {
     Problem::new(node.origin().clone(), "", text.to_string()).into()
 }
 
-fn check_keys(node: &Node, known: &[&str], unknown: Unknown) -> Result<(), InvalidRules> {
+fn check_keys(node: &Node, known: &[&str], unknown: UnknownKeys) -> Result<(), InvalidRules> {
     if !node.is_mapping() {
         return Err(problem(node, format!("expected a mapping, found {}", node.describe())));
     }
-    if unknown == Unknown::Refused
+    if unknown == UnknownKeys::Refused
         && let Some((key, value)) = node.entries().find(|(key, _)| !known.contains(key))
     {
         return Err(problem(value, format!("unknown key {key}; known are {}", known.join(", "))));

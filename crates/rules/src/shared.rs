@@ -27,15 +27,15 @@ const MAX_GROUPINGS: usize = 32;
 
 /// The queries that answer a rule together with other rules.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SharedLegs {
-    /// The legs of the expression, in its order.
+pub struct SharedQueries {
+    /// One for each subquery of the expression, in its order.
     pub queries: Vec<Arc<str>>,
-    /// For each leg: the labels to keep, if its query groups by more.
+    /// For each subquery: the labels to keep, if the shared query groups by more.
     kept_labels: Vec<Option<BTreeSet<String>>>,
 }
 
 /// A part of an expression that one query answers.
-struct Leg {
+struct Subquery {
     query: Arc<str>,
     /// The expression inside `sum by (…) (…)`, or the query if it has another form.
     rows: Arc<str>,
@@ -47,34 +47,34 @@ struct Leg {
 pub(crate) fn share(
     metrics: &[Option<&MetricExpr>],
     budget: &mut RuleBudget<'_>,
-) -> Result<Vec<Option<SharedLegs>>, OverBudget> {
-    let mut legs = Vec::with_capacity(metrics.len());
+) -> Result<Vec<Option<SharedQueries>>, OverBudget> {
+    let mut subqueries = Vec::with_capacity(metrics.len());
     for metric in metrics {
-        let of_rule = metric.map(legs_of).unwrap_or_default();
+        let of_rule = metric.map(subqueries_of).unwrap_or_default();
         budget.steps(of_rule.len())?;
-        budget.bytes(of_rule.iter().map(|leg| PAIR_BYTES + 2 * leg.query.len()).sum())?;
-        legs.push(of_rule);
+        budget.bytes(of_rule.iter().map(|subquery| PAIR_BYTES + 2 * subquery.query.len()).sum())?;
+        subqueries.push(of_rule);
     }
-    let mut by_rows: BTreeMap<&str, Vec<&Leg>> = BTreeMap::new();
-    for leg in legs.iter().flatten() {
-        let known = by_rows.entry(&leg.rows).or_default();
-        if known.len() < MAX_GROUPINGS && !known.iter().any(|other| other.query == leg.query) {
-            known.push(leg);
+    let mut by_rows: BTreeMap<&str, Vec<&Subquery>> = BTreeMap::new();
+    for subquery in subqueries.iter().flatten() {
+        let known = by_rows.entry(&subquery.rows).or_default();
+        if known.len() < MAX_GROUPINGS && !known.iter().any(|other| other.query == subquery.query) {
+            known.push(subquery);
         }
     }
     let mut uses: BTreeMap<&str, usize> = BTreeMap::new();
-    let mut rules = Vec::with_capacity(legs.len());
-    for of_rule in &legs {
-        let mut shared = SharedLegs { queries: Vec::new(), kept_labels: Vec::new() };
-        for leg in of_rule {
-            let candidates = by_rows.get(&*leg.rows).map(Vec::as_slice).unwrap_or_default();
-            budget.steps(candidates.len() * leg.grouping.as_ref().map_or(0, BTreeSet::len))?;
-            let finer = candidates.iter().copied().filter(|other| other.refines(leg));
+    let mut rules = Vec::with_capacity(subqueries.len());
+    for of_rule in &subqueries {
+        let mut shared = SharedQueries { queries: Vec::new(), kept_labels: Vec::new() };
+        for subquery in of_rule {
+            let candidates = by_rows.get(&*subquery.rows).map(Vec::as_slice).unwrap_or_default();
+            budget.steps(candidates.len() * subquery.grouping.as_ref().map_or(0, BTreeSet::len))?;
+            let finer = candidates.iter().copied().filter(|other| other.refines(subquery));
             let finest = finer.max_by_key(|other| other.grouping.as_ref().map_or(usize::MAX, BTreeSet::len));
-            let query = &finest.unwrap_or(leg).query;
+            let query = &finest.unwrap_or(subquery).query;
             *uses.entry(query).or_default() += 1;
             shared.queries.push(Arc::clone(query));
-            shared.kept_labels.push(finest.and_then(|_| leg.grouping.clone()));
+            shared.kept_labels.push(finest.and_then(|_| subquery.grouping.clone()));
         }
         rules.push(shared);
     }
@@ -82,18 +82,20 @@ pub(crate) fn share(
     Ok(rules.into_iter().map(|rule| rule.queries.iter().any(is_shared).then_some(rule)).collect())
 }
 
-/// The legs of an expression; itself, if it cannot be divided.
-fn legs_of(metric: &MetricExpr) -> Vec<Leg> {
-    let Some(division) = divide(metric, None) else { return vec![Leg::new(metric, false)] };
-    let mut legs = Vec::new();
-    for leg in division.legs {
-        // Without a maximum length of pieces, each leg has one part.
-        legs.extend(leg.parts.iter().map(|expr| Leg::new(expr, leg.merge == Some(Merge::Sum))));
+/// The subqueries of an expression. One that cannot be split is its own subquery.
+fn subqueries_of(metric: &MetricExpr) -> Vec<Subquery> {
+    let Some(split) = divide(metric, None) else { return vec![Subquery::new(metric, false)] };
+    let mut subqueries = Vec::new();
+    for subquery in split.legs {
+        // Without a maximum length of pieces, each subquery has one part.
+        subqueries.extend(
+            subquery.parts.iter().map(|expr| Subquery::new(expr, subquery.merge == Some(Merge::Sum))),
+        );
     }
-    legs
+    subqueries
 }
 
-impl Leg {
+impl Subquery {
     fn new(expr: &MetricExpr, can_merge: bool) -> Self {
         let query: Arc<str> = expr.to_string().into();
         match expr {
@@ -105,7 +107,7 @@ impl Leg {
         }
     }
 
-    /// Whether this leg groups by at least the labels of another one with the same rows. Unrelated groupings are not
+    /// Whether this subquery groups by at least the labels of another one with the same rows. Unrelated groupings are not
     /// combined, because their product can have far more series.
     fn refines(&self, other: &Self) -> bool {
         let Some(coarse) = &other.grouping else { return false };
@@ -113,7 +115,7 @@ impl Leg {
     }
 }
 
-impl SharedLegs {
+impl SharedQueries {
     /// Computes the result of the rule from the results of its queries.
     pub fn join(
         &self,
@@ -121,17 +123,17 @@ impl SharedLegs {
         results: &[&[Sample]],
         time: Timestamp,
     ) -> Result<Vec<Sample>, EvalError> {
-        let Some(division) = divide(metric, None) else {
+        let Some(split) = divide(metric, None) else {
             return Ok(results.first().map(|samples| samples.to_vec()).unwrap_or_default());
         };
         let limits = EvalLimits { max_series: usize::MAX, max_range: None, max_memory: MAX_MEMORY };
-        let mut evaluation = MetricEvaluation::of_division(&division, Steps::at(time), time, &limits)?;
-        for (leg, (samples, kept)) in results.iter().zip(&self.kept_labels).enumerate() {
+        let mut evaluation = MetricEvaluation::of_division(&split, Steps::at(time), time, &limits)?;
+        for (index, (samples, kept)) in results.iter().zip(&self.kept_labels).enumerate() {
             for sample in *samples {
                 let is_kept = |name: &str| kept.as_ref().is_none_or(|kept| kept.contains(name));
                 let pairs = sample.labels.iter().map(|label| (&*label.name, &*label.value));
                 let labels = LabelSet::from_pairs(pairs.filter(|(name, _)| is_kept(name)));
-                evaluation.add_leg_series(leg, labels, [(time, sample.value)])?;
+                evaluation.add_leg_series(index, labels, [(time, sample.value)])?;
             }
         }
         Ok(samples_of(evaluation.finish()?))
@@ -173,8 +175,9 @@ mod tests {
             r#"sum by (pod) (count_over_time({a="b"}[5m]))"#,
         ]);
         let shared: Vec<_> = program.rules.iter().map(|rule| rule.shared.clone()).collect();
-        let queries =
-            |index: usize| shared[index].as_ref().map(|legs| legs.queries.clone()).unwrap_or_default();
+        let queries = |index: usize| {
+            shared[index].as_ref().map(|subqueries| subqueries.queries.clone()).unwrap_or_default()
+        };
         assert_eq!(queries(0).len(), 1);
         assert_eq!(queries(1).len(), 2);
         assert_eq!(queries(0)[0], queries(1)[0]);
