@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use larch_types::{Labels, Timestamp};
 
+use crate::alerts::ActiveAlerts;
 use crate::budget::RuleBudget;
 use crate::group::{Rule, RuleGroup};
 use crate::program::GroupProgram;
 use crate::read::{read_file, read_group};
-use crate::trial::{LogLine, Trial, TrialStep};
+use crate::trial::{LogLine, Trial};
 use crate::write::write_group;
 
 /// Reads the bytes as a rule file and as a single group, then checks and evaluates the groups. Panics if a group
@@ -38,14 +39,16 @@ fn group_with_annotation(text: &str) -> RuleGroup {
     RuleGroup { name: "g".to_owned(), rules: vec![rule], ..RuleGroup::default() }
 }
 
-/// Evaluates a valid group over one line. Errors are as good as results.
-fn evaluate(group: RuleGroup) -> Option<TrialStep> {
+/// Evaluates a group over one line. Returns the alerts of each rule, or `None` after any error.
+fn evaluate(group: RuleGroup) -> Option<Vec<ActiveAlerts>> {
     let program = GroupProgram::new(Arc::new(group), &mut RuleBudget::default()).ok()?;
     let now = Timestamp::from_secs(1_790_823_600);
     let labels = Labels::from_pairs([("app", "shop")]).ok()?;
     let line = LogLine { labels, time: now, line: "level=error took=5".to_owned() };
     let external_labels = BTreeMap::from([("cluster".to_owned(), "eu".to_owned())]);
-    Some(Trial::new(&program, external_labels).evaluate(&[line], now))
+    let mut trial = Trial::new(&program, external_labels);
+    let results = trial.evaluate(&[line], now);
+    results.iter().all(Result::is_ok).then_some(trial.alerts)
 }
 
 #[cfg(test)]
@@ -53,7 +56,6 @@ mod tests {
     use larch_testkit::fuzz::mutations;
 
     use super::*;
-    use crate::trial::TrialRule;
 
     const FILE: &str = r#"
 groups:
@@ -74,14 +76,11 @@ groups:
 
     #[test]
     fn the_examples_are_evaluated() {
-        let step = evaluate(read_file("f", FILE).unwrap().remove(0)).unwrap();
-        assert!(matches!(
-            step.rules[..],
-            [TrialRule::Alerts(_), TrialRule::Alerts(_), TrialRule::Records(_)]
-        ));
-        let step = evaluate(group_with_annotation(TEMPLATE)).unwrap();
-        let [TrialRule::Alerts(alerts)] = &step.rules[..] else { panic!("{step:?}") };
-        assert_eq!(alerts[0].1.annotations["summary"], "shop 2ki");
+        let alerts = evaluate(read_file("f", FILE).unwrap().remove(0)).unwrap();
+        assert_eq!(alerts.iter().map(|alerts| alerts.iter().count()).collect::<Vec<_>>(), [1, 1, 0]);
+        let alerts = evaluate(group_with_annotation(TEMPLATE)).unwrap();
+        let (_, alert) = alerts[0].iter().next().unwrap();
+        assert_eq!(alert.annotations["summary"], "shop 2ki");
     }
 
     #[test]

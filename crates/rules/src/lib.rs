@@ -5,7 +5,7 @@
 //! ```
 //!
 //! The crate does no I/O, reads no clock and runs no queries on stored rows. Callers pass times and query results, so
-//! the same code runs in a ruler, in a command line tool and in tests. [`Trial`] runs a group over given log lines.
+//! the same code runs in a ruler and in tests.
 //!
 //! Rules come from tenants, so all work on them pays a [`RuleBudget`].
 
@@ -28,10 +28,9 @@ pub use budget::{OverBudget, RuleBudget, sample_bytes, series_bytes};
 pub use expansion::{Expansion, Progress};
 pub use fuzz::{fuzz_alert_template, fuzz_rules};
 pub use group::{Rule, RuleGroup, RuleNamespaces};
-pub use program::{GroupProgram, InvalidRule, Record, RuleError, RuleKind, RuleProgram};
+pub use program::{GroupProgram, InvalidRule, RuleError, RuleKind, RuleProgram, Series};
 pub use read::{InvalidRules, read_file, read_group};
 pub use schedule::Schedule;
 pub use shared::SharedQueries;
 pub use templates::TemplateContext;
-pub use trial::{LogLine, Trial, TrialRule, TrialStep};
 pub use write::{fingerprint, write_group, write_namespaces};

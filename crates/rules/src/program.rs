@@ -24,10 +24,10 @@ const TREE_BYTES_PER_BYTE: usize = 32;
 /// A ruler copies the texts of an alert this often: for its state, the store, notifications and the history.
 const TEXT_COPIES: usize = 4;
 
-/// A sample that a recording rule writes.
+/// A sample that a rule writes. Its time is that of the evaluation.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Record {
-    /// With the name of the rule as `__name__`.
+pub struct Series {
+    /// With the name of the metric as `__name__`.
     pub labels: Labels,
     pub value: f64,
 }
@@ -158,7 +158,7 @@ impl RuleProgram {
     }
 
     /// The samples that a recording rule writes.
-    pub fn records(&self, samples: &[Sample], budget: &mut RuleBudget<'_>) -> Result<Vec<Record>, RuleError> {
+    pub fn records(&self, samples: &[Sample], budget: &mut RuleBudget<'_>) -> Result<Vec<Series>, RuleError> {
         let mut records = Vec::with_capacity(samples.len());
         let mut seen = BTreeSet::new();
         for sample in samples {
@@ -168,7 +168,7 @@ impl RuleProgram {
             if !seen.insert(labels.clone()) {
                 return Err(RuleError::DuplicateSamples);
             }
-            records.push(Record { labels, value: sample.value });
+            records.push(Series { labels, value: sample.value });
         }
         Ok(records)
     }

@@ -1,16 +1,17 @@
-//! Runs a group over given log lines, to test rules without a server.
+//! Runs a group over given log lines, for fuzzing and tests.
 
 use std::collections::BTreeMap;
+use std::error::Error;
 
 use larch_logql::{
     EvalError, EvalLimits, InputRow, MetricEvaluation, MetricExpr, Sample, Steps, parse_metric,
 };
 use larch_types::{ByteSize, Labels, PushStamp, RowOrder, StreamId, Timestamp};
 
-use crate::alerts::{ActiveAlert, ActiveAlerts};
+use crate::alerts::ActiveAlerts;
 use crate::budget::RuleBudget;
 use crate::expansion::{Expansion, Progress};
-use crate::program::{GroupProgram, Record, RuleKind, RuleProgram};
+use crate::program::{GroupProgram, RuleKind, Series};
 use crate::shared::samples_of;
 use crate::templates::TemplateContext;
 
@@ -18,72 +19,44 @@ use crate::templates::TemplateContext;
 const MAX_MEMORY: ByteSize = ByteSize::mib(256);
 
 /// A log line of a test.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LogLine {
-    pub labels: Labels,
-    pub time: Timestamp,
-    pub line: String,
+pub(crate) struct LogLine {
+    pub(crate) labels: Labels,
+    pub(crate) time: Timestamp,
+    pub(crate) line: String,
 }
 
 /// A group with its alerts between two evaluations.
-#[derive(Debug)]
-pub struct Trial<'a> {
+pub(crate) struct Trial<'a> {
     program: &'a GroupProgram,
     external_labels: BTreeMap<String, String>,
     /// By rule.
-    alerts: Vec<ActiveAlerts>,
+    pub(crate) alerts: Vec<ActiveAlerts>,
 }
 
-/// The results of one evaluation, in the order of the rules.
-#[derive(Debug, Clone, PartialEq)]
-pub struct TrialStep {
-    pub rules: Vec<TrialRule>,
-}
-
-#[derive(Debug, Clone, PartialEq)]
-pub enum TrialRule {
-    Alerts(Vec<(Labels, ActiveAlert)>),
-    Records(Vec<Record>),
-    Failed(String),
-}
+/// The samples of a recording rule. An alerting rule has none.
+pub(crate) type RuleResult = Result<Vec<Series>, Box<dyn Error>>;
 
 impl<'a> Trial<'a> {
-    pub fn new(program: &'a GroupProgram, external_labels: BTreeMap<String, String>) -> Self {
+    pub(crate) fn new(program: &'a GroupProgram, external_labels: BTreeMap<String, String>) -> Self {
         Self { program, external_labels, alerts: vec![ActiveAlerts::default(); program.rules.len()] }
     }
 
     /// Evaluates the group at a time, which must be after that of the last call. Lines may be of any time: rules read
     /// those in their ranges.
-    pub fn evaluate(&mut self, lines: &[LogLine], now: Timestamp) -> TrialStep {
-        let mut rules = Vec::with_capacity(self.program.rules.len());
-        for (index, rule) in self.program.rules.iter().enumerate() {
-            let result = self.rule(index, rule, lines, now);
-            rules.push(result.unwrap_or_else(TrialRule::Failed));
-        }
-        TrialStep { rules }
+    pub(crate) fn evaluate(&mut self, lines: &[LogLine], now: Timestamp) -> Vec<RuleResult> {
+        (0..self.program.rules.len()).map(|index| self.evaluate_rule(index, lines, now)).collect()
     }
 
-    fn rule(
-        &mut self,
-        index: usize,
-        rule: &RuleProgram,
-        lines: &[LogLine],
-        now: Timestamp,
-    ) -> Result<TrialRule, String> {
-        let group = &self.program.group;
-        let time = now.minus(group.query_offset);
+    fn evaluate_rule(&mut self, index: usize, lines: &[LogLine], now: Timestamp) -> RuleResult {
+        let (group, rule) = (&self.program.group, &self.program.rules[index]);
         let metric = rule.metric.as_ref().ok_or("rule result is not a vector or scalar")?;
-        let samples = evaluate(metric, lines, time).map_err(|error| error.to_string())?;
+        let samples = evaluate(metric, lines, now.minus(group.query_offset))?;
         let budget = &mut RuleBudget::default();
-        let RuleKind::Alerting(timing) = rule.kind else {
-            return Ok(TrialRule::Records(
-                rule.records(&samples, budget).map_err(|error| error.to_string())?,
-            ));
-        };
+        let RuleKind::Alerting(timing) = rule.kind else { return Ok(rule.records(&samples, budget)?) };
         let context = TemplateContext { external_labels: &self.external_labels, external_url: "", now };
         let mut expansion = Expansion::new(samples);
         let found = loop {
-            match expansion.advance(rule, &context, budget).map_err(|error| error.to_string())? {
+            match expansion.advance(rule, &context, budget)? {
                 Progress::Done(found) => break found,
                 Progress::Needs(query) => {
                     let metric = parse_metric(&query).map_err(|error| error.to_string());
@@ -93,9 +66,8 @@ impl<'a> Trial<'a> {
                 }
             }
         };
-        let alerts = &mut self.alerts[index];
-        alerts.update(timing, found, group.limit, now).map_err(|error| error.to_string())?;
-        Ok(TrialRule::Alerts(alerts.iter().map(|(labels, alert)| (labels.clone(), alert.clone())).collect()))
+        self.alerts[index].update(timing, found, group.limit, now)?;
+        Ok(Vec::new())
     }
 }
 
@@ -149,14 +121,11 @@ groups:
         let mut trial = Trial::new(&program, BTreeMap::new());
         let mut states = Vec::new();
         for seconds in [60, 120, 180, 240] {
-            let step = trial.evaluate(&lines, Timestamp::from_secs(seconds));
-            let [TrialRule::Records(records), TrialRule::Alerts(alerts), TrialRule::Failed(error)] =
-                step.rules.as_slice()
-            else {
-                panic!("{step:?}")
-            };
-            assert_eq!(error, "rule result is not a vector or scalar");
-            let state = alerts.first().map(|(_, alert)| (alert.state, alert.annotations["summary"].clone()));
+            let results = trial.evaluate(&lines, Timestamp::from_secs(seconds));
+            let [Ok(records), Ok(_), Err(error)] = results.as_slice() else { panic!("{results:?}") };
+            assert_eq!(error.to_string(), "rule result is not a vector or scalar");
+            let alert = trial.alerts[1].iter().next();
+            let state = alert.map(|(_, alert)| (alert.state, alert.annotations["summary"].clone()));
             states.push((records.first().map(|record| record.value), state));
         }
         let alert = |state, errors: u32| Some((state, format!("{errors} errors in shop")));

@@ -1,16 +1,9 @@
-//! Series that rules write: results of recording rules, and the states of alerts.
+//! The series that show the states of alerts.
 
 use std::collections::BTreeMap;
 
-use larch_rules::{ActiveAlerts, AlertState};
+use larch_rules::{ActiveAlerts, AlertState, Series};
 use larch_types::Labels;
-
-/// A sample without its time, which is that of the evaluation.
-#[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Series {
-    pub(crate) labels: Labels,
-    pub(crate) value: f64,
-}
 
 /// `ALERTS{alertstate="firing"} 1` and `ALERTS_FOR_STATE` with the start time, for each active alert.
 pub(crate) fn alert_series(alerts: &ActiveAlerts) -> Vec<Series> {

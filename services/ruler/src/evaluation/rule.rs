@@ -6,14 +6,13 @@ use std::sync::Arc;
 use larch_logql::{Memory, Sample};
 use larch_rules::{
     AlertTiming, Expansion, LimitExceeded, OverBudget, Progress, RuleBudget, RuleError, RuleKind,
-    RuleProgram, TemplateContext, Transition, sample_bytes, series_bytes,
+    RuleProgram, Series, TemplateContext, Transition, sample_bytes, series_bytes,
 };
 use larch_types::Timestamp;
 
 use crate::group::RunningGroup;
 use crate::query::Asker;
 use crate::ruler::Ruler;
-use crate::series::Series;
 use crate::work::WorkError;
 
 /// The rules of a group at one evaluation time.
@@ -142,20 +141,13 @@ impl<'a> Evaluator<'a> {
     ) -> Result<Outcome, RuleFailure> {
         let recorded = self.compute(memory, move |_, group, budget| {
             budget.prepaid = prepaid;
-            let (records, limit) =
-                (group.program.rules[index].records(&samples, budget)?, group.group().limit);
-            if limit > 0 && records.len() as u64 > limit {
-                return Err(RuleFailure::ManySeries { limit, series: records.len() });
+            let series = group.program.rules[index].records(&samples, budget)?;
+            let limit = group.group().limit;
+            if limit > 0 && series.len() as u64 > limit {
+                return Err(RuleFailure::ManySeries { limit, series: series.len() });
             }
-            let kept_bytes = records.iter().map(|record| series_bytes(&record.labels)).sum();
-            let series =
-                records.into_iter().map(|record| Series { labels: record.labels, value: record.value });
-            Ok(Outcome {
-                samples: samples.len(),
-                transitions: Vec::new(),
-                series: series.collect(),
-                kept_bytes,
-            })
+            let kept_bytes = series.iter().map(|series| series_bytes(&series.labels)).sum();
+            Ok(Outcome { samples: samples.len(), transitions: Vec::new(), series, kept_bytes })
         });
         Ok(recorded.await?.0)
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use larch_logql::Memory;
-use larch_rules::{OverBudget, RuleError};
+use larch_rules::{OverBudget, RuleError, Series};
 use larch_types::{Labels, Timestamp};
 use tracing::{debug, info, warn};
 
@@ -13,7 +13,7 @@ use super::rule::{Evaluator, Outcome, RuleFailure};
 use crate::group::{Health, LastSave, RunningGroup};
 use crate::notify::Notification;
 use crate::ruler::Ruler;
-use crate::series::{Series, alert_series};
+use crate::series::alert_series;
 
 /// Errors may quote a query or the labels of a series.
 const MAX_ERROR_CHARS: usize = 2_000;

@@ -19,6 +19,7 @@ use bytes::Bytes;
 use larch_launch::{Frame, TenantLimits};
 use larch_limits::RemoteWriteSettings;
 use larch_proto::{RemoteSample, encode_remote_write};
+use larch_rules::Series;
 use larch_runtime::{Env, Scope, StartError};
 use larch_types::{Labels, TenantId, Timestamp};
 use larch_wal::LogMetrics;
@@ -26,7 +27,6 @@ use parking_lot::Mutex;
 use tracing::{error, warn};
 
 use crate::group::GroupId;
-use crate::series::Series;
 use crate::settings::{RemoteWriteClients, RulerSettings, WalSettings};
 use client::RemoteClient;
 use log::{BUDGET_BYTES, Record, SampleLog};
