@@ -1,4 +1,4 @@
-//! Compiled rules that decide what happens to OTLP attributes.
+//! Decides whether an OTLP attribute becomes a label or metadata, or is dropped.
 
 use std::collections::HashSet;
 
@@ -15,81 +15,81 @@ pub(crate) enum Action {
     Drop,
 }
 
-/// The rules of one tenant.
+/// The compiled `otlp_config` of one tenant.
 #[derive(Debug)]
-pub(crate) struct OtlpRules {
-    pub(crate) resource: AttributeRules,
-    pub(crate) scope: AttributeRules,
-    pub(crate) record: AttributeRules,
+pub(crate) struct OtlpActions {
+    pub(crate) resource: AttributeActions,
+    pub(crate) scope: AttributeActions,
+    pub(crate) record: AttributeActions,
     pub(crate) severity_text_as_label: bool,
 }
 
-/// The first matching rule applies.
+/// The first matching entry applies.
 #[derive(Debug, Default)]
-pub(crate) struct AttributeRules(Vec<Rule>);
+pub(crate) struct AttributeActions(Vec<ActionEntry>);
 
 #[derive(Debug)]
-struct Rule {
+struct ActionEntry {
     action: Action,
-    test: Test,
+    matcher: NameMatcher,
 }
 
 #[derive(Debug)]
-enum Test {
+enum NameMatcher {
     OneOf(HashSet<Box<[u8]>>),
     Regex(LabelMatcher),
 }
 
-impl OtlpRules {
+impl OtlpActions {
     /// `default_labels` are the resource attributes that become labels by default. A tenant can disable them.
     pub(crate) fn new(limits: &OtlpLimits, default_labels: &[String]) -> Self {
-        let mut resource = AttributeRules::default();
+        let mut resource = AttributeActions::default();
         if !limits.resource_attributes.ignore_defaults {
-            resource.0.push(Rule { action: Action::Label, test: one_of(default_labels) });
+            resource.0.push(ActionEntry { action: Action::Label, matcher: one_of(default_labels) });
         }
         resource.extend(&limits.resource_attributes.attributes_config);
-        let (mut scope, mut record) = (AttributeRules::default(), AttributeRules::default());
+        let (mut scope, mut record) = (AttributeActions::default(), AttributeActions::default());
         scope.extend(&limits.scope_attributes);
         record.extend(&limits.log_attributes);
         Self { resource, scope, record, severity_text_as_label: limits.severity_text_as_label }
     }
 }
 
-impl AttributeRules {
-    fn extend(&mut self, rules: &[AttributesSettings]) {
-        for rule in rules {
-            let action = match rule.action {
+impl AttributeActions {
+    fn extend(&mut self, settings: &[AttributesSettings]) {
+        for entry in settings {
+            let action = match entry.action {
                 AttributeAction::IndexLabel => Action::Label,
                 AttributeAction::StructuredMetadata => Action::Metadata,
                 AttributeAction::Drop => Action::Drop,
             };
-            let test =
-                if rule.regex.is_empty() { Some(one_of(&rule.attributes)) } else { regex(&rule.regex) };
-            self.0.extend(test.map(|test| Rule { action, test }));
+            let matcher =
+                if entry.regex.is_empty() { Some(one_of(&entry.attributes)) } else { regex(&entry.regex) };
+            self.0.extend(matcher.map(|matcher| ActionEntry { action, matcher }));
         }
     }
 
     /// Returns the action for an attribute, by its original name.
     pub(crate) fn action(&self, name: &[u8]) -> Action {
-        let fits = |rule: &&Rule| match &rule.test {
-            Test::OneOf(names) => names.contains(name),
-            Test::Regex(regex) => regex.matches(name),
+        let fits = |entry: &&ActionEntry| match &entry.matcher {
+            NameMatcher::OneOf(names) => names.contains(name),
+            NameMatcher::Regex(regex) => regex.matches(name),
         };
-        self.0.iter().find(fits).map_or(Action::Metadata, |rule| rule.action)
+        self.0.iter().find(fits).map_or(Action::Metadata, |entry| entry.action)
     }
 }
 
-fn one_of(names: &[String]) -> Test {
-    Test::OneOf(names.iter().map(|name| name.as_bytes().into()).collect())
+fn one_of(names: &[String]) -> NameMatcher {
+    NameMatcher::OneOf(names.iter().map(|name| name.as_bytes().into()).collect())
 }
 
 /// Compiles an expression. Invalid expressions are rejected when the settings are loaded.
-fn regex(pattern: &str) -> Option<Test> {
+fn regex(pattern: &str) -> Option<NameMatcher> {
     let matcher = Matcher { name: "attribute".to_owned(), op: MatchOp::Regex, value: pattern.to_owned() };
     match LabelMatcher::new(&matcher) {
-        Ok(matcher) => Some(Test::Regex(matcher)),
+        Ok(matcher) => Some(NameMatcher::Regex(matcher)),
         Err(error) => {
-            warn!(pattern, %error, "ignoring an invalid rule for OTLP attributes");
+            warn!(pattern, %error, "ignoring an invalid regex for OTLP attributes");
             None
         }
     }
@@ -101,7 +101,7 @@ mod tests {
 
     use super::*;
 
-    fn rule(action: AttributeAction, attributes: &[&str], regex: &str) -> AttributesSettings {
+    fn entry(action: AttributeAction, attributes: &[&str], regex: &str) -> AttributesSettings {
         let attributes = attributes.iter().map(|name| (*name).to_owned()).collect();
         AttributesSettings { action, attributes, regex: regex.to_owned() }
     }
@@ -110,21 +110,21 @@ mod tests {
     fn applies_the_first_matching_rule() {
         use AttributeAction::{Drop, IndexLabel, StructuredMetadata};
         let attributes_config = vec![
-            rule(StructuredMetadata, &["secret.not"], ""),
-            rule(Drop, &[], "secret\\..*|x"),
-            rule(IndexLabel, &["secret.label", "team.name", "service.name"], ""),
-            rule(AttributeAction::default(), &["plain"], ""),
-            rule(Drop, &[], "(?i)PL.*"),
+            entry(StructuredMetadata, &["secret.not"], ""),
+            entry(Drop, &[], "secret\\..*|x"),
+            entry(IndexLabel, &["secret.label", "team.name", "service.name"], ""),
+            entry(AttributeAction::default(), &["plain"], ""),
+            entry(Drop, &[], "(?i)PL.*"),
         ];
         let mut limits = OtlpLimits {
             resource_attributes: ResourceAttributes { ignore_defaults: false, attributes_config },
-            scope_attributes: vec![rule(Drop, &["noise"], "")],
-            log_attributes: vec![rule(IndexLabel, &[], "app")],
+            scope_attributes: vec![entry(Drop, &["noise"], "")],
+            log_attributes: vec![entry(IndexLabel, &[], "app")],
             severity_text_as_label: true,
         };
         let defaults = ["service.name".to_owned(), "secret.default".to_owned()];
-        let rules = OtlpRules::new(&limits, &defaults);
-        assert!(rules.severity_text_as_label);
+        let settings = OtlpActions::new(&limits, &defaults);
+        assert!(settings.severity_text_as_label);
         for (name, action) in [
             ("service.name", Action::Label),
             ("secret.default", Action::Label),
@@ -138,15 +138,15 @@ mod tests {
             ("plain", Action::Metadata),
             ("place", Action::Drop),
         ] {
-            assert_eq!(rules.resource.action(name.as_bytes()), action, "{name}");
+            assert_eq!(settings.resource.action(name.as_bytes()), action, "{name}");
         }
-        assert_eq!(rules.scope.action(b"noise"), Action::Drop);
-        assert_eq!(rules.scope.action(b"service.name"), Action::Metadata);
-        assert_eq!(rules.record.action(b"app"), Action::Label);
-        assert_eq!(rules.record.action(b"ap\xff"), Action::Metadata);
+        assert_eq!(settings.scope.action(b"noise"), Action::Drop);
+        assert_eq!(settings.scope.action(b"service.name"), Action::Metadata);
+        assert_eq!(settings.record.action(b"app"), Action::Label);
+        assert_eq!(settings.record.action(b"ap\xff"), Action::Metadata);
         limits.resource_attributes.ignore_defaults = true;
-        let rules = OtlpRules::new(&limits, &defaults);
-        assert_eq!(rules.resource.action(b"service.name"), Action::Label);
-        assert_eq!(rules.resource.action(b"secret.default"), Action::Drop);
+        let settings = OtlpActions::new(&limits, &defaults);
+        assert_eq!(settings.resource.action(b"service.name"), Action::Label);
+        assert_eq!(settings.resource.action(b"secret.default"), Action::Drop);
     }
 }

@@ -19,6 +19,7 @@ use tracing::{Span, debug, info, warn};
 
 use crate::body::read_body;
 use crate::check::{AcceptedStream, AcceptedVolume, CheckedPush};
+use crate::compiled_limits::{LimitDefaults, LimitsCache};
 use crate::decompress::SizeBound;
 use crate::error::PushError;
 use crate::failures::FailureLog;
@@ -29,13 +30,12 @@ use crate::metrics::{Account, Metrics, Reason, Volume, show_ingesters};
 use crate::pages::Pages;
 use crate::push_log::{agent_address, log_push, needs_address};
 use crate::rate::{Demand, RateExceeded, RateLimiter};
-use crate::rules::{RuleBook, RuleDefaults};
 use crate::send::{Origin, SendResult, Sender};
 use crate::settings::DistributorSettings;
 use crate::stamp::Stamps;
 use crate::stream_rates::{PushedPart, StreamRates};
 use crate::task::PushTask;
-use crate::usage::UsageBook;
+use crate::usage::UsageTracker;
 use crate::workers::Workers;
 
 /// Result of a push that was not rejected as a whole.
@@ -71,7 +71,7 @@ pub(crate) struct Distributor {
     /// Without tenants, there is nobody to leave room for.
     has_tenants: bool,
     workers: Workers,
-    rules: RuleBook,
+    limits_cache: LimitsCache,
     rates: RateLimiter,
     stamps: Stamps,
     pub(crate) sender: Sender,
@@ -79,7 +79,7 @@ pub(crate) struct Distributor {
     pub(crate) read_timeout: Duration,
     metrics: Metrics,
     buffers: BufferPool,
-    usage: Arc<UsageBook>,
+    usage: Arc<UsageTracker>,
     label_values: Arc<LabelValues>,
     stream_rates: StreamRates,
     failures: Throttle,
@@ -112,7 +112,7 @@ impl Distributor {
             ),
             has_tenants,
             workers: Workers::new(&frame.env),
-            rules: RuleBook::new(RuleDefaults {
+            limits_cache: LimitsCache::new(LimitDefaults {
                 policies: settings.default_policy_stream_mappings.clone(),
                 label_attributes: settings.otlp_config.default_resource_attributes_as_index_labels.clone(),
             }),
@@ -120,7 +120,7 @@ impl Distributor {
             stamps: Stamps::new(&frame.env),
             sender: Sender::new(frame, metrics.clone(), settings.push_worker_count as usize),
             read_timeout: frame.settings.server.http_server_read_timeout.to_std(),
-            usage: Arc::new(UsageBook::new(has_tenants, &frame.metrics)),
+            usage: Arc::new(UsageTracker::new(has_tenants, &frame.metrics)),
             label_values: Arc::new(LabelValues::new(metrics.denied_labels.clone())),
             stream_rates: StreamRates::new(
                 settings.rate_store.stream_rate_update_interval.to_std(),
@@ -236,7 +236,7 @@ impl Distributor {
 
     /// Counts a push that was too large to read as one row with its declared size.
     fn count_too_large(&self, tenant: &TenantId, endpoint: Endpoint, error: &PushError) {
-        let rules = self.rules.rules(self.limits.limits(tenant));
+        let compiled = self.limits_cache.get(self.limits.limits(tenant));
         let line_bytes = match error {
             PushError::BodyTooLarge { size, .. } => *size,
             _ => 0,
@@ -245,7 +245,7 @@ impl Distributor {
         let account = Account {
             tenant,
             protocol: endpoint.protocol(),
-            retention_hours: rules.default_retention(),
+            retention_hours: compiled.default_retention(),
             policy: "",
             internal: false,
         };
@@ -260,7 +260,7 @@ impl Distributor {
             operational: self.limits.operational(&origin.tenant),
             address,
             labels_hash: None,
-            rules: self.rules.rules(self.limits.limits(&origin.tenant)),
+            compiled: self.limits_cache.get(self.limits.limits(&origin.tenant)),
             head,
             held,
             now: self.env.clock.now(),
@@ -275,7 +275,7 @@ impl Distributor {
         let bound = SizeBound { max: largest.min(self.settings.max_decompressed_size.as_u64()) };
         let (task, checked) = self.workers.run(task, body, bound).await?;
         log_push(&task, &checked);
-        let latency = task.rules.limits.simulated_push_latency;
+        let latency = task.compiled.limits.simulated_push_latency;
         if !latency.is_zero() {
             self.env.sleep(latency.to_std()).await;
         }
@@ -334,7 +334,7 @@ impl Distributor {
     }
 
     fn admit(&self, task: &PushTask, accepted: &[AcceptedVolume]) -> Result<(), RateExceeded> {
-        let limits = &task.rules.limits;
+        let limits = &task.compiled.limits;
         let demands = demands(limits, accepted);
         let admitted = self.rates.admit(self.env.clock.monotonic(), &task.tenant, limits, &demands);
         if admitted.is_err() {
@@ -351,7 +351,7 @@ impl Distributor {
     fn spread(&self, task: &PushTask, streams: &mut [AppendStream], accepted_streams: &[AcceptedStream]) {
         let now = self.env.clock.monotonic();
         for (stream, accepted) in streams.iter_mut().zip(accepted_streams) {
-            let settings = task.rules.shard_streams(&stream.policy);
+            let settings = task.compiled.shard_streams(&stream.policy);
             let id = StreamId::of_canonical(&stream.labels);
             let part = PushedPart { stream: id, bytes: accepted.volume.bytes(), rows: stream.entries.len() };
             stream.write_shards = self.stream_rates.shards(&task.tenant, settings, part, now);

@@ -6,7 +6,7 @@ use larch_runtime::BufferPool;
 use larch_telemetry::Registry;
 use larch_types::{Labels, Timestamp};
 
-use crate::attributes::OtlpRules;
+use crate::attributes::OtlpActions;
 use crate::decode::{
     Allowance, Dialect, Mapping, ResourceLogs, read_json, read_otlp_json, read_otlp_protobuf, read_protobuf,
     streams_of,
@@ -71,9 +71,13 @@ fn check_otlp(logs: Vec<ResourceLogs>, body: usize) {
     let records: usize = logs.iter().flat_map(|logs| &logs.scopes).map(|scope| scope.records.len()).sum();
     assert!(records <= body, "{records} records of {body} bytes");
     let limits = OtlpLimits { severity_text_as_label: true, ..OtlpLimits::default() };
-    let rules = OtlpRules::new(&limits, &["service.name".to_owned()]);
-    let mapping =
-        Mapping { rules: &rules, discover: &["service_name".to_owned()], now: Timestamp::MIN, watched: None };
+    let actions = OtlpActions::new(&limits, &["service.name".to_owned()]);
+    let mapping = Mapping {
+        actions: &actions,
+        discover: &["service_name".to_owned()],
+        now: Timestamp::MIN,
+        watched: None,
+    };
     let Ok(streams) = streams_of(logs, mapping, allowance()) else { return };
     let mut entries = 0;
     for stream in streams {

@@ -12,17 +12,14 @@ use parking_lot::Mutex;
 
 /// Counter for all pushes in the process. Clones share it.
 #[derive(Debug, Clone)]
-pub(crate) struct Inflight(Arc<Inner>);
-
-#[derive(Debug)]
-struct Inner {
+pub(crate) struct Inflight {
     bound: u64,
     most_pushes: u64,
-    state: Mutex<State>,
+    loads: Arc<Mutex<Loads>>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct Loads {
     total: Load,
     /// Tenants with pushes in progress.
     tenants: HashMap<TenantId, Load>,
@@ -75,17 +72,17 @@ impl Inflight {
     pub(crate) fn new(bound: u64, most_pushes: u32, metrics: &Registry) -> Self {
         let bound = if bound == 0 { DEFAULT_BOUND } else { bound };
         let most_pushes = u64::from(if most_pushes == 0 { DEFAULT_PUSHES } else { most_pushes });
-        let inflight = Self(Arc::new(Inner { bound, most_pushes, state: Mutex::default() }));
+        let inflight = Self { bound, most_pushes, loads: Arc::default() };
         let shown = inflight.clone();
-        metrics.gauge_fn(INFLIGHT, move || vec![([], shown.0.state.lock().total.bytes as f64)]);
+        metrics.gauge_fn(INFLIGHT, move || vec![([], shown.loads.lock().total.bytes as f64)]);
         let shown = inflight.clone();
-        metrics.gauge_fn(PUSHES, move || vec![([], shown.0.state.lock().total.pushes as f64)]);
+        metrics.gauge_fn(PUSHES, move || vec![([], shown.loads.lock().total.pushes as f64)]);
         inflight
     }
 
     /// Returns the maximum decompressed size of a push under the memory limit.
     pub(crate) fn largest_push(&self) -> u64 {
-        self.0.bound / LARGEST_PUSHES
+        self.bound / LARGEST_PUSHES
     }
 
     /// Registers a push that may use all of the limits, unless too many are in progress.
@@ -99,18 +96,18 @@ impl Inflight {
     }
 
     fn register(&self, tenant: Option<TenantId>) -> Result<HeldBytes, InflightLimitReached> {
-        let mut state = self.0.state.lock();
-        let own = state.load_of(tenant.as_ref()).pushes;
+        let mut loads = self.loads.lock();
+        let own = loads.load_of(tenant.as_ref()).pushes;
         let reserved = if own == 0 { 0 } else { own + 1 };
-        if state.total.pushes + 1 + reserved > self.0.most_pushes {
+        if loads.total.pushes + 1 + reserved > self.most_pushes {
             return Err(InflightLimitReached);
         }
-        state.change(tenant.as_ref(), |load| load.pushes += 1);
+        loads.change(tenant.as_ref(), |load| load.pushes += 1);
         Ok(HeldBytes { inflight: self.clone(), tenant, bytes: AtomicU64::new(0), client: None })
     }
 }
 
-impl State {
+impl Loads {
     fn load_of(&self, tenant: Option<&TenantId>) -> Load {
         tenant.and_then(|tenant| self.tenants.get(tenant)).copied().unwrap_or_default()
     }
@@ -134,17 +131,17 @@ impl HeldBytes {
             return Err(InflightLimitReached);
         }
         let (bytes, held) = (bytes as u64, self.bytes.load(Ordering::Relaxed));
-        if self.tenant.is_some() && held + bytes > most_for_one_push(self.inflight.0.bound) {
+        if self.tenant.is_some() && held + bytes > most_for_one_push(self.inflight.bound) {
             return Err(InflightLimitReached);
         }
-        let mut state = self.inflight.0.state.lock();
-        let own = state.load_of(self.tenant.as_ref()).bytes;
+        let mut loads = self.inflight.loads.lock();
+        let own = loads.load_of(self.tenant.as_ref()).bytes;
         let reserved = if own > held { own + bytes } else { 0 };
-        let is_alone = state.total.bytes == held;
-        if !is_alone && state.total.bytes + bytes + reserved > self.inflight.0.bound {
+        let is_alone = loads.total.bytes == held;
+        if !is_alone && loads.total.bytes + bytes + reserved > self.inflight.bound {
             return Err(InflightLimitReached);
         }
-        state.change(self.tenant.as_ref(), |load| load.bytes += bytes);
+        loads.change(self.tenant.as_ref(), |load| load.bytes += bytes);
         self.bytes.fetch_add(bytes, Ordering::Relaxed);
         Ok(())
     }
@@ -152,7 +149,7 @@ impl HeldBytes {
     /// Releases memory after it was freed.
     pub(crate) fn shrink(&self, bytes: usize) {
         let bytes = (bytes as u64).min(self.bytes.load(Ordering::Relaxed));
-        self.inflight.0.state.lock().change(self.tenant.as_ref(), |load| load.bytes -= bytes);
+        self.inflight.loads.lock().change(self.tenant.as_ref(), |load| load.bytes -= bytes);
         self.bytes.fetch_sub(bytes, Ordering::Relaxed);
     }
 
@@ -167,7 +164,7 @@ impl HeldBytes {
 impl Drop for HeldBytes {
     fn drop(&mut self) {
         let bytes = *self.bytes.get_mut();
-        self.inflight.0.state.lock().change(self.tenant.as_ref(), |load| {
+        self.inflight.loads.lock().change(self.tenant.as_ref(), |load| {
             load.bytes -= bytes;
             load.pushes -= 1;
         });
@@ -193,7 +190,7 @@ mod tests {
         assert_eq!(third.grow(6), Err(InflightLimitReached));
         assert_eq!(third.grow(5), Ok(()));
         drop((second, third));
-        assert_eq!(inflight.0.state.lock().total.bytes, 0);
+        assert_eq!(inflight.loads.lock().total.bytes, 0);
     }
 
     #[test]
@@ -207,7 +204,7 @@ mod tests {
         let third = inflight.hold().unwrap();
         assert_eq!(inflight.hold().err(), Some(InflightLimitReached));
         drop((second, third));
-        assert_eq!(inflight.0.state.lock().total.pushes, 0);
+        assert_eq!(inflight.loads.lock().total.pushes, 0);
     }
 
     #[test]
@@ -244,7 +241,7 @@ mod tests {
         drop(guard);
         assert_eq!(held.grow(1), Err(InflightLimitReached));
         drop(held);
-        assert!(inflight.0.state.lock().tenants.is_empty());
+        assert!(inflight.loads.lock().tenants.is_empty());
     }
 
     #[test]

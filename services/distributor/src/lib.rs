@@ -6,6 +6,7 @@
 mod attributes;
 mod body;
 mod check;
+mod compiled_limits;
 mod decode;
 mod decompress;
 mod distributor;
@@ -28,7 +29,6 @@ mod pushed;
 mod rate;
 mod response;
 mod role;
-mod rules;
 mod send;
 mod service_name;
 mod settings;

@@ -12,12 +12,12 @@ use larch_runtime::plain;
 use larch_types::Timestamp;
 use serde_json::json;
 
-use crate::usage::UsageBook;
+use crate::usage::UsageTracker;
 
 /// Data of the usage pages.
 pub(crate) struct Pages {
     pub(crate) tenancy: Tenancy,
-    pub(crate) usage: Arc<UsageBook>,
+    pub(crate) usage: Arc<UsageTracker>,
     pub(crate) started: Timestamp,
 }
 

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 #[derive(Debug)]
 pub(crate) struct Stamps {
     /// Id of this distributor, used as the lower half of its stamps to make them unique.
-    giver: u64,
+    distributor: u64,
     /// Upper half of the last stamp: the time in milliseconds, followed by the number of the push within the
     /// millisecond. The order of stamps follows the clocks of the distributors, and similar stamps compress
     /// well.
@@ -22,7 +22,7 @@ const NANOS_PER_MILLI: i64 = 1_000_000;
 
 impl Stamps {
     pub(crate) fn new(env: &Env) -> Self {
-        Self { giver: env.random.next_u64(), last: Mutex::new(0) }
+        Self { distributor: env.random.next_u64(), last: Mutex::new(0) }
     }
 
     pub(crate) fn next(&self, env: &Env) -> PushStamp {
@@ -30,7 +30,7 @@ impl Stamps {
         let mut last = self.last.lock();
         // 44 bits of milliseconds cover the whole range of timestamps.
         *last = (millis << NUMBER_BITS).max(last.saturating_add(1));
-        PushStamp(u128::from(*last) << 64 | u128::from(self.giver))
+        PushStamp(u128::from(*last) << 64 | u128::from(self.distributor))
     }
 }
 

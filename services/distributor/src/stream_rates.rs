@@ -26,7 +26,7 @@ pub(crate) struct StreamRates {
     spread: Counter,
     shards: Histogram,
     rates: Histogram,
-    looks: Family<Histogram, 2>,
+    refresh_seconds: Family<Histogram, 2>,
 }
 
 #[derive(Debug, Default)]
@@ -34,8 +34,8 @@ struct TrackedStreams {
     streams: HashMap<(TenantId, StreamId), StreamActivity>,
     /// Number of streams by tenant.
     counts: HashMap<TenantId, usize>,
-    /// Time of the last cleanup.
-    looked: Option<Monotonic>,
+    /// Time of the last refresh.
+    refreshed_at: Option<Monotonic>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -66,11 +66,11 @@ pub(crate) struct PushedPart {
 
 /// Weight of the latest interval in the moving average, as in Loki.
 const WEIGHT: f64 = 0.4;
-const REMEMBERED: Duration = Duration::from_mins(10);
+const FORGET_AFTER: Duration = Duration::from_mins(10);
 /// Maximum number of tracked streams, about 150 bytes each. A tenant gets at most as many as remain free. Others
 /// are not split.
 const MAX_STREAMS: usize = 500_000;
-const LOOK_EVERY: Duration = Duration::from_mins(1);
+const REFRESH_EVERY: Duration = Duration::from_mins(1);
 /// Maximum number of shards; enough for a ring with hundreds of ingesters.
 const MAX_SHARDS: f64 = 1024.0;
 
@@ -91,7 +91,7 @@ impl StreamRates {
             clock,
             shards: metrics.histogram(SHARDS, &SHARD_BUCKETS).with([]),
             rates: metrics.histogram(RATES, &RATE_BUCKETS).with([]),
-            looks: metrics.histogram(LOOKS, &DURATION_BUCKETS),
+            refresh_seconds: metrics.histogram(REFRESH_SECONDS, &DURATION_BUCKETS),
             known,
             expired: metrics.counter(EXPIRED).with([]),
             spread: metrics.counter(SPREAD).with([]),
@@ -110,9 +110,9 @@ impl StreamRates {
             return 1;
         }
         let mut known = self.known.lock();
-        if known.looked.is_none_or(|looked| now.since(looked) >= LOOK_EVERY) {
+        if known.refreshed_at.is_none_or(|refreshed_at| now.since(refreshed_at) >= REFRESH_EVERY) {
             drop(known);
-            self.look_over(now);
+            self.refresh(now);
             known = self.known.lock();
         }
         let key = (tenant.clone(), part.stream);
@@ -134,13 +134,13 @@ impl StreamRates {
     }
 
     /// Removes inactive streams and exports the rates of the others.
-    fn look_over(&self, now: Monotonic) {
+    fn refresh(&self, now: Monotonic) {
         let started = self.clock.monotonic();
         let mut known = self.known.lock();
-        known.looked = Some(now);
+        known.refreshed_at = Some(now);
         let before = known.streams.len();
         let TrackedStreams { streams, counts, .. } = &mut *known;
-        for ((tenant, _), _) in streams.extract_if(|_, seen| now.since(seen.last) >= REMEMBERED) {
+        for ((tenant, _), _) in streams.extract_if(|_, seen| now.since(seen.last) >= FORGET_AFTER) {
             counts.entry(tenant).and_modify(|count| *count -= 1);
         }
         counts.retain(|_, count| *count > 0);
@@ -154,7 +154,7 @@ impl StreamRates {
             self.shards.observe(f64::from(shards));
         }
         let took = self.clock.monotonic().since(started);
-        self.looks.with(["look over rates", "200"]).observe_duration(took);
+        self.refresh_seconds.with(["look over rates", "200"]).observe_duration(took);
     }
 }
 
@@ -257,7 +257,7 @@ const RATE_BUCKETS: [f64; 14] = [
     20e3, 40e3, 80e3, 160e3, 320e3, 640e3, 1.28e6, 2.56e6, 5.12e6, 10.24e6, 20.48e6, 40.96e6, 81.92e6,
     163.84e6,
 ];
-const LOOKS: Spec<2> = Spec {
+const REFRESH_SECONDS: Spec<2> = Spec {
     name: "loki_rate_store_refresh_duration_seconds",
     help: "Duration of updating the rates of all streams.",
     labels: ["operation", "status_code"],

@@ -9,6 +9,7 @@ use larch_types::{Monotonic, TenantId, Timestamp};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::check::{CheckContext, CheckedPush, InvalidStream, check};
+use crate::compiled_limits::CompiledLimits;
 use crate::decode::{
     Allowance, DecodeError, Mapping, read_json, read_otlp_json, read_otlp_protobuf, read_protobuf, streams_of,
 };
@@ -20,9 +21,8 @@ use crate::label_rules::{LabelFixes, LabelValues};
 use crate::labels::{LabelError, StreamLabels};
 use crate::metrics::{Metrics, PushStep};
 use crate::pushed::{PushedEntry, PushedLabels, PushedStream};
-use crate::rules::Rules;
 use crate::service_name::{SERVICE_NAME, log_discovery};
-use crate::usage::UsageBook;
+use crate::usage::UsageTracker;
 
 type LabelledStream = (StreamLabels, Vec<PushedEntry>);
 
@@ -30,7 +30,7 @@ type LabelledStream = (StreamLabels, Vec<PushedEntry>);
 pub(crate) struct PushTask {
     pub(crate) tenant: TenantId,
     pub(crate) head: Head,
-    pub(crate) rules: Arc<Rules>,
+    pub(crate) compiled: Arc<CompiledLimits>,
     /// Memory accounted to the push until its response is complete.
     pub(crate) held: HeldBytes,
     /// Time of arrival.
@@ -39,7 +39,7 @@ pub(crate) struct PushTask {
     pub(crate) metrics: Metrics,
     /// Reusable buffers for snappy.
     pub(crate) buffers: BufferPool,
-    pub(crate) usage: Arc<UsageBook>,
+    pub(crate) usage: Arc<UsageTracker>,
     pub(crate) label_values: Arc<LabelValues>,
     pub(crate) operational: Arc<OperationalSettings>,
     /// Address of the client, if it is logged.
@@ -61,9 +61,9 @@ impl PushTask {
         if self.operational.log_hash_of_labels {
             self.labels_hash = Some(hash_labels(streams.iter().map(|(labels, _)| labels.text.as_str())));
         }
-        let Self { tenant, head, rules, now, metrics, usage, .. } = &self;
-        let policy = head.policy.as_deref().and_then(|name| rules.named_policy(name));
-        let against = CheckContext { tenant, rules, head, policy, now: *now, metrics, usage };
+        let Self { tenant, head, compiled, now, metrics, usage, .. } = &self;
+        let policy = head.policy.as_deref().and_then(|name| compiled.named_policy(name));
+        let against = CheckContext { tenant, compiled, head, policy, now: *now, metrics, usage };
         let checked = check(&against, streams, &unreadable)?;
         if checked.streams.is_empty() {
             metrics.without_streams(tenant, PushStep::AfterCheck);
@@ -98,8 +98,8 @@ impl PushTask {
             BodyFormat::OtlpProtobuf => read_otlp_protobuf(&body, &allowance)?,
         };
         let watched = self.operational.log_service_name_discovery.then_some(&self.tenant);
-        let discover = &self.rules.limits.discover_service_name;
-        let mapping = Mapping { rules: &self.rules.otlp, discover, now: self.now, watched };
+        let discover = &self.compiled.limits.discover_service_name;
+        let mapping = Mapping { actions: &self.compiled.otlp, discover, now: self.now, watched };
         Ok(streams_of(logs, mapping, Allowance::for_copies(held))?)
     }
 
@@ -109,7 +109,7 @@ impl PushTask {
         &self,
         streams: Vec<PushedStream>,
     ) -> Result<(Vec<LabelledStream>, Vec<InvalidStream>), PushError> {
-        let limits = &self.rules.limits;
+        let limits = &self.compiled.limits;
         let rules = &limits.label_rules;
         let (tenant, values, now) = (&self.tenant, &*self.label_values, self.monotonic);
         let fixes = rules.is_active().then_some(LabelFixes { tenant, rules, values, now });
@@ -147,14 +147,14 @@ impl PushTask {
         copies: &Allowance<'_>,
     ) -> Result<(), DecodeError> {
         let StreamLabels { labels, text, denied, .. } = labels;
-        let level = self.rules.levels.as_ref().and_then(|levels| levels.of_stream(labels));
+        let level = self.compiled.levels.as_ref().and_then(|levels| levels.of_stream(labels));
         let (mut row_pairs, mut row_bytes) = (0, level.map_or(0, str::len));
         let mut add = |name: &str, value: &str| {
             row_pairs += 1;
             row_bytes += name.len() + value.len();
         };
         denied.moved.iter().for_each(|(name, value)| add(name, value));
-        if let Some(fields) = &self.rules.fields {
+        if let Some(fields) = &self.compiled.fields {
             fields.find(labels, |_| None, b"", |name, value| add(name, &value));
         }
         let metadata: u64 = entries.iter().map(PushedEntry::metadata_bytes).sum();
@@ -170,7 +170,7 @@ impl PushTask {
     fn note_discovery(&self, labels: &StreamLabels) {
         if labels.is_discovered && self.operational.log_service_name_discovery {
             let service = labels.labels.get(SERVICE_NAME).unwrap_or_default();
-            let candidates = &self.rules.limits.discover_service_name;
+            let candidates = &self.compiled.limits.discover_service_name;
             log_discovery(&self.tenant, &labels.labels, candidates, service);
         }
     }

@@ -14,7 +14,7 @@ use crate::metrics::{Reason, Volume};
 pub(crate) type UsageLabel = (String, String);
 
 /// Usage of all tenants.
-pub(crate) struct UsageBook {
+pub(crate) struct UsageTracker {
     tenants: Mutex<BTreeMap<TenantId, Usage>>,
     /// Number of tracked label values of all tenants.
     values: AtomicUsize,
@@ -69,7 +69,7 @@ pub(crate) fn tracked(names: &[String], labels: &Labels) -> Vec<UsageLabel> {
     names.iter().map(value).collect()
 }
 
-impl UsageBook {
+impl UsageTracker {
     pub(crate) fn new(has_tenants: bool, metrics: &Registry) -> Self {
         Self {
             tenants: Mutex::default(),
@@ -168,7 +168,7 @@ mod tests {
     #[test]
     fn tenants_labels_and_reasons() {
         let metrics = Registry::default();
-        let book = UsageBook::new(true, &metrics);
+        let book = UsageTracker::new(true, &metrics);
         let (tenant, other): (TenantId, TenantId) = ("t".parse().unwrap(), "u".parse().unwrap());
         let labels = Labels::from_pairs([("team", "red"), ("app", "a")]).unwrap();
         let names = ["team".to_owned(), "env".to_owned()];
@@ -208,7 +208,7 @@ mod tests {
 
     #[test]
     fn values_are_bounded() {
-        let book = UsageBook::new(true, &Registry::default());
+        let book = UsageTracker::new(true, &Registry::default());
         let tenant: TenantId = "t".parse().unwrap();
         for number in 0..MAX_VALUES + 5 {
             book.accepted(&tenant, ROW, &[("id".to_owned(), number.to_string())]);

@@ -16,25 +16,25 @@ use larch_logql::InvalidName;
 use larch_proto::AppendStream;
 use larch_types::{TenantId, Timestamp};
 
+use crate::compiled_limits::CompiledLimits;
 use crate::head::Head;
 use crate::labels::StreamLabels;
 use crate::metrics::{Account, Metrics, Reason, Volume};
 use crate::pushed::{PushedEntry, PushedTime};
-use crate::rules::Rules;
-use crate::usage::{UsageBook, UsageLabel};
+use crate::usage::{UsageLabel, UsageTracker};
 
 pub(crate) use problems::{IngestionBlock, Problems};
 
 /// Limits and settings for checking a push.
 pub(crate) struct CheckContext<'c> {
     pub(crate) tenant: &'c TenantId,
-    pub(crate) rules: &'c Rules,
+    pub(crate) compiled: &'c CompiledLimits,
     pub(crate) head: &'c Head,
     /// Policy that the client has chosen for all streams.
     pub(crate) policy: Option<Arc<str>>,
     pub(crate) now: Timestamp,
     pub(crate) metrics: &'c Metrics,
-    pub(crate) usage: &'c UsageBook,
+    pub(crate) usage: &'c UsageTracker,
 }
 
 /// A stream with invalid labels that does not invalidate the whole push.

@@ -192,7 +192,7 @@ mod tests {
         }
         let text = problems.to_string();
         assert!(text.len() < MAX_TEXT_BYTES + 2 * MAX_MESSAGE_BYTES);
-        assert!(text.contains("10 errors like: entry for stream 'xxx"), "cut, they are the same");
+        assert!(text.contains("10 errors like: entry for stream 'xxx"), "they are the same after truncation");
         for second in 0..10_000 {
             let time = PushedTime::from_nanos(second * 1_000_000_000);
             problems.add(&Problem::TooNew { stream: "{}", time });

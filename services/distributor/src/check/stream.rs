@@ -12,10 +12,10 @@ use super::entry::{TimeBounds, check_entry};
 use super::metadata::{add_fields, detect_level, normalized};
 use super::problems::Problem;
 use super::{AcceptedStream, AcceptedVolume, CheckContext, CheckedPush, IngestionBlock, InvalidStream};
+use crate::compiled_limits::NO_POLICY;
 use crate::labels::StreamLabels;
 use crate::metrics::{Reason, Volume};
 use crate::pushed::{PushedEntry, PushedPair};
-use crate::rules::NO_POLICY;
 use crate::service_name::SERVICE_NAME;
 use crate::usage::tracked;
 
@@ -29,10 +29,10 @@ impl CheckedPush {
         if entries.is_empty() {
             return Ok(());
         }
-        let CheckContext { tenant, rules, head, metrics, .. } = against;
+        let CheckContext { tenant, compiled, head, metrics, .. } = against;
         let mut accepted = AcceptedVolume {
-            policy: against.policy.clone().or_else(|| rules.policy(&labels.labels)),
-            retention_hours: rules.retention_hours(&labels.labels),
+            policy: against.policy.clone().or_else(|| compiled.policy(&labels.labels)),
+            retention_hours: compiled.retention_hours(&labels.labels),
             internal: labels.is_internal(),
             volume: Volume::default(),
             label_bytes: labels.text.len() as u64,
@@ -48,12 +48,12 @@ impl CheckedPush {
         let first_row = self.rows;
         // Decoders limit a push to far fewer than 2^32 rows.
         self.rows = self.rows.saturating_add(entries.len() as u32);
-        if let Some(problem) = stream_problem(tenant, &rules.limits, labels, &accepted) {
+        if let Some(problem) = stream_problem(tenant, &compiled.limits, labels, &accepted) {
             against.discard(accepted.account(tenant, head), problem.reason(), received);
             self.problems.add(&problem);
             return Ok(());
         }
-        if let Some(blocked) = blocked(tenant, &rules.limits, against.now, accepted.policy.as_deref()) {
+        if let Some(blocked) = blocked(tenant, &compiled.limits, against.now, accepted.policy.as_deref()) {
             let reason = if blocked.policy.is_some() { Reason::BlockedPolicy } else { Reason::Blocked };
             against.discard(accepted.account(tenant, head), reason, received);
             // With a success status, blocked streams are dropped silently.
@@ -62,13 +62,13 @@ impl CheckedPush {
             }
             return Ok(());
         }
-        if rules.limits.allow_structured_metadata {
+        if compiled.limits.allow_structured_metadata {
             add_moved_labels(&labels.denied.moved, &mut entries);
         }
         let stream = self.take_entries(against, labels, entries, first_row, &mut accepted)?;
         if !stream.entries.is_empty() {
             self.streams.push(stream);
-            let tracked = tracked(&rules.limits.usage_labels, &labels.labels);
+            let tracked = tracked(&compiled.limits.usage_labels, &labels.labels);
             let volume = accepted.volume;
             let accepted = self.add_accepted(accepted);
             self.accepted_streams.push(AcceptedStream { accepted, volume, tracked });
@@ -78,11 +78,11 @@ impl CheckedPush {
 
     /// Rejects a stream with invalid labels.
     pub(super) fn refuse_unreadable(&mut self, against: &CheckContext<'_>, unreadable: &InvalidStream) {
-        let CheckContext { tenant, rules, head, metrics, .. } = against;
+        let CheckContext { tenant, compiled, head, metrics, .. } = against;
         let received = volume_of(&unreadable.entries);
         let nothing_known = AcceptedVolume {
             policy: None,
-            retention_hours: Arc::clone(rules.default_retention()),
+            retention_hours: Arc::clone(compiled.default_retention()),
             internal: false,
             volume: Volume::default(),
             label_bytes: 0,
@@ -103,10 +103,10 @@ impl CheckedPush {
         first_row: u32,
         accepted: &mut AcceptedVolume,
     ) -> Result<AppendStream, InvalidName> {
-        let CheckContext { tenant, rules, head, now, .. } = against;
-        let limits = &rules.limits;
+        let CheckContext { tenant, compiled, head, now, .. } = against;
+        let limits = &compiled.limits;
         let times = TimeBounds::new(*now, limits, head.backfill.is_some());
-        let of_stream = rules.levels.as_ref().and_then(|levels| levels.of_stream(&labels.labels));
+        let of_stream = compiled.levels.as_ref().and_then(|levels| levels.of_stream(&labels.labels));
         let mut duplicates = Duplicates::default();
         let mut rows: Vec<AppendEntry> = Vec::with_capacity(entries.len());
         for (index, entry) in (first_row..).zip(entries) {
@@ -121,11 +121,11 @@ impl CheckedPush {
                 }
             };
             let mut metadata = normalized(entry.metadata, &mut self.sanitized)?;
-            let level = rules.levels.as_ref().and_then(|levels| {
+            let level = compiled.levels.as_ref().and_then(|levels| {
                 let level = detect_level(levels, of_stream, &mut metadata, &entry.line)?;
                 Some(self.levels.place(level))
             });
-            if let Some(fields) = &rules.fields {
+            if let Some(fields) = &compiled.fields {
                 add_fields(fields, &labels.labels, &entry.line, &mut metadata);
             }
             if limits.increment_duplicate_timestamp {
@@ -195,7 +195,7 @@ fn add_moved_labels(moved: &[(String, String)], entries: &mut [PushedEntry]) {
 
 /// Truncates long lines if the tenant enabled this.
 fn truncate_lines(against: &CheckContext<'_>, entries: &mut [PushedEntry]) {
-    let limits = &against.rules.limits;
+    let limits = &against.compiled.limits;
     let max = limits.max_line_size.as_usize();
     if !limits.max_line_size_truncate || max == 0 {
         return;

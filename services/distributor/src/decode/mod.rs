@@ -17,7 +17,7 @@ pub(crate) use protobuf::read_protobuf;
 
 /// Limit for text that is generated while decoding: names of nested attributes, which repeat their parents'
 /// names, and labels of streams, which repeat those of the resource.
-const MAX_MADE_BYTES: usize = 64 << 20;
+const MAX_GENERATED_BYTES: usize = 64 << 20;
 
 /// Size limit for an error message, which can contain parts of the body.
 const MAX_TEXT_BYTES: usize = 512;
@@ -29,7 +29,7 @@ pub(crate) enum DecodeError {
     Invalid(String),
     #[error("more than {max} streams, entries and pairs of metadata")]
     TooMany { max: u32 },
-    #[error("labels and names of nested attributes exceed {MAX_MADE_BYTES} bytes")]
+    #[error("labels and names of nested attributes exceed {MAX_GENERATED_BYTES} bytes")]
     TooLong,
     #[error("labels and metadata exceed {MAX_COPIED_BYTES} bytes when they are copied to their entries")]
     TooManyCopies,

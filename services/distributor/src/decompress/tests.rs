@@ -79,24 +79,24 @@ fn stored_blocks_that_begin_like_zlib_are_raw() {
 #[test]
 fn damage() {
     let whole = b"a line, and again a line, and again a line".repeat(10);
-    let cut = |mut data: Vec<u8>| {
+    let truncate = |mut data: Vec<u8>| {
         data.truncate(data.len() - 9);
         data
     };
     for (result, text) in [
         (snappy(b"", BOUND, &held()), "snappy: corrupt input"),
-        (snappy(&cut(snappy_block(&whole)), BOUND, &held()), "snappy: corrupt input"),
+        (snappy(&truncate(snappy_block(&whole)), BOUND, &held()), "snappy: corrupt input"),
         (snappy(b"{\"streams\":[]}", BOUND, &held()), "snappy: corrupt input"),
         (gzip(b"", BOUND, &held()), "gzip: invalid data"),
         (gzip(b"{\"streams\":[]}", BOUND, &held()), "gzip: invalid data"),
-        (gzip(&cut(gzipped(&whole)), BOUND, &held()), "gzip: invalid data"),
+        (gzip(&truncate(gzipped(&whole)), BOUND, &held()), "gzip: invalid data"),
         (deflate(b"", BOUND, &held()), "flate: corrupt input"),
-        (deflate(&cut(deflated(&whole)), BOUND, &held()), "flate: corrupt input"),
-        (deflate(&cut(zlibbed(&whole)), BOUND, &held()), "zlib: invalid data"),
+        (deflate(&truncate(deflated(&whole)), BOUND, &held()), "flate: corrupt input"),
+        (deflate(&truncate(zlibbed(&whole)), BOUND, &held()), "zlib: invalid data"),
         (zstd(b"{\"resourceLogs\":[]}", BOUND, &held()), "zstd: invalid data"),
-        (zstd(&cut(zstded(&whole)), BOUND, &held()), "zstd: invalid data"),
+        (zstd(&truncate(zstded(&whole)), BOUND, &held()), "zstd: invalid data"),
         (lz4(b"{\"resourceLogs\":[]}", BOUND, &held()), "lz4: invalid data"),
-        (lz4(&cut(lz4ed(&whole)), BOUND, &held()), "lz4: invalid data"),
+        (lz4(&truncate(lz4ed(&whole)), BOUND, &held()), "lz4: invalid data"),
         (lz4(&[lz4ed(&whole), b"and more".to_vec()].concat(), BOUND, &held()), "lz4: invalid data"),
     ] {
         assert_eq!(result.unwrap_err().to_string(), text);

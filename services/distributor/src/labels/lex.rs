@@ -180,14 +180,14 @@ impl<'t> Lexer<'t> {
 }
 
 /// Value of a string and its length including the closing quote.
-type Unquoted = Result<(String, usize), String>;
+type StringResult = Result<(String, usize), String>;
 
-fn raw_string(inner: &str) -> Unquoted {
+fn raw_string(inner: &str) -> StringResult {
     let end = inner.find('`').ok_or("unterminated raw string")?;
     Ok((inner[..end].to_owned(), end + 1))
 }
 
-fn string(inner: &str, quote: char) -> Unquoted {
+fn string(inner: &str, quote: char) -> StringResult {
     let mut value = Vec::new();
     let mut chars = inner.chars();
     loop {

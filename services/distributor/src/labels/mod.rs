@@ -76,7 +76,7 @@ impl StreamLabels {
                 text_of(&pairs)
             }
         };
-        check_names_come_back(&labels, &text, duplicate.is_some())?;
+        check_round_trip(&labels, &text, duplicate.is_some())?;
         Ok(Self { labels, text, duplicate, denied, is_discovered })
     }
 
@@ -136,7 +136,7 @@ fn check_names(pairs: &[(String, String)]) -> Result<(), InvalidLabelText> {
 }
 
 /// Checks that quoted names survive formatting and parsing, because streams are identified by their text.
-fn check_names_come_back(labels: &Labels, text: &str, has_duplicate: bool) -> Result<(), InvalidLabelText> {
+fn check_round_trip(labels: &Labels, text: &str, has_duplicate: bool) -> Result<(), InvalidLabelText> {
     let odd = labels.iter().find(|label| !is_name(&label.name));
     let round_trip = || text.parse::<Labels>().is_ok_and(|again| again == *labels);
     match odd {

@@ -33,14 +33,9 @@ pub(super) struct Ingesters {
     frame: Frame,
     pub(super) metrics: Metrics,
     scope: OnceLock<Scope>,
-    state: Mutex<State>,
-}
-
-#[derive(Default)]
-struct State {
     /// Ingesters that have failed, and have not answered a probe since.
-    suspects: BTreeSet<NodeId>,
-    bytes_in_flight: BTreeMap<NodeId, usize>,
+    suspects: Mutex<BTreeSet<NodeId>>,
+    bytes_in_flight: Mutex<BTreeMap<NodeId, usize>>,
 }
 
 /// Counts bytes as in flight until it is dropped.
@@ -52,7 +47,13 @@ struct Reservation<'a> {
 
 impl Ingesters {
     pub(super) fn new(frame: &Frame, metrics: Metrics) -> Self {
-        Self { frame: frame.clone(), metrics, scope: OnceLock::new(), state: Mutex::default() }
+        Self {
+            frame: frame.clone(),
+            metrics,
+            scope: OnceLock::new(),
+            suspects: Mutex::default(),
+            bytes_in_flight: Mutex::default(),
+        }
     }
 
     pub(super) fn start(&self, scope: &Scope) {
@@ -113,12 +114,12 @@ impl Ingesters {
     }
 
     pub(super) fn is_suspect(&self, node: NodeId) -> bool {
-        self.state.lock().suspects.contains(&node)
+        self.suspects.lock().contains(&node)
     }
 
     /// Makes pushes avoid an ingester until it answers a probe, or until gossip has noticed its failure.
     pub(super) fn suspect(self: &Arc<Self>, node: NodeId) {
-        if self.state.lock().suspects.insert(node) {
+        if self.suspects.lock().insert(node) {
             self.spawn("distributor-probe", Arc::clone(self).probe(node));
         }
     }
@@ -135,12 +136,12 @@ impl Ingesters {
                 break;
             }
         }
-        self.state.lock().suspects.remove(&node);
+        self.suspects.lock().remove(&node);
     }
 
     fn reserve(&self, to: &Member, row_bytes: usize) -> Result<Reservation<'_>, CallError> {
-        let mut state = self.state.lock();
-        let in_flight = state.bytes_in_flight.entry(to.node).or_default();
+        let mut by_node = self.bytes_in_flight.lock();
+        let in_flight = by_node.entry(to.node).or_default();
         if *in_flight >= MAX_BYTES_IN_FLIGHT {
             let text = format!(
                 "the ingester at {} is too slow: {in_flight} bytes are on their way to it",
@@ -187,7 +188,7 @@ impl Ingesters {
 
 impl Drop for Reservation<'_> {
     fn drop(&mut self) {
-        let in_flight = &mut self.ingesters.state.lock().bytes_in_flight;
+        let mut in_flight = self.ingesters.bytes_in_flight.lock();
         match in_flight.get_mut(&self.node) {
             Some(bytes) if *bytes > self.bytes => *bytes -= self.bytes,
             _ => drop(in_flight.remove(&self.node)),

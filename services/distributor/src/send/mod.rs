@@ -24,7 +24,7 @@ use crate::error::PushError;
 use crate::metrics::Metrics;
 use attempt::{AttemptCall, AttemptFailure, Verdict};
 use ingesters::Ingesters;
-use place::{Part, RingBook, Share, place};
+use place::{Part, RingCache, Share, place};
 use shortage::Failures;
 use tenants::Tenants;
 
@@ -39,7 +39,7 @@ pub(crate) struct Sender {
     frame: Frame,
     ingesters: Arc<Ingesters>,
     tenants: Tenants,
-    rings: RingBook,
+    rings: RingCache,
     /// Limits the attempts that clients wait for.
     attempts: FairQueue,
 }
@@ -88,7 +88,7 @@ impl Sender {
             frame: frame.clone(),
             ingesters: Arc::new(Ingesters::new(frame, metrics)),
             tenants: Tenants::new(frame.env.clone()),
-            rings: RingBook::default(),
+            rings: RingCache::default(),
             attempts: FairQueue::new(permits, max_attempts),
         }
     }

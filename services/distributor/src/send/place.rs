@@ -15,7 +15,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// Caches the ring until the members change.
 #[derive(Debug, Default)]
-pub(super) struct RingBook(Mutex<Option<Arc<Ring>>>);
+pub(super) struct RingCache(Mutex<Option<Arc<Ring>>>);
 
 /// A stream, or some of its rows.
 #[derive(Debug)]
@@ -34,16 +34,16 @@ pub(super) struct Share {
     pub(super) streams: Vec<AppendStream>,
 }
 
-impl RingBook {
+impl RingCache {
     /// The ring of all known ingesters.
     pub(super) fn ring(&self, view: &View) -> Arc<Ring> {
         let nodes = || view.of(ServiceKind::Ingester).map(|member| member.node);
-        let mut made = self.0.lock();
-        match &*made {
+        let mut cached = self.0.lock();
+        match &*cached {
             Some(ring) if ring.nodes().iter().copied().eq(nodes()) => Arc::clone(ring),
             _ => {
                 let ring = Arc::new(Ring::new(nodes()));
-                *made = Some(Arc::clone(&ring));
+                *cached = Some(Arc::clone(&ring));
                 ring
             }
         }

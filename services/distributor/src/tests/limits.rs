@@ -400,9 +400,10 @@ fn truncates_lines_if_enabled() {
         ..Default::default()
     };
     let streams = r#"{"stream":{"app":"a"},"values":[["@","123456"],["@","12345678"]]}"#;
-    for (end, cut) in [("", "123456"), ("...", "123..."), ("......", "......"), ("longer than it", "123456")]
+    for (end, truncated) in
+        [("", "123456"), ("...", "123..."), ("......", "......"), ("longer than it", "123456")]
     {
-        let rows = [format!("{A} 123456 [unknown]"), format!("{A} {cut} [unknown]")];
+        let rows = [format!("{A} 123456 [unknown]"), format!("{A} {truncated} [unknown]")];
         let rows = rows.each_ref().map(String::as_str);
         check(Case { limits: limits(end), streams, rows: &rows, ..Case::default() });
     }

@@ -1,4 +1,4 @@
-//! Converts OTLP records to streams, using the tenant's rules.
+//! Converts OTLP records to streams, as the tenant's `otlp_config` says.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
@@ -9,15 +9,15 @@ use larch_types::{Labels, TenantId, Timestamp};
 
 use super::value::text_of;
 use super::{Attribute, Record, ResourceLogs, Scope, ScopeLogs, Value};
-use crate::attributes::{Action, AttributeRules, OtlpRules};
-use crate::decode::{Allowance, DecodeError, MAX_MADE_BYTES};
+use crate::attributes::{Action, AttributeActions, OtlpActions};
+use crate::decode::{Allowance, DecodeError, MAX_GENERATED_BYTES};
 use crate::pushed::{PushedEntry, PushedLabels, PushedPair, PushedStream, PushedTime};
 use crate::service_name::{SERVICE_NAME, log_discovery};
 
 /// Settings for the conversion.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Mapping<'m> {
-    pub(crate) rules: &'m OtlpRules,
+    pub(crate) actions: &'m OtlpActions,
     /// Labels that can provide `service_name`.
     pub(crate) discover: &'m [String],
     /// Timestamp for records without one.
@@ -33,7 +33,7 @@ pub(crate) fn streams_of(
     mapping: Mapping<'_>,
     elements: Allowance<'_>,
 ) -> Result<Vec<PushedStream>, DecodeError> {
-    make(logs, mapping, Bounds { elements, bytes: MAX_MADE_BYTES })
+    make(logs, mapping, Bounds { elements, bytes: MAX_GENERATED_BYTES })
 }
 
 fn make(
@@ -44,20 +44,20 @@ fn make(
     if logs.iter().flat_map(|logs| &logs.scopes).all(|scope| scope.records.is_empty()) {
         return Ok(Vec::new());
     }
-    let Mapping { rules, .. } = mapping;
-    let mut maker = StreamBuilder {
+    let Mapping { actions, .. } = mapping;
+    let mut builder = StreamBuilder {
         mapping,
         bounds,
-        resource: ActionCache::new(&rules.resource),
-        scope: ActionCache::new(&rules.scope),
-        record: ActionCache::new(&rules.record),
+        resource: ActionCache::new(&actions.resource),
+        scope: ActionCache::new(&actions.scope),
+        record: ActionCache::new(&actions.record),
         streams: Vec::new(),
         places: HashMap::new(),
     };
     for logs in logs {
-        maker.take_resource(logs)?;
+        builder.take_resource(logs)?;
     }
-    Ok(maker.streams)
+    Ok(builder.streams)
 }
 
 type LabelMap = BTreeMap<String, String>;
@@ -166,7 +166,7 @@ impl StreamBuilder<'_> {
         for attribute in std::mem::take(&mut record.attributes) {
             self.record.sort(attribute, &mut self.bounds, &mut labels, &mut metadata)?;
         }
-        if self.mapping.rules.severity_text_as_label && !record.severity_text.is_empty() {
+        if self.mapping.actions.severity_text_as_label && !record.severity_text.is_empty() {
             let name = Bytes::from_static(SEVERITY_TEXT.as_bytes());
             labels.push(PushedPair { name, value: record.severity_text.clone() });
         }
@@ -269,14 +269,14 @@ fn add_number(metadata: &mut Vec<PushedPair>, name: &'static str, number: u64) {
 
 /// Caches the actions for attributes, because records usually have the same ones.
 struct ActionCache<'m> {
-    rules: &'m AttributeRules,
+    actions: &'m AttributeActions,
     /// Action and normalized name by key. Dropped attributes have no name.
     known: HashMap<Bytes, (Action, Bytes)>,
 }
 
 impl<'m> ActionCache<'m> {
-    fn new(rules: &'m AttributeRules) -> Self {
-        Self { rules, known: HashMap::new() }
+    fn new(actions: &'m AttributeActions) -> Self {
+        Self { actions, known: HashMap::new() }
     }
 
     /// Adds an attribute and its nested values to labels or metadata.
@@ -291,7 +291,7 @@ impl<'m> ActionCache<'m> {
         let (action, name) = match self.known.get(&key) {
             Some(known) => known.clone(),
             None => {
-                let action = self.rules.action(&key);
+                let action = self.actions.action(&key);
                 let name = if action == Action::Drop { Bytes::new() } else { normal(key.clone())? };
                 self.known.insert(key, (action, name.clone()));
                 (action, name)

@@ -10,9 +10,9 @@ use super::*;
 use crate::decode::otlp::wire::{example, map, pair, read_otlp_protobuf, request_of, text};
 use crate::settings::DistributorSettings;
 
-fn rules(limits: &OtlpLimits) -> OtlpRules {
+fn actions(limits: &OtlpLimits) -> OtlpActions {
     let defaults = DistributorSettings::default().otlp_config.default_resource_attributes_as_index_labels;
-    OtlpRules::new(limits, &defaults)
+    OtlpActions::new(limits, &defaults)
 }
 
 fn rule(action: AttributeAction, attribute: &str) -> AttributesSettings {
@@ -25,14 +25,14 @@ fn made(
     bounds: Bounds<'_>,
 ) -> Result<Vec<PushedStream>, DecodeError> {
     let discover = LimitsSettings::default().discover_service_name;
-    let rules = rules(limits);
+    let actions = actions(limits);
     let mapping =
-        Mapping { rules: &rules, discover: &discover, now: Timestamp::from_nanos(77), watched: None };
+        Mapping { actions: &actions, discover: &discover, now: Timestamp::from_nanos(77), watched: None };
     make(read_otlp_protobuf(&request.encode_to_vec().into())?, mapping, bounds)
 }
 
 fn no_bounds() -> Bounds<'static> {
-    Bounds { elements: Allowance::of(1000), bytes: MAX_MADE_BYTES }
+    Bounds { elements: Allowance::of(1000), bytes: MAX_GENERATED_BYTES }
 }
 
 /// Formats each row as a line with labels, time, line and metadata. Streams without rows are included.
@@ -106,8 +106,8 @@ fn services_are_discovered() {
     ];
     let want = "{container_name=c k8s_job_name=j service_name=c} 5 x | app=of metadata";
     check(&of_resource(resource), &defaults, &[want]);
-    let rules = rules(&defaults);
-    let mapping = Mapping { rules: &rules, discover: &[], now: Timestamp::MIN, watched: None };
+    let actions = actions(&defaults);
+    let mapping = Mapping { actions: &actions, discover: &[], now: Timestamp::MIN, watched: None };
     let request = of_resource(Vec::new()).encode_to_vec();
     let streams =
         streams_of(read_otlp_protobuf(&request.into()).unwrap(), mapping, Allowance::of(1000)).unwrap();
@@ -172,7 +172,7 @@ fn rejects_pushes_with_unusable_names() {
 }
 
 #[test]
-fn rules_decide() {
+fn the_settings_decide() {
     let mut limits = OtlpLimits::default();
     limits.resource_attributes.attributes_config = vec![
         rule(AttributeAction::IndexLabel, "team.name"),
@@ -268,8 +268,8 @@ fn omits_rows_with_invalid_utf8_labels() {
         attributes: vec![attribute("service.name", service)],
         scopes: vec![ScopeLogs { scope: Scope::default(), records }],
     };
-    let rules = rules(&limits);
-    let mapping = Mapping { rules: &rules, discover: &[], now: Timestamp::MIN, watched: None };
+    let actions = actions(&limits);
+    let mapping = Mapping { actions: &actions, discover: &[], now: Timestamp::MIN, watched: None };
     let logs = vec![
         of_service(b"\xff", vec![Record::default()]),
         of_service(b"a", vec![record(b"\xff"), record(b"b")]),
@@ -308,8 +308,8 @@ fn limits_generated_data() {
 #[test]
 fn lines_and_metadata_are_not_copied() {
     let body = Bytes::from(of_record(log("a line", vec![pair("name", text("value"))])).encode_to_vec());
-    let rules = rules(&OtlpLimits::default());
-    let mapping = Mapping { rules: &rules, discover: &[], now: Timestamp::MIN, watched: None };
+    let actions = actions(&OtlpLimits::default());
+    let mapping = Mapping { actions: &actions, discover: &[], now: Timestamp::MIN, watched: None };
     let streams = streams_of(read_otlp_protobuf(&body).unwrap(), mapping, Allowance::of(1000)).unwrap();
     let entry = &streams[0].entries[0];
     for part in [&entry.line, &entry.metadata[0].name, &entry.metadata[0].value] {

@@ -9,29 +9,29 @@ use larch_types::Labels;
 use parking_lot::Mutex;
 use tracing::warn;
 
-use crate::attributes::OtlpRules;
+use crate::attributes::OtlpActions;
 
 /// Compiled limits of a tenant, shared by all of its pushes.
 #[derive(Debug)]
-pub(crate) struct Rules {
+pub(crate) struct CompiledLimits {
     pub(crate) limits: Arc<LimitsSettings>,
     /// `None` if level detection is disabled.
     pub(crate) levels: Option<LevelDetector>,
     /// `None` without `discover_generic_fields`.
     pub(crate) fields: Option<FieldFinder>,
-    pub(crate) otlp: OtlpRules,
+    pub(crate) otlp: OtlpActions,
     /// Sorted by priority, highest first, then by name.
-    policies: Vec<SelectorRule<Arc<str>>>,
+    policies: Vec<SelectorValue<Arc<str>>>,
     /// Policies that any setting of the tenant names.
     policy_names: HashSet<Arc<str>>,
     /// Retention in hours, sorted by priority, highest first.
-    retention: Vec<SelectorRule<Arc<str>>>,
+    retention: Vec<SelectorValue<Arc<str>>>,
     default_retention: Arc<str>,
 }
 
 /// A value for all streams that match a selector.
 #[derive(Debug)]
-struct SelectorRule<T> {
+struct SelectorValue<T> {
     priority: i64,
     matchers: Vec<LabelMatcher>,
     value: T,
@@ -41,8 +41,8 @@ struct SelectorRule<T> {
 pub(crate) const NO_POLICY: &str = "*";
 const NANOS_PER_HOUR: i64 = 3_600_000_000_000;
 
-impl Rules {
-    fn new(limits: Arc<LimitsSettings>, defaults: &RuleDefaults) -> Self {
+impl CompiledLimits {
+    fn new(limits: Arc<LimitsSettings>, defaults: &LimitDefaults) -> Self {
         let looks_for_levels = limits.allow_structured_metadata && limits.discover_log_levels;
         let depth = i64::from(limits.log_level_from_json_max_depth);
         let mut policies = Vec::new();
@@ -70,7 +70,7 @@ impl Rules {
             fields: FieldFinder::new(&limits.discover_generic_fields.fields)
                 .filter(|_| limits.allow_structured_metadata),
             levels: looks_for_levels.then(|| LevelDetector::new(&limits.log_level_fields, depth)),
-            otlp: OtlpRules::new(&limits.otlp_config, &defaults.label_attributes),
+            otlp: OtlpActions::new(&limits.otlp_config, &defaults.label_attributes),
             policies,
             policy_names,
             retention,
@@ -111,7 +111,7 @@ fn hours(nanos: i64) -> Arc<str> {
 }
 
 /// Compiles a selector. An invalid one is ignored, so its streams get the default.
-fn selected<T>(selector: &str, priority: i64, value: T) -> Option<SelectorRule<T>> {
+fn selected<T>(selector: &str, priority: i64, value: T) -> Option<SelectorValue<T>> {
     let matchers = match parse_any_selector(selector) {
         Ok(matchers) => matchers,
         Err(error) => {
@@ -121,10 +121,10 @@ fn selected<T>(selector: &str, priority: i64, value: T) -> Option<SelectorRule<T
     };
     // This cannot fail, because the parser has already compiled the selector.
     let matchers = matchers.iter().map(LabelMatcher::new).collect::<Result<_, _>>().ok()?;
-    Some(SelectorRule { priority, matchers, value })
+    Some(SelectorValue { priority, matchers, value })
 }
 
-fn first_that_fits<'s, T>(selected: &'s [SelectorRule<T>], labels: &Labels) -> Option<&'s T> {
+fn first_that_fits<'s, T>(selected: &'s [SelectorValue<T>], labels: &Labels) -> Option<&'s T> {
     let fits =
         |matcher: &LabelMatcher| matcher.matches(labels.get(matcher.name()).unwrap_or_default().as_bytes());
     selected.iter().find(|one| one.matchers.iter().all(fits)).map(|one| &one.value)
@@ -132,7 +132,7 @@ fn first_that_fits<'s, T>(selected: &'s [SelectorRule<T>], labels: &Labels) -> O
 
 /// Defaults for all tenants.
 #[derive(Debug, Default)]
-pub(crate) struct RuleDefaults {
+pub(crate) struct LimitDefaults {
     /// Default policies, which a tenant can override.
     pub(crate) policies: BTreeMap<String, Vec<PriorityStream>>,
     /// OTLP resource attributes that become labels.
@@ -141,32 +141,32 @@ pub(crate) struct RuleDefaults {
 
 /// Cache of compiled limits. Tenants without overrides share one entry.
 #[derive(Debug)]
-pub(crate) struct RuleBook {
-    defaults: RuleDefaults,
+pub(crate) struct LimitsCache {
+    defaults: LimitDefaults,
     /// Keyed by the address of the limits. The entry keeps the limits alive, so the address stays unique.
-    made: Mutex<HashMap<usize, Arc<Rules>>>,
+    entries: Mutex<HashMap<usize, Arc<CompiledLimits>>>,
 }
 
 /// Maximum size of the cache. Beyond it, all entries are dropped, including outdated ones.
-const MAX_RULES: usize = 4096;
+const MAX_ENTRIES: usize = 4096;
 
-impl RuleBook {
-    pub(crate) fn new(defaults: RuleDefaults) -> Self {
-        Self { defaults, made: Mutex::default() }
+impl LimitsCache {
+    pub(crate) fn new(defaults: LimitDefaults) -> Self {
+        Self { defaults, entries: Mutex::default() }
     }
 
-    pub(crate) fn rules(&self, limits: Arc<LimitsSettings>) -> Arc<Rules> {
-        let mut made = self.made.lock();
+    pub(crate) fn get(&self, limits: Arc<LimitsSettings>) -> Arc<CompiledLimits> {
+        let mut entries = self.entries.lock();
         let key = Arc::as_ptr(&limits).addr();
-        if let Some(rules) = made.get(&key) {
-            return Arc::clone(rules);
+        if let Some(compiled) = entries.get(&key) {
+            return Arc::clone(compiled);
         }
-        if made.len() >= MAX_RULES {
-            made.clear();
+        if entries.len() >= MAX_ENTRIES {
+            entries.clear();
         }
-        let rules = Arc::new(Rules::new(limits, &self.defaults));
-        made.insert(key, Arc::clone(&rules));
-        rules
+        let compiled = Arc::new(CompiledLimits::new(limits, &self.defaults));
+        entries.insert(key, Arc::clone(&compiled));
+        compiled
     }
 }
 
@@ -199,10 +199,10 @@ mod tests {
             ],
             ..LimitsSettings::default()
         };
-        let book = RuleBook::new(RuleDefaults { policies, ..RuleDefaults::default() });
+        let cache = LimitsCache::new(LimitDefaults { policies, ..LimitDefaults::default() });
         let limits = Arc::new(limits);
-        let rules = book.rules(Arc::clone(&limits));
-        assert!(Arc::ptr_eq(&rules, &book.rules(limits)), "made once");
+        let compiled = cache.get(Arc::clone(&limits));
+        assert!(Arc::ptr_eq(&compiled, &cache.get(limits)), "compiled once");
         for (text, policy, hours) in [
             (r#"{app="x"}"#, Some("wide"), "24"),
             (r#"{app="y"}"#, Some("a"), "1"),
@@ -211,8 +211,8 @@ mod tests {
             (r#"{env="q"}"#, None, "1"),
         ] {
             let labels: Labels = text.parse().unwrap();
-            assert_eq!(rules.policy(&labels).as_deref(), policy, "{text}");
-            assert_eq!(&*rules.retention_hours(&labels), hours, "{text}");
+            assert_eq!(compiled.policy(&labels).as_deref(), policy, "{text}");
+            assert_eq!(&*compiled.retention_hours(&labels), hours, "{text}");
         }
     }
 }
