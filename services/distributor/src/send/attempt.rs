@@ -134,7 +134,7 @@ impl AttemptCall {
         }
     }
 
-    /// Slow ingesters become suspects, so the next try uses them only if it must.
+    /// Slow ingesters become suspects, so the next round uses them only if it must.
     fn give_up(&self, ingesters: &Arc<Ingesters>, tally: &Tally) -> AttemptFailure {
         for node in self.attempt.replicas().filter(|node| !tally.stored.contains(node)) {
             ingesters.suspect(node);
