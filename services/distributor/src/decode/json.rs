@@ -9,12 +9,12 @@ mod stream;
 use std::fmt;
 
 use bytes::Bytes;
-use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde::de::{DeserializeSeed, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
+use super::seeds::{AnyValue, Key, ObjectValue};
 use super::{Allowance, DecodeError};
 use crate::pushed::PushedStream;
-pub(super) use entry::OrNull;
-use stream::StreamSeed;
+use stream::StreamVisitor;
 
 /// The JSON format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,7 +34,7 @@ pub(crate) fn read_json(
 ) -> Result<Vec<PushedStream>, DecodeError> {
     let reading = ParseContext { body, dialect, allowance };
     let mut deserializer = serde_json::Deserializer::from_slice(reading.body);
-    PushSeed(&reading).deserialize(&mut deserializer).map_err(|error| allowance.explain(&error))
+    AnyValue(PushVisitor(&reading)).deserialize(&mut deserializer).map_err(|error| allowance.explain(&error))
 }
 
 /// State shared by all deserializers of one push.
@@ -51,17 +51,9 @@ impl ParseContext<'_> {
 }
 
 /// `null` or an object.
-struct PushSeed<'r>(&'r ParseContext<'r>);
+struct PushVisitor<'r>(&'r ParseContext<'r>);
 
-impl<'de> DeserializeSeed<'de> for PushSeed<'_> {
-    type Value = Vec<PushedStream>;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
-        deserializer.deserialize_any(self)
-    }
-}
-
-impl<'de> Visitor<'de> for PushSeed<'_> {
+impl<'de> Visitor<'de> for PushVisitor<'_> {
     type Value = Vec<PushedStream>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -76,7 +68,7 @@ impl<'de> Visitor<'de> for PushSeed<'_> {
         let mut streams = Vec::new();
         while let Some(key) = map.next_key_seed(Key::in_any_case(&["streams"]))? {
             match key {
-                Some(_) => map.next_value_seed(StreamsSeed(self.0, &mut streams))?,
+                Some(_) => map.next_value_seed(AnyValue(StreamsVisitor(self.0, &mut streams)))?,
                 None => drop(map.next_value::<IgnoredAny>()?),
             }
         }
@@ -85,17 +77,9 @@ impl<'de> Visitor<'de> for PushSeed<'_> {
 }
 
 /// `null` or an array of streams.
-struct StreamsSeed<'r>(&'r ParseContext<'r>, &'r mut Vec<PushedStream>);
+struct StreamsVisitor<'r>(&'r ParseContext<'r>, &'r mut Vec<PushedStream>);
 
-impl<'de> DeserializeSeed<'de> for StreamsSeed<'_> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
-        deserializer.deserialize_any(self)
-    }
-}
-
-impl<'de> Visitor<'de> for StreamsSeed<'_> {
+impl<'de> Visitor<'de> for StreamsVisitor<'_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -107,89 +91,11 @@ impl<'de> Visitor<'de> for StreamsSeed<'_> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<(), A::Error> {
-        while let Some(stream) = list.next_element_seed(StreamSeed(self.0))? {
+        while let Some(stream) = list.next_element_seed(ObjectValue(StreamVisitor(self.0)))? {
             self.0.take_one()?;
             self.1.push(stream);
         }
         Ok(())
-    }
-}
-
-/// Deserializes a key into its index in a list of known keys.
-pub(super) struct Key {
-    pub(super) known: &'static [&'static str],
-    /// Compares a known key with the received one.
-    pub(super) is: fn(&[u8], &[u8]) -> bool,
-}
-
-impl Key {
-    fn exactly(known: &'static [&'static str]) -> Self {
-        Self { known, is: |known, key| known == key }
-    }
-
-    /// Ignores case, like Go when it decodes JSON into structs.
-    fn in_any_case(known: &'static [&'static str]) -> Self {
-        Self { known, is: |known, key| known.eq_ignore_ascii_case(key) }
-    }
-}
-
-impl<'de> DeserializeSeed<'de> for Key {
-    type Value = Option<usize>;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Option<usize>, D::Error> {
-        deserializer.deserialize_bytes(self)
-    }
-}
-
-impl Visitor<'_> for Key {
-    type Value = Option<usize>;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a key")
-    }
-
-    fn visit_bytes<E: Error>(self, key: &[u8]) -> Result<Option<usize>, E> {
-        Ok(self.known.iter().position(|known| (self.is)(known.as_bytes(), key)))
-    }
-
-    fn visit_str<E: Error>(self, key: &str) -> Result<Option<usize>, E> {
-        self.visit_bytes(key.as_bytes())
-    }
-}
-
-/// Deserializes a string as bytes. Strings without escapes are slices of the body.
-pub(super) struct Raw<'r>(pub(super) &'r Bytes);
-
-impl<'de> DeserializeSeed<'de> for Raw<'_> {
-    type Value = Bytes;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Bytes, D::Error> {
-        deserializer.deserialize_bytes(self)
-    }
-}
-
-impl<'de> Visitor<'de> for Raw<'_> {
-    type Value = Bytes;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a string")
-    }
-
-    fn visit_borrowed_bytes<E: Error>(self, bytes: &'de [u8]) -> Result<Bytes, E> {
-        // Borrowed data is part of the body.
-        Ok(self.0.slice_ref(bytes))
-    }
-
-    fn visit_bytes<E: Error>(self, bytes: &[u8]) -> Result<Bytes, E> {
-        Ok(Bytes::copy_from_slice(bytes))
-    }
-
-    fn visit_borrowed_str<E: Error>(self, text: &'de str) -> Result<Bytes, E> {
-        self.visit_borrowed_bytes(text.as_bytes())
-    }
-
-    fn visit_str<E: Error>(self, text: &str) -> Result<Bytes, E> {
-        self.visit_bytes(text.as_bytes())
     }
 }
 

@@ -8,6 +8,7 @@ mod json;
 mod message;
 pub(crate) mod otlp;
 mod protobuf;
+mod seeds;
 
 pub(crate) use allowance::Allowance;
 use allowance::MAX_COPIED_BYTES;

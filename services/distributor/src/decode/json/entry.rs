@@ -3,23 +3,16 @@
 use std::fmt;
 
 use bytes::Bytes;
-use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde::de::{Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
-use super::{Key, ParseContext, Raw};
+use super::ParseContext;
+use crate::decode::seeds::{Key, ObjectValue, OrNull, Raw, StringValue};
 use crate::pushed::{PushedEntry, PushedPair, PushedTime};
 
 /// `[time, line, metadata, …]`, or `null`.
-pub(super) struct EntrySeed<'r>(pub(super) &'r ParseContext<'r>);
+pub(super) struct EntryVisitor<'r>(pub(super) &'r ParseContext<'r>);
 
-impl<'de> DeserializeSeed<'de> for EntrySeed<'_> {
-    type Value = Option<PushedEntry>;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
-        deserializer.deserialize_any(self)
-    }
-}
-
-impl<'de> Visitor<'de> for EntrySeed<'_> {
+impl<'de> Visitor<'de> for EntryVisitor<'_> {
     type Value = Option<PushedEntry>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -31,9 +24,9 @@ impl<'de> Visitor<'de> for EntrySeed<'_> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Self::Value, A::Error> {
-        let time = list.next_element_seed(Nanos)?.unwrap_or(PushedTime::MISSING);
+        let time = list.next_element_seed(StringValue(Nanos))?.unwrap_or(PushedTime::MISSING);
         let line = list.next_element_seed(Raw(self.0.body))?.unwrap_or_default();
-        let metadata = list.next_element_seed(MetadataSeed(self.0))?.unwrap_or_default();
+        let metadata = list.next_element_seed(ObjectValue(MetadataVisitor(self.0)))?.unwrap_or_default();
         while list.next_element::<IgnoredAny>()?.is_some() {}
         Ok(Some(PushedEntry { time, line, metadata }))
     }
@@ -41,14 +34,6 @@ impl<'de> Visitor<'de> for EntrySeed<'_> {
 
 /// Deserializes nanoseconds from a string.
 struct Nanos;
-
-impl<'de> DeserializeSeed<'de> for Nanos {
-    type Value = PushedTime;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<PushedTime, D::Error> {
-        deserializer.deserialize_str(self)
-    }
-}
 
 impl Visitor<'_> for Nanos {
     type Value = PushedTime;
@@ -65,17 +50,9 @@ impl Visitor<'_> for Nanos {
 }
 
 /// Deserializes an object of strings. Duplicate names are kept.
-struct MetadataSeed<'r>(&'r ParseContext<'r>);
+struct MetadataVisitor<'r>(&'r ParseContext<'r>);
 
-impl<'de> DeserializeSeed<'de> for MetadataSeed<'_> {
-    type Value = Vec<PushedPair>;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
-        deserializer.deserialize_map(self)
-    }
-}
-
-impl<'de> Visitor<'de> for MetadataSeed<'_> {
+impl<'de> Visitor<'de> for MetadataVisitor<'_> {
     type Value = Vec<PushedPair>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -94,17 +71,9 @@ impl<'de> Visitor<'de> for MetadataSeed<'_> {
 }
 
 /// Deserializes `{"ts": …, "line": …, "structuredMetadata": …}` or `null`. Null fields count as missing.
-pub(super) struct LegacyEntrySeed<'r>(pub(super) &'r ParseContext<'r>);
+pub(super) struct LegacyEntryVisitor<'r>(pub(super) &'r ParseContext<'r>);
 
-impl<'de> DeserializeSeed<'de> for LegacyEntrySeed<'_> {
-    type Value = Option<PushedEntry>;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
-        deserializer.deserialize_any(self)
-    }
-}
-
-impl<'de> Visitor<'de> for LegacyEntrySeed<'_> {
+impl<'de> Visitor<'de> for LegacyEntryVisitor<'_> {
     type Value = Option<PushedEntry>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -119,10 +88,15 @@ impl<'de> Visitor<'de> for LegacyEntrySeed<'_> {
         let mut entry = PushedEntry { time: PushedTime::MISSING, line: Bytes::new(), metadata: Vec::new() };
         while let Some(key) = map.next_key_seed(Key::in_any_case(&["ts", "line", "structuredMetadata"]))? {
             match key {
-                Some(0) => entry.time = map.next_value_seed(OrNull(Rfc3339))?.unwrap_or(PushedTime::MISSING),
+                Some(0) => {
+                    entry.time =
+                        map.next_value_seed(OrNull(StringValue(Rfc3339)))?.unwrap_or(PushedTime::MISSING)
+                }
                 Some(1) => entry.line = map.next_value_seed(OrNull(Raw(self.0.body)))?.unwrap_or_default(),
                 Some(2) => {
-                    entry.metadata = map.next_value_seed(OrNull(MetadataSeed(self.0)))?.unwrap_or_default();
+                    entry.metadata = map
+                        .next_value_seed(OrNull(ObjectValue(MetadataVisitor(self.0))))?
+                        .unwrap_or_default();
                 }
                 _ => drop(map.next_value::<IgnoredAny>()?),
             }
@@ -131,47 +105,8 @@ impl<'de> Visitor<'de> for LegacyEntrySeed<'_> {
     }
 }
 
-/// Deserializes `null` or the inner value.
-pub(in crate::decode) struct OrNull<S>(pub(in crate::decode) S);
-
-impl<'de, S: DeserializeSeed<'de>> DeserializeSeed<'de> for OrNull<S> {
-    type Value = Option<S::Value>;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
-        deserializer.deserialize_option(self)
-    }
-}
-
-impl<'de, S: DeserializeSeed<'de>> Visitor<'de> for OrNull<S> {
-    type Value = Option<S::Value>;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a value or null")
-    }
-
-    fn visit_none<E>(self) -> Result<Self::Value, E> {
-        Ok(None)
-    }
-
-    fn visit_unit<E>(self) -> Result<Self::Value, E> {
-        Ok(None)
-    }
-
-    fn visit_some<D: Deserializer<'de>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
-        self.0.deserialize(deserializer).map(Some)
-    }
-}
-
 /// Deserializes an RFC 3339 time with any offset and up to nine fractional digits.
 struct Rfc3339;
-
-impl<'de> DeserializeSeed<'de> for Rfc3339 {
-    type Value = PushedTime;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<PushedTime, D::Error> {
-        deserializer.deserialize_str(self)
-    }
-}
 
 impl Visitor<'_> for Rfc3339 {
     type Value = PushedTime;

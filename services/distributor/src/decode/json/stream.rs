@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use bytes::Bytes;
-use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde::de::{Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
-use super::entry::{EntrySeed, LegacyEntrySeed};
-use super::{Dialect, Key, ParseContext, Raw};
+use super::entry::{EntryVisitor, LegacyEntryVisitor};
+use super::{Dialect, ParseContext};
+use crate::decode::seeds::{AnyValue, Key, ObjectValue, Raw};
 use crate::pushed::{PushedEntry, PushedLabels, PushedStream};
 
 const LABELS: usize = 0;
@@ -25,17 +26,9 @@ impl Dialect {
     }
 }
 
-pub(super) struct StreamSeed<'r>(pub(super) &'r ParseContext<'r>);
+pub(super) struct StreamVisitor<'r>(pub(super) &'r ParseContext<'r>);
 
-impl<'de> DeserializeSeed<'de> for StreamSeed<'_> {
-    type Value = PushedStream;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<PushedStream, D::Error> {
-        deserializer.deserialize_map(self)
-    }
-}
-
-impl<'de> Visitor<'de> for StreamSeed<'_> {
+impl<'de> Visitor<'de> for StreamVisitor<'_> {
     type Value = PushedStream;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -49,12 +42,12 @@ impl<'de> Visitor<'de> for StreamSeed<'_> {
         while let Some(key) = map.next_key_seed(reading.dialect.key())? {
             match key {
                 Some(LABELS) => labels = PushedLabels::Text(map.next_value_seed(Raw(reading.body))?),
-                Some(STREAM) => labels = PushedLabels::Pairs(map.next_value_seed(LabelsSeed(reading))?),
-                Some(ENTRIES) => {
-                    map.next_value_seed(EntriesSeed { reading, legacy: true, entries: &mut entries })?;
+                Some(STREAM) => {
+                    labels = PushedLabels::Pairs(map.next_value_seed(ObjectValue(LabelsVisitor(reading)))?)
                 }
-                Some(VALUES) => {
-                    map.next_value_seed(EntriesSeed { reading, legacy: false, entries: &mut entries })?;
+                Some(key @ (ENTRIES | VALUES)) => {
+                    let visitor = EntriesVisitor { reading, legacy: key == ENTRIES, entries: &mut entries };
+                    map.next_value_seed(AnyValue(visitor))?;
                 }
                 _ => drop(map.next_value::<IgnoredAny>()?),
             }
@@ -64,21 +57,13 @@ impl<'de> Visitor<'de> for StreamSeed<'_> {
 }
 
 /// Deserializes `null` or an array of rows in either format.
-struct EntriesSeed<'r> {
+struct EntriesVisitor<'r> {
     reading: &'r ParseContext<'r>,
     legacy: bool,
     entries: &'r mut Vec<PushedEntry>,
 }
 
-impl<'de> DeserializeSeed<'de> for EntriesSeed<'_> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
-        deserializer.deserialize_any(self)
-    }
-}
-
-impl<'de> Visitor<'de> for EntriesSeed<'_> {
+impl<'de> Visitor<'de> for EntriesVisitor<'_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -92,9 +77,9 @@ impl<'de> Visitor<'de> for EntriesSeed<'_> {
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<(), A::Error> {
         loop {
             let entry = if self.legacy {
-                list.next_element_seed(LegacyEntrySeed(self.reading))?
+                list.next_element_seed(AnyValue(LegacyEntryVisitor(self.reading)))?
             } else {
-                list.next_element_seed(EntrySeed(self.reading))?
+                list.next_element_seed(AnyValue(EntryVisitor(self.reading)))?
             };
             match entry {
                 None => return Ok(()),
@@ -111,17 +96,9 @@ impl<'de> Visitor<'de> for EntriesSeed<'_> {
 
 /// Deserializes labels. Values that are not strings are kept as JSON text. For duplicate names, the last
 /// value wins.
-struct LabelsSeed<'r>(&'r ParseContext<'r>);
+struct LabelsVisitor<'r>(&'r ParseContext<'r>);
 
-impl<'de> DeserializeSeed<'de> for LabelsSeed<'_> {
-    type Value = Vec<(String, String)>;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
-        deserializer.deserialize_map(self)
-    }
-}
-
-impl<'de> Visitor<'de> for LabelsSeed<'_> {
+impl<'de> Visitor<'de> for LabelsVisitor<'_> {
     type Value = Vec<(String, String)>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -8,12 +8,12 @@ mod scalar;
 use std::fmt;
 
 use bytes::Bytes;
-use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde::de::{DeserializeSeed, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
 use super::{Attribute, RECORD_ELEMENTS, Record, ResourceLogs, Scope, ScopeLogs, Value};
-use crate::decode::json::{Key, OrNull, Raw};
+use crate::decode::seeds::{AnyValue, Key, OrNull, Raw, StringValue};
 use crate::decode::{Allowance, DecodeError};
-use scalar::{Base64, Double, HexId, Severity, integer};
+use scalar::{Base64, Double, HexId, Integer, Severity};
 
 /// Decodes an `ExportLogsServiceRequest`.
 pub(crate) fn read_otlp_json(
@@ -23,7 +23,7 @@ pub(crate) fn read_otlp_json(
     let reading = ParseContext { body, allowance };
     let mut request = Request::default();
     let mut deserializer = serde_json::Deserializer::from_slice(reading.body);
-    Object(&reading, &mut request)
+    AnyValue(Object(&reading, &mut request))
         .deserialize(&mut deserializer)
         .map_err(|error| allowance.explain(&error))?;
     Ok(request.0)
@@ -42,12 +42,7 @@ trait Fields<'de>: Default {
     const ELEMENTS: u32 = 1;
 
     /// Deserializes the field with this index.
-    fn read<A: MapAccess<'de>>(
-        &mut self,
-        key: usize,
-        map: &mut A,
-        reading: &ParseContext<'_>,
-    ) -> Result<(), A::Error>;
+    fn read<A: MapAccess<'de>>(&mut self, key: usize, field: Field<'_, A>) -> Result<(), A::Error>;
 }
 
 #[derive(Default)]
@@ -56,33 +51,23 @@ struct Request(Vec<ResourceLogs>);
 impl<'de> Fields<'de> for Request {
     const KEYS: &'static [&'static str] = &["resourceLogs"];
 
-    fn read<A: MapAccess<'de>>(
-        &mut self,
-        _: usize,
-        map: &mut A,
-        reading: &ParseContext<'_>,
-    ) -> Result<(), A::Error> {
-        map.next_value_seed(List(reading, &mut self.0))
+    fn read<A: MapAccess<'de>>(&mut self, _: usize, field: Field<'_, A>) -> Result<(), A::Error> {
+        field.list(&mut self.0)
     }
 }
 
 impl<'de> Fields<'de> for ResourceLogs {
     const KEYS: &'static [&'static str] = &["resource", "scopeLogs"];
 
-    fn read<A: MapAccess<'de>>(
-        &mut self,
-        key: usize,
-        map: &mut A,
-        reading: &ParseContext<'_>,
-    ) -> Result<(), A::Error> {
+    fn read<A: MapAccess<'de>>(&mut self, key: usize, field: Field<'_, A>) -> Result<(), A::Error> {
         match key {
             0 => {
                 let mut resource = Resource::default();
-                map.next_value_seed(Object(reading, &mut resource))?;
+                field.object(&mut resource)?;
                 self.attributes.extend(resource.0);
                 Ok(())
             }
-            _ => map.next_value_seed(List(reading, &mut self.scopes)),
+            _ => field.list(&mut self.scopes),
         }
     }
 }
@@ -93,28 +78,18 @@ struct Resource(Vec<Attribute>);
 impl<'de> Fields<'de> for Resource {
     const KEYS: &'static [&'static str] = &["attributes"];
 
-    fn read<A: MapAccess<'de>>(
-        &mut self,
-        _: usize,
-        map: &mut A,
-        reading: &ParseContext<'_>,
-    ) -> Result<(), A::Error> {
-        map.next_value_seed(List(reading, &mut self.0))
+    fn read<A: MapAccess<'de>>(&mut self, _: usize, field: Field<'_, A>) -> Result<(), A::Error> {
+        field.list(&mut self.0)
     }
 }
 
 impl<'de> Fields<'de> for ScopeLogs {
     const KEYS: &'static [&'static str] = &["scope", "logRecords"];
 
-    fn read<A: MapAccess<'de>>(
-        &mut self,
-        key: usize,
-        map: &mut A,
-        reading: &ParseContext<'_>,
-    ) -> Result<(), A::Error> {
+    fn read<A: MapAccess<'de>>(&mut self, key: usize, field: Field<'_, A>) -> Result<(), A::Error> {
         match key {
-            0 => map.next_value_seed(Object(reading, &mut self.scope)),
-            _ => map.next_value_seed(List(reading, &mut self.records)),
+            0 => field.object(&mut self.scope),
+            _ => field.list(&mut self.records),
         }
     }
 }
@@ -122,17 +97,12 @@ impl<'de> Fields<'de> for ScopeLogs {
 impl<'de> Fields<'de> for Scope {
     const KEYS: &'static [&'static str] = &["name", "version", "attributes", "droppedAttributesCount"];
 
-    fn read<A: MapAccess<'de>>(
-        &mut self,
-        key: usize,
-        map: &mut A,
-        reading: &ParseContext<'_>,
-    ) -> Result<(), A::Error> {
+    fn read<A: MapAccess<'de>>(&mut self, key: usize, field: Field<'_, A>) -> Result<(), A::Error> {
         match key {
-            0 => self.name = text(map, reading)?,
-            1 => self.version = text(map, reading)?,
-            2 => map.next_value_seed(List(reading, &mut self.attributes))?,
-            _ => self.dropped_attributes = integer(map)?,
+            0 => self.name = field.text()?,
+            1 => self.version = field.text()?,
+            2 => field.list(&mut self.attributes)?,
+            _ => self.dropped_attributes = field.integer()?,
         }
         Ok(())
     }
@@ -154,25 +124,20 @@ impl<'de> Fields<'de> for Record {
     ];
     const ELEMENTS: u32 = RECORD_ELEMENTS;
 
-    fn read<A: MapAccess<'de>>(
-        &mut self,
-        key: usize,
-        map: &mut A,
-        reading: &ParseContext<'_>,
-    ) -> Result<(), A::Error> {
+    fn read<A: MapAccess<'de>>(&mut self, key: usize, field: Field<'_, A>) -> Result<(), A::Error> {
         match key {
-            0 => self.time = integer(map)?,
-            1 => self.observed = integer(map)?,
-            2 => self.severity_number = map.next_value_seed(Severity)?,
-            3 => self.severity_text = text(map, reading)?,
-            4 => map.next_value_seed(Object(reading, &mut self.body))?,
-            5 => map.next_value_seed(List(reading, &mut self.attributes))?,
-            6 => self.dropped_attributes = integer(map)?,
-            7 => self.flags = integer(map)?,
-            8 => self.trace_id = map.next_value_seed(OrNull(HexId { digits: 32 }))?.unwrap_or(0),
+            0 => self.time = field.integer()?,
+            1 => self.observed = field.integer()?,
+            2 => self.severity_number = field.map.next_value_seed(AnyValue(Severity))?,
+            3 => self.severity_text = field.text()?,
+            4 => field.object(&mut self.body)?,
+            5 => field.list(&mut self.attributes)?,
+            6 => self.dropped_attributes = field.integer()?,
+            7 => self.flags = field.integer()?,
+            8 => self.trace_id = field.encoded(HexId { digits: 32 })?,
             // Span ids have 16 digits.
-            9 => self.span_id = map.next_value_seed(OrNull(HexId { digits: 16 }))?.unwrap_or(0) as u64,
-            _ => self.event_name = text(map, reading)?,
+            9 => self.span_id = field.encoded(HexId { digits: 16 })? as u64,
+            _ => self.event_name = field.text()?,
         }
         Ok(())
     }
@@ -181,15 +146,10 @@ impl<'de> Fields<'de> for Record {
 impl<'de> Fields<'de> for Attribute {
     const KEYS: &'static [&'static str] = &["key", "value"];
 
-    fn read<A: MapAccess<'de>>(
-        &mut self,
-        key: usize,
-        map: &mut A,
-        reading: &ParseContext<'_>,
-    ) -> Result<(), A::Error> {
+    fn read<A: MapAccess<'de>>(&mut self, key: usize, field: Field<'_, A>) -> Result<(), A::Error> {
         match key {
-            0 => self.key = text(map, reading)?,
-            _ => map.next_value_seed(Object(reading, &mut self.value))?,
+            0 => self.key = field.text()?,
+            _ => field.object(&mut self.value)?,
         }
         Ok(())
     }
@@ -199,28 +159,23 @@ impl<'de> Fields<'de> for Value {
     const KEYS: &'static [&'static str] =
         &["stringValue", "boolValue", "intValue", "doubleValue", "arrayValue", "kvlistValue", "bytesValue"];
 
-    fn read<A: MapAccess<'de>>(
-        &mut self,
-        key: usize,
-        map: &mut A,
-        reading: &ParseContext<'_>,
-    ) -> Result<(), A::Error> {
+    fn read<A: MapAccess<'de>>(&mut self, key: usize, field: Field<'_, A>) -> Result<(), A::Error> {
         match key {
-            0 => *self = Self::Text(text(map, reading)?),
-            1 => *self = Self::Bool(map.next_value::<Option<bool>>()?.unwrap_or_default()),
-            2 => *self = Self::Int(integer(map)?),
-            3 => *self = Self::Double(map.next_value_seed(Double)?),
+            0 => *self = Self::Text(field.text()?),
+            1 => *self = Self::Bool(field.map.next_value::<Option<bool>>()?.unwrap_or_default()),
+            2 => *self = Self::Int(field.integer()?),
+            3 => *self = Self::Double(field.map.next_value_seed(AnyValue(Double))?),
             4 => {
                 let mut list = Values::default();
-                map.next_value_seed(Object(reading, &mut list))?;
+                field.object(&mut list)?;
                 *self = Self::List(list.0);
             }
             5 => {
                 let mut list = Values::default();
-                map.next_value_seed(Object(reading, &mut list))?;
+                field.object(&mut list)?;
                 *self = Self::Map(list.0);
             }
-            _ => *self = Self::Bytes(map.next_value_seed(OrNull(Base64))?.unwrap_or_default()),
+            _ => *self = Self::Bytes(field.encoded(Base64)?),
         }
         Ok(())
     }
@@ -238,30 +193,43 @@ impl<T> Default for Values<T> {
 impl<'de, T: Fields<'de>> Fields<'de> for Values<T> {
     const KEYS: &'static [&'static str] = &["values"];
 
-    fn read<A: MapAccess<'de>>(
-        &mut self,
-        _: usize,
-        map: &mut A,
-        reading: &ParseContext<'_>,
-    ) -> Result<(), A::Error> {
-        map.next_value_seed(List(reading, &mut self.0))
+    fn read<A: MapAccess<'de>>(&mut self, _: usize, field: Field<'_, A>) -> Result<(), A::Error> {
+        field.list(&mut self.0)
     }
 }
 
-fn text<'de, A: MapAccess<'de>>(map: &mut A, reading: &ParseContext<'_>) -> Result<Bytes, A::Error> {
-    Ok(map.next_value_seed(OrNull(Raw(reading.body)))?.unwrap_or_default())
+/// The value of the key that was just read. `null` gives the default of each type.
+struct Field<'f, A> {
+    map: &'f mut A,
+    reading: &'f ParseContext<'f>,
+}
+
+impl<'de, A: MapAccess<'de>> Field<'_, A> {
+    fn object<T: Fields<'de>>(self, message: &mut T) -> Result<(), A::Error> {
+        self.map.next_value_seed(AnyValue(Object(self.reading, message)))
+    }
+
+    fn list<T: Fields<'de>>(self, messages: &mut Vec<T>) -> Result<(), A::Error> {
+        self.map.next_value_seed(AnyValue(List(self.reading, messages)))
+    }
+
+    fn text(self) -> Result<Bytes, A::Error> {
+        Ok(self.map.next_value_seed(OrNull(Raw(self.reading.body)))?.unwrap_or_default())
+    }
+
+    /// Reads a string in an encoding such as base64.
+    fn encoded<V: Visitor<'de, Value: Default>>(self, encoding: V) -> Result<V::Value, A::Error> {
+        Ok(self.map.next_value_seed(OrNull(StringValue(encoding)))?.unwrap_or_default())
+    }
+
+    fn integer<T: TryFrom<i128>>(self) -> Result<T, A::Error> {
+        let number = self.map.next_value_seed(AnyValue(Integer))?;
+        T::try_from(number).map_err(|_| A::Error::custom(format_args!("the number {number} is out of range")))
+    }
 }
 
 /// `null` or an object.
 struct Object<'r, T>(&'r ParseContext<'r>, &'r mut T);
-
-impl<'de, T: Fields<'de>> DeserializeSeed<'de> for Object<'_, T> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
-        deserializer.deserialize_any(self)
-    }
-}
 
 impl<'de, T: Fields<'de>> Visitor<'de> for Object<'_, T> {
     type Value = ();
@@ -278,7 +246,7 @@ impl<'de, T: Fields<'de>> Visitor<'de> for Object<'_, T> {
         let Self(reading, message) = self;
         while let Some(key) = map.next_key_seed(Key { known: T::KEYS, is: is_key })? {
             match key {
-                Some(key) => message.read(key, &mut map, reading)?,
+                Some(key) => message.read(key, Field { map: &mut map, reading })?,
                 None => drop(map.next_value::<IgnoredAny>()?),
             }
         }
@@ -288,14 +256,6 @@ impl<'de, T: Fields<'de>> Visitor<'de> for Object<'_, T> {
 
 /// `null` or an array of objects.
 struct List<'r, T>(&'r ParseContext<'r>, &'r mut Vec<T>);
-
-impl<'de, T: Fields<'de>> DeserializeSeed<'de> for List<'_, T> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
-        deserializer.deserialize_any(self)
-    }
-}
 
 impl<'de, T: Fields<'de>> Visitor<'de> for List<'_, T> {
     type Value = ();
@@ -311,7 +271,7 @@ impl<'de, T: Fields<'de>> Visitor<'de> for List<'_, T> {
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<(), A::Error> {
         loop {
             let mut element = T::default();
-            if list.next_element_seed(Object(self.0, &mut element))?.is_none() {
+            if list.next_element_seed(AnyValue(Object(self.0, &mut element)))?.is_none() {
                 return Ok(());
             }
             self.0.allowance.take(T::ELEMENTS).map_err(A::Error::custom)?;

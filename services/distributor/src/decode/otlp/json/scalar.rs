@@ -5,24 +5,10 @@ use std::fmt;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, Visitor};
-
-/// Deserializes an integer and checks its range.
-pub(super) fn integer<'de, A: MapAccess<'de>, T: TryFrom<i128>>(map: &mut A) -> Result<T, A::Error> {
-    let number = map.next_value_seed(Integer)?;
-    T::try_from(number).map_err(|_| A::Error::custom(format_args!("the number {number} is out of range")))
-}
+use serde::de::{Error, Visitor};
 
 /// Deserializes an integer, also from a string. Null is 0.
-struct Integer;
-
-impl<'de> DeserializeSeed<'de> for Integer {
-    type Value = i128;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<i128, D::Error> {
-        deserializer.deserialize_any(self)
-    }
-}
+pub(super) struct Integer;
 
 /// Numbers from 2^64 on do not fit any field.
 const END_OF_INTEGERS: f64 = 18_446_744_073_709_551_616.0;
@@ -62,14 +48,6 @@ impl Visitor<'_> for Integer {
 /// Deserializes a number, also from a string, which can be `NaN` or `Infinity`. Null is 0.
 pub(super) struct Double;
 
-impl<'de> DeserializeSeed<'de> for Double {
-    type Value = f64;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<f64, D::Error> {
-        deserializer.deserialize_any(self)
-    }
-}
-
 impl Visitor<'_> for Double {
     type Value = f64;
 
@@ -100,14 +78,6 @@ impl Visitor<'_> for Double {
 
 /// Deserializes a `SeverityNumber` from its number or name.
 pub(super) struct Severity;
-
-impl<'de> DeserializeSeed<'de> for Severity {
-    type Value = i32;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<i32, D::Error> {
-        deserializer.deserialize_any(self)
-    }
-}
 
 /// Each name has four numbers: `INFO` is 9, `INFO2` to `INFO4` are 10 to 12.
 const SEVERITIES: [&str; 6] = ["TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL"];
@@ -161,14 +131,6 @@ pub(super) struct HexId {
     pub(super) digits: usize,
 }
 
-impl<'de> DeserializeSeed<'de> for HexId {
-    type Value = u128;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<u128, D::Error> {
-        deserializer.deserialize_str(self)
-    }
-}
-
 impl Visitor<'_> for HexId {
     type Value = u128;
 
@@ -188,14 +150,6 @@ impl Visitor<'_> for HexId {
 
 /// Deserializes base64.
 pub(super) struct Base64;
-
-impl<'de> DeserializeSeed<'de> for Base64 {
-    type Value = Bytes;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Bytes, D::Error> {
-        deserializer.deserialize_str(self)
-    }
-}
 
 impl Visitor<'_> for Base64 {
     type Value = Bytes;
