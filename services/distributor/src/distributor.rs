@@ -12,9 +12,10 @@ use larch_api::Tenancy;
 use larch_launch::{Frame, TenantLimits};
 use larch_limits::LimitsSettings;
 use larch_proto::{AppendRequest, AppendStream};
+use larch_rpc::CallContext;
 use larch_runtime::{BufferPool, Env};
 use larch_telemetry::{Throttle, outgoing_trace};
-use larch_types::{ErrorKind, RequestId, StreamId, TenantId, TraceContext};
+use larch_types::{ErrorKind, RequestId, StreamId, TenantId};
 use tracing::{Span, debug, info, warn};
 
 use crate::body::read_body;
@@ -22,7 +23,7 @@ use crate::check::{AcceptedStream, AcceptedVolume, CheckedPush};
 use crate::compiled_limits::{LimitDefaults, LimitsCache};
 use crate::decompress::SizeBound;
 use crate::error::PushError;
-use crate::failures::FailureLog;
+use crate::failures::{FailureLog, shortened};
 use crate::head::{Endpoint, Head};
 use crate::inflight::{HeldBytes, Inflight};
 use crate::label_rules::LabelValues;
@@ -91,8 +92,6 @@ const IDLE_BUFFER_BYTES: usize = 4 << 20;
 
 /// Maximum number of logged failures per second. A broken backend fails every push.
 const FAILURES_LOGGED_A_SECOND: u32 = 5;
-/// Size limit for logged messages, which can list thousands of rows.
-const MAX_LOGGED_BYTES: usize = 1024;
 
 impl Distributor {
     pub(crate) fn new(frame: &Frame, settings: DistributorSettings) -> Self {
@@ -249,8 +248,13 @@ impl Distributor {
             policy: "",
             internal: false,
         };
-        self.metrics.discarded(account, Reason::BodyTooLarge, volume);
-        self.usage.discarded(tenant, Reason::BodyTooLarge, volume);
+        self.discard(account, Reason::BodyTooLarge, volume);
+    }
+
+    /// Counts rejected rows.
+    fn discard(&self, account: Account<'_>, reason: Reason, volume: Volume) {
+        self.metrics.discarded(account, reason, volume);
+        self.usage.discarded(account.tenant, reason, volume);
     }
 
     async fn process(&self, arrival: Arrival) -> Result<PushOutcome, PushError> {
@@ -292,13 +296,9 @@ impl Distributor {
     }
 
     fn origin(&self, tenant: TenantId, request: Option<&RequestId>) -> Origin {
-        let random = self.env.random.next_u128();
-        let request = request.cloned().unwrap_or_else(|| RequestId::from_random(random as u64));
-        Origin {
-            tenant,
-            request,
-            trace: outgoing_trace(&Span::current()).unwrap_or_else(|| new_trace(random)),
-        }
+        let new = CallContext::background(self.env.random.next_u128(), Duration::ZERO);
+        let request = request.cloned().unwrap_or(new.request);
+        Origin { tenant, request, trace: outgoing_trace(&Span::current()).unwrap_or(new.trace) }
     }
 
     /// Applies rate limits to a checked push, sends it to ingesters and returns the result.
@@ -340,8 +340,7 @@ impl Distributor {
         if admitted.is_err() {
             for accepted in accepted {
                 let account = accepted.account(&task.tenant, &task.head);
-                self.metrics.discarded(account, Reason::RateLimited, accepted.volume);
-                self.usage.discarded(&task.tenant, Reason::RateLimited, accepted.volume);
+                self.discard(account, Reason::RateLimited, accepted.volume);
             }
         }
         admitted
@@ -379,8 +378,7 @@ impl Distributor {
             // Clients retry after other failures, so these are not counted as rejected.
             if let Some(reason) = reason {
                 let account = accepted[stream.accepted].account(&task.tenant, &task.head);
-                self.metrics.discarded(account, (*reason).into(), stream.volume);
-                self.usage.discarded(&task.tenant, (*reason).into(), stream.volume);
+                self.discard(account, (*reason).into(), stream.volume);
             }
         }
     }
@@ -389,10 +387,6 @@ impl Distributor {
 /// Returns true for errors that operators should look at.
 fn is_failure(error: &PushError) -> bool {
     error.kind().http() >= 500 && !matches!(error, PushError::Busy | PushError::BodyLate)
-}
-
-fn shortened(text: &str) -> &str {
-    &text[..text.floor_char_boundary(MAX_LOGGED_BYTES)]
 }
 
 /// Returns the bytes for the tenant's rate limit and for each policy with its own limit.
@@ -414,11 +408,4 @@ fn demands(limits: &LimitsSettings, accepted: &[AcceptedVolume]) -> Vec<Demand> 
         }
     }
     demands
-}
-
-/// Creates a trace context for a request without one.
-#[expect(clippy::expect_used, reason = "neither id is 0")]
-fn new_trace(random: u128) -> TraceContext {
-    let span_id = ((random >> 64) as u64).max(1);
-    TraceContext::new(random.max(1), span_id, 0).expect("ids above 0")
 }

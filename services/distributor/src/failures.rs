@@ -35,6 +35,11 @@ const DISCARDED: Spec<1> = Spec {
     labels: ["org_id"],
 };
 
+/// The part of an error message that is logged.
+pub(crate) fn shortened(error: &str) -> &str {
+    &error[..error.floor_char_boundary(MAX_LINE_BYTES)]
+}
+
 impl FailureLog {
     pub(crate) fn new(settings: &WriteFailureSettings, metrics: &Registry) -> Self {
         Self {
@@ -48,7 +53,7 @@ impl FailureLog {
 
     /// Logs why a push or a part of it was rejected, unless the tenant exceeds its rate.
     pub(crate) fn note(&self, now: Monotonic, tenant: &TenantId, error: &str) {
-        let error = &error[..error.floor_char_boundary(MAX_LINE_BYTES)];
+        let error = shortened(error);
         if !self.admit(now, tenant, error.len() as u64) {
             self.discarded.with([tenant.as_str()]).inc();
             return;

@@ -89,8 +89,11 @@ impl UnaryService<Bytes> for Call {
         let peer = self.peer;
         Box::pin(async move {
             let outcome = distributor.push_message(&headers, request_id, peer, request.into_inner()).await;
-            // A `PushResponse` is empty.
-            answer(outcome).map(|()| tonic::Response::new(Bytes::new()))
+            match refusal(outcome) {
+                // A `PushResponse` is empty.
+                None => Ok(tonic::Response::new(Bytes::new())),
+                Some((kind, text)) => Err(status(kind, &text)),
+            }
         })
     }
 }
@@ -120,10 +123,6 @@ fn refusal(outcome: Result<PushOutcome, PushError>) -> Option<(ErrorKind, String
         Ok(PushOutcome::Blocked { text, .. }) => Some((ErrorKind::Forbidden, text)),
         Err(error) => Some((error.kind(), error.to_string())),
     }
-}
-
-fn answer(outcome: Result<PushOutcome, PushError>) -> Result<(), Status> {
-    refusal(outcome).map_or(Ok(()), |(kind, text)| Err(status(kind, &text)))
 }
 
 fn status(kind: ErrorKind, text: &str) -> Status {

@@ -104,7 +104,7 @@ impl LabelFixes<'_> {
     }
 }
 
-fn is_name(name: &str) -> bool {
+pub(crate) fn is_name(name: &str) -> bool {
     let is_word = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
     !name.is_empty() && name.bytes().all(is_word) && !name.as_bytes()[0].is_ascii_digit()
 }
@@ -156,13 +156,10 @@ impl LabelValues {
             *window = new();
         }
         let name = xxh3_64(name.as_bytes());
-        if !window.by_name.contains_key(&name) {
-            if window.by_name.len() >= MAX_NAMES {
-                return false;
-            }
-            window.by_name.insert(name, Values::Few(HashSet::new()));
+        if window.by_name.len() >= MAX_NAMES && !window.by_name.contains_key(&name) {
+            return false;
         }
-        let Some(values) = window.by_name.get_mut(&name) else { return false };
+        let values = window.by_name.entry(name).or_insert_with(|| Values::Few(HashSet::new()));
         let Values::Few(few) = values else { return true };
         few.insert(xxh3_64(value.as_bytes()));
         let exceeded = few.len() > most;

@@ -174,8 +174,8 @@ fn damaged_bodies_never_panic() {
         zstded(&data),
         lz4ed(&data),
     ];
-    let small = SizeBound { max: 1 << 20 };
     mutations(&corpus, |bytes| {
+        let small = SizeBound { max: 1 << 20 };
         for decompress in [snappy, gzip, deflate, zstd, lz4] {
             if let Ok(out) = decompress(bytes, small, &held()) {
                 assert!(out.len() as u64 <= small.max);

@@ -7,7 +7,7 @@ mod parse;
 use larch_logql::service_name;
 use larch_types::{Labels, quote_into, quoted};
 
-use crate::label_rules::{DeniedLabels, LabelFixes};
+use crate::label_rules::{DeniedLabels, LabelFixes, is_name};
 use crate::pushed::PushedLabels;
 use crate::service_name::SERVICE_NAME;
 
@@ -114,11 +114,6 @@ fn read_pairs(
 
 fn check_size(size: usize) -> Result<(), LabelError> {
     if size > MAX_LABEL_BYTES { Err(LabelError::TooLarge { size, max: MAX_LABEL_BYTES }) } else { Ok(()) }
-}
-
-fn is_name(name: &str) -> bool {
-    let is_word = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
-    name.bytes().all(is_word) && !name.is_empty() && !name.as_bytes()[0].is_ascii_digit()
 }
 
 /// Checks names of labels that were pushed as pairs. Errors look as if the labels had been pushed as text,

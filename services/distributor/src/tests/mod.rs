@@ -11,4 +11,9 @@ mod recorded;
 mod replicas;
 pub(crate) mod wire;
 
-pub(crate) use wire::{mutations, snappy_block};
+pub(crate) use wire::snappy_block;
+
+/// Runs a fuzz function over a corpus and mutations of it.
+pub(crate) fn mutations(corpus: &[Vec<u8>], fuzz: fn(&[u8])) {
+    larch_testkit::fuzz::mutations(&Vec::from_iter(corpus.iter().map(Vec::as_slice)), fuzz);
+}
