@@ -24,7 +24,7 @@ pub(crate) struct RuleQueries {
 
 /// The owner of a rule, and the tenants whose logs it reads.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Asker<'a> {
+pub(crate) struct QueryOrigin<'a> {
     pub(crate) tenant: &'a TenantId,
     /// Empty means the tenant itself.
     pub(crate) sources: &'a [TenantId],
@@ -39,16 +39,16 @@ impl RuleQueries {
     /// Dropping the future cancels the query.
     pub(crate) async fn instant(
         &self,
-        asker: Asker<'_>,
+        origin: QueryOrigin<'_>,
         query: &str,
         time: Timestamp,
     ) -> Result<Vec<Sample>, String> {
         let begun = self.services.env.clock.monotonic();
         self.metrics.queries.inc();
-        let limits = self.limits.limits(asker.tenant);
-        let result = self.send(asker, query, time, &limits).await;
+        let limits = self.limits.limits(origin.tenant);
+        let result = self.send(origin, query, time, &limits).await;
         let took = self.services.env.clock.monotonic().since(begun);
-        self.metrics.query_seconds.with([asker.tenant.as_str()]).add(took.as_secs_f64());
+        self.metrics.query_seconds.with([origin.tenant.as_str()]).add(took.as_secs_f64());
         if result.is_err() {
             self.metrics.failed_queries.inc();
         }
@@ -57,7 +57,7 @@ impl RuleQueries {
 
     async fn send(
         &self,
-        asker: Asker<'_>,
+        origin: QueryOrigin<'_>,
         query: &str,
         time: Timestamp,
         limits: &LimitsSettings,
@@ -73,10 +73,10 @@ impl RuleQueries {
             let request = InstantRequest {
                 query: query.to_owned(),
                 time,
-                tenants: asker.sources.to_vec(),
-                query_tags: asker.tags.to_owned(),
+                tenants: origin.sources.to_vec(),
+                query_tags: origin.tags.to_owned(),
             };
-            let context = self.services.context(asker.tenant, deadline);
+            let context = self.services.context(origin.tenant, deadline);
             match self.services.transport.queries(&address).instant(context, request).await {
                 Ok(response) => return read(response, limits),
                 Err(error) if error.kind() == ErrorKind::Unavailable => last = error.to_string(),

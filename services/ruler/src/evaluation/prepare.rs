@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use larch_rules::{GroupProgram, InvalidRule, OverBudget, RuleBudget, RuleGroup, fingerprint};
 
-use crate::group::{Disabled, GroupId, PreparedGroup};
+use crate::group::{GroupId, PreparedGroup, Suspension};
 use crate::ruler::Ruler;
 
 /// Fails if the group is invalid. One that exceeds a limit or is blamed for crashes is disabled.
@@ -21,7 +21,7 @@ pub(crate) async fn prepare(
             program: GroupProgram::unparsed(Arc::clone(&group)),
             fingerprint,
             memory: Vec::new(),
-            disabled: Some(Disabled { reason, until, lacks_memory }),
+            disabled: Some(Suspension { reason, until, lacks_memory }),
         };
         if let Some(crashes) = ruler.crashes.disabling(fingerprint) {
             let (count, until) = (crashes.count, crashes.pause_end());

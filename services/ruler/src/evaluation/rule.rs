@@ -11,7 +11,7 @@ use larch_rules::{
 use larch_types::Timestamp;
 
 use crate::group::RunningGroup;
-use crate::query::Asker;
+use crate::query::QueryOrigin;
 use crate::ruler::Ruler;
 use crate::work::WorkError;
 
@@ -63,8 +63,8 @@ impl<'a> Evaluator<'a> {
         Self { ruler, group, now, answers: BTreeMap::new(), memory: ruler.memory.of(&group.id.tenant) }
     }
 
-    /// `paid` has the bytes that are held for the earlier results of the rule. If those exceed the budget, they may end,
-    /// but get no company.
+    /// `paid` has the bytes that are held for the earlier results of the rule. If those exceed the budget, only an empty
+    /// result succeeds: old alerts can resolve, but no new ones start.
     pub(super) async fn evaluate(
         &mut self,
         index: usize,
@@ -124,10 +124,10 @@ impl<'a> Evaluator<'a> {
         time: Timestamp,
     ) -> Result<Vec<Sample>, RuleFailure> {
         let (tenant, tags) = (&self.group.id.tenant, query_tags(rule));
-        let asker = Asker { tenant, sources: &self.group.group().source_tenants, tags: &tags };
+        let origin = QueryOrigin { tenant, sources: &self.group.group().source_tenants, tags: &tags };
         let asked = self.group.scope.until_cancelled(async {
             let _turn = self.ruler.query_slots.turn(tenant).await;
-            self.ruler.queries.instant(asker, query, time).await
+            self.ruler.queries.instant(origin, query, time).await
         });
         asked.await.ok_or(WorkError::Cancelled)?.map_err(RuleFailure::Query)
     }

@@ -19,7 +19,7 @@ use crate::series::alert_series;
 const MAX_ERROR_CHARS: usize = 2_000;
 
 /// State that one evaluation of a group passes to the next.
-pub(super) struct Carry {
+pub(super) struct GroupProgress {
     pub(super) last_save: LastSave,
     /// By rule.
     kept: Vec<KeptMemory>,
@@ -32,7 +32,7 @@ struct KeptMemory {
     paid: Memory,
 }
 
-impl Carry {
+impl GroupProgress {
     pub(super) fn new(ruler: &Ruler, group: &RunningGroup) -> Self {
         let kept = group
             .program
@@ -49,12 +49,12 @@ pub(super) async fn evaluate(
     ruler: &Arc<Ruler>,
     group: &Arc<RunningGroup>,
     now: Timestamp,
-    carry: &mut Carry,
+    progress: &mut GroupProgress,
 ) {
     let begun = ruler.env.clock.monotonic();
     let mut evaluator = Evaluator::new(ruler, group, now);
     let (mut samples, mut transitions, mut series) = (0, Vec::new(), Vec::new());
-    for (index, (rule, kept)) in group.program.rules.iter().zip(&mut carry.kept).enumerate() {
+    for (index, (rule, kept)) in group.program.rules.iter().zip(&mut progress.kept).enumerate() {
         if group.scope.until_cancelled(ruler.env.sleep(ruler.jitter(&rule.expr))).await.is_none() {
             break;
         }
@@ -81,7 +81,7 @@ pub(super) async fn evaluate(
             let mut status = group.status.lock();
             (status.evaluated_at, status.took) = (Some(now), took.max(Duration::from_nanos(1)));
         }
-        publish(ruler, group, now, series, &mut carry.last_save).await;
+        publish(ruler, group, now, series, &mut progress.last_save).await;
         observe(ruler, group, now, took, samples);
     } else if !ruler.owns(&group.id) {
         // The next owner starts from the saved alerts, and records these changes itself.
@@ -134,7 +134,7 @@ fn report(
             warn!(group = %group.id, rule = rule.name, %error, "cannot evaluate rule");
             ruler.metrics.groups.failures.with(labels).inc();
             (status.health, status.last_error) = (Health::Bad, error);
-            // Only a successful evaluation would remove them, and they may be what prevents it.
+            // Only a successful evaluation removes resolved alerts, and their memory may prevent one.
             if let RuleFailure::Rule(RuleError::OverBudget(OverBudget::Memory(_) | OverBudget::Pool(_))) =
                 failure
             {

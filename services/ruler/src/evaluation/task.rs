@@ -8,7 +8,7 @@ use larch_runtime::Scope;
 use larch_types::Timestamp;
 use tracing::warn;
 
-use super::slot::{Carry, evaluate};
+use super::slot::{GroupProgress, evaluate};
 use crate::group::{GroupId, GroupStatus, Health, LastSave, PreparedGroup, RunningGroup};
 use crate::ruler::Ruler;
 
@@ -50,7 +50,7 @@ pub(crate) async fn start(
 }
 
 async fn run(ruler: Arc<Ruler>, group: Arc<RunningGroup>, mut is_known: bool) {
-    let mut carry = Carry::new(&ruler, &group);
+    let mut progress = GroupProgress::new(&ruler, &group);
     let mut last = group.status.lock().evaluated_at;
     if ruler.settings.enable_sharding && !is_known {
         group.scope.until_cancelled(ruler.env.sleep(HANDOVER)).await;
@@ -68,7 +68,7 @@ async fn run(ruler: Arc<Ruler>, group: Arc<RunningGroup>, mut is_known: bool) {
         }
         if !is_known {
             let Some(loaded) = load(&ruler, &group).await else { continue };
-            carry.last_save = loaded;
+            progress.last_save = loaded;
             is_known = true;
             last = group.status.lock().evaluated_at;
         }
@@ -78,7 +78,7 @@ async fn run(ruler: Arc<Ruler>, group: Arc<RunningGroup>, mut is_known: bool) {
             continue;
         }
         count_slots(&ruler, &group, last, slot);
-        evaluate(&ruler, &group, slot, &mut carry).await;
+        evaluate(&ruler, &group, slot, &mut progress).await;
         last = Some(slot);
     }
 }

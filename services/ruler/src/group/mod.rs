@@ -8,7 +8,7 @@ use std::fmt;
 
 use larch_types::{RingKey, TenantId};
 
-pub(crate) use running::{Disabled, PreparedGroup, RunningGroup};
+pub(crate) use running::{PreparedGroup, RunningGroup, Suspension};
 pub(crate) use saved::{AlertStore, LastSave};
 pub(crate) use status::{GroupStatus, Health, RuleStatus};
 

@@ -22,12 +22,12 @@ pub(crate) struct PreparedGroup {
     pub(crate) fingerprint: u64,
     /// Pays for the program, in each budget that it counts against.
     pub(crate) memory: Vec<Memory>,
-    pub(crate) disabled: Option<Disabled>,
+    pub(crate) disabled: Option<Suspension>,
 }
 
-/// The group is shown, but not evaluated.
+/// Why and until when a group is disabled. It is shown, but not evaluated.
 #[derive(Debug)]
-pub(crate) struct Disabled {
+pub(crate) struct Suspension {
     pub(crate) reason: String,
     /// The next load after this time prepares the group again.
     pub(crate) until: Timestamp,
@@ -40,7 +40,7 @@ pub(crate) struct RunningGroup {
     pub(crate) program: GroupProgram,
     pub(crate) fingerprint: u64,
     memory: Mutex<Vec<Memory>>,
-    pub(crate) disabled: Option<Disabled>,
+    pub(crate) disabled: Option<Suspension>,
     pub(crate) schedule: Schedule,
     pub(crate) status: Mutex<GroupStatus>,
     /// The scope of its task.

@@ -55,17 +55,17 @@ impl Record {
 }
 
 #[derive(Clone)]
-pub(super) struct SampleLog(Arc<Inner>);
+pub(super) struct SampleLog(Arc<SharedLog>);
 
-struct Inner {
+struct SharedLog {
     env: Env,
-    log: Log<Option<Unwritten>>,
+    log: Log<Option<PendingRecord>>,
     budget_bytes: u64,
-    unsent: Mutex<Unsent>,
+    progress: Mutex<SendProgress>,
 }
 
 #[derive(Default)]
-struct Unsent {
+struct SendProgress {
     /// For each record: targets that do not have it yet.
     targets: BTreeMap<Position, usize>,
     /// After the last known record.
@@ -78,13 +78,13 @@ struct Unsent {
 
 /// The newest records of a tenant during replay.
 #[derive(Default)]
-struct Newest {
+struct NewestRecords {
     records: VecDeque<Record>,
     bytes: usize,
 }
 
 /// A record that has no position yet.
-pub(super) struct Unwritten {
+pub(super) struct PendingRecord {
     tenant: TenantId,
     time: Timestamp,
     samples: u32,
@@ -99,14 +99,14 @@ pub(super) struct OpenedLog {
 }
 
 /// Records in the order of the log, as soon as they are durable.
-pub(super) struct WrittenRecords(Outcomes<Option<Unwritten>>);
+pub(super) struct WrittenRecords(Outcomes<Option<PendingRecord>>);
 
 impl WrittenRecords {
     pub(super) async fn next(&mut self) -> Option<Vec<Record>> {
         let mut records = Vec::new();
-        for (unwritten, outcome) in self.0.next().await? {
-            match (unwritten, outcome) {
-                (Some(Unwritten { tenant, time, samples, request }), Ok(position)) => {
+        for (pending, outcome) in self.0.next().await? {
+            match (pending, outcome) {
+                (Some(PendingRecord { tenant, time, samples, request }), Ok(position)) => {
                     records.push(Record { position, tenant, time, samples, request });
                 }
                 (Some(_), Err(error)) => warn!(%error, "samples of rules are lost"),
@@ -140,7 +140,7 @@ impl SampleLog {
             };
             let mut recovery = Recovery::open(dir, log_settings, &inner_env, &metrics)
                 .map_err(|error| StartError::caused_by("recover", error))?;
-            let (mut newest, mut sent) = (BTreeMap::<TenantId, Newest>::new(), Position::START);
+            let (mut newest, mut sent) = (BTreeMap::<TenantId, NewestRecords>::new(), Position::START);
             let oldest = inner_env.clock.now().minus(max_age);
             recovery
                 .replay(|position, record| {
@@ -162,7 +162,7 @@ impl SampleLog {
         let opened = opened.await.map_err(|error| StartError::caused_by(failed("open"), error))?;
         let (recovery, left) = opened.map_err(|error| StartError::caused_by(failed("open"), error))?;
         let (log, outcomes) = recovery.start(scope);
-        let inner = Inner { env: env.clone(), log, budget_bytes, unsent: Mutex::default() };
+        let inner = SharedLog { env: env.clone(), log, budget_bytes, progress: Mutex::default() };
         Ok(OpenedLog { log: Self(Arc::new(inner)), left, written: WrittenRecords(outcomes) })
     }
 
@@ -182,45 +182,45 @@ impl SampleLog {
         record.put_i64(time.nanos());
         record.put_u32(samples);
         record.put_slice(&request);
-        let unwritten = Unwritten { tenant: tenant.clone(), time, samples, request };
-        self.0.log.append(record.freeze(), Some(unwritten)).map_err(|(error, _)| error)
+        let pending = PendingRecord { tenant: tenant.clone(), time, samples, request };
+        self.0.log.append(record.freeze(), Some(pending)).map_err(|(error, _)| error)
     }
 
     /// Notes how many targets get a record.
     pub(super) fn expect(&self, record: &Record, targets: usize) {
-        let (mut unsent, position) = (self.0.unsent.lock(), record.position);
-        unsent.end = unsent.end.max(position.next());
+        let (mut progress, position) = (self.0.progress.lock(), record.position);
+        progress.end = progress.end.max(position.next());
         if targets > 0 {
-            unsent.targets.insert(position, targets);
+            progress.targets.insert(position, targets);
         }
-        unsent.bytes_since_checkpoint += record.bytes() as u64;
-        if unsent.bytes_since_checkpoint > self.0.budget_bytes / 4 {
-            let previous = std::mem::replace(&mut unsent.checkpoint, position);
-            unsent.targets = unsent.targets.split_off(&previous);
-            (unsent.bytes_since_checkpoint, unsent.noted) = (0, None);
-            drop(unsent);
+        progress.bytes_since_checkpoint += record.bytes() as u64;
+        if progress.bytes_since_checkpoint > self.0.budget_bytes / 4 {
+            let previous = std::mem::replace(&mut progress.checkpoint, position);
+            progress.targets = progress.targets.split_off(&previous);
+            (progress.bytes_since_checkpoint, progress.noted) = (0, None);
+            drop(progress);
             self.sent([]);
         }
     }
 
     /// Notes that a target has a record, or will never take it. Frees the log up to the first unsent record.
     pub(super) fn sent(&self, positions: impl IntoIterator<Item = Position>) {
-        let mut unsent = self.0.unsent.lock();
+        let mut progress = self.0.progress.lock();
         for position in positions {
-            if let Some(left) = unsent.targets.get_mut(&position) {
+            if let Some(left) = progress.targets.get_mut(&position) {
                 *left -= 1;
                 if *left == 0 {
-                    unsent.targets.remove(&position);
+                    progress.targets.remove(&position);
                 }
             }
         }
-        let first = unsent.targets.first_key_value().map_or(unsent.end, |(position, _)| *position);
+        let first = progress.targets.first_key_value().map_or(progress.end, |(position, _)| *position);
         let now = self.0.env.clock.monotonic();
-        if unsent.noted.is_some_and(|noted| now.since(noted) < NOTE_INTERVAL) {
+        if progress.noted.is_some_and(|noted| now.since(noted) < NOTE_INTERVAL) {
             return;
         }
-        unsent.noted = Some(now);
-        drop(unsent);
+        progress.noted = Some(now);
+        drop(progress);
         let mut note = BytesMut::with_capacity(9);
         note.put_u8(SENT);
         note.put_u64(first.0);
@@ -234,7 +234,7 @@ impl SampleLog {
     }
 }
 
-impl Newest {
+impl NewestRecords {
     fn push(&mut self, record: Record) {
         self.bytes += record.bytes();
         self.records.push_back(record);

@@ -116,7 +116,7 @@ impl RemoteWrite {
         if self.queues(running, &id.tenant).is_empty() {
             return;
         }
-        let samples = self.with_ended(id, now, series);
+        let samples = self.with_stale_markers(id, now, series);
         if samples.is_empty() {
             return;
         }
@@ -137,7 +137,7 @@ impl RemoteWrite {
     }
 
     /// The samples, and markers for series that the group does not write any more.
-    fn with_ended(&self, id: &GroupId, time: Timestamp, series: Vec<Series>) -> Vec<RemoteSample> {
+    fn with_stale_markers(&self, id: &GroupId, time: Timestamp, series: Vec<Series>) -> Vec<RemoteSample> {
         let labels: BTreeSet<Labels> = series.iter().map(|series| series.labels.clone()).collect();
         let mut samples: Vec<RemoteSample> =
             series.iter().map(|series| sample(&series.labels, series.value, time)).collect();

@@ -1,6 +1,6 @@
 //! The rules API in both families of paths.
 
-use super::house::in_house;
+use super::harness::with_cluster;
 use crate::role::Config;
 
 const GROUP: &str = r#"
@@ -17,10 +17,10 @@ rules:
 
 #[test]
 fn groups_are_written_read_and_deleted() {
-    in_house(async |mut house| {
-        house.limits.ruler_max_rule_groups_per_tenant = 2;
-        house.limits.ruler_max_rules_per_rule_group = 1;
-        let ruler = house.start("ruler:1", Config::default()).await;
+    with_cluster(async |mut cluster| {
+        cluster.limits.ruler_max_rule_groups_per_tenant = 2;
+        cluster.limits.ruler_max_rules_per_rule_group = 1;
+        let ruler = cluster.start("ruler:1", Config::default()).await;
         for base in ["/loki/api/v1/rules", "/api/prom/rules"] {
             let answer = ruler.get(base).await;
             assert_eq!((answer.status, answer.text.as_str()), (404, "no rule groups found\n"));
@@ -55,10 +55,10 @@ fn groups_are_written_read_and_deleted() {
 
 #[test]
 fn invalid_groups_are_refused_with_the_reason() {
-    in_house(async |mut house| {
-        house.limits.ruler_max_rule_groups_per_tenant = 1;
-        house.limits.ruler_max_rules_per_rule_group = 1;
-        let ruler = house.start("ruler:1", Config::default()).await;
+    with_cluster(async |mut cluster| {
+        cluster.limits.ruler_max_rule_groups_per_tenant = 1;
+        cluster.limits.ruler_max_rules_per_rule_group = 1;
+        let ruler = cluster.start("ruler:1", Config::default()).await;
         let rule = |rule: &str| format!("{{name: g, rules: [{rule}]}}");
         for (status, body, want) in [
             (400, "hello".to_owned(), "unable to decoded rule group"),
@@ -96,12 +96,12 @@ fn invalid_groups_are_refused_with_the_reason() {
 
 #[test]
 fn states_are_shown_as_in_prometheus() {
-    in_house(async |house| {
-        let ruler = house.start("ruler:1", Config::default()).await;
+    with_cluster(async |cluster| {
+        let ruler = cluster.start("ruler:1", Config::default()).await;
         let empty = r#"{"status":"success","data":{"groups":[]},"errorType":"","error":""}"#;
         assert_eq!(ruler.get("/prometheus/api/v1/rules").await.text, empty);
         ruler.send("POST", "/api/prom/rules/shop", GROUP).await;
-        house.wait(2).await;
+        cluster.wait(2).await;
         let answer = ruler.get("/prometheus/api/v1/rules").await.json();
         let group = &answer["data"]["groups"][0];
         assert_eq!(

@@ -1,7 +1,7 @@
 //! Rulers in a simulated cluster.
 
 mod api;
+mod harness;
 mod hostile;
-mod house;
 mod memory;
 mod surviving;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::house::in_house;
+use super::harness::with_cluster;
 use crate::role::Config;
 
 /// Cannot be divided, so that its text is the query.
@@ -19,36 +19,36 @@ fn query() -> String {
 
 #[test]
 fn a_killed_ruler_continues_its_alerts() {
-    in_house(async |house| {
-        let ruler = house.start("ruler:1", Config::default()).await;
-        house.frontend.set(QUERY, "web=5 db=1");
-        house.frontend.set(&query(), "web=5 db=1");
+    with_cluster(async |cluster| {
+        let ruler = cluster.start("ruler:1", Config::default()).await;
+        cluster.frontend.set(QUERY, "web=5 db=1");
+        cluster.frontend.set(&query(), "web=5 db=1");
         ruler.send("POST", "/loki/api/v1/rules/n", &group("g", "Slow", "10m")).await;
-        house.wait(5).await;
+        cluster.wait(5).await;
         let before = ruler.alerts().await;
         assert_eq!(before.len(), 2);
         assert!(before[0].starts_with("Slow/db pending "), "{before:?}");
-        ruler.kill(&house).await;
+        ruler.kill(&cluster).await;
 
-        house.wait(3).await;
-        let ruler = house.start("ruler:1", Config::default()).await;
-        house.wait(1).await;
+        cluster.wait(3).await;
+        let ruler = cluster.start("ruler:1", Config::default()).await;
+        cluster.wait(1).await;
         assert_eq!(ruler.alerts().await, before, "still pending since the same time");
-        house.wait(3).await;
+        cluster.wait(3).await;
         let firing: Vec<String> = before.iter().map(|alert| alert.replace("pending", "firing")).collect();
         assert_eq!(ruler.alerts().await, firing, "`for` includes the time before the restart");
-        ruler.kill(&house).await;
+        ruler.kill(&cluster).await;
 
-        let ruler = house.start("ruler:1", Config::default()).await;
-        house.frontend.set_down(true);
-        house.wait(5).await;
+        let ruler = cluster.start("ruler:1", Config::default()).await;
+        cluster.frontend.set_down(true);
+        cluster.wait(5).await;
         assert_eq!(ruler.alerts().await, firing, "a failed query resolves nothing");
         let rules = ruler.get("/prometheus/api/v1/rules").await.json();
         let rule = &rules["data"]["groups"][0]["rules"][0];
         assert_eq!((rule["health"].as_str(), rule["lastError"].as_str()), (Some("err"), Some("broken")));
-        house.frontend.set_down(false);
-        house.frontend.set(QUERY, "db=1");
-        house.wait(2).await;
+        cluster.frontend.set_down(false);
+        cluster.frontend.set(QUERY, "db=1");
+        cluster.wait(2).await;
         assert_eq!(ruler.alerts().await, firing[..1]);
         ruler.stop().await;
     });
@@ -56,16 +56,16 @@ fn a_killed_ruler_continues_its_alerts() {
 
 #[test]
 fn pending_alerts_start_again_after_a_long_outage() {
-    in_house(async |house| {
-        let ruler = house.start("ruler:1", Config::default()).await;
-        house.frontend.set(QUERY, "web=5");
+    with_cluster(async |cluster| {
+        let ruler = cluster.start("ruler:1", Config::default()).await;
+        cluster.frontend.set(QUERY, "web=5");
         ruler.send("POST", "/loki/api/v1/rules/n", &group("g", "Slow", "10m")).await;
-        house.wait(5).await;
+        cluster.wait(5).await;
         let before = ruler.alerts().await;
-        ruler.kill(&house).await;
-        house.wait(90).await;
-        let ruler = house.start("ruler:1", Config::default()).await;
-        house.wait(2).await;
+        ruler.kill(&cluster).await;
+        cluster.wait(90).await;
+        let ruler = cluster.start("ruler:1", Config::default()).await;
+        cluster.wait(2).await;
         let after = ruler.alerts().await;
         assert_eq!(after.len(), 1);
         assert!(after[0].contains("pending") && after != before, "{after:?}");
@@ -75,30 +75,30 @@ fn pending_alerts_start_again_after_a_long_outage() {
 
 #[test]
 fn rulers_share_groups_and_hand_them_over() {
-    in_house(async |house| {
+    with_cluster(async |cluster| {
         let mut config = Config::default();
         config.ruler.enable_sharding = true;
-        let first = house.start("ruler:1", config.clone()).await;
-        house.frontend.set(QUERY, "web=5");
+        let first = cluster.start("ruler:1", config.clone()).await;
+        cluster.frontend.set(QUERY, "web=5");
         for number in 0..20 {
             let body = group(&format!("g{number}"), &format!("Slow{number:02}"), "3m");
             assert_eq!(first.send("POST", "/loki/api/v1/rules/n", &body).await.status, 202);
         }
-        house.wait(5).await;
+        cluster.wait(5).await;
         let firing = first.alerts().await;
         assert_eq!(firing.iter().filter(|alert| alert.contains(" firing ")).count(), 20, "{firing:?}");
 
-        house.frontend.take_asked();
-        let second = house.start("ruler:2", config).await;
-        house.wait(5).await;
+        cluster.frontend.take_asked();
+        let second = cluster.start("ruler:2", config).await;
+        cluster.wait(5).await;
         assert_eq!(first.alerts().await, firing, "merged over both rulers");
         assert_eq!(second.alerts().await, firing);
         first.stop().await;
-        house.wait(5).await;
+        cluster.wait(5).await;
         assert_eq!(second.alerts().await, firing, "the other one has taken over");
 
         // The groups have different times, so each time belongs to one evaluation.
-        let times: Vec<i64> = house.frontend.take_asked().iter().map(|(_, time)| time.nanos()).collect();
+        let times: Vec<i64> = cluster.frontend.take_asked().iter().map(|(_, time)| time.nanos()).collect();
         let distinct: BTreeSet<i64> = times.iter().copied().collect();
         assert_eq!(times.len(), distinct.len(), "no group was evaluated twice for the same time");
         assert!(times.len() >= 20 * 9, "only {} evaluations in 10 minutes", times.len());
@@ -108,16 +108,16 @@ fn rulers_share_groups_and_hand_them_over() {
 
 #[test]
 fn changes_of_alerts_are_log_lines() {
-    in_house(async |house| {
+    with_cluster(async |cluster| {
         let mut config = Config::default();
         config.ruler.alert_history = true;
-        let ruler = house.start("ruler:1", config).await;
-        house.frontend.set(QUERY, "web=5");
+        let ruler = cluster.start("ruler:1", config).await;
+        cluster.frontend.set(QUERY, "web=5");
         ruler.send("POST", "/loki/api/v1/rules/n", &group("g", "Slow", "1m")).await;
-        house.wait(4).await;
-        house.frontend.set(QUERY, "");
-        house.wait(2).await;
-        let pushed = house.frontend.pushed.lock().clone();
+        cluster.wait(4).await;
+        cluster.frontend.set(QUERY, "");
+        cluster.wait(2).await;
+        let pushed = cluster.frontend.pushed.lock().clone();
         assert_eq!(pushed.len(), 3, "{pushed:?}");
         assert!(pushed[0].contains(r#"{rule_group="g", rule_namespace="n", service_name="alert-history"}"#));
         for (push, change) in pushed.iter().zip([
@@ -134,21 +134,21 @@ fn changes_of_alerts_are_log_lines() {
 /// The next owner starts from the saved alerts, and records the same changes.
 #[test]
 fn an_evaluation_that_is_handed_over_leaves_no_history() {
-    in_house(async |house| {
+    with_cluster(async |cluster| {
         let mut config = Config::default();
         (config.ruler.enable_sharding, config.ruler.alert_history) = (true, true);
-        let first = house.start("ruler:1", config.clone()).await;
-        house.frontend.set("vector(1)", "web=1");
+        let first = cluster.start("ruler:1", config.clone()).await;
+        cluster.frontend.set("vector(1)", "web=1");
         for number in 0..10 {
             let rules = "{alert: A, expr: vector(1)}, {alert: B, expr: 'rate({a=`hangs`}[1m])'}";
             let body = format!("{{name: g{number}, interval: 1s, rules: [{rules}]}}");
             first.send("POST", "/loki/api/v1/rules/n", &body).await;
         }
-        house.world.env.sleep(Duration::from_secs(6)).await;
+        cluster.world.env.sleep(Duration::from_secs(6)).await;
         assert_eq!(first.alerts().await.len(), 10);
-        let second = house.start("ruler:2", config).await;
-        house.world.env.sleep(Duration::from_secs(6)).await;
-        assert_eq!(house.frontend.pushed.lock().len(), 0);
+        let second = cluster.start("ruler:2", config).await;
+        cluster.world.env.sleep(Duration::from_secs(6)).await;
+        assert_eq!(cluster.frontend.pushed.lock().len(), 0);
         first.stop().await;
         second.stop().await;
     });
@@ -158,18 +158,18 @@ fn an_evaluation_that_is_handed_over_leaves_no_history() {
 #[test]
 fn an_idle_ruler_takes_over_at_once() {
     for (posts, stops) in [(0, 0), (0, 1), (1, 0), (1, 1)] {
-        in_house(async |house| {
+        with_cluster(async |cluster| {
             let mut config = Config::default();
             config.ruler.enable_sharding = true;
             let mut rulers =
-                vec![house.start("ruler:1", config.clone()).await, house.start("ruler:2", config).await];
-            house.wait(1).await;
+                vec![cluster.start("ruler:1", config.clone()).await, cluster.start("ruler:2", config).await];
+            cluster.wait(1).await;
             rulers[posts].send("POST", "/loki/api/v1/rules/n", &group("g", "Slow", "1m")).await;
-            house.wait(2).await;
-            assert_eq!(house.frontend.take_asked().len(), 2, "the owner learns of the group");
+            cluster.wait(2).await;
+            assert_eq!(cluster.frontend.take_asked().len(), 2, "the owner learns of the group");
             rulers.remove(stops).stop().await;
-            house.wait(2).await;
-            assert_eq!(house.frontend.take_asked().len(), 2, "the evaluations go on");
+            cluster.wait(2).await;
+            assert_eq!(cluster.frontend.take_asked().len(), 2, "the evaluations go on");
             rulers.remove(0).stop().await;
         });
     }
@@ -189,26 +189,26 @@ enum Event {
 
 /// Runs one evaluation per step, and compares the alerts after it.
 fn check(name: &str, steps: &[(&[Event], &str)]) {
-    in_house(async |house| {
-        let mut ruler = house.start("ruler:1", Config::default()).await;
+    with_cluster(async |cluster| {
+        let mut ruler = cluster.start("ruler:1", Config::default()).await;
         for (minute, (events, wanted)) in steps.iter().enumerate() {
             for event in *events {
                 match event {
-                    Event::Series(samples) => house.frontend.set(QUERY, samples),
+                    Event::Series(samples) => cluster.frontend.set(QUERY, samples),
                     Event::Edit(hold, keep) => {
                         let body = group("g", "A", &format!("{hold}, keep_firing_for: {keep}"));
                         assert_eq!(ruler.send("POST", "/loki/api/v1/rules/n", &body).await.status, 202);
                     }
                     Event::Restart => {
-                        ruler.kill(&house).await;
-                        ruler = house.start("ruler:1", Config::default()).await;
+                        ruler.kill(&cluster).await;
+                        ruler = cluster.start("ruler:1", Config::default()).await;
                     }
-                    Event::StoreDown => house.world.store.refuse(1000),
-                    Event::StoreUp => house.world.store.refuse(0),
+                    Event::StoreDown => cluster.world.store.refuse(1000),
+                    Event::StoreUp => cluster.world.store.refuse(0),
                 }
-                house.world.env.sleep(Duration::from_millis(100)).await;
+                cluster.world.env.sleep(Duration::from_millis(100)).await;
             }
-            house.wait(1).await;
+            cluster.wait(1).await;
             let alerts = ruler.alerts().await;
             let states: Vec<&str> = alerts.iter().map(|alert| alert.split(' ').nth(1).unwrap()).collect();
             assert_eq!(states.join(" "), *wanted, "{name}, minute {minute}");

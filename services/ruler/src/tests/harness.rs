@@ -26,7 +26,7 @@ use serde_json::Value;
 use crate::role::{Config, with_config};
 
 /// The state that all rulers of a test share.
-pub(super) struct House {
+pub(super) struct TestCluster {
     pub(super) world: sim::World,
     local: LocalTransport,
     members: Members,
@@ -64,7 +64,7 @@ impl Answer {
     }
 }
 
-pub(super) fn in_house(test: impl AsyncFnOnce(House)) {
+pub(super) fn with_cluster(test: impl AsyncFnOnce(TestCluster)) {
     let ((), _) = sim::run(7, |world| async {
         let local = LocalTransport::new();
         let members = Members::default();
@@ -78,11 +78,11 @@ pub(super) fn in_house(test: impl AsyncFnOnce(House)) {
             members.join(kind, NodeId::from_u128(node), address.clone());
         }
         let limits = LimitsSettings::default();
-        test(House { world, local, members, store, frontend, limits }).await;
+        test(TestCluster { world, local, members, store, frontend, limits }).await;
     });
 }
 
-impl House {
+impl TestCluster {
     pub(super) async fn start(&self, address: &str, config: Config) -> Node {
         let (env, metrics) = (self.world.env.clone(), Registry::default());
         let catalog = Catalog::new(self.store.clone(), env.clone(), &metrics);
@@ -204,12 +204,12 @@ impl Node {
     }
 
     /// Stops without a word, like a killed process.
-    pub(super) async fn kill(self, house: &House) {
+    pub(super) async fn kill(self, cluster: &TestCluster) {
         self.scope.cancel();
         drop(self.scope.close(Duration::ZERO).await);
         // Tests kill only rulers that are alone. The others notice that it is gone.
-        for member in house.members.view().of(ServiceKind::Ruler) {
-            house.members.leave(ServiceKind::Ruler, member.node);
+        for member in cluster.members.view().of(ServiceKind::Ruler) {
+            cluster.members.leave(ServiceKind::Ruler, member.node);
         }
     }
 
