@@ -6,7 +6,7 @@ use larch_testkit::http::with_query;
 use larch_tests::{Socket, SocketEvent, now, push_protobuf};
 use serde_json::json;
 
-use super::{House, SETTINGS};
+use super::{SETTINGS, TestServer};
 
 const TENANT: (&str, &str) = ("X-Scope-OrgID", "canary");
 const SELECTOR: &str = r#"{name="canary-1",stream="stdout"}"#;
@@ -17,17 +17,17 @@ const LINES_BETWEEN: usize = 20;
 /// Length to which the canary pads its lines.
 const SIZE: usize = 100;
 
-fn house() -> House {
-    House::start(&SETTINGS.replace("auth_enabled: false", "auth_enabled: true"), &[TENANT])
+fn server() -> TestServer {
+    TestServer::start(&SETTINGS.replace("auth_enabled: false", "auth_enabled: true"), &[TENANT])
 }
 
 /// Writes a line and returns its timestamp.
-fn write(house: &House) -> i64 {
+fn write(server: &TestServer) -> i64 {
     let time = now().nanos();
     let line = format!("{time} {}", "p".repeat(SIZE));
     let streams = [json!({"labels": SELECTOR, "entries": [[time.to_string(), line]]})];
     let headers = [TENANT, ("User-Agent", "canary-push/3.7.0")];
-    let answer = push_protobuf(&mut house.larch.client(), &headers, &streams).expect("an answer");
+    let answer = push_protobuf(&mut server.larch.client(), &headers, &streams).expect("an answer");
     assert_eq!(answer.status, 204, "{}", answer.body);
     time
 }
@@ -42,14 +42,14 @@ fn count_times<'l>(lines: impl Iterator<Item = &'l str>, times: &mut BTreeMap<i6
 
 #[test]
 fn ten_seconds_without_a_missing_line() {
-    let house = house();
+    let server = server();
     let target = with_query("/loki/api/v1/tail", [("query", SELECTOR)]);
-    let mut socket = Socket::open(house.larch.address(), &target, &[TENANT]);
+    let mut socket = Socket::open(server.larch.address(), &target, &[TENANT]);
     let (mut written, mut followed, mut in_order) = (Vec::new(), BTreeMap::new(), Vec::new());
     let mut pings = 0;
     while pings < PINGS || followed.len() < written.len() {
         if pings < PINGS {
-            written.extend((0..LINES_BETWEEN).map(|_| write(&house)));
+            written.extend((0..LINES_BETWEEN).map(|_| write(&server)));
         }
         loop {
             match socket.receive() {
@@ -79,7 +79,7 @@ fn ten_seconds_without_a_missing_line() {
     let [first, last] = [start, end].map(|nanos| larch_types::Timestamp::from_nanos(nanos).to_string());
     let parameters = [("start", first.as_str()), ("end", &last), ("query", SELECTOR), ("limit", "1000")];
     let mut found = BTreeMap::new();
-    for stream in house.result("/loki/api/v1/query_range", &parameters).as_array().expect("streams") {
+    for stream in server.result("/loki/api/v1/query_range", &parameters).as_array().expect("streams") {
         let values = stream["values"].as_array().expect("values");
         count_times(values.iter().map(|value| value[1].as_str().expect("a line")), &mut found);
     }
@@ -88,16 +88,17 @@ fn ten_seconds_without_a_missing_line() {
     // Metric test: exactly one sample.
     let count = format!("count_over_time({SELECTOR}[1h])");
     let time = end.to_string();
-    let result = house.result("/loki/api/v1/query", &[("query", &count), ("time", &time), ("limit", "1000")]);
+    let result =
+        server.result("/loki/api/v1/query", &[("query", &count), ("time", &time), ("limit", "1000")]);
     assert_eq!(result.as_array().map(Vec::len), Some(1), "{result}");
     assert_eq!(result[0]["value"][1], written.len().to_string());
 
     // Spot check: one old line.
     let (spot, until) = (written[7].to_string(), (written[7] + 1).to_string());
     let parameters = [("start", spot.as_str()), ("end", &until), ("query", SELECTOR), ("limit", "1000")];
-    let result = house.result("/loki/api/v1/query_range", &parameters);
+    let result = server.result("/loki/api/v1/query_range", &parameters);
     assert_eq!(result[0]["values"].as_array().map(Vec::len), Some(1), "{result}");
     assert_eq!(result[0]["values"][0][0], spot);
     socket.close();
-    house.stop();
+    server.stop();
 }

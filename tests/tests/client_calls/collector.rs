@@ -14,7 +14,7 @@ use prost::Message;
 use serde_json::json;
 
 use super::before;
-use super::shippers::{TENANT, check_stored, house, post};
+use super::shippers::{TENANT, check_stored, post, server};
 
 const OTLP: &str = "/otlp/v1/logs";
 const PROTOBUF: &str = "application/x-protobuf";
@@ -97,7 +97,7 @@ fn plain(data: &[u8]) -> Vec<u8> {
 
 #[test]
 fn every_form_and_compression() {
-    let house = house();
+    let server = server();
     let time = before(now(), 10);
     let message = request(time);
     let protobuf = message.encode_to_vec();
@@ -131,23 +131,23 @@ fn every_form_and_compression() {
             let agent = "OpenTelemetry Collector Contrib/0.130.0 (linux/amd64)";
             let mut headers = vec![("User-Agent", agent), ("Content-Type", content_type), TENANT];
             headers.extend(encoding.map(|encoding| ("Content-Encoding", encoding)));
-            let answer = post(&house, OTLP, &headers, &encode(body));
+            let answer = post(&server, OTLP, &headers, &encode(body));
             assert_eq!((answer.status, answer.body.as_str()), (204, ""), "{content_type} {encoding:?}");
             // All requests contain the same record, which must be stored once.
             check_stored(
-                &house,
+                &server,
                 r#"{service_name="pay"}"#,
                 &labels,
                 &json!([[time.to_string(), "boom", metadata]]),
             );
         }
     }
-    house.stop();
+    server.stop();
 }
 
 #[test]
 fn errors_are_google_rpc_statuses() {
-    let house = house();
+    let server = server();
     let time = before(now(), 10);
     let mut mixed = request(time);
     let records = &mut mixed.resource_logs[0].scope_logs[0].log_records;
@@ -158,7 +158,7 @@ fn errors_are_google_rpc_statuses() {
     let empty = ExportLogsServiceRequest::default();
     for (message, status, text) in [(&mixed, 400, too_old), (&empty, 422, none)] {
         let headers = [("Content-Type", PROTOBUF), TENANT];
-        let answer = post(&house, OTLP, &headers, &message.encode_to_vec());
+        let answer = post(&server, OTLP, &headers, &message.encode_to_vec());
         // A `google.rpc.Status` that only has a message, which is field 2.
         let (tag, rest) = answer.bytes.split_first().expect("a body");
         let told = prost::decode_length_delimiter(rest).expect("a length");
@@ -167,7 +167,7 @@ fn errors_are_google_rpc_statuses() {
         assert!(told.starts_with(text.as_bytes()), "{answer:?}");
         let headers = [("Content-Type", JSON), TENANT];
         let body = serde_json::to_vec(message).expect("write to memory");
-        let answer = post(&house, OTLP, &headers, &body);
+        let answer = post(&server, OTLP, &headers, &body);
         let told: serde_json::Value = serde_json::from_str(&answer.body).expect(&answer.body);
         assert_eq!(answer.status, status);
         assert!(told["message"].as_str().expect("a message").starts_with(text), "{told}");
@@ -177,10 +177,10 @@ fn errors_are_google_rpc_statuses() {
         "/loki/api/v1/query",
         [("query", "sum(count_over_time({service_name=\"pay\"}[1h]))")],
     );
-    let count = house.larch.request("GET", &path, &house.headers, "");
+    let count = server.larch.request("GET", &path, &server.headers, "");
     assert!(count.body.contains("\"1\"]"), "{}", count.body);
     let headers = [("Content-Type", PROTOBUF), ("Content-Encoding", "gzip"), TENANT];
-    let refused = post(&house, OTLP, &headers, &gzip(b"\xff\xff not a message"));
+    let refused = post(&server, OTLP, &headers, &gzip(b"\xff\xff not a message"));
     assert_eq!(refused.status, 400, "it does not try again");
-    house.stop();
+    server.stop();
 }

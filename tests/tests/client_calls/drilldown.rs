@@ -4,7 +4,7 @@ use larch_tests::now;
 use larch_types::Timestamp;
 use serde_json::{Value, json};
 
-use super::{House, SETTINGS, before, stream};
+use super::{SETTINGS, TestServer, before, stream};
 
 const HEADERS: [(&str, &str); 2] =
     [("X-Query-Tags", "Source=grafana-lokiexplore-app"), ("Accept-Encoding", "gzip")];
@@ -19,8 +19,8 @@ fn iso(nanos: i64) -> String {
 }
 
 /// Pushes a hundred lines of two services over ten minutes, half of them as JSON.
-fn with_rows(settings: &str) -> (House, String, String) {
-    let house = House::start(settings, &HEADERS);
+fn with_rows(settings: &str) -> (TestServer, String, String) {
+    let server = TestServer::start(settings, &HEADERS);
     let now = now();
     let rows = |line: &dyn Fn(i64) -> String| -> Vec<(i64, String)> {
         (0..100).map(|n| (before(now, 600 - n * 6), line(n))).collect()
@@ -28,17 +28,17 @@ fn with_rows(settings: &str) -> (House, String, String) {
     let text = rows(&|n| format!("order {n} accepted level=info took={n}ms"));
     let object =
         rows(&|n| json!({"msg": format!("paid {n} in full"), "status": 200, "user": {"id": n}}).to_string());
-    house.push(&[
+    server.push(&[
         stream(&json!({"app": "shop", "pod": "shop-1"}), &text),
         stream(&json!({"app": "pay", "pod": "pay-1"}), &object),
     ]);
-    (house, iso(before(now, 3600)), iso(before(now, 0)))
+    (server, iso(before(now, 3600)), iso(before(now, 0)))
 }
 
 #[test]
 fn first_screen() {
-    let (house, start, end) = with_rows(SETTINGS);
-    let limits = house.json(&format!("{API}/drilldown-limits"), &[]);
+    let (server, start, end) = with_rows(SETTINGS);
+    let limits = server.json(&format!("{API}/drilldown-limits"), &[]);
     assert_eq!(limits["pattern_ingester_enabled"], true);
     assert!(limits["version"].as_str().is_some_and(|version| version.starts_with("3.")), "{limits}");
     for (key, want) in [
@@ -50,14 +50,14 @@ fn first_screen() {
         assert_eq!(limits["limits"][key], want, "{key}");
     }
     let labels =
-        house.json(&format!("{API}/detected_labels"), &[("start", &start), ("end", &end), ("query", "")]);
+        server.json(&format!("{API}/detected_labels"), &[("start", &start), ("end", &end), ("query", "")]);
     let want = json!([
         {"label": "app", "cardinality": 2},
         {"label": "pod", "cardinality": 2},
         {"label": "service_name", "cardinality": 2},
     ]);
     assert_eq!(labels, json!({"detectedLabels": want}));
-    let volume = house.json(
+    let volume = server.json(
         &format!("{API}/index/volume"),
         &[
             ("query", r#"{service_name=~`.+`}"#),
@@ -76,17 +76,17 @@ fn first_screen() {
     assert_eq!(bytes[0].0, json!({"service_name": "pay"}), "the largest first");
     assert_eq!(bytes[1].0, json!({"service_name": "shop"}));
     assert!(bytes[0].1 > bytes[1].1 && bytes[1].1 > 3000, "{bytes:?}");
-    house.stop();
+    server.stop();
 }
 
 #[test]
 fn fields_of_a_service() {
-    let (house, start, end) = with_rows(SETTINGS);
+    let (server, start, end) = with_rows(SETTINGS);
     let query = r#"{service_name="pay"} | json | logfmt | drop __error__, __error_details__"#;
     let range = [("query", query), ("start", &start), ("end", &end)];
     let with = |more: &[(&'static str, &'static str)]| [&range[..], more].concat();
     let found =
-        house.json(&format!("{API}/detected_fields"), &with(&[("limit", "1000"), ("line_limit", "1000")]));
+        server.json(&format!("{API}/detected_fields"), &with(&[("limit", "1000"), ("line_limit", "1000")]));
     let want = json!([
         {"label": "detected_level", "type": "string", "cardinality": 1, "parsers": null},
         {"label": "msg", "type": "string", "cardinality": 100, "parsers": ["json"], "jsonPath": ["msg"]},
@@ -94,9 +94,9 @@ fn fields_of_a_service() {
         {"label": "user_id", "type": "int", "cardinality": 100, "parsers": ["json"], "jsonPath": ["user", "id"]},
     ]);
     assert_eq!(found, json!({"fields": want, "limit": 1000}));
-    let values = house.json(&format!("{API}/detected_field/status/values"), &with(&[("limit", "1000")]));
+    let values = server.json(&format!("{API}/detected_field/status/values"), &with(&[("limit", "1000")]));
     assert_eq!(values, json!({"values": ["200"], "limit": 1000}));
-    let panel = house.result(
+    let panel = server.result(
         &format!("{API}/query_range"),
         &[
             ("query", r#"sum by (pod) (count_over_time({service_name=~"pay|shop"} | drop __error__ [1h]))"#),
@@ -106,12 +106,12 @@ fn fields_of_a_service() {
         ],
     );
     assert_eq!(panel.as_array().map(Vec::len), Some(2), "{panel}");
-    house.stop();
+    server.stop();
 }
 
 #[test]
 fn patterns_of_a_service() {
-    let (house, start, end) = with_rows(SETTINGS);
+    let (server, start, end) = with_rows(SETTINGS);
     for (service, want) in
         [("shop", "order <_> accepted level=info took=<_>"), ("pay", "<_>paid <_> in full<_>")]
     {
@@ -119,7 +119,7 @@ fn patterns_of_a_service() {
         let parameters = [("query", query.as_str()), ("start", &start), ("end", &end), ("step", "10s")];
         let path = larch_testkit::http::with_query(&format!("{API}/patterns"), parameters);
         let is_mined = |answer: &larch_testkit::http::HttpResponse| rows_of_first(&answer.body) == 100;
-        let answer = house.larch.get_until(&path, is_mined);
+        let answer = server.larch.get_until(&path, is_mined);
         let body: Value = serde_json::from_str(&answer.body).expect(&answer.body);
         assert_eq!(body["status"], "success");
         assert_eq!(body["data"].as_array().map(Vec::len), Some(1), "{body}");
@@ -132,12 +132,12 @@ fn patterns_of_a_service() {
         // The pattern must match the lines that it was mined from.
         let filter = format!("{query} |> {want:?}");
         let count = format!("sum(count_over_time({filter}[1h]))");
-        let found = house.result(&format!("{API}/query"), &[("query", &count), ("time", &end)]);
+        let found = server.result(&format!("{API}/query"), &[("query", &count), ("time", &end)]);
         assert_eq!(found[0]["value"][1], "100", "{found}");
     }
     let nobody = [("query", r#"{service_name="nobody"}"#), ("start", &start), ("end", &end)];
-    assert_eq!(house.json(&format!("{API}/patterns"), &nobody), json!({"status": "success", "data": []}));
-    house.stop();
+    assert_eq!(server.json(&format!("{API}/patterns"), &nobody), json!({"status": "success", "data": []}));
+    server.stop();
 }
 
 fn rows_of_first(body: &str) -> u64 {
@@ -149,22 +149,22 @@ fn rows_of_first(body: &str) -> u64 {
 #[test]
 fn without_patterns_the_tab_is_hidden() {
     let settings = SETTINGS.replace("enabled: true", "enabled: false");
-    let (house, start, end) = with_rows(&settings);
-    assert_eq!(house.json(&format!("{API}/drilldown-limits"), &[])["pattern_ingester_enabled"], false);
+    let (server, start, end) = with_rows(&settings);
+    assert_eq!(server.json(&format!("{API}/drilldown-limits"), &[])["pattern_ingester_enabled"], false);
     let query = [("query", r#"{service_name="shop"}"#), ("start", start.as_str()), ("end", end.as_str())];
-    let answer = house.get(&format!("{API}/patterns"), &query);
+    let answer = server.get(&format!("{API}/patterns"), &query);
     assert_eq!((answer.status, answer.body.as_str()), (404, ""));
-    house.stop();
+    server.stop();
 }
 
 #[test]
 fn too_many_series_are_shown_in_part_with_a_warning() {
-    let (house, start, end) = with_rows(&format!("{SETTINGS}\nlimits_config: {{max_query_series: 3}}\n"));
+    let (server, start, end) = with_rows(&format!("{SETTINGS}\nlimits_config: {{max_query_series: 3}}\n"));
     let query = r#"sum by (took) (count_over_time({service_name="shop"} | logfmt [1h]))"#;
     let parameters = [("query", query), ("start", &start), ("end", &end), ("step", "3600000ms")];
-    let answer = house.json(&format!("{API}/query_range"), &parameters);
+    let answer = server.json(&format!("{API}/query_range"), &parameters);
     let text = "maximum number of series (3) reached for a single query; returning partial results";
     assert_eq!(answer["warnings"], json!([text]));
     assert_eq!(answer["data"]["result"].as_array().map(Vec::len), Some(3));
-    house.stop();
+    server.stop();
 }

@@ -4,7 +4,7 @@ use larch_tests::{Socket, now};
 use larch_types::Timestamp;
 use serde_json::{Value, json};
 
-use super::{House, SETTINGS, before, stream, text_of};
+use super::{SETTINGS, TestServer, before, stream, text_of};
 
 /// Headers that Grafana's backend adds to every query.
 const HEADERS: [(&str, &str); 4] = [
@@ -19,15 +19,15 @@ const QUERY_RANGE: &str = "/loki/api/v1/query_range";
 const SHOP: &str = r#"{app="shop"}"#;
 
 /// Pushes an hour of lines of two apps, one every ten seconds, some with equal timestamps.
-fn with_rows() -> (House, Timestamp) {
-    let house = House::start(SETTINGS, &HEADERS);
+fn with_rows() -> (TestServer, Timestamp) {
+    let server = TestServer::start(SETTINGS, &HEADERS);
     let now = now();
     let row = |seconds: i64, text: &str| (before(now, seconds), text.to_owned());
     let rows: Vec<(i64, String)> =
         (1..=60).rev().map(|n| row(n * 10, &format!("level={} order={n}", level(n)))).collect();
     let tied: Vec<(i64, String)> = (0..5).map(|n| row(5, &format!("level=warn tied={n}"))).collect();
     let labels = json!({"app": "shop", "env": "prod"});
-    house.push(&[
+    server.push(&[
         stream(&labels, &rows),
         stream(&labels, &tied),
         stream(&json!({"app": "pay", "env": "dev"}), &[row(30, r#"{"status":500,"path":"/pay"}"#)]),
@@ -35,7 +35,7 @@ fn with_rows() -> (House, Timestamp) {
             [before(now, 20).to_string(), "with metadata", {"trace_id": "4bf92f35"}],
         ]}),
     ]);
-    (house, now)
+    (server, now)
 }
 
 fn level(number: i64) -> &'static str {
@@ -50,24 +50,24 @@ fn range(now: Timestamp, seconds: i64) -> (String, String) {
 
 #[test]
 fn health_check_works_without_data() {
-    let house = House::start(SETTINGS, &HEADERS);
+    let server = TestServer::start(SETTINGS, &HEADERS);
     let parameters = [("direction", "backward"), ("query", "vector(1)+vector(1)"), ("time", "4000000000")];
-    let answer = house.json(QUERY, &parameters);
+    let answer = server.json(QUERY, &parameters);
     assert_eq!(answer["status"], "success");
     assert_eq!(answer["data"]["resultType"], "vector");
     assert_eq!(answer["data"]["result"], json!([{"metric": {}, "value": [4_000_000_000_i64, "2"]}]));
     assert!(answer["data"]["encodingFlags"].is_null(), "numbers have no categories");
-    let refused = house.get(QUERY, &[("query", "vector("), ("time", "4000000000")]);
+    let refused = server.get(QUERY, &[("query", "vector("), ("time", "4000000000")]);
     assert_eq!(refused.status, 400);
     assert!(refused.body.starts_with("parse error at line 1, col 8: "), "{}", refused.body);
-    house.stop();
+    server.stop();
 }
 
 #[test]
 fn explore_shows_logs_with_their_categories() {
-    let (house, now) = with_rows();
+    let (server, now) = with_rows();
     let (start, end) = range(now, 3600);
-    let answer = house.get(
+    let answer = server.get(
         QUERY_RANGE,
         &[
             ("direction", "backward"),
@@ -104,15 +104,15 @@ fn explore_shows_logs_with_their_categories() {
     for key in ["bytesProcessedPerSecond", "linesProcessedPerSecond", "totalBytesProcessed", "execTime"] {
         assert!(data["stats"]["summary"][key].is_number(), "{key}: {data}");
     }
-    house.stop();
+    server.stop();
 }
 
 #[test]
 fn panels_and_the_volume_of_logs() {
-    let (house, now) = with_rows();
+    let (server, now) = with_rows();
     let (start, end) = range(now, 3600);
     let by_level = r#"sum by (level, detected_level) (count_over_time({app="shop"} | drop __error__[1h]))"#;
-    let series = house.result(
+    let series = server.result(
         QUERY_RANGE,
         &[
             ("query", by_level),
@@ -134,7 +134,7 @@ fn panels_and_the_volume_of_logs() {
     }
     let want = [("error", 20), ("info", 40), ("warn", 5)].map(|(level, count)| (level.to_owned(), count));
     assert_eq!(counts, want);
-    let instant = house.result(
+    let instant = server.result(
         QUERY,
         &[
             ("query", r#"sum(count_over_time({app="shop"}[1h]))"#),
@@ -144,15 +144,15 @@ fn panels_and_the_volume_of_logs() {
         ],
     );
     assert_eq!(instant[0]["value"][1], "65");
-    let stats = house.json("/loki/api/v1/index/stats", &[("query", SHOP), ("start", &start), ("end", &end)]);
+    let stats = server.json("/loki/api/v1/index/stats", &[("query", SHOP), ("start", &start), ("end", &end)]);
     assert_eq!((&stats["streams"], &stats["entries"]), (&json!(1), &json!(65)));
     assert!(stats["bytes"].as_u64() > Some(0) && stats["chunks"].as_u64() > Some(0), "{stats}");
-    house.stop();
+    server.stop();
 }
 
 #[test]
 fn labels_values_and_series_for_the_query_builder() {
-    let (house, now) = with_rows();
+    let (server, now) = with_rows();
     let (start, end) = range(now, 3600);
     let range = [("start", start.as_str()), ("end", end.as_str())];
     let with = |name: &'static str, value: &'static str| [range[0], range[1], (name, value)];
@@ -168,22 +168,22 @@ fn labels_values_and_series_for_the_query_builder() {
             json!([{"app": "shop", "env": "prod", "service_name": "shop"}]),
         ),
     ] {
-        let answer = house.json(path, &parameters);
+        let answer = server.json(path, &parameters);
         assert_eq!((&answer["status"], &answer["data"]), (&json!("success"), &want), "{path}");
     }
-    house.stop();
+    server.stop();
 }
 
 #[test]
 fn context_of_a_line_is_complete() {
-    let (house, now) = with_rows();
+    let (server, now) = with_rows();
     // The request has the labels of the stream and the exact time of the line.
     let at = before(now, 5);
     let selector = r#"{app="shop", env="prod", service_name="shop"}"#;
     let (two_hours, row) = (7200 * 1_000_000_000, at.to_string());
     let (earliest, latest) = ((at - two_hours).to_string(), (at + two_hours).to_string());
     let lines = |parameters: &[(&str, &str)]| {
-        let result = house.result(QUERY_RANGE, parameters);
+        let result = server.result(QUERY_RANGE, parameters);
         let mut lines = Vec::new();
         for value in result[0]["values"].as_array().into_iter().flatten() {
             lines.push(value[1].as_str().expect("a line").to_owned());
@@ -207,27 +207,27 @@ fn context_of_a_line_is_complete() {
         [("query", selector), ("limit", "50"), ("direction", "forward"), ("start", &row), ("end", &latest)];
     let want: Vec<String> = (0..5).map(|n| format!("level=warn tied={n}")).collect();
     assert_eq!(lines(&down), want, "the row, and all of its time");
-    house.stop();
+    server.stop();
 }
 
 #[test]
 fn live_view() {
-    let (house, now) = with_rows();
+    let (server, now) = with_rows();
     let target = "/loki/api/v1/tail?query=%7Bapp%3D%22pay%22%7D";
     // Grafana's server adds the header, because browsers cannot set headers on websockets.
     let headers = [("X-Loki-Response-Encoding-Flags", "categorize-labels")];
-    let mut socket = Socket::open(house.larch.address(), target, &headers);
+    let mut socket = Socket::open(server.larch.address(), target, &headers);
     let before_it = socket.rows(2);
     assert_eq!(before_it[1]["stream"], json!({"app": "pay", "env": "dev", "service_name": "pay"}));
     let metadata = json!({"structuredMetadata": {"detected_level": "unknown", "trace_id": "4bf92f35"}});
     let want = json!([[before(now, 20).to_string(), "with metadata", metadata]]);
     assert_eq!(before_it[1]["values"], want);
     let time = before(now, 0);
-    house.push(&[stream(&json!({"app": "pay", "env": "dev"}), &[(time, "live <now>".to_owned())])]);
+    server.push(&[stream(&json!({"app": "pay", "env": "dev"}), &[(time, "live <now>".to_owned())])]);
     let frame = socket.next_frame();
     assert_eq!(frame["encodingFlags"], json!(["categorize-labels"]), "{frame}");
     assert!(frame.get("dropped_entries").is_none(), "{frame}");
     assert_eq!(frame["streams"][0]["values"][0][1], "live <now>");
     socket.close();
-    house.stop();
+    server.stop();
 }

@@ -4,7 +4,7 @@ use larch_tests::{Socket, now};
 use larch_types::Timestamp;
 use serde_json::{Value, json};
 
-use super::{House, SETTINGS, before, stream};
+use super::{SETTINGS, TestServer, before, stream};
 
 const HEADERS: [(&str, &str); 3] = [
     ("User-Agent", "loki-logcli/3.7.0 (branch=main; revision=a1b2c3d)"),
@@ -19,8 +19,8 @@ const QUERY: &str = r#"{app=~"shop|pay"}"#;
 const BATCH: usize = 30;
 
 /// Pushes a hundred lines per app; always seven lines share a timestamp.
-fn with_rows() -> (House, Timestamp, Vec<String>) {
-    let house = House::start(SETTINGS, &HEADERS);
+fn with_rows() -> (TestServer, Timestamp, Vec<String>) {
+    let server = TestServer::start(SETTINGS, &HEADERS);
     let now = now();
     let mut lines = Vec::new();
     let mut streams = Vec::new();
@@ -30,9 +30,9 @@ fn with_rows() -> (House, Timestamp, Vec<String>) {
         lines.extend(rows.iter().map(|(time, line)| format!("{time} {line}")));
         streams.push(stream(&json!({"app": app}), &rows));
     }
-    house.push(&streams);
+    server.push(&streams);
     lines.sort();
-    (house, now, lines)
+    (server, now, lines)
 }
 
 /// Lines of the last batch, which logcli uses to recognize duplicates.
@@ -40,12 +40,12 @@ type PrintedLine = (i64, String, Value);
 
 /// Requests batches like logcli with `--limit` above `--batch`: each batch starts at the last line of the
 /// previous one.
-fn print_all(house: &House, now: Timestamp, direction: &str) -> Vec<String> {
+fn print_all(server: &TestServer, now: Timestamp, direction: &str) -> Vec<String> {
     let (mut start, mut end) = (before(now, 3600), before(now, 0));
     let mut printed: Vec<PrintedLine> = Vec::new();
     loop {
         let limit = BATCH.to_string();
-        let result = house.result(
+        let result = server.result(
             &format!("{API}/query_range"),
             &[
                 ("direction", direction),
@@ -87,39 +87,39 @@ fn print_all(house: &House, now: Timestamp, direction: &str) -> Vec<String> {
 
 #[test]
 fn batches_print_every_row_once() {
-    let (house, now, want) = with_rows();
+    let (server, now, want) = with_rows();
     for direction in ["FORWARD", "BACKWARD"] {
-        let mut printed = print_all(&house, now, direction);
+        let mut printed = print_all(&server, now, direction);
         printed.sort();
         assert_eq!(printed, want, "{direction}");
     }
-    house.stop();
+    server.stop();
 }
 
 #[test]
 fn responses_match_the_types_of_logcli() {
-    let (house, now, _) = with_rows();
+    let (server, now, _) = with_rows();
     let (start, end) = (before(now, 3600).to_string(), before(now, 0).to_string());
     let range = [("start", start.as_str()), ("end", end.as_str())];
     let with = |more: &[(&'static str, &'static str)]| [&range[..], more].concat();
     let path = |name: &str| format!("{API}/{name}");
 
-    let labels = house.json(&path("labels"), &range);
+    let labels = server.json(&path("labels"), &range);
     assert_eq!(labels["data"], json!(["app", "service_name"]));
-    assert_eq!(house.json(&path("label/app/values"), &range)["data"], json!(["pay", "shop"]));
+    assert_eq!(server.json(&path("label/app/values"), &range)["data"], json!(["pay", "shop"]));
     let matches = [("match", r#"{app="shop"}"#), ("match", r#"{app="pay"}"#)];
-    let series = house.json(&path("series"), &with(&matches));
+    let series = server.json(&path("series"), &with(&matches));
     let want = json!([{"app": "pay", "service_name": "pay"}, {"app": "shop", "service_name": "shop"}]);
     assert_eq!(series["data"], want);
 
-    let stats = house.json(&path("index/stats"), &with(&[("query", QUERY)]));
+    let stats = server.json(&path("index/stats"), &with(&[("query", QUERY)]));
     assert_eq!((&stats["streams"], &stats["entries"]), (&json!(2), &json!(200)));
-    let volume = house.json(
+    let volume = server.json(
         &path("index/volume"),
         &with(&[("query", QUERY), ("limit", "30"), ("targetLabels", "app"), ("aggregateBy", "series")]),
     );
     assert_eq!(volume["data"]["result"][0]["metric"], json!({"app": "shop"}), "shop has a letter more");
-    let volumes = house.json(
+    let volumes = server.json(
         &path("index/volume_range"),
         &with(&[("query", QUERY), ("limit", "30"), ("step", "3600.000000"), ("aggregateBy", "labels")]),
     );
@@ -127,7 +127,7 @@ fn responses_match_the_types_of_logcli() {
         volumes["data"]["result"].as_array().into_iter().flatten().map(|one| &one["metric"]).collect();
     assert_eq!(names, [&json!({"app": ""}), &json!({"service_name": ""})]);
 
-    let fields = house.json(
+    let fields = server.json(
         &path("detected_fields"),
         &with(&[("query", QUERY), ("limit", "1000"), ("line_limit", "1000"), ("step", "1h0m0s")]),
     );
@@ -138,30 +138,30 @@ fn responses_match_the_types_of_logcli() {
         .filter_map(|field| field["label"].as_str())
         .collect();
     assert_eq!(found, ["app_extracted", "detected_level", "n"]);
-    let values = house.json(
+    let values = server.json(
         &path("detected_field/n/values"),
         &with(&[("query", QUERY), ("limit", "5"), ("line_limit", "1000")]),
     );
     assert_eq!(values["values"].as_array().map(Vec::len), Some(5));
 
     let count = [("query", r#"sum(count_over_time({app="shop"}[1h]))"#), ("limit", "30"), ("time", &end)];
-    let answer = house.json(&path("query"), &[&count[..], &[("direction", "BACKWARD")]].concat());
+    let answer = server.json(&path("query"), &[&count[..], &[("direction", "BACKWARD")]].concat());
     assert_eq!(answer["data"]["result"][0]["value"][1], "100");
-    let thinned = house.result(
+    let thinned = server.result(
         &path("query_range"),
         &with(&[("query", r#"{app="shop"}"#), ("interval", "3600.000000"), ("direction", "FORWARD")]),
     );
     assert_eq!(thinned[0]["values"].as_array().map(Vec::len), Some(1));
-    house.stop();
+    server.stop();
 }
 
 /// logcli decodes all statistics into typed fields and fails on any wrong type.
 #[test]
 fn statistics_are_complete() {
-    let (house, now, _) = with_rows();
+    let (server, now, _) = with_rows();
     let (start, end) = (before(now, 3600).to_string(), before(now, 0).to_string());
     let range = [("start", start.as_str()), ("end", end.as_str()), ("query", QUERY)];
-    let answer = house.json(&format!("{API}/query_range"), &range);
+    let answer = server.json(&format!("{API}/query_range"), &range);
     let stats = &answer["data"]["stats"];
     for path in [
         "/summary/totalLinesProcessed",
@@ -185,20 +185,20 @@ fn statistics_are_complete() {
         assert!(stats.pointer(path).is_some_and(Value::is_boolean), "{path}: {stats}");
     }
     assert_eq!(stats["summary"]["totalEntriesReturned"], 100, "the default limit");
-    house.stop();
+    server.stop();
 }
 
 #[test]
 fn query_tail() {
-    let (house, now, _) = with_rows();
+    let (server, now, _) = with_rows();
     let start = before(now, 3600).to_string();
     let parameters = [("query", r#"{app="shop"}"#), ("limit", "3"), ("start", &start), ("delay_for", "0")];
     let target = larch_testkit::http::with_query(&format!("{API}/tail"), parameters);
-    let mut socket = Socket::open(house.larch.address(), &target, &HEADERS);
+    let mut socket = Socket::open(server.larch.address(), &target, &HEADERS);
     let lines: Vec<Value> = socket.rows(3).iter().map(|row| row["values"][0][1].clone()).collect();
     assert_eq!(lines, ["n=97 app=shop", "n=98 app=shop", "n=99 app=shop"], "the last ones, ascending");
-    house.push(&[stream(&json!({"app": "shop"}), &[(before(now, 0), "now".to_owned())])]);
+    server.push(&[stream(&json!({"app": "shop"}), &[(before(now, 0), "now".to_owned())])]);
     assert_eq!(socket.rows(1)[0]["values"][0][1], "now");
     socket.close();
-    house.stop();
+    server.stop();
 }

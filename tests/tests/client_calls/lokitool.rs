@@ -1,6 +1,6 @@
 //! lokitool with a server that has no rules API. Responses are the same as from Loki with rules disabled.
 
-use super::{House, SETTINGS};
+use super::{SETTINGS, TestServer};
 
 const HEADERS: [(&str, &str); 2] = [("User-Agent", "lokitool/3.7.0"), ("X-Scope-OrgID", "fake")];
 
@@ -10,7 +10,7 @@ const GROUP: &str = "name: checkout\nrules:\n  - record: a:b\n    expr: sum(rate
 #[test]
 fn without_rules_nothing_is_found() {
     let off = format!("{SETTINGS}ruler: {{enable_api: false}}\n");
-    let house = House::start(&off, &HEADERS);
+    let server = TestServer::start(&off, &HEADERS);
     for base in ["/loki/api/v1/rules", "/api/prom/rules"] {
         for (method, path, body) in [
             ("GET", String::new(), ""),
@@ -21,7 +21,7 @@ fn without_rules_nothing_is_found() {
             ("DELETE", "/shop/checkout".to_owned(), ""),
             ("DELETE", "/shop".to_owned(), ""),
         ] {
-            let answer = house.larch.request(method, &format!("{base}{path}"), &house.headers, body);
+            let answer = server.larch.request(method, &format!("{base}{path}"), &server.headers, body);
             // lokitool interprets a 404 as "no rules" and prints the first line of any other error.
             assert_eq!(
                 (answer.status, &*answer.body),
@@ -32,7 +32,7 @@ fn without_rules_nothing_is_found() {
         }
     }
     for path in ["/prometheus/api/v1/rules", "/prometheus/api/v1/alerts", "/api/v1/alerts"] {
-        assert_eq!(house.get(path, &[]).status, 404, "{path}");
+        assert_eq!(server.get(path, &[]).status, 404, "{path}");
     }
-    house.stop();
+    server.stop();
 }

@@ -27,14 +27,14 @@ pattern_ingester: {enabled: true, tee_config: {batch_size: 1}}
 ";
 
 /// A server and one kind of client.
-struct House {
+struct TestServer {
     _folder: tempfile::TempDir,
     larch: ServerProcess,
     /// Headers of every request.
     headers: Vec<(&'static str, &'static str)>,
 }
 
-impl House {
+impl TestServer {
     fn start(settings: &str, headers: &[(&'static str, &'static str)]) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let larch = ServerProcess::start(with_config(binary("larch"), folder.path(), settings));

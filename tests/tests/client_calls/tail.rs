@@ -6,7 +6,7 @@ use larch_types::Timestamp;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use super::{House, SETTINGS, before, stream};
+use super::{SETTINGS, TestServer, before, stream};
 
 const TAIL: &str = "/loki/api/v1/tail";
 const APP: &str = r#"{app="a"}"#;
@@ -15,8 +15,8 @@ fn row(time: Timestamp, seconds: i64, line: &str) -> Value {
     stream(&json!({"app": "a"}), &[(before(time, seconds), line.to_owned())])
 }
 
-fn open(house: &House, parameters: &[(&str, &str)]) -> Socket {
-    Socket::open(house.larch.address(), &with_query(TAIL, parameters.iter().copied()), &[])
+fn open(server: &TestServer, parameters: &[(&str, &str)]) -> Socket {
+    Socket::open(server.larch.address(), &with_query(TAIL, parameters.iter().copied()), &[])
 }
 
 fn lines(rows: &[Value]) -> Vec<&str> {
@@ -39,57 +39,57 @@ fn closed(reason: &str) -> SocketEvent {
 
 #[test]
 fn older_lines_come_first_and_only_once() {
-    let house = House::start(SETTINGS, &[]);
+    let server = TestServer::start(SETTINGS, &[]);
     let now = now();
     for (seconds, line) in [(7200, "too old"), (300, "b"), (400, "a"), (200, "c"), (100, "d")] {
-        house.push(&[row(now, seconds, line)]);
+        server.push(&[row(now, seconds, line)]);
     }
-    let mut all = open(&house, &[("query", APP)]);
+    let mut all = open(&server, &[("query", APP)]);
     assert_eq!(lines(&all.rows(4)), ["a", "b", "c", "d"], "of the last hour, ascending");
-    let mut few = open(&house, &[("query", APP), ("limit", "2")]);
+    let mut few = open(&server, &[("query", APP), ("limit", "2")]);
     assert_eq!(lines(&few.rows(2)), ["c", "d"], "the newest ones");
     let from = before(now, 10_000).to_string();
-    let mut older = open(&house, &[("query", APP), ("start", &from), ("limit", "5")]);
+    let mut older = open(&server, &[("query", APP), ("start", &from), ("limit", "5")]);
     assert_eq!(lines(&older.rows(5))[0], "too old");
-    let mut filtered = open(&house, &[("query", r#"{app="a"} |~ "[bd]" | line_format "<{{.app}}>""#)]);
+    let mut filtered = open(&server, &[("query", r#"{app="a"} |~ "[bd]" | line_format "<{{.app}}>""#)]);
     assert_eq!(lines(&filtered.rows(2)), ["<a>", "<a>"]);
-    house.push(&[row(now, 50, "late"), row(now, 0, "d again")]);
+    server.push(&[row(now, 50, "late"), row(now, 0, "d again")]);
     assert_eq!(lines(&all.rows(2)), ["late", "d again"]);
     assert_eq!(lines(&few.rows(2)), ["late", "d again"], "the limit is for rows from before");
     assert_eq!(lines(&filtered.rows(1)), ["<a>"], "the pipeline is for all");
-    house.stop();
+    server.stop();
 }
 
 #[test]
 fn delayed_rows_are_in_order() {
-    let house = House::start(SETTINGS, &[]);
+    let server = TestServer::start(SETTINGS, &[]);
     let now = now();
-    house.push(&[row(now, 60, "before")]);
-    let mut socket = open(&house, &[("query", APP), ("delay_for", "1")]);
+    server.push(&[row(now, 60, "before")]);
+    let mut socket = open(&server, &[("query", APP), ("delay_for", "1")]);
     // The tail has sent the older lines; everything from here on is live.
     assert_eq!(lines(&socket.rows(1)), ["before"]);
     for (seconds, line) in [(1, "b"), (2, "a"), (0, "c")] {
-        house.push(&[row(now, seconds, line)]);
+        server.push(&[row(now, seconds, line)]);
     }
     assert_eq!(lines(&socket.rows(3)), ["a", "b", "c"]);
     socket.close();
-    house.stop();
+    server.stop();
 }
 
 #[test]
 fn old_clients_get_the_old_format() {
-    let house = House::start(SETTINGS, &[]);
+    let server = TestServer::start(SETTINGS, &[]);
     let now = now();
-    house.push(&[row(now, 60, "before <it>")]);
+    server.push(&[row(now, 60, "before <it>")]);
     let target = with_query("/api/prom/tail", [("query", APP), ("regexp", "it")]);
-    let mut socket = Socket::open(house.larch.address(), &target, &[]);
+    let mut socket = Socket::open(server.larch.address(), &target, &[]);
     let time = Timestamp::from_nanos(before(now, 60)).to_string();
     let labels = r#"{app="a", detected_level="unknown", service_name="a"}"#;
     let entry = json!({"ts": time, "line": "before <it>"});
     let want = json!({"streams": [{"labels": labels, "entries": [entry]}], "dropped_entries": null});
     assert_eq!(socket.next_frame(), want);
     socket.close();
-    house.stop();
+    server.stop();
 }
 
 #[test]
@@ -97,39 +97,39 @@ fn close_frames_have_reasons() {
     let settings = format!(
         "{SETTINGS}\nquerier: {{tail_max_duration: 2s}}\nlimits_config: {{max_concurrent_tail_requests: 1}}\n"
     );
-    let house = House::start(&settings, &[]);
-    let mut first = open(&house, &[("query", APP)]);
+    let server = TestServer::start(&settings, &[]);
+    let mut first = open(&server, &[("query", APP)]);
     // The first ping shows that the tail is open.
     assert_eq!(first.receive(), SocketEvent::Ping);
-    let mut second = open(&house, &[("query", APP)]);
+    let mut second = open(&server, &[("query", APP)]);
     let reason = "max concurrent tail requests limit exceeded, count > limit (2 > 1)";
     assert_eq!(end_of(&mut second), closed(reason));
     assert_eq!(end_of(&mut first), closed("reached tail max duration limit"));
-    let mut third = open(&house, &[("query", APP), ("start", "1")]);
+    let mut third = open(&server, &[("query", APP), ("start", "1")]);
     let SocketEvent::Closed { code: 1011, reason } = end_of(&mut third) else { panic!("not closed") };
     assert!(reason.starts_with("the query time range exceeds the limit (query length: "), "{reason}");
-    house.stop();
+    server.stop();
 }
 
 #[test]
 fn stopping_the_server_closes_tails() {
-    let mut house = House::start(SETTINGS, &[]);
-    let mut socket = open(&house, &[("query", APP)]);
+    let mut server = TestServer::start(SETTINGS, &[]);
+    let mut socket = open(&server, &[("query", APP)]);
     // The tail is live after it has sent the older line.
-    house.push(&[row(now(), 0, "a")]);
+    server.push(&[row(now(), 0, "a")]);
     assert_eq!(lines(&socket.rows(1)), ["a"]);
-    house.larch.signal(Signal::TERM);
+    server.larch.signal(Signal::TERM);
     let end = end_of(&mut socket);
     let is_goodbye = matches!(&end, SocketEvent::Closed { code: 1001, .. } | SocketEvent::Gone);
     assert!(is_goodbye, "{end:?}");
-    let (status, log) = house.larch.wait();
+    let (status, log) = server.larch.wait();
     assert!(status.success(), "{log:#?}");
 }
 
 #[test]
 fn errors_come_before_the_upgrade() {
     let settings = SETTINGS.replace("auth_enabled: false", "auth_enabled: true");
-    let house = House::start(&settings, &[]);
+    let server = TestServer::start(&settings, &[]);
     let upgrade = [
         ("connection", "Upgrade"),
         ("upgrade", "websocket"),
@@ -148,12 +148,12 @@ fn errors_come_before_the_upgrade() {
         (vec![tenant], vec![("query", APP), ("start", "x")], 400, "could not parse 'start' parameter: "),
     ] {
         let headers = [&upgrade[..], &headers].concat();
-        let answer = house.larch.request("GET", &with_query(TAIL, parameters.iter().copied()), &headers, "");
+        let answer = server.larch.request("GET", &with_query(TAIL, parameters.iter().copied()), &headers, "");
         assert_eq!(answer.status, status, "{parameters:?}: {answer:?}");
         assert!(answer.body.starts_with(text), "{parameters:?}: {answer:?}");
         assert_eq!(answer.header("content-type"), Some("text/plain; charset=utf-8"));
     }
-    let plain = house.larch.request("GET", &with_query(TAIL, [("query", APP)]), &[tenant], "");
+    let plain = server.larch.request("GET", &with_query(TAIL, [("query", APP)]), &[tenant], "");
     assert_eq!((plain.status, plain.body.as_str()), (400, "Bad Request\n"));
-    house.stop();
+    server.stop();
 }

@@ -32,7 +32,7 @@ fn documented() -> BTreeMap<String, BTreeSet<String>> {
 
 #[test]
 fn documented_endpoints_exist() {
-    let house = House::start(SETTINGS);
+    let server = TestServer::start(SETTINGS);
     let paths = documented();
     assert!(paths.len() > 40, "{paths:#?}");
     for (path, methods) in paths {
@@ -41,14 +41,18 @@ fn documented_endpoints_exist() {
             if is_served && path == STOPS {
                 continue;
             }
-            let answer =
-                house.larch.request(method, &path.replace("{name}", "app"), &[("x-scope-orgid", "acme")], "");
+            let answer = server.larch.request(
+                method,
+                &path.replace("{name}", "app"),
+                &[("x-scope-orgid", "acme")],
+                "",
+            );
             let is_refused = answer.status == 405;
             let is_unknown = answer.status == 404 && answer.body.starts_with("404 page");
             assert!(!is_unknown && is_refused != is_served, "{method} {path}: {answer:?}");
         }
     }
-    house.larch.stop();
+    server.larch.stop();
 }
 
 /// Returns the paths that the source code registers with a router.

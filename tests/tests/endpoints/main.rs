@@ -72,13 +72,13 @@ const fn bad<'a>(target: &'a str, text: &'a str) -> Case<'a> {
     Case { target, status: 400, content_type: TEXT, body: Body::Is(text), ..GET }
 }
 
-struct House {
+struct TestServer {
     _folder: tempfile::TempDir,
     larch: ServerProcess,
     now: Timestamp,
 }
 
-impl House {
+impl TestServer {
     /// Starts a server with lines of two apps for the tenant `acme`.
     fn start(settings: &str) -> Self {
         let folder = tempfile::tempdir().expect("a folder");

@@ -11,13 +11,13 @@ const CROWDED_OUT: &str = "the query needs more memory than other queries leave 
 
 #[test]
 fn large_queries_do_not_affect_others() {
-    let house = House::start(&format!("{SETTINGS}querier: {{engine: {{max_memory: 16KB}}}}\n"));
+    let server = TestServer::start(&format!("{SETTINGS}querier: {{engine: {{max_memory: 16KB}}}}\n"));
     let row = |n: i64| {
-        json!([(house.now.nanos() - n * 1_000_000_000).to_string(), format!("n={n} {}", "x".repeat(100))])
+        json!([(server.now.nanos() - n * 1_000_000_000).to_string(), format!("n={n} {}", "x".repeat(100))])
     };
     let large: Vec<Value> = (1..300).map(row).collect();
     let streams = [json!({"stream": {"app": "large"}, "values": large})];
-    let answer = push_json(&mut house.larch.client(), Some("acme"), &streams).expect("an answer");
+    let answer = push_json(&mut server.larch.client(), Some("acme"), &streams).expect("an answer");
     assert_eq!(answer.status, 204, "{}", answer.body);
     let too_much = "the query needs more memory than a single query may use (limit: 16KB); ";
     let rows = r#"{"status":"success","data":{"resultType":"streams","result":[{"stream":{"app":"shop","#;
@@ -28,7 +28,7 @@ fn large_queries_do_not_affect_others() {
         (r#"{app="shop"}"#, 200, rows),
         (r#"sum(count_over_time({app="large"}[1h]))"#, 200, counted),
     ];
-    let address = house.larch.address();
+    let address = server.larch.address();
     std::thread::scope(|scope| {
         for (query, status, begins) in cases {
             scope.spawn(move || {
@@ -46,5 +46,5 @@ fn large_queries_do_not_affect_others() {
             });
         }
     });
-    house.larch.stop();
+    server.larch.stop();
 }

@@ -8,7 +8,7 @@ const ONLY_MATCHERS: &str = "only label matchers are supported";
 /// Successful responses. These end with a newline.
 #[test]
 fn lists() {
-    let house = House::start(SETTINGS);
+    let server = TestServer::start(SETTINGS);
     let names = r#"{"status":"success","data":["app","env","service_name"]}"#;
     for (target, want) in [
         ("/loki/api/v1/labels", names),
@@ -69,14 +69,14 @@ fn lists() {
         ),
         (r#"/loki/api/v1/detected_field/none/values?query={app="shop"}"#, "{}"),
     ] {
-        house.check(&[ok(target, &format!("{want}\n"))]);
+        server.check(&[ok(target, &format!("{want}\n"))]);
     }
-    house.larch.stop();
+    server.larch.stop();
 }
 
 #[test]
 fn sizes() {
-    let house = House::start(SETTINGS);
+    let server = TestServer::start(SETTINGS);
     let vector = |result: &str| {
         format!(r#"{{"status":"success","data":{{"resultType":"vector","result":[{result}],"stats":{{}}}}}}"#)
     };
@@ -100,11 +100,11 @@ fn sizes() {
         (r#"query={app="none"}"#, ""),
     ] {
         let target = format!("/loki/api/v1/index/volume?{parameters}&{range}");
-        house.check(&[ok(&target, &vector(result))]);
+        server.check(&[ok(&target, &vector(result))]);
     }
     // Each step ends a millisecond before the next one starts.
     let matrix = r#"{"status":"success","data":{"resultType":"matrix","result":[{"metric":{"app":"shop"},"values":[[@-541s.999,"28"],[@-481s.999,"28"],[@-421s.999,"28"]]}],"stats":{}}}"#;
-    house.check(&[
+    server.check(&[
         ok("/loki/api/v1/index/volume_range?query={app=\"shop\"}&start=@-3600&end=@+0&step=60", matrix),
         Case {
             status: 404,
@@ -114,12 +114,12 @@ fn sizes() {
             ..GET
         },
     ]);
-    house.larch.stop();
+    server.larch.stop();
 }
 
 #[test]
 fn selectors() {
-    let house = House::start(SETTINGS);
+    let server = TestServer::start(SETTINGS);
     for endpoint in [
         "labels",
         "label/app/values",
@@ -134,7 +134,7 @@ fn selectors() {
             let name = if endpoint == "series" { "match[]" } else { "query" };
             format!("/loki/api/v1/{endpoint}?{name}={selector}&targetBytesPerShard=1MB")
         };
-        house.check(&[
+        server.check(&[
             bad(&asked(r#"{app="shop"} |= "x""#), ONLY_MATCHERS),
             bad(&asked(r#"rate({app="shop"}[1m])"#), ONLY_MATCHERS),
             bad(
@@ -143,38 +143,38 @@ fn selectors() {
             ),
         ]);
         match endpoint {
-            "index/volume" | "index/volume_range" => house
+            "index/volume" | "index/volume_range" => server
                 .check(&[Case { target: &asked("{}"), ..GET }, bad(&asked(r#"{app!="x"}"#), NO_SELECTOR)]),
-            "series" => house.check(&[
+            "series" => server.check(&[
                 Case { target: &asked("{}"), ..GET },
                 bad(&format!(r#"{}&match[]={{app="shop"}}"#, asked("{}")), NO_SELECTOR),
             ]),
-            _ => house.check(&[bad(&asked("{}"), NO_SELECTOR)]),
+            _ => server.check(&[bad(&asked("{}"), NO_SELECTOR)]),
         }
     }
     for endpoint in ["detected_fields", "detected_field/x/values"] {
         let asked = |query: &str| format!("/loki/api/v1/{endpoint}?query={query}");
-        house.check(&[
+        server.check(&[
             bad(&asked(""), "parse error : syntax error: unexpected $end"),
             bad(&asked("{}"), NO_SELECTOR),
             bad(&asked(r#"rate({app="shop"}[1m])"#), "only log selector is supported"),
         ]);
     }
-    house.larch.stop();
+    server.larch.stop();
 }
 
 #[test]
 fn volumes_can_be_disabled() {
-    let house = House::start(&format!("{SETTINGS}\nlimits_config: {{volume_enabled: false}}\n"));
+    let server = TestServer::start(&format!("{SETTINGS}\nlimits_config: {{volume_enabled: false}}\n"));
     for endpoint in ["index/volume", "index/volume_range"] {
         let target = format!("/loki/api/v1/{endpoint}?query={{}}");
-        house.check(&[Case { status: 404, ..bad(&target, "not found") }]);
+        server.check(&[Case { status: 404, ..bad(&target, "not found") }]);
     }
-    house.larch.stop();
-    let house = House::start(&format!("{SETTINGS}\nlimits_config: {{volume_max_series: 1}}\n"));
-    house.check(&[bad(
+    server.larch.stop();
+    let server = TestServer::start(&format!("{SETTINGS}\nlimits_config: {{volume_max_series: 1}}\n"));
+    server.check(&[bad(
         "/loki/api/v1/index/volume?query={}",
         "the query hit the max number of series limit (limit: 1 series)",
     )]);
-    house.larch.stop();
+    server.larch.stop();
 }

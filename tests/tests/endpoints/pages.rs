@@ -6,7 +6,7 @@ const LOWER: &str = "application/json; charset=utf-8";
 
 #[test]
 fn pages_without_a_tenant() {
-    let house = House::start(SETTINGS);
+    let server = TestServer::start(SETTINGS);
     let page = |target: &'static str, content_type: &'static str, body: Body<'static>| Case {
         target,
         headers: &[],
@@ -15,7 +15,7 @@ fn pages_without_a_tenant() {
         ..GET
     };
     let broken = "{\"status\":\"invalid-query\",\"error\":\"parse error at line 1, col 6: syntax error: unexpected $end, expecting STRING\"}\n";
-    house.check(&[
+    server.check(&[
         page("/ready", TEXT, Body::Is("ready\n")),
         page("/services", TEXT, Body::Begins("server => Running\n")),
         page("/config", TEXT, Body::Begins("target: all\nauth_enabled: true\n")),
@@ -47,12 +47,12 @@ fn pages_without_a_tenant() {
             ..GET
         },
     ]);
-    house.larch.stop();
+    server.larch.stop();
 }
 
 #[test]
 fn rings_of_one_process() {
-    let house = House::start(SETTINGS);
+    let server = TestServer::start(SETTINGS);
     for (path, title, has_member) in [
         ("/ring", "Ingester Ring", true),
         ("/distributor/ring", "Distributor Ring", true),
@@ -62,14 +62,14 @@ fn rings_of_one_process() {
         ("/compactor/ring", "Compactor Ring", true),
         ("/ruler/ring", "Ruler Ring", true),
     ] {
-        let html = house.larch.get(path);
+        let html = server.larch.get(path);
         assert_eq!(html.header("content-type"), Some("text/html; charset=utf-8"), "{path}");
         assert!(
             html.body.contains(title) && html.body.contains("<td>ACTIVE</td>") == has_member,
             "{}",
             html.body
         );
-        let answer = house.larch.request("GET", path, &[("accept", "application/json")], "");
+        let answer = server.larch.request("GET", path, &[("accept", "application/json")], "");
         let ring: Value = serde_json::from_str(&answer.body).expect(&answer.body);
         let shards = ring["shards"].as_array().expect("shards");
         assert_eq!(shards.len(), usize::from(has_member), "{path}: {ring}");
@@ -90,28 +90,28 @@ fn rings_of_one_process() {
             if owns { (128, true) } else { (0, false) },
             "{path}"
         );
-        let forgotten = house.larch.request("POST", path, &[("content-type", FORM)], "forget=someone");
+        let forgotten = server.larch.request("POST", path, &[("content-type", FORM)], "forget=someone");
         assert_eq!((forgotten.status, forgotten.header("location")), (302, Some("#")), "{path}");
     }
-    house.larch.stop();
+    server.larch.stop();
 }
 
 #[test]
 fn local_rate_limits_need_no_distributor_ring() {
     let settings = format!("{SETTINGS}limits_config: {{ingestion_rate_strategy: local}}\n");
-    let house = House::start(&settings);
-    let page = house.larch.request("GET", "/distributor/ring", &[("accept", "application/json")], "");
+    let server = TestServer::start(&settings);
+    let page = server.larch.request("GET", "/distributor/ring", &[("accept", "application/json")], "");
     assert_eq!((page.status, page.header("content-type")), (200, Some("text/html; charset=utf-8")));
     assert!(page.body.contains("there is no ring of them"), "{}", page.body);
-    house.larch.stop();
+    server.larch.stop();
 }
 
 #[test]
 fn partition_endpoint_returns_405() {
-    let house = House::start(SETTINGS);
+    let server = TestServer::start(SETTINGS);
     for method in ["GET", "POST", "DELETE"] {
-        let answer = house.larch.request(method, "/ingester/prepare_partition_downscale", &[], "");
+        let answer = server.larch.request(method, "/ingester/prepare_partition_downscale", &[], "");
         assert_eq!((answer.status, answer.body.as_str()), (405, ""), "{method}");
     }
-    house.larch.stop();
+    server.larch.stop();
 }

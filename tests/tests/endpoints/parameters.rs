@@ -6,7 +6,7 @@ const NUMBER: &str = "strconv.ParseInt: parsing \"x\": invalid syntax";
 
 #[test]
 fn range_query_parameters() {
-    let house = House::start(SETTINGS);
+    let server = TestServer::start(SETTINGS);
     let start = format!("could not parse 'start' parameter: {NUMBER}");
     let end = format!("could not parse 'end' parameter: {NUMBER}");
     let step = "zero or negative query resolution step widths are not accepted. Try a positive integer";
@@ -50,7 +50,7 @@ fn range_query_parameters() {
     ];
     for (parameters, text) in cases {
         let target = format!(r#"/loki/api/v1/query_range?query={{app="shop"}}&{parameters}"#);
-        house.check(&[bad(&target, text)]);
+        server.check(&[bad(&target, text)]);
     }
     // The first invalid parameter in this order is reported. The query itself is checked last.
     for (parameters, text) in [
@@ -61,7 +61,7 @@ fn range_query_parameters() {
         ("step=1ms&interval=-1&query={", points),
         ("interval=-1&query={", "interval must be >= 0"),
     ] {
-        house.check(&[bad(&format!("/loki/api/v1/query_range?{parameters}"), text)]);
+        server.check(&[bad(&format!("/loki/api/v1/query_range?{parameters}"), text)]);
     }
     for parameters in [
         "direction=FORWARD",
@@ -73,14 +73,14 @@ fn range_query_parameters() {
         "shards=1&unknown=x",
     ] {
         let target = format!(r#"/loki/api/v1/query_range?query={{app="shop"}}&{parameters}"#);
-        house.check(&[Case { target: &target, ..GET }]);
+        server.check(&[Case { target: &target, ..GET }]);
     }
-    house.larch.stop();
+    server.larch.stop();
 }
 
 #[test]
 fn parameters_of_other_endpoints() {
-    let house = House::start(SETTINGS);
+    let server = TestServer::start(SETTINGS);
     let positive = "limit must be a positive value";
     let shop = r#"query={app="shop"}"#;
     for (target, text) in [
@@ -110,7 +110,7 @@ fn parameters_of_other_endpoints() {
             "zero or negative query resolution step widths are not accepted. Try a positive integer",
         ),
     ] {
-        house.check(&[bad(&format!("/loki/api/v1/{target}"), text)]);
+        server.check(&[bad(&format!("/loki/api/v1/{target}"), text)]);
     }
     for endpoint in [
         "labels",
@@ -122,7 +122,7 @@ fn parameters_of_other_endpoints() {
         "detected_fields",
     ] {
         let target = format!("/loki/api/v1/{endpoint}?{shop}&start=x");
-        house.check(&[bad(&target, &format!("could not parse 'start' parameter: {NUMBER}"))]);
+        server.check(&[bad(&target, &format!("could not parse 'start' parameter: {NUMBER}"))]);
     }
-    house.larch.stop();
+    server.larch.stop();
 }

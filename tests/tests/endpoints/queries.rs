@@ -6,7 +6,7 @@ const SHOP: &str = r#"{"app":"shop","detected_level":"info","env":"prod","servic
 
 #[test]
 fn successful_queries() {
-    let house = House::start(SETTINGS);
+    let server = TestServer::start(SETTINGS);
     let categorized =
         [("x-scope-orgid", "acme"), ("x-loki-response-encoding-flags", "foo,categorize-labels")];
     let untrimmed = [("x-scope-orgid", "acme"), ("x-loki-response-encoding-flags", "foo, categorize-labels")];
@@ -39,7 +39,7 @@ fn successful_queries() {
         "\n"
     );
     let empty = "{\"status\":\"success\",\"data\":{\"resultType\":\"streams\",\"result\":[],\"stats\":{}}}\n";
-    house.check(&[
+    server.check(&[
         ok(r#"/loki/api/v1/query_range?query={app="shop"}&limit=1"#, &newest),
         Case {
             method: "POST",
@@ -93,17 +93,17 @@ fn successful_queries() {
             r#"{"status":"success","data":{"resultType":"matrix","result":[{"metric":{},"values":[[60,"0.5"],[120,"0.5"]]}],"stats":{}}}"#,
         ),
     ]);
-    house.larch.stop();
+    server.larch.stop();
 }
 
 #[test]
 fn invalid_queries() {
-    let house = House::start(SETTINGS);
+    let server = TestServer::start(SETTINGS);
     let no_selector = "parse error : queries require at least one regexp or equality matcher that does not have an empty-compatible value. For instance, app=~\".*\" does not meet this requirement, but app=~\".+\" will";
     let internal = "internal streams can only be queried from Logs Drilldown";
     let parquet = [("x-scope-orgid", "acme"), ("accept", "application/vnd.apache.parquet")];
     let drilldown = [("x-scope-orgid", "acme"), ("x-query-tags", "Source=GRAFANA-lokiexplore-app")];
-    house.check(&[
+    server.check(&[
         bad("/loki/api/v1/query_range", "parse error : syntax error: unexpected $end"),
         bad("/loki/api/v1/query_range?query={}", no_selector),
         bad(r#"/loki/api/v1/query_range?query={app=~".*"}"#, no_selector),
@@ -137,7 +137,7 @@ fn invalid_queries() {
         },
         Case { status: 413, ..bad("/loki/api/v1/query_range", "http: request body too large") }.with_long_form(),
     ]);
-    house.larch.stop();
+    server.larch.stop();
 }
 
 impl Case<'_> {

@@ -27,14 +27,14 @@ const NOT_FOUND: Case<'_> =
 
 #[test]
 fn tenants() {
-    let house = House::start(SETTINGS);
+    let server = TestServer::start(SETTINGS);
     for path in READS {
         let by = |headers: &'static [(&'static str, &'static str)], status: u16, text: &'static str| Case {
             headers,
             status,
             ..bad(path, text)
         };
-        house.check(&[
+        server.check(&[
             by(&[], 401, "no org id\n"),
             by(&[("x-scope-orgid", "")], 401, "no org id\n"),
             by(&[("x-scope-orgid", "a|b")], 400, "multiple org IDs present"),
@@ -45,19 +45,19 @@ fn tenants() {
     let names = "{\"status\":\"success\",\"data\":[\"app\",\"env\",\"service_name\"]}\n";
     for tenant in ["acme", "acme|acme", "acme:team=7"] {
         let headers = [("x-scope-orgid", tenant), ("authorization", "Bearer nobody-looks-at-it")];
-        house.check(&[Case { headers: &headers, ..ok("/loki/api/v1/labels", names) }]);
+        server.check(&[Case { headers: &headers, ..ok("/loki/api/v1/labels", names) }]);
     }
     let other = [("x-scope-orgid", "other")];
-    house.check(&[Case { headers: &other, ..ok("/loki/api/v1/labels", "{\"status\":\"success\"}\n") }]);
-    house.larch.stop();
+    server.check(&[Case { headers: &other, ..ok("/loki/api/v1/labels", "{\"status\":\"success\"}\n") }]);
+    server.larch.stop();
 }
 
 #[test]
 fn methods() {
-    let house = House::start(SETTINGS);
+    let server = TestServer::start(SETTINGS);
     for path in READS {
         for method in ["PUT", "DELETE", "HEAD"] {
-            house.check(&[Case {
+            server.check(&[Case {
                 method,
                 status: 405,
                 content_type: "",
@@ -70,42 +70,42 @@ fn methods() {
     for (path, allowed) in
         [(READS[0], "GET, POST"), ("/loki/api/v1/drilldown-limits", "GET"), ("/loki/api/v1/push", "POST")]
     {
-        let answer = house.larch.request("PATCH", path, &[], "");
+        let answer = server.larch.request("PATCH", path, &[], "");
         assert_eq!((answer.status, answer.header("allow")), (405, Some(allowed)), "{path}");
     }
     let form = r#"query={app="shop"}&match[]={app="shop"}&targetBytesPerShard=1MB"#;
     for path in READS {
-        house.check(&[Case { method: "POST", form, target: path, ..GET }]);
+        server.check(&[Case { method: "POST", form, target: path, ..GET }]);
     }
-    house.check(&[
+    server.check(&[
         Case { target: "/loki/api/v1/nothing", ..NOT_FOUND },
         Case { target: "/loki/api/v1/labels/", ..NOT_FOUND },
         Case { target: "//loki/api/v1//labels?x=1", status: 301, content_type: "", ..GET },
     ]);
-    house.larch.stop();
+    server.larch.stop();
 }
 
 #[test]
 fn compresses_responses_on_request() {
-    let house = House::start(SETTINGS);
+    let server = TestServer::start(SETTINGS);
     let target = larch_testkit::http::with_query("/loki/api/v1/query_range", [("query", r#"{app="shop"}"#)]);
     for (accepts, packed) in
         [("gzip", true), ("deflate, gzip;q=0.5", true), ("br, zstd", false), ("gzip;q=0", false)]
     {
         let headers = [("x-scope-orgid", "acme"), ("accept-encoding", accepts)];
-        let answer = house.larch.request("GET", &target, &headers, "");
+        let answer = server.larch.request("GET", &target, &headers, "");
         assert_eq!(answer.header("vary"), Some("Accept-Encoding"));
         assert_eq!(answer.header("content-encoding"), packed.then_some("gzip"), "{accepts}");
         if packed {
             assert!(larch_tests::gunzip(&answer.bytes).starts_with(b"{\"status\":\"success\""));
         }
     }
-    let small = house.larch.request(
+    let small = server.larch.request(
         "GET",
         "/loki/api/v1/labels",
         &[("x-scope-orgid", "acme"), ("accept-encoding", "gzip")],
         "",
     );
     assert_eq!((small.header("vary"), small.header("content-encoding")), (Some("Accept-Encoding"), None));
-    house.larch.stop();
+    server.larch.stop();
 }

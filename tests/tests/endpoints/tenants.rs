@@ -6,24 +6,24 @@ const BOTH: &[(&str, &str)] = &[("x-scope-orgid", "globex|acme|acme")];
 
 #[test]
 fn several_tenants() {
-    let house = House::start(&format!("{SETTINGS}querier: {{multi_tenant_queries_enabled: true}}\n"));
+    let server = TestServer::start(&format!("{SETTINGS}querier: {{multi_tenant_queries_enabled: true}}\n"));
     let theirs = json!([{"stream": {"app": "shop", "__tenant_id__": "own"}, "values": [
-        [(house.now.nanos() - 100_000_000_000).to_string(), "level=warn order=7"],
+        [(server.now.nanos() - 100_000_000_000).to_string(), "level=warn order=7"],
     ]}]);
     let theirs: Vec<Value> = serde_json::from_value(theirs).expect("a stream");
-    let answer = push_json(&mut house.larch.client(), Some("globex"), &theirs).expect("an answer");
+    let answer = push_json(&mut server.larch.client(), Some("globex"), &theirs).expect("an answer");
     assert_eq!(answer.status, 204, "{}", answer.body);
     let all = |cases: &[(&str, &str)]| {
         for (target, body) in cases {
             let target = format!("/loki/api/v1/{target}");
             let body = format!("{body}\n");
-            house.check(&[Case { headers: BOTH, ..ok(&target, &body) }]);
+            server.check(&[Case { headers: BOTH, ..ok(&target, &body) }]);
         }
     };
     let begins = |cases: &[(&str, &str)]| {
         for (target, body) in cases {
             let target = format!("/loki/api/v1/{target}");
-            house.check(&[Case { headers: BOTH, target: &target, body: Body::Begins(body), ..GET }]);
+            server.check(&[Case { headers: BOTH, target: &target, body: Body::Begins(body), ..GET }]);
         }
     };
     let names = r#"{"status":"success","data":["__tenant_id__","app","env","original___tenant_id__","service_name"]}"#;
@@ -70,7 +70,7 @@ fn several_tenants() {
         ("detected_labels", r#"{"detectedLabels":[{"label":"original___tenant_id__","cardinality":1},"#),
     ]);
     let whole = "parse error : queries require at least one regexp or equality matcher";
-    house.check(&[
+    server.check(&[
         Case {
             headers: BOTH,
             body: Body::Begins(whole),
@@ -78,5 +78,5 @@ fn several_tenants() {
         },
         Case { headers: BOTH, method: "POST", ..bad("/loki/api/v1/push", "multiple org IDs present\n") },
     ]);
-    house.larch.stop();
+    server.larch.stop();
 }

@@ -34,7 +34,7 @@ const QUERY_EVERY: usize = 20;
 /// Delay after a rejected push.
 const REST: Duration = Duration::from_millis(50);
 
-struct House {
+struct Workload {
     folder: PathBuf,
     settings: String,
     larch: Option<ServerProcess>,
@@ -46,7 +46,7 @@ struct House {
     answered: usize,
 }
 
-impl House {
+impl Workload {
     fn new(folder: &Path, server: &StoreServer) -> Self {
         let settings = format!(
             "
@@ -63,7 +63,7 @@ limits_config: {{ingestion_rate_mb: 1000, ingestion_burst_size_mb: 1000, per_str
             storage = server.settings()
         );
         let begin = now().plus(Span::from_mins(-10));
-        let mut house = Self {
+        let mut workload = Self {
             folder: folder.to_owned(),
             settings,
             larch: None,
@@ -74,8 +74,8 @@ limits_config: {{ingestion_rate_mb: 1000, ingestion_burst_size_mb: 1000, per_str
             refused: BTreeSet::new(),
             answered: 0,
         };
-        house.start();
-        house
+        workload.start();
+        workload
     }
 
     fn start(&mut self) {
@@ -197,57 +197,57 @@ fn seconds() -> i64 {
 fn nothing_is_lost_while_the_store_is_away() {
     let folder = tempfile::tempdir().expect("a folder");
     let server = StoreServer::start();
-    let mut house = House::new(folder.path(), &server);
+    let mut workload = Workload::new(folder.path(), &server);
     // Push more than the budget. Uploads must free space.
     for _ in 0..BUDGET as usize * 5 / 4 / (ROWS * LINE_BYTES) {
-        house.push_until_taken();
+        workload.push_until_taken();
     }
-    house.wait_until_all_is_stored();
-    assert!(house.query(), "nothing is in the way");
+    workload.wait_until_all_is_stored();
+    assert!(workload.query(), "nothing is in the way");
 
     let begun = now();
     server.become_one_that(StoreMode::Refuses);
-    assert!(house.query(), "what was read once needs no store");
+    assert!(workload.query(), "what was read once needs no store");
     let full = Regex::new(
         r"the disk budget of the write-ahead log is used up \(\d+ of 4194304 bytes\): \d+ bytes wait for their upload, and uploads fail: ",
     )
     .expect("a pattern");
-    let before = house.acknowledged.len();
-    let answer = house.push_until_refused(&full);
+    let before = workload.acknowledged.len();
+    let answer = workload.push_until_refused(&full);
     assert_eq!(answer.header("retry-after"), Some("1"), "{answer:?}");
     assert!(
         answer.body.contains("the store is not available"),
         "it names the failure of the store: {}",
         answer.body
     );
-    let taken = house.acknowledged.len() - before;
+    let taken = workload.acknowledged.len() - before;
     assert!(taken > ROWS, "{taken} rows were taken while the store was away");
 
     server.become_one_that(StoreMode::Closes);
-    house.kill();
-    house.start();
-    house.query();
-    let answer = house.push_until_refused(&full);
+    workload.kill();
+    workload.start();
+    workload.query();
+    let answer = workload.push_until_refused(&full);
     assert_eq!(answer.header("retry-after"), Some("1"), "{answer:?}");
-    house.query();
+    workload.query();
     while now().since(begun) < Span::from_secs(seconds()) {
-        house.push();
-        house.query();
+        workload.push();
+        workload.query();
         std::thread::park_timeout(REST);
     }
 
     server.become_one_that(StoreMode::Answers);
-    house.push_until_taken();
-    house.wait_until_all_is_stored();
-    assert!(house.query(), "the store is back");
-    house.kill();
+    workload.push_until_taken();
+    workload.wait_until_all_is_stored();
+    assert!(workload.query(), "the store is back");
+    workload.kill();
     std::fs::remove_dir_all(folder.path().join("data/wal")).expect("remove the log");
-    house.start();
-    assert!(house.query(), "the store has all of it");
+    workload.start();
+    assert!(workload.query(), "the store has all of it");
     println!(
         "{} rows, {} refused, {} queries answered",
-        house.acknowledged.len(),
-        house.refused.len(),
-        house.answered
+        workload.acknowledged.len(),
+        workload.refused.len(),
+        workload.answered
     );
 }
