@@ -42,12 +42,6 @@ pub(crate) struct History {
     scope: OnceLock<Scope>,
 }
 
-/// Lines of one stream.
-struct Lines {
-    tenant: TenantId,
-    body: Bytes,
-}
-
 impl History {
     pub(crate) fn new(services: Services, workers: Workers, pool: &Arc<MemoryPool>) -> Self {
         let (pushes, memory) = (FairQueue::new(PARALLEL_PUSHES, 1), TenantMemory::new(pool, MAX_WAITING));
@@ -89,7 +83,7 @@ impl History {
             encode_loki_push(labels.unwrap_or_default().canonical(), lines)
         });
         let body = body.await.map_err(|error| CallError::new(ErrorKind::Internal, error.to_string()))?;
-        store(&self.services, &Lines { tenant: id.tenant.clone(), body: Bytes::from(body) }).await
+        store(&self.services, &id.tenant, Bytes::from(body)).await
     }
 }
 
@@ -112,10 +106,10 @@ fn line(transition: &Transition) -> Value {
     })
 }
 
-async fn store(services: &Services, lines: &Lines) -> Result<(), CallError> {
+async fn store(services: &Services, tenant: &TenantId, body: Bytes) -> Result<(), CallError> {
     let mut tries = 0;
     loop {
-        let pushed = push(services, lines).await;
+        let pushed = push(services, tenant, body.clone()).await;
         tries += 1;
         match pushed {
             Err(error) if tries < TRIES && is_temporary(error.kind()) => {
@@ -126,12 +120,12 @@ async fn store(services: &Services, lines: &Lines) -> Result<(), CallError> {
     }
 }
 
-async fn push(services: &Services, lines: &Lines) -> Result<(), CallError> {
+async fn push(services: &Services, tenant: &TenantId, body: Bytes) -> Result<(), CallError> {
     let addresses = services.addresses(ServiceKind::Distributor);
     let address =
         addresses.first().ok_or_else(|| CallError::new(ErrorKind::Unavailable, "no distributor is known"))?;
-    let context = services.context(&lines.tenant, Deadline::after(TIMEOUT));
-    services.transport.pushes(address).push(context, PushRequest { body: lines.body.clone() }).await
+    let context = services.context(tenant, Deadline::after(TIMEOUT));
+    services.transport.pushes(address).push(context, PushRequest { body }).await
 }
 
 fn is_temporary(kind: ErrorKind) -> bool {

@@ -269,12 +269,6 @@ impl Ruler {
         group.source_tenants.iter().find(|source| !is_allowed(source))
     }
 
-    /// Values of the labels `user` and `rule_group`.
-    pub(crate) fn group_labels(&self, id: &GroupId) -> [String; 2] {
-        let group = if self.settings.disable_rule_group_label { String::new() } else { id.label() };
-        [id.tenant.to_string(), group]
-    }
-
     /// The delay of a query: always the same for the same text.
     pub(crate) fn jitter(&self, query: &str) -> Duration {
         let hash = query

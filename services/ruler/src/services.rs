@@ -1,11 +1,12 @@
 //! Other services of Larch that rulers call.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use larch_membership::{Members, ServiceKind};
 use larch_rpc::{CallContext, Deadline, TenantContext, Transport};
 use larch_runtime::Env;
-use larch_types::{Address, RequestId, TenantId, TraceContext};
+use larch_types::{Address, RequestId, TenantId};
 
 #[derive(Clone)]
 pub(crate) struct Services {
@@ -32,18 +33,8 @@ impl Services {
     /// The context of a new call.
     pub(crate) fn context(&self, tenant: &TenantId, deadline: Deadline) -> TenantContext {
         let random = &self.env.random;
-        TenantContext {
-            tenant: tenant.clone(),
-            call: CallContext {
-                request: RequestId::from_random(random.next_u64()),
-                trace: new_trace(random.next_u128()),
-                deadline,
-            },
-        }
+        let request = RequestId::from_random(random.next_u64());
+        let trace = CallContext::background(random.next_u128(), Duration::ZERO).trace;
+        TenantContext { tenant: tenant.clone(), call: CallContext { request, trace, deadline } }
     }
-}
-
-#[expect(clippy::expect_used, reason = "neither id is 0")]
-fn new_trace(random: u128) -> TraceContext {
-    TraceContext::new(random | 1, (random >> 64) as u64 | 1, 0).expect("ids that are not 0")
 }

@@ -264,8 +264,7 @@ async fn replace(
     }
     ruler.notifier.prepare(&id.tenant);
     let started = start(ruler, scope, id.clone(), prepared, running).await;
-    let (labels, metrics) = (ruler.group_labels(&id), &ruler.metrics.groups);
-    let labels = [labels[0].as_str(), labels[1].as_str()];
+    let (labels, metrics) = (started.metric_labels(), &ruler.metrics.groups);
     metrics.rules.with(labels).set(i64::try_from(started.group().rules.len()).unwrap_or(i64::MAX));
     metrics.interval.with(labels).set(started.schedule.interval().as_secs_f64());
     metrics.disabled.with(labels).set(i64::from(started.disabled.is_some()));
@@ -276,8 +275,7 @@ async fn stop(ruler: &Ruler, running: &RunningGroup, is_deleted: bool) {
     running.stop().await;
     ruler.groups.lock().remove(&running.id);
     ruler.remote.forget(&running.id);
-    let labels = ruler.group_labels(&running.id);
-    ruler.metrics.groups.forget([&labels[0], &labels[1]]);
+    ruler.metrics.groups.forget(running.metric_labels());
     info!(group = %running.id, is_deleted, "stopped a rule group");
     if is_deleted && let Err(error) = ruler.alerts.delete(&running.id).await {
         warn!(group = %running.id, %error, "cannot delete the stored states of alerts");

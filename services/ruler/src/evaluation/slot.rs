@@ -113,8 +113,7 @@ fn report(
     result: Result<Outcome, RuleFailure>,
 ) -> Outcome {
     let rule = &group.program.rules[index];
-    let labels = ruler.group_labels(&group.id);
-    let labels = [labels[0].as_str(), labels[1].as_str()];
+    let labels = group.metric_labels();
     ruler.metrics.groups.evaluations.with(labels).inc();
     ruler.metrics.rule_duration.with([]).observe_duration(took);
     if ruler.settings.query_stats_enabled {
@@ -209,8 +208,7 @@ fn with_external(labels: &Labels, ruler: &Ruler) -> BTreeMap<String, String> {
 }
 
 fn observe(ruler: &Ruler, group: &RunningGroup, now: Timestamp, took: Duration, samples: usize) {
-    let labels = ruler.group_labels(&group.id);
-    let labels = [labels[0].as_str(), labels[1].as_str()];
+    let labels = group.metric_labels();
     let metrics = &ruler.metrics;
     metrics.group_duration.with([]).observe_duration(took);
     metrics.groups.last_duration.with(labels).set(took.as_secs_f64());

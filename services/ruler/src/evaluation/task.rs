@@ -9,7 +9,7 @@ use larch_types::Timestamp;
 use tracing::warn;
 
 use super::slot::{GroupProgress, evaluate};
-use crate::group::{GroupId, GroupStatus, Health, LastSave, PreparedGroup, RunningGroup};
+use crate::group::{GroupId, Health, LastSave, PreparedGroup, RunningGroup};
 use crate::ruler::Ruler;
 
 /// Time in which all rulers learn of a new one. Until then, the previous owner of a group may still evaluate it.
@@ -28,8 +28,8 @@ pub(crate) async fn start(
     let shortest = ruler.settings.min_evaluation_interval;
     let interval = if own.is_zero() { ruler.settings.evaluation_interval } else { own.max(shortest) };
     let schedule = Schedule::new(&id.tenant, &id.namespace, &id.name, interval);
-    let status = GroupStatus::unknown(&prepared.program);
-    let group = Arc::new(RunningGroup::new(id, prepared, schedule, status, scope.child()));
+    let has_label = !ruler.settings.disable_rule_group_label;
+    let group = Arc::new(RunningGroup::new(id, prepared, schedule, has_label, scope.child()));
     if let Some(disabled) = &group.disabled {
         for rule in &mut group.status.lock().rules {
             (rule.health, rule.last_error) = (Health::Bad, disabled.reason.clone());
@@ -85,8 +85,7 @@ async fn run(ruler: Arc<Ruler>, group: Arc<RunningGroup>, mut is_known: bool) {
 
 /// Counts the evaluation and those that were missed since the last one. Those before a restart do not count.
 fn count_slots(ruler: &Ruler, group: &RunningGroup, last: Option<Timestamp>, slot: Timestamp) {
-    let labels = ruler.group_labels(&group.id);
-    let labels = [labels[0].as_str(), labels[1].as_str()];
+    let labels = group.metric_labels();
     let has_run = group.status.lock().took > Duration::ZERO;
     let missed = last.filter(|_| has_run).map_or(0, |last| group.schedule.missed(last, slot));
     ruler.metrics.groups.iterations.with(labels).add(1 + missed);

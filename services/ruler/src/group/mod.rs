@@ -26,11 +26,6 @@ impl GroupId {
         // The last byte hardly changes the hash. Without the suffix, `group1` to `group9` would have the same owner.
         RingKey::of(&self.tenant, &format!("{}/{}/rules", self.namespace, self.name), None)
     }
-
-    /// Value of the label `rule_group`.
-    pub(crate) fn label(&self) -> String {
-        format!("{};{}", self.namespace, self.name)
-    }
 }
 
 impl fmt::Display for GroupId {

@@ -37,6 +37,8 @@ pub(crate) struct Suspension {
 #[derive(Debug)]
 pub(crate) struct RunningGroup {
     pub(crate) id: GroupId,
+    /// Value of the label `rule_group`.
+    label: String,
     pub(crate) program: GroupProgram,
     pub(crate) fingerprint: u64,
     memory: Mutex<Vec<Memory>>,
@@ -48,24 +50,33 @@ pub(crate) struct RunningGroup {
 }
 
 impl RunningGroup {
+    /// Without `has_label`, the metrics of all groups of a tenant share their series.
     pub(crate) fn new(
         id: GroupId,
         prepared: PreparedGroup,
         schedule: Schedule,
-        status: GroupStatus,
+        has_label: bool,
         scope: Scope,
     ) -> Self {
         let PreparedGroup { program, fingerprint, memory, disabled } = prepared;
+        let label = if has_label { format!("{};{}", id.namespace, id.name) } else { String::new() };
+        let status = Mutex::new(GroupStatus::unknown(&program));
         Self {
             id,
+            label,
             program,
             fingerprint,
             memory: Mutex::new(memory),
             disabled,
             schedule,
-            status: Mutex::new(status),
+            status,
             scope,
         }
+    }
+
+    /// Values of the labels `user` and `rule_group`.
+    pub(crate) fn metric_labels(&self) -> [&str; 2] {
+        [self.id.tenant.as_str(), &self.label]
     }
 
     pub(crate) fn group(&self) -> &RuleGroup {

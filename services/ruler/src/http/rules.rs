@@ -62,7 +62,8 @@ pub(super) async fn show_group(
     check_names(&namespace, &group)?;
     let requests = &ruler.requests;
     let _turn = turn(&requests.listings, &tenant).await?;
-    let group = ruler.rules.group(&tenant, &namespace, &group, &requests.workers).await?;
+    let group =
+        ruler.rules.objects("GetRuleGroup")?.read(&tenant, &namespace, &group, &requests.workers).await?;
     let group = group.ok_or_else(|| Refusal::not_found("group does not exist"))?;
     yaml(requests.workers.run(&tenant, move |_| write_group(&group)).await?, requests.memory.of(&tenant))
 }
@@ -85,9 +86,10 @@ pub(super) async fn set_group(
         checked(&inner, &inner_tenant, &body, &mut budget)
     });
     let group = checked.await??;
-    let stored = ruler.rules.list(&tenant, "SetRuleGroup").await?;
+    let objects = ruler.rules.objects("SetRuleGroup")?;
+    let stored = objects.list(&tenant).await?;
     check_totals(&ruler, &tenant, &stored, &namespace, &group)?;
-    ruler.rules.set(&tenant, &namespace, &group.name, group.text).await?;
+    objects.set(&tenant, &namespace, &group.name, group.text).await?;
     drop(turn);
     info!(tenant = tenant.as_str(), namespace, group = group.name, "stored a rule group");
     announce(&ruler, &tenant).await;
@@ -101,7 +103,7 @@ pub(super) async fn delete_group(
 ) -> Answer {
     let tenant = tenant(&ruler, &headers)?;
     check_names(&namespace, &group)?;
-    if !ruler.rules.delete(&tenant, &namespace, &group).await? {
+    if !ruler.rules.objects("DeleteRuleGroup")?.delete(&tenant, &namespace, &group).await? {
         return Err(Refusal::not_found("group does not exist"));
     }
     info!(tenant = tenant.as_str(), namespace, group, "deleted a rule group");
@@ -116,13 +118,14 @@ pub(super) async fn delete_namespace(
 ) -> Answer {
     let tenant = tenant(&ruler, &headers)?;
     check_name("namespace", &namespace)?;
-    let mut groups = ruler.rules.list(&tenant, "DeleteRuleGroup").await?;
+    let objects = ruler.rules.objects("DeleteRuleGroup")?;
+    let mut groups = objects.list(&tenant).await?;
     groups.retain(|group| group.namespace == namespace);
     if groups.is_empty() {
         return Err(Refusal::not_found("group namespace does not exist"));
     }
     for group in groups {
-        ruler.rules.delete(&tenant, &namespace, &group.name).await?;
+        objects.delete(&tenant, &namespace, &group.name).await?;
     }
     info!(tenant = tenant.as_str(), namespace, "deleted a rule namespace");
     ruler.touch(&tenant);

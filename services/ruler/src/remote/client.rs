@@ -12,9 +12,9 @@ use crate::endpoint::{Endpoint, EndpointError, EndpointSettings};
 use crate::notify::Relabeling;
 
 pub(super) struct RemoteClient {
-    endpoint: Endpoint,
+    pub(super) endpoint: Endpoint,
     /// For logs and metrics.
-    url: String,
+    pub(super) url: String,
     retries_429: bool,
     relabeling: Option<Relabeling>,
 }
@@ -68,10 +68,6 @@ impl RemoteClient {
         })
     }
 
-    pub(super) fn url(&self) -> &str {
-        &self.url
-    }
-
     /// Relabels and compresses a write request. `None` if no sample is left. It blocks.
     pub(super) fn encode(&self, body: &[u8]) -> Result<Option<Bytes>, RemoteWriteError> {
         let relabeled = self.relabeling.as_ref().map(|relabeling| relabeled(relabeling, body));
@@ -80,10 +76,6 @@ impl RemoteClient {
             return Ok(None);
         }
         Ok(Some(Bytes::from(snap::raw::Encoder::new().compress_vec(body)?)))
-    }
-
-    pub(super) async fn send(&self, encoded: Bytes) -> Result<(), RemoteWriteError> {
-        Ok(self.endpoint.post(encoded).await?)
     }
 
     /// Whether the same samples can succeed later. They can unless the target has judged them.

@@ -83,8 +83,8 @@ impl RemoteMetrics {
         }
     }
 
-    pub(super) fn of(&self, tenant: &TenantId, name: &str, url: String) -> TargetMetrics {
-        let labels = [tenant.as_str(), name, &url];
+    pub(super) fn of(&self, tenant: &TenantId, name: &str, url: &str) -> TargetMetrics {
+        let labels = [tenant.as_str(), name, url];
         TargetMetrics {
             disk: self.disk.with([tenant.as_str()]),
             sent: self.sent.with(labels),

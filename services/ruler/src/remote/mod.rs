@@ -184,7 +184,7 @@ impl RemoteWrite {
                 }
             };
             let shown_name = if settings.name.is_empty() { name } else { &settings.name };
-            let metrics = self.metrics.of(tenant, shown_name, client.url().to_owned());
+            let metrics = self.metrics.of(tenant, shown_name, &client.url);
             let target = Target { client, settings: settings.queue_config.clone(), metrics };
             if let Some(queue) = targets.queues.get(name) {
                 queue.set_target(target);

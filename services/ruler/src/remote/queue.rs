@@ -110,7 +110,7 @@ impl Queue {
             if let Err(error) = self.send(record).await {
                 let target = self.target();
                 target.metrics.failed.add(count(record));
-                warn!(url = target.client.url(), %error, "the target refuses samples; they are dropped");
+                warn!(url = target.client.url, %error, "the target refuses samples; they are dropped");
             }
         }
     }
@@ -138,7 +138,7 @@ impl Queue {
                 }
                 Err(error) if target.client.is_temporary(&error) => {
                     target.metrics.retried.add(count(batch));
-                    warn!(url = target.client.url(), %error, "cannot write samples, trying again");
+                    warn!(url = target.client.url, %error, "cannot write samples, trying again");
                 }
                 Err(error) => return Err(error),
             }
@@ -152,7 +152,7 @@ impl Queue {
     async fn send_once(&self, target: &Arc<Target>, body: Bytes) -> Result<(), RemoteWriteError> {
         let encoder = Arc::clone(target);
         match self.env.compute(move || encoder.client.encode(&body)).await?? {
-            Some(encoded) => target.client.send(encoded).await,
+            Some(encoded) => Ok(target.client.endpoint.post(encoded).await?),
             None => Ok(()),
         }
     }

@@ -3,9 +3,7 @@
 mod directory;
 mod objects;
 
-use std::sync::Arc;
-
-use larch_rules::{RuleGroup, RuleNamespaces};
+use larch_rules::RuleNamespaces;
 use larch_store::{InvalidKey, StoreError};
 use larch_types::TenantId;
 
@@ -72,54 +70,11 @@ impl RuleStore {
         }
     }
 
-    /// The groups of a tenant, without reading them. `operation` is the change that needs the list.
-    pub(crate) async fn list(
-        &self,
-        tenant: &TenantId,
-        operation: &'static str,
-    ) -> Result<Vec<StoredGroup>, RuleStoreError> {
+    /// The store for an operation of the API that a directory does not support. The error names it as Loki does.
+    pub(crate) fn objects(&self, operation: &'static str) -> Result<&RuleObjects, RuleStoreError> {
         match self {
             Self::Directory(_) => Err(RuleStoreError::ReadOnly(operation)),
-            Self::Objects(objects) => objects.list(tenant).await,
-        }
-    }
-
-    pub(crate) async fn group(
-        &self,
-        tenant: &TenantId,
-        namespace: &str,
-        group: &str,
-        workers: &Workers,
-    ) -> Result<Option<Arc<RuleGroup>>, RuleStoreError> {
-        match self {
-            Self::Directory(_) => Err(RuleStoreError::ReadOnly("GetRuleGroup")),
-            Self::Objects(objects) => objects.read(tenant, namespace, group, workers).await,
-        }
-    }
-
-    pub(crate) async fn set(
-        &self,
-        tenant: &TenantId,
-        namespace: &str,
-        group: &str,
-        text: String,
-    ) -> Result<(), RuleStoreError> {
-        match self {
-            Self::Directory(_) => Err(RuleStoreError::ReadOnly("SetRuleGroup")),
-            Self::Objects(objects) => objects.set(tenant, namespace, group, text).await,
-        }
-    }
-
-    /// Returns whether the group existed.
-    pub(crate) async fn delete(
-        &self,
-        tenant: &TenantId,
-        namespace: &str,
-        group: &str,
-    ) -> Result<bool, RuleStoreError> {
-        match self {
-            Self::Directory(_) => Err(RuleStoreError::ReadOnly("DeleteRuleGroup")),
-            Self::Objects(objects) => objects.delete(tenant, namespace, group).await,
+            Self::Objects(objects) => Ok(objects),
         }
     }
 }

@@ -81,7 +81,7 @@ impl RuleObjects {
         Ok(namespaces)
     }
 
-    pub(super) async fn read(
+    pub(crate) async fn read(
         &self,
         tenant: &TenantId,
         namespace: &str,
@@ -98,7 +98,7 @@ impl RuleObjects {
         Ok(Some(Arc::new(group.map_err(|error| RuleStoreError::Invalid(format!("{key}: {error}")))?)))
     }
 
-    pub(super) async fn set(
+    pub(crate) async fn set(
         &self,
         tenant: &TenantId,
         namespace: &str,
@@ -113,8 +113,8 @@ impl RuleObjects {
         Ok(stored?)
     }
 
-    /// Does not read the group, so that one that cannot be read can be deleted.
-    pub(super) async fn delete(
+    /// Returns whether the group existed. Does not read it, so that one that cannot be read can be deleted.
+    pub(crate) async fn delete(
         &self,
         tenant: &TenantId,
         namespace: &str,
@@ -129,7 +129,8 @@ impl RuleObjects {
         Ok(true)
     }
 
-    pub(super) async fn list(&self, tenant: &TenantId) -> Result<Vec<StoredGroup>, RuleStoreError> {
+    /// The groups of a tenant, without reading them.
+    pub(crate) async fn list(&self, tenant: &TenantId) -> Result<Vec<StoredGroup>, RuleStoreError> {
         let folder = Folder::documents(tenant, DocumentKind::Rules);
         let (mut found, mut after): (Vec<StoredGroup>, Option<String>) = (Vec::new(), None);
         loop {
