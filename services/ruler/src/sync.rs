@@ -7,12 +7,12 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use futures_util::future::{Either, select};
-use larch_membership::ServiceKind;
+use larch_membership::{ServiceKind, View};
 use larch_rules::{RuleGroup, RuleNamespaces};
 use larch_runtime::Scope;
-use larch_types::{NodeId, TenantId, with_causes};
+use larch_types::{Monotonic, NodeId, TenantId, with_causes};
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 use tracing::{error, info, warn};
 
 use crate::evaluation::{prepare, start};
@@ -65,50 +65,96 @@ struct Tenants {
     loading: BTreeMap<TenantId, bool>,
 }
 
+/// Decides when rules are loaded, and for which tenants.
+struct Poller {
+    loads: Arc<Loads>,
+    members: watch::Receiver<Arc<View>>,
+    /// The active rulers at the last change of the ring.
+    rulers: BTreeSet<NodeId>,
+    polls: u32,
+    polled_at: Monotonic,
+    /// Whether the next round must list all tenants.
+    needs_scan: bool,
+}
+
 /// Loads rules again and again: at the start, at intervals, after changes, and when other rulers come or go.
 pub(crate) async fn keep_synced(ruler: Arc<Ruler>, scope: Scope) {
-    let mut members = ruler.services.members.watch();
     let reads = Semaphore::new(PARALLEL_LOADS);
-    let loads =
-        Arc::new(Loads { ruler: Arc::clone(&ruler), scope: scope.clone(), reads, tenants: Mutex::default() });
-    // `is_complete` is false if all tenants must be listed.
-    let (mut reason, mut polls, mut is_complete) = (Reason::Start, 0, false);
-    let (mut rulers, mut polled) = (active_rulers(&ruler), ruler.env.clock.monotonic());
-    loop {
+    let mut poller = Poller {
+        members: ruler.services.members.watch(),
+        rulers: active_rulers(&ruler),
+        polls: 0,
+        polled_at: ruler.env.clock.monotonic(),
+        needs_scan: true,
+        loads: Arc::new(Loads { ruler, scope: scope.clone(), reads, tenants: Mutex::default() }),
+    };
+    let rounds = async {
+        let mut reason = Reason::Start;
+        loop {
+            poller.note(reason);
+            poller.round(reason).await;
+            reason = poller.wait().await;
+        }
+    };
+    scope.until_cancelled::<()>(rounds).await;
+}
+
+impl Poller {
+    fn note(&mut self, reason: Reason) {
+        let ruler = &self.loads.ruler;
         ruler.metrics.syncs.with([reason.name()]).inc();
         match reason {
             Reason::Poll => {
-                (polls, polled) = (polls + 1, ruler.env.clock.monotonic());
-                is_complete &= !ruler.rules.is_directory() && polls % POLLS_PER_SCAN != 0;
+                self.polls += 1;
+                self.polled_at = ruler.env.clock.monotonic();
+                self.needs_scan |= ruler.rules.is_directory() || self.polls.is_multiple_of(POLLS_PER_SCAN);
             }
-            // A ruler that left may have been the only one that knew a new tenant.
-            Reason::Ring => (rulers, is_complete) = (active_rulers(&ruler), false),
+            Reason::Ring => {
+                self.rulers = active_rulers(ruler);
+                // A ruler that left may have been the only one that knew a new tenant.
+                self.needs_scan = true;
+            }
             Reason::Start | Reason::Touch => {}
         }
-        if scope.until_cancelled(loads.round(reason, &mut is_complete)).await.is_none() {
+    }
+
+    /// Tenants that are known to have rules come first, so that their groups move without delay.
+    async fn round(&mut self, reason: Reason) {
+        let loads = &self.loads;
+        let mut known = loads.ruler.take_touched();
+        if reason != Reason::Touch {
+            known.extend(loads.tenants.lock().watched.iter().cloned());
+        }
+        known.iter().for_each(|tenant| loads.start(tenant));
+        if !self.needs_scan {
             return;
         }
-        let poll = async {
+        match loads.ruler.rules.tenants().await {
+            Ok(found) => {
+                found.iter().filter(|tenant| !known.contains(tenant)).for_each(|tenant| loads.start(tenant));
+                self.needs_scan = false;
+            }
+            Err(error) => warn!(%error, "cannot list the tenants with rules"),
+        }
+    }
+
+    /// Waits for the next reason to load rules.
+    async fn wait(&mut self) -> Reason {
+        let ruler = &self.loads.ruler;
+        let poll = pin!(async {
             // Other reasons must not postpone the poll.
             let interval = ruler.env.random.jitter(ruler.settings.poll_interval.to_std(), 0.1);
-            ruler.env.sleep(interval.saturating_sub(ruler.env.clock.monotonic().since(polled))).await;
-            Reason::Poll
-        };
-        let touch = async {
-            ruler.changed.notified().await;
-            Reason::Touch
-        };
-        let ring = async {
-            // The sender lives in `ruler`, so it is never dropped.
-            while active_rulers(&ruler) == rulers && members.changed().await.is_ok() {}
-            Reason::Ring
-        };
-        let (poll, touch, ring) = (pin!(poll), pin!(touch), pin!(ring));
-        reason = match scope.until_cancelled(select(poll, select(touch, ring))).await {
-            None => return,
-            Some(Either::Left((reason, _))) => reason,
-            Some(Either::Right((either, _))) => either.factor_first().0,
-        };
+            ruler.env.sleep(interval.saturating_sub(ruler.env.clock.monotonic().since(self.polled_at))).await;
+        });
+        // The sender lives in `ruler`, so it is never dropped.
+        let ring = pin!(async {
+            while active_rulers(ruler) == self.rulers && self.members.changed().await.is_ok() {}
+        });
+        match select(poll, select(pin!(ruler.changed.notified()), ring)).await {
+            Either::Left(_) => Reason::Poll,
+            Either::Right((Either::Left(_), _)) => Reason::Touch,
+            Either::Right((Either::Right(_), _)) => Reason::Ring,
+        }
     }
 }
 
@@ -117,27 +163,6 @@ fn active_rulers(ruler: &Ruler) -> BTreeSet<NodeId> {
 }
 
 impl Loads {
-    /// Tenants that are known to have rules come first, so that their groups move without delay.
-    async fn round(self: &Arc<Self>, reason: Reason, is_complete: &mut bool) {
-        let mut known = self.ruler.take_touched();
-        if reason != Reason::Touch {
-            known.extend(self.tenants.lock().watched.iter().cloned());
-        }
-        known.iter().for_each(|tenant| self.start(tenant));
-        if !*is_complete {
-            match self.ruler.rules.tenants().await {
-                Ok(found) => {
-                    found
-                        .iter()
-                        .filter(|tenant| !known.contains(tenant))
-                        .for_each(|tenant| self.start(tenant));
-                    *is_complete = true;
-                }
-                Err(error) => warn!(%error, "cannot list the tenants with rules"),
-            }
-        }
-    }
-
     /// Loads the rules of a tenant in the background.
     fn start(self: &Arc<Self>, tenant: &TenantId) {
         if !self.ruler.is_enabled(tenant)

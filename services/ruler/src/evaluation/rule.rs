@@ -51,11 +51,20 @@ pub(super) enum RuleFailure {
     Work(#[from] WorkError),
 }
 
+/// The evaluation of an alerting rule. It pauses whenever a template needs a query.
+struct AlertRun {
+    index: usize,
+    timing: AlertTiming,
+    now: Timestamp,
+    expansion: Expansion,
+    /// Bytes that are still held for the earlier alerts.
+    prepaid: usize,
+}
+
 /// The state of an alerting rule after a turn on a thread.
 enum Step {
     Done(Outcome),
-    /// With the prepaid bytes that remain.
-    Needs(String, Expansion, usize),
+    Needs(String, AlertRun),
 }
 
 impl<'a> Evaluator<'a> {
@@ -75,7 +84,10 @@ impl<'a> Evaluator<'a> {
         let mut memory = self.ruler.memory.of(&self.group.id.tenant);
         pay(&mut memory, &samples)?;
         match self.group.program.rules[index].kind {
-            RuleKind::Alerting(timing) => self.alert(index, timing, samples, memory, prepaid).await,
+            RuleKind::Alerting(timing) => {
+                let expansion = Expansion::new(samples);
+                self.alert(AlertRun { index, timing, now: self.now, expansion, prepaid }, memory).await
+            }
             RuleKind::Recording => self.record(index, samples, memory, prepaid).await,
         }
     }
@@ -153,43 +165,19 @@ impl<'a> Evaluator<'a> {
     }
 
     /// Expands the templates, of which some run queries, and updates the alerts.
-    async fn alert(
-        &self,
-        index: usize,
-        timing: AlertTiming,
-        samples: Vec<Sample>,
-        mut memory: Memory,
-        mut prepaid: usize,
-    ) -> Result<Outcome, RuleFailure> {
-        let (now, mut expansion) = (self.now, Expansion::new(samples));
+    async fn alert(&self, mut run: AlertRun, mut memory: Memory) -> Result<Outcome, RuleFailure> {
         loop {
-            let step = self.compute(memory, move |ruler, group, budget| {
-                budget.prepaid = prepaid;
-                let (rule, settings) = (&group.program.rules[index], &ruler.settings);
-                let (external_labels, external_url) = (&settings.external_labels, &settings.external_url);
-                let context = TemplateContext { external_labels, external_url, now };
-                let found = match expansion.advance(rule, &context, budget)? {
-                    Progress::Done(found) => found,
-                    Progress::Needs(query) => return Ok(Step::Needs(query, expansion, budget.prepaid)),
-                };
-                let (samples, mut status) = (found.len(), group.status.lock());
-                let alerts = &mut status.rules[index].alerts;
-                let transitions = alerts.update(timing, found, group.group().limit, now)?;
-                Ok(Step::Done(Outcome {
-                    samples,
-                    transitions,
-                    series: Vec::new(),
-                    kept_bytes: rule.alerts_bytes(alerts),
-                }))
-            });
-            let query;
-            (query, expansion, prepaid, memory) = match step.await? {
+            let advanced =
+                self.compute(memory, move |ruler, group, budget| run.advance(ruler, group, budget));
+            let (query, mut paused, mut paid) = match advanced.await? {
                 (Step::Done(outcome), _) => return Ok(outcome),
-                (Step::Needs(query, expansion, prepaid), memory) => (query, expansion, prepaid, memory),
+                (Step::Needs(query, paused), paid) => (query, paused, paid),
             };
-            let answer = self.ask(&self.group.program.rules[index], &query, now).await;
-            pay(&mut memory, answer.as_deref().unwrap_or_default())?;
-            expansion.answer(query, answer.map_err(|error| error.to_string()));
+            let answer = self.ask(&self.group.program.rules[paused.index], &query, self.now).await;
+            pay(&mut paid, answer.as_deref().unwrap_or_default())?;
+            paused.expansion.answer(query, answer.map_err(|error| error.to_string()));
+            run = paused;
+            memory = paid;
         }
     }
 
@@ -207,6 +195,34 @@ impl<'a> Evaluator<'a> {
                 Ok((work(&ruler, &group, &mut budget)?, budget.memory))
             });
         done.await?
+    }
+}
+
+impl AlertRun {
+    fn advance(
+        mut self,
+        ruler: &Ruler,
+        group: &RunningGroup,
+        budget: &mut RuleBudget<'_>,
+    ) -> Result<Step, RuleFailure> {
+        let rule = &group.program.rules[self.index];
+        let context = TemplateContext {
+            external_labels: &ruler.settings.external_labels,
+            external_url: &ruler.settings.external_url,
+            now: self.now,
+        };
+        budget.prepaid = self.prepaid;
+        let found = match self.expansion.advance(rule, &context, budget)? {
+            Progress::Done(found) => found,
+            Progress::Needs(query) => {
+                return Ok(Step::Needs(query, Self { prepaid: budget.prepaid, ..self }));
+            }
+        };
+        let samples = found.len();
+        let alerts = &mut group.status.lock().rules[self.index].alerts;
+        let transitions = alerts.update(self.timing, found, group.group().limit, self.now)?;
+        let kept_bytes = rule.alerts_bytes(alerts);
+        Ok(Step::Done(Outcome { samples, transitions, series: Vec::new(), kept_bytes }))
     }
 }
 

@@ -126,44 +126,14 @@ impl SampleLog {
         env: &Env,
         scope: &Scope,
     ) -> Result<OpenedLog, StartError> {
-        let failed = |action: &str| format!("{action} ruler.wal.dir {:?}", settings.dir);
-        let (path, open_dir) = (settings.dir.clone(), Arc::clone(open_dir));
-        let (inner_env, max_age) = (env.clone(), settings.max_age);
-        let opened = env.compute(move || {
-            let dir = open_dir(Path::new(&path)).map_err(|error| StartError::caused_by("open", error))?;
-            let log_settings = LogSettings {
-                // A power failure may cost a second of samples, which is less than a missed evaluation.
-                sync: SyncMode::Interval(std::time::Duration::from_secs(1)),
-                file_bytes: budget_bytes / 64,
-                budget_bytes,
-                ..LogSettings::default()
-            };
-            let mut recovery = Recovery::open(dir, log_settings, &inner_env, &metrics)
-                .map_err(|error| StartError::caused_by("recover", error))?;
-            let (mut newest, mut sent) = (BTreeMap::<TenantId, NewestRecords>::new(), Position::START);
-            let oldest = inner_env.clock.now().minus(max_age);
-            recovery
-                .replay(|position, record| {
-                    match read(position, record) {
-                        Some(Entry::Samples(record)) if record.time >= oldest => {
-                            newest.entry(record.tenant.clone()).or_default().push(record)
-                        }
-                        Some(Entry::Sent(before)) => sent = before,
-                        Some(Entry::Samples(_)) | None => {}
-                    }
-                    Ok::<_, std::convert::Infallible>(())
-                })
-                .map_err(|error| StartError::caused_by("replay", error))?;
-            let mut left: Vec<Record> = newest.into_values().flat_map(|newest| newest.records).collect();
-            left.retain(|record| record.position >= sent);
-            left.sort_by_key(|record| record.position);
-            Ok::<_, StartError>((recovery, left))
-        });
-        let opened = opened.await.map_err(|error| StartError::caused_by(failed("open"), error))?;
-        let (recovery, left) = opened.map_err(|error| StartError::caused_by(failed("open"), error))?;
+        let action = format!("open ruler.wal.dir {:?}", settings.dir);
+        let (settings, open_dir, inner) = (settings.clone(), Arc::clone(open_dir), env.clone());
+        let replayed = env.compute(move || replay(&settings, budget_bytes, &open_dir, &metrics, &inner));
+        let replayed = replayed.await.map_err(|error| StartError::caused_by(&action, error))?;
+        let (recovery, left) = replayed.map_err(|error| StartError::caused_by(&action, error))?;
         let (log, outcomes) = recovery.start(scope);
-        let inner = SharedLog { env: env.clone(), log, budget_bytes, progress: Mutex::default() };
-        Ok(OpenedLog { log: Self(Arc::new(inner)), left, written: WrittenRecords(outcomes) })
+        let shared = SharedLog { env: env.clone(), log, budget_bytes, progress: Mutex::default() };
+        Ok(OpenedLog { log: Self(Arc::new(shared)), left, written: WrittenRecords(outcomes) })
     }
 
     /// Queues a record. It is sent when it is durable.
@@ -244,6 +214,44 @@ impl NewestRecords {
             self.bytes -= oldest.bytes();
         }
     }
+}
+
+/// Reads the log, and returns the records that were not sent. It blocks.
+fn replay(
+    settings: &WalSettings,
+    budget_bytes: u64,
+    open_dir: &OpenDir,
+    metrics: &LogMetrics,
+    env: &Env,
+) -> Result<(Recovery, Vec<Record>), StartError> {
+    let dir = open_dir(Path::new(&settings.dir)).map_err(|error| StartError::caused_by("open", error))?;
+    let log_settings = LogSettings {
+        // A power failure may cost a second of samples, which is less than a missed evaluation.
+        sync: SyncMode::Interval(std::time::Duration::from_secs(1)),
+        file_bytes: budget_bytes / 64,
+        budget_bytes,
+        ..LogSettings::default()
+    };
+    let mut recovery = Recovery::open(dir, log_settings, env, metrics)
+        .map_err(|error| StartError::caused_by("recover", error))?;
+    let (mut newest, mut sent) = (BTreeMap::<TenantId, NewestRecords>::new(), Position::START);
+    let oldest = env.clock.now().minus(settings.max_age);
+    recovery
+        .replay(|position, record| {
+            match read(position, record) {
+                Some(Entry::Samples(record)) if record.time >= oldest => {
+                    newest.entry(record.tenant.clone()).or_default().push(record)
+                }
+                Some(Entry::Sent(before)) => sent = before,
+                Some(Entry::Samples(_)) | None => {}
+            }
+            Ok::<_, std::convert::Infallible>(())
+        })
+        .map_err(|error| StartError::caused_by("replay", error))?;
+    let mut left: Vec<Record> = newest.into_values().flat_map(|newest| newest.records).collect();
+    left.retain(|record| record.position >= sent);
+    left.sort_by_key(|record| record.position);
+    Ok((recovery, left))
 }
 
 enum Entry {
