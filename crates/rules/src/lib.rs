@@ -8,6 +8,32 @@
 //! the same code runs in a ruler and in tests.
 //!
 //! Rules come from tenants, so all work on them pays a [`RuleBudget`].
+//!
+//! ```
+//! use std::collections::BTreeMap;
+//!
+//! use larch_logql::Sample;
+//! use larch_rules::{ActiveAlerts, AlertState, Expansion, GroupProgram, Progress, RuleBudget};
+//! use larch_rules::{RuleKind, TemplateContext, read_group};
+//! use larch_types::Timestamp;
+//!
+//! let text = "{name: shop, rules: [{alert: Errors, expr: 'vector(3)', for: 5m}]}";
+//! let budget = &mut RuleBudget::default();
+//! let program = GroupProgram::new(read_group(text)?.into(), budget)?;
+//! let rule = &program.rules[0];
+//! let RuleKind::Alerting(timing) = rule.kind else { panic!("a recording rule") };
+//!
+//! // The caller runs the query of the rule.
+//! let mut expansion = Expansion::new(vec![Sample { labels: Default::default(), value: 3.0 }]);
+//! let now = Timestamp::from_secs(1_800_000_000);
+//! let context = TemplateContext { external_labels: &BTreeMap::new(), external_url: "", now };
+//! let Progress::Done(found) = expansion.advance(rule, &context, budget)? else { panic!("needs a query") };
+//!
+//! let mut alerts = ActiveAlerts::default();
+//! alerts.update(timing, found, 0, now)?;
+//! assert_eq!(alerts.state(), AlertState::Pending);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod alerts;
 mod budget;

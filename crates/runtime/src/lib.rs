@@ -2,6 +2,26 @@
 //! background jobs, HTTP and gRPC servers, operational pages.
 //!
 //! This crate must not know what a log line is, nor any endpoint of Loki except the operational ones.
+//!
+//! ```
+//! use std::time::Duration;
+//!
+//! use larch_runtime::{Env, Scope};
+//!
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() {
+//! let (env, scope) = (Env::system(), Scope::default());
+//! let inner = scope.clone();
+//! scope.spawn("worker", async move {
+//!     // Waits for an hour, or until the scope is closed.
+//!     inner.until_cancelled(env.sleep(Duration::from_secs(3600))).await;
+//! });
+//! assert_eq!(scope.running(), ["worker"]);
+//!
+//! // The error would name the tasks that did not stop in time.
+//! assert_eq!(scope.close(Duration::from_secs(5)).await, Ok(()));
+//! # }
+//! ```
 
 mod buffers;
 mod clock;

@@ -3,6 +3,21 @@
 //! `larch-runtime` serves the metrics over HTTP. Callers provide the clock, random numbers and task spawning.
 //! Logging a line, updating a metric or ending a span never blocks on a slow reader. [`install`] is the only
 //! function that changes global state.
+//!
+//! ```
+//! use larch_telemetry::{Format, Registry, Spec};
+//!
+//! const PUSHES: Spec<1> = Spec { name: "larch_pushes_total", help: "Received pushes.", labels: ["tenant"] };
+//!
+//! let registry = Registry::default();
+//! let pushes = registry.counter(PUSHES);
+//! pushes.with(["acme"]).inc();
+//! // Another declaration of the same metric shares its series.
+//! registry.counter(PUSHES).with(["acme"]).add(2);
+//!
+//! let scrape = registry.encode(Format::Prometheus);
+//! assert!(scrape.contains(r#"larch_pushes_total{tenant="acme"} 3"#));
+//! ```
 
 mod install;
 mod log;

@@ -5,6 +5,21 @@
 //! - [`recorded`]: compare responses with those recorded from Loki
 //! - [`settings`]: checks for every block of the configuration
 //! - [`fuzz`]: mutation testing for parsers
+//!
+//! ```
+//! use std::time::Duration;
+//!
+//! use larch_testkit::sim::{self, World};
+//!
+//! let one_day = |world: World| async move {
+//!     // Returns at once, because the clock is simulated.
+//!     world.env.sleep(Duration::from_secs(86_400)).await;
+//!     (world.env.clock.now(), world.env.random.next_u64())
+//! };
+//! let (first, _trace) = sim::run(42, one_day);
+//! let (second, _trace) = sim::run(42, one_day);
+//! assert_eq!(first, second, "the same seed gives the same run");
+//! ```
 
 #![expect(clippy::expect_used, reason = "tests report failures by panicking")]
 
