@@ -1,12 +1,13 @@
 //! Starts other programs, waits for them and calls their APIs.
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::process::{Child, Command};
 use std::thread::sleep;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use serde_json::Value;
 
+use crate::dev::free_port;
 use crate::failure::Failure;
 use crate::tenants::http::Connection;
 
@@ -28,6 +29,10 @@ impl Drop for Daemon {
         drop(self.0.kill());
         drop(self.0.wait());
     }
+}
+
+pub(crate) fn free_address() -> Result<SocketAddr, Failure> {
+    Ok((Ipv4Addr::LOCALHOST, free_port()?).into())
 }
 
 /// Repeats a check until it passes. Returns its last failure after `patience`.

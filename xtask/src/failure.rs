@@ -37,3 +37,7 @@ impl fmt::Display for Failure {
 pub(crate) fn read(path: &Path) -> Result<String, Failure> {
     std::fs::read_to_string(path).map_err(|e| Failure::because(format!("read {}", path.display()), e))
 }
+
+pub(crate) fn write(path: &Path, text: &str) -> Result<(), Failure> {
+    std::fs::write(path, text).map_err(|error| Failure::because(format!("write {}", path.display()), error))
+}

@@ -5,18 +5,16 @@ use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::thread::sleep;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use crate::daemon::{Daemon, call, free_address, now, query, until};
 use crate::dev::{TemporaryFolder, build, free_port, stop};
-use crate::failure::Failure;
-use crate::tenants::http::Connection;
+use crate::failure::{Failure, write};
 
 /// An evaluation takes a second, and a peer some to start.
 const PATIENCE: Duration = Duration::from_secs(60);
-const PAUSE: Duration = Duration::from_millis(200);
 const STOP_BUDGET: Duration = Duration::from_secs(40);
 
 const RULES: &str = r#"
@@ -33,37 +31,22 @@ groups:
 
 /// A peer that runs until it is dropped.
 struct Peer {
-    process: Child,
+    _process: Daemon,
     address: SocketAddr,
-}
-
-impl Drop for Peer {
-    fn drop(&mut self) {
-        // It may have ended by itself.
-        drop(self.process.kill());
-        drop(self.process.wait());
-    }
 }
 
 /// Returns whether everything arrived at the peers that are installed.
 pub(crate) fn run(root: &Path) -> Result<bool, Failure> {
     let folder = TemporaryFolder::new()?;
-    let prometheus = start_peer(&folder.path, &["prometheus"], |port| {
-        vec![
-            "--config.file=prometheus.yml".to_owned(),
-            "--storage.tsdb.path=prometheus".to_owned(),
-            "--web.enable-remote-write-receiver".to_owned(),
-            format!("--web.listen-address=127.0.0.1:{port}"),
-        ]
-    })?;
-    let alertmanager = start_peer(&folder.path, &["prometheus-alertmanager", "alertmanager"], |port| {
-        vec![
-            "--config.file=alertmanager.yml".to_owned(),
-            "--storage.path=alertmanager".to_owned(),
-            "--cluster.listen-address=".to_owned(),
-            format!("--web.listen-address=127.0.0.1:{port}"),
-        ]
-    })?;
+    let arguments = [
+        "--config.file=prometheus.yml",
+        "--storage.tsdb.path=prometheus",
+        "--web.enable-remote-write-receiver",
+    ];
+    let prometheus = start_peer(&folder.path, &["prometheus"], &arguments)?;
+    let arguments =
+        ["--config.file=alertmanager.yml", "--storage.path=alertmanager", "--cluster.listen-address="];
+    let alertmanager = start_peer(&folder.path, &["prometheus-alertmanager", "alertmanager"], &arguments)?;
     if prometheus.is_none() && alertmanager.is_none() {
         return Ok(true);
     }
@@ -110,31 +93,19 @@ fn check(
 }
 
 /// Starts the first of these programs that is installed. Names them if none is.
-fn start_peer(
-    folder: &Path,
-    names: &[&str],
-    arguments: impl Fn(u16) -> Vec<String>,
-) -> Result<Option<Peer>, Failure> {
+fn start_peer(folder: &Path, names: &[&str], arguments: &[&str]) -> Result<Option<Peer>, Failure> {
     let Some(program) = names.iter().find_map(|name| find(name)) else {
         println!("skipped: {} is not installed", names.join(" or "));
         return Ok(None);
     };
-    let write = |name: &str, text: &str| {
-        fs::write(folder.join(name), text).map_err(|e| Failure::because(format!("write {name}"), e))
-    };
-    write("prometheus.yml", "global: {}\n")?;
-    write("alertmanager.yml", "route: {receiver: none}\nreceivers: [{name: none}]\n")?;
-    let port = free_port()?;
-    let mut command = Command::new(&program);
-    command.args(arguments(port)).current_dir(folder).stdout(Stdio::null()).stderr(Stdio::null());
-    let process = command.spawn().map_err(|e| Failure::because(format!("start {}", program.display()), e))?;
-    let peer = Peer { process, address: SocketAddr::from((Ipv4Addr::LOCALHOST, port)) };
-    wait_for(names[0], || {
-        let answer =
-            Connection::open(peer.address).and_then(|mut peer| peer.request("GET", "/-/ready", "", ""));
-        Ok(answer.is_ok_and(|answer| answer.status == 200).then_some(()))
-    })?;
-    Ok(Some(peer))
+    write(&folder.join("prometheus.yml"), "global: {}\n")?;
+    write(&folder.join("alertmanager.yml"), "route: {receiver: none}\nreceivers: [{name: none}]\n")?;
+    let address = free_address()?;
+    let mut command = Command::new(program);
+    command.args(arguments).arg(format!("--web.listen-address={address}"));
+    let process = Daemon::start(command.current_dir(folder).stdout(Stdio::null()).stderr(Stdio::null()))?;
+    until(PATIENCE, || call(address, "GET", "/-/ready", ""))?;
+    Ok(Some(Peer { _process: process, address }))
 }
 
 fn find(name: &str) -> Option<PathBuf> {
@@ -158,14 +129,11 @@ fn configure(folder: &Path, prometheus: Option<&Peer>, alertmanager: Option<&Pee
     }
     let common = json!({"path_prefix": "./data", "replication_factor": 1});
     let settings = json!({"auth_enabled": false, "common": common, "ruler": ruler});
-    let write = |name: &str, text: &str| {
-        fs::write(folder.join(name), text).map_err(|e| Failure::because(format!("write {name}"), e))
-    };
     // JSON is YAML.
-    write("larch.yaml", &settings.to_string())?;
+    write(&folder.join("larch.yaml"), &settings.to_string())?;
     fs::create_dir_all(folder.join("rules/fake"))
         .map_err(|e| Failure::because("make a folder for rules", e))?;
-    write("rules/fake/checkout.yaml", RULES)
+    write(&folder.join("rules/fake/checkout.yaml"), RULES)
 }
 
 /// Starts a server with the file `larch.yaml` in the folder, and waits until it is ready.
@@ -180,50 +148,33 @@ pub(crate) fn start_larch(binary: &Path, folder: &Path, port: u16) -> Result<Chi
         .spawn()
         .map_err(|e| Failure::because("start larch", e))?;
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-    wait_for("larch", || {
-        let answer = Connection::open(address).and_then(|mut larch| larch.request("GET", "/ready", "", ""));
-        Ok(answer.is_ok_and(|answer| answer.status == 200).then_some(()))
-    })?;
+    until(PATIENCE, || call(address, "GET", "/ready", ""))?;
     Ok(server)
 }
 
-#[expect(clippy::disallowed_methods, reason = "a tool, not a part of the server")]
 fn push(larch: SocketAddr) -> Result<(), Failure> {
-    let now =
-        SystemTime::now().duration_since(UNIX_EPOCH).map_err(|e| Failure::because("read the clock", e))?;
+    let time = now().as_nanos();
     let values: Vec<Value> =
-        (0..3).map(|line| json!([(now.as_nanos() + line).to_string(), format!("error {line}")])).collect();
+        (0..3).map(|line| json!([(time + line).to_string(), format!("error {line}")])).collect();
     let body = json!({"streams": [{"stream": {"app": "checkout"}, "values": values}]}).to_string();
-    let answer = Connection::open(larch)?.request("POST", "/loki/api/v1/push", "", &body)?;
-    if answer.status == 204 { Ok(()) } else { Err(Failure::new(format!("push failed: {}", answer.body))) }
+    call(larch, "POST", "/loki/api/v1/push", &body).map(drop)
 }
 
 /// Repeats a question until it has an answer.
-#[expect(clippy::disallowed_methods, reason = "waits for other processes, in a tool")]
 fn wait_for<T>(name: &str, ask: impl Fn() -> Result<Option<T>, Failure>) -> Result<T, Failure> {
-    let start = Instant::now();
-    while start.elapsed() < PATIENCE {
-        if let Some(answer) = ask()? {
-            println!("ok: {name}");
-            return Ok(answer);
-        }
-        sleep(PAUSE);
-    }
-    Err(Failure::new(format!("no {name} within {} s", PATIENCE.as_secs())))
+    let missing = || Failure::new(format!("no {name} within {} s", PATIENCE.as_secs()));
+    let answer = until(PATIENCE, || ask()?.ok_or_else(missing))?;
+    println!("ok: {name}");
+    Ok(answer)
 }
 
 fn sample(prometheus: &Peer, name: &str) -> Result<Option<Value>, Failure> {
-    let answer = get(prometheus, &format!("/api/v1/query?query={name}"))?;
-    Ok(answer["data"]["result"].get(0).cloned())
+    Ok(query(prometheus.address, "/api/v1/query?", name)?.pop())
 }
 
 fn alert(alertmanager: &Peer) -> Result<Option<Value>, Failure> {
-    let alerts = get(alertmanager, "/api/v2/alerts?active=true")?;
-    let is_ours = |alert: &&Value| alert["labels"]["alertname"] == "CheckoutErrors";
-    Ok(alerts.as_array().and_then(|alerts| alerts.iter().find(is_ours)).cloned())
-}
-
-fn get(peer: &Peer, path: &str) -> Result<Value, Failure> {
-    let answer = Connection::open(peer.address)?.request("GET", path, "", "")?;
-    serde_json::from_str(&answer.body).map_err(|e| Failure::because(format!("read the answer to {path}"), e))
+    let body = call(alertmanager.address, "GET", "/api/v2/alerts?active=true", "")?;
+    let alerts: Vec<Value> =
+        serde_json::from_str(&body).map_err(|e| Failure::because("read the alerts", e))?;
+    Ok(alerts.into_iter().find(|alert| alert["labels"]["alertname"] == "CheckoutErrors"))
 }

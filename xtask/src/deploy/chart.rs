@@ -6,7 +6,7 @@ use std::process::Command;
 
 use super::Outcome;
 use super::tool::output;
-use crate::failure::{Failure, read};
+use crate::failure::{Failure, read, write};
 use crate::repository::workspace;
 use crate::tidy::metrics::newest_binary;
 
@@ -218,10 +218,6 @@ fn scratch(root: &Path, name: &str) -> Result<PathBuf, Failure> {
     fs::create_dir_all(&folder)
         .map_err(|error| Failure::because(format!("create {}", folder.display()), error))?;
     Ok(folder)
-}
-
-pub(super) fn write(path: &Path, text: &str) -> Result<(), Failure> {
-    fs::write(path, text).map_err(|error| Failure::because(format!("write {}", path.display()), error))
 }
 
 #[cfg(test)]

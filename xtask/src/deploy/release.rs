@@ -7,11 +7,11 @@ use std::path::Path;
 use std::process::Command;
 
 use super::Outcome;
-use super::chart::{CHART, write};
+use super::chart::CHART;
 use super::flags::Flags;
 use super::image::{self, BINARIES, Image, copy, link_to_larch, recreate};
 use super::tool::{output, require};
-use crate::failure::{Failure, read};
+use crate::failure::{Failure, read, write};
 use crate::repository::workspace;
 
 const DOCUMENTS: [&str; 3] = ["CHANGELOG.md", "LICENSE", "README.md"];

@@ -1,16 +1,15 @@
 //! A cluster with three copies of each line, a Prometheus that scrapes it, and a load for every panel.
 
-use std::fs;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::daemon::{Daemon, call, now, query, until};
+use crate::daemon::{Daemon, call, free_address, now, query, until};
 use crate::dev::{TemporaryFolder, free_port};
-use crate::failure::Failure;
+use crate::failure::{Failure, write};
 
 const ROLES: [&str; 9] = [
     "distributor",
@@ -141,11 +140,6 @@ fn settings(name: &str, http: u16, gossip: u16, seed: u16) -> Result<Value, Fail
 
 /// Writes the settings to `NAME.yaml` and starts the program.
 fn start(command: &mut Command, folder: &Path, name: &str, settings: &Value) -> Result<Daemon, Failure> {
-    fs::write(folder.join(format!("{name}.yaml")), settings.to_string())
-        .map_err(|error| Failure::because(format!("write {name}.yaml"), error))?;
+    write(&folder.join(format!("{name}.yaml")), &settings.to_string())?;
     Daemon::start(command.current_dir(folder).stdout(Stdio::null()))
-}
-
-fn free_address() -> Result<SocketAddr, Failure> {
-    Ok((Ipv4Addr::LOCALHOST, free_port()?).into())
 }

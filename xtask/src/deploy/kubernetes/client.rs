@@ -3,15 +3,14 @@
 //! It goes through the proxy of the API server, which picks a ready pod of the Service for each request. A forwarded
 //! port would end with its pod.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::process::{Command, Stdio};
 use std::thread::{scope, sleep};
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::daemon::{Daemon, call, now, query};
-use crate::dev::free_port;
+use crate::daemon::{Daemon, call, free_address, now, query};
 use crate::failure::Failure;
 
 /// Streams of each push, with one line each.
@@ -42,12 +41,15 @@ pub(super) struct Client {
 
 impl Client {
     pub(super) fn connect(namespace: &str) -> Result<Self, Failure> {
-        let port = free_port()?;
+        let address = free_address()?;
         let services = format!("/api/v1/namespaces/{namespace}/services");
         let mut kubectl = Command::new("kubectl");
-        kubectl.args(["proxy", &format!("--port={port}"), &format!("--accept-paths=^{services}/")]);
+        kubectl.args([
+            "proxy",
+            &format!("--port={}", address.port()),
+            &format!("--accept-paths=^{services}/"),
+        ]);
         let proxy = Daemon::start(kubectl.stdout(Stdio::null()))?;
-        let address = (Ipv4Addr::LOCALHOST, port).into();
         Ok(Self { _proxy: proxy, address, services, scheme: "http", acknowledged: 0, unacknowledged: None })
     }
 
@@ -61,12 +63,14 @@ impl Client {
         let (start, mut rounds, mut failed, mut slowest) = (now(), 0, 0, Duration::ZERO);
         let seconds = || now().saturating_sub(start).as_secs();
         let load = scope(|scope| {
-            let (step, mut ended) = (scope.spawn(step), None);
+            let step = scope.spawn(step);
+            let mut ended = None;
             loop {
                 let sent = now();
                 ended = ended.or(step.is_finished().then_some(sent));
                 let errors = self.push_and_count()?;
-                (rounds, failed) = (rounds + 1, failed + errors.len());
+                rounds += 1;
+                failed += errors.len();
                 slowest = slowest.max(now().saturating_sub(sent));
                 let is_overdue = ended.is_some_and(|ended| sent > ended + SERVICE_DELAY);
                 match errors.into_iter().next() {

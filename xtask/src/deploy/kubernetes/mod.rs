@@ -78,12 +78,12 @@ fn test_versions(namespace: &Namespace, previous: &str, image: &str) -> Result<(
     })?;
     client.during("versions: finish the upgrade", Failures::Forbidden, || {
         hold_ingesters(namespace, 0)?;
-        namespace.settle()?;
+        namespace.await_rollout()?;
         expect_old(0)
     })?;
     client.during("versions: go back", Failures::Forbidden, || {
         namespace.helm(&["rollback", "larch", "--wait"])?;
-        namespace.settle()?;
+        namespace.await_rollout()?;
         expect_old(pods)
     })
 }

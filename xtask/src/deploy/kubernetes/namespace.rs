@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::daemon::{now, until};
 use crate::deploy::tool::require;
 use crate::dev::TemporaryFolder;
-use crate::failure::Failure;
+use crate::failure::{Failure, write};
 
 /// Selects the pods of all workloads, but not those of hooks and tests.
 const ROLES: &str = "--selector=app.kubernetes.io/component";
@@ -52,7 +52,7 @@ impl Namespace {
         let manifest = include_str!("minio.yaml").replace("$IMAGE", image).replace("$PASSWORD", &password);
         let folder = TemporaryFolder::new()?;
         let file = folder.path.join("minio.yaml");
-        std::fs::write(&file, manifest).map_err(|error| Failure::because("write minio.yaml", error))?;
+        write(&file, &manifest)?;
         // Kubernetes refuses pods until it has created this account.
         until(PATIENCE, || self.kubectl(&["get", "serviceaccount", "default"]))?;
         self.kubectl(&["apply", "--filename", &file.to_string_lossy()])?;
@@ -72,12 +72,12 @@ impl Namespace {
 
     pub(super) fn install(&self, values: &[&str]) -> Result<(), Failure> {
         self.helm(&[&["install", "larch", "helm/larch", "--wait"], values].concat())?;
-        self.settle().map(drop)
+        self.await_rollout().map(drop)
     }
 
     pub(super) fn upgrade(&self, values: &[&str]) -> Result<(), Failure> {
         self.helm(&[&["upgrade", "larch", "helm/larch", "--wait", "--reuse-values"], values].concat())?;
-        self.settle().map(drop)
+        self.await_rollout().map(drop)
     }
 
     pub(super) fn uninstall(&self) -> Result<(), Failure> {
@@ -89,7 +89,7 @@ impl Namespace {
     }
 
     /// Waits until all workloads are rolled out and old pods are gone. Returns the UIDs of the pods.
-    pub(super) fn settle(&self) -> Result<BTreeSet<String>, Failure> {
+    pub(super) fn await_rollout(&self) -> Result<BTreeSet<String>, Failure> {
         self.kubectl(&["rollout", "status", "deployments,statefulsets", ROLES, TIMEOUT])?;
         let pods = until(PATIENCE, || {
             let pods = self.pods()?;

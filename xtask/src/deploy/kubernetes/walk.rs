@@ -133,9 +133,9 @@ fn restarts(walk: &mut Walk<'_>, step: &Step) -> Result<(), Failure> {
         let config =
             r#"--output=jsonpath={.spec.volumes[?(@.name=="config")].projected.sources[0].configMap.name}"#;
         let old = namespace.kubectl(&["get", "pod", "larch-ingester-0", config])?;
-        let before = namespace.settle()?;
+        let before = namespace.await_rollout()?;
         namespace.upgrade(step.values)?;
-        let kept = namespace.settle()?.intersection(&before).count();
+        let kept = namespace.await_rollout()?.intersection(&before).count();
         ensure(kept == 1, &format!("{kept} pods were not replaced, but only the guard has no settings"))?;
         let old = namespace.kubectl(&["get", "configmap", &old, "--output=yaml"])?;
         ensure(old.contains("log_level: debug"), "old pods did not keep their settings")
@@ -217,7 +217,7 @@ fn single(walk: &mut Walk<'_>, step: &Step) -> Result<(), Failure> {
 /// The upgrade must fail for this reason, and change no pod and no setting.
 fn expect_refusal(namespace: &Namespace, values: &[&str], reason: &str) -> Result<(), Failure> {
     let settings = ["get", "configmap", "larch-overrides", "--output=jsonpath={.data}"];
-    let state = || Ok::<_, Failure>((namespace.settle()?, namespace.kubectl(&settings)?));
+    let state = || Ok::<_, Failure>((namespace.await_rollout()?, namespace.kubectl(&settings)?));
     let before = state()?;
     let Err(failure) = namespace.upgrade(values) else {
         return Err(Failure::new(format!("the chart accepts {values:?}")));
@@ -231,7 +231,7 @@ fn delete_ingester(namespace: &Namespace, number: u32, grace_period: &str) -> Re
     let pod = format!("larch-ingester-{number}");
     namespace.kubectl(&["delete", "pod", &pod, &format!("--grace-period={grace_period}"), TIMEOUT])?;
     until(PATIENCE, || namespace.kubectl(&["get", "pod", &pod]))?;
-    namespace.settle().map(drop)
+    namespace.await_rollout().map(drop)
 }
 
 /// Waits until all ingesters of the ring are active, and returns them.
