@@ -1,5 +1,5 @@
-//! Finds banned texts: unfinished work, skipped tests, code that behaves differently in tests, and paths of a
-//! developer's machine.
+//! Finds banned texts: unfinished work, skipped tests, code that behaves differently in tests, retired words, vague
+//! names of types, and paths of a developer's machine.
 
 use std::path::Path;
 
@@ -20,6 +20,19 @@ const IN_CODE: [(&str, &str); 6] = [
 
 /// Banned in comments too. They are split so that this file does not contain them.
 const WORDS: [[&str; 2]; 2] = [["TO", "DO"], ["FIX", "ME"]];
+
+/// Former names, split for the same reason, and the words of the glossary that replace them.
+const RETIRED_WORDS: [([&str; 2], &str); 3] = [
+    (["Tomb", "stone"], "delete request"),
+    (["Re", "copy"], "copy forward"),
+    (["Re", "copie"], "copy forward"),
+];
+
+/// Tells users the former names of what was renamed.
+const CHANGELOG: &str = "CHANGELOG.md";
+
+/// These names do not say what a type holds.
+const VAGUE_TYPES: [&str; 2] = ["State", "Inner"];
 
 /// Top-level folders that differ between machines: home folders, and working folders of CI runners and
 /// containers.
@@ -45,6 +58,12 @@ pub(super) fn check(root: &Path) -> Result<Vec<Violation>, Failure> {
                 let message = format!("`{word}`: finish it, or write it down elsewhere");
                 violations.push(Violation::new(&file.path, index + 1, message));
             }
+            if file.path != CHANGELOG
+                && let Some((word, replacement)) = find_retired_word(line)
+            {
+                let message = format!("`{word}`: say `{replacement}`, as docs/glossary.md does");
+                violations.push(Violation::new(&file.path, index + 1, message));
+            }
             if let Some(path) = find_machine_path(line) {
                 let message = format!("`{path}` exists only on some machines: use a relative path");
                 violations.push(Violation::new(&file.path, index + 1, message));
@@ -61,7 +80,34 @@ fn check_code(file: &File, text: &str, violations: &mut Vec<Violation>) {
                 violations.push(Violation::new(&file.path, index + 1, format!("`{banned}`: {advice}")));
             }
         }
+        if let Some(name) = find_vague_type(line) {
+            let message = format!("`{name}`: name the type for what it holds");
+            violations.push(Violation::new(&file.path, index + 1, message));
+        }
     }
+}
+
+/// Finds the definition of a type with a vague name.
+fn find_vague_type(code: &str) -> Option<&str> {
+    let words: Vec<&str> = code.split(|c: char| !c.is_alphanumeric() && c != '_').collect();
+    let is_vague = |pair: &&[&str]| {
+        matches!(pair[0], "struct" | "enum" | "trait" | "type") && VAGUE_TYPES.contains(&pair[1])
+    };
+    words.windows(2).find(is_vague).map(|pair| pair[1])
+}
+
+/// Finds a retired word and its replacement, also inside an identifier. A line that names Loki may quote its keys,
+/// metrics and texts.
+fn find_retired_word(line: &str) -> Option<(String, &'static str)> {
+    for (pieces, replacement) in RETIRED_WORDS {
+        let word = pieces.concat();
+        // Mixed case would also match across two words, as in `StoreCopy`.
+        let spellings = [word.to_lowercase(), word.to_uppercase(), word];
+        if let Some(found) = spellings.into_iter().find(|spelling| line.contains(spelling)) {
+            return (!line.to_lowercase().contains("loki")).then_some((found, replacement));
+        }
+    }
+    None
 }
 
 /// Finds a banned word that is not part of a longer word.

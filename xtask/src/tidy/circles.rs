@@ -9,11 +9,8 @@ use std::path::Path;
 
 use super::Violation;
 use super::sources::shipped;
-use crate::failure::{Failure, read};
+use crate::failure::Failure;
 use crate::rust_text::{CodePath, paths};
-
-/// Known modules in circles, as `FOLDER/MODULE`.
-const LIST: &str = "xtask/ratchet/circles.txt";
 
 /// How many re-exports to follow from a name to its module.
 const MOST_EXPORTS: usize = 8;
@@ -40,31 +37,21 @@ struct Arrow<'a> {
 type Siblings<'a> = BTreeMap<&'a str, BTreeMap<&'a str, Arrow<'a>>>;
 
 pub(super) fn check(root: &Path) -> Result<Vec<Violation>, Failure> {
-    let (mut listed, mut violations) = load(root)?;
-    for (folder, modules) in find_modules(root)? {
-        for (parent, siblings) in find_arrows(&modules) {
-            let parent: String = parent.iter().map(|module| format!("/{module}")).collect();
-            check_siblings(&format!("{folder}{parent}"), &siblings, &mut listed, &mut violations);
+    let mut violations = Vec::new();
+    for modules in find_modules(root)?.values() {
+        for siblings in find_arrows(modules).values() {
+            check_siblings(siblings, &mut violations);
         }
-    }
-    for (name, line) in listed {
-        violations.push(Violation::new(LIST, line, format!("`{name}` is not in a circle: remove this line")));
     }
     Ok(violations)
 }
 
-/// Reports modules that are in a circle but not in the list. Removes the others from the list, so that only
-/// needless entries remain.
-fn check_siblings(
-    folder: &str,
-    siblings: &Siblings<'_>,
-    listed: &mut BTreeMap<String, usize>,
-    violations: &mut Vec<Violation>,
-) {
+/// Reports each circle once.
+fn check_siblings(siblings: &Siblings<'_>, violations: &mut Vec<Violation>) {
     let mut reported = BTreeSet::new();
     for module in siblings.keys() {
         let Some(circle) = shortest_circle(siblings, module) else { continue };
-        if listed.remove(&format!("{folder}/{module}")).is_some() || reported.contains(module) {
+        if reported.contains(module) {
             continue;
         }
         let next = circle[1];
@@ -192,20 +179,4 @@ fn module_of<'a>(modules: &'a Modules, path: &ModulePath, most_exports: usize) -
         };
     }
     found
-}
-
-/// Reads the list. Returns the names with their lines.
-fn load(root: &Path) -> Result<(BTreeMap<String, usize>, Vec<Violation>), Failure> {
-    let mut listed = BTreeMap::new();
-    let mut violations = Vec::new();
-    for (index, text) in read(&root.join(LIST))?.lines().enumerate() {
-        let name = text.trim();
-        if name.is_empty() || name.starts_with('#') {
-            continue;
-        }
-        if listed.insert(name.to_owned(), index + 1).is_some() {
-            violations.push(Violation::new(LIST, index + 1, format!("`{name}` is listed twice")));
-        }
-    }
-    Ok((listed, violations))
 }

@@ -47,7 +47,6 @@ impl Repository {
         );
         repository.write("xtask/ratchet/files.txt", "# None.\n");
         repository.write("xtask/ratchet/functions.txt", "");
-        repository.write("xtask/ratchet/circles.txt", "");
         repository.write(".gitignore", "/target\n");
         repository.package("crates/types", "larch-types", "[dependencies]\nregex.workspace = true\n");
         repository.package("crates/testkit", "larch-testkit", "[dependencies]\nlarch-wal.workspace = true\n");
@@ -397,11 +396,6 @@ fn finds_modules_in_circles() {
     repository.check(&[]);
     repository.write("crates/wal/src/lib.rs", "//! A crate.\npub use a::A;\n");
     repository.check(&[circle]);
-    let list = "xtask/ratchet/circles.txt";
-    repository.write(list, "# Two.\ncrates/wal/src/a\ncrates/wal/src/b\n");
-    repository.check(&[("crates/wal/src/c/d.rs:2", "`c` and `a` use each other in a circle: c → a → b → c")]);
-    repository.write(list, "crates/wal/src/a\ncrates/wal/src/b\ncrates/wal/src/c\ncrates/wal/src/e\n");
-    repository.check(&[(&format!("{list}:4"), "`crates/wal/src/e` is not in a circle: remove this line")]);
 }
 
 #[test]
@@ -454,6 +448,34 @@ fn finds_banned_words() {
     repository.check(&[
         ("crates/wal/src/a.rs:2", "finish it, or write it down"),
         ("run:1", "finish it, or write it down"),
+    ]);
+}
+
+#[test]
+fn finds_retired_words() {
+    let repository = Repository::new();
+    let [marker, copy] = [["tomb", "stone"], ["Re", "copy"]].map(|pieces| pieces.concat());
+    repository.write("crates/wal/src/a.rs", &format!("//! A.\nstruct StoreCopy;\n// loki_{marker}s_total\n"));
+    repository.write("CHANGELOG.md", &marker);
+    repository.check(&[]);
+    repository.write("crates/wal/src/a.rs", &format!("//! A.\nstruct Last{copy};\n"));
+    repository.write("docs/a.md", &format!("{}S\n", marker.to_uppercase()));
+    repository
+        .check(&[("crates/wal/src/a.rs:2", "say `copy forward`"), ("docs/a.md:1", "say `delete request`")]);
+}
+
+#[test]
+fn finds_vague_type_names() {
+    let repository = Repository::new();
+    repository.write(
+        "crates/wal/src/a.rs",
+        "//! A.\n// struct State\nstruct States;\nfn f(State(s): State<S>) {}\n",
+    );
+    repository.check(&[]);
+    repository.write("crates/wal/src/a.rs", "//! A.\npub(crate) struct Inner<T>(T);\nenum State {}\n");
+    repository.check(&[
+        ("crates/wal/src/a.rs:2", "`Inner`: name the type"),
+        ("crates/wal/src/a.rs:3", "`State`: name the type"),
     ]);
 }
 
