@@ -41,7 +41,7 @@ mod tenant_label;
 mod time;
 
 pub use address::{Address, InvalidAddress};
-pub use error::{ErrorKind, KindRow};
+pub use error::{ErrorKind, KindRow, with_causes};
 pub use ids::{DeleteRequestId, FactId, InvalidId, NodeId, PushStamp, SegmentId};
 pub use labels::{InvalidLabels, Label, Labels, write_canonical};
 pub use labels_text::canonical_pairs;

@@ -12,16 +12,18 @@ use larch_api::Tenancy;
 use larch_launch::{Frame, TenantLimits};
 use larch_limits::LimitsSettings;
 use larch_proto::{AppendRequest, AppendStream};
+use larch_rpc::CallContext;
 use larch_runtime::{BufferPool, Env};
 use larch_telemetry::{Throttle, outgoing_trace};
-use larch_types::{ErrorKind, RequestId, StreamId, TenantId, TraceContext};
+use larch_types::{ErrorKind, RequestId, StreamId, TenantId};
 use tracing::{Span, debug, info, warn};
 
 use crate::body::read_body;
 use crate::check::{AcceptedStream, AcceptedVolume, CheckedPush};
+use crate::compiled_limits::{LimitDefaults, LimitsCache};
 use crate::decompress::SizeBound;
 use crate::error::PushError;
-use crate::failures::FailureLog;
+use crate::failures::{FailureLog, shortened};
 use crate::head::{Endpoint, Head};
 use crate::inflight::{HeldBytes, Inflight};
 use crate::label_rules::LabelValues;
@@ -29,13 +31,12 @@ use crate::metrics::{Account, Metrics, Reason, Volume, show_ingesters};
 use crate::pages::Pages;
 use crate::push_log::{agent_address, log_push, needs_address};
 use crate::rate::{Demand, RateExceeded, RateLimiter};
-use crate::rules::{RuleBook, RuleDefaults};
 use crate::send::{Origin, SendResult, Sender};
 use crate::settings::DistributorSettings;
 use crate::stamp::Stamps;
 use crate::stream_rates::{PushedPart, StreamRates};
 use crate::task::PushTask;
-use crate::usage::UsageBook;
+use crate::usage::UsageTracker;
 use crate::workers::Workers;
 
 /// Result of a push that was not rejected as a whole.
@@ -71,7 +72,7 @@ pub(crate) struct Distributor {
     /// Without tenants, there is nobody to leave room for.
     has_tenants: bool,
     workers: Workers,
-    rules: RuleBook,
+    limits_cache: LimitsCache,
     rates: RateLimiter,
     stamps: Stamps,
     pub(crate) sender: Sender,
@@ -79,7 +80,7 @@ pub(crate) struct Distributor {
     pub(crate) read_timeout: Duration,
     metrics: Metrics,
     buffers: BufferPool,
-    usage: Arc<UsageBook>,
+    usage: Arc<UsageTracker>,
     label_values: Arc<LabelValues>,
     stream_rates: StreamRates,
     failures: Throttle,
@@ -91,8 +92,6 @@ const IDLE_BUFFER_BYTES: usize = 4 << 20;
 
 /// Maximum number of logged failures per second. A broken backend fails every push.
 const FAILURES_LOGGED_A_SECOND: u32 = 5;
-/// Size limit for logged messages, which can list thousands of rows.
-const MAX_LOGGED_BYTES: usize = 1024;
 
 impl Distributor {
     pub(crate) fn new(frame: &Frame, settings: DistributorSettings) -> Self {
@@ -112,7 +111,7 @@ impl Distributor {
             ),
             has_tenants,
             workers: Workers::new(&frame.env),
-            rules: RuleBook::new(RuleDefaults {
+            limits_cache: LimitsCache::new(LimitDefaults {
                 policies: settings.default_policy_stream_mappings.clone(),
                 label_attributes: settings.otlp_config.default_resource_attributes_as_index_labels.clone(),
             }),
@@ -120,7 +119,7 @@ impl Distributor {
             stamps: Stamps::new(&frame.env),
             sender: Sender::new(frame, metrics.clone(), settings.push_worker_count as usize),
             read_timeout: frame.settings.server.http_server_read_timeout.to_std(),
-            usage: Arc::new(UsageBook::new(has_tenants, &frame.metrics)),
+            usage: Arc::new(UsageTracker::new(has_tenants, &frame.metrics)),
             label_values: Arc::new(LabelValues::new(metrics.denied_labels.clone())),
             stream_rates: StreamRates::new(
                 settings.rate_store.stream_rate_update_interval.to_std(),
@@ -236,7 +235,7 @@ impl Distributor {
 
     /// Counts a push that was too large to read as one row with its declared size.
     fn count_too_large(&self, tenant: &TenantId, endpoint: Endpoint, error: &PushError) {
-        let rules = self.rules.rules(self.limits.limits(tenant));
+        let compiled = self.limits_cache.get(self.limits.limits(tenant));
         let line_bytes = match error {
             PushError::BodyTooLarge { size, .. } => *size,
             _ => 0,
@@ -245,12 +244,17 @@ impl Distributor {
         let account = Account {
             tenant,
             protocol: endpoint.protocol(),
-            retention_hours: rules.default_retention(),
+            retention_hours: compiled.default_retention(),
             policy: "",
             internal: false,
         };
-        self.metrics.discarded(account, Reason::BodyTooLarge, volume);
-        self.usage.discarded(tenant, Reason::BodyTooLarge, volume);
+        self.discard(account, Reason::BodyTooLarge, volume);
+    }
+
+    /// Counts rejected rows.
+    fn discard(&self, account: Account<'_>, reason: Reason, volume: Volume) {
+        self.metrics.discarded(account, reason, volume);
+        self.usage.discarded(account.tenant, reason, volume);
     }
 
     async fn process(&self, arrival: Arrival) -> Result<PushOutcome, PushError> {
@@ -260,7 +264,7 @@ impl Distributor {
             operational: self.limits.operational(&origin.tenant),
             address,
             labels_hash: None,
-            rules: self.rules.rules(self.limits.limits(&origin.tenant)),
+            compiled: self.limits_cache.get(self.limits.limits(&origin.tenant)),
             head,
             held,
             now: self.env.clock.now(),
@@ -275,7 +279,7 @@ impl Distributor {
         let bound = SizeBound { max: largest.min(self.settings.max_decompressed_size.as_u64()) };
         let (task, checked) = self.workers.run(task, body, bound).await?;
         log_push(&task, &checked);
-        let latency = task.rules.limits.simulated_push_latency;
+        let latency = task.compiled.limits.simulated_push_latency;
         if !latency.is_zero() {
             self.env.sleep(latency.to_std()).await;
         }
@@ -292,13 +296,9 @@ impl Distributor {
     }
 
     fn origin(&self, tenant: TenantId, request: Option<&RequestId>) -> Origin {
-        let random = self.env.random.next_u128();
-        let request = request.cloned().unwrap_or_else(|| RequestId::from_random(random as u64));
-        Origin {
-            tenant,
-            request,
-            trace: outgoing_trace(&Span::current()).unwrap_or_else(|| new_trace(random)),
-        }
+        let new = CallContext::background(self.env.random.next_u128(), Duration::ZERO);
+        let request = request.cloned().unwrap_or(new.request);
+        Origin { tenant, request, trace: outgoing_trace(&Span::current()).unwrap_or(new.trace) }
     }
 
     /// Applies rate limits to a checked push, sends it to ingesters and returns the result.
@@ -334,14 +334,13 @@ impl Distributor {
     }
 
     fn admit(&self, task: &PushTask, accepted: &[AcceptedVolume]) -> Result<(), RateExceeded> {
-        let limits = &task.rules.limits;
+        let limits = &task.compiled.limits;
         let demands = demands(limits, accepted);
         let admitted = self.rates.admit(self.env.clock.monotonic(), &task.tenant, limits, &demands);
         if admitted.is_err() {
             for accepted in accepted {
                 let account = accepted.account(&task.tenant, &task.head);
-                self.metrics.discarded(account, Reason::RateLimited, accepted.volume);
-                self.usage.discarded(&task.tenant, Reason::RateLimited, accepted.volume);
+                self.discard(account, Reason::RateLimited, accepted.volume);
             }
         }
         admitted
@@ -351,7 +350,7 @@ impl Distributor {
     fn spread(&self, task: &PushTask, streams: &mut [AppendStream], accepted_streams: &[AcceptedStream]) {
         let now = self.env.clock.monotonic();
         for (stream, accepted) in streams.iter_mut().zip(accepted_streams) {
-            let settings = task.rules.shard_streams(&stream.policy);
+            let settings = task.compiled.shard_streams(&stream.policy);
             let id = StreamId::of_canonical(&stream.labels);
             let part = PushedPart { stream: id, bytes: accepted.volume.bytes(), rows: stream.entries.len() };
             stream.write_shards = self.stream_rates.shards(&task.tenant, settings, part, now);
@@ -379,8 +378,7 @@ impl Distributor {
             // Clients retry after other failures, so these are not counted as rejected.
             if let Some(reason) = reason {
                 let account = accepted[stream.accepted].account(&task.tenant, &task.head);
-                self.metrics.discarded(account, (*reason).into(), stream.volume);
-                self.usage.discarded(&task.tenant, (*reason).into(), stream.volume);
+                self.discard(account, (*reason).into(), stream.volume);
             }
         }
     }
@@ -389,10 +387,6 @@ impl Distributor {
 /// Returns true for errors that operators should look at.
 fn is_failure(error: &PushError) -> bool {
     error.kind().http() >= 500 && !matches!(error, PushError::Busy | PushError::BodyLate)
-}
-
-fn shortened(text: &str) -> &str {
-    &text[..text.floor_char_boundary(MAX_LOGGED_BYTES)]
 }
 
 /// Returns the bytes for the tenant's rate limit and for each policy with its own limit.
@@ -414,11 +408,4 @@ fn demands(limits: &LimitsSettings, accepted: &[AcceptedVolume]) -> Vec<Demand> 
         }
     }
     demands
-}
-
-/// Creates a trace context for a request without one.
-#[expect(clippy::expect_used, reason = "neither id is 0")]
-fn new_trace(random: u128) -> TraceContext {
-    let span_id = ((random >> 64) as u64).max(1);
-    TraceContext::new(random.max(1), span_id, 0).expect("ids above 0")
 }

@@ -1,11 +1,11 @@
 //! Logs rejected pushes. The rate is limited per tenant, because clients can cause any number of them.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
 
 use larch_limits::TokenBucket;
 use larch_telemetry::{Counter, Family, Registry, Spec};
 use larch_types::{Monotonic, TenantId};
+use parking_lot::Mutex;
 use tracing::warn;
 
 use crate::settings::WriteFailureSettings;
@@ -35,6 +35,11 @@ const DISCARDED: Spec<1> = Spec {
     labels: ["org_id"],
 };
 
+/// The part of an error message that is logged.
+pub(crate) fn shortened(error: &str) -> &str {
+    &error[..error.floor_char_boundary(MAX_LINE_BYTES)]
+}
+
 impl FailureLog {
     pub(crate) fn new(settings: &WriteFailureSettings, metrics: &Registry) -> Self {
         Self {
@@ -48,7 +53,7 @@ impl FailureLog {
 
     /// Logs why a push or a part of it was rejected, unless the tenant exceeds its rate.
     pub(crate) fn note(&self, now: Monotonic, tenant: &TenantId, error: &str) {
-        let error = &error[..error.floor_char_boundary(MAX_LINE_BYTES)];
+        let error = shortened(error);
         if !self.admit(now, tenant, error.len() as u64) {
             self.discarded.with([tenant.as_str()]).inc();
             return;
@@ -67,7 +72,7 @@ impl FailureLog {
         }
         // The burst must allow the longest line.
         let burst = self.rate.max(MAX_LINE_BYTES as u64);
-        let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut buckets = self.buckets.lock();
         if buckets.len() >= MAX_TENANTS && !buckets.contains_key(tenant) {
             buckets.clear();
         }

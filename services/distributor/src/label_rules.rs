@@ -3,13 +3,13 @@
 //! Each distributor counts label values on its own.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use larch_limits::{DeniedAction, LabelRules};
 use larch_logql::normalized_name;
 use larch_telemetry::{Counter, Family};
 use larch_types::{Monotonic, TenantId};
+use parking_lot::Mutex;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::service_name::SERVICE_NAME;
@@ -104,7 +104,7 @@ impl LabelFixes<'_> {
     }
 }
 
-fn is_name(name: &str) -> bool {
+pub(crate) fn is_name(name: &str) -> bool {
     let is_word = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
     !name.is_empty() && name.bytes().all(is_word) && !name.as_bytes()[0].is_ascii_digit()
 }
@@ -143,7 +143,7 @@ impl LabelValues {
     fn exceeds(&self, fixes: &LabelFixes<'_>, name: &str, value: &str, most: usize) -> bool {
         let LabelFixes { tenant, rules, now, .. } = *fixes;
         let length = rules.values_window.to_std();
-        let mut tenants = self.tenants.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tenants = self.tenants.lock();
         if tenants.len() >= MAX_TENANTS && !tenants.contains_key(tenant) {
             tenants.retain(|_, window| now.since(window.began) < Duration::from_hours(1));
             if tenants.len() >= MAX_TENANTS {
@@ -156,13 +156,10 @@ impl LabelValues {
             *window = new();
         }
         let name = xxh3_64(name.as_bytes());
-        if !window.by_name.contains_key(&name) {
-            if window.by_name.len() >= MAX_NAMES {
-                return false;
-            }
-            window.by_name.insert(name, Values::Few(HashSet::new()));
+        if window.by_name.len() >= MAX_NAMES && !window.by_name.contains_key(&name) {
+            return false;
         }
-        let Some(values) = window.by_name.get_mut(&name) else { return false };
+        let values = window.by_name.entry(name).or_insert_with(|| Values::Few(HashSet::new()));
         let Values::Few(few) = values else { return true };
         few.insert(xxh3_64(value.as_bytes()));
         let exceeded = few.len() > most;

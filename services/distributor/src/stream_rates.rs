@@ -4,13 +4,14 @@
 //! push of a stream is never split, because its rate is unknown.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use larch_limits::ShardStreamsSettings;
 use larch_runtime::Clock;
 use larch_telemetry::{Counter, DURATION_BUCKETS, Family, Histogram, Registry, Spec};
 use larch_types::{Monotonic, StreamId, TenantId};
+use parking_lot::Mutex;
 
 /// Rates of the streams that this distributor receives. Clones share their state.
 #[derive(Clone)]
@@ -25,7 +26,7 @@ pub(crate) struct StreamRates {
     spread: Counter,
     shards: Histogram,
     rates: Histogram,
-    looks: Family<Histogram, 2>,
+    refresh_seconds: Family<Histogram, 2>,
 }
 
 #[derive(Debug, Default)]
@@ -33,8 +34,8 @@ struct TrackedStreams {
     streams: HashMap<(TenantId, StreamId), StreamActivity>,
     /// Number of streams by tenant.
     counts: HashMap<TenantId, usize>,
-    /// Time of the last cleanup.
-    looked: Option<Monotonic>,
+    /// Time of the last refresh.
+    refreshed_at: Option<Monotonic>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -65,11 +66,11 @@ pub(crate) struct PushedPart {
 
 /// Weight of the latest interval in the moving average, as in Loki.
 const WEIGHT: f64 = 0.4;
-const REMEMBERED: Duration = Duration::from_mins(10);
+const FORGET_AFTER: Duration = Duration::from_mins(10);
 /// Maximum number of tracked streams, about 150 bytes each. A tenant gets at most as many as remain free. Others
 /// are not split.
 const MAX_STREAMS: usize = 500_000;
-const LOOK_EVERY: Duration = Duration::from_mins(1);
+const REFRESH_EVERY: Duration = Duration::from_mins(1);
 /// Maximum number of shards; enough for a ring with hundreds of ingesters.
 const MAX_SHARDS: f64 = 1024.0;
 
@@ -90,7 +91,7 @@ impl StreamRates {
             clock,
             shards: metrics.histogram(SHARDS, &SHARD_BUCKETS).with([]),
             rates: metrics.histogram(RATES, &RATE_BUCKETS).with([]),
-            looks: metrics.histogram(LOOKS, &DURATION_BUCKETS),
+            refresh_seconds: metrics.histogram(REFRESH_SECONDS, &DURATION_BUCKETS),
             known,
             expired: metrics.counter(EXPIRED).with([]),
             spread: metrics.counter(SPREAD).with([]),
@@ -108,11 +109,11 @@ impl StreamRates {
         if !settings.enabled {
             return 1;
         }
-        let mut known = lock(&self.known);
-        if known.looked.is_none_or(|looked| now.since(looked) >= LOOK_EVERY) {
+        let mut known = self.known.lock();
+        if known.refreshed_at.is_none_or(|refreshed_at| now.since(refreshed_at) >= REFRESH_EVERY) {
             drop(known);
-            self.look_over(now);
-            known = lock(&self.known);
+            self.refresh(now);
+            known = self.known.lock();
         }
         let key = (tenant.clone(), part.stream);
         if !known.streams.contains_key(&key) {
@@ -133,13 +134,13 @@ impl StreamRates {
     }
 
     /// Removes inactive streams and exports the rates of the others.
-    fn look_over(&self, now: Monotonic) {
+    fn refresh(&self, now: Monotonic) {
         let started = self.clock.monotonic();
-        let mut known = lock(&self.known);
-        known.looked = Some(now);
+        let mut known = self.known.lock();
+        known.refreshed_at = Some(now);
         let before = known.streams.len();
         let TrackedStreams { streams, counts, .. } = &mut *known;
-        for ((tenant, _), _) in streams.extract_if(|_, seen| now.since(seen.last) >= REMEMBERED) {
+        for ((tenant, _), _) in streams.extract_if(|_, seen| now.since(seen.last) >= FORGET_AFTER) {
             counts.entry(tenant).and_modify(|count| *count -= 1);
         }
         counts.retain(|_, count| *count > 0);
@@ -153,12 +154,8 @@ impl StreamRates {
             self.shards.observe(f64::from(shards));
         }
         let took = self.clock.monotonic().since(started);
-        self.looks.with(["look over rates", "200"]).observe_duration(took);
+        self.refresh_seconds.with(["look over rates", "200"]).observe_duration(took);
     }
-}
-
-fn lock(known: &Mutex<TrackedStreams>) -> MutexGuard<'_, TrackedStreams> {
-    known.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl StreamActivity {
@@ -211,7 +208,7 @@ fn show(known: &Arc<Mutex<TrackedStreams>>, metrics: &Registry) {
     for (spec, number) in numbers {
         let known = Arc::downgrade(known);
         metrics.gauge_fn(spec, move || match known.upgrade() {
-            Some(known) => vec![([], number(&lock(&known)))],
+            Some(known) => vec![([], number(&known.lock()))],
             None => Vec::new(),
         });
     }
@@ -260,7 +257,7 @@ const RATE_BUCKETS: [f64; 14] = [
     20e3, 40e3, 80e3, 160e3, 320e3, 640e3, 1.28e6, 2.56e6, 5.12e6, 10.24e6, 20.48e6, 40.96e6, 81.92e6,
     163.84e6,
 ];
-const LOOKS: Spec<2> = Spec {
+const REFRESH_SECONDS: Spec<2> = Spec {
     name: "loki_rate_store_refresh_duration_seconds",
     help: "Duration of updating the rates of all streams.",
     labels: ["operation", "status_code"],

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 use larch_telemetry::{Counter, Family, MAX_SERIES, Registry, Spec};
 use larch_types::{Labels, TenantId};
+use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
 
 use crate::metrics::{Reason, Volume};
@@ -14,7 +14,7 @@ use crate::metrics::{Reason, Volume};
 pub(crate) type UsageLabel = (String, String);
 
 /// Usage of all tenants.
-pub(crate) struct UsageBook {
+pub(crate) struct UsageTracker {
     tenants: Mutex<BTreeMap<TenantId, Usage>>,
     /// Number of tracked label values of all tenants.
     values: AtomicUsize,
@@ -69,7 +69,7 @@ pub(crate) fn tracked(names: &[String], labels: &Labels) -> Vec<UsageLabel> {
     names.iter().map(value).collect()
 }
 
-impl UsageBook {
+impl UsageTracker {
     pub(crate) fn new(has_tenants: bool, metrics: &Registry) -> Self {
         Self {
             tenants: Mutex::default(),
@@ -119,7 +119,7 @@ impl UsageBook {
     }
 
     fn change(&self, tenant: &TenantId, change: impl FnOnce(&mut Usage)) {
-        let mut tenants = self.tenants.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tenants = self.tenants.lock();
         if tenants.contains_key(tenant) || tenants.len() < MAX_TENANTS {
             change(tenants.entry(tenant.clone()).or_default());
         }
@@ -127,7 +127,7 @@ impl UsageBook {
 
     /// Returns the usage of one tenant.
     pub(crate) fn of_tenant(&self, tenant: &TenantId) -> Json {
-        let tenants = self.tenants.lock().unwrap_or_else(PoisonError::into_inner);
+        let tenants = self.tenants.lock();
         let usage = tenants.get(tenant).cloned().unwrap_or_default();
         let mut shown = totals(tenant, &usage);
         let values = |values: BTreeMap<String, Volume>| -> Json {
@@ -143,7 +143,7 @@ impl UsageBook {
 
     /// Returns the totals of all tenants, without label values.
     pub(crate) fn of_all(&self) -> Json {
-        let tenants = self.tenants.lock().unwrap_or_else(PoisonError::into_inner);
+        let tenants = self.tenants.lock();
         tenants.iter().map(|(tenant, usage)| totals(tenant, usage)).collect()
     }
 }
@@ -168,7 +168,7 @@ mod tests {
     #[test]
     fn tenants_labels_and_reasons() {
         let metrics = Registry::default();
-        let book = UsageBook::new(true, &metrics);
+        let book = UsageTracker::new(true, &metrics);
         let (tenant, other): (TenantId, TenantId) = ("t".parse().unwrap(), "u".parse().unwrap());
         let labels = Labels::from_pairs([("team", "red"), ("app", "a")]).unwrap();
         let names = ["team".to_owned(), "env".to_owned()];
@@ -208,7 +208,7 @@ mod tests {
 
     #[test]
     fn values_are_bounded() {
-        let book = UsageBook::new(true, &Registry::default());
+        let book = UsageTracker::new(true, &Registry::default());
         let tenant: TenantId = "t".parse().unwrap();
         for number in 0..MAX_VALUES + 5 {
             book.accepted(&tenant, ROW, &[("id".to_owned(), number.to_string())]);

@@ -4,14 +4,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use futures_util::future::{Either, select};
-use larch_membership::ServiceKind;
+use larch_membership::{ServiceKind, View};
 use larch_rules::{RuleGroup, RuleNamespaces};
 use larch_runtime::Scope;
-use larch_types::{NodeId, TenantId};
-use tokio::sync::Semaphore;
+use larch_types::{Monotonic, NodeId, TenantId, with_causes};
+use parking_lot::Mutex;
+use tokio::sync::{Semaphore, watch};
 use tracing::{error, info, warn};
 
 use crate::evaluation::{prepare, start};
@@ -64,50 +65,96 @@ struct Tenants {
     loading: BTreeMap<TenantId, bool>,
 }
 
+/// Decides when rules are loaded, and for which tenants.
+struct Poller {
+    loads: Arc<Loads>,
+    members: watch::Receiver<Arc<View>>,
+    /// The active rulers at the last change of the ring.
+    rulers: BTreeSet<NodeId>,
+    polls: u32,
+    polled_at: Monotonic,
+    /// Whether the next round must list all tenants.
+    needs_scan: bool,
+}
+
 /// Loads rules again and again: at the start, at intervals, after changes, and when other rulers come or go.
 pub(crate) async fn keep_synced(ruler: Arc<Ruler>, scope: Scope) {
-    let mut members = ruler.services.members.watch();
     let reads = Semaphore::new(PARALLEL_LOADS);
-    let loads =
-        Arc::new(Loads { ruler: Arc::clone(&ruler), scope: scope.clone(), reads, tenants: Mutex::default() });
-    // `is_complete` is false if all tenants must be listed.
-    let (mut reason, mut polls, mut is_complete) = (Reason::Start, 0, false);
-    let (mut rulers, mut polled) = (active_rulers(&ruler), ruler.env.clock.monotonic());
-    loop {
+    let mut poller = Poller {
+        members: ruler.services.members.watch(),
+        rulers: active_rulers(&ruler),
+        polls: 0,
+        polled_at: ruler.env.clock.monotonic(),
+        needs_scan: true,
+        loads: Arc::new(Loads { ruler, scope: scope.clone(), reads, tenants: Mutex::default() }),
+    };
+    let rounds = async {
+        let mut reason = Reason::Start;
+        loop {
+            poller.note(reason);
+            poller.round(reason).await;
+            reason = poller.wait().await;
+        }
+    };
+    scope.until_cancelled::<()>(rounds).await;
+}
+
+impl Poller {
+    fn note(&mut self, reason: Reason) {
+        let ruler = &self.loads.ruler;
         ruler.metrics.syncs.with([reason.name()]).inc();
         match reason {
             Reason::Poll => {
-                (polls, polled) = (polls + 1, ruler.env.clock.monotonic());
-                is_complete &= !ruler.rules.is_directory() && polls % POLLS_PER_SCAN != 0;
+                self.polls += 1;
+                self.polled_at = ruler.env.clock.monotonic();
+                self.needs_scan |= ruler.rules.is_directory() || self.polls.is_multiple_of(POLLS_PER_SCAN);
             }
-            // A ruler that left may have been the only one that knew a new tenant.
-            Reason::Ring => (rulers, is_complete) = (active_rulers(&ruler), false),
+            Reason::Ring => {
+                self.rulers = active_rulers(ruler);
+                // A ruler that left may have been the only one that knew a new tenant.
+                self.needs_scan = true;
+            }
             Reason::Start | Reason::Touch => {}
         }
-        if scope.until_cancelled(loads.round(reason, &mut is_complete)).await.is_none() {
+    }
+
+    /// Tenants that are known to have rules come first, so that their groups move without delay.
+    async fn round(&mut self, reason: Reason) {
+        let loads = &self.loads;
+        let mut known = loads.ruler.take_touched();
+        if reason != Reason::Touch {
+            known.extend(loads.tenants.lock().watched.iter().cloned());
+        }
+        known.iter().for_each(|tenant| loads.start(tenant));
+        if !self.needs_scan {
             return;
         }
-        let poll = async {
+        match loads.ruler.rules.tenants().await {
+            Ok(found) => {
+                found.iter().filter(|tenant| !known.contains(tenant)).for_each(|tenant| loads.start(tenant));
+                self.needs_scan = false;
+            }
+            Err(error) => warn!(%error, "cannot list the tenants with rules"),
+        }
+    }
+
+    /// Waits for the next reason to load rules.
+    async fn wait(&mut self) -> Reason {
+        let ruler = &self.loads.ruler;
+        let poll = pin!(async {
             // Other reasons must not postpone the poll.
             let interval = ruler.env.random.jitter(ruler.settings.poll_interval.to_std(), 0.1);
-            ruler.env.sleep(interval.saturating_sub(ruler.env.clock.monotonic().since(polled))).await;
-            Reason::Poll
-        };
-        let touch = async {
-            ruler.changed.notified().await;
-            Reason::Touch
-        };
-        let ring = async {
-            // The sender lives in `ruler`, so it is never dropped.
-            while active_rulers(&ruler) == rulers && members.changed().await.is_ok() {}
-            Reason::Ring
-        };
-        let (poll, touch, ring) = (pin!(poll), pin!(touch), pin!(ring));
-        reason = match scope.until_cancelled(select(poll, select(touch, ring))).await {
-            None => return,
-            Some(Either::Left((reason, _))) => reason,
-            Some(Either::Right((either, _))) => either.factor_first().0,
-        };
+            ruler.env.sleep(interval.saturating_sub(ruler.env.clock.monotonic().since(self.polled_at))).await;
+        });
+        // The sender lives in `ruler`, so it is never dropped.
+        let ring = pin!(async {
+            while active_rulers(ruler) == self.rulers && self.members.changed().await.is_ok() {}
+        });
+        match select(poll, select(pin!(ruler.changed.notified()), ring)).await {
+            Either::Left(_) => Reason::Poll,
+            Either::Right((Either::Left(_), _)) => Reason::Touch,
+            Either::Right((Either::Right(_), _)) => Reason::Ring,
+        }
     }
 }
 
@@ -116,30 +163,11 @@ fn active_rulers(ruler: &Ruler) -> BTreeSet<NodeId> {
 }
 
 impl Loads {
-    /// Tenants that are known to have rules come first, so that their groups move without delay.
-    async fn round(self: &Arc<Self>, reason: Reason, is_complete: &mut bool) {
-        let mut known = self.ruler.take_touched();
-        if reason != Reason::Touch {
-            known.extend(self.tenants().watched.iter().cloned());
-        }
-        known.iter().for_each(|tenant| self.start(tenant));
-        if !*is_complete {
-            match self.ruler.rules.tenants().await {
-                Ok(found) => {
-                    found
-                        .iter()
-                        .filter(|tenant| !known.contains(tenant))
-                        .for_each(|tenant| self.start(tenant));
-                    *is_complete = true;
-                }
-                Err(error) => warn!(%error, "cannot list the tenants with rules"),
-            }
-        }
-    }
-
     /// Loads the rules of a tenant in the background.
     fn start(self: &Arc<Self>, tenant: &TenantId) {
-        if !self.ruler.is_enabled(tenant) || self.tenants().loading.insert(tenant.clone(), true).is_some() {
+        if !self.ruler.is_enabled(tenant)
+            || self.tenants.lock().loading.insert(tenant.clone(), true).is_some()
+        {
             return;
         }
         let (loads, tenant) = (Arc::clone(self), tenant.clone());
@@ -152,7 +180,7 @@ impl Loads {
 
     /// Returns whether the tenant must be loaded. If not, its task must end.
     fn take_request(&self, tenant: &TenantId) -> bool {
-        let mut tenants = self.tenants();
+        let mut tenants = self.tenants.lock();
         let is_requested = tenants.loading.insert(tenant.clone(), false) == Some(true);
         if !is_requested {
             tenants.loading.remove(tenant);
@@ -166,7 +194,7 @@ impl Loads {
         let namespaces = ruler.load_rules(tenant, &ruler.loaders).await;
         drop(permit);
         set_member(
-            &mut self.tenants().watched,
+            &mut self.tenants.lock().watched,
             tenant,
             !namespaces.as_ref().is_ok_and(RuleNamespaces::is_empty),
         );
@@ -174,7 +202,7 @@ impl Loads {
             Ok(namespaces) => namespaces,
             Err(error) => {
                 ruler.metrics.reload_successful.with([name]).set(0);
-                error!(tenant = name, error = %chain(&error), "cannot load rules, keeping the old ones");
+                error!(tenant = name, error = %with_causes(&error), "cannot load rules, keeping the old ones");
                 return;
             }
         };
@@ -184,13 +212,9 @@ impl Loads {
             ruler.metrics.reload_successful.with([name]).set(1);
             ruler.metrics.reload_time.with([name]).set(ruler.env.clock.now().as_secs_f64());
         }
-        let mut tenants = self.tenants();
+        let mut tenants = self.tenants.lock();
         set_member(&mut tenants.running, tenant, is_running);
         ruler.metrics.managers.set(i64::try_from(tenants.running.len()).unwrap_or(i64::MAX));
-    }
-
-    fn tenants(&self) -> MutexGuard<'_, Tenants> {
-        self.tenants.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -227,7 +251,7 @@ async fn apply(ruler: &Arc<Ruler>, scope: &Scope, tenant: &TenantId, namespaces:
             error!(group = %id, %source, "the group may not read the logs of this tenant and is not evaluated");
             continue;
         }
-        let running = ruler.groups().get(&id).map(Arc::clone);
+        let running = ruler.groups.lock().get(&id).map(Arc::clone);
         let is_current = |running: &Arc<RunningGroup>| {
             let is_due =
                 running.disabled.as_ref().is_some_and(|disabled| disabled.until <= ruler.env.clock.now());
@@ -265,33 +289,20 @@ async fn replace(
     }
     ruler.notifier.prepare(&id.tenant);
     let started = start(ruler, scope, id.clone(), prepared, running).await;
-    let (labels, metrics) = (ruler.group_labels(&id), &ruler.metrics.groups);
-    let labels = [labels[0].as_str(), labels[1].as_str()];
+    let (labels, metrics) = (started.metric_labels(), &ruler.metrics.groups);
     metrics.rules.with(labels).set(i64::try_from(started.group().rules.len()).unwrap_or(i64::MAX));
     metrics.interval.with(labels).set(started.schedule.interval().as_secs_f64());
     metrics.disabled.with(labels).set(i64::from(started.disabled.is_some()));
-    ruler.groups().insert(id, started);
+    ruler.groups.lock().insert(id, started);
 }
 
 async fn stop(ruler: &Ruler, running: &RunningGroup, is_deleted: bool) {
     running.stop().await;
-    ruler.groups().remove(&running.id);
+    ruler.groups.lock().remove(&running.id);
     ruler.remote.forget(&running.id);
-    let labels = ruler.group_labels(&running.id);
-    ruler.metrics.groups.forget([&labels[0], &labels[1]]);
+    ruler.metrics.groups.forget(running.metric_labels());
     info!(group = %running.id, is_deleted, "stopped a rule group");
     if is_deleted && let Err(error) = ruler.alerts.delete(&running.id).await {
         warn!(group = %running.id, %error, "cannot delete the stored states of alerts");
     }
-}
-
-/// The error and its causes in one line.
-fn chain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        text.push_str(&format!(": {error}"));
-        cause = error.source();
-    }
-    text
 }

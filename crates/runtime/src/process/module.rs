@@ -45,22 +45,11 @@ impl StartError {
     ) -> Self {
         Self { message: message.into(), source: Some(Box::new(source)) }
     }
-
-    /// The message and its causes on one line.
-    pub(super) fn with_causes(&self) -> String {
-        let mut text = self.message.clone();
-        let mut cause = std::error::Error::source(self);
-        while let Some(error) = cause {
-            text.push_str(&format!(": {error}"));
-            cause = error.source();
-        }
-        text
-    }
 }
 
-/// State of a module, as shown in `/services`.
+/// ModuleState of a module, as shown in `/services`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum State {
+pub enum ModuleState {
     New,
     Starting,
     Running,
@@ -69,7 +58,7 @@ pub enum State {
     Failed,
 }
 
-impl State {
+impl ModuleState {
     pub const fn name(self) -> &'static str {
         match self {
             Self::New => "New",

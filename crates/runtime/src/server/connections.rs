@@ -1,13 +1,14 @@
-//! Open connections of one listener.
+//! ConnectionTable connections of one listener.
 //!
 //! Their number is limited. When the limit is reached, the connections that have been idle for longest are closed,
 //! so that clients cannot block others by opening connections without using them.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use larch_telemetry::{Gauge, GaugeGuard};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
@@ -20,33 +21,33 @@ pub(super) const CLOSE_TIME: Duration = Duration::from_secs(1);
 
 /// Cheap to clone.
 #[derive(Clone)]
-pub(super) struct Connections(Arc<Inner>);
+pub(super) struct Connections(Arc<ConnectionLimit>);
 
-struct Inner {
-    places: Arc<Semaphore>,
+struct ConnectionLimit {
+    permits: Arc<Semaphore>,
     bound: usize,
-    open: Mutex<Open>,
+    open: Mutex<ConnectionTable>,
     gauge: Gauge,
 }
 
 #[derive(Default)]
-struct Open {
+struct ConnectionTable {
     next: u64,
     connections: BTreeMap<u64, Connection>,
 }
 
 /// A permit for one connection. It belongs to the socket, which outlives the HTTP connection if that becomes a
 /// websocket.
-pub(super) struct Place {
+pub(super) struct ConnectionPermit {
     _permit: OwnedSemaphorePermit,
     _counted: GaugeGuard,
 }
 
 /// One connection that speaks HTTP. Cheap to clone.
 #[derive(Clone)]
-pub(super) struct Connection(Arc<ConnectionState>);
+pub(super) struct Connection(Arc<ConnectionActivity>);
 
-struct ConnectionState {
+struct ConnectionActivity {
     usage: Mutex<Usage>,
     /// Notified when the connection must close for another client.
     must_close: Notify,
@@ -66,7 +67,7 @@ pub(super) struct ActiveRequest(Connection);
 
 /// A new connection.
 pub(super) struct Admission {
-    pub(super) place: Place,
+    pub(super) permit: ConnectionPermit,
     pub(super) entry: Entry,
 }
 
@@ -80,8 +81,8 @@ pub(super) struct Entry {
 impl Connections {
     pub(super) fn new(bound: usize, gauge: Gauge) -> Self {
         let bound = bound.clamp(1, Semaphore::MAX_PERMITS);
-        let places = Arc::new(Semaphore::new(bound));
-        Self(Arc::new(Inner { places, bound, open: Mutex::default(), gauge }))
+        let permits = Arc::new(Semaphore::new(bound));
+        Self(Arc::new(ConnectionLimit { permits, bound, open: Mutex::default(), gauge }))
     }
 
     /// Waits for a permit. Closes idle connections if none is free.
@@ -90,23 +91,23 @@ impl Connections {
     /// Dropping the future takes no permit.
     pub(super) async fn admit(&self) -> Admission {
         loop {
-            let mut permit = Arc::clone(&self.0.places).try_acquire_owned().ok();
+            let mut permit = Arc::clone(&self.0.permits).try_acquire_owned().ok();
             if permit.is_none() {
                 self.evict(self.0.bound.div_ceil(FREED_SHARE));
-                let waiting = Arc::clone(&self.0.places).acquire_owned();
+                let waiting = Arc::clone(&self.0.permits).acquire_owned();
                 // Other connections may become idle in the meantime, so try again after a timeout.
                 permit = tokio::time::timeout(CLOSE_TIME, waiting).await.ok().and_then(Result::ok);
             }
             if let Some(permit) = permit {
-                let place = Place { _permit: permit, _counted: self.0.gauge.hold(1) };
-                return Admission { place, entry: self.enter() };
+                let permit = ConnectionPermit { _permit: permit, _counted: self.0.gauge.hold(1) };
+                return Admission { permit, entry: self.enter() };
             }
         }
     }
 
     fn enter(&self) -> Entry {
         let connection = Connection::new();
-        let mut open = self.lock();
+        let mut open = self.0.open.lock();
         let number = open.next;
         open.next += 1;
         open.connections.insert(number, connection.clone());
@@ -117,28 +118,26 @@ impl Connections {
     /// if there are none, those without a request.
     fn evict(&self, count: usize) {
         let mut found: Vec<(Usage, Connection)> = self
+            .0
+            .open
             .lock()
             .connections
             .values()
-            .map(|connection| (*connection.lock(), connection.clone()))
+            .map(|connection| (*connection.0.usage.lock(), connection.clone()))
             .collect();
         let has_strangers = found.iter().any(|(usage, _)| usage.is_stranger);
         found.retain(|(usage, _)| if has_strangers { usage.is_stranger } else { usage.requests == 0 });
         found.sort_by_key(|(usage, _)| usage.idle_since);
         for (_, connection) in found.into_iter().take(count) {
-            connection.lock().is_evicted = true;
+            connection.0.usage.lock().is_evicted = true;
             connection.close();
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Open> {
-        self.0.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Drop for Entry {
     fn drop(&mut self) {
-        self.connections.lock().connections.remove(&self.number);
+        self.connections.0.open.lock().connections.remove(&self.number);
     }
 }
 
@@ -150,33 +149,33 @@ impl Connection {
             is_stranger: false,
             is_evicted: false,
         });
-        Self(Arc::new(ConnectionState { usage, must_close: Notify::new() }))
+        Self(Arc::new(ConnectionActivity { usage, must_close: Notify::new() }))
     }
 
     pub(super) fn begin_request(&self) -> ActiveRequest {
-        self.lock().requests += 1;
+        self.0.usage.lock().requests += 1;
         ActiveRequest(self.clone())
     }
 
     pub(super) fn has_requests(&self) -> bool {
-        self.lock().requests > 0
+        self.0.usage.lock().requests > 0
     }
 
     fn idle_since(&self) -> Option<Instant> {
-        let usage = *self.lock();
+        let usage = *self.0.usage.lock();
         (usage.requests == 0).then_some(usage.idle_since)
     }
 
     pub(super) fn set_stranger(&self, is_stranger: bool) {
-        self.lock().is_stranger = is_stranger;
+        self.0.usage.lock().is_stranger = is_stranger;
     }
 
     pub(super) fn is_stranger(&self) -> bool {
-        self.lock().is_stranger
+        self.0.usage.lock().is_stranger
     }
 
     pub(super) fn is_evicted(&self) -> bool {
-        self.lock().is_evicted
+        self.0.usage.lock().is_evicted
     }
 
     pub(super) fn close(&self) {
@@ -202,15 +201,11 @@ impl Connection {
             }
         }
     }
-
-    fn lock(&self) -> MutexGuard<'_, Usage> {
-        self.0.usage.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Drop for ActiveRequest {
     fn drop(&mut self) {
-        let mut usage = self.0.lock();
+        let mut usage = self.0.0.usage.lock();
         usage.requests -= 1;
         usage.idle_since = Instant::now();
     }
@@ -243,7 +238,7 @@ mod tests {
         let admission = connections.admit().await;
         assert_eq!(connections.0.gauge.get(), 3);
         drop((admission, request, open));
-        assert_eq!((connections.0.gauge.get(), connections.lock().connections.len()), (0, 0));
+        assert_eq!((connections.0.gauge.get(), connections.0.open.lock().connections.len()), (0, 0));
     }
 
     #[tokio::test(start_paused = true)]

@@ -11,14 +11,15 @@ use axum::response::Response;
 use http::HeaderValue;
 use larch_types::{ErrorKind, Span};
 
+use crate::server::body::keep_with_body;
 use crate::server::connections::Connection;
 use crate::server::descriptors::{GRPC_SHARE, connection_bound};
-use crate::server::gate::Gate;
-use crate::server::http::{MAX_HEAD_BYTES, hold_with_body};
-use crate::server::io::Patience;
+use crate::server::gate::{Gate, MAX_IN_FLIGHT};
+use crate::server::io::ClientTimeouts;
 use crate::server::listener::Bounds;
-use crate::server::observe::{Observer, observe};
-use crate::server::port::{MAX_IN_FLIGHT, Routes};
+use crate::server::observe::observe;
+use crate::server::observer::Observer;
+use crate::server::routes::Routes;
 use crate::settings::ServerSettings;
 
 pub(super) const ALPN: &[&[u8]] = &[b"h2"];
@@ -28,18 +29,17 @@ const DEFAULT_CONNECTIONS: usize = 4_096;
 /// Default time without a call after which a connection is closed. Clients reconnect when necessary.
 const DEFAULT_IDLE: Duration = Duration::from_secs(5 * 60);
 /// Time for a handshake, and for a write to make progress. The keepalive notices a silent peer earlier.
-const PATIENCE: Duration = Duration::from_secs(20);
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(20);
 
 pub(super) fn bounds(settings: &ServerSettings) -> Bounds {
     let idle = settings.grpc_server_max_connection_idle;
     let answer_within = settings.grpc_server_keepalive_timeout.to_std();
     Bounds {
         connections: connection_bound(settings.grpc_listen_conn_limit, DEFAULT_CONNECTIONS, GRPC_SHARE),
-        patience: Patience { head: PATIENCE, write: PATIENCE },
+        timeouts: ClientTimeouts { head: CLIENT_TIMEOUT, write: CLIENT_TIMEOUT },
         idle: if idle == Span::MAX { DEFAULT_IDLE } else { idle.to_std() },
         // A querier may pause reading from one ingester while it processes rows of others.
         unread: Duration::MAX,
-        head_bytes: MAX_HEAD_BYTES,
         has_members: true,
         http2_only: true,
         http2_streams: Some(settings.grpc_server_max_concurrent_streams).filter(|streams| *streams > 0),
@@ -87,7 +87,7 @@ async fn refuse_strangers(request: Request, next: Next) -> Response {
 
 async fn pass_gate(State(gate): State<Gate>, request: Request, next: Next) -> Response {
     match gate.enter(request.headers()) {
-        Ok(pass) => hold_with_body(next.run(request).await, pass),
+        Ok(permit) => next.run(request).await.map(|body| keep_with_body(body, permit)),
         Err(_) => status(ErrorKind::Unavailable.grpc(), "too many calls in flight"),
     }
 }

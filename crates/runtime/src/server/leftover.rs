@@ -3,9 +3,8 @@
 //! A client that is still sending may not see the response, and cannot reuse its connection, until the server
 //! has read the whole body. Go's servers do this, and clients rely on it.
 
-use std::future::poll_fn;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -14,9 +13,13 @@ use axum::extract::Request;
 use axum::middleware::Next;
 use axum::response::Response;
 use bytes::Bytes;
+use http::Version;
 use http::header::{CONNECTION, EXPECT, HeaderValue};
-use http::{HeaderMap, Version};
 use http_body::{Body as HttpBody, Frame, SizeHint};
+use http_body_util::BodyExt;
+use parking_lot::Mutex;
+
+use crate::server::body::BoundedBody;
 
 /// The same limit as in Go's servers. Above it, closing the connection is cheaper.
 const MAX_BYTES: u64 = 256 << 10;
@@ -30,14 +33,15 @@ pub(super) async fn read_leftover(request: Request, next: Next) -> Response {
     if has_own_stream || request.body().is_end_stream() {
         return next.run(request).await;
     }
-    let expects_continue = expects_continue(request.headers());
+    // Such a client sends the body only after `100 Continue`, which reading would trigger in vain.
+    let expects_continue = request.headers().contains_key(EXPECT);
     let (parts, body) = request.into_parts();
     let lent = Arc::new(Mutex::new(body));
     let body = Body::new(LentBody(Arc::clone(&lent)));
     let mut response = next.run(Request::from_parts(parts, body)).await;
     // The handler may have moved the body to a task that still reads it.
     let Some(leftover) = Arc::into_inner(lent) else { return response };
-    let leftover = leftover.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let leftover = leftover.into_inner();
     if leftover.is_end_stream() {
         return response;
     }
@@ -48,42 +52,23 @@ pub(super) async fn read_leftover(request: Request, next: Next) -> Response {
     response
 }
 
-/// This client sends the body only after `100 Continue`, which reading would trigger. The body would then be
-/// discarded.
-fn expects_continue(headers: &HeaderMap) -> bool {
-    headers.contains_key(EXPECT)
-}
-
 /// Reads to the end of the body within the limits. Returns whether the end was reached.
-async fn discard(mut body: Body) -> bool {
+async fn discard(body: Body) -> bool {
     if body.size_hint().lower() > MAX_BYTES {
         return false;
     }
-    let mut left = MAX_BYTES;
-    loop {
-        match poll_fn(|cx| Pin::new(&mut body).poll_frame(cx)).await {
-            None => return true,
-            Some(Err(_)) => return false,
-            Some(Ok(frame)) => {
-                let size = frame.data_ref().map_or(0, |data| data.len() as u64);
-                match left.checked_sub(size) {
-                    Some(rest) => left = rest,
-                    None => return false,
-                }
-            }
+    let mut rest = BoundedBody::new(body, MAX_BYTES, Duration::ZERO);
+    while let Some(frame) = rest.frame().await {
+        if frame.is_err() {
+            return false;
         }
     }
+    true
 }
 
-/// A body that [`read_leftover`] gets back after the handler has ended.
+/// A body that [`read_leftover`] gets back after the handler has ended. The lock is never contended, because
+/// the body is taken back only after this is dropped.
 struct LentBody(Arc<Mutex<Body>>);
-
-impl LentBody {
-    fn with<R>(&self, read: impl FnOnce(&mut Body) -> R) -> R {
-        // Never contended, because the body is taken back only after `self` is dropped.
-        read(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
-    }
-}
 
 impl HttpBody for LentBody {
     type Data = Bytes;
@@ -93,14 +78,14 @@ impl HttpBody for LentBody {
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        self.with(|body| Pin::new(body).poll_frame(cx))
+        Pin::new(&mut *self.0.lock()).poll_frame(cx)
     }
 
     fn is_end_stream(&self) -> bool {
-        self.with(|body| body.is_end_stream())
+        self.0.lock().is_end_stream()
     }
 
     fn size_hint(&self) -> SizeHint {
-        self.with(|body| body.size_hint())
+        self.0.lock().size_hint()
     }
 }

@@ -1,36 +1,24 @@
 //! The HTTP and gRPC ports as modules of the process.
 
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
-use axum::Router;
 use futures_util::future::BoxFuture;
 use larch_telemetry::Registry;
+use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tracing::info;
 
-use crate::server::gate::Gate;
+use crate::server::gate::{Gate, MAX_IN_FLIGHT};
 use crate::server::handshake::{Handshake, MemberTrust};
 use crate::server::host::OwnHosts;
 use crate::server::listener::{Listener, declare};
-use crate::server::observe::{Observer, Protocol};
+use crate::server::observer::{Observer, Protocol};
+use crate::server::routes::Routes;
 use crate::server::{grpc, http};
 use crate::settings::ServerSettings;
 use crate::tls::server_config;
 use crate::{Env, Module, Scope, StartError, StopPhase};
-
-/// Routes of a port.
-#[derive(Default)]
-pub struct Routes {
-    /// Operational pages. They are served as long as the process runs, also while it stops or is overloaded.
-    pub admin: Router,
-    /// All other routes. Requests are refused while the process stops, and bounded in number.
-    pub data: Router,
-    /// Like `data`, but these routes bound the size of their bodies themselves, with error texts of their own.
-    pub self_bounded: Router,
-    /// gRPC services that only members of the cluster may call.
-    pub internal: Router,
-}
 
 /// The HTTP or the gRPC port.
 pub struct Server {
@@ -44,9 +32,6 @@ pub struct Server {
     routes: Mutex<Option<Routes>>,
     address: Mutex<Option<SocketAddr>>,
 }
-
-/// More requests in flight would only wait for memory and processors. Endpoints have lower bounds of their own.
-pub(super) const MAX_IN_FLIGHT: usize = 4_096;
 
 impl Server {
     pub fn http(settings: ServerSettings, env: Env, metrics: Registry, routes: Routes) -> Self {
@@ -83,11 +68,11 @@ impl Server {
 
     /// The address that it listens on, after the start.
     pub fn address(&self) -> Option<SocketAddr> {
-        *self.address.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.address.lock()
     }
 
     async fn listen(&self, scope: &Scope) -> Result<(), StartError> {
-        let routes = self.routes.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let routes = self.routes.lock().take();
         let routes = routes.ok_or_else(|| StartError::new("a server cannot be started twice"))?;
         let (settings, observer) = (&self.settings, Arc::clone(&self.observer));
         let (host, port, tls, alpn) = match self.protocol {
@@ -113,7 +98,7 @@ impl Server {
         };
         let address =
             socket.local_addr().map_err(|error| StartError::caused_by("read the address", error))?;
-        *self.address.lock().unwrap_or_else(PoisonError::into_inner) = Some(address);
+        *self.address.lock() = Some(address);
         let gate = self.gate.clone();
         let (bounds, router) = match self.protocol {
             Protocol::Http => {

@@ -8,23 +8,26 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::io;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use axum::body::Body;
 use bytes::Bytes;
 use http_body::{Body as HttpBody, Frame, SizeHint};
+use parking_lot::Mutex;
+
+use crate::server::body::data_bytes;
 
 /// Minimum speed. A slower client counts as not reading. Mobile networks are ten times as fast.
 const MIN_BYTES_PER_SECOND: u64 = 4 << 10;
 
 /// The open responses of one connection. Cheap to clone.
 #[derive(Clone, Default)]
-pub(super) struct UnreadAnswers(Arc<Mutex<List>>);
+pub(super) struct UnreadAnswers(Arc<Mutex<AnswerTable>>);
 
 #[derive(Default)]
-struct List {
+struct AnswerTable {
     next: u64,
     answers: BTreeMap<u64, Arc<Mutex<Answer>>>,
 }
@@ -35,7 +38,7 @@ struct Answer {
     /// Whether the client must read a piece before the next one is created.
     waits_for_client: bool,
     /// Bytes read by the client since the last check.
-    taken: u64,
+    bytes_read: u64,
     /// Whether the response was waiting for the client at the last check.
     was_waiting: bool,
 }
@@ -52,9 +55,9 @@ impl UnreadAnswers {
         if body.is_end_stream() {
             return body;
         }
-        let answer = Answer { body: Some(body), waits_for_client: true, taken: 0, was_waiting: false };
+        let answer = Answer { body: Some(body), waits_for_client: true, bytes_read: 0, was_waiting: false };
         let answer = Arc::new(Mutex::new(answer));
-        let mut list = lock(&self.0);
+        let mut list = self.0.lock();
         let number = list.next;
         list.next += 1;
         list.answers.insert(number, Arc::clone(&answer));
@@ -66,10 +69,10 @@ impl UnreadAnswers {
         let min_bytes = interval.as_secs().saturating_mul(MIN_BYTES_PER_SECOND).max(1);
         loop {
             tokio::time::sleep(interval).await;
-            let answers: Vec<_> = lock(&self.0).answers.values().cloned().collect();
+            let answers: Vec<_> = self.0.lock().answers.values().cloned().collect();
             for answer in answers {
                 // Dropped without holding the lock, because dropping a body can run any code.
-                drop(lock(&answer).check(min_bytes));
+                drop(answer.lock().check(min_bytes));
             }
         }
     }
@@ -78,14 +81,10 @@ impl UnreadAnswers {
 impl Answer {
     /// Removes the body if the client has read too little of it since the last check.
     fn check(&mut self, min_bytes: u64) -> Option<Body> {
-        let is_unread = self.waits_for_client && self.was_waiting && self.taken < min_bytes;
-        (self.was_waiting, self.taken) = (self.waits_for_client, 0);
+        let is_unread = self.waits_for_client && self.was_waiting && self.bytes_read < min_bytes;
+        (self.was_waiting, self.bytes_read) = (self.waits_for_client, 0);
         if is_unread { self.body.take() } else { None }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl HttpBody for WatchedBody {
@@ -96,7 +95,7 @@ impl HttpBody for WatchedBody {
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        let mut answer = lock(&self.answer);
+        let mut answer = self.answer.lock();
         let Some(body) = &mut answer.body else {
             return Poll::Ready(Some(Err(axum::Error::new(io::Error::from(io::ErrorKind::TimedOut)))));
         };
@@ -104,23 +103,23 @@ impl HttpBody for WatchedBody {
         let has_more = !body.is_end_stream();
         answer.waits_for_client = polled.is_ready() && has_more;
         if let Poll::Ready(Some(Ok(frame))) = &polled {
-            answer.taken += frame.data_ref().map_or(0, |data| data.len() as u64);
+            answer.bytes_read += data_bytes(frame);
         }
         polled
     }
 
     fn is_end_stream(&self) -> bool {
-        lock(&self.answer).body.as_ref().is_some_and(Body::is_end_stream)
+        self.answer.lock().body.as_ref().is_some_and(Body::is_end_stream)
     }
 
     fn size_hint(&self) -> SizeHint {
-        lock(&self.answer).body.as_ref().map_or_else(SizeHint::default, Body::size_hint)
+        self.answer.lock().body.as_ref().map_or_else(SizeHint::default, Body::size_hint)
     }
 }
 
 impl Drop for WatchedBody {
     fn drop(&mut self) {
-        lock(&self.list.0).answers.remove(&self.number);
+        self.list.0.lock().answers.remove(&self.number);
     }
 }
 
@@ -179,8 +178,8 @@ mod tests {
     async fn an_answer_that_was_never_touched_is_dropped() {
         let unread = UnreadAnswers::default();
         let held = Arc::new(());
-        let kept = crate::server::body::KeepingBody::new(Body::from("x"), Arc::clone(&held));
-        let _body = unread.watch(Body::new(kept));
+        let kept = crate::server::body::keep_with_body(Body::from("x"), Arc::clone(&held));
+        let _body = unread.watch(kept);
         drop(tokio::time::timeout(INTERVAL * 3, unread.give_up_unread(INTERVAL)).await);
         assert_eq!(Arc::strong_count(&held), 1);
     }

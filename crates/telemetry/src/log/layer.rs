@@ -1,12 +1,10 @@
 //! `tracing` layer that turns events into log lines.
 
-use std::fmt;
 use std::io::{self, Write};
-use std::str::FromStr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use larch_types::{Timestamp, TraceContext};
-use serde::{Deserialize, Serialize};
+use parking_lot::Mutex;
 use tracing::level_filters::LevelFilter;
 use tracing::span::{Attributes, Id, Record};
 use tracing::subscriber::Interest;
@@ -16,36 +14,12 @@ use tracing_subscriber::registry::LookupSpan;
 
 use super::fields::{Fields, Value};
 use super::level::{LevelHandle, LogLevel};
-use super::line::Line;
+use super::line::{Line, LogFormat};
 use super::queue::{Queue, write_line};
 use crate::metrics::{Counter, Registry, dropped_log_lines, internal_log_messages};
 
 /// Clock for the timestamps of log lines.
 pub type Clock = Arc<dyn Fn() -> Timestamp + Send + Sync>;
-
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum LogFormat {
-    #[default]
-    Logfmt,
-    Json,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("unrecognized log format {}", larch_types::quoted(.0))]
-pub struct UnknownLogFormat(String);
-
-impl FromStr for LogFormat {
-    type Err = UnknownLogFormat;
-
-    fn from_str(text: &str) -> Result<Self, UnknownLogFormat> {
-        match text {
-            "logfmt" => Ok(Self::Logfmt),
-            "json" => Ok(Self::Json),
-            _ => Err(UnknownLogFormat(text.to_owned())),
-        }
-    }
-}
 
 /// Settings for log lines.
 #[derive(Clone)]
@@ -55,15 +29,6 @@ pub struct LogOptions {
     pub clock: Clock,
     /// Registry for the metrics about log lines.
     pub metrics: Registry,
-}
-
-impl fmt::Debug for LogOptions {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("LogOptions")
-            .field("level", &self.level)
-            .field("format", &self.format)
-            .finish_non_exhaustive()
-    }
 }
 
 /// Creates a subscriber that writes to `out` synchronously, and the handle of its level. For tests with
@@ -122,7 +87,7 @@ impl LogLayer {
 
     fn write(&self, line: String) {
         match &self.sink {
-            Sink::Direct(out) => write_line(&mut *out.lock().unwrap_or_else(PoisonError::into_inner), &line),
+            Sink::Direct(out) => write_line(&mut *out.lock(), &line),
             Sink::Queue(queue) => {
                 if !queue.push(line) {
                     self.dropped.inc();

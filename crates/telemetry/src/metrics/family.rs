@@ -2,7 +2,9 @@
 
 use std::cmp::Ordering;
 use std::fmt;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
+
+use parking_lot::RwLock;
 
 use super::encode::{FamilyHeader, SampleNames, Series, Source, label_pairs};
 
@@ -18,9 +20,9 @@ pub const MAX_LABEL_VALUE_BYTES: usize = 256;
 pub const OVERFLOW_VALUE: &str = "other";
 
 /// All series of a metric. Clones share them.
-pub struct Family<M, const N: usize>(Arc<Inner<M, N>>);
+pub struct Family<M, const N: usize>(Arc<SeriesTable<M, N>>);
 
-struct Inner<M, const N: usize> {
+struct SeriesTable<M, const N: usize> {
     labels: [&'static str; N],
     make: Box<dyn Fn() -> M + Send + Sync>,
     /// Sorted by label values. Lookups then need no allocation, and scrapes have a stable order.
@@ -33,7 +35,7 @@ type KeyedSeries<M, const N: usize> = (Arc<[Box<str>; N]>, M);
 
 impl<M: Clone, const N: usize> Family<M, N> {
     pub(crate) fn new(labels: [&'static str; N], make: Box<dyn Fn() -> M + Send + Sync>) -> Self {
-        let family = Self(Arc::new(Inner { labels, make, series: RwLock::new(Vec::new()) }));
+        let family = Self(Arc::new(SeriesTable { labels, make, series: RwLock::new(Vec::new()) }));
         if N == 0 {
             // A metric without labels has exactly one series, visible from the start.
             family.with([""; N]);
@@ -45,7 +47,7 @@ impl<M: Clone, const N: usize> Family<M, N> {
     /// Hot paths should keep the result.
     pub fn with(&self, values: [&str; N]) -> M {
         let values = values.map(truncate);
-        let series = self.0.series.read().unwrap_or_else(PoisonError::into_inner);
+        let series = self.0.series.read();
         if let Ok(index) = find(&series, values) {
             return series[index].1.clone();
         }
@@ -55,14 +57,14 @@ impl<M: Clone, const N: usize> Family<M, N> {
 
     /// Removes a series from further scrapes. Existing handles keep working, but are not visible any more.
     pub fn remove(&self, values: [&str; N]) {
-        let mut series = self.0.series.write().unwrap_or_else(PoisonError::into_inner);
+        let mut series = self.0.series.write();
         if let Ok(index) = find(&series, values.map(truncate)) {
             series.remove(index);
         }
     }
 
     fn insert(&self, values: [&str; N]) -> M {
-        let mut series = self.0.series.write().unwrap_or_else(PoisonError::into_inner);
+        let mut series = self.0.series.write();
         let values = if series.len() < MAX_SERIES { values } else { [OVERFLOW_VALUE; N] };
         match find(&series, values) {
             Ok(index) => series[index].1.clone(),
@@ -94,7 +96,7 @@ pub(crate) fn truncate(value: &str) -> &str {
 
 impl<M: Series, const N: usize> Source for Family<M, N> {
     fn encode(&self, head: FamilyHeader<'_, '_>, names: SampleNames) -> fmt::Result {
-        let series = self.0.series.read().unwrap_or_else(PoisonError::into_inner).clone();
+        let series = self.0.series.read().clone();
         if series.is_empty() {
             return Ok(());
         }
@@ -150,7 +152,7 @@ mod tests {
         }
         assert_eq!(family.with([OVERFLOW_VALUE]).get(), 3);
         assert_eq!(family.with(["agent-0"]).get(), 1);
-        assert_eq!(family.0.series.read().unwrap().len(), MAX_SERIES + 1);
+        assert_eq!(family.0.series.read().len(), MAX_SERIES + 1);
     }
 
     #[test]

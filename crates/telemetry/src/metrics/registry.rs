@@ -3,7 +3,9 @@
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
+
+use parking_lot::RwLock;
 
 use super::accept::Format;
 use super::callback::{Callbacks, Sample};
@@ -21,9 +23,9 @@ use super::summary::Summary;
 /// name but another kind, other labels or another help text panic. They are constants, so the first test with
 /// both services finds the conflict.
 #[derive(Clone)]
-pub struct Registry(Arc<Inner>);
+pub struct Registry(Arc<Declarations>);
 
-struct Inner {
+struct Declarations {
     namespace: Namespace,
     /// Metrics by exposed name.
     entries: RwLock<BTreeMap<String, Arc<Entry>>>,
@@ -31,7 +33,7 @@ struct Inner {
 
 impl Registry {
     pub fn new(namespace: Namespace) -> Self {
-        Self(Arc::new(Inner { namespace, entries: RwLock::default() }))
+        Self(Arc::new(Declarations { namespace, entries: RwLock::default() }))
     }
 
     pub fn counter<const N: usize>(&self, spec: Spec<N>) -> Family<Counter, N> {
@@ -97,7 +99,7 @@ impl Registry {
     }
 
     fn entries(&self) -> Vec<Arc<Entry>> {
-        let entries = self.0.entries.read().unwrap_or_else(PoisonError::into_inner);
+        let entries = self.0.entries.read();
         entries.values().cloned().collect()
     }
 
@@ -121,7 +123,7 @@ impl Registry {
         make: impl FnOnce() -> S,
     ) -> S {
         let info = MetricInfo::new(spec, kind, &self.0.namespace);
-        let mut entries = self.0.entries.write().unwrap_or_else(PoisonError::into_inner);
+        let mut entries = self.0.entries.write();
         if let Some(entry) = entries.get(&info.name) {
             assert!(
                 entry.info == info,

@@ -1,8 +1,5 @@
 //! Sets up the export of spans.
 
-use std::fmt;
-use std::sync::Arc;
-
 use opentelemetry::trace::TracerProvider;
 use opentelemetry_proto::transform::common::tonic::ResourceAttributesWithSchema;
 use opentelemetry_sdk::Resource;
@@ -16,12 +13,9 @@ use tracing_opentelemetry::OpenTelemetryLayer;
 use tracing_subscriber::registry::LookupSpan;
 
 use super::export::ExportTask;
-use super::ids::SpanIds;
+use super::ids::{RandomIds, SpanIds};
 use super::queue::SpanQueue;
 use crate::metrics::{Registry, Spec};
-
-/// Random source for trace and span ids.
-pub type RandomIds = Arc<dyn Fn() -> u128 + Send + Sync>;
 
 /// Maximum number of events per span. Every log line within a span becomes one, and the full log exists
 /// anyway.
@@ -43,16 +37,6 @@ pub struct TraceOptions {
     pub random: RandomIds,
     /// Registry for the metrics about spans.
     pub metrics: Registry,
-}
-
-impl fmt::Debug for TraceOptions {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("TraceOptions")
-            .field("endpoint", &self.endpoint)
-            .field("service_name", &self.service_name)
-            .field("sample_ratio", &self.sample_ratio)
-            .finish_non_exhaustive()
-    }
 }
 
 #[derive(Debug, thiserror::Error)]

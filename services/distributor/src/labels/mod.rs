@@ -7,7 +7,7 @@ mod parse;
 use larch_logql::service_name;
 use larch_types::{Labels, quote_into, quoted};
 
-use crate::label_rules::{DeniedLabels, LabelFixes};
+use crate::label_rules::{DeniedLabels, LabelFixes, is_name};
 use crate::pushed::PushedLabels;
 use crate::service_name::SERVICE_NAME;
 
@@ -76,7 +76,7 @@ impl StreamLabels {
                 text_of(&pairs)
             }
         };
-        check_names_come_back(&labels, &text, duplicate.is_some())?;
+        check_round_trip(&labels, &text, duplicate.is_some())?;
         Ok(Self { labels, text, duplicate, denied, is_discovered })
     }
 
@@ -116,11 +116,6 @@ fn check_size(size: usize) -> Result<(), LabelError> {
     if size > MAX_LABEL_BYTES { Err(LabelError::TooLarge { size, max: MAX_LABEL_BYTES }) } else { Ok(()) }
 }
 
-fn is_name(name: &str) -> bool {
-    let is_word = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
-    name.bytes().all(is_word) && !name.is_empty() && !name.as_bytes()[0].is_ascii_digit()
-}
-
 /// Checks names of labels that were pushed as pairs. Errors look as if the labels had been pushed as text,
 /// like in Loki.
 fn check_names(pairs: &[(String, String)]) -> Result<(), InvalidLabelText> {
@@ -136,7 +131,7 @@ fn check_names(pairs: &[(String, String)]) -> Result<(), InvalidLabelText> {
 }
 
 /// Checks that quoted names survive formatting and parsing, because streams are identified by their text.
-fn check_names_come_back(labels: &Labels, text: &str, has_duplicate: bool) -> Result<(), InvalidLabelText> {
+fn check_round_trip(labels: &Labels, text: &str, has_duplicate: bool) -> Result<(), InvalidLabelText> {
     let odd = labels.iter().find(|label| !is_name(&label.name));
     let round_trip = || text.parse::<Labels>().is_ok_and(|again| again == *labels);
     match odd {

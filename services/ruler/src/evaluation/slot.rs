@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use larch_logql::Memory;
-use larch_rules::{OverBudget, RuleError};
+use larch_rules::{OverBudget, RuleError, Series};
 use larch_types::{Labels, Timestamp};
 use tracing::{debug, info, warn};
 
@@ -13,13 +13,13 @@ use super::rule::{Evaluator, Outcome, RuleFailure};
 use crate::group::{Health, LastSave, RunningGroup};
 use crate::notify::Notification;
 use crate::ruler::Ruler;
-use crate::series::{Series, alert_series};
+use crate::series::alert_series;
 
 /// Errors may quote a query or the labels of a series.
 const MAX_ERROR_CHARS: usize = 2_000;
 
 /// State that one evaluation of a group passes to the next.
-pub(super) struct Carry {
+pub(super) struct GroupProgress {
     pub(super) last_save: LastSave,
     /// By rule.
     kept: Vec<KeptMemory>,
@@ -32,7 +32,7 @@ struct KeptMemory {
     paid: Memory,
 }
 
-impl Carry {
+impl GroupProgress {
     pub(super) fn new(ruler: &Ruler, group: &RunningGroup) -> Self {
         let kept = group
             .program
@@ -49,12 +49,12 @@ pub(super) async fn evaluate(
     ruler: &Arc<Ruler>,
     group: &Arc<RunningGroup>,
     now: Timestamp,
-    carry: &mut Carry,
+    progress: &mut GroupProgress,
 ) {
     let begun = ruler.env.clock.monotonic();
     let mut evaluator = Evaluator::new(ruler, group, now);
     let (mut samples, mut transitions, mut series) = (0, Vec::new(), Vec::new());
-    for (index, (rule, kept)) in group.program.rules.iter().zip(&mut carry.kept).enumerate() {
+    for (index, (rule, kept)) in group.program.rules.iter().zip(&mut progress.kept).enumerate() {
         if group.scope.until_cancelled(ruler.env.sleep(ruler.jitter(&rule.expr))).await.is_none() {
             break;
         }
@@ -78,10 +78,10 @@ pub(super) async fn evaluate(
     if !group.scope.is_cancelled() {
         let took = ruler.env.clock.monotonic().since(begun);
         {
-            let mut status = group.status();
+            let mut status = group.status.lock();
             (status.evaluated_at, status.took) = (Some(now), took.max(Duration::from_nanos(1)));
         }
-        publish(ruler, group, now, series, &mut carry.last_save).await;
+        publish(ruler, group, now, series, &mut progress.last_save).await;
         observe(ruler, group, now, took, samples);
     } else if !ruler.owns(&group.id) {
         // The next owner starts from the saved alerts, and records these changes itself.
@@ -113,14 +113,13 @@ fn report(
     result: Result<Outcome, RuleFailure>,
 ) -> Outcome {
     let rule = &group.program.rules[index];
-    let labels = ruler.group_labels(&group.id);
-    let labels = [labels[0].as_str(), labels[1].as_str()];
+    let labels = group.metric_labels();
     ruler.metrics.groups.evaluations.with(labels).inc();
     ruler.metrics.rule_duration.with([]).observe_duration(took);
     if ruler.settings.query_stats_enabled {
         info!(group = %group.id, rule = rule.name, query = rule.expr, ?took, "evaluated rule");
     }
-    let mut status = group.status();
+    let mut status = group.status.lock();
     let status = &mut status.rules[index];
     (status.evaluated_at, status.took) = (Some(now), took);
     match result {
@@ -134,7 +133,7 @@ fn report(
             warn!(group = %group.id, rule = rule.name, %error, "cannot evaluate rule");
             ruler.metrics.groups.failures.with(labels).inc();
             (status.health, status.last_error) = (Health::Bad, error);
-            // Only a successful evaluation would remove them, and they may be what prevents it.
+            // Only a successful evaluation removes resolved alerts, and their memory may prevent one.
             if let RuleFailure::Rule(RuleError::OverBudget(OverBudget::Memory(_) | OverBudget::Pool(_))) =
                 failure
             {
@@ -166,7 +165,7 @@ async fn publish(
         let _mark = ruler.crashes.mark(group.fingerprint);
         notify(&ruler, &group, now);
         // The alerts of failed rules go on, and so must their series.
-        series.extend(group.status().rules.iter().flat_map(|rule| alert_series(&rule.alerts)));
+        series.extend(group.status.lock().rules.iter().flat_map(|rule| alert_series(&rule.alerts)));
         ruler.remote.write(&group.id, now.minus(group.group().query_offset), series);
     });
     if let Err(error) = sent.await
@@ -184,7 +183,7 @@ fn notify(ruler: &Ruler, group: &RunningGroup, now: Timestamp) {
     // Alertmanagers must not resolve the alert before another ruler can take over.
     let valid_until = now.plus(lifetime).plus(ruler.takeover_delay);
     let mut notifications = Vec::new();
-    let mut status = group.status();
+    let mut status = group.status.lock();
     for (rule, program) in status.rules.iter_mut().zip(&group.program.rules) {
         for (labels, alert) in rule.alerts.take_unsent(resend_delay, now) {
             notifications.push(Notification {
@@ -209,8 +208,7 @@ fn with_external(labels: &Labels, ruler: &Ruler) -> BTreeMap<String, String> {
 }
 
 fn observe(ruler: &Ruler, group: &RunningGroup, now: Timestamp, took: Duration, samples: usize) {
-    let labels = ruler.group_labels(&group.id);
-    let labels = [labels[0].as_str(), labels[1].as_str()];
+    let labels = group.metric_labels();
     let metrics = &ruler.metrics;
     metrics.group_duration.with([]).observe_duration(took);
     metrics.groups.last_duration.with(labels).set(took.as_secs_f64());

@@ -8,8 +8,8 @@ use larch_runtime::Scope;
 use larch_types::Timestamp;
 use tracing::warn;
 
-use super::slot::{Carry, evaluate};
-use crate::group::{GroupId, GroupStatus, Health, LastSave, PreparedGroup, RunningGroup};
+use super::slot::{GroupProgress, evaluate};
+use crate::group::{GroupId, Health, LastSave, PreparedGroup, RunningGroup};
 use crate::ruler::Ruler;
 
 /// Time in which all rulers learn of a new one. Until then, the previous owner of a group may still evaluate it.
@@ -28,20 +28,20 @@ pub(crate) async fn start(
     let shortest = ruler.settings.min_evaluation_interval;
     let interval = if own.is_zero() { ruler.settings.evaluation_interval } else { own.max(shortest) };
     let schedule = Schedule::new(&id.tenant, &id.namespace, &id.name, interval);
-    let status = GroupStatus::unknown(&prepared.program);
-    let group = Arc::new(RunningGroup::new(id, prepared, schedule, status, scope.child()));
+    let has_label = !ruler.settings.disable_rule_group_label;
+    let group = Arc::new(RunningGroup::new(id, prepared, schedule, has_label, scope.child()));
     if let Some(disabled) = &group.disabled {
-        for rule in &mut group.status().rules {
+        for rule in &mut group.status.lock().rules {
             (rule.health, rule.last_error) = (Health::Bad, disabled.reason.clone());
         }
         return group;
     }
     let mut is_known = false;
     // Before its first evaluation, a group has not loaded its alerts.
-    if let Some(before) = before.filter(|before| before.status().evaluated_at.is_some()) {
+    if let Some(before) = before.filter(|before| before.status.lock().evaluated_at.is_some()) {
         let now = Arc::clone(&group);
         let adapted = ruler.loaders.run(&group.id.tenant, move |_| {
-            *now.status() = before.status().adapted(&before.program, &now.program);
+            *now.status.lock() = before.status.lock().adapted(&before.program, &now.program);
         });
         is_known = adapted.await.is_ok();
     }
@@ -50,8 +50,8 @@ pub(crate) async fn start(
 }
 
 async fn run(ruler: Arc<Ruler>, group: Arc<RunningGroup>, mut is_known: bool) {
-    let mut carry = Carry::new(&ruler, &group);
-    let mut last = group.status().evaluated_at;
+    let mut progress = GroupProgress::new(&ruler, &group);
+    let mut last = group.status.lock().evaluated_at;
     if ruler.settings.enable_sharding && !is_known {
         group.scope.until_cancelled(ruler.env.sleep(HANDOVER)).await;
     }
@@ -68,9 +68,9 @@ async fn run(ruler: Arc<Ruler>, group: Arc<RunningGroup>, mut is_known: bool) {
         }
         if !is_known {
             let Some(loaded) = load(&ruler, &group).await else { continue };
-            carry.last_save = loaded;
+            progress.last_save = loaded;
             is_known = true;
-            last = group.status().evaluated_at;
+            last = group.status.lock().evaluated_at;
         }
         let slot = group.schedule.last(ruler.env.clock.now());
         // The clock went back, or another ruler has evaluated this time already.
@@ -78,16 +78,15 @@ async fn run(ruler: Arc<Ruler>, group: Arc<RunningGroup>, mut is_known: bool) {
             continue;
         }
         count_slots(&ruler, &group, last, slot);
-        evaluate(&ruler, &group, slot, &mut carry).await;
+        evaluate(&ruler, &group, slot, &mut progress).await;
         last = Some(slot);
     }
 }
 
 /// Counts the evaluation and those that were missed since the last one. Those before a restart do not count.
 fn count_slots(ruler: &Ruler, group: &RunningGroup, last: Option<Timestamp>, slot: Timestamp) {
-    let labels = ruler.group_labels(&group.id);
-    let labels = [labels[0].as_str(), labels[1].as_str()];
-    let has_run = group.status().took > Duration::ZERO;
+    let labels = group.metric_labels();
+    let has_run = group.status.lock().took > Duration::ZERO;
     let missed = last.filter(|_| has_run).map_or(0, |last| group.schedule.missed(last, slot));
     ruler.metrics.groups.iterations.with(labels).add(1 + missed);
     ruler.metrics.groups.missed.with(labels).add(missed);

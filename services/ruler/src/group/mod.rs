@@ -8,7 +8,7 @@ use std::fmt;
 
 use larch_types::{RingKey, TenantId};
 
-pub(crate) use running::{Disabled, PreparedGroup, RunningGroup};
+pub(crate) use running::{PreparedGroup, RunningGroup, Suspension};
 pub(crate) use saved::{AlertStore, LastSave};
 pub(crate) use status::{GroupStatus, Health, RuleStatus};
 
@@ -25,11 +25,6 @@ impl GroupId {
     pub(crate) fn ring_key(&self) -> RingKey {
         // The last byte hardly changes the hash. Without the suffix, `group1` to `group9` would have the same owner.
         RingKey::of(&self.tenant, &format!("{}/{}/rules", self.namespace, self.name), None)
-    }
-
-    /// Value of the label `rule_group`.
-    pub(crate) fn label(&self) -> String {
-        format!("{};{}", self.namespace, self.name)
     }
 }
 

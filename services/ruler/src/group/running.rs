@@ -1,12 +1,12 @@
 //! A group that this ruler evaluates.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use larch_logql::Memory;
 use larch_rules::{GroupProgram, RuleGroup, Schedule};
 use larch_runtime::Scope;
 use larch_types::Timestamp;
+use parking_lot::Mutex;
 use tracing::warn;
 
 use super::{GroupId, GroupStatus};
@@ -22,12 +22,12 @@ pub(crate) struct PreparedGroup {
     pub(crate) fingerprint: u64,
     /// Pays for the program, in each budget that it counts against.
     pub(crate) memory: Vec<Memory>,
-    pub(crate) disabled: Option<Disabled>,
+    pub(crate) disabled: Option<Suspension>,
 }
 
-/// The group is shown, but not evaluated.
+/// Why and until when a group is disabled. It is shown, but not evaluated.
 #[derive(Debug)]
-pub(crate) struct Disabled {
+pub(crate) struct Suspension {
     pub(crate) reason: String,
     /// The next load after this time prepares the group again.
     pub(crate) until: Timestamp,
@@ -37,39 +37,46 @@ pub(crate) struct Disabled {
 #[derive(Debug)]
 pub(crate) struct RunningGroup {
     pub(crate) id: GroupId,
+    /// Value of the label `rule_group`.
+    label: String,
     pub(crate) program: GroupProgram,
     pub(crate) fingerprint: u64,
     memory: Mutex<Vec<Memory>>,
-    pub(crate) disabled: Option<Disabled>,
+    pub(crate) disabled: Option<Suspension>,
     pub(crate) schedule: Schedule,
-    status: Mutex<GroupStatus>,
+    pub(crate) status: Mutex<GroupStatus>,
     /// The scope of its task.
     pub(crate) scope: Scope,
 }
 
 impl RunningGroup {
+    /// Without `has_label`, the metrics of all groups of a tenant share their series.
     pub(crate) fn new(
         id: GroupId,
         prepared: PreparedGroup,
         schedule: Schedule,
-        status: GroupStatus,
+        has_label: bool,
         scope: Scope,
     ) -> Self {
         let PreparedGroup { program, fingerprint, memory, disabled } = prepared;
+        let label = if has_label { format!("{};{}", id.namespace, id.name) } else { String::new() };
+        let status = Mutex::new(GroupStatus::unknown(&program));
         Self {
             id,
+            label,
             program,
             fingerprint,
             memory: Mutex::new(memory),
             disabled,
             schedule,
-            status: Mutex::new(status),
+            status,
             scope,
         }
     }
 
-    pub(crate) fn status(&self) -> MutexGuard<'_, GroupStatus> {
-        self.status.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Values of the labels `user` and `rule_group`.
+    pub(crate) fn metric_labels(&self) -> [&str; 2] {
+        [self.id.tenant.as_str(), &self.label]
     }
 
     pub(crate) fn group(&self) -> &RuleGroup {
@@ -81,6 +88,6 @@ impl RunningGroup {
         if let Err(late) = self.scope.close(STOP_BUDGET).await {
             warn!(group = %self.id, %late, "stopped an evaluation");
         }
-        self.memory.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self.memory.lock().clear();
     }
 }

@@ -10,13 +10,14 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use larch_launch::OpenDir;
 use larch_runtime::{Env, Scope, StartError};
 use larch_types::{Monotonic, TenantId, Timestamp};
 use larch_wal::{AppendError, Log, LogMetrics, LogSettings, Outcomes, Position, Recovery, SyncMode};
+use parking_lot::Mutex;
 use tracing::warn;
 
 use crate::settings::WalSettings;
@@ -54,17 +55,17 @@ impl Record {
 }
 
 #[derive(Clone)]
-pub(super) struct SampleLog(Arc<Inner>);
+pub(super) struct SampleLog(Arc<SharedLog>);
 
-struct Inner {
+struct SharedLog {
     env: Env,
-    log: Log<Option<Unwritten>>,
+    log: Log<Option<PendingRecord>>,
     budget_bytes: u64,
-    unsent: Mutex<Unsent>,
+    progress: Mutex<SendProgress>,
 }
 
 #[derive(Default)]
-struct Unsent {
+struct SendProgress {
     /// For each record: targets that do not have it yet.
     targets: BTreeMap<Position, usize>,
     /// After the last known record.
@@ -77,13 +78,13 @@ struct Unsent {
 
 /// The newest records of a tenant during replay.
 #[derive(Default)]
-struct Newest {
+struct NewestRecords {
     records: VecDeque<Record>,
     bytes: usize,
 }
 
 /// A record that has no position yet.
-pub(super) struct Unwritten {
+pub(super) struct PendingRecord {
     tenant: TenantId,
     time: Timestamp,
     samples: u32,
@@ -98,14 +99,14 @@ pub(super) struct OpenedLog {
 }
 
 /// Records in the order of the log, as soon as they are durable.
-pub(super) struct WrittenRecords(Outcomes<Option<Unwritten>>);
+pub(super) struct WrittenRecords(Outcomes<Option<PendingRecord>>);
 
 impl WrittenRecords {
     pub(super) async fn next(&mut self) -> Option<Vec<Record>> {
         let mut records = Vec::new();
-        for (unwritten, outcome) in self.0.next().await? {
-            match (unwritten, outcome) {
-                (Some(Unwritten { tenant, time, samples, request }), Ok(position)) => {
+        for (pending, outcome) in self.0.next().await? {
+            match (pending, outcome) {
+                (Some(PendingRecord { tenant, time, samples, request }), Ok(position)) => {
                     records.push(Record { position, tenant, time, samples, request });
                 }
                 (Some(_), Err(error)) => warn!(%error, "samples of rules are lost"),
@@ -125,44 +126,14 @@ impl SampleLog {
         env: &Env,
         scope: &Scope,
     ) -> Result<OpenedLog, StartError> {
-        let failed = |action: &str| format!("{action} ruler.wal.dir {:?}", settings.dir);
-        let (path, open_dir) = (settings.dir.clone(), Arc::clone(open_dir));
-        let (inner_env, max_age) = (env.clone(), settings.max_age);
-        let opened = env.compute(move || {
-            let dir = open_dir(Path::new(&path)).map_err(|error| StartError::caused_by("open", error))?;
-            let log_settings = LogSettings {
-                // A power failure may cost a second of samples, which is less than a missed evaluation.
-                sync: SyncMode::Interval(std::time::Duration::from_secs(1)),
-                file_bytes: budget_bytes / 64,
-                budget_bytes,
-                ..LogSettings::default()
-            };
-            let mut recovery = Recovery::open(dir, log_settings, &inner_env, &metrics)
-                .map_err(|error| StartError::caused_by("recover", error))?;
-            let (mut newest, mut sent) = (BTreeMap::<TenantId, Newest>::new(), Position::START);
-            let oldest = inner_env.clock.now().minus(max_age);
-            recovery
-                .replay(|position, record| {
-                    match read(position, record) {
-                        Some(Entry::Samples(record)) if record.time >= oldest => {
-                            newest.entry(record.tenant.clone()).or_default().push(record)
-                        }
-                        Some(Entry::Sent(before)) => sent = before,
-                        Some(Entry::Samples(_)) | None => {}
-                    }
-                    Ok::<_, std::convert::Infallible>(())
-                })
-                .map_err(|error| StartError::caused_by("replay", error))?;
-            let mut left: Vec<Record> = newest.into_values().flat_map(|newest| newest.records).collect();
-            left.retain(|record| record.position >= sent);
-            left.sort_by_key(|record| record.position);
-            Ok::<_, StartError>((recovery, left))
-        });
-        let opened = opened.await.map_err(|error| StartError::caused_by(failed("open"), error))?;
-        let (recovery, left) = opened.map_err(|error| StartError::caused_by(failed("open"), error))?;
+        let action = format!("open ruler.wal.dir {:?}", settings.dir);
+        let (settings, open_dir, inner) = (settings.clone(), Arc::clone(open_dir), env.clone());
+        let replayed = env.compute(move || replay(&settings, budget_bytes, &open_dir, &metrics, &inner));
+        let replayed = replayed.await.map_err(|error| StartError::caused_by(&action, error))?;
+        let (recovery, left) = replayed.map_err(|error| StartError::caused_by(&action, error))?;
         let (log, outcomes) = recovery.start(scope);
-        let inner = Inner { env: env.clone(), log, budget_bytes, unsent: Mutex::default() };
-        Ok(OpenedLog { log: Self(Arc::new(inner)), left, written: WrittenRecords(outcomes) })
+        let shared = SharedLog { env: env.clone(), log, budget_bytes, progress: Mutex::default() };
+        Ok(OpenedLog { log: Self(Arc::new(shared)), left, written: WrittenRecords(outcomes) })
     }
 
     /// Queues a record. It is sent when it is durable.
@@ -181,45 +152,45 @@ impl SampleLog {
         record.put_i64(time.nanos());
         record.put_u32(samples);
         record.put_slice(&request);
-        let unwritten = Unwritten { tenant: tenant.clone(), time, samples, request };
-        self.0.log.append(record.freeze(), Some(unwritten)).map_err(|(error, _)| error)
+        let pending = PendingRecord { tenant: tenant.clone(), time, samples, request };
+        self.0.log.append(record.freeze(), Some(pending)).map_err(|(error, _)| error)
     }
 
     /// Notes how many targets get a record.
     pub(super) fn expect(&self, record: &Record, targets: usize) {
-        let (mut unsent, position) = (self.lock(), record.position);
-        unsent.end = unsent.end.max(position.next());
+        let (mut progress, position) = (self.0.progress.lock(), record.position);
+        progress.end = progress.end.max(position.next());
         if targets > 0 {
-            unsent.targets.insert(position, targets);
+            progress.targets.insert(position, targets);
         }
-        unsent.bytes_since_checkpoint += record.bytes() as u64;
-        if unsent.bytes_since_checkpoint > self.0.budget_bytes / 4 {
-            let previous = std::mem::replace(&mut unsent.checkpoint, position);
-            unsent.targets = unsent.targets.split_off(&previous);
-            (unsent.bytes_since_checkpoint, unsent.noted) = (0, None);
-            drop(unsent);
+        progress.bytes_since_checkpoint += record.bytes() as u64;
+        if progress.bytes_since_checkpoint > self.0.budget_bytes / 4 {
+            let previous = std::mem::replace(&mut progress.checkpoint, position);
+            progress.targets = progress.targets.split_off(&previous);
+            (progress.bytes_since_checkpoint, progress.noted) = (0, None);
+            drop(progress);
             self.sent([]);
         }
     }
 
     /// Notes that a target has a record, or will never take it. Frees the log up to the first unsent record.
     pub(super) fn sent(&self, positions: impl IntoIterator<Item = Position>) {
-        let mut unsent = self.lock();
+        let mut progress = self.0.progress.lock();
         for position in positions {
-            if let Some(left) = unsent.targets.get_mut(&position) {
+            if let Some(left) = progress.targets.get_mut(&position) {
                 *left -= 1;
                 if *left == 0 {
-                    unsent.targets.remove(&position);
+                    progress.targets.remove(&position);
                 }
             }
         }
-        let first = unsent.targets.first_key_value().map_or(unsent.end, |(position, _)| *position);
+        let first = progress.targets.first_key_value().map_or(progress.end, |(position, _)| *position);
         let now = self.0.env.clock.monotonic();
-        if unsent.noted.is_some_and(|noted| now.since(noted) < NOTE_INTERVAL) {
+        if progress.noted.is_some_and(|noted| now.since(noted) < NOTE_INTERVAL) {
             return;
         }
-        unsent.noted = Some(now);
-        drop(unsent);
+        progress.noted = Some(now);
+        drop(progress);
         let mut note = BytesMut::with_capacity(9);
         note.put_u8(SENT);
         note.put_u64(first.0);
@@ -231,13 +202,9 @@ impl SampleLog {
     pub(super) fn used_bytes(&self) -> u64 {
         self.0.log.used_bytes()
     }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, Unsent> {
-        self.0.unsent.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
-impl Newest {
+impl NewestRecords {
     fn push(&mut self, record: Record) {
         self.bytes += record.bytes();
         self.records.push_back(record);
@@ -247,6 +214,44 @@ impl Newest {
             self.bytes -= oldest.bytes();
         }
     }
+}
+
+/// Reads the log, and returns the records that were not sent. It blocks.
+fn replay(
+    settings: &WalSettings,
+    budget_bytes: u64,
+    open_dir: &OpenDir,
+    metrics: &LogMetrics,
+    env: &Env,
+) -> Result<(Recovery, Vec<Record>), StartError> {
+    let dir = open_dir(Path::new(&settings.dir)).map_err(|error| StartError::caused_by("open", error))?;
+    let log_settings = LogSettings {
+        // A power failure may cost a second of samples, which is less than a missed evaluation.
+        sync: SyncMode::Interval(std::time::Duration::from_secs(1)),
+        file_bytes: budget_bytes / 64,
+        budget_bytes,
+        ..LogSettings::default()
+    };
+    let mut recovery = Recovery::open(dir, log_settings, env, metrics)
+        .map_err(|error| StartError::caused_by("recover", error))?;
+    let (mut newest, mut sent) = (BTreeMap::<TenantId, NewestRecords>::new(), Position::START);
+    let oldest = env.clock.now().minus(settings.max_age);
+    recovery
+        .replay(|position, record| {
+            match read(position, record) {
+                Some(Entry::Samples(record)) if record.time >= oldest => {
+                    newest.entry(record.tenant.clone()).or_default().push(record)
+                }
+                Some(Entry::Sent(before)) => sent = before,
+                Some(Entry::Samples(_)) | None => {}
+            }
+            Ok::<_, std::convert::Infallible>(())
+        })
+        .map_err(|error| StartError::caused_by("replay", error))?;
+    let mut left: Vec<Record> = newest.into_values().flat_map(|newest| newest.records).collect();
+    left.retain(|record| record.position >= sent);
+    left.sort_by_key(|record| record.position);
+    Ok((recovery, left))
 }
 
 enum Entry {
