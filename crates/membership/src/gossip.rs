@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use chitchat::transport::Transport;
@@ -14,6 +14,7 @@ use chitchat::{Chitchat, ChitchatConfig, ChitchatHandle, ChitchatId, FailureDete
 use futures_util::future::{BoxFuture, Either, select};
 use larch_runtime::{Env, Module, Scope, StartError, StopPhase};
 use larch_types::{Address, Monotonic};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tracing::{error, info};
 
@@ -131,7 +132,7 @@ impl Gossip {
 
     /// Tries another seed for a while.
     pub fn contact(&self, address: SocketAddr) {
-        self.0.contacts.lock().unwrap_or_else(PoisonError::into_inner).insert(address, CONTACT_ROUNDS);
+        self.0.contacts.lock().insert(address, CONTACT_ROUNDS);
         self.0.phase.send_modify(|_| ());
     }
 
@@ -309,7 +310,7 @@ impl Exchange {
 
     fn seeds_of_round(&self) -> Vec<SocketAddr> {
         let mut seeds = self.shared.search.take_found();
-        let mut contacts = self.shared.contacts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut contacts = self.shared.contacts.lock();
         seeds.extend(contacts.keys());
         contacts.values_mut().for_each(|rounds| *rounds -= 1);
         contacts.retain(|_, rounds| *rounds > 0);

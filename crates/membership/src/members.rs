@@ -1,10 +1,11 @@
 //! Services that a process knows, published as a sequence of immutable views.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use larch_runtime::{Keyring, OrderedWatch};
 use larch_types::{Address, NodeId};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::member::{Heartbeat, Member, MemberState, ProcessInfo, ServiceKind};
@@ -105,7 +106,9 @@ impl Members {
 
     /// Services of other processes that claim this node.
     pub fn rivals(&self, kind: ServiceKind, node: NodeId) -> Vec<Member> {
-        self.known()
+        self.0
+            .known
+            .lock()
             .others
             .iter()
             .filter(|member| (member.kind, member.node) == (kind, node))
@@ -115,11 +118,11 @@ impl Members {
 
     /// The latest heartbeat of the process with this gRPC address. It changes too often to be part of a view.
     pub fn heartbeat(&self, address: &Address) -> Option<Heartbeat> {
-        self.known().heartbeats.get(address).copied()
+        self.0.known.lock().heartbeats.get(address).copied()
     }
 
     pub(crate) fn set_heartbeats(&self, heartbeats: HashMap<Address, Heartbeat>) {
-        self.known().heartbeats = heartbeats;
+        self.0.known.lock().heartbeats = heartbeats;
     }
 
     pub fn own_process(&self) -> &ProcessInfo {
@@ -128,11 +131,11 @@ impl Members {
 
     /// The services of this process.
     pub fn own(&self) -> Vec<Member> {
-        self.known().own.clone()
+        self.0.known.lock().own.clone()
     }
 
     pub(crate) fn has_others(&self) -> bool {
-        !self.known().others.is_empty()
+        !self.0.known.lock().others.is_empty()
     }
 
     /// Replaces the services of all other processes.
@@ -145,12 +148,8 @@ impl Members {
         self.change(|known| known.forgotten.push(node));
     }
 
-    fn known(&self) -> MutexGuard<'_, MemberLists> {
-        self.0.known.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn change(&self, change: impl FnOnce(&mut MemberLists)) {
-        let mut known = self.known();
+        let mut known = self.0.known.lock();
         change(&mut known);
         let mut members = merge(&known);
         known.forgotten.retain(|node| {

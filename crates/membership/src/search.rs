@@ -4,11 +4,11 @@
 //! addresses for the first seconds, so all processes would be ready but alone for that minute.
 
 use std::net::SocketAddr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use larch_runtime::Env;
 use larch_types::Monotonic;
+use parking_lot::Mutex;
 
 /// After this time, `chitchat` resolves the names again.
 const DURATION: Duration = Duration::from_secs(60);
@@ -17,10 +17,10 @@ const DURATION: Duration = Duration::from_secs(60);
 const CONTACTS: usize = 3;
 
 #[derive(Default)]
-pub(crate) struct SeedSearch(Mutex<State>);
+pub(crate) struct SeedSearch(Mutex<Progress>);
 
 #[derive(Default)]
-struct State {
+struct Progress {
     has_peers: bool,
     found: Vec<SocketAddr>,
     last_miss: Option<Monotonic>,
@@ -32,38 +32,34 @@ impl SeedSearch {
         F: Future<Output = Vec<SocketAddr>>,
     {
         let start = env.clock.monotonic();
-        while !self.state().has_peers && env.clock.monotonic().since(start) < DURATION {
+        while !self.0.lock().has_peers && env.clock.monotonic().since(start) < DURATION {
             let mut found = resolve().await;
             if found.is_empty() {
                 self.miss(env.clock.monotonic());
             }
             found.sort_by_cached_key(|_| env.random.next_u64());
             found.truncate(CONTACTS);
-            self.state().found = found;
+            self.0.lock().found = found;
             env.sleep(interval).await;
         }
     }
 
     /// Ends the search, because another process has answered.
     pub(crate) fn finish(&self) {
-        self.state().has_peers = true;
+        self.0.lock().has_peers = true;
     }
 
     pub(crate) fn take_found(&self) -> Vec<SocketAddr> {
-        std::mem::take(&mut self.state().found)
+        std::mem::take(&mut self.0.lock().found)
     }
 
     /// Notes that no seed could be contacted in this round.
     pub(crate) fn miss(&self, now: Monotonic) {
-        self.state().last_miss = Some(now);
+        self.0.lock().last_miss = Some(now);
     }
 
     pub(crate) fn last_miss(&self) -> Option<Monotonic> {
-        self.state().last_miss
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().last_miss
     }
 }
 

@@ -1,7 +1,7 @@
 //! The UDP socket for gossip. It encrypts what it sends, and drops and reports what it cannot decrypt.
 
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -9,6 +9,7 @@ use chitchat::ChitchatMessage;
 use chitchat::transport::{Socket, Transport};
 use larch_runtime::{Env, Keyring};
 use larch_types::Monotonic;
+use parking_lot::Mutex;
 use tokio::net::UdpSocket;
 use tracing::warn;
 
@@ -110,7 +111,7 @@ impl Socket for SealedSocket {
 impl Shared {
     fn report(&self, from: SocketAddr, refusal: impl std::fmt::Display) {
         let now = self.env.clock.monotonic();
-        let mut last = self.last_warning.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last_warning.lock();
         if last.is_none_or(|last| now.since(last) >= WARN_EVERY) {
             *last = Some(now);
             warn!(%from, "refused gossip: {refusal}");

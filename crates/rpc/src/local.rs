@@ -1,7 +1,7 @@
 //! Calls between services in one process.
 
 use std::collections::HashMap;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use larch_proto::{
@@ -15,6 +15,7 @@ use larch_proto::{
 };
 use larch_ring::Roster;
 use larch_types::{Address, ErrorKind};
+use parking_lot::RwLock;
 
 use crate::streams::{end_at_deadline, report_with_end, until, within};
 use crate::{
@@ -84,11 +85,11 @@ impl LocalTransport {
 
     /// Removes all services at the address. Running calls continue.
     pub fn remove(&self, address: &Address) {
-        self.registry.write().unwrap_or_else(PoisonError::into_inner).remove(address);
+        self.registry.write().remove(address);
     }
 
     fn change(&self, address: Address, change: impl FnOnce(&mut Services)) {
-        let mut registry = self.registry.write().unwrap_or_else(PoisonError::into_inner);
+        let mut registry = self.registry.write();
         change(registry.entry(address).or_default());
     }
 
@@ -140,7 +141,7 @@ struct Local {
 
 impl Local {
     fn find<T>(&self, what: &str, pick: impl FnOnce(Services) -> Option<T>) -> Result<T, CallError> {
-        let registry = self.registry.registry.read().unwrap_or_else(PoisonError::into_inner);
+        let registry = self.registry.registry.read();
         let services = registry.get(&self.address).cloned().unwrap_or_default();
         pick(services)
             .ok_or_else(|| CallError::new(ErrorKind::Unavailable, format!("no {what} at {}", self.address)))

@@ -2,11 +2,12 @@
 
 use std::collections::VecDeque;
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use larch_runtime::Scope;
+use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc, watch};
 
 use crate::error::{AppendError, FullReason};
@@ -37,12 +38,13 @@ pub struct Outcomes<T>(mpsc::Receiver<Vec<Outcome<T>>>);
 pub(crate) struct Shared<T> {
     settings: LogSettings,
     pub(crate) metrics: LogMetrics,
-    state: Mutex<State<T>>,
+    /// The holder must not await.
+    queue: Mutex<Queue<T>>,
     pub(crate) wake: Notify,
     ended: watch::Sender<bool>,
 }
 
-struct State<T> {
+struct Queue<T> {
     waiting: VecDeque<QueuedRecord<T>>,
     /// Size and number of the records that are queued or being written.
     bytes: u64,
@@ -78,7 +80,7 @@ impl<T: Send + 'static> Log<T> {
         metrics: LogMetrics,
         writer: Writer,
     ) -> (Self, Outcomes<T>) {
-        let state = State {
+        let queue = Queue {
             waiting: VecDeque::new(),
             bytes: 0,
             records: 0,
@@ -91,7 +93,7 @@ impl<T: Send + 'static> Log<T> {
         let shared = Shared {
             settings,
             metrics,
-            state: Mutex::new(state),
+            queue: Mutex::new(queue),
             wake: Notify::new(),
             ended: watch::Sender::new(false),
         };
@@ -119,54 +121,54 @@ impl<T> Log<T> {
     }
 
     fn enqueue(&self, record: Bytes, token: T, is_reserved: bool) -> Result<(), (AppendError, T)> {
-        let mut state = self.0.state();
-        if let Err(error) = self.0.admit(&state, record.len(), is_reserved) {
+        let mut queue = self.0.queue.lock();
+        if let Err(error) = self.0.admit(&queue, record.len(), is_reserved) {
             return Err((error, token));
         }
-        state.bytes += frame_bytes(&record);
-        state.records += 1;
-        self.0.metrics.waiting.set(to_gauge(state.bytes));
-        state.waiting.push_back(QueuedRecord { record, token, is_reserved });
-        drop(state);
+        queue.bytes += frame_bytes(&record);
+        queue.records += 1;
+        self.0.metrics.waiting.set(to_gauge(queue.bytes));
+        queue.waiting.push_back(QueuedRecord { record, token, is_reserved });
+        drop(queue);
         self.0.wake.notify_one();
         Ok(())
     }
 
     /// Declares that all records before a position are unnecessary. Files without others are removed soon.
     pub fn release(&self, before: Position) {
-        let mut state = self.0.state();
-        state.requests.released = state.requests.released.max(before);
-        drop(state);
+        let mut queue = self.0.queue.lock();
+        queue.requests.released = queue.requests.released.max(before);
+        drop(queue);
         self.0.wake.notify_one();
     }
 
     /// Starts a new file soon, so that the newest one can be removed when its records are released.
     pub fn rotate(&self) {
-        let mut state = self.0.state();
-        let newest = state.files.last().filter(|newest| newest.end > newest.first);
-        state.requests.ending = newest.map(|newest| newest.first);
-        drop(state);
+        let mut queue = self.0.queue.lock();
+        let newest = queue.files.last().filter(|newest| newest.end > newest.first);
+        queue.requests.ending = newest.map(|newest| newest.first);
+        drop(queue);
         self.0.wake.notify_one();
     }
 
     /// All files, oldest first.
     pub fn files(&self) -> Vec<LogFile> {
-        self.0.state().files.clone()
+        self.0.queue.lock().files.clone()
     }
 
     pub fn used_bytes(&self) -> u64 {
-        self.0.state().used()
+        self.0.queue.lock().used()
     }
 
     /// The reason for which only reserved records are accepted, if that is so.
     pub fn full(&self) -> Option<FullReason> {
-        let state = self.0.state();
-        self.0.full(&state, 1, false)
+        let queue = self.0.queue.lock();
+        self.0.full(&queue, 1, false)
     }
 
     /// Whether somebody deleted or moved the files while they were open. Only reserved records are accepted then.
     pub fn is_deleted(&self) -> bool {
-        self.0.state().is_deleted
+        self.0.queue.lock().is_deleted
     }
 
     /// Duration of the running disk operation. A node with a slow disk should report it.
@@ -198,69 +200,64 @@ impl<T> Outcomes<T> {
 }
 
 impl<T> Shared<T> {
-    /// The holder must neither await nor panic.
-    fn state(&self) -> MutexGuard<'_, State<T>> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn admit(&self, state: &State<T>, bytes: usize, is_reserved: bool) -> Result<(), AppendError> {
-        if state.closed {
+    fn admit(&self, queue: &Queue<T>, bytes: usize, is_reserved: bool) -> Result<(), AppendError> {
+        if queue.closed {
             return Err(AppendError::Closed);
         }
-        if state.is_deleted && !is_reserved {
+        if queue.is_deleted && !is_reserved {
             return Err(AppendError::Deleted);
         }
         if bytes > MAX_RECORD_BYTES {
             return Err(AppendError::TooLarge { bytes });
         }
-        if let Some(full) = self.full(state, bytes, is_reserved) {
+        if let Some(full) = self.full(queue, bytes, is_reserved) {
             return Err(AppendError::Full(full));
         }
-        let too_many = state.records >= self.settings.queue_records;
+        let too_many = queue.records >= self.settings.queue_records;
         // An empty queue accepts a record of any length.
-        let too_much = state.records > 0 && state.bytes + bytes as u64 > self.settings.queue_bytes;
+        let too_much = queue.records > 0 && queue.bytes + bytes as u64 > self.settings.queue_bytes;
         if too_many || too_much {
-            return Err(AppendError::Busy { bytes: state.bytes, records: state.records });
+            return Err(AppendError::Busy { bytes: queue.bytes, records: queue.records });
         }
         Ok(())
     }
 
-    fn full(&self, state: &State<T>, bytes: usize, is_reserved: bool) -> Option<FullReason> {
-        if !is_reserved && state.disk_full.is_some() {
-            return state.disk_full;
+    fn full(&self, queue: &Queue<T>, bytes: usize, is_reserved: bool) -> Option<FullReason> {
+        if !is_reserved && queue.disk_full.is_some() {
+            return queue.disk_full;
         }
         let limit = self.settings.budget_limit(is_reserved)?;
-        let used = state.used() + state.bytes;
+        let used = queue.used() + queue.bytes;
         (used + bytes as u64 > limit).then_some(FullReason::Budget { used, limit })
     }
 
     pub(crate) fn requests(&self) -> Requests {
-        self.state().requests
+        self.queue.lock().requests
     }
 
     /// Rejects new records from now on.
     pub(crate) fn close(&self) {
-        self.state().closed = true;
+        self.queue.lock().closed = true;
         self.wake.notify_one();
     }
 
     /// The next batch. Empty if no record is queued.
     pub(crate) fn take(&self) -> Batch<T> {
-        let mut state = self.state();
+        let mut queue = self.queue.lock();
         let mut batch = Batch {
             records: Vec::new(),
             tokens: Vec::new(),
             has_reserved: false,
             bytes: 0,
-            closed: state.closed,
+            closed: queue.closed,
         };
-        while let Some(waiting) = state.waiting.front() {
+        while let Some(waiting) = queue.waiting.front() {
             let bytes = frame_bytes(&waiting.record);
             let many = batch.records.len() >= BATCH_RECORDS || batch.bytes + bytes > BATCH_BYTES;
             if many && !batch.records.is_empty() {
                 break;
             }
-            let Some(QueuedRecord { record, token, is_reserved }) = state.waiting.pop_front() else { break };
+            let Some(QueuedRecord { record, token, is_reserved }) = queue.waiting.pop_front() else { break };
             batch.records.push(record);
             batch.tokens.push((token, is_reserved));
             batch.has_reserved |= is_reserved;
@@ -271,38 +268,38 @@ impl<T> Shared<T> {
 
     /// Removes a written or rejected batch from the queue's totals.
     pub(crate) fn finish_batch(&self, bytes: u64, records: usize, writer: &Writer) {
-        let mut state = self.state();
-        state.bytes -= bytes;
-        state.records -= records;
-        self.metrics.waiting.set(to_gauge(state.bytes));
-        drop(state);
+        let mut queue = self.queue.lock();
+        queue.bytes -= bytes;
+        queue.records -= records;
+        self.metrics.waiting.set(to_gauge(queue.bytes));
+        drop(queue);
         self.update(writer);
     }
 
     /// Publishes the state of the writer.
     pub(crate) fn update(&self, writer: &Writer) {
         let files = writer.files();
-        let mut state = self.state();
-        state.files = files;
-        state.disk_full = writer.full();
-        state.is_deleted = writer.is_deleted();
-        self.metrics.files.set(to_gauge(state.files.len() as u64));
-        self.metrics.size.set(to_gauge(state.used()));
+        let mut queue = self.queue.lock();
+        queue.files = files;
+        queue.disk_full = writer.full();
+        queue.is_deleted = writer.is_deleted();
+        self.metrics.files.set(to_gauge(queue.files.len() as u64));
+        self.metrics.size.set(to_gauge(queue.used()));
     }
 
     /// Called when the writer has ended.
     pub(crate) fn end(&self) {
-        let mut state = self.state();
-        state.closed = true;
-        let waiting = std::mem::take(&mut state.waiting);
-        drop(state);
+        let mut queue = self.queue.lock();
+        queue.closed = true;
+        let waiting = std::mem::take(&mut queue.waiting);
+        drop(queue);
         // Dropping a token can run any code, so the lock is released first.
         drop(waiting);
         self.ended.send_replace(true);
     }
 }
 
-impl<T> State<T> {
+impl<T> Queue<T> {
     fn used(&self) -> u64 {
         self.files.iter().map(|file| file.bytes).sum()
     }

@@ -1,11 +1,12 @@
 //! Metrics of a log.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use larch_runtime::{Clock, Env};
 use larch_telemetry::{Counter, Family, FloatGauge, Gauge, Histogram, Registry, Spec};
 use larch_types::Monotonic;
+use parking_lot::Mutex;
 
 use crate::error::Step;
 use crate::settings::SyncMode;
@@ -176,7 +177,7 @@ impl LogMetrics {
 
     /// A disk operation runs until the guard is dropped.
     pub(crate) fn start_call(&self) -> RunningCall {
-        *self.running.lock() = Some(self.running.clock.monotonic());
+        *self.running.since.lock() = Some(self.running.clock.monotonic());
         RunningCall(Arc::clone(&self.running))
     }
 
@@ -189,17 +190,13 @@ pub(crate) struct RunningCall(Arc<RunningTimer>);
 
 impl Drop for RunningCall {
     fn drop(&mut self) {
-        *self.0.lock() = None;
+        *self.0.since.lock() = None;
     }
 }
 
 impl RunningTimer {
-    fn lock(&self) -> std::sync::MutexGuard<'_, Option<Monotonic>> {
-        self.since.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn time(&self) -> Option<Duration> {
-        let since = *self.lock();
+        let since = *self.since.lock();
         since.map(|since| self.clock.monotonic().since(since))
     }
 }

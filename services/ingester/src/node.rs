@@ -1,11 +1,10 @@
 //! The identity of this ingester.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
 use larch_membership::Members;
 use larch_proto::{RingDigest, WalPosition};
 use larch_runtime::OrderedWatch;
 use larch_types::{Address, Monotonic, NodeId, Timestamp};
+use parking_lot::Mutex;
 
 pub(crate) struct Node {
     /// Names the log and the writer of segments. It lasts as long as the disk.
@@ -50,34 +49,30 @@ impl Node {
 
     /// The id that other services know. In a cluster, it changes when the node has left and joins again.
     pub(crate) fn id(&self) -> NodeId {
-        self.lock().id
+        self.membership.lock().id
     }
 
     /// Digest of the roster; 0 without a cluster.
     pub(crate) fn ring_digest(&self) -> RingDigest {
-        self.lock().digest
+        self.membership.lock().digest
     }
 
     pub(crate) fn origin(&self) -> Origin {
-        self.lock().origin
+        self.membership.lock().origin
     }
 
     pub(crate) fn note_lost_writes(&self, id: NodeId) {
-        self.lock().with_lost_writes = Some(id);
+        self.membership.lock().with_lost_writes = Some(id);
     }
 
     pub(crate) fn has_lost_writes(&self, id: NodeId) -> bool {
-        self.lock().with_lost_writes == Some(id)
+        self.membership.lock().with_lost_writes == Some(id)
     }
 
     /// `now` becomes the origin if the id changes.
     pub(crate) fn set_membership(&self, id: NodeId, digest: RingDigest, now: Origin) {
-        let mut membership = self.lock();
+        let mut membership = self.membership.lock();
         let origin = if id == membership.id { membership.origin } else { now };
         *membership = Membership { id, digest, origin, ..*membership };
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Membership> {
-        self.membership.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

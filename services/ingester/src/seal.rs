@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::select;
@@ -13,6 +13,7 @@ use larch_runtime::Env;
 use larch_segment::{Provenance, RowPart, RowParts};
 use larch_telemetry::{Counter, Registry, Spec};
 use larch_types::{Monotonic, NodeId, TenantId};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tracing::error;
 
@@ -147,7 +148,7 @@ impl Sealer {
     }
 
     fn schedule(&self, tenant: &TenantId, turn: Turn) {
-        let mut waiting = self.waiting();
+        let mut waiting = self.waiting.lock();
         if let Some(known) = waiting.get_mut(tenant) {
             known.is_queried |= turn.is_queried;
             if known.due <= turn.due {
@@ -163,7 +164,8 @@ impl Sealer {
     async fn next_turn(&self) -> (TenantId, Turn) {
         loop {
             let first = self
-                .waiting()
+                .waiting
+                .lock()
                 .iter()
                 .min_by_key(|(_, turn)| turn.due)
                 .map(|(id, turn)| (id.clone(), turn.due));
@@ -174,7 +176,7 @@ impl Sealer {
                     select(pin!(self.wake.notified()), pin!(self.env.sleep(due.since(now)))).await;
                 }
                 Some((id, _)) => {
-                    if let Some(entry) = self.waiting().remove_entry(&id) {
+                    if let Some(entry) = self.waiting.lock().remove_entry(&id) {
                         return entry;
                     }
                 }
@@ -196,11 +198,6 @@ impl Sealer {
             Ok(Err(error)) => error!(tenant = %tenant.id, %error, "sealing failed; the rows stay plain"),
             Err(error) => error!(tenant = %tenant.id, %error, "sealing panicked; the rows stay plain"),
         }
-    }
-
-    /// A poisoned lock is harmless: no code under it can panic halfway through a change.
-    fn waiting(&self) -> MutexGuard<'_, BTreeMap<TenantId, Turn>> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

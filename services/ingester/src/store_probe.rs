@@ -5,13 +5,14 @@
 //! response, so that a restart during an outage of the store still accepts pushes.
 
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use larch_runtime::{Env, Scope};
 use larch_store::Store;
 use larch_telemetry::Throttle;
 use larch_wal::{Dir, FileName};
+use parking_lot::Mutex;
 use tracing::{error, warn};
 
 /// An empty file. It exists if the store has responded.
@@ -23,10 +24,10 @@ const RETRY_EVERY: Duration = Duration::from_secs(5);
 const LOG_EVERY: Duration = Duration::from_mins(1);
 
 #[derive(Debug, Default)]
-pub(crate) struct StoreProbe(Mutex<State>);
+pub(crate) struct StoreProbe(Mutex<ProbeResult>);
 
 #[derive(Debug, Default, Clone)]
-enum State {
+enum ProbeResult {
     #[default]
     Waiting,
     Failed(String),
@@ -36,12 +37,14 @@ enum State {
 impl StoreProbe {
     /// The reason why the ingester is not ready, if it is the store.
     pub(crate) fn unready(&self) -> Option<String> {
-        match &*self.lock() {
-            State::Waiting => Some("Ingester not ready: the object store has not responded yet".to_owned()),
-            State::Failed(reason) => {
+        match &*self.0.lock() {
+            ProbeResult::Waiting => {
+                Some("Ingester not ready: the object store has not responded yet".to_owned())
+            }
+            ProbeResult::Failed(reason) => {
                 Some(format!("Ingester not ready: the object store has never responded: {reason}"))
             }
-            State::Answered => None,
+            ProbeResult::Answered => None,
         }
     }
 
@@ -52,7 +55,7 @@ impl StoreProbe {
             false
         });
         if has_answered {
-            *self.lock() = State::Answered;
+            *self.0.lock() = ProbeResult::Answered;
         }
         let throttle = Throttle::new(1, LOG_EVERY);
         loop {
@@ -63,20 +66,16 @@ impl StoreProbe {
                 error!(store = store.name(), %error, "the object store does not respond, so rows cannot be uploaded");
             }
             if !has_answered {
-                *self.lock() = State::Failed(error.to_string());
+                *self.0.lock() = ProbeResult::Failed(error.to_string());
             }
             if scope.until_cancelled(env.sleep(RETRY_EVERY)).await.is_none() {
                 return;
             }
         }
-        *self.lock() = State::Answered;
+        *self.0.lock() = ProbeResult::Answered;
         if !has_answered && let Err(error) = with_dir(&dir, create_marker).await {
             warn!(%error, "cannot create {MARKER} in ingester.wal.dir: the next start waits for the store again");
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

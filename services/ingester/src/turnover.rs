@@ -7,12 +7,13 @@
 //! A turn causes no flush. It only closes the newest log file, which a quiet node would otherwise keep for ever.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use larch_runtime::Env;
 use larch_types::{Monotonic, Span, TenantId, Timestamp};
 use larch_wal::{FileName, Position};
+use parking_lot::Mutex;
 use tracing::warn;
 
 use crate::backup::BackupLog;
@@ -40,7 +41,7 @@ struct Wait<'a> {
 impl Turnover {
     /// `None` before the first turn of this process is complete.
     pub(crate) fn disk_age(&self, env: &Env) -> Option<Duration> {
-        let (monotonic, wall) = (*self.last.lock().unwrap_or_else(PoisonError::into_inner))?;
+        let (monotonic, wall) = (*self.last.lock())?;
         Some(env.clock.monotonic().since(monotonic).max(env.clock.now().since(wall).max(Span::ZERO).to_std()))
     }
 
@@ -55,7 +56,7 @@ impl Turnover {
             wait_for_flushes(shared).await;
             wait_for_files(shared).await;
             wait_for_logs(shared, backups.as_deref()).await;
-            *self.last.lock().unwrap_or_else(PoisonError::into_inner) = Some(start);
+            *self.last.lock() = Some(start);
             env.sleep(CHECK_EVERY).await;
         }
     }

@@ -2,9 +2,9 @@
 //!
 //! Without it, every call to a machine that is gone would wait for the connection timeout.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// A single failure is normal: the process was restarted, and its old connection broke.
@@ -13,13 +13,13 @@ const TOLERATED_FAILURES: u32 = 2;
 pub(super) struct Breaker {
     first_delay: Duration,
     max_delay: Duration,
-    state: Mutex<BreakerState>,
+    failures: Mutex<Failures>,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct BreakerState {
+struct Failures {
     /// Failures since the last response.
-    failures: u32,
+    count: u32,
     /// When the next call may try again, once there are too many failures.
     next_try: Instant,
 }
@@ -33,47 +33,43 @@ pub(super) enum Change {
 
 impl Breaker {
     pub(super) fn new(first_delay: Duration, max_delay: Duration) -> Self {
-        let state = Mutex::new(BreakerState { failures: 0, next_try: Instant::now() });
-        Self { first_delay, max_delay, state }
+        let failures = Mutex::new(Failures { count: 0, next_try: Instant::now() });
+        Self { first_delay, max_delay, failures }
     }
 
     /// Whether a call may try to reach the process. If calls failed before, one of them tries after each delay.
     pub(super) fn admits(&self) -> bool {
-        let mut state = self.lock();
-        if state.failures <= TOLERATED_FAILURES {
+        let mut failures = self.failures.lock();
+        if failures.count <= TOLERATED_FAILURES {
             return true;
         }
         let now = Instant::now();
-        if now < state.next_try {
+        if now < failures.next_try {
             return false;
         }
         // Others wait for the outcome of this call.
-        state.next_try = now + self.delay(state.failures);
+        failures.next_try = now + self.delay(failures.count);
         true
     }
 
     /// Records any response of the process, including errors.
     pub(super) fn succeeded(&self) -> Option<Change> {
-        let failures = std::mem::take(&mut self.lock().failures);
+        let failures = std::mem::take(&mut self.failures.lock().count);
         (failures > TOLERATED_FAILURES).then_some(Change::Closed)
     }
 
     /// Records a failed connection.
     pub(super) fn failed(&self) -> Option<Change> {
-        let mut state = self.lock();
-        state.failures = state.failures.saturating_add(1);
-        state.next_try = Instant::now() + self.delay(state.failures);
-        (state.failures == TOLERATED_FAILURES + 1).then_some(Change::Opened)
+        let mut failures = self.failures.lock();
+        failures.count = failures.count.saturating_add(1);
+        failures.next_try = Instant::now() + self.delay(failures.count);
+        (failures.count == TOLERATED_FAILURES + 1).then_some(Change::Opened)
     }
 
     /// Doubles with each failure.
     fn delay(&self, failures: u32) -> Duration {
         let doublings = failures.saturating_sub(TOLERATED_FAILURES + 1).min(16);
         self.first_delay.saturating_mul(1 << doublings).min(self.max_delay)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BreakerState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,9 +1,10 @@
 //! A pool of connections to other processes.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use larch_types::Address;
+use parking_lot::Mutex;
 use tonic::transport::Channel;
 
 use super::breaker::Breaker;
@@ -29,11 +30,11 @@ const LANES: [Lane; 6] =
 
 pub(super) struct Pool {
     pub(super) settings: GrpcSettings,
-    state: Mutex<State>,
+    table: Mutex<LaneTable>,
 }
 
 #[derive(Default)]
-struct State {
+struct LaneTable {
     lanes: HashMap<(Address, Lane), Connections>,
     /// Incremented at every use, to find the service that was not used for longest.
     uses: u64,
@@ -49,24 +50,24 @@ struct Connections {
 
 impl Pool {
     pub(super) fn new(settings: GrpcSettings) -> Self {
-        Self { settings, state: Mutex::default() }
+        Self { settings, table: Mutex::default() }
     }
 
     /// Returns the connections to a service in turn. If there are too many services, the one that was not
     /// used for longest is evicted: its connections finish their running calls and then close.
     pub(super) fn peer(&self, address: &Address, lane: Lane) -> Peer {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        state.uses += 1;
-        let now = state.uses;
+        let mut table = self.table.lock();
+        table.uses += 1;
+        let now = table.uses;
         let key = (address.clone(), lane);
-        if !state.lanes.contains_key(&key) && state.lanes.len() >= self.settings.max_services.get() {
-            state.evict_oldest();
+        if !table.lanes.contains_key(&key) && table.lanes.len() >= self.settings.max_services.get() {
+            table.evict_oldest();
         }
         let GrpcSettings { retry_delay, max_retry_delay, .. } = self.settings;
         let breaker =
-            state.breaker(address).unwrap_or_else(|| Arc::new(Breaker::new(retry_delay, max_retry_delay)));
+            table.breaker(address).unwrap_or_else(|| Arc::new(Breaker::new(retry_delay, max_retry_delay)));
         let new = || Connections { breaker, channels: Vec::new(), next: 0, last_use: now };
-        let connections = state.lanes.entry(key).or_insert_with(new);
+        let connections = table.lanes.entry(key).or_insert_with(new);
         connections.last_use = now;
         let place = connections.next % self.settings.connections_per_service;
         connections.next = place + 1;
@@ -81,7 +82,7 @@ impl Pool {
     }
 }
 
-impl State {
+impl LaneTable {
     fn breaker(&self, address: &Address) -> Option<Arc<Breaker>> {
         let lane = |lane| self.lanes.get(&(address.clone(), lane));
         LANES.into_iter().find_map(lane).map(|connections| Arc::clone(&connections.breaker))
@@ -119,11 +120,11 @@ mod tests {
     }
 
     fn lanes(pool: &Pool) -> usize {
-        pool.state.lock().unwrap().lanes.len()
+        pool.table.lock().lanes.len()
     }
 
     fn connections(pool: &Pool) -> usize {
-        pool.state.lock().unwrap().lanes.values().map(|lane| lane.channels.len()).sum()
+        pool.table.lock().lanes.values().map(|lane| lane.channels.len()).sum()
     }
 
     #[tokio::test]
@@ -149,7 +150,7 @@ mod tests {
         pool.peer(&address(1), Lane::Ingester);
         pool.peer(&address(3), Lane::Ingester);
         assert_eq!(lanes(&pool), 2);
-        let kept = |port| pool.state.lock().unwrap().lanes.contains_key(&(address(port), Lane::Ingester));
+        let kept = |port| pool.table.lock().lanes.contains_key(&(address(port), Lane::Ingester));
         assert!(kept(1) && !kept(2) && kept(3));
     }
 }

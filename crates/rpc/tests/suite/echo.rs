@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 use std::future::pending;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -21,6 +21,7 @@ use larch_rpc::{
     CallContext, CallError, CallStream, Ingester, Planner, StreamResponse, Tail, TenantContext, WorkQueue,
 };
 use larch_types::{ErrorKind, NodeId, Timestamp};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::requests::segment_entry;
@@ -73,11 +74,11 @@ impl Drop for HangingCall {
 
 impl CallLog {
     pub(crate) fn calls(&self) -> Vec<String> {
-        self.calls.lock().unwrap().clone()
+        self.calls.lock().clone()
     }
 
     pub(crate) fn time_left(&self) -> Duration {
-        *self.time_left.lock().unwrap()
+        *self.time_left.lock()
     }
 
     pub(crate) async fn wait_hanging(&self, count: u64) {
@@ -119,8 +120,8 @@ impl Echo {
     /// Records the call and returns everything received as text.
     async fn call(&self, context: CallContext, request: impl Debug) -> Result<String, CallError> {
         let text = format!("{:?} {:?} {request:?}", context.request, context.trace);
-        self.seen.calls.lock().unwrap().push(text.clone());
-        *self.seen.time_left.lock().unwrap() = context.deadline.time_left();
+        self.seen.calls.lock().push(text.clone());
+        *self.seen.time_left.lock() = context.deadline.time_left();
         match &self.script {
             Script::Fail(error) => Err(error.clone()),
             Script::Hang => {

@@ -2,13 +2,14 @@
 //! rejected calls during shutdown.
 
 use std::io::Write;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use larch_rpc::{GrpcTransport, Transport};
 use larch_runtime::{Budgets, Env, Module, Process, Routes, Server, ServerSettings, StopPhase};
 use larch_telemetry::{Format, LogFormat, LogLevel, LogOptions, Registry, subscriber_over};
 use larch_types::Address;
+use parking_lot::Mutex;
 
 use crate::echo::{Echo, Script};
 use crate::harness::{LIMITS, routes, settings};
@@ -28,7 +29,7 @@ struct Log(Arc<Mutex<Vec<u8>>>);
 
 impl Write for Log {
     fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
-        self.0.lock().unwrap().extend_from_slice(bytes);
+        self.0.lock().extend_from_slice(bytes);
         Ok(bytes.len())
     }
 
@@ -80,7 +81,7 @@ async fn services_behind_the_process_listener() {
     let text = metrics.encode(Format::Prometheus);
     let series = r#"loki_request_duration_seconds_count{method="gRPC",route="/larch.ingest.v1.Ingester/State",status_code="success",ws="false"} 2"#;
     assert!(text.lines().any(|line| line == series), "{series} is not in\n{text}");
-    let log = String::from_utf8(log.0.lock().unwrap().clone()).unwrap();
+    let log = String::from_utf8(log.0.lock().clone()).unwrap();
     let named =
         log.lines().any(|line| line.contains("method=gRPC") && line.contains(&format!("request_id={id}")));
     assert!(named, "{id} is not in\n{log}");

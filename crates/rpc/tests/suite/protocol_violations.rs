@@ -1,7 +1,5 @@
 //! Servers and clients that speak gRPC but violate Larch's protocol.
 
-use std::sync::Mutex;
-
 use async_trait::async_trait;
 use futures_util::stream::{BoxStream, StreamExt, iter, pending};
 use larch_proto::wire::ingest as wire;
@@ -13,6 +11,7 @@ use larch_proto::wire::query::{ReportHead, ReportPart as ReportMessage};
 use larch_proto::wire::types::TextBatch;
 use larch_rpc::{CallError, GrpcTransport, Transport};
 use larch_types::ErrorKind;
+use parking_lot::Mutex;
 use tonic::service::Routes;
 use tonic::{Code, Request, Response, Status};
 
@@ -33,7 +32,7 @@ impl Tail for ScriptedTail {
         &self,
         _: Request<wire::SubscribeRequest>,
     ) -> Result<Response<Self::SubscribeStream>, Status> {
-        let messages = self.messages.lock().unwrap().take();
+        let messages = self.messages.lock().take();
         messages.map(Response::new).ok_or_else(|| Status::unavailable("asked twice"))
     }
 }

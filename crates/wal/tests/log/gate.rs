@@ -1,10 +1,11 @@
 //! A real directory whose syncs can be blocked.
 
 use std::io;
-use std::sync::{Arc, Condvar, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use larch_wal::{Dir, DirFile, DirLock, FileName, LockError, OsDir, Space};
+use parking_lot::{Condvar, Mutex};
 
 /// Fails a test that would hang.
 const DEADLINE: Duration = Duration::from_secs(60);
@@ -15,43 +16,43 @@ pub(crate) struct GatedDir(Arc<Gate>);
 #[derive(Debug)]
 struct Gate {
     dir: OsDir,
-    state: Mutex<State>,
+    barrier: Mutex<Barrier>,
     changed: Condvar,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct Barrier {
     closed: bool,
     held: bool,
 }
 
 impl GatedDir {
     pub(crate) fn new(dir: OsDir) -> Self {
-        Self(Arc::new(Gate { dir, state: Mutex::default(), changed: Condvar::new() }))
+        Self(Arc::new(Gate { dir, barrier: Mutex::default(), changed: Condvar::new() }))
     }
 
     /// Blocks syncs until the guard is dropped. A guard, because a runtime waits for blocking calls even if the test
     /// fails.
     pub(crate) fn close(&self) -> GateGuard {
-        self.0.state.lock().unwrap().closed = true;
+        self.0.barrier.lock().closed = true;
         GateGuard(self.clone())
     }
 
     pub(crate) fn wait_for_a_sync(&self) {
-        let state = self.0.state.lock().unwrap();
-        let late = self.0.changed.wait_timeout_while(state, DEADLINE, |state| !state.held).unwrap().1;
+        let mut barrier = self.0.barrier.lock();
+        let late = self.0.changed.wait_while_for(&mut barrier, |barrier| !barrier.held, DEADLINE);
         assert!(!late.timed_out(), "nothing is synced");
     }
 
     fn pass(&self) {
-        let mut state = self.0.state.lock().unwrap();
-        state.held = state.closed;
+        let mut barrier = self.0.barrier.lock();
+        barrier.held = barrier.closed;
         self.0.changed.notify_all();
-        drop(self.0.changed.wait_while(state, |state| state.closed).unwrap());
+        self.0.changed.wait_while(&mut barrier, |barrier| barrier.closed);
     }
 
     fn open(&self) {
-        *self.0.state.lock().unwrap() = State::default();
+        *self.0.barrier.lock() = Barrier::default();
         self.0.changed.notify_all();
     }
 

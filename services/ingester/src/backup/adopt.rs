@@ -2,7 +2,7 @@
 //!
 //! A copy is discarded only after its rows are in the main log and visible to queries.
 
-use std::sync::{Arc, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use futures_util::{StreamExt, stream};
 use larch_proto::Settlement;
@@ -30,7 +30,7 @@ impl BackupLog {
         let mut wanted = AttemptsByOwner::new();
         for primary in primaries {
             let owner = Owner { tenant: tenant.clone(), primary: *primary };
-            if let Some(attempts) = self.index().attempts(&owner) {
+            if let Some(attempts) = self.index.lock().attempts(&owner) {
                 wanted.insert(owner, attempts.clone());
             }
         }
@@ -46,22 +46,22 @@ impl BackupLog {
         writer: &Writer,
         mut wanted: AttemptsByOwner,
     ) -> Result<(), CallError> {
-        if self.index().retain_unsettled(&mut wanted).is_none() {
+        if self.index.lock().retain_unsettled(&mut wanted).is_none() {
             return Ok(());
         }
         // After a crash, many tenants ask at once. One pass over the log serves all that have waited.
-        self.requested().extend(wanted.clone());
+        self.requested.lock().extend(wanted.clone());
         let released = self.released.lock().await;
-        let mut all = std::mem::take(&mut *self.requested());
+        let mut all = std::mem::take(&mut *self.requested.lock());
         all.extend(wanted.clone());
         let mut failure = None;
         for file in self.log.files() {
-            let Some(first) = self.index().retain_unsettled(&mut all) else { break };
+            let Some(first) = self.index.lock().retain_unsettled(&mut all) else { break };
             if file.end > first.max(*released) {
                 failure = failure.or(self.adopt_file(writer, file, all.clone()).await.err());
             }
         }
-        match self.index().retain_unsettled(&mut wanted) {
+        match self.index.lock().retain_unsettled(&mut wanted) {
             None => Ok(()),
             Some(_) => Err(failure.unwrap_or_else(|| unreadable("copies are missing"))),
         }
@@ -100,9 +100,5 @@ impl BackupLog {
         }
         self.settle(&settlements).await?;
         result
-    }
-
-    fn requested(&self) -> MutexGuard<'_, AttemptsByOwner> {
-        self.requested.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

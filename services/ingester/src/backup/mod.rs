@@ -10,7 +10,7 @@ mod compact;
 mod index;
 
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -23,6 +23,7 @@ use larch_wal::{
     AppendError, CopyError, Dir, Log, LogFile, LogMetrics, LogSettings, Outcomes, Position, Recovery,
     read_copy, read_records,
 };
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use crate::log::last_before_start;
@@ -114,12 +115,12 @@ impl BackupLog {
 
     /// The unsettled attempts of some primaries.
     pub(crate) fn select(&self, is_wanted: impl Fn(NodeId) -> bool) -> AttemptsByOwner {
-        self.index().select(is_wanted)
+        self.index.lock().select(is_wanted)
     }
 
     /// Removes the attempts that are settled or adopted by now. Returns whether any are left.
     pub(crate) fn retain_unsettled(&self, attempts: &mut AttemptsByOwner) -> bool {
-        self.index().retain_unsettled(attempts).is_some()
+        self.index.lock().retain_unsettled(attempts).is_some()
     }
 
     pub(crate) fn has_files_before(&self, position: Position) -> bool {
@@ -128,7 +129,8 @@ impl BackupLog {
 
     /// Recently settled segments that may have rows from `start` on and before `end`.
     pub(crate) fn segments(&self, tenant: &TenantId, start: Timestamp, end: Timestamp) -> Vec<SegmentEntry> {
-        self.index()
+        self.index
+            .lock()
             .segments(tenant)
             .filter(|entry| entry.first < end && start <= entry.last)
             .cloned()
@@ -136,23 +138,23 @@ impl BackupLog {
     }
 
     pub(crate) fn report_segments(&self, report: &mut NodeReport) {
-        let index = self.index();
+        let index = self.index.lock();
         for tenant in index.tenants_with_segments() {
             report.add_uploads(tenant, index.segments(tenant).cloned());
         }
     }
 
     pub(crate) fn forget_segments(&self, max_age: Duration) {
-        self.index().forget_segments(self.env.clock.monotonic(), max_age);
+        self.index.lock().forget_segments(self.env.clock.monotonic(), max_age);
     }
 
     /// Position of the last durable record.
     pub(crate) fn last_record(&self) -> WalPosition {
-        self.replayed.max(WalPosition(self.index().applied().0))
+        self.replayed.max(WalPosition(self.index.lock().applied().0))
     }
 
     pub(crate) fn unsettled_bytes(&self) -> u64 {
-        self.index().unsettled_bytes()
+        self.index.lock().unsettled_bytes()
     }
 
     pub(crate) fn used_bytes(&self) -> u64 {
@@ -193,7 +195,7 @@ impl BackupLog {
     /// Updates the index in the order of the log, even if the callers have gone.
     async fn apply_committed(self: Arc<Self>, mut outcomes: Outcomes<Waiter>) {
         while let Some(batch) = outcomes.next().await {
-            let (mut index, now) = (self.index(), self.env.clock.monotonic());
+            let (mut index, now) = (self.index.lock(), self.env.clock.monotonic());
             for (Waiter { record, answer }, result) in batch {
                 drop(answer.send(result.map(|position| index.apply(position, record, now))));
             }
@@ -210,7 +212,7 @@ impl BackupLog {
         let read = move || {
             let mut records = Vec::new();
             let mut visit = |position, bytes| {
-                let is_wanted = |record: &_| filter(record) && this.index().needs(position, record);
+                let is_wanted = |record: &_| filter(record) && this.index.lock().needs(position, record);
                 records.extend(decode_backup(bytes).ok().filter(is_wanted));
             };
             // The node has changed its id because of old damage. New damage must stay until a restart does the same.
@@ -226,10 +228,6 @@ impl BackupLog {
         };
         let records = self.env.compute(read).await.map_err(unreadable)?;
         records.map_err(unreadable)
-    }
-
-    fn index(&self) -> MutexGuard<'_, Index> {
-        self.index.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,11 +1,11 @@
 //! Disk space of the log and of the segment files beside it.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 use larch_rpc::CallError;
 use larch_types::ErrorKind;
 use larch_wal::Space;
+use parking_lot::Mutex;
 
 /// At this share of the usable space, uploaded files are removed early. It leaves time before pushes are refused.
 const CLEANUP_SHARE: f64 = 0.9;
@@ -66,11 +66,11 @@ impl DiskUsage {
     }
 
     pub(crate) fn set_upload_failure(&self, failure: Option<String>) {
-        *self.upload_failure.lock().unwrap_or_else(PoisonError::into_inner) = failure;
+        *self.upload_failure.lock() = failure;
     }
 
     pub(crate) fn has_upload_failure(&self) -> bool {
-        self.upload_failure.lock().unwrap_or_else(PoisonError::into_inner).is_some()
+        self.upload_failure.lock().is_some()
     }
 
     pub(crate) fn set_backups(&self, bytes: u64) {
@@ -93,7 +93,7 @@ impl DiskUsage {
             "the disk budget of the write-ahead log is used up ({used} of {limit} bytes): {waiting} bytes wait for \
              their upload"
         );
-        if let Some(failure) = &*self.upload_failure.lock().unwrap_or_else(PoisonError::into_inner) {
+        if let Some(failure) = &*self.upload_failure.lock() {
             text.push_str(", and uploads fail: ");
             text.push_str(failure);
         }

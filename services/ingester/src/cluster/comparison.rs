@@ -11,7 +11,6 @@
 //! they return. Its answers name them meanwhile, so that a querier that reaches them makes them adopt.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -22,6 +21,7 @@ use larch_ring::NodeState;
 use larch_rpc::CallError;
 use larch_store::NodeFact;
 use larch_types::{ErrorKind, Monotonic, NodeId};
+use parking_lot::Mutex;
 use tracing::{error, warn};
 
 use super::{CALL_TIMEOUT, Cluster};
@@ -38,11 +38,11 @@ pub(super) struct Comparisons {
     /// The id that the process has found on its disk. A later one has acknowledged nothing before.
     resumed: Option<NodeId>,
     at_start: LogProgress,
-    state: Mutex<State>,
+    findings: Mutex<Findings>,
 }
 
 #[derive(Default)]
-struct State {
+struct Findings {
     /// Members that have found no loss.
     witnesses: BTreeSet<NodeId>,
     /// Those of them that have also adopted what the node lacks.
@@ -57,25 +57,21 @@ struct State {
 
 impl Comparisons {
     pub(super) fn new(resumed: Option<NodeId>, at_start: LogProgress) -> Self {
-        Self { resumed, at_start, state: Mutex::default() }
+        Self { resumed, at_start, findings: Mutex::default() }
     }
 
     pub(super) fn compared(&self) -> Vec<NodeId> {
-        self.state().compared.iter().copied().collect()
+        self.findings.lock().compared.iter().copied().collect()
     }
 
     /// Fails while the node with this id may lack writes that it has acknowledged.
     pub(super) fn check_readable(&self, node: NodeId) -> Result<(), CallError> {
-        if self.resumed != Some(node) || self.state().is_readable {
+        if self.resumed != Some(node) || self.findings.lock().is_readable {
             return Ok(());
         }
         let text =
             "it has restarted, and too few other ingesters have confirmed that its disk lacks no writes";
         Err(CallError::new(ErrorKind::Unavailable, text))
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -89,7 +85,7 @@ impl Cluster {
             return Err(CallError::new(ErrorKind::Unavailable, reason));
         }
         let mut recent = Vec::new();
-        for (backup, end) in &self.comparisons.state().backups {
+        for (backup, end) in &self.comparisons.findings.lock().backups {
             let age = end.map_or(Duration::ZERO, |end| self.now().since(end));
             if age < RECENT && !own.roster.has_reached(*backup, NodeState::Gone) {
                 recent.push(Comparison { backup: *backup, age });
@@ -106,13 +102,13 @@ impl Cluster {
     /// The members whose comparison the node waits for.
     pub(super) fn missing_witnesses(&self) -> BTreeSet<NodeId> {
         other_replicas(&self.identity.get())
-            .difference(&self.comparisons.state().witnesses)
+            .difference(&self.comparisons.findings.lock().witnesses)
             .copied()
             .collect()
     }
 
     pub(super) fn do_without_witnesses(&self) {
-        self.comparisons.state().is_readable = true;
+        self.comparisons.findings.lock().is_readable = true;
     }
 
     /// Answers a member that has restarted.
@@ -154,7 +150,7 @@ pub(super) async fn compare(
     answers: &BTreeMap<NodeId, NodeStatus>,
 ) -> Result<(), CallError> {
     let (own, comparisons) = (cluster.identity.get(), &cluster.comparisons);
-    let compared = comparisons.state().compared.clone();
+    let compared = comparisons.findings.lock().compared.clone();
     let open = answers.values().filter(|status| !compared.contains(&status.node));
     let responses = join_all(open.map(|status| ask(cluster, &own, status))).await;
     if let Some(witness) = responses.iter().flatten().find(|response| response.has_lost_writes) {
@@ -170,20 +166,21 @@ pub(super) async fn compare(
     // On disk first, because these members then remember a progress that is ahead of the one to send.
     let stored =
         cluster.identity.update(move |file| file.to_compare.retain(|node, _| !finished.contains(node))).await;
-    let state = &mut *comparisons.state();
-    state.witnesses.extend(responses.iter().flatten().map(|response| response.node));
-    if comparisons.resumed == Some(own.node) && !state.is_readable {
+    let findings = &mut *comparisons.findings.lock();
+    findings.witnesses.extend(responses.iter().flatten().map(|response| response.node));
+    if comparisons.resumed == Some(own.node) && !findings.is_readable {
         let others = other_replicas(&own);
-        state.is_readable = own.roster.can_spare(&others.difference(&state.witnesses).copied().collect());
+        findings.is_readable =
+            own.roster.can_spare(&others.difference(&findings.witnesses).copied().collect());
         for other in others {
-            state.backups.entry(other).or_default();
+            findings.backups.entry(other).or_default();
         }
     }
-    for (_, end) in state.backups.iter_mut().filter(|(backup, _)| done.contains(backup)) {
+    for (_, end) in findings.backups.iter_mut().filter(|(backup, _)| done.contains(backup)) {
         end.get_or_insert(cluster.now());
     }
     if stored.is_ok() {
-        state.compared.extend(done);
+        findings.compared.extend(done);
     }
     responses.into_iter().find_map(Result::err).map_or(stored, Err)
 }
@@ -191,21 +188,21 @@ pub(super) async fn compare(
 /// Asks the object store once. If it does not answer, the next round does.
 async fn has_lost_stored_progress(cluster: &Cluster, node: NodeId) -> bool {
     let comparisons = &cluster.comparisons;
-    if comparisons.resumed != Some(node) || comparisons.state().stored.is_some() {
+    if comparisons.resumed != Some(node) || comparisons.findings.lock().stored.is_some() {
         return false;
     }
     let read = tokio::time::timeout(CALL_TIMEOUT, cluster.registry.read(NodeFact::Progress(node)));
     let Ok(Ok(report)) = read.await else { return false };
     let stored = report.and_then(|report| report.progress).unwrap_or_default();
     let has_lost = stored.furthest(comparisons.at_start) != comparisons.at_start;
-    comparisons.state().stored = (!has_lost).then_some(stored);
+    comparisons.findings.lock().stored = (!has_lost).then_some(stored);
     has_lost
 }
 
 /// Stores the own progress in the object store while a member cannot see it.
 pub(super) async fn store_progress(cluster: &Cluster, answers: &BTreeMap<NodeId, NodeStatus>) {
     let (own, progress) = (cluster.identity.get(), cluster.progress());
-    let stored = cluster.comparisons.state().stored;
+    let stored = cluster.comparisons.findings.lock().stored;
     // The object of an earlier process may show a loss.
     let is_unread = stored.is_none() && cluster.comparisons.resumed == Some(own.node);
     let takes_rows = own.is_admitted && !own.roster.has_reached(own.node, NodeState::Fenced);
@@ -216,16 +213,16 @@ pub(super) async fn store_progress(cluster: &Cluster, answers: &BTreeMap<NodeId,
     let report = NodeReport { roster: own.roster.clone(), progress: Some(progress), ..NodeReport::default() };
     let write = cluster.registry.write(NodeFact::Progress(own.node), report);
     if let Ok(Ok(_)) = tokio::time::timeout(CALL_TIMEOUT, write).await {
-        cluster.comparisons.state().stored = Some(progress);
+        cluster.comparisons.findings.lock().stored = Some(progress);
     }
 }
 
 /// Leaves the id to the other ingesters, which take over its rows.
 async fn abandon(cluster: &Cluster, old: NodeId, witness: &str) -> Result<(), CallError> {
-    cluster.comparisons.state().is_readable = false;
+    cluster.comparisons.findings.lock().is_readable = false;
     cluster.parts.shared.node.note_lost_writes(old);
     cluster.identity.abandon(old).await?;
-    cluster.comparisons.state().backups.clear();
+    cluster.comparisons.findings.lock().backups.clear();
     error!(
         %old, new = %cluster.identity.get().node, witness,
         "ingester.wal.dir lacks writes that this ingester has made, so it is an older copy or damaged: the other \

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use larch_proto::{LogProgress, MemberFile, RingDigest};
 use larch_ring::{NodeInfo, NodeState, Roster};
@@ -10,6 +10,7 @@ use larch_rpc::CallError;
 use larch_runtime::OrderedWatch;
 use larch_types::{ErrorKind, NodeId};
 use larch_wal::{Dir, FileName};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tracing::{error, warn};
 
@@ -107,7 +108,7 @@ impl Identity {
         }
         let this = Arc::clone(self);
         let store = move |dir: &dyn Dir| {
-            let _writing = this.writing.lock().unwrap_or_else(PoisonError::into_inner);
+            let _writing = this.writing.lock();
             if let Some(file) = changed(this.get()) {
                 write(dir, &file)?;
                 publish(&this.shared, &file);

@@ -20,8 +20,8 @@ mod stops;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::pin::pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::select;
@@ -34,6 +34,7 @@ use larch_runtime::{Scope, StartError};
 use larch_store::{NodeRegistry, RegistryError};
 use larch_types::{Address, ErrorKind, Monotonic, NodeId};
 use larch_wal::{LogMetrics, LogSettings, SyncMode};
+use parking_lot::Mutex;
 use tracing::warn;
 
 use crate::backup::BackupLog;
@@ -239,7 +240,7 @@ impl Cluster {
     /// Why a joining node waits, and what an operator can do.
     fn reason_to_wait(&self) -> String {
         let own = self.identity.get();
-        let silent: Vec<NodeId> = self.silent().keys().copied().collect();
+        let silent: Vec<NodeId> = self.silent.lock().keys().copied().collect();
         let (mut names, mut has_replicas) = (Vec::new(), false);
         for (node, entry) in own.roster.entries().filter(|(node, _)| silent.contains(node)) {
             names.push(format!("{} ({node})", entry.info.name));
@@ -325,7 +326,12 @@ impl Cluster {
     /// Members that have not answered for `takeover_after`.
     fn unreachable(&self) -> Vec<NodeId> {
         let (now, limit) = (self.now(), self.settings.takeover_after.to_std());
-        self.silent().iter().filter(|(_, since)| now.since(**since) >= limit).map(|(node, _)| *node).collect()
+        self.silent
+            .lock()
+            .iter()
+            .filter(|(_, since)| now.since(**since) >= limit)
+            .map(|(node, _)| *node)
+            .collect()
     }
 
     /// How long a start waits for an object store that may be down.
@@ -336,10 +342,6 @@ impl Cluster {
     /// Time between calls to each other ingester, and between retries: 30 s by default.
     fn period(&self) -> Duration {
         (self.settings.takeover_after.to_std() / 20).min(Duration::from_secs(30))
-    }
-
-    fn silent(&self) -> MutexGuard<'_, BTreeMap<NodeId, Monotonic>> {
-        self.silent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn now(&self) -> Monotonic {

@@ -123,7 +123,7 @@ async fn round(cluster: &Cluster) -> Result<(), StepError> {
 
 fn note_silence(cluster: &Cluster, own: &MemberFile, answers: &Answers) {
     let members = own.roster.members().filter(|node| *node != own.node && !answers.contains_key(node));
-    let mut silent = cluster.silent();
+    let mut silent = cluster.silent.lock();
     *silent =
         members.map(|node| (node, silent.get(&node).copied().unwrap_or_else(|| cluster.now()))).collect();
     cluster.parts.metrics.silent.set(silent.len() as i64);
@@ -214,7 +214,7 @@ async fn handle_sole_copy(
     let own = cluster.identity.get();
     // A restart is over by then.
     let is_away =
-        cluster.silent().get(&node).is_some_and(|since| cluster.now().since(*since) >= cluster.period());
+        cluster.silent.lock().get(&node).is_some_and(|since| cluster.now().since(*since) >= cluster.period());
     let has_stopped =
         (is_away || !own.is_admitted) && stops::claim_stopped(cluster, &BTreeSet::from([node])).await?;
     if !has_stopped && !is_predecessor(cluster, node, name).await? {
@@ -222,7 +222,7 @@ async fn handle_sole_copy(
             return Ok(());
         }
         if !stops::claim_silent(cluster, node, cluster.period().max(stops::TIME_TO_OBJECT)).await? {
-            cluster.silent().insert(node, cluster.now());
+            cluster.silent.lock().insert(node, cluster.now());
             return Ok(());
         }
     }

@@ -1,11 +1,11 @@
 //! Queue of lines before the miners. If it is full, lines are dropped and counted.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use larch_proto::{AppendRequest, AppendResponse};
 use larch_types::{TenantId, Timestamp};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::settings::TeeSettings;
@@ -55,12 +55,12 @@ pub(super) struct Batch {
 pub(super) struct LineQueue {
     batch_lines: usize,
     max_batches: usize,
-    state: Mutex<State>,
+    batches: Mutex<Batches>,
     filled: Notify,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct Batches {
     /// Takes new lines.
     open: Batch,
     /// Batches that are ready to be mined, the oldest first.
@@ -115,29 +115,24 @@ impl LineQueue {
         Self {
             batch_lines: tee.batch_size as usize,
             max_batches: tee.flush_queue_size as usize,
-            state: Mutex::default(),
+            batches: Mutex::default(),
             filled: Notify::new(),
         }
-    }
-
-    /// A poisoned lock is harmless: no code under it can panic halfway through a change.
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns `false` if the queue is full.
     pub(super) fn add(&self, tenant: TenantId, offer: PushLines) -> bool {
         let (lines, bytes) = (offer.lines(), offer.bytes());
-        let mut state = self.lock();
-        if state.bytes + bytes > MAX_BYTES || state.full.len() >= self.max_batches {
+        let mut batches = self.batches.lock();
+        if batches.bytes + bytes > MAX_BYTES || batches.full.len() >= self.max_batches {
             return false;
         }
-        state.bytes += bytes;
-        state.open.offers.push((tenant, offer));
-        state.open.lines += lines;
-        state.open.bytes += bytes;
-        if state.open.lines >= self.batch_lines {
-            state.close_batch();
+        batches.bytes += bytes;
+        batches.open.offers.push((tenant, offer));
+        batches.open.lines += lines;
+        batches.open.bytes += bytes;
+        if batches.open.lines >= self.batch_lines {
+            batches.close_batch();
             self.filled.notify_one();
         }
         true
@@ -145,9 +140,9 @@ impl LineQueue {
 
     /// Makes the open batch ready.
     pub(super) fn flush(&self) {
-        let mut state = self.lock();
-        if !state.open.offers.is_empty() {
-            state.close_batch();
+        let mut batches = self.batches.lock();
+        if !batches.open.offers.is_empty() {
+            batches.close_batch();
             self.filled.notify_one();
         }
     }
@@ -164,10 +159,10 @@ impl LineQueue {
     }
 
     pub(super) fn take(&self) -> Option<Batch> {
-        let mut state = self.lock();
-        let batch = state.full.pop_front()?;
-        state.bytes -= batch.bytes;
-        if !state.full.is_empty() {
+        let mut batches = self.batches.lock();
+        let batch = batches.full.pop_front()?;
+        batches.bytes -= batch.bytes;
+        if !batches.full.is_empty() {
             // Two batches may have sent only one notification, so each miner wakes the next.
             self.filled.notify_one();
         }
@@ -175,7 +170,7 @@ impl LineQueue {
     }
 }
 
-impl State {
+impl Batches {
     fn close_batch(&mut self) {
         let batch = std::mem::take(&mut self.open);
         self.full.push_back(batch);
@@ -247,7 +242,7 @@ mod tests {
         assert!(queue.add(tenant(), offer()));
         queue.flush();
         assert_eq!(queue.take().unwrap().offers.len(), 1);
-        assert_eq!(queue.lock().bytes, 0);
+        assert_eq!(queue.batches.lock().bytes, 0);
     }
 
     #[test]

@@ -15,7 +15,7 @@ mod tree;
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicIsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use larch_launch::{Frame, TenantLimits};
@@ -24,6 +24,7 @@ use larch_proto::AppendResponse;
 use larch_runtime::{Env, Job, Next, Rhythm, Scope, spawn_job};
 use larch_telemetry::Registry;
 use larch_types::{Span, TenantId, Timestamp};
+use parking_lot::Mutex;
 
 use crate::settings::PatternIngesterSettings;
 use line_queue::{Batch, LineQueue, Row, StreamLines, UNKNOWN_LEVEL};
@@ -142,16 +143,11 @@ impl Patterns {
         self.env.clock.now().minus(self.settings.retain_for)
     }
 
-    /// A poisoned lock is harmless: no code under it can panic halfway through a change.
-    fn tenants(&self) -> MutexGuard<'_, HashMap<TenantId, Arc<tokio::sync::Mutex<TenantPatterns>>>> {
-        self.tenants.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     async fn mine(&self, batch: Batch) {
         for (tenant, offer) in batch.offers {
             self.metrics.count_append(&tenant);
             let fields = tokenizable_fields(&self.limits.limits(&tenant));
-            let mined = Arc::clone(self.tenants().entry(tenant.clone()).or_default());
+            let mined = Arc::clone(self.tenants.lock().entry(tenant.clone()).or_default());
             for StreamLines { labels, rows } in &offer.streams {
                 for rows in rows.chunks(LINES_AT_ONCE) {
                     let rows: Vec<(&Row, &str)> =
@@ -185,9 +181,9 @@ impl Patterns {
     }
 
     async fn forget_old(&self) {
-        let tenants: Vec<TenantId> = self.tenants().keys().cloned().collect();
+        let tenants: Vec<TenantId> = self.tenants.lock().keys().cloned().collect();
         for tenant in tenants {
-            let Some(mined) = self.tenants().get(&tenant).cloned() else { continue };
+            let Some(mined) = self.tenants.lock().get(&tenant).cloned() else { continue };
             let ids = mined.lock().await.ids();
             for id in ids {
                 let change = mined.lock().await.forget_before(id, self.oldest(), self.intervals());
@@ -195,7 +191,7 @@ impl Patterns {
                 tokio::task::yield_now().await;
             }
             drop(mined);
-            let mut tenants = self.tenants();
+            let mut tenants = self.tenants.lock();
             // A task that uses the patterns holds a reference, which it got from this table.
             let is_unused = tenants.get(&tenant).is_some_and(|mined| {
                 Arc::strong_count(mined) == 1 && mined.try_lock().is_ok_and(|mined| mined.is_empty())

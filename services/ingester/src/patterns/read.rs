@@ -47,7 +47,7 @@ impl Patterns {
         selection: VisibleSelection,
         step: Span,
     ) -> CallStream<PatternBatch> {
-        let Some(patterns) = self.tenants().get(tenant).cloned() else { return iter([]).boxed() };
+        let Some(patterns) = self.tenants.lock().get(tenant).cloned() else { return iter([]).boxed() };
         let streams = patterns.lock().await.ids().into();
         let intervals = self.intervals();
         let query = PatternQuery { selection, step: step.max(intervals.width), intervals };

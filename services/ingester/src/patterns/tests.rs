@@ -178,7 +178,7 @@ fn old_patterns_are_removed() {
         // Counts are removed by the hour.
         fixture.world.env.sleep(Duration::from_hours(4) + Duration::from_mins(3)).await;
         assert_eq!(fixture.patterns.size(), PatternSize::default());
-        assert!(fixture.patterns.tenants().is_empty());
+        assert!(fixture.patterns.tenants.lock().is_empty());
         fixture.scope.close(Duration::from_secs(1)).await.unwrap();
     });
 }
@@ -241,6 +241,6 @@ fn a_tenant_leaves_memory_for_the_patterns_of_others() {
         fixture.settle().await;
         fixture.push("other", &[(APP, now, text)], StreamOutcome::default());
         fixture.settle().await;
-        assert!(!fixture.patterns.tenants()[&"other".parse().unwrap()].try_lock().unwrap().is_empty());
+        assert!(!fixture.patterns.tenants.lock()[&"other".parse().unwrap()].try_lock().unwrap().is_empty());
     });
 }

@@ -4,18 +4,19 @@
 
 use std::collections::HashMap;
 use std::ops::Deref;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use larch_rpc::CallError;
 use larch_segment::Segment;
 use larch_types::{ErrorKind, SegmentId};
+use parking_lot::Mutex;
 
 /// Size of the cache: the footers of some hundred files of full size.
 const MAX_CACHED_BYTES: usize = 64 << 20;
 
 pub(crate) struct FooterCache {
-    cached: Mutex<CacheState>,
+    cached: Mutex<Footers>,
     /// Bytes of all footers in memory, cached or only held by queries.
     live: Arc<AtomicUsize>,
     /// At this many live bytes, queries may open no more files.
@@ -30,7 +31,7 @@ pub(crate) struct Footer {
 }
 
 #[derive(Default)]
-struct CacheState {
+struct Footers {
     footers: HashMap<SegmentId, Entry>,
     bytes: usize,
     /// Number of lookups and insertions so far: the clock of the LRU order.
@@ -45,11 +46,6 @@ struct Entry {
 impl FooterCache {
     pub(crate) fn new(max_live: usize) -> Self {
         Self { cached: Mutex::default(), live: Arc::default(), max_live: max_live.max(2 * MAX_CACHED_BYTES) }
-    }
-
-    /// A poisoned lock is harmless: no code under it can panic halfway through a change.
-    fn lock(&self) -> MutexGuard<'_, CacheState> {
-        self.cached.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Whether a query may open another file.
@@ -67,7 +63,7 @@ impl FooterCache {
     }
 
     pub(crate) fn find(&self, id: SegmentId) -> Option<Arc<Footer>> {
-        let mut cached = self.lock();
+        let mut cached = self.cached.lock();
         cached.uses += 1;
         let uses = cached.uses;
         let entry = cached.footers.get_mut(&id)?;
@@ -76,7 +72,7 @@ impl FooterCache {
     }
 
     pub(crate) fn remove(&self, id: SegmentId) {
-        let mut cached = self.lock();
+        let mut cached = self.cached.lock();
         if let Some(entry) = cached.footers.remove(&id) {
             cached.bytes -= entry.footer.bytes;
         }
@@ -86,7 +82,7 @@ impl FooterCache {
     pub(crate) fn insert(&self, id: SegmentId, segment: Segment, bytes: usize) -> Arc<Footer> {
         self.live.fetch_add(bytes, Ordering::Relaxed);
         let footer = Arc::new(Footer { segment, bytes, live: Arc::clone(&self.live) });
-        let mut cached = self.lock();
+        let mut cached = self.cached.lock();
         cached.uses += 1;
         let last_use = cached.uses;
         cached.bytes += bytes;
@@ -97,7 +93,7 @@ impl FooterCache {
     }
 }
 
-impl CacheState {
+impl Footers {
     /// Removes the least recently used footer. Returns `false` if the cache is empty.
     fn evict(&mut self) -> bool {
         let oldest = self.footers.iter().min_by_key(|(_, entry)| entry.last_use).map(|(id, _)| *id);
@@ -150,7 +146,7 @@ mod tests {
         assert!(cache.find(id(1)).is_some() && cache.find(id(3)).is_some() && cache.find(id(4)).is_some());
         cache.insert(id(5), segment(id(5)), MAX_CACHED_BYTES);
         assert!(cache.find(id(5)).is_some());
-        assert_eq!(cache.lock().bytes, MAX_CACHED_BYTES);
+        assert_eq!(cache.cached.lock().bytes, MAX_CACHED_BYTES);
         assert!(cache.check_room().is_ok());
         let in_use = cache.insert(id(6), segment(id(6)), MAX_CACHED_BYTES);
         let other = cache.insert(id(7), segment(id(7)), MAX_CACHED_BYTES);

@@ -1,11 +1,11 @@
 //! How far the upload of one segment file has come.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use larch_proto::{SegmentEntry, WalPosition};
 use larch_rpc::CallError;
 use larch_types::{Monotonic, SegmentId};
+use parking_lot::Mutex;
 
 /// How long after the start of an upload the segment may still be added to the catalog. The sweeper deletes objects
 /// that no catalog entry names two days after they were written. One hour leaves a wide margin.
@@ -22,7 +22,7 @@ pub(crate) struct UploadStart {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct UploadProgress(Mutex<State>);
+pub(crate) struct UploadProgress(Mutex<Steps>);
 
 /// The failed attempts to upload one file.
 #[derive(Debug, Clone, Default)]
@@ -32,7 +32,7 @@ pub(crate) struct UploadFailures {
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct Steps {
     start: Option<UploadStart>,
     /// Set once the segment is in the catalog.
     entry: Option<SegmentEntry>,
@@ -51,24 +51,20 @@ impl UploadStart {
 impl UploadProgress {
     /// For a file of an earlier process, which may have started an upload.
     pub(crate) fn recovered(start: Option<UploadStart>) -> Self {
-        Self(Mutex::new(State { start, ..State::default() }))
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        Self(Mutex::new(Steps { start, ..Steps::default() }))
     }
 
     pub(crate) fn start(&self) -> Option<UploadStart> {
-        self.lock().start
+        self.0.lock().start
     }
 
     pub(crate) fn set_start(&self, start: UploadStart) {
-        self.lock().start = Some(start);
+        self.0.lock().start = Some(start);
     }
 
     /// Notes the new position of the record about the start, if it still is about this segment.
     pub(crate) fn move_start_record(&self, segment: SegmentId, logged: WalPosition) {
-        if let Some(start) = &mut self.lock().start
+        if let Some(start) = &mut self.0.lock().start
             && start.segment == segment
         {
             start.logged = start.logged.max(logged);
@@ -77,29 +73,29 @@ impl UploadProgress {
 
     /// The catalog entry, once the segment is in the catalog.
     pub(crate) fn entry(&self) -> Option<SegmentEntry> {
-        self.lock().entry.clone()
+        self.0.lock().entry.clone()
     }
 
     pub(crate) fn set_entry(&self, entry: SegmentEntry) {
-        self.lock().entry = Some(entry);
+        self.0.lock().entry = Some(entry);
     }
 
     /// Marks the end of the upload: readers now get the name of the segment instead of its rows.
     pub(crate) fn finish(&self) {
-        self.lock().is_finished = true;
+        self.0.lock().is_finished = true;
     }
 
     pub(crate) fn is_finished(&self) -> bool {
-        self.lock().is_finished
+        self.0.lock().is_finished
     }
 
     pub(crate) fn add_failure(&self, failure: CallError) {
-        let failures = &mut self.lock().failures;
+        let failures = &mut self.0.lock().failures;
         failures.count += 1;
         failures.last = Some(failure);
     }
 
     pub(crate) fn failures(&self) -> UploadFailures {
-        self.lock().failures.clone()
+        self.0.lock().failures.clone()
     }
 }

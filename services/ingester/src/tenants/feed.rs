@@ -4,13 +4,14 @@
 //! pace. Rows that leave the buffer before a slow tail has read them are counted and reported to it.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use larch_proto::{AppendRequest, AppendStream, DroppedRow, Row, RowBatch, TailEvent, TieOrder, WalPosition};
 use larch_store::{Needles, StreamSelection};
 use larch_types::{Labels, Monotonic, StreamId};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 /// Buffer of one tenant: some seconds of a busy one.
@@ -119,14 +120,9 @@ impl Feed {
         Self { buffer: Mutex::new(buffer), position: watch::Sender::new(WalPosition(0)) }
     }
 
-    /// A poisoned lock is harmless: no code under it can panic halfway through a change.
-    fn lock(&self) -> MutexGuard<'_, Buffer> {
-        self.buffer.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Adds an applied push to the buffer, if there is or was a tail.
     pub(crate) fn offer(&self, request: &Arc<AppendRequest>, position: WalPosition, now: Monotonic) {
-        let mut buffer = self.lock();
+        let mut buffer = self.buffer.lock();
         buffer.last_push = Some(LastPush { position, time: now });
         if buffer.listeners.is_empty()
             && buffer.abandoned_since.is_none_or(|since| now.since(since) >= RECONNECT_WITHIN)
@@ -152,7 +148,7 @@ impl Feed {
         from: Option<WalPosition>,
         applied: WalPosition,
     ) -> (u64, WalPosition) {
-        let mut buffer = self.lock();
+        let mut buffer = self.buffer.lock();
         if buffer.listeners.is_empty() && buffer.abandoned_since.is_none() {
             buffer.clear(applied);
         }
@@ -166,11 +162,11 @@ impl Feed {
     }
 
     pub(crate) fn last_push(&self) -> Option<LastPush> {
-        self.lock().last_push
+        self.buffer.lock().last_push
     }
 
     pub(crate) fn close(&self, listener: u64, now: Monotonic) {
-        let mut buffer = self.lock();
+        let mut buffer = self.buffer.lock();
         buffer.listeners.remove(&listener);
         if buffer.listeners.is_empty() {
             buffer.abandoned_since = Some(now);
@@ -179,13 +175,13 @@ impl Feed {
 
     /// Whether there is no tail, and none has closed a short while ago.
     pub(crate) fn is_unused(&self) -> bool {
-        let buffer = self.lock();
+        let buffer = self.buffer.lock();
         buffer.listeners.is_empty() && buffer.abandoned_since.is_none()
     }
 
     /// Frees the buffer if no tail has reconnected in time.
     pub(crate) fn forget_if_abandoned(&self, now: Monotonic) {
-        let mut buffer = self.lock();
+        let mut buffer = self.buffer.lock();
         if buffer.abandoned_since.is_some_and(|since| now.since(since) >= RECONNECT_WITHIN) {
             let last = buffer.pushes.back().map_or(buffer.dropped_upto, |push| push.position);
             buffer.clear(last);
@@ -199,7 +195,7 @@ impl Feed {
 
     /// Returns the next pushes that the listener has not read, up to about `max_bytes`.
     pub(crate) fn read(&self, listener: u64, max_bytes: usize) -> TailRead {
-        let mut buffer = self.lock();
+        let mut buffer = self.buffer.lock();
         let dropped_upto = buffer.dropped_upto;
         let buffer = &mut *buffer;
         let Some(listener) = buffer.listeners.get_mut(&listener) else {

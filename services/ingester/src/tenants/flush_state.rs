@@ -1,9 +1,9 @@
 //! The flushes of one tenant: one at a time, and later retries after failures.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use larch_types::Monotonic;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 /// After this many failures in a row the tenant takes no rows, and its rows are set aside.
@@ -30,13 +30,9 @@ struct Failures {
 }
 
 impl FlushState {
-    fn failures(&self) -> MutexGuard<'_, Failures> {
-        self.failures.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns the number of failures in a row.
     pub(crate) fn add_failure(&self, now: Monotonic) -> u32 {
-        let mut failures = self.failures();
+        let mut failures = self.failures.lock();
         let wait = FIRST_WAIT.saturating_mul(1 << failures.count.min(20)).min(LONGEST_WAIT);
         failures.count = failures.count.saturating_add(1);
         failures.next_try = Some(now.plus(wait));
@@ -44,21 +40,21 @@ impl FlushState {
     }
 
     pub(crate) fn reset_failures(&self) {
-        *self.failures() = Failures::default();
+        *self.failures.lock() = Failures::default();
     }
 
     /// For a tenant whose rows an earlier process has set aside. The next try may start at once.
     pub(crate) fn restore_blocked(&self) {
-        *self.failures() = Failures { count: MAX_FAILURES, next_try: None };
+        *self.failures.lock() = Failures { count: MAX_FAILURES, next_try: None };
     }
 
     /// Whether flushes have failed so often that the tenant takes no rows.
     pub(crate) fn is_blocked(&self) -> bool {
-        self.failures().count >= MAX_FAILURES
+        self.failures.lock().count >= MAX_FAILURES
     }
 
     pub(crate) fn may_try(&self, now: Monotonic) -> bool {
-        self.failures().next_try.is_none_or(|next| next <= now)
+        self.failures.lock().next_try.is_none_or(|next| next <= now)
     }
 }
 

@@ -8,10 +8,11 @@ mod tenant;
 mod unsettled;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicIsize, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
 
 use larch_types::{Monotonic, TenantId};
+use parking_lot::RwLock;
 
 use feed::FeedCount;
 use rows::RowStats;
@@ -35,24 +36,24 @@ pub(crate) struct Tenants {
 
 impl Tenants {
     pub(crate) fn find(&self, id: &TenantId) -> Option<Arc<Tenant>> {
-        self.known.read().unwrap_or_else(PoisonError::into_inner).get(id).cloned()
+        self.known.read().get(id).cloned()
     }
 
     pub(crate) fn find_or_create(&self, id: &TenantId) -> Arc<Tenant> {
         if let Some(known) = self.find(id) {
             return known;
         }
-        let mut tenants = self.known.write().unwrap_or_else(PoisonError::into_inner);
+        let mut tenants = self.known.write();
         let create = || Arc::new(Tenant::new(id.clone(), self.feeds.clone()));
         Arc::clone(tenants.entry(id.clone()).or_insert_with(create))
     }
 
     pub(crate) fn all(&self) -> Vec<Arc<Tenant>> {
-        self.known.read().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
+        self.known.read().values().cloned().collect()
     }
 
     pub(crate) fn count(&self) -> usize {
-        self.known.read().unwrap_or_else(PoisonError::into_inner).len()
+        self.known.read().len()
     }
 
     /// Memory of all rows.
@@ -96,7 +97,7 @@ impl Tenants {
     fn remove_unused(&self, idle: &[TenantId]) -> Vec<Arc<Tenant>> {
         let mut removed = Vec::new();
         for ids in idle.chunks(REMOVALS_PER_LOCK) {
-            let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
+            let mut known = self.known.write();
             for id in ids {
                 if known.get(id).is_some_and(|tenant| Arc::strong_count(tenant) == 1 && tenant.is_idle()) {
                     removed.extend(known.remove(id));

@@ -5,12 +5,13 @@
 //! All changes happen under one lock, so each query sees every row exactly once.
 
 use std::ops::RangeInclusive;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use larch_proto::{Attempt, AttemptSet, WalPosition};
 use larch_segment::{Arena, ArenaBudget, ArenaLimits, ArenaUsage, PushError, PushPart, RowPart, RowParts};
 use larch_types::{Monotonic, NodeId, SegmentId};
 use larch_wal::{FileName, Position};
+use parking_lot::Mutex;
 
 use super::unsettled::{FlushedAttempts, UnsettledAttempts};
 use crate::record::{FlushRecord, PushOrigin};
@@ -30,11 +31,11 @@ const ARENA: ArenaLimits = ArenaLimits { row_bytes: 1 << 30, stream_bytes: 128 <
 
 pub(crate) struct TenantRows {
     arena: Arena,
-    state: Mutex<State>,
+    places: Mutex<RowPlaces>,
 }
 
 #[derive(Default)]
-struct State {
+struct RowPlaces {
     /// The pushes in the arena and in `parts`; `None` if both are empty.
     pushes: Option<PushRange>,
     /// `None` if the arena is empty.
@@ -181,7 +182,7 @@ impl FrozenRows {
     }
 }
 
-impl State {
+impl RowPlaces {
     /// The oldest log record whose rows are in memory.
     fn oldest_in_memory(&self) -> Option<WalPosition> {
         self.frozen.first().map(|frozen| frozen.first).or(self.pushes.map(|pushes| pushes.first))
@@ -204,12 +205,7 @@ impl State {
 
 impl TenantRows {
     pub(crate) fn new() -> Self {
-        Self { arena: Arena::new(ARENA), state: Mutex::new(State::default()) }
-    }
-
-    /// A poisoned lock is harmless: no code under it can panic halfway through a change.
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        Self { arena: Arena::new(ARENA), places: Mutex::new(RowPlaces::default()) }
     }
 
     /// Remaining space in the arena. Pushes that are still on their way through the log are not subtracted.
@@ -230,51 +226,51 @@ impl TenantRows {
         now: Monotonic,
         push: impl FnOnce(&Arena) -> T,
     ) -> T {
-        let mut state = self.lock();
+        let mut places = self.places.lock();
         let result = push(&self.arena);
         if let PushOrigin::Primary(attempt) = origin {
-            state.attempts.apply(attempt);
-            state.primaries = attempt.primaries;
+            places.attempts.apply(attempt);
+            places.primaries = attempt.primaries;
         }
-        state.pushes.get_or_insert(PushRange { first: position, since: now, count: 0 }).count += 1;
-        state.plain_times.get_or_insert(PushTimes { first: now, last: now }).last = now;
-        state.last = state.last.max(position);
+        places.pushes.get_or_insert(PushRange { first: position, since: now, count: 0 }).count += 1;
+        places.plain_times.get_or_insert(PushTimes { first: now, last: now }).last = now;
+        places.last = places.last.max(position);
         result
     }
 
     pub(crate) fn view(&self) -> RowsView {
-        let state = self.lock();
+        let places = self.places.lock();
         let mut locations: Vec<RowLocation> =
-            state.files.iter().map(|file| RowLocation::File(Arc::clone(file))).collect();
-        let parts = state.frozen.iter().flat_map(|frozen| &frozen.rows.0).chain(&state.parts.0);
+            places.files.iter().map(|file| RowLocation::File(Arc::clone(file))).collect();
+        let parts = places.frozen.iter().flat_map(|frozen| &frozen.rows.0).chain(&places.parts.0);
         locations.extend(parts.map(|part| RowLocation::Memory(part.into())));
-        if state.plain_times.is_some() {
+        if places.plain_times.is_some() {
             locations.push(RowLocation::Memory(Source::Plain(self.arena.snapshot())));
         }
-        RowsView { locations, handed_over: state.handed_over.clone() }
+        RowsView { locations, handed_over: places.handed_over.clone() }
     }
 
     pub(crate) fn stats(&self) -> RowStats {
-        let state = self.lock();
-        let (plain, parts) = (self.arena.usage(), state.parts.usage());
+        let places = self.places.lock();
+        let (plain, parts) = (self.arena.usage(), places.parts.usage());
         let waiting_bytes = plain.memory_bytes + parts.memory_bytes;
         let mut stats = RowStats {
             plain,
-            plain_times: state.plain_times,
-            last_query: state.last_query,
+            plain_times: places.plain_times,
+            last_query: places.last_query,
             raw_bytes: plain.raw_bytes + parts.raw_bytes,
             waiting_bytes,
             rows: plain.rows + parts.rows,
             streams: plain.streams.max(parts.streams),
             memory_bytes: waiting_bytes,
-            since: state.pushes.map(|pushes| pushes.since),
-            oldest_unflushed: state.oldest_unflushed(),
-            files: state.files.len(),
-            frozen: state.frozen.len(),
+            since: places.pushes.map(|pushes| pushes.since),
+            oldest_unflushed: places.oldest_unflushed(),
+            files: places.files.len(),
+            frozen: places.frozen.len(),
             set_aside: 0,
-            flush_shares: state.primaries.clamp(1, MAX_FLUSH_SHARES) as usize,
+            flush_shares: places.primaries.clamp(1, MAX_FLUSH_SHARES) as usize,
         };
-        for frozen in &state.frozen {
+        for frozen in &places.frozen {
             let held = frozen.rows.usage();
             stats.rows += held.rows;
             stats.streams += held.streams;
@@ -286,7 +282,7 @@ impl TenantRows {
 
     /// Whether there are no rows, no files, no handed-over segments and nothing to clean up.
     pub(crate) fn is_empty(&self) -> bool {
-        let State { pushes, frozen, files, handed_over, obsolete, .. } = &*self.lock();
+        let RowPlaces { pushes, frozen, files, handed_over, obsolete, .. } = &*self.places.lock();
         pushes.is_none()
             && frozen.is_empty()
             && files.is_empty()
@@ -296,25 +292,25 @@ impl TenantRows {
 
     /// The oldest log record that a restart needs.
     pub(crate) fn oldest_needed_record(&self) -> Option<WalPosition> {
-        let state = self.lock();
-        [state.oldest_unflushed(), state.oldest_file_record()].into_iter().flatten().min()
+        let places = self.places.lock();
+        [places.oldest_unflushed(), places.oldest_file_record()].into_iter().flatten().min()
     }
 
     pub(crate) fn oldest_file_record(&self) -> Option<WalPosition> {
-        self.lock().oldest_file_record()
+        self.places.lock().oldest_file_record()
     }
 
     /// Moves the rows of the arena into a new last part, and returns all parts. `None` if the arena is empty.
     pub(crate) fn begin_seal(&self) -> Option<RowParts> {
-        let mut state = self.lock();
-        state.plain_times = None;
-        state.parts.0.push(self.arena.freeze()?.into());
-        Some(state.parts.clone())
+        let mut places = self.places.lock();
+        places.plain_times = None;
+        places.parts.0.push(self.arena.freeze()?.into());
+        Some(places.parts.clone())
     }
 
     /// Replaces the last parts, unless a flush has taken them meanwhile.
     pub(crate) fn finish_seal(&self, inputs: &RowParts, sealed: RowPart) {
-        self.lock().parts.replace(inputs, sealed);
+        self.places.lock().parts.replace(inputs, sealed);
     }
 
     /// Begins a flush: takes all waiting rows. Queries still see them.
@@ -328,45 +324,45 @@ impl TenantRows {
     }
 
     fn freeze_with(&self, copy: OnceLock<Arc<SetAsideFile>>) {
-        let mut state = self.lock();
-        let Some(PushRange { first, count, .. }) = state.pushes.take() else { return };
-        state.plain_times = None;
-        let mut rows = std::mem::take(&mut state.parts);
+        let mut places = self.places.lock();
+        let Some(PushRange { first, count, .. }) = places.pushes.take() else { return };
+        places.plain_times = None;
+        let mut rows = std::mem::take(&mut places.parts);
         rows.0.extend(self.arena.freeze().map(RowPart::from));
         if !rows.0.is_empty() {
-            let upto = state.last;
+            let upto = places.last;
             let frozen = FrozenRows { rows, first, upto, pushes: count, copy, written: OnceLock::new() };
-            state.frozen.push(Arc::new(frozen));
-            state.attempts.freeze();
+            places.frozen.push(Arc::new(frozen));
+            places.attempts.freeze();
         }
     }
 
     pub(crate) fn oldest_frozen(&self) -> Option<Arc<FrozenRows>> {
-        self.lock().frozen.first().cloned()
+        self.places.lock().frozen.first().cloned()
     }
 
     /// Frozen rows that are neither in segment files nor set aside.
     pub(crate) fn frozen_only_in_log(&self) -> Vec<Arc<FrozenRows>> {
-        self.lock().frozen.iter().filter(|frozen| frozen.copy.get().is_none()).cloned().collect()
+        self.places.lock().frozen.iter().filter(|frozen| frozen.copy.get().is_none()).cloned().collect()
     }
 
     /// Notes that a file has the log records of these rows, so that the log is not needed for them.
     pub(crate) fn set_aside(&self, frozen: &FrozenRows, file: Arc<SetAsideFile>) {
-        let _state = self.lock();
+        let _state = self.places.lock();
         // Only one flush of a tenant runs at a time, so it is not set yet.
         drop(frozen.copy.set(file));
     }
 
     /// Takes out the set-aside files that may be removed: the log lists segment files with their rows.
     pub(crate) fn take_obsolete(&self) -> Vec<Arc<SetAsideFile>> {
-        let mut state = self.lock();
-        if state.files_logged.is_none() && !state.files.is_empty() {
+        let mut places = self.places.lock();
+        if places.files_logged.is_none() && !places.files.is_empty() {
             return Vec::new();
         }
         let mut taken: Vec<Arc<SetAsideFile>> = Vec::new();
-        for file in &state.obsolete {
+        for file in &places.obsolete {
             // Frozen rows may share a file, and some of them may still need it.
-            let is_needed = state
+            let is_needed = places
                 .frozen
                 .iter()
                 .any(|frozen| frozen.copy.get().is_some_and(|needed| needed.name == file.name));
@@ -374,7 +370,7 @@ impl TenantRows {
                 taken.push(Arc::clone(file));
             }
         }
-        state.obsolete.retain(|file| taken.iter().all(|other| other.name != file.name));
+        places.obsolete.retain(|file| taken.iter().all(|other| other.name != file.name));
         taken
     }
 
@@ -386,95 +382,95 @@ impl TenantRows {
         new: &[Arc<SegmentFile>],
         submit: impl FnOnce(&FlushRecord) -> T,
     ) -> T {
-        let state = self.lock();
+        let places = self.places.lock();
         // Without rows in memory, everything applied so far is in files.
         let before = |first: WalPosition| WalPosition(first.0.saturating_sub(1));
-        let flushed = state.oldest_in_memory().map_or(state.last, before);
-        let files = state.files.iter().chain(new).map(|file| file.id()).collect::<Vec<SegmentId>>();
+        let flushed = places.oldest_in_memory().map_or(places.last, before);
+        let files = places.files.iter().chain(new).map(|file| file.id()).collect::<Vec<SegmentId>>();
         submit(&FlushRecord { upto: upto.unwrap_or(flushed), files })
     }
 
     /// Runs `submit` under the lock, so that its record follows those of earlier changes.
     pub(crate) fn in_order<T>(&self, submit: impl FnOnce() -> T) -> T {
-        let _state = self.lock();
+        let _state = self.places.lock();
         submit()
     }
 
     /// Ends the flush of the oldest frozen rows. `logged` is the position of the record that lists their files, if it
     /// is written already.
     pub(crate) fn finish_flush(&self, files: Vec<Arc<SegmentFile>>, logged: Option<WalPosition>) {
-        let mut state = self.lock();
-        if !state.frozen.is_empty() {
-            let copy = state.frozen.remove(0).copy.get().cloned();
-            state.obsolete.extend(copy);
-            state.attempts.finish_flush(files.iter().map(|file| file.id()).collect());
+        let mut places = self.places.lock();
+        if !places.frozen.is_empty() {
+            let copy = places.frozen.remove(0).copy.get().cloned();
+            places.obsolete.extend(copy);
+            places.attempts.finish_flush(files.iter().map(|file| file.id()).collect());
         }
-        state.files.extend(files);
-        state.files_logged = logged;
+        places.files.extend(files);
+        places.files_logged = logged;
     }
 
     /// Notes that a push in the arena was logged again at this position.
     pub(crate) fn note_copied_push(&self, position: WalPosition) {
-        let mut state = self.lock();
-        state.last = state.last.max(position);
+        let mut places = self.places.lock();
+        places.last = places.last.max(position);
     }
 
     /// Notes that the arena needs no log record before this position: all were logged again.
     pub(crate) fn release_log_before(&self, position: WalPosition) {
-        if let Some(pushes) = &mut self.lock().pushes {
+        if let Some(pushes) = &mut self.places.lock().pushes {
             pushes.first = pushes.first.max(position);
         }
     }
 
     /// Notes that the record at this position lists all files.
     pub(crate) fn set_files_logged(&self, position: WalPosition) {
-        self.lock().files_logged = Some(position);
+        self.places.lock().files_logged = Some(position);
     }
 
     /// From now on, queries get the name of the segment instead of the rows of its file. Returns the attempts that are
     /// now completely in the object store.
     pub(crate) fn hand_over(&self, segment: Arc<HandedOverSegment>) -> Option<FlushedAttempts> {
-        let mut state = self.lock();
-        state.files.retain(|file| file.id() != segment.file_id());
-        let uploaded = state.attempts.hand_over(segment.file_id(), &segment.entry);
-        state.handed_over.push(segment);
+        let mut places = self.places.lock();
+        places.files.retain(|file| file.id() != segment.file_id());
+        let uploaded = places.attempts.hand_over(segment.file_id(), &segment.entry);
+        places.handed_over.push(segment);
         uploaded
     }
 
     /// Notes a replayed attempt whose rows are in segments already.
     pub(crate) fn note_flushed_earlier(&self, attempt: &Attempt) {
-        self.lock().attempts.note_flushed_earlier(attempt);
+        self.places.lock().attempts.note_flushed_earlier(attempt);
     }
 
     /// Attempts that the node has, and of which this backup may keep copies.
     pub(crate) fn unsettled(&self, backup: NodeId) -> Vec<AttemptSet> {
-        self.lock().attempts.of_backup(backup)
+        self.places.lock().attempts.of_backup(backup)
     }
 
     pub(crate) fn note_query(&self, now: Monotonic) {
-        self.lock().last_query = Some(now);
+        self.places.lock().last_query = Some(now);
     }
 
     /// Stops naming a segment.
     pub(crate) fn forget_handed_over(&self, file: SegmentId) {
-        self.lock().handed_over.retain(|segment| segment.file_id() != file);
+        self.places.lock().handed_over.retain(|segment| segment.file_id() != file);
     }
 
     /// Files that are not uploaded yet.
     pub(crate) fn files(&self) -> Vec<Arc<SegmentFile>> {
-        self.lock().files.clone()
+        self.places.lock().files.clone()
     }
 
     pub(crate) fn handed_over(&self) -> Vec<Arc<HandedOverSegment>> {
-        self.lock().handed_over.clone()
+        self.places.lock().handed_over.clone()
     }
 
     /// Adds the files that a start has found.
     pub(crate) fn restore(&self, recovered: RecoveredFiles) {
-        let mut state = self.lock();
-        state.files = recovered.files;
-        state.handed_over = recovered.handed_over;
-        state.files_logged = recovered.files_logged;
-        state.last = state.last.max(recovered.upto);
+        let mut places = self.places.lock();
+        places.files = recovered.files;
+        places.handed_over = recovered.handed_over;
+        places.files_logged = recovered.files_logged;
+        places.last = places.last.max(recovered.upto);
     }
 }

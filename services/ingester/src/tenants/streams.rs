@@ -1,11 +1,11 @@
 //! Active streams of a tenant: their number and their rate limits.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use larch_limits::{LimitsSettings, TokenBucket};
 use larch_types::{Monotonic, StreamId};
+use parking_lot::Mutex;
 
 /// How long a stream stays active after its last push. It is the same in Loki.
 const ACTIVE_FOR: Duration = Duration::from_mins(30);
@@ -15,10 +15,10 @@ const ACTIVE_FOR: Duration = Duration::from_mins(30);
 const SEARCH_EVERY: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
-pub(crate) struct Streams(Mutex<State>);
+pub(crate) struct Streams(Mutex<StreamTable>);
 
 #[derive(Debug, Default)]
-struct State {
+struct StreamTable {
     streams: HashMap<StreamId, ActiveStream>,
     /// Number of streams by [`StreamLimits::group`].
     counts: HashMap<Box<str>, usize>,
@@ -113,18 +113,13 @@ impl<'l> StreamLimits<'l> {
 }
 
 impl Streams {
-    /// A poisoned lock is harmless: no code under it can panic halfway through a change.
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns the number of primaries that share the tenant's limit. It rises late, because streams that have moved to
     /// a new primary stay active here for a while.
     pub(crate) fn count_primaries(&self, of_push: u32, now: Monotonic) -> u32 {
-        let mut state = self.lock();
-        match state.primaries {
+        let mut table = self.0.lock();
+        match table.primaries {
             Some((count, at)) if count < of_push && now.since(at) < ACTIVE_FOR => count,
-            _ => state.primaries.insert((of_push, now)).0,
+            _ => table.primaries.insert((of_push, now)).0,
         }
     }
 
@@ -135,12 +130,12 @@ impl Streams {
         limits: StreamLimits<'_>,
         now: Monotonic,
     ) -> Result<(), StreamRefusal> {
-        let mut state = self.lock();
-        if state.is_full(limits) && !state.streams.contains_key(&push.id) {
-            if state.searched.is_none_or(|searched| now.since(searched) >= SEARCH_EVERY) {
-                state.forget_idle(now);
+        let mut table = self.0.lock();
+        if table.is_full(limits) && !table.streams.contains_key(&push.id) {
+            if table.searched.is_none_or(|searched| now.since(searched) >= SEARCH_EVERY) {
+                table.forget_idle(now);
             }
-            if state.is_full(limits) {
+            if table.is_full(limits) {
                 return Err(StreamRefusal::TooManyStreams);
             }
         }
@@ -148,7 +143,7 @@ impl Streams {
         let (rate, burst) =
             (limits.rate as f64 * f64::from(shards), limits.burst.saturating_mul(u64::from(shards)));
         let new = || TokenBucket::new(rate, burst, now);
-        let stream = state.find_or_create(push.id, push.label_bytes, limits.group, now, new);
+        let stream = table.find_or_create(push.id, push.label_bytes, limits.group, now, new);
         stream.last_push = now;
         stream.bucket.set(now, rate, burst);
         let is_free = limits.rate == 0;
@@ -157,28 +152,28 @@ impl Streams {
 
     /// Gives the bytes of a push back to the rate limit. For pushes that were refused after [`Streams::admit`].
     pub(crate) fn refund(&self, id: StreamId, bytes: u64, now: Monotonic) {
-        if let Some(stream) = self.lock().streams.get_mut(&id) {
+        if let Some(stream) = self.0.lock().streams.get_mut(&id) {
             stream.bucket.give_back(now, bytes);
         }
     }
 
     pub(crate) fn is_active(&self, id: StreamId) -> bool {
-        self.lock().streams.contains_key(&id)
+        self.0.lock().streams.contains_key(&id)
     }
 
     /// Counts a stream whose rows were replayed from the log.
     pub(crate) fn restore(&self, id: StreamId, label_bytes: usize, limits: StreamLimits<'_>, now: Monotonic) {
         let bucket = || TokenBucket::new(limits.rate as f64, limits.burst, now);
-        self.lock().find_or_create(id, label_bytes, limits.group, now, bucket);
+        self.0.lock().find_or_create(id, label_bytes, limits.group, now, bucket);
     }
 
     pub(crate) fn forget_idle(&self, now: Monotonic) {
-        self.lock().forget_idle(now);
+        self.0.lock().forget_idle(now);
     }
 
     pub(crate) fn counts(&self) -> StreamCounts {
-        let state = self.lock();
-        let State { streams, label_bytes, created, removed, .. } = &*state;
+        let table = self.0.lock();
+        let StreamTable { streams, label_bytes, created, removed, .. } = &*table;
         StreamCounts {
             active: streams.len(),
             label_bytes: *label_bytes,
@@ -188,7 +183,7 @@ impl Streams {
     }
 }
 
-impl State {
+impl StreamTable {
     fn is_full(&self, limits: StreamLimits<'_>) -> bool {
         let counted = self.counts.get(limits.group).copied().unwrap_or(0);
         limits.max_streams > 0 && counted >= limits.max_streams

@@ -6,13 +6,14 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::select;
 use larch_runtime::{Random, Scope};
 use larch_types::{Monotonic, SegmentId, TenantId};
 use larch_wal::Dir;
+use parking_lot::Mutex;
 use tracing::warn;
 
 use super::Uploader;
@@ -39,34 +40,26 @@ pub(super) struct Entry {
 }
 
 impl HandOverList {
-    fn named(&self) -> MutexGuard<'_, VecDeque<Entry>> {
-        self.named.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn unremoved(&self) -> MutexGuard<'_, Vec<Entry>> {
-        self.unremoved.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn add(&self, tenant: &Arc<Tenant>, segment: Arc<HandedOverSegment>) {
-        self.named().push_back(Entry { tenant: Arc::clone(tenant), segment });
+        self.named.lock().push_back(Entry { tenant: Arc::clone(tenant), segment });
     }
 
     pub(super) fn all(&self) -> Vec<Entry> {
-        self.named().iter().cloned().collect()
+        self.named.lock().iter().cloned().collect()
     }
 
     pub(super) fn newest(&self) -> Option<Entry> {
-        self.named().back().cloned()
+        self.named.lock().back().cloned()
     }
 
     pub(super) fn sample(&self, random: &Random) -> Option<Entry> {
-        let all = self.named();
+        let all = self.named.lock();
         all.get(random.below(all.len().max(1) as u64) as usize).cloned()
     }
 
     /// The segments that were named for long enough, except those whose files queries still read.
     pub(super) fn due(&self, now: Monotonic, keep: Duration) -> Vec<Entry> {
-        let all = self.named();
+        let all = self.named.lock();
         let old = all.iter().take_while(|entry| now.since(entry.segment.since) >= keep);
         old.filter(|entry| !entry.segment.is_file_in_use()).cloned().collect()
     }
@@ -74,7 +67,7 @@ impl HandOverList {
     /// The oldest segments with files that can be removed, until their sizes add up to `bytes`.
     fn oldest_files(&self, mut bytes: u64) -> Vec<Entry> {
         let mut oldest = Vec::new();
-        for entry in self.named().iter() {
+        for entry in self.named.lock().iter() {
             if bytes == 0 {
                 break;
             }
@@ -119,16 +112,16 @@ pub(super) async fn forget(uploader: &Uploader, due: Vec<Entry>) {
     }
     let files: BTreeSet<SegmentId> = forgotten.iter().map(|entry| entry.segment.file_id()).collect();
     if !files.is_empty() {
-        uploader.handed_over.named().retain(|entry| !files.contains(&entry.segment.file_id()));
+        uploader.handed_over.named.lock().retain(|entry| !files.contains(&entry.segment.file_id()));
     }
     for Entry { tenant, segment } in &forgotten {
         tenant.rows.forget_handed_over(segment.file_id());
         uploader.shared.files.footers.remove(segment.file_id());
     }
-    forgotten.append(&mut uploader.handed_over.unremoved());
+    forgotten.append(&mut uploader.handed_over.unremoved.lock());
     remove_files(uploader, &forgotten).await;
     forgotten.retain(|entry| !entry.segment.is_file_removed());
-    uploader.handed_over.unremoved().append(&mut forgotten);
+    uploader.handed_over.unremoved.lock().append(&mut forgotten);
 }
 
 /// The entries are of one tenant.

@@ -3,10 +3,10 @@
 //! They are only in memory. A backup that misses one adopts the rows later, and compaction removes the duplicates.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use larch_proto::Settlement;
 use larch_types::{NodeId, TenantId};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::tenants::FlushedAttempts;
@@ -22,7 +22,7 @@ pub(crate) struct Outbox {
 
 impl Outbox {
     pub(super) fn add(&self, tenant: &TenantId, flush: FlushedAttempts) {
-        let mut queues = self.lock();
+        let mut queues = self.queues.lock();
         for (backup, attempts) in flush.by_backup {
             let queue = queues.entry(backup).or_default();
             if queue.len() < MAX_WAITING {
@@ -38,22 +38,18 @@ impl Outbox {
 
     /// The backups with waiting settlements.
     pub(crate) fn backups(&self) -> Vec<NodeId> {
-        self.lock().keys().copied().collect()
+        self.queues.lock().keys().copied().collect()
     }
 
     pub(crate) fn oldest(&self, backup: NodeId, count: usize) -> Vec<Settlement> {
-        self.lock().get(&backup).into_iter().flatten().take(count).cloned().collect()
+        self.queues.lock().get(&backup).into_iter().flatten().take(count).cloned().collect()
     }
 
     pub(crate) fn remove_oldest(&self, backup: NodeId, count: usize) {
-        let mut queues = self.lock();
+        let mut queues = self.queues.lock();
         match queues.get_mut(&backup) {
             Some(queue) if queue.len() > count => drop(queue.drain(..count)),
             _ => drop(queues.remove(&backup)),
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, VecDeque<Settlement>>> {
-        self.queues.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,10 +1,11 @@
 //! Queue of segment files to upload. The disk that holds the files bounds its length.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use larch_runtime::OrderedWatch;
 use larch_types::Monotonic;
+use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
 use crate::segment_file::SegmentFile;
@@ -18,14 +19,14 @@ pub(super) struct Task {
 }
 
 pub(super) struct Queue {
-    state: Mutex<State>,
+    tasks: Mutex<Tasks>,
     wake: Notify,
     /// Number of attempts that have ended.
     attempts: OrderedWatch<u64>,
 }
 
 #[derive(Default)]
-struct State {
+struct Tasks {
     ready: VecDeque<Task>,
     /// Failed tasks by the time of their retry. The number makes keys unique.
     retries: BTreeMap<(Monotonic, u64), Task>,
@@ -34,38 +35,33 @@ struct State {
 
 impl Default for Queue {
     fn default() -> Self {
-        Self { state: Mutex::default(), wake: Notify::new(), attempts: OrderedWatch::new(0) }
+        Self { tasks: Mutex::default(), wake: Notify::new(), attempts: OrderedWatch::new(0) }
     }
 }
 
 impl Queue {
-    /// A poisoned lock is harmless: no code under it can panic halfway through a change.
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn add(&self, tenant: &Arc<Tenant>, files: &[Arc<SegmentFile>]) {
         let task = |file| Task { tenant: Arc::clone(tenant), file: Arc::clone(file), attempts: 0 };
-        self.lock().ready.extend(files.iter().map(task));
+        self.tasks.lock().ready.extend(files.iter().map(task));
         self.wake.notify_one();
     }
 
     /// The next task that is due. Retries come first.
     pub(super) fn take(&self, now: Monotonic) -> Option<Task> {
-        let mut state = self.lock();
-        if state.retries.first_key_value().is_some_and(|((due, _), _)| *due <= now) {
-            return state.retries.pop_first().map(|(_, task)| task);
+        let mut tasks = self.tasks.lock();
+        if tasks.retries.first_key_value().is_some_and(|((due, _), _)| *due <= now) {
+            return tasks.retries.pop_first().map(|(_, task)| task);
         }
-        state.ready.pop_front()
+        tasks.ready.pop_front()
     }
 
     /// Ends a failed attempt.
     pub(super) fn put_back(&self, task: Task, due: Monotonic) {
-        let mut state = self.lock();
-        let number = state.next_number;
-        state.next_number += 1;
-        state.retries.insert((due, number), task);
-        drop(state);
+        let mut tasks = self.tasks.lock();
+        let number = tasks.next_number;
+        tasks.next_number += 1;
+        tasks.retries.insert((due, number), task);
+        drop(tasks);
         self.attempts.modify(|count| *count += 1);
     }
 
@@ -76,15 +72,15 @@ impl Queue {
 
     /// When the first retry is due.
     pub(super) fn next_due(&self) -> Option<Monotonic> {
-        self.lock().retries.first_key_value().map(|((due, _), _)| *due)
+        self.tasks.lock().retries.first_key_value().map(|((due, _), _)| *due)
     }
 
     /// Makes all retries due now.
     pub(super) fn retry_now(&self) {
-        let mut state = self.lock();
-        let retries = std::mem::take(&mut state.retries);
-        state.ready.extend(retries.into_values());
-        drop(state);
+        let mut tasks = self.tasks.lock();
+        let retries = std::mem::take(&mut tasks.retries);
+        tasks.ready.extend(retries.into_values());
+        drop(tasks);
         self.wake.notify_one();
     }
 

@@ -3,11 +3,11 @@
 //! A rewrite keeps a core busy for a second or two, and needs memory for the file, its rows and the result. After an
 //! outage of the store, thousands of files may need one, and each rewrite that the store then refuses is wasted.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use larch_runtime::Env;
 use larch_types::Monotonic;
+use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 /// Even on two cores, one stays free for pushes and queries.
@@ -34,10 +34,6 @@ impl RewriteGate {
         Self { env, permits: Semaphore::new(PARALLEL), refused_at: Mutex::default(), pause }
     }
 
-    fn refused_at(&self) -> MutexGuard<'_, Option<Monotonic>> {
-        self.refused_at.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Waits for the current rewrite. Returns `None` if the store refused the last one a short while ago.
     ///
     /// # Cancel safety
@@ -46,13 +42,13 @@ impl RewriteGate {
         // Fails only if the semaphore is closed, which never happens.
         let permit = self.permits.acquire().await.ok()?;
         let now = self.env.clock.monotonic();
-        let is_paused = self.refused_at().is_some_and(|at| now.since(at) < self.pause);
+        let is_paused = self.refused_at.lock().is_some_and(|at| now.since(at) < self.pause);
         (!is_paused).then_some(RewritePermit { gate: self, has_succeeded: false, _permit: permit })
     }
 
     /// Ends the pause after a refusal.
     pub(super) fn open(&self) {
-        *self.refused_at() = None;
+        *self.refused_at.lock() = None;
     }
 }
 
@@ -66,7 +62,7 @@ impl Drop for RewritePermit<'_> {
     /// An attempt that ends early, for example by its timeout, counts as a refusal.
     fn drop(&mut self) {
         let now = self.gate.env.clock.monotonic();
-        *self.gate.refused_at() = (!self.has_succeeded).then_some(now);
+        *self.gate.refused_at.lock() = (!self.has_succeeded).then_some(now);
     }
 }
 

@@ -1,13 +1,14 @@
 //! A client that pushes numbered lines and checks every answer against what it has pushed.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 
 use axum::Router;
 use axum::body::{Body, to_bytes};
 use http::Request;
 use larch_runtime::Random;
 use larch_testkit::http::with_query;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tower::ServiceExt;
 
@@ -110,21 +111,21 @@ impl Client {
 
     /// Pushes new rows. Returns whether they were acknowledged.
     pub(crate) async fn push(&self, gateway: &Router, tenant: usize, count: u64) -> bool {
-        let first = self.models()[tenant].sent;
-        self.models()[tenant].sent += count;
+        let first = self.models.lock()[tenant].sent;
+        self.models.lock()[tenant].sent += count;
         self.push_rows(gateway, tenant, first..first + count).await
     }
 
     /// Pushes the last rows again, as a client does after an error.
     pub(crate) async fn repeat(&self, gateway: &Router, tenant: usize, count: u64) -> bool {
-        let end = self.models()[tenant].sent;
+        let end = self.models.lock()[tenant].sent;
         end == 0 || self.push_rows(gateway, tenant, end.saturating_sub(count)..end).await
     }
 
     async fn push_rows(&self, gateway: &Router, tenant: usize, rows: std::ops::Range<u64>) -> bool {
         let mut lines = Vec::new();
         for row in rows.clone() {
-            let (model, line) = (&mut self.models()[tenant], self.line(row));
+            let (model, line) = (&mut self.models.lock()[tenant], self.line(row));
             model.pushes.entry(row).or_default().push(rows.start);
             model.pushed_bytes += line.len() as u64;
             lines.push((if self.has_ties { row / 3 } else { row }, line));
@@ -132,17 +133,17 @@ impl Client {
         let status = push_lines(gateway, tenant, lines).await;
         assert!(status == 204 || status == 429 || status >= 500, "{status}");
         if status == 204 {
-            self.models()[tenant].acknowledged.extend(rows);
+            self.models.lock()[tenant].acknowledged.extend(rows);
         }
         status == 204
     }
 
     /// Deletes a row, which need not exist yet.
     pub(crate) async fn delete(&self, compactor: &Router, tenant: usize, row: u64) {
-        self.models()[tenant].maybe_deleted.insert(row);
+        self.models.lock()[tenant].maybe_deleted.insert(row);
         let path = with_range("/loki/api/v1/delete", &format!(r#"{{app!=""}} |= "<{row}>""#));
         if send(compactor, Request::post(path), TENANTS[tenant], String::new()).await.0 == 204 {
-            self.models()[tenant].deleted.insert(row);
+            self.models.lock()[tenant].deleted.insert(row);
         }
     }
 
@@ -153,8 +154,8 @@ impl Client {
         tenant: usize,
         search: usize,
     ) -> Result<BTreeSet<u64>, String> {
-        let acknowledged = self.models()[tenant].acknowledged.clone();
-        let deleted = self.models()[tenant].deleted.clone();
+        let acknowledged = self.models.lock()[tenant].acknowledged.clone();
+        let deleted = self.models.lock()[tenant].deleted.clone();
         let (filter, direction) = SEARCHES[search];
         let path = with_range("/loki/api/v1/query_range", &format!(r#"{{app!=""}} {filter}"#))
             + "&limit=5000&direction="
@@ -172,11 +173,11 @@ impl Client {
                 assert!(found.insert(row), "row {row} is returned twice");
                 assert!(value[1] == self.line(row), "row {row} has changed");
                 for earlier in values[..place].iter().filter(|earlier| earlier[0] == value[0]) {
-                    self.models()[tenant].check_tie(row_of(earlier), row);
+                    self.models.lock()[tenant].check_tie(row_of(earlier), row);
                 }
             }
         }
-        let model = &self.models()[tenant];
+        let model = &self.models.lock()[tenant];
         let lost: Vec<_> =
             acknowledged.difference(&found).filter(|row| !model.maybe_deleted.contains(row)).collect();
         assert!(lost.is_empty(), "acknowledged rows of {} are missing: {lost:?}", TENANTS[tenant]);
@@ -187,12 +188,12 @@ impl Client {
 
     /// Like [`Client::query`], for a sum over all rows.
     pub(crate) async fn total(&self, gateway: &Router, tenant: usize, total: Total) -> Result<u64, String> {
-        let acknowledged = self.models()[tenant].acknowledged.clone();
-        let deleted = self.models()[tenant].deleted.clone();
+        let acknowledged = self.models.lock()[tenant].acknowledged.clone();
+        let deleted = self.models.lock()[tenant].deleted.clone();
         let path = with_range(&format!("/loki/api/v1/{}", total.path), total.query);
         let sum =
             sum_at(&get(gateway, tenant, format!("{path}&time={}", MIDNIGHT + 300)).await?, total.place);
-        let model = &self.models()[tenant];
+        let model = &self.models.lock()[tenant];
         let least = self.sum(total, acknowledged.difference(&model.maybe_deleted).copied());
         let possible = least..=self.sum(total, (0..model.sent).filter(|row| !deleted.contains(row)));
         assert!(
@@ -210,29 +211,25 @@ impl Client {
 
     /// The acknowledged rows that nobody tried to delete.
     pub(crate) fn durable_rows(&self, tenant: usize) -> Rows {
-        let model = &self.models()[tenant];
+        let model = &self.models.lock()[tenant];
         model.acknowledged.difference(&model.maybe_deleted).map(|row| (tenant, *row)).collect()
     }
 
     pub(crate) fn may_vanish(&self, tenant: usize, row: u64) -> bool {
-        row == EXPIRED || self.models()[tenant].maybe_deleted.contains(&row)
+        row == EXPIRED || self.models.lock()[tenant].maybe_deleted.contains(&row)
     }
 
     /// The number of the next new row.
     pub(crate) fn next_row(&self, tenant: usize) -> u64 {
-        self.models()[tenant].sent
+        self.models.lock()[tenant].sent
     }
 
     pub(crate) fn pushed_bytes(&self) -> u64 {
-        self.models().iter().map(|model| model.pushed_bytes).sum()
+        self.models.lock().iter().map(|model| model.pushed_bytes).sum()
     }
 
     fn line(&self, row: u64) -> String {
         format!("<{row}>{}", if row == LARGE_ROW { &self.filler } else { "" })
-    }
-
-    fn models(&self) -> MutexGuard<'_, [Model; 2]> {
-        self.models.lock().expect("no check has failed")
     }
 }
 

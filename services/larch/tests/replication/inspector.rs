@@ -3,10 +3,11 @@
 //! Queries miss a row only when its last copy is gone. The inspector fails as soon as it has too few.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 
 use larch_testkit::sim::{SimDir, World};
 use larch_wal::Dir;
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::bucket::TenantObjects;
 use crate::client::Client;
@@ -27,11 +28,11 @@ const MAX_OBJECTS: usize = 1000;
 pub(crate) struct Inspector {
     world: World,
     client: Client,
-    state: Arc<Mutex<State>>,
+    findings: Arc<Mutex<Findings>>,
 }
 
 #[derive(Default)]
-pub(crate) struct State {
+pub(crate) struct Findings {
     reader: RowReader,
     /// The main directory and the backup directory of each ingester.
     disks: Vec<[Disk; 2]>,
@@ -53,8 +54,8 @@ struct Disk {
 
 impl Inspector {
     pub(crate) fn new(world: &World, client: &Client, ingesters: &[Machine]) -> Self {
-        let state = State { disks: ingesters.iter().map(disks_of).collect(), ..State::default() };
-        Self { world: world.clone(), client: client.clone(), state: Arc::new(Mutex::new(state)) }
+        let findings = Findings { disks: ingesters.iter().map(disks_of).collect(), ..Findings::default() };
+        Self { world: world.clone(), client: client.clone(), findings: Arc::new(Mutex::new(findings)) }
     }
 
     pub(crate) async fn run(self) {
@@ -66,18 +67,18 @@ impl Inspector {
 
     /// Wipes or damages the disks of a stopped ingester. The cluster is not to blame for the copies that this costs.
     pub(crate) fn destroy(&self, number: usize, machine: &mut Machine, harm: impl FnOnce(&mut Machine)) {
-        let mut state = self.inspect();
+        let mut findings = self.inspect();
         harm(machine);
-        let lost = std::mem::replace(&mut state.disks[number], disks_of(machine));
-        state.destroyed.extend(lost.map(|disk| (disk.zone, disk.rows)));
+        let lost = std::mem::replace(&mut findings.disks[number], disks_of(machine));
+        findings.destroyed.extend(lost.map(|disk| (disk.zone, disk.rows)));
     }
 
     /// Panics if an acknowledged row is neither on the synced disks of a quorum nor in a live segment.
-    pub(crate) fn inspect(&self) -> MutexGuard<'_, State> {
-        let mut state = self.state.lock().expect("no inspection has failed");
-        self.read_changes(&mut state);
-        state.inspections += 1;
-        for (tenant, objects) in state.tenants.iter().enumerate() {
+    pub(crate) fn inspect(&self) -> MutexGuard<'_, Findings> {
+        let mut findings = self.findings.lock();
+        self.read_changes(&mut findings);
+        findings.inspections += 1;
+        for (tenant, objects) in findings.tenants.iter().enumerate() {
             for (_, row) in objects.added.difference(&objects.live) {
                 assert!(
                     self.client.may_vanish(tenant, *row),
@@ -85,19 +86,19 @@ impl Inspector {
                 );
             }
             for row in self.client.durable_rows(tenant).difference(&objects.live) {
-                let holders = state.disks.iter().flatten().filter(|disk| disk.rows.contains(row));
+                let holders = findings.disks.iter().flatten().filter(|disk| disk.rows.contains(row));
                 let mut zones: BTreeSet<&str> = holders.map(|disk| disk.zone).collect();
                 assert!(!zones.is_empty(), "row {row:?} is on no disk");
                 zones.extend(
-                    state.destroyed.iter().filter(|(_, rows)| rows.contains(row)).map(|(zone, _)| zone),
+                    findings.destroyed.iter().filter(|(_, rows)| rows.contains(row)).map(|(zone, _)| zone),
                 );
                 assert!(zones.len() >= QUORUM, "row {row:?} is only in zone {zones:?}");
             }
         }
-        state
+        findings
     }
 
-    fn read_changes(&self, State { reader, disks, store_version, paths, tenants, .. }: &mut State) {
+    fn read_changes(&self, Findings { reader, disks, store_version, paths, tenants, .. }: &mut Findings) {
         for (disk, read) in disks
             .iter_mut()
             .flat_map(|pair| pair.iter_mut().zip([RowReader::main_disk, RowReader::backup_disk]))

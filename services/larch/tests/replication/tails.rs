@@ -1,7 +1,7 @@
 //! Live tails get every acknowledged row, or are told that they may have missed some.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use futures_util::StreamExt;
 use hyper::server::conn::http1;
@@ -9,6 +9,7 @@ use hyper_util::rt::TokioIo;
 use hyper_util::service::TowerToHyperService;
 use larch_runtime::Scope;
 use larch_testkit::http::with_query;
+use parking_lot::Mutex;
 use serde_json::Value;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
@@ -19,14 +20,14 @@ use crate::schedules::{MINUTE, P, READER, THREE, schedule};
 
 /// A tail of the first tenant. It is closed when dropped.
 pub(crate) struct Tail {
-    received: Arc<Mutex<Received>>,
+    received: Arc<Mutex<Frames>>,
     /// Rows from before the tail, or from pushes that ran when it began.
     first_row: u64,
     scope: Scope,
 }
 
 #[derive(Debug, Clone, Default)]
-struct Received {
+struct Frames {
     rows: BTreeSet<u64>,
     dropped: usize,
     is_closed: bool,
@@ -43,15 +44,15 @@ impl Tail {
         let mut request = url.into_client_request().expect("a request");
         request.headers_mut().insert("x-scope-orgid", TENANTS[0].parse().expect("a header"));
         let (mut socket, _) = tokio_tungstenite::client_async(request, client).await.expect("a tail");
-        let received = Arc::new(Mutex::new(Received::default()));
+        let received = Arc::new(Mutex::new(Frames::default()));
         let (inner, shared) = (scope.clone(), Arc::clone(&received));
         scope.spawn("tail client", async move {
             while let Some(Some(Ok(message))) = inner.until_cancelled(socket.next()).await {
                 if let Message::Text(text) = message {
-                    shared.lock().expect("a lock").add(&serde_json::from_str(&text).expect("a frame"));
+                    shared.lock().add(&serde_json::from_str(&text).expect("a frame"));
                 }
             }
-            shared.lock().expect("a lock").is_closed = true;
+            shared.lock().is_closed = true;
         });
         cluster.sleep(5).await;
         Self { received, first_row: cluster.client.next_row(0), scope }
@@ -59,7 +60,7 @@ impl Tail {
 
     /// Panics if the tail lacks a row and was not told. Returns whether it was told.
     pub(crate) fn check(&self, cluster: &Cluster) -> bool {
-        let received = self.received.lock().expect("a lock").clone();
+        let received = self.received.lock().clone();
         let mut missing: Vec<u64> = cluster.client.durable_rows(0).iter().map(|(_, row)| *row).collect();
         missing.retain(|row| *row >= self.first_row && !received.rows.contains(row));
         let is_told = received.dropped > 0 || received.is_closed;
@@ -74,7 +75,7 @@ impl Drop for Tail {
     }
 }
 
-impl Received {
+impl Frames {
     fn add(&mut self, frame: &Value) {
         let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
         for value in list(&frame["streams"]).iter().flat_map(|stream| list(&stream["values"])) {

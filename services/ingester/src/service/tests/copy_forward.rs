@@ -137,12 +137,12 @@ fn begin(world: &World) -> Result<TestNode, larch_runtime::StartError> {
 }
 
 /// Pushes a few rows of one tenant, then rows of another until the first are copied, and flushes in the end.
-async fn script(world: &World, node: &TestNode, acknowledged: &std::sync::Mutex<BTreeSet<String>>) {
+async fn script(world: &World, node: &TestNode, acknowledged: &parking_lot::Mutex<BTreeSet<String>>) {
     let filler = "x".repeat(7000);
     for round in 0..3_u64 {
         let line = format!("round {round}");
         if append_to(node, "acme", round, &line).await.is_ok() {
-            acknowledged.lock().unwrap().insert(line);
+            acknowledged.lock().insert(line);
         }
         for number in 0..5 {
             drop(append_to(node, "other", round * 5 + number, &format!("{round} {number}{filler}")).await);
@@ -162,7 +162,7 @@ fn a_crash_at_any_step_loses_and_duplicates_nothing() {
     for calls in 0..2000 {
         let ((finished, copied), _) = run(calls, |world| async move {
             world.fuse.blow_after(calls);
-            let acknowledged = std::sync::Mutex::new(BTreeSet::new());
+            let acknowledged = parking_lot::Mutex::new(BTreeSet::new());
             let (mut finished, mut copied) = (false, 0);
             if let Ok(node) = begin(&world) {
                 let running = Box::pin(script(&world, &node, &acknowledged));
@@ -174,7 +174,7 @@ fn a_crash_at_any_step_loses_and_duplicates_nothing() {
                 world.wal_dir.power_cut();
             }
             world.fuse.reset();
-            let acknowledged = acknowledged.into_inner().unwrap();
+            let acknowledged = acknowledged.into_inner();
             for _ in 0..2 {
                 let node = begin(&world).unwrap();
                 let found = rows(&node.service).await.unwrap();

@@ -151,10 +151,10 @@ fn readable_rows_of_a_damaged_file_are_restored() {
 }
 
 /// Pushes rows before and after the tenant is set aside.
-async fn script(world: &World, node: &TestNode, acknowledged: &std::sync::Mutex<Vec<String>>) {
+async fn script(world: &World, node: &TestNode, acknowledged: &parking_lot::Mutex<Vec<String>>) {
     for (number, line) in ["one", "two", "three"].into_iter().enumerate() {
         if append_line(&node.service, number as u128, number as i64, line).await.is_ok() {
-            acknowledged.lock().unwrap().push(line.to_owned());
+            acknowledged.lock().push(line.to_owned());
         }
         if number == 1 {
             world.wal_dir.refuse_names(Some(".acme.seg-new"));
@@ -177,7 +177,7 @@ fn a_crash_at_any_step_loses_nothing() {
     for calls in 0.. {
         let (finished, _) = run(calls, |world| async move {
             world.fuse.blow_after(calls);
-            let acknowledged = std::sync::Mutex::new(Vec::new());
+            let acknowledged = parking_lot::Mutex::new(Vec::new());
             let mut finished = false;
             let node = try_start(&world, log(), &limits(|_| {}), usize::MAX, &IngesterSettings::default());
             if let Ok(node) = node {
@@ -189,7 +189,7 @@ fn a_crash_at_any_step_loses_nothing() {
             }
             world.fuse.reset();
             world.wal_dir.refuse_names(None);
-            let acknowledged = acknowledged.into_inner().unwrap();
+            let acknowledged = acknowledged.into_inner();
             for _ in 0..2 {
                 let node = begin(&world);
                 world.env.sleep(Duration::from_secs(3)).await;

@@ -16,13 +16,13 @@ fn try_begin(world: &World) -> Result<TestNode, larch_runtime::StartError> {
 }
 
 /// Pushes rows that are synced, flushed, uploaded and removed from a nearly full disk, and rows that may be lost.
-async fn script(world: &World, node: &TestNode, durable: &std::sync::Mutex<Vec<String>>) {
+async fn script(world: &World, node: &TestNode, durable: &parking_lot::Mutex<Vec<String>>) {
     for round in 0..2_u32 {
         for number in 0..4_u32 {
             let line = format!("{round} {number} {}", "x".repeat(200));
             if append_line(&node.service, u128::from(round * 4 + number), 1, &line).await.is_ok() {
                 world.env.sleep(2 * EVERY).await;
-                durable.lock().unwrap().push(line);
+                durable.lock().push(line);
             }
         }
         drop(append_line(&node.service, 9, 1, "may be lost").await);
@@ -41,7 +41,7 @@ fn synced_rows_survive_a_power_loss() {
     let crash_at = |calls: u64, seed: u64| {
         run(seed << 32 | calls, move |world| async move {
             world.fuse.blow_after(calls);
-            let durable = std::sync::Mutex::new(Vec::new());
+            let durable = parking_lot::Mutex::new(Vec::new());
             let mut finished = false;
             match try_begin(&world) {
                 Ok(node) => {
@@ -60,7 +60,7 @@ fn synced_rows_survive_a_power_loss() {
             for wait in [Duration::ZERO, Duration::from_secs(3 * 3600)] {
                 world.env.sleep(wait).await;
                 let found = everywhere(&world, &node).await;
-                for line in durable.lock().unwrap().iter() {
+                for line in durable.lock().iter() {
                     assert!(found.contains_key(line), "{calls} {seed}: {line} is lost");
                 }
             }

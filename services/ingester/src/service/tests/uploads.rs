@@ -329,17 +329,17 @@ fn a_full_budget_refuses_pushes_until_rows_are_uploaded() {
 }
 
 /// Pushes, flushes and uploads rows until only the store has them. Collects the acknowledged lines.
-async fn script(world: &World, node: &TestNode, acknowledged: &std::sync::Mutex<Vec<String>>) {
+async fn script(world: &World, node: &TestNode, acknowledged: &parking_lot::Mutex<Vec<String>>) {
     for number in 0..2_u32 {
         let line = format!("line {number}");
         let time = i64::from(number) * DAY_NANOS;
         if append_line(&node.service, u128::from(number), time, &line).await.is_ok() {
-            acknowledged.lock().unwrap().push(line);
+            acknowledged.lock().push(line);
         }
     }
     drop(flush_and_wait(node).await);
     if append_line(&node.service, 9, 1, "between").await.is_ok() {
-        acknowledged.lock().unwrap().push("between".to_owned());
+        acknowledged.lock().push("between".to_owned());
     }
     drop(flush(&node.service).await);
     world.env.sleep(HOUR * 2).await;
@@ -352,7 +352,7 @@ fn a_crash_at_any_step_loses_and_duplicates_nothing() {
     let crash_at = |calls: u64| {
         run(calls, move |world| async move {
             world.fuse.blow_after(calls);
-            let acknowledged = std::sync::Mutex::new(Vec::new());
+            let acknowledged = parking_lot::Mutex::new(Vec::new());
             let mut finished = false;
             if let Some(node) = try_begin(&world) {
                 let ended = select(
@@ -367,7 +367,7 @@ fn a_crash_at_any_step_loses_and_duplicates_nothing() {
                 world.wal_dir.power_cut();
             }
             world.fuse.reset();
-            let acknowledged: BTreeSet<String> = acknowledged.into_inner().unwrap().into_iter().collect();
+            let acknowledged: BTreeSet<String> = acknowledged.into_inner().into_iter().collect();
             let node = begin(&world);
             for wait in [Duration::ZERO, Duration::from_secs(10), HOUR * 3] {
                 world.env.sleep(wait).await;

@@ -56,10 +56,10 @@ fn a_tail_that_reconnects_soon_misses_nothing() {
     feed.close(listener, at(2));
     feed.offer(&push(2, &[(A, 1, "x kept")]), WalPosition(2), at(3));
     feed.forget_if_abandoned(at(31));
-    assert_eq!(feed.lock().pushes.len(), 2);
+    assert_eq!(feed.buffer.lock().pushes.len(), 2);
     feed.forget_if_abandoned(at(32));
-    assert_eq!(feed.lock().pushes.len(), 0);
-    assert_eq!(feed.lock().bytes, 0);
+    assert_eq!(feed.buffer.lock().pushes.len(), 0);
+    assert_eq!(feed.buffer.lock().bytes, 0);
     feed.offer(&push(3, &[(A, 1, "x unheard")]), WalPosition(3), at(33));
     let (_, start) = feed.listen(filter, Some(WalPosition(1)), WalPosition(3));
     assert_eq!(start, WalPosition(3), "the start tells the tail that pushes are gone");
@@ -77,7 +77,7 @@ fn a_slow_tail_gets_the_number_of_dropped_rows() {
             assert_eq!(lines(feed.read(other, usize::MAX), &filter).1, 2);
         }
     }
-    assert!(feed.lock().bytes <= BUFFER_BYTES);
+    assert!(feed.buffer.lock().bytes <= BUFFER_BYTES);
     let TailRead::Dropped(TailEvent::Dropped { rows, examples, position }) = feed.read(slow, usize::MAX)
     else {
         panic!("no rows were dropped")
@@ -109,7 +109,7 @@ fn tenants_with_tails_share_the_buffer_memory() {
         for position in 1..=9 {
             feed.offer(&push(position, &[(A, 1, &line)]), WalPosition(position as u64), at(0));
         }
-        feed.lock().bytes
+        feed.buffer.lock().bytes
     };
     let first = Feed::new(feeds.clone());
     let (listener, _) = first.listen(Arc::clone(&filter), None, WalPosition(0));
