@@ -4,9 +4,8 @@ use std::error::Error;
 
 const ROOT: &str = "../../proto";
 
-const FILES: [&str; 8] = [
+const FILES: [&str; 7] = [
     "larch/types/v1/types.proto",
-    "larch/ring/v1/ring.proto",
     "larch/ingest/v1/ingest.proto",
     "larch/ingest/v1/replica.proto",
     "larch/ingest/v1/tail.proto",

@@ -4,7 +4,7 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use bytes::Bytes;
-use larch_types::{Address, ErrorKind, NodeId, Span, TenantId, TombstoneId};
+use larch_types::{ErrorKind, NodeId, Span, TenantId, TombstoneId};
 
 /// Error for a message that decodes but has an invalid field.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -23,10 +23,6 @@ impl InvalidMessage {
     /// Adds the enclosing field to the path.
     pub(crate) fn inside(self, field: &str) -> Self {
         Self { field: format!("{field}.{}", self.field), reason: self.reason }
-    }
-
-    pub fn field(&self) -> &str {
-        &self.field
     }
 
     /// User input is validated before it becomes a message, so this is a bug or version mismatch within
@@ -140,14 +136,6 @@ pub(crate) fn tenant(field: &str, text: &str) -> Result<TenantId, InvalidMessage
     Ok(tenant)
 }
 
-/// Parses an address. Empty text becomes `None`.
-pub(crate) fn address(field: &str, text: &str) -> Result<Option<Address>, InvalidMessage> {
-    if text.is_empty() {
-        return Ok(None);
-    }
-    text.parse().map(Some).map_err(|error| InvalidMessage::new(field, format!("{error}")))
-}
-
 pub(crate) fn span(field: &str, nanos: u64) -> Result<Span, InvalidMessage> {
     i64::try_from(nanos)
         .map(Span::from_nanos)
@@ -177,7 +165,7 @@ mod tests {
         assert_eq!(id("x", &to_id(7)), Ok(7));
         let error = id("x", &Bytes::from_static(b"short")).unwrap_err();
         assert_eq!(error.to_string(), "invalid message: x: 5 bytes, expected 16");
-        assert_eq!(error.inside("b").inside("a[3]").field(), "a[3].b.x");
+        assert_eq!(error.inside("b").inside("a[3]").field, "a[3].b.x");
     }
 
     #[test]

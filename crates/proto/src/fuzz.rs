@@ -4,11 +4,11 @@ use bytes::Bytes;
 use prost::Message;
 
 use crate::{
-    AppendRequest, AppendResponse, Assignment, Attempt, EstimateRequest, FlushRequest, HistogramBatch,
-    HistogramRequest, InstantRequest, InstantResponse, LabelsRequest, Member, NodeStatus, Part, PatternBatch,
-    PatternsRequest, PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest, PlanRequest,
-    PlannedSegment, PullRequest, ReadBatch, ReadHead, ReadRequest, ReplicateResponse, ReportPart,
-    SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart, TextBatch, wire,
+    AppendRequest, AppendResponse, Assignment, Attempt, CompareRequest, EstimateRequest, FlushRequest,
+    HistogramBatch, HistogramRequest, InstantRequest, InstantResponse, LabelsRequest, NodeStatus, Part,
+    PatternBatch, PatternsRequest, PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest,
+    PlanRequest, PlannedSegment, PullRequest, ReadBatch, ReadHead, ReadRequest, ReplicateResponse,
+    ReportPart, SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart, TextBatch, wire,
 };
 
 /// Decodes the message that the first byte selects from the other bytes. Returns whether it is valid.
@@ -46,7 +46,7 @@ const CHECKS: [fn(Bytes) -> bool; 30] = [
     check::<wire::query::PullRequest, PullRequest>,
     check::<wire::query::Assignment, Assignment>,
     check::<wire::query::ReportPart, ReportPart>,
-    check::<wire::ring::Member, Member>,
+    check::<wire::ingest::CompareRequest, CompareRequest>,
     check::<wire::rules::InstantRequest, InstantRequest>,
     check::<wire::rules::InstantResponse, InstantResponse>,
     check::<wire::ingest::Attempt, Attempt>,

@@ -14,7 +14,6 @@ mod fuzz;
 mod histogram;
 mod labels;
 mod matching;
-mod member;
 mod node;
 mod numbers;
 mod part;
@@ -46,7 +45,6 @@ pub use histogram::{
 };
 pub use labels::{LabelsQuery, TextBatch};
 pub use matching::{AccessPolicy, Direction, Needle, NeedleGroup, Selection, Selector};
-pub use member::{Member, MemberState, Role};
 pub use node::{FlushRequest, FlushResponse, StateRequest, StateResponse};
 pub use numbers::{PieceId, RingDigest, WalPosition};
 pub use part::Part;
@@ -77,5 +75,4 @@ pub use text::Text;
 
 // Plain counters need no validation, so the generated types are used directly.
 pub use wire::query::QueryStatistics;
-pub use wire::ring::Load;
 pub use wire::types::Estimate;

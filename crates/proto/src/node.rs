@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use larch_types::TenantId;
+use larch_types::{NodeId, TenantId};
 
-use crate::check::{list, required, tenant, to_list, to_nanos};
-use crate::{InvalidMessage, Member, Selector, WalPosition, wire};
+use crate::check::{list, node_id, tenant, to_id, to_list, to_nanos};
+use crate::{InvalidMessage, Selector, WalPosition, wire};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FlushRequest {
@@ -27,20 +27,10 @@ pub struct FlushResponse {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StateRequest;
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// The age of the data on an ingester's disks. A delete request is processed only when no disk can have its rows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StateResponse {
-    pub member: Member,
-    /// Last applied record.
-    pub wal_position: WalPosition,
-    pub wal_bytes: u64,
-    /// Whether the node is still replaying its WAL.
-    pub replaying: bool,
-    pub tenants: u64,
-    pub streams: u64,
-    /// Rows that are not in an announced segment yet.
-    pub rows: u64,
-    pub raw_bytes: u64,
-    pub uploads_waiting: u64,
+    pub node: NodeId,
     /// The disks of the node have no rows or labels that it received longer ago than this. `None` if it does not know yet.
     pub disk_age: Option<Duration>,
 }
@@ -99,18 +89,7 @@ impl From<wire::ingest::StateRequest> for StateRequest {
 
 impl From<StateResponse> for wire::ingest::StateResponse {
     fn from(state: StateResponse) -> Self {
-        Self {
-            member: Some(state.member.into()),
-            wal_position: state.wal_position.0,
-            wal_bytes: state.wal_bytes,
-            replaying: state.replaying,
-            tenants: state.tenants,
-            streams: state.streams,
-            rows: state.rows,
-            raw_bytes: state.raw_bytes,
-            uploads_waiting: state.uploads_waiting,
-            disk_age_ns: state.disk_age.map(to_nanos),
-        }
+        Self { node_id: to_id(state.node.as_u128()), disk_age_ns: state.disk_age.map(to_nanos) }
     }
 }
 
@@ -118,17 +97,7 @@ impl TryFrom<wire::ingest::StateResponse> for StateResponse {
     type Error = InvalidMessage;
 
     fn try_from(state: wire::ingest::StateResponse) -> Result<Self, InvalidMessage> {
-        Ok(Self {
-            member: required("member", state.member)?,
-            wal_position: WalPosition(state.wal_position),
-            wal_bytes: state.wal_bytes,
-            replaying: state.replaying,
-            tenants: state.tenants,
-            streams: state.streams,
-            rows: state.rows,
-            raw_bytes: state.raw_bytes,
-            uploads_waiting: state.uploads_waiting,
-            disk_age: state.disk_age_ns.map(Duration::from_nanos),
-        })
+        let disk_age = state.disk_age_ns.map(Duration::from_nanos);
+        Ok(Self { node: node_id("node_id", &state.node_id)?, disk_age })
     }
 }

@@ -54,13 +54,12 @@ proptest! {
     }
 
     #[test]
-    fn tail_and_ring_messages_round_trip(seed in prop::collection::vec(any::<u8>(), 0..300)) {
+    fn tail_messages_round_trip(seed in prop::collection::vec(any::<u8>(), 0..300)) {
         let dice = &mut Dice::new(&seed);
         round_trip::<wire::ingest::SubscribeRequest, _>(samples::subscribe_request(dice));
         round_trip::<wire::ingest::TailPart, _>(
             samples::part(dice, samples::tail_start, samples::tail_event),
         );
-        round_trip::<wire::ring::Member, _>(samples::member(dice));
     }
 
     #[test]

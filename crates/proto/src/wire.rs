@@ -15,6 +15,5 @@ mod generated {
 pub use generated::larch::ingest::v1 as ingest;
 pub use generated::larch::plan::v1 as plan;
 pub use generated::larch::query::v1 as query;
-pub use generated::larch::ring::v1 as ring;
 pub use generated::larch::rules::v1 as rules;
 pub use generated::larch::types::v1 as types;

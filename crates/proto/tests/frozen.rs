@@ -1,14 +1,20 @@
-//! Messages may only be extended: `proto/frozen.txt` lists every field, enum value and call that has ever
-//! existed.
+//! Keeps messages compatible: `proto/frozen.txt` lists every field, enum value and call that has ever existed.
+//!
+//! | change | in the .proto file | in frozen.txt |
+//! |---|---|---|
+//! | add | take a new number | add its line |
+//! | rename a field, value or message | keep number and type; only these travel | change the name in its lines |
+//! | retire a field | reserve its number and its name | append ` (retired)` to its line |
+//!
+//! Retire a field only if the previous version accepts messages without it. Calls and services keep their names.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use protox::prost_reflect::{DescriptorPool, FieldDescriptor, MessageDescriptor};
 
-const FILES: [&str; 8] = [
+const FILES: [&str; 7] = [
     "larch/types/v1/types.proto",
-    "larch/ring/v1/ring.proto",
     "larch/ingest/v1/ingest.proto",
     "larch/ingest/v1/replica.proto",
     "larch/ingest/v1/tail.proto",
@@ -17,17 +23,49 @@ const FILES: [&str; 8] = [
     "larch/rules/v1/rules.proto",
 ];
 
+const RETIRED: &str = " (retired)";
+
 #[test]
 fn existing_declarations_are_unchanged() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../proto");
-    let files = protox::compile(FILES, [&root]).unwrap();
-    let now = declarations(&DescriptorPool::from_file_descriptor_set(files).unwrap());
-    let frozen = std::fs::read_to_string(root.join("frozen.txt")).unwrap();
-    let frozen: BTreeSet<String> = frozen.lines().map(str::to_owned).collect();
+    let now = declarations(&compile());
+    let frozen: BTreeSet<String> = frozen().into_iter().filter(|line| !line.ends_with(RETIRED)).collect();
     let changed: Vec<&String> = frozen.difference(&now).collect();
-    assert!(changed.is_empty(), "removed or changed, which breaks running clusters: {changed:#?}");
     let new: Vec<&String> = now.difference(&frozen).collect();
+    assert!(
+        changed.is_empty(),
+        "only a name may change; anything else breaks running clusters: {changed:#?} became {new:#?}"
+    );
     assert!(new.is_empty(), "new declarations: add these lines to proto/frozen.txt, sorted: {new:#?}");
+}
+
+/// The compiler refuses a new field with a reserved number or name.
+#[test]
+fn retired_fields_are_reserved() {
+    let (pool, frozen) = (compile(), frozen());
+    for line in frozen.iter().filter(|line| line.ends_with(RETIRED)) {
+        let words: Vec<&str> = line.split(' ').collect();
+        let (message, name) = words[0].rsplit_once('.').unwrap();
+        let number: u32 = words[2].parse().unwrap();
+        let message = pool.get_message_by_name(message).unwrap();
+        assert!(message.reserved_ranges().any(|range| range.contains(&number)), "reserve the number: {line}");
+        assert!(message.reserved_names().any(|reserved| reserved == name), "reserve the name: {line}");
+    }
+}
+
+#[expect(clippy::expect_used, reason = "the build has compiled the same files")]
+fn compile() -> DescriptorPool {
+    let files = protox::compile(FILES, [root()]).expect("valid .proto files");
+    DescriptorPool::from_file_descriptor_set(files).expect("valid descriptors")
+}
+
+#[expect(clippy::expect_used, reason = "the file is checked in")]
+fn frozen() -> Vec<String> {
+    let text = std::fs::read_to_string(root().join("frozen.txt")).expect("frozen.txt");
+    text.lines().map(str::to_owned).collect()
+}
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../proto")
 }
 
 fn declarations(pool: &DescriptorPool) -> BTreeSet<String> {

@@ -58,5 +58,6 @@ pub trait Ingester: Send + Sync {
     /// Cuts and uploads the rows that the request selects.
     async fn flush(&self, context: CallContext, request: FlushRequest) -> Result<FlushResponse, CallError>;
 
+    /// Tells how old the data on the node's disks is.
     async fn state(&self, context: CallContext) -> Result<StateResponse, CallError>;
 }

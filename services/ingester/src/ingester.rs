@@ -10,10 +10,8 @@
 use std::sync::{Arc, OnceLock};
 
 use larch_launch::{Frame, TenantLimits};
-use larch_membership::Members;
 use larch_runtime::{Env, Scope, StartError};
 use larch_store::{Catalog, Deletes, Store};
-use larch_types::Address;
 use larch_wal::{Dir, LogMetrics, LogSettings, Recovery, SyncMode};
 
 use crate::capacity::{Capacity, DiskUsage};
@@ -56,8 +54,6 @@ pub(crate) struct Ingester {
 pub(crate) struct Setup {
     pub(crate) env: Env,
     pub(crate) limits: TenantLimits,
-    pub(crate) members: Members,
-    pub(crate) address: Address,
     pub(crate) sync: SyncMode,
     pub(crate) settings: IngesterSettings,
     pub(crate) dir: Arc<dyn Dir>,
@@ -70,15 +66,14 @@ pub(crate) struct Setup {
 impl Ingester {
     /// Starts the log and the task that applies pushes.
     pub(crate) fn new(setup: Setup, recovery: Recovery, replayed: ReplayResult, scope: &Scope) -> Self {
-        let Setup { env, limits, members, address, settings, dir, store, catalog, deletes, metrics, .. } =
-            setup;
+        let Setup { env, limits, settings, dir, store, catalog, deletes, metrics, .. } = setup;
         let max_memory_bytes = settings.wal.replay_memory_ceiling.as_usize();
         let started = env.clock.now();
         let log_id = recovery.node();
         let (log, committed) = recovery.start(scope);
         let log = Arc::new(IngesterLog::new(log, setup.sync == SyncMode::Always, replayed.last));
         let origin = Origin { time: env.clock.monotonic(), position: log.last_record() };
-        let node = Node::new(log_id, address, started, members, origin);
+        let node = Node::new(log_id, started, origin);
         let tenants = Arc::new(replayed.tenants);
         let disk = DiskUsage::new(settings.wal.disk_budget.as_u64(), settings.wal.disk_full_threshold);
         let capacity = Capacity::new(Arc::clone(&tenants), Arc::clone(&log), disk, max_memory_bytes);

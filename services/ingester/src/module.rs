@@ -159,8 +159,6 @@ impl IngesterModule {
         let setup = Setup {
             env: frame.env.clone(),
             limits: frame.limits.clone(),
-            members: frame.members.clone(),
-            address: frame.here.clone(),
             sync: self.sync_mode(),
             settings: self.settings.clone(),
             dir,

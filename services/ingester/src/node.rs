@@ -1,18 +1,14 @@
 //! The identity of this ingester.
 
-use larch_membership::Members;
 use larch_proto::{RingDigest, WalPosition};
 use larch_runtime::OrderedWatch;
-use larch_types::{Address, Monotonic, NodeId, Timestamp};
+use larch_types::{Monotonic, NodeId, Timestamp};
 use parking_lot::Mutex;
 
 pub(crate) struct Node {
     /// Names the log and the writer of segments. It lasts as long as the disk.
     pub(crate) log_id: NodeId,
-    /// Where other processes reach this ingester over gRPC.
-    pub(crate) address: Address,
     pub(crate) started: Timestamp,
-    pub(crate) members: Members,
     /// Set when the process has written its last rows.
     pub(crate) has_stopped: OrderedWatch<bool>,
     membership: Mutex<Membership>,
@@ -35,16 +31,10 @@ struct Membership {
 }
 
 impl Node {
-    pub(crate) fn new(
-        log_id: NodeId,
-        address: Address,
-        started: Timestamp,
-        members: Members,
-        origin: Origin,
-    ) -> Self {
+    pub(crate) fn new(log_id: NodeId, started: Timestamp, origin: Origin) -> Self {
         let membership =
             Mutex::new(Membership { id: log_id, digest: RingDigest(0), origin, with_lost_writes: None });
-        Self { log_id, address, started, members, has_stopped: OrderedWatch::default(), membership }
+        Self { log_id, started, has_stopped: OrderedWatch::default(), membership }
     }
 
     /// The id that other services know. In a cluster, it changes when the node has left and joins again.

@@ -1,15 +1,13 @@
 //! gRPC entry point of the ingester. Returns `Unavailable` until the log is replayed.
 
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
 use async_trait::async_trait;
 use larch_proto::{
     AdoptRequest, AppendRequest, AppendResponse, Attempt, CompareRequest, CompareResponse, Estimate,
-    EstimateRequest, FlushRequest, FlushResponse, HistogramBatch, HistogramRequest, LabelsRequest, Load,
-    Member, MemberState, NodeStatus, PatternBatch, PatternsRequest, ReadBatch, ReadHead, ReadRequest,
-    Receipt, ReplicateResponse, Role, SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart,
-    TextBatch,
+    EstimateRequest, FlushRequest, FlushResponse, HistogramBatch, HistogramRequest, LabelsRequest,
+    NodeStatus, PatternBatch, PatternsRequest, ReadBatch, ReadHead, ReadRequest, Receipt, ReplicateResponse,
+    SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart, TextBatch,
 };
 use larch_ring::Roster;
 use larch_rpc::{
@@ -18,7 +16,7 @@ use larch_rpc::{
 use larch_store::is_costly;
 use larch_types::{ErrorKind, TenantId};
 
-use crate::cluster::{Cluster, STALLED_AFTER};
+use crate::cluster::Cluster;
 use crate::flush::flush_on_demand;
 use crate::ingester::Ingester;
 use crate::patterns::{Patterns, PushLines};
@@ -174,7 +172,8 @@ impl IngesterRpc for IngesterService {
     }
 
     async fn state(&self, _: CallContext) -> Result<StateResponse, CallError> {
-        Ok(state(self.ingester()?))
+        let Ingester { shared, turnover, .. } = &**self.ingester()?;
+        Ok(StateResponse { node: shared.node.id(), disk_age: turnover.disk_age(&shared.env) })
     }
 }
 
@@ -238,55 +237,6 @@ impl Tail for IngesterService {
         let is_costly = is_costly(&request.selection, &request.needles);
         let subscribe = async move { ingester.reader.subscribe(&context.tenant, request) };
         self.ingester()?.reader.costly.stream(tenant, is_costly, subscribe).await
-    }
-}
-
-fn state(ingester: &Ingester) -> StateResponse {
-    let (node, log) = (&ingester.shared.node, &ingester.shared.log);
-    let (mut streams, mut rows, mut raw_bytes, mut tenants, mut files) = (0, 0, 0, 0, 0);
-    for tenant in ingester.shared.tenants.all() {
-        let stats = tenant.rows.stats();
-        tenants += 1;
-        streams += stats.streams as u64;
-        rows += stats.rows;
-        raw_bytes += stats.raw_bytes as u64;
-        files += stats.files as u64;
-    }
-    let member = Member {
-        node: node.id(),
-        roles: vec![Role::Ingester],
-        grpc_address: Some(node.address.clone()),
-        http_address: None,
-        zone: node.members.own_process().zone.clone(),
-        state: member_state(ingester.writer.is_stopped(), log.running_call()),
-        tokens: Vec::new(),
-        load: Load { streams, held_bytes: raw_bytes, taken_bytes_per_second: 0 },
-        ring_digest: node.ring_digest(),
-        started: node.started,
-        registered: node.started,
-        version: env!("CARGO_PKG_VERSION").to_owned(),
-    };
-    StateResponse {
-        member,
-        wal_position: log.applied(),
-        wal_bytes: log.used_bytes(),
-        replaying: false,
-        tenants,
-        streams,
-        rows,
-        raw_bytes,
-        uploads_waiting: files,
-        disk_age: ingester.turnover.disk_age(&ingester.shared.env),
-    }
-}
-
-fn member_state(is_leaving: bool, running_call: Option<Duration>) -> MemberState {
-    if is_leaving {
-        MemberState::Leaving
-    } else if running_call.is_some_and(|took| took > STALLED_AFTER) {
-        MemberState::Stalled
-    } else {
-        MemberState::Active
     }
 }
 

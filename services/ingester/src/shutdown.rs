@@ -41,7 +41,7 @@ pub(crate) fn leave_ring(frame: &Frame, node: &Node) {
     if frame.settings.has_cluster() {
         return;
     }
-    node.members.leave(ServiceKind::Ingester, node.id());
+    frame.members.leave(ServiceKind::Ingester, node.id());
     frame.local.remove(&frame.here);
 }
 

@@ -462,8 +462,12 @@ impl History {
         self.query_all().await;
         // The handover of uploaded segments has ended.
         self.world.env.sleep(Duration::from_secs(2400)).await;
-        let state = self.ingester().state(call()).await.expect("an ingester");
-        assert_eq!((state.uploads_waiting, state.rows), (0, 0));
+        let metrics = &self.life.as_ref().expect("an ingester").frame.metrics;
+        let metrics = metrics.encode(larch_telemetry::Format::Prometheus);
+        for name in ["loki_ingester_flush_queue_length ", "loki_ingester_memory_chunks "] {
+            let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.parse::<f64>().ok());
+            assert_eq!(value, Some(0.0), "{name}");
+        }
         self.query_all().await;
         // Starting new readers is slow, so only some histories do it.
         if self.below(8) > 0 {

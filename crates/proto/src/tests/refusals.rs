@@ -6,7 +6,7 @@ use super::dice::Dice;
 use super::samples;
 use crate::{
     AppendRequest, Assignment, FlushRequest, HistogramBatch, HistogramRequest, InvalidMessage, LabelsRequest,
-    Member, Part, PatternsRequest, PlanHead, PlannedSegment, PullRequest, ReadHead, ReadRequest, ReportPart,
+    Part, PatternsRequest, PlanHead, PlannedSegment, PullRequest, ReadHead, ReadRequest, ReportPart,
     RowBatch, SegmentEntry, TextBatch,
 };
 use crate::{ReadBatch, wire};
@@ -222,7 +222,7 @@ fn pieces() {
 }
 
 #[test]
-fn results_and_members() {
+fn results() {
     let series = |steps: Vec<u32>, values: Vec<f64>, remainders: Vec<f64>| {
         let series = wire::query::SampleSeries { labels: Vec::new(), steps, values, remainders };
         let batch = wire::query::SampleBatch { series: vec![series] };
@@ -240,24 +240,4 @@ fn results_and_members() {
     ] {
         assert_eq!(bad, Err(format!("invalid message: samples.series[0].{field}")));
     }
-    let check = |spoil: fn(&mut wire::ring::Member), want: &str| {
-        check::<_, Member>(samples::member(&mut full()), spoil, want);
-    };
-    check(|m| m.tokens = vec![2, 1], "tokens: not ascending");
-    check(|m| m.tokens = vec![1, 1], "tokens: not ascending");
-    check(|m| m.state = 0, &format!("state: {MISSING}"));
-    check(|m| m.roles = vec![0, 99], &format!("roles: {MISSING}"));
-    check(
-        |m| m.grpc_address = "nowhere".into(),
-        r#"grpc_address: not an address, expected host:port: "nowhere""#,
-    );
-}
-
-/// Roles of newer versions do not hide the known ones.
-#[test]
-fn unknown_roles_are_ignored() {
-    let good = samples::member(&mut full());
-    let mut message = wire::ring::Member::from(good.clone());
-    message.roles.push(99);
-    assert_eq!(Member::try_from(message), Ok(good));
 }

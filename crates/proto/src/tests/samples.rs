@@ -14,15 +14,15 @@ use crate::{
     AccessPolicy, AnswerPath, AppendEntry, AppendRequest, AppendResponse, AppendStream, Assignment,
     ChunkBatch, ChunkOffer, ChunkStream, CountedLabels, Direction, DroppedRow, EmbeddedLocation, EntryBatch,
     Estimate, EstimateRequest, Failure, FlushRequest, HistogramBatch, HistogramCell, HistogramGap,
-    HistogramRequest, HistogramSource, LabelSummary, LabelsQuery, LabelsRequest, LevelCount, Load, Member,
-    MemberState, Needle, NeedleGroup, PageRange, Pair, Part, Partition, Pattern, PatternBatch, PatternSample,
-    PatternSeries, PatternsRequest, Piece, PieceId, PieceTenant, PlanEstimateRequest, PlanHead,
-    PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlanScope, PlanTarget, PlannedChunk,
-    PlannedSegment, PullRequest, QueryStatistics, Question, ReadBatch, ReadHead, ReadRequest, RefusalReason,
-    ReplicaSet, ReportHead, ReportPart, ResultEntry, ResultLabels, ResultPart, ResultStream, ResultSummary,
-    RingDigest, Role, Row, RowBatch, SampleSeries, SegmentEntry, Selection, Selector, StateResponse,
-    StreamOutcome, SubscribeRequest, TailEvent, TailStart, Text, TextBatch, TieOrder, Tombstone, WalPoint,
-    WalPosition, wire,
+    HistogramRequest, HistogramSource, LabelSummary, LabelsQuery, LabelsRequest, LevelCount, Needle,
+    NeedleGroup, PageRange, Pair, Part, Partition, Pattern, PatternBatch, PatternSample, PatternSeries,
+    PatternsRequest, Piece, PieceId, PieceTenant, PlanEstimateRequest, PlanHead, PlanHistogramRequest,
+    PlanLabelsRequest, PlanRequest, PlanScope, PlanTarget, PlannedChunk, PlannedSegment, PullRequest,
+    QueryStatistics, Question, ReadBatch, ReadHead, ReadRequest, RefusalReason, ReplicaSet, ReportHead,
+    ReportPart, ResultEntry, ResultLabels, ResultPart, ResultStream, ResultSummary, RingDigest, Row,
+    RowBatch, SampleSeries, SegmentEntry, Selection, Selector, StateResponse, StreamOutcome,
+    SubscribeRequest, TailEvent, TailStart, Text, TextBatch, TieOrder, Tombstone, WalPoint, WalPosition,
+    wire,
 };
 
 // === domain types ===
@@ -324,21 +324,10 @@ pub(super) fn flush_request(dice: &mut Dice<'_>) -> FlushRequest {
 }
 
 pub(super) fn state_response(dice: &mut Dice<'_>) -> StateResponse {
-    StateResponse {
-        member: member(dice),
-        wal_position: WalPosition(dice.u64()),
-        wal_bytes: dice.u64(),
-        replaying: dice.flag(),
-        tenants: dice.u64(),
-        streams: dice.u64(),
-        rows: dice.u64(),
-        raw_bytes: dice.u64(),
-        uploads_waiting: dice.u64(),
-        disk_age: dice.flag().then(|| std::time::Duration::from_nanos(dice.u64())),
-    }
+    StateResponse { node: node(dice), disk_age: dice.maybe(|dice| Duration::from_nanos(dice.u64())) }
 }
 
-// === tail and ring ===
+// === tail ===
 
 pub(super) fn subscribe_request(dice: &mut Dice<'_>) -> SubscribeRequest {
     let from = |dice: &mut Dice<'_>| WalPoint { node: node(dice), position: WalPosition(dice.u64()) };
@@ -361,38 +350,6 @@ pub(super) fn tail_event(dice: &mut Dice<'_>) -> TailEvent {
     }
     let example = |dice: &mut Dice<'_>| DroppedRow { labels: dice.text(), timestamp: time(dice) };
     TailEvent::Dropped { rows: dice.u64(), examples: dice.list(example), position }
-}
-
-pub(super) fn member(dice: &mut Dice<'_>) -> Member {
-    let roles = [
-        Role::Distributor,
-        Role::Ingester,
-        Role::QueryFrontend,
-        Role::Querier,
-        Role::IndexGateway,
-        Role::Compactor,
-        Role::Ruler,
-    ];
-    let states = [MemberState::Joining, MemberState::Active, MemberState::Stalled, MemberState::Leaving];
-    let address =
-        |dice: &mut Dice<'_>| format!("{}:{}", dice.name(), 1 + u16::from(dice.byte())).parse().unwrap();
-    let mut tokens = dice.list(Dice::u32);
-    tokens.sort_unstable();
-    tokens.dedup();
-    Member {
-        node: node(dice),
-        roles: dice.list_of_one_or_more(|dice| roles[usize::from(dice.below(7))]),
-        grpc_address: dice.maybe(address),
-        http_address: dice.maybe(address),
-        zone: dice.text(),
-        state: states[usize::from(dice.below(4))],
-        tokens,
-        load: Load { streams: dice.u64(), held_bytes: dice.u64(), taken_bytes_per_second: dice.u64() },
-        ring_digest: RingDigest(dice.u64()),
-        started: time(dice),
-        registered: time(dice),
-        version: dice.text(),
-    }
 }
 
 // === plan ===
@@ -632,7 +589,6 @@ pub(super) fn corpus() -> Vec<Vec<u8>> {
         add(20, wire::query::PullRequest::from(pull_request(dice)).encode_to_vec());
         add(21, wire::query::Assignment::from(assignment(dice)).encode_to_vec());
         add(22, wire::query::ReportPart::from(report_part(dice)).encode_to_vec());
-        add(23, wire::ring::Member::from(member(dice)).encode_to_vec());
     }
     all
 }

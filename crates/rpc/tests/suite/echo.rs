@@ -11,11 +11,11 @@ use bytes::Bytes;
 use futures_util::stream::{StreamExt, iter, once};
 use larch_proto::{
     AppendRequest, AppendResponse, Assignment, Estimate, EstimateRequest, Failure, FlushRequest,
-    FlushResponse, HistogramBatch, HistogramRequest, LabelsRequest, Load, Member, MemberState, PatternBatch,
-    PatternsRequest, Piece, PieceId, PieceTenant, PlanEstimateRequest, PlanHead, PlanHistogramRequest,
-    PlanLabelsRequest, PlanRequest, PlannedSegment, PullRequest, Question, ReadBatch, ReadHead, ReadRequest,
-    ReportHead, ReportResponse, ResultPart, RingDigest, Role, Row, RowBatch, StateResponse, StreamOutcome,
-    SubscribeRequest, TailEvent, TailStart, TextBatch, WalPosition,
+    FlushResponse, HistogramBatch, HistogramRequest, LabelsRequest, PatternBatch, PatternsRequest, Piece,
+    PieceId, PieceTenant, PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest,
+    PlanRequest, PlannedSegment, PullRequest, Question, ReadBatch, ReadHead, ReadRequest, ReportHead,
+    ReportResponse, ResultPart, RingDigest, Row, RowBatch, StateResponse, StreamOutcome, SubscribeRequest,
+    TailEvent, TailStart, TextBatch, WalPosition,
 };
 use larch_rpc::{
     CallContext, CallError, CallStream, Ingester, Planner, StreamResponse, Tail, TenantContext, WorkQueue,
@@ -298,32 +298,7 @@ impl Ingester for Echo {
 
     async fn state(&self, context: CallContext) -> Result<StateResponse, CallError> {
         let text = self.call(context, "state").await?;
-        let member = Member {
-            node: node(),
-            roles: vec![Role::Ingester, Role::Querier],
-            grpc_address: Some("[::1]:9095".parse().unwrap()),
-            http_address: None,
-            zone: "a".to_owned(),
-            state: MemberState::Stalled,
-            tokens: vec![1, u32::MAX],
-            load: Load { streams: 1, held_bytes: 2, taken_bytes_per_second: 3 },
-            ring_digest: RingDigest(u64::MAX),
-            started: Timestamp::MIN,
-            registered: Timestamp::MAX,
-            version: text,
-        };
-        Ok(StateResponse {
-            member,
-            wal_position: WalPosition(1),
-            wal_bytes: 2,
-            replaying: true,
-            tenants: 3,
-            streams: 4,
-            rows: 5,
-            raw_bytes: 6,
-            uploads_waiting: 7,
-            disk_age: Some(std::time::Duration::from_secs(8)),
-        })
+        Ok(StateResponse { node: node(), disk_age: Some(Duration::from_nanos(number(&text))) })
     }
 }
 

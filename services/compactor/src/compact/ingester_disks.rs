@@ -78,7 +78,7 @@ impl IngesterDisks {
             let member = view.find(ServiceKind::Ingester, node)?;
             let call = CallContext::background(context.env.random.next_u128(), TIMEOUT);
             let state = context.transport.ingester(&member.address).state(call).await.ok()?;
-            state.disk_age.filter(|_| state.member.node == node)
+            state.disk_age.filter(|_| state.node == node)
         });
         let ages = join_all(calls.collect::<Vec<_>>()).await;
         self.nodes.retain(|node, _| names.contains_key(node));

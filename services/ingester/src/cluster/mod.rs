@@ -49,7 +49,7 @@ use identity::{Identity, StartFacts};
 pub(crate) use metrics::ClusterMetrics;
 
 /// After this time, a running disk call means that the disk hangs. Distributors then skip the node.
-pub(crate) const STALLED_AFTER: Duration = Duration::from_secs(2);
+const STALLED_AFTER: Duration = Duration::from_secs(2);
 
 /// Timeout of small calls to other ingesters. They may include a sync of the disk.
 const CALL_TIMEOUT: Duration = Duration::from_secs(3);

@@ -1,12 +1,12 @@
 //! A whole ingester on a simulated disk and object store.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use larch_launch::TenantLimits;
 use larch_limits::{LimitsSettings, OperationalSettings};
-use larch_membership::Members;
 use larch_proto::Direction;
 use larch_rpc::Deadline;
 use larch_runtime::Scope;
@@ -94,8 +94,6 @@ fn try_start(
     let setup = Setup {
         env: world.env.clone(),
         limits: limits.clone(),
-        members: Members::default(),
-        address: "node-0:9095".parse().unwrap(),
         sync,
         settings,
         dir,

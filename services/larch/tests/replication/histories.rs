@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use larch_proto::{NodeStatus, StateResponse};
+use larch_proto::NodeStatus;
 use larch_ring::{NodeState, Roster};
 use larch_rpc::{CallContext, Transport};
 use larch_runtime::Scope;
@@ -162,11 +162,6 @@ impl History {
             .nth(self.below(ZONES.len() as u64) as usize)
             .map_or(0.0, |machine| machine.metric("larch_ingester_memory_bytes")) as u64;
         assert!(memory <= MEMORY_BYTES + 8 * self.cluster.client.pushed_bytes(), "rows take {memory} bytes");
-    }
-
-    async fn state(&self, machine: &Machine) -> StateResponse {
-        let ingester = self.cluster.world.net.services().ingester(&machine.address);
-        ingester.state(CallContext::background(1, Duration::from_secs(1))).await.expect("a running ingester")
     }
 
     /// Suspends a process in the middle of its work, while the others go on.
@@ -446,7 +441,7 @@ impl History {
         self.cluster.flush().await;
         self.cluster.sleep(90).await;
         for machine in &self.cluster.ingesters {
-            assert_eq!(self.state(machine).await.uploads_waiting, 0, "{}", machine.address);
+            assert_eq!(machine.metric("loki_ingester_flush_queue_length"), 0.0, "{}", machine.address);
         }
         for (tenant, objects) in self.inspector.inspect().tenants.iter().enumerate() {
             assert!(

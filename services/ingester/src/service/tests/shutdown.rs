@@ -111,20 +111,3 @@ fn a_start_removes_unfinished_files_durably() {
         drop(node.scope.close(Duration::from_secs(1)).await);
     });
 }
-
-#[test]
-fn a_hanging_disk_makes_the_node_stalled() {
-    let cases = [
-        (false, None, MemberState::Active),
-        (false, Some(2000), MemberState::Active),
-        (false, Some(2001), MemberState::Stalled),
-        (true, Some(2001), MemberState::Leaving),
-    ];
-    for (is_leaving, millis, want) in cases {
-        assert_eq!(
-            member_state(is_leaving, millis.map(Duration::from_millis)),
-            want,
-            "{is_leaving} {millis:?}"
-        );
-    }
-}

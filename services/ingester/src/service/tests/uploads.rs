@@ -167,7 +167,7 @@ fn a_flush_may_be_limited_to_streams() {
         assert!(flushed.is_err());
         world.env.sleep(Duration::from_secs(10)).await;
         check_once(&world, &node, &["one", "two"]).await;
-        assert_eq!(node.service.state(context().call).await?.rows, 0);
+        assert_eq!(node.ingester.flusher.backlog().rows, 0);
         Ok::<(), CallError>(())
     });
     result.unwrap();
@@ -225,12 +225,11 @@ fn an_outage_of_the_store() {
         assert_eq!(failed.kind(), ErrorKind::Unavailable, "{failed}");
         append_line(&node.service, 2, 2, "two").await?;
         assert_eq!(rows(&node.service).await?.len(), 2);
-        let state = node.service.state(context().call).await?;
-        assert_eq!(state.uploads_waiting, 1);
+        assert_eq!(node.ingester.flusher.backlog().files, 1);
         world.env.sleep(HOUR * 3).await;
         world.store.refuse(0);
         world.env.sleep(Duration::from_secs(300)).await;
-        assert_eq!(node.service.state(context().call).await?.uploads_waiting, 0);
+        assert_eq!(node.ingester.flusher.backlog().files, 0);
         check_once(&world, &node, &["one", "two"]).await;
         Ok::<(), CallError>(())
     });
@@ -312,7 +311,7 @@ fn a_full_budget_refuses_pushes_until_rows_are_uploaded() {
         world.store.refuse(0);
         world.env.sleep(Duration::from_secs(300)).await;
         append_line(&node.service, 1000, 1000, "goes on").await?;
-        assert_eq!(node.service.state(context().call).await?.uploads_waiting, 0);
+        assert_eq!(node.ingester.flusher.backlog().files, 0);
         let ingester = &node.ingester;
         assert!(
             ingester.shared.capacity.disk.waiting() + ingester.shared.capacity.disk.uploaded() < 4 << 20,
@@ -375,7 +374,7 @@ fn a_crash_at_any_step_loses_and_duplicates_nothing() {
                 assert!(found.is_superset(&acknowledged), "{calls}: {found:?} after {wait:?}");
             }
             assert!(head(&node).await.handed_over.is_empty(), "{calls}");
-            assert_eq!(node.service.state(context().call).await.unwrap().uploads_waiting, 0, "{calls}");
+            assert_eq!(node.ingester.flusher.backlog().files, 0, "{calls}");
             assert_eq!(file_names(&world).len(), 0, "{calls}");
             if calls > 0 {
                 let twice = everywhere(&world, &node).await.into_values().filter(|count| *count > 2).count();
