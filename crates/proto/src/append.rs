@@ -1,19 +1,10 @@
 //! Messages of a push from a distributor to an ingester.
 
 use bytes::Bytes;
-use larch_types::{NodeId, PushStamp, Timestamp, WriteShard};
+use larch_types::{NodeId, PushStamp, Timestamp};
 
-use crate::check::{id, list, node_id, node_ids, place, place_if_set, to_id, to_list, to_node_ids};
-use crate::{Failure, InvalidMessage, Pair, RingDigest, WalPosition, wire};
-
-/// Maximum number of replicas, above any sensible replication factor.
-const MAX_REPLICAS: usize = 16;
-
-/// Nodes that a stream is written to, its owner first.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct ReplicaSet {
-    pub nodes: Vec<NodeId>,
-}
+use crate::check::{id, list, node_id, place_if_set, to_id, to_list};
+use crate::{Failure, InvalidMessage, Pair, wire};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AppendEntry {
@@ -32,9 +23,6 @@ pub struct AppendEntry {
 pub struct AppendStream {
     /// Canonical label text. The receiver validates it when it first sees the stream.
     pub labels: String,
-    pub write_shard: Option<WriteShard>,
-    /// Index into the request's replica sets.
-    pub replica_set: u32,
     pub entries: Vec<AppendEntry>,
     /// Name of the tenant's policy for the stream. Empty if there is none.
     pub policy: String,
@@ -47,7 +35,6 @@ pub struct AppendStream {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AppendRequest {
     pub stamp: PushStamp,
-    pub replica_sets: Vec<ReplicaSet>,
     /// Detected levels.
     pub levels: Vec<String>,
     pub streams: Vec<AppendStream>,
@@ -78,37 +65,16 @@ pub struct AppendResponse {
     pub node: NodeId,
     /// One outcome per stream, in the order of the request. The caller must check their number.
     pub outcomes: Vec<StreamOutcome>,
-    /// Whether the rows were fsynced before the response.
-    pub synced: bool,
-    pub wal_position: WalPosition,
-    pub ring_digest: RingDigest,
 }
 
 // === conversions ===
-
-impl From<ReplicaSet> for wire::ingest::ReplicaSet {
-    fn from(set: ReplicaSet) -> Self {
-        Self { node_ids: to_node_ids(&set.nodes) }
-    }
-}
-
-impl TryFrom<wire::ingest::ReplicaSet> for ReplicaSet {
-    type Error = InvalidMessage;
-
-    fn try_from(set: wire::ingest::ReplicaSet) -> Result<Self, InvalidMessage> {
-        if set.node_ids.is_empty() || set.node_ids.len() > MAX_REPLICAS {
-            let reason = format!("{} nodes, expected 1 to {MAX_REPLICAS}", set.node_ids.len());
-            return Err(InvalidMessage::new("node_ids", reason));
-        }
-        Ok(Self { nodes: node_ids("node_ids", &set.node_ids)? })
-    }
-}
 
 impl From<AppendRequest> for wire::ingest::AppendRequest {
     fn from(request: AppendRequest) -> Self {
         Self {
             push_stamp: to_id(request.stamp.0),
-            replica_sets: to_list(request.replica_sets),
+            // Earlier versions refuse a request without a replica set, although they never use it.
+            replica_sets: vec![wire::ingest::ReplicaSet { node_ids: vec![to_id(0)] }],
             levels: request.levels,
             streams: request.streams.into_iter().map(to_stream).collect(),
         }
@@ -125,8 +91,6 @@ fn to_stream(stream: AppendStream) -> wire::ingest::AppendStream {
     };
     wire::ingest::AppendStream {
         labels: stream.labels,
-        write_shard: stream.write_shard.map(|shard| shard.0),
-        replica_set: stream.replica_set,
         entries: stream.entries.into_iter().map(to_entry).collect(),
         policy: stream.policy,
         write_shards: stream.write_shards,
@@ -139,33 +103,26 @@ impl TryFrom<wire::ingest::AppendRequest> for AppendRequest {
     fn try_from(request: wire::ingest::AppendRequest) -> Result<Self, InvalidMessage> {
         let mut checked = Self {
             stamp: PushStamp(id("push_stamp", &request.push_stamp)?),
-            replica_sets: list("replica_sets", request.replica_sets)?,
             levels: request.levels,
             streams: Vec::with_capacity(request.streams.len()),
         };
         for (index, one) in request.streams.into_iter().enumerate() {
-            let one = stream(one, &checked).map_err(|error| error.inside(&format!("streams[{index}]")))?;
+            let one = stream(one, checked.levels.len())
+                .map_err(|error| error.inside(&format!("streams[{index}]")))?;
             checked.streams.push(one);
         }
         Ok(checked)
     }
 }
 
-fn stream(
-    stream: wire::ingest::AppendStream,
-    request: &AppendRequest,
-) -> Result<AppendStream, InvalidMessage> {
-    let replica_set = place("replica_set", stream.replica_set, request.replica_sets.len())?;
+fn stream(stream: wire::ingest::AppendStream, levels: usize) -> Result<AppendStream, InvalidMessage> {
     let mut entries = Vec::with_capacity(stream.entries.len());
     for (index, one) in stream.entries.into_iter().enumerate() {
-        let one = entry(one, request.levels.len());
+        let one = entry(one, levels);
         entries.push(one.map_err(|error| error.inside(&format!("entries[{index}]")))?);
     }
-    let write_shard = stream.write_shard.map(WriteShard);
     Ok(AppendStream {
         labels: stream.labels,
-        write_shard,
-        replica_set,
         entries,
         policy: stream.policy,
         write_shards: stream.write_shards,
@@ -193,9 +150,6 @@ impl From<AppendResponse> for wire::ingest::AppendResponse {
         Self {
             node_id: to_id(response.node.as_u128()),
             outcomes: response.outcomes.into_iter().map(to_outcome).collect(),
-            synced: response.synced,
-            wal_position: response.wal_position.0,
-            ring_digest: response.ring_digest.0,
         }
     }
 }
@@ -213,9 +167,6 @@ impl TryFrom<wire::ingest::AppendResponse> for AppendResponse {
         Ok(Self {
             node: node_id("node_id", &response.node_id)?,
             outcomes: response.outcomes.into_iter().map(outcome).collect(),
-            synced: response.synced,
-            wal_position: WalPosition(response.wal_position),
-            ring_digest: RingDigest(response.ring_digest),
         })
     }
 }

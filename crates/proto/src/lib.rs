@@ -33,9 +33,7 @@ pub mod wire;
 #[cfg(test)]
 mod tests;
 
-pub use append::{
-    AppendEntry, AppendRequest, AppendResponse, AppendStream, RefusalReason, ReplicaSet, StreamOutcome,
-};
+pub use append::{AppendEntry, AppendRequest, AppendResponse, AppendStream, RefusalReason, StreamOutcome};
 pub use check::InvalidMessage;
 pub use failure::Failure;
 pub use foreign::{RemoteSample, decode_remote_write, encode_loki_push, encode_remote_write};

@@ -5,7 +5,7 @@ use std::time::Duration;
 use larch_types::{NodeId, TenantId};
 
 use crate::check::{list, node_id, tenant, to_id, to_list, to_nanos};
-use crate::{InvalidMessage, Selector, WalPosition, wire};
+use crate::{InvalidMessage, Selector, wire};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FlushRequest {
@@ -19,8 +19,7 @@ pub struct FlushRequest {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FlushResponse {
-    /// All records before this position are in segments.
-    pub wal_position: WalPosition,
+    /// Number of segment files that the flush has written.
     pub segments: u64,
 }
 
@@ -65,13 +64,13 @@ impl TryFrom<wire::ingest::FlushRequest> for FlushRequest {
 
 impl From<FlushResponse> for wire::ingest::FlushResponse {
     fn from(response: FlushResponse) -> Self {
-        Self { wal_position: response.wal_position.0, segments: response.segments }
+        Self { segments: response.segments }
     }
 }
 
 impl From<wire::ingest::FlushResponse> for FlushResponse {
     fn from(response: wire::ingest::FlushResponse) -> Self {
-        Self { wal_position: WalPosition(response.wal_position), segments: response.segments }
+        Self { segments: response.segments }
     }
 }
 

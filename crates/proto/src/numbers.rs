@@ -1,6 +1,6 @@
 //! Opaque numbers with a type of their own.
 
-/// Hash of the ring members that a node knows. Nodes with equal digests place streams in the same way.
+/// Digest of a roster. Nodes with equal digests know the same ingesters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct RingDigest(pub u64);
 

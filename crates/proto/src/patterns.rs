@@ -18,8 +18,6 @@ pub struct PatternSample {
     /// Start of the step.
     pub start: Timestamp,
     pub rows: u64,
-    /// Sum modulo 2^64 of the rows' identities.
-    pub digest: u64,
 }
 
 /// Pattern in the lines of one stream, such as `GET <_> took <_>ms`.
@@ -79,7 +77,6 @@ fn to_pattern(pattern: Pattern) -> wire::ingest::Pattern {
     let to_sample = |sample: PatternSample| wire::ingest::PatternSample {
         start_ns: sample.start.nanos(),
         rows: sample.rows,
-        digest: sample.digest,
     };
     wire::ingest::Pattern {
         stream: pattern.stream,
@@ -109,7 +106,6 @@ fn pattern(pattern: wire::ingest::Pattern, streams: usize, levels: usize) -> Res
     let sample = |sample: wire::ingest::PatternSample| PatternSample {
         start: Timestamp::from_nanos(sample.start_ns),
         rows: sample.rows,
-        digest: sample.digest,
     };
     Ok(Pattern {
         stream: place("stream", pattern.stream, streams)?,

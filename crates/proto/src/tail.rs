@@ -5,7 +5,7 @@ use std::time::Duration;
 use larch_types::{NodeId, Timestamp};
 
 use crate::check::{list, missing, node_id, optional, required, to_id, to_list, to_nanos};
-use crate::{InvalidMessage, NeedleGroup, Part, RingDigest, RowBatch, Selection, WalPosition, wire};
+use crate::{InvalidMessage, NeedleGroup, Part, RowBatch, Selection, WalPosition, wire};
 
 /// Position in the WAL of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,7 +32,6 @@ pub struct TailStart {
     pub node: NodeId,
     /// Last record before the first event.
     pub position: WalPosition,
-    pub ring_digest: RingDigest,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -91,19 +90,11 @@ impl TryFrom<wire::ingest::SubscribeRequest> for SubscribeRequest {
 }
 
 fn start(start: wire::ingest::TailStart) -> Result<TailStart, InvalidMessage> {
-    Ok(TailStart {
-        node: node_id("node_id", &start.node_id)?,
-        position: WalPosition(start.wal_position),
-        ring_digest: RingDigest(start.ring_digest),
-    })
+    Ok(TailStart { node: node_id("node_id", &start.node_id)?, position: WalPosition(start.wal_position) })
 }
 
 fn to_start(start: TailStart) -> wire::ingest::TailStart {
-    wire::ingest::TailStart {
-        node_id: to_id(start.node.as_u128()),
-        wal_position: start.position.0,
-        ring_digest: start.ring_digest.0,
-    }
+    wire::ingest::TailStart { node_id: to_id(start.node.as_u128()), wal_position: start.position.0 }
 }
 
 fn dropped(dropped: wire::ingest::TailDropped) -> TailEvent {

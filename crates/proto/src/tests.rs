@@ -98,11 +98,16 @@ fn small_responses_round_trip() {
     for wanted in [false, true] {
         round_trip::<wire::query::ReportResponse, _>(ReportResponse { wanted });
     }
-    round_trip::<wire::ingest::FlushResponse, _>(FlushResponse {
-        wal_position: crate::WalPosition(u64::MAX),
-        segments: 3,
-    });
+    round_trip::<wire::ingest::FlushResponse, _>(FlushResponse { segments: 3 });
     round_trip::<wire::ingest::StateRequest, _>(StateRequest);
+}
+
+/// Earlier versions check that the first replica set exists and has a valid id. Without it, they would refuse pushes during
+/// an upgrade, and skip log records after a rollback.
+#[test]
+fn pushes_have_the_replica_set_that_earlier_versions_require() {
+    let request = wire::ingest::AppendRequest::from(samples::append_request(&mut Dice::new(&[])));
+    assert_eq!(request.replica_sets[0].node_ids, [Bytes::from_static(&[0; 16])]);
 }
 
 /// Samples can be NaN, and NaN has several bit patterns.

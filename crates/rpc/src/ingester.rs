@@ -16,7 +16,7 @@ use crate::{CallContext, CallError, StreamResponse, TenantContext};
 /// implementation.
 #[async_trait]
 pub trait Ingester: Send + Sync {
-    /// When this returns, accepted streams are in the node's WAL, fsynced unless the response says otherwise.
+    /// When this returns, accepted streams are in the node's WAL, and fsynced if `ingester.wal.sync` is `always`.
     async fn append(
         &self,
         context: TenantContext,

@@ -312,12 +312,8 @@ impl Distributor {
         if !streams.is_empty() {
             self.admit(task, &accepted)?;
             self.spread(task, &mut streams, &accepted_streams);
-            let request = AppendRequest {
-                stamp: self.stamps.next(&self.env),
-                replica_sets: Vec::new(),
-                levels: levels.into_names(),
-                streams,
-            };
+            let request =
+                AppendRequest { stamp: self.stamps.next(&self.env), levels: levels.into_names(), streams };
             let sent = self.sender.send(origin, request).await?;
             self.count_sent(task, &accepted_streams, &accepted, &sent);
             if let Some(failure) = sent.failure {

@@ -12,7 +12,7 @@ use std::sync::{Arc, OnceLock};
 use larch_launch::{Frame, TenantLimits};
 use larch_runtime::{Env, Scope, StartError};
 use larch_store::{Catalog, Deletes, Store};
-use larch_wal::{Dir, LogMetrics, LogSettings, Recovery, SyncMode};
+use larch_wal::{Dir, LogMetrics, LogSettings, Recovery};
 
 use crate::capacity::{Capacity, DiskUsage};
 use crate::cluster::{Cluster, Parts};
@@ -54,7 +54,6 @@ pub(crate) struct Ingester {
 pub(crate) struct Setup {
     pub(crate) env: Env,
     pub(crate) limits: TenantLimits,
-    pub(crate) sync: SyncMode,
     pub(crate) settings: IngesterSettings,
     pub(crate) dir: Arc<dyn Dir>,
     pub(crate) store: Store,
@@ -66,12 +65,12 @@ pub(crate) struct Setup {
 impl Ingester {
     /// Starts the log and the task that applies pushes.
     pub(crate) fn new(setup: Setup, recovery: Recovery, replayed: ReplayResult, scope: &Scope) -> Self {
-        let Setup { env, limits, settings, dir, store, catalog, deletes, metrics, .. } = setup;
+        let Setup { env, limits, settings, dir, store, catalog, deletes, metrics } = setup;
         let max_memory_bytes = settings.wal.replay_memory_ceiling.as_usize();
         let started = env.clock.now();
         let log_id = recovery.node();
         let (log, committed) = recovery.start(scope);
-        let log = Arc::new(IngesterLog::new(log, setup.sync == SyncMode::Always, replayed.last));
+        let log = Arc::new(IngesterLog::new(log, replayed.last));
         let origin = Origin { time: env.clock.monotonic(), position: log.last_record() };
         let node = Node::new(log_id, started, origin);
         let tenants = Arc::new(replayed.tenants);

@@ -22,8 +22,6 @@ const IDLE_BUFFER_BYTES: usize = 4 << 20;
 pub(crate) struct IngesterLog {
     log: Log<Waiter>,
     buffers: BufferPool,
-    /// Whether a record is on disk for good when its push is answered.
-    pub(crate) is_synced: bool,
     /// Position of the last push whose rows queries see.
     applied: AtomicU64,
     /// Positions from the last record of earlier processes up to the first one of this process. No record is in between.
@@ -45,15 +43,9 @@ pub(crate) struct PendingPush {
     /// Without refused streams.
     pub(crate) request: Arc<AppendRequest>,
     pub(crate) origin: PushOrigin,
-    pub(crate) answer: oneshot::Sender<Result<AppliedPush, CallError>>,
+    pub(crate) answer: oneshot::Sender<Result<PushOutcome, CallError>>,
     /// Keeps the push counted.
     pub(crate) _guard: PushGuard,
-}
-
-/// A push whose rows queries see.
-pub(crate) struct AppliedPush {
-    pub(crate) outcome: PushOutcome,
-    pub(crate) position: WalPosition,
 }
 
 /// Counts a push from its arrival until its rows are in memory, even if the client has gone.
@@ -101,13 +93,12 @@ pub(crate) fn last_before_start(files: &[LogFile], last_replayed: WalPosition) -
 
 impl IngesterLog {
     /// `applied` is the last record that was replayed.
-    pub(crate) fn new(log: Log<Waiter>, is_synced: bool, applied: WalPosition) -> Self {
+    pub(crate) fn new(log: Log<Waiter>, applied: WalPosition) -> Self {
         let first = WalPosition(log.files().last().map_or(0, |file| file.end.0));
         Self {
             restart: last_before_start(&log.files(), applied)..first,
             log,
             buffers: BufferPool::new(IDLE_BUFFER_BYTES),
-            is_synced,
             applied: AtomicU64::new(applied.0),
             pushes: Arc::default(),
             file_records: Default::default(),

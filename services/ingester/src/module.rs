@@ -159,7 +159,6 @@ impl IngesterModule {
         let setup = Setup {
             env: frame.env.clone(),
             limits: frame.limits.clone(),
-            sync: self.sync_mode(),
             settings: self.settings.clone(),
             dir,
             store: frame.store.clone(),

@@ -9,7 +9,7 @@
 //!
 //! | kind | record | body |
 //! |---|---|---|
-//! | 1 | push | the `AppendRequest` that the ingester received, with push stamp and replicas |
+//! | 1 | push | the `AppendRequest` that the ingester received, with its push stamp |
 //! | 2 | flush | the position up to which the tenant's pushes are in segment files, and the ids of all its files that are not uploaded; it replaces the tenant's previous flush record |
 //! | 3 | hand-over | the id of a file, and the catalog entry of its segment: the object store has all rows of the file |
 //! | 4 | upload start | the id of a file, and the id under which its segment is uploaded |

@@ -195,7 +195,7 @@ impl Replica for IngesterService {
         } else {
             shared.capacity.check_disk()?;
             cluster.backups.keep(context.tenant, attempt.clone()).await?;
-            writer.response(Vec::new(), shared.log.applied())
+            AppendResponse { node: shared.node.id(), outcomes: Vec::new() }
         };
         // The upload after a fence covers only what was stored before it.
         let fenced = cluster.fenced_replicas(&attempt);

@@ -3,10 +3,8 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use larch_proto::{
-    AppendEntry, AppendRequest, AppendStream, Needle, NeedleGroup, Pair, ReplicaSet, Selection, Selector,
-};
-use larch_types::{MatchOp, Matcher, NodeId, PushStamp, Timestamp};
+use larch_proto::{AppendEntry, AppendRequest, AppendStream, Needle, NeedleGroup, Pair, Selection, Selector};
+use larch_types::{MatchOp, Matcher, PushStamp, Timestamp};
 
 /// One row: stream, time and line.
 pub(crate) type Line<'a> = (&'a str, i64, &'a str);
@@ -19,8 +17,6 @@ pub(crate) fn push(stamp: u128, lines: &[Line<'_>]) -> Arc<AppendRequest> {
             let labels = (*labels).to_owned();
             streams.push(AppendStream {
                 labels,
-                write_shard: None,
-                replica_set: 0,
                 entries: Vec::new(),
                 policy: String::new(),
                 write_shards: 0,
@@ -37,7 +33,6 @@ pub(crate) fn push(stamp: u128, lines: &[Line<'_>]) -> Arc<AppendRequest> {
     }
     Arc::new(AppendRequest {
         stamp: PushStamp(stamp),
-        replica_sets: vec![ReplicaSet { nodes: vec![NodeId::from_u128(1)] }],
         levels: vec!["info".to_owned(), "error".to_owned()],
         streams,
     })

@@ -21,16 +21,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use larch_launch::{Frame, Service};
 use larch_proto::{
-    AppendEntry, AppendRequest, AppendStream, CountedLabels, FlushRequest, HistogramRequest, ReplicaSet,
-    Selection,
+    AppendEntry, AppendRequest, AppendStream, CountedLabels, FlushRequest, HistogramRequest, Selection,
 };
 use larch_rpc::{CallContext, CallError, Deadline, Ingester, TenantContext};
 use larch_runtime::Scope;
 use larch_store::NewDelete;
 use larch_testkit::sim::{SimDir, Trace, World, run, run_into};
-use larch_types::{
-    ByteSize, ErrorKind, NodeId, PushStamp, RequestId, Span, TenantId, Timestamp, TraceContext,
-};
+use larch_types::{ByteSize, ErrorKind, PushStamp, RequestId, Span, TenantId, Timestamp, TraceContext};
 use larch_wal::Dir;
 
 use keeping::{Census, Keeper};
@@ -520,8 +517,6 @@ fn request(number: u128, rows: &[Row]) -> AppendRequest {
             let labels = labels.to_owned();
             streams.push(AppendStream {
                 labels,
-                write_shard: None,
-                replica_set: 0,
                 entries: Vec::new(),
                 policy: String::new(),
                 write_shards: 0,
@@ -536,12 +531,7 @@ fn request(number: u128, rows: &[Row]) -> AppendRequest {
             level: None,
         });
     }
-    AppendRequest {
-        stamp: PushStamp(number),
-        replica_sets: vec![ReplicaSet { nodes: vec![NodeId::from_u128(1)] }],
-        levels: Vec::new(),
-        streams,
-    }
+    AppendRequest { stamp: PushStamp(number), levels: Vec::new(), streams }
 }
 
 /// Returns one of a few random lines that do not compress, so that it can be pushed again.

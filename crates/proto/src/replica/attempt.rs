@@ -4,8 +4,11 @@ use bytes::Bytes;
 use larch_types::{NodeId, TenantId};
 
 use super::attempt_set::{AttemptId, AttemptSet};
-use crate::check::{list, node_id, node_ids, required, tenant, to_id, to_list, to_node_ids};
-use crate::{AppendResponse, InvalidMessage, ReplicaSet, SegmentEntry, wire};
+use crate::check::{list, missing, node_id, node_ids, required, tenant, to_id, to_list, to_node_ids};
+use crate::{AppendResponse, InvalidMessage, SegmentEntry, wire};
+
+/// Maximum number of replicas, above any sensible replication factor.
+const MAX_REPLICAS: usize = 16;
 
 /// Streams of a push, sent once to one set of replicas.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -64,7 +67,8 @@ impl Attempt {
 
 impl From<Attempt> for wire::ingest::Attempt {
     fn from(attempt: Attempt) -> Self {
-        let replicas = Some(ReplicaSet { nodes: attempt.replicas().collect() }.into());
+        let node_ids = attempt.replicas().map(|node| to_id(node.as_u128())).collect();
+        let replicas = Some(wire::ingest::ReplicaSet { node_ids });
         let AttemptId { sequence, number } = attempt.id;
         Self { sequence, number, replicas, primaries: attempt.primaries, rows: attempt.rows }
     }
@@ -74,8 +78,12 @@ impl TryFrom<wire::ingest::Attempt> for Attempt {
     type Error = InvalidMessage;
 
     fn try_from(attempt: wire::ingest::Attempt) -> Result<Self, InvalidMessage> {
-        let ReplicaSet { mut nodes } = required("replicas", attempt.replicas)?;
-        // A valid set is never empty.
+        let ids = attempt.replicas.ok_or_else(|| missing("replicas"))?.node_ids;
+        if ids.is_empty() || ids.len() > MAX_REPLICAS {
+            let reason = format!("{} nodes, expected 1 to {MAX_REPLICAS}", ids.len());
+            return Err(InvalidMessage::new("replicas.node_ids", reason));
+        }
+        let mut nodes = node_ids("replicas.node_ids", &ids)?;
         let primary = nodes.remove(0);
         let id = AttemptId { sequence: attempt.sequence, number: attempt.number };
         Ok(Self { id, primary, backups: nodes, primaries: attempt.primaries, rows: attempt.rows })

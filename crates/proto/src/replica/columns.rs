@@ -54,8 +54,12 @@ fn to_columns(request: &AppendRequest) -> wire::ingest::RowColumns {
     let (mut time, mut index) = (0, 0);
     // Numbers that do not fit 32 bits exceed `MAX_BYTES`.
     for stream in &request.streams {
-        let (labels, policy) = (stream.labels.clone(), stream.policy.clone());
-        streams.push(AppendStream { labels, policy, entries: Vec::new(), ..*stream });
+        streams.push(AppendStream {
+            labels: stream.labels.clone(),
+            policy: stream.policy.clone(),
+            entries: Vec::new(),
+            write_shards: stream.write_shards,
+        });
         columns.rows.push(stream.entries.len() as u32);
         for entry in &stream.entries {
             columns.time_steps.push(entry.timestamp.nanos().wrapping_sub(time));
@@ -67,8 +71,8 @@ fn to_columns(request: &AppendRequest) -> wire::ingest::RowColumns {
             columns.metadata.append(&mut to_list(entry.metadata.clone()));
         }
     }
-    let (replica_sets, levels) = (request.replica_sets.clone(), request.levels.clone());
-    columns.request = Some(AppendRequest { stamp: request.stamp, replica_sets, levels, streams }.into());
+    columns.request =
+        Some(AppendRequest { stamp: request.stamp, levels: request.levels.clone(), streams }.into());
     columns
 }
 
@@ -122,10 +126,10 @@ fn invalid(reason: impl ToString) -> InvalidMessage {
 
 #[cfg(test)]
 mod tests {
-    use larch_types::{NodeId, PushStamp};
+    use larch_types::PushStamp;
 
     use super::*;
-    use crate::{Pair, ReplicaSet};
+    use crate::Pair;
 
     fn request() -> AppendRequest {
         let entry = |index: u32| AppendEntry {
@@ -137,15 +141,12 @@ mod tests {
         };
         let stream = |indexes: &[u32]| AppendStream {
             labels: format!("{{rows=\"{}\"}}", indexes.len()),
-            write_shard: None,
-            replica_set: 0,
             entries: indexes.iter().copied().map(entry).collect(),
             policy: "audit".to_owned(),
             write_shards: 2,
         };
         AppendRequest {
             stamp: PushStamp(7),
-            replica_sets: vec![ReplicaSet { nodes: vec![NodeId::from_u128(1)] }],
             levels: vec!["info".to_owned()],
             streams: vec![stream(&[3, 4, 8]), stream(&[]), stream(&[0, 1])],
         }

@@ -1,13 +1,14 @@
 //! Valid messages with a single invalid field.
 
 use bytes::Bytes;
+use larch_types::NodeId;
 
 use super::dice::Dice;
 use super::samples;
 use crate::{
-    AppendRequest, Assignment, FlushRequest, HistogramBatch, HistogramRequest, InvalidMessage, LabelsRequest,
-    Part, PatternsRequest, PlanHead, PlannedSegment, PullRequest, ReadHead, ReadRequest, ReportPart,
-    RowBatch, SegmentEntry, TextBatch,
+    AppendRequest, Assignment, Attempt, AttemptId, FlushRequest, HistogramBatch, HistogramRequest,
+    InvalidMessage, LabelsRequest, Part, PatternsRequest, PlanHead, PlannedSegment, PullRequest, ReadHead,
+    ReadRequest, ReportPart, RowBatch, SegmentEntry, TextBatch,
 };
 use crate::{ReadBatch, wire};
 
@@ -38,16 +39,6 @@ fn append() {
         check::<_, AppendRequest>(samples::append_request(&mut full()), spoil, want);
     };
     check(|m| m.push_stamp = Bytes::from_static(b"x"), "push_stamp: 1 bytes, expected 16");
-    check(|m| m.replica_sets[1].node_ids.clear(), "replica_sets[1].node_ids: 0 nodes, expected 1 to 16");
-    check(
-        |m| m.replica_sets[0].node_ids = vec![Bytes::from_static(&[0; 16]); 17],
-        "replica_sets[0].node_ids: 17 nodes, expected 1 to 16",
-    );
-    check(
-        |m| m.replica_sets[0].node_ids[2] = Bytes::new(),
-        "replica_sets[0].node_ids[2]: 0 bytes, expected 16",
-    );
-    check(|m| m.streams[2].replica_set = 4, "streams[2].replica_set: index 4 in a list of 4");
     check(|m| m.streams[1].entries[1].level = Some(9), "streams[1].entries[1].level: index 9 in a list of 4");
     check(
         |m| m.streams[0].entries[1].metadata[2].value = Bytes::from_static(b"\xff"),
@@ -219,6 +210,24 @@ fn pieces() {
         },
         "metric.step_ns: must not be 0 for more than one instant",
     );
+}
+
+#[test]
+fn attempts() {
+    let check = |spoil: fn(&mut Vec<Bytes>), want: &str| {
+        let attempt = Attempt {
+            id: AttemptId { sequence: 1, number: 2 },
+            primary: NodeId::from_u128(3),
+            backups: vec![NodeId::from_u128(4), NodeId::from_u128(5)],
+            primaries: 1,
+            rows: Bytes::new(),
+        };
+        let spoil = |m: &mut wire::ingest::Attempt| spoil(&mut m.replicas.as_mut().unwrap().node_ids);
+        check(attempt, spoil, want);
+    };
+    check(Vec::clear, "replicas.node_ids: 0 nodes, expected 1 to 16");
+    check(|ids| *ids = vec![ids[0].clone(); 17], "replicas.node_ids: 17 nodes, expected 1 to 16");
+    check(|ids| ids[2] = Bytes::new(), "replicas.node_ids[2]: 0 bytes, expected 16");
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use larch_types::{
     ErrorKind, MatchOp, Matcher, NodeId, PushStamp, SegmentId, Span, StreamShard, TenantId, Timestamp,
-    TombstoneId, TraceContext, WriteShard,
+    TombstoneId, TraceContext,
 };
 use prost::Message;
 
@@ -18,11 +18,10 @@ use crate::{
     NeedleGroup, PageRange, Pair, Part, Partition, Pattern, PatternBatch, PatternSample, PatternSeries,
     PatternsRequest, Piece, PieceId, PieceTenant, PlanEstimateRequest, PlanHead, PlanHistogramRequest,
     PlanLabelsRequest, PlanRequest, PlanScope, PlanTarget, PlannedChunk, PlannedSegment, PullRequest,
-    QueryStatistics, Question, ReadBatch, ReadHead, ReadRequest, RefusalReason, ReplicaSet, ReportHead,
-    ReportPart, ResultEntry, ResultLabels, ResultPart, ResultStream, ResultSummary, RingDigest, Row,
-    RowBatch, SampleSeries, SegmentEntry, Selection, Selector, StateResponse, StreamOutcome,
-    SubscribeRequest, TailEvent, TailStart, Text, TextBatch, TieOrder, Tombstone, WalPoint, WalPosition,
-    wire,
+    QueryStatistics, Question, ReadBatch, ReadHead, ReadRequest, RefusalReason, ReportHead, ReportPart,
+    ResultEntry, ResultLabels, ResultPart, ResultStream, ResultSummary, RingDigest, Row, RowBatch,
+    SampleSeries, SegmentEntry, Selection, Selector, StateResponse, StreamOutcome, SubscribeRequest,
+    TailEvent, TailStart, Text, TextBatch, TieOrder, Tombstone, WalPoint, WalPosition, wire,
 };
 
 // === domain types ===
@@ -207,7 +206,6 @@ pub(super) fn part<H, B>(
 // === ingest ===
 
 pub(super) fn append_request(dice: &mut Dice<'_>) -> AppendRequest {
-    let replica_sets = dice.list_of_one_or_more(|dice| ReplicaSet { nodes: dice.list_of_one_or_more(node) });
     let levels = dice.list_of_one_or_more(Dice::name);
     let entry = |dice: &mut Dice<'_>| AppendEntry {
         timestamp: time(dice),
@@ -218,13 +216,11 @@ pub(super) fn append_request(dice: &mut Dice<'_>) -> AppendRequest {
     };
     let streams = dice.list_of_one_or_more(|dice| AppendStream {
         labels: dice.text(),
-        write_shard: dice.maybe(|dice| WriteShard(dice.u32())),
-        replica_set: dice.place(&replica_sets),
         entries: dice.list_of_one_or_more(entry),
         policy: dice.text(),
         write_shards: dice.u32(),
     });
-    AppendRequest { stamp: PushStamp(dice.u128()), replica_sets, levels, streams }
+    AppendRequest { stamp: PushStamp(dice.u128()), levels, streams }
 }
 
 pub(super) fn append_response(dice: &mut Dice<'_>) -> AppendResponse {
@@ -237,13 +233,7 @@ pub(super) fn append_response(dice: &mut Dice<'_>) -> AppendResponse {
                 if dice.flag() { RefusalReason::StreamLimit } else { RefusalReason::StreamRate }
             }),
         };
-    AppendResponse {
-        node: node(dice),
-        outcomes: dice.list(outcome),
-        synced: dice.flag(),
-        wal_position: WalPosition(dice.u64()),
-        ring_digest: RingDigest(dice.u64()),
-    }
+    AppendResponse { node: node(dice), outcomes: dice.list(outcome) }
 }
 
 pub(super) fn read_request(dice: &mut Dice<'_>) -> ReadRequest {
@@ -299,8 +289,7 @@ pub(super) fn pattern_batch(dice: &mut Dice<'_>) -> PatternBatch {
     let streams = dice.list_of_one_or_more(Dice::text);
     let levels = dice.list_of_one_or_more(Dice::name);
     let patterns = dice.list(|dice| {
-        let mut samples =
-            dice.list(|dice| PatternSample { start: time(dice), rows: dice.u64(), digest: dice.u64() });
+        let mut samples = dice.list(|dice| PatternSample { start: time(dice), rows: dice.u64() });
         samples.sort_by_key(|sample| sample.start);
         samples.dedup_by_key(|sample| sample.start);
         Pattern {
@@ -340,7 +329,7 @@ pub(super) fn subscribe_request(dice: &mut Dice<'_>) -> SubscribeRequest {
 }
 
 pub(super) fn tail_start(dice: &mut Dice<'_>) -> TailStart {
-    TailStart { node: node(dice), position: WalPosition(dice.u64()), ring_digest: RingDigest(dice.u64()) }
+    TailStart { node: node(dice), position: WalPosition(dice.u64()) }
 }
 
 pub(super) fn tail_event(dice: &mut Dice<'_>) -> TailEvent {

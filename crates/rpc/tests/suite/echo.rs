@@ -237,9 +237,6 @@ impl Ingester for Echo {
         Ok(AppendResponse {
             node: node(),
             outcomes: vec![StreamOutcome::default(), StreamOutcome { refusal, ..StreamOutcome::default() }],
-            synced: true,
-            wal_position: WalPosition(number(&text)),
-            ring_digest: RingDigest(5),
         })
     }
 
@@ -293,7 +290,7 @@ impl Ingester for Echo {
 
     async fn flush(&self, context: CallContext, request: FlushRequest) -> Result<FlushResponse, CallError> {
         let text = self.call(context, request).await?;
-        Ok(FlushResponse { wal_position: WalPosition(number(&text)), segments: 7 })
+        Ok(FlushResponse { segments: number(&text) })
     }
 
     async fn state(&self, context: CallContext) -> Result<StateResponse, CallError> {
@@ -413,7 +410,7 @@ impl Tail for Echo {
         };
         let dropped =
             TailEvent::Dropped { rows: 3, examples: Vec::new(), position: WalPosition(number(&text)) };
-        let head = TailStart { node: node(), position: WalPosition(1), ring_digest: RingDigest(2) };
+        let head = TailStart { node: node(), position: WalPosition(1) };
         Ok(StreamResponse { head, body: self.body(vec![rows(1), dropped, rows(0)]) })
     }
 }

@@ -7,13 +7,12 @@ use bytes::Bytes;
 use larch_proto::{
     AccessPolicy, AppendEntry, AppendRequest, AppendStream, Direction, EmbeddedLocation, EstimateRequest,
     FlushRequest, HistogramRequest, LabelSummary, LabelsQuery, LabelsRequest, Needle, NeedleGroup, Pair,
-    Partition, PatternsRequest, PlanScope, ReadRequest, ReplicaSet, SegmentEntry, Selection, Selector,
-    SubscribeRequest, TextBatch, WalPoint, WalPosition,
+    Partition, PatternsRequest, PlanScope, ReadRequest, SegmentEntry, Selection, Selector, SubscribeRequest,
+    TextBatch, WalPoint, WalPosition,
 };
 use larch_rpc::{CallContext, Deadline, TenantContext};
 use larch_types::{
     MatchOp, Matcher, NodeId, PushStamp, SegmentId, Span, StreamShard, Timestamp, TombstoneId, TraceContext,
-    WriteShard,
 };
 
 /// Deadline for tests that do not test deadlines: long enough for any machine.
@@ -78,12 +77,9 @@ pub(crate) fn append(line: Bytes) -> AppendRequest {
         AppendEntry { timestamp: Timestamp::from_nanos(42), line, metadata, index: 4, level: Some(0) };
     AppendRequest {
         stamp: PushStamp(u128::MAX / 3),
-        replica_sets: vec![ReplicaSet { nodes: vec![NodeId::from_u128(1), NodeId::from_u128(2)] }],
         levels: vec!["info".into()],
         streams: vec![AppendStream {
             labels: r#"{app="a"}"#.into(),
-            write_shard: Some(WriteShard(2)),
-            replica_set: 0,
             entries: vec![entry],
             policy: "p".into(),
             write_shards: 3,

@@ -141,8 +141,6 @@ impl CheckedPush {
         }
         Ok(AppendStream {
             labels: labels.text.clone(),
-            write_shard: None,
-            replica_set: 0,
             entries: rows,
             policy: accepted.policy.as_deref().unwrap_or_default().to_owned(),
             write_shards: 0,

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use larch_launch::Frame;
 use larch_membership::{Member, MemberState, ServiceKind, View};
-use larch_proto::{AppendRequest, AppendStream, Attempt, RefusalReason, ReplicaSet, pack_rows};
+use larch_proto::{AppendRequest, AppendStream, Attempt, RefusalReason, pack_rows};
 use larch_ring::{Candidate, quorum, shuffle_shard};
 use larch_rpc::{CallContext, CallError, Deadline, TenantContext};
 use larch_runtime::{FairQueue, Scope};
@@ -207,8 +207,7 @@ impl Sender {
         let (Share { nodes, places, streams }, origin) = (share, round.origin);
         let replicas: Vec<Member> =
             nodes.iter().filter_map(|node| round.view.find(ServiceKind::Ingester, *node)).cloned().collect();
-        let request =
-            AppendRequest { streams, replica_sets: vec![ReplicaSet { nodes }], ..round.push.clone() };
+        let request = AppendRequest { streams, ..round.push.clone() };
         let timeout = self.frame.settings.ingester_client.remote_timeout.to_std();
         let call = CallContext {
             request: origin.request.clone(),
@@ -228,7 +227,7 @@ impl Sender {
         if self.is_single_process(&round.view) {
             return ended(places, self.ingesters.append(&replicas[0], context, request).await);
         }
-        let (request, attempt) = match self.pack(round, request).await {
+        let (request, attempt) = match self.pack(round, &nodes, request).await {
             Ok(packed) => packed,
             Err(error) => return ended(places, Err(error)),
         };
@@ -250,6 +249,7 @@ impl Sender {
     async fn pack(
         &self,
         round: &Round<'_>,
+        nodes: &[NodeId],
         request: AppendRequest,
     ) -> Result<(AppendRequest, Attempt), CallError> {
         let is_small = line_bytes(&request) <= SMALL_BYTES;
@@ -259,7 +259,6 @@ impl Sender {
         } else {
             self.frame.env.compute(pack).await.map_err(|_| attempt::not_running())?
         };
-        let nodes = &request.replica_sets[0].nodes;
         let attempt = Attempt {
             id: self.tenants.next_attempt(&round.origin.tenant, nodes),
             primary: nodes[0],

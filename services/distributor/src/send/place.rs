@@ -112,8 +112,6 @@ mod tests {
         };
         AppendStream {
             labels: format!("{{app=\"{name}\"}}"),
-            write_shard: None,
-            replica_set: 0,
             entries: (0..rows).map(entry).collect(),
             policy: String::new(),
             write_shards,

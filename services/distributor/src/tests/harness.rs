@@ -15,7 +15,7 @@ use larch_membership::{Members, ServiceKind};
 use larch_proto::{
     AppendRequest, AppendResponse, Estimate, EstimateRequest, Failure, FlushRequest, FlushResponse,
     HistogramBatch, HistogramRequest, LabelsRequest, PatternBatch, PatternsRequest, ReadBatch, ReadHead,
-    ReadRequest, RefusalReason, RingDigest, StateResponse, StreamOutcome, TextBatch, WalPosition,
+    ReadRequest, RefusalReason, StateResponse, StreamOutcome, TextBatch,
 };
 use larch_rpc::{CallContext, CallError, Ingester, LocalTransport, StreamResponse, TenantContext};
 use larch_store::{Backing, Catalog, Deletes, Segments, Store, StoreOptions};
@@ -229,13 +229,7 @@ impl Ingester for FakeIngester {
             })
             .collect();
         self.kept.lock().unwrap().push((context, request));
-        Ok(AppendResponse {
-            node: self.node,
-            outcomes,
-            synced: true,
-            wal_position: WalPosition(1),
-            ring_digest: RingDigest(1),
-        })
+        Ok(AppendResponse { node: self.node, outcomes })
     }
 
     async fn read(

@@ -49,7 +49,6 @@ pub(crate) async fn flush_on_demand(
 /// A failure does not keep other tenants from being flushed; the first one is returned in the end. With
 /// `wait_for_upload`, the answer comes when all files of the tenants are uploaded, or with the first upload that fails.
 async fn flush(flusher: &Flusher, request: &FlushRequest) -> Result<FlushResponse, CallError> {
-    let wal_position = flusher.shared.log.applied();
     let tenants = match &request.tenant {
         None => flusher.shared.tenants.all(),
         Some(tenant) => flusher.shared.tenants.find(tenant).into_iter().collect(),
@@ -82,7 +81,7 @@ async fn flush(flusher: &Flusher, request: &FlushRequest) -> Result<FlushRespons
         flusher.uploader.retry_now();
         wait_for_uploads(flusher, files).await?;
     }
-    Ok(FlushResponse { wal_position, segments })
+    Ok(FlushResponse { segments })
 }
 
 fn has_streams_in_memory(tenant: &Tenant, selection: &StreamSelection) -> bool {

@@ -179,7 +179,7 @@ impl Batches {
 
 #[cfg(test)]
 mod tests {
-    use larch_proto::{Failure, RingDigest, StreamOutcome, WalPosition};
+    use larch_proto::{Failure, StreamOutcome};
     use larch_types::{ErrorKind, NodeId};
 
     use super::*;
@@ -217,13 +217,7 @@ mod tests {
             StreamOutcome::default(),
             StreamOutcome::default(),
         ];
-        let response = AppendResponse {
-            node: NodeId::from_u128(1),
-            outcomes,
-            synced: true,
-            wal_position: WalPosition(1),
-            ring_digest: RingDigest(0),
-        };
+        let response = AppendResponse { node: NodeId::from_u128(1), outcomes };
         let mut offer = PushLines::new(&request);
         offer.keep_new(&response);
         assert_eq!(lines(&offer), ["new", "kept"]);

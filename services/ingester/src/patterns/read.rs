@@ -140,7 +140,6 @@ impl PatternQuery {
             let into = start.nanos().rem_euclid(self.step.nanos().max(1));
             *steps.entry(start.minus(Span::from_nanos(into))).or_default() += rows;
         }
-        // The digest would need the rows, which are not kept.
-        steps.into_iter().map(|(start, rows)| PatternSample { start, rows, digest: 0 }).collect()
+        steps.into_iter().map(|(start, rows)| PatternSample { start, rows }).collect()
     }
 }

@@ -3,7 +3,7 @@
 use futures_util::StreamExt;
 use larch_engine::{DeletedRows, HiddenRows};
 use larch_limits::OperationalSettings;
-use larch_proto::{Failure, RingDigest, StreamOutcome, WalPosition};
+use larch_proto::{Failure, StreamOutcome};
 use larch_telemetry::Namespace;
 use larch_testkit::sim::{World, run};
 use larch_types::{ErrorKind, MatchOp, NodeId};
@@ -41,13 +41,7 @@ impl Fixture {
     fn push(&self, tenant: &str, lines: &[Line<'_>], outcome: StreamOutcome) {
         let request = push(1, lines);
         let outcomes = vec![outcome; request.streams.len()];
-        let response = AppendResponse {
-            node: NodeId::from_u128(1),
-            outcomes,
-            synced: true,
-            wal_position: WalPosition(1),
-            ring_digest: RingDigest(0),
-        };
+        let response = AppendResponse { node: NodeId::from_u128(1), outcomes };
         self.patterns.offer(&tenant.parse().unwrap(), PushLines::new(&request), &response);
     }
 

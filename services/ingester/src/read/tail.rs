@@ -65,7 +65,7 @@ pub(super) fn subscribe(
         _ => {}
     }
     let shared = Arc::clone(shared);
-    let head = TailStart { node, position, ring_digest: shared.node.ring_digest() };
+    let head = TailStart { node, position };
     let subscription =
         Subscription { shared, node, tenant, listener, filter, changes, has_stopped, has_ended: false };
     Ok(StreamResponse { head, body: missed.chain(subscription.events()).map(Ok).boxed() })

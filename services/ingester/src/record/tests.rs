@@ -1,4 +1,4 @@
-use larch_proto::{AppendEntry, AppendStream, LabelSummary, Pair, Partition, ReplicaSet};
+use larch_proto::{AppendEntry, AppendStream, LabelSummary, Pair, Partition};
 use larch_types::{NodeId, PushStamp, Timestamp};
 
 use super::*;
@@ -13,15 +13,12 @@ fn a_push() -> (TenantId, AppendRequest) {
     };
     let stream = AppendStream {
         labels: "{app=\"x\"}".to_owned(),
-        write_shard: None,
-        replica_set: 0,
         entries: vec![entry],
         policy: String::new(),
         write_shards: 0,
     };
     let request = AppendRequest {
         stamp: PushStamp(u128::MAX - 1),
-        replica_sets: vec![ReplicaSet { nodes: vec![NodeId::from_u128(9)] }],
         levels: vec!["info".to_owned()],
         streams: vec![stream],
     };
@@ -94,7 +91,7 @@ fn bytes_never_change() {
 
 const HAND_OVER_BYTES: &str = "030461636d650b0000000000000000000000000000000a100000000000000000000000000000000c12020800190300000000000000210500000000000000280730463a100000000000000000000000000000000940f403489003506462080a03617070120178";
 
-const PUSH_BYTES: &str = "010461636d650a10fffffffffffffffffffffffffffffffe12120a10000000000000000000000000000000091a04696e666f222a0a097b6170703d2278227d221d09ffffffffffffffff1206ff206c696e651a060a016112016220072800";
+const PUSH_BYTES: &str = "010461636d650a10fffffffffffffffffffffffffffffffe12120a10000000000000000000000000000000001a04696e666f222a0a097b6170703d2278227d221d09ffffffffffffffff1206ff206c696e651a060a016112016220072800";
 
 #[test]
 fn damaged_records_are_refused() {

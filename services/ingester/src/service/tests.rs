@@ -86,7 +86,6 @@ fn try_start(
         max_memory_bytes: memory_bytes,
     };
     let dir: Arc<dyn larch_wal::Dir> = Arc::new(world.wal_dir.clone());
-    let sync = log.sync;
     let (recovery, replayed) = replay.run(&dir, log)?;
     let options = StoreOptions::default();
     let store =
@@ -94,7 +93,6 @@ fn try_start(
     let setup = Setup {
         env: world.env.clone(),
         limits: limits.clone(),
-        sync,
         settings,
         dir,
         store: store.clone(),

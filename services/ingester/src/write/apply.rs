@@ -9,8 +9,8 @@ use larch_wal::Outcomes;
 use tracing::{error, info};
 
 use super::{Writer, limits, refused};
-use crate::log::{AppliedPush, PendingPush, Waiter};
-use crate::tenants::Duplicates;
+use crate::log::{PendingPush, Waiter};
+use crate::tenants::{Duplicates, PushOutcome};
 
 /// Runs until the log is closed.
 pub(crate) async fn apply_committed(writer: Arc<Writer>, mut committed: Outcomes<Waiter>) {
@@ -42,7 +42,7 @@ pub(crate) async fn apply_committed(writer: Arc<Writer>, mut committed: Outcomes
     }
 }
 
-fn apply(writer: &Writer, push: &PendingPush, position: WalPosition) -> Result<AppliedPush, CallError> {
+fn apply(writer: &Writer, push: &PendingPush, position: WalPosition) -> Result<PushOutcome, CallError> {
     let tenant = &push.tenant;
     let applied = tenant.apply(&push.request, &push.origin, position, writer.shared.env.clock.monotonic());
     writer.shared.log.set_applied(position);
@@ -57,7 +57,7 @@ fn apply(writer: &Writer, push: &PendingPush, position: WalPosition) -> Result<A
     }
     writer.metrics.count_push(&tenant.id, position, &outcome);
     log_duplicates(writer, push, &outcome.duplicates);
-    Ok(AppliedPush { outcome, position })
+    Ok(outcome)
 }
 
 /// Logs repeated rows for tenants with `log_duplicate_stream_info`.

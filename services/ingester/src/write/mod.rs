@@ -15,9 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use larch_launch::TenantLimits;
-use larch_proto::{
-    AppendRequest, AppendResponse, AppendStream, Attempt, StreamOutcome, WalPosition, pack_rows,
-};
+use larch_proto::{AppendRequest, AppendResponse, AppendStream, Attempt, pack_rows};
 use larch_rpc::CallError;
 use larch_types::{ErrorKind, TenantId};
 use larch_wal::AppendError;
@@ -78,7 +76,7 @@ impl Writer {
         request: AppendRequest,
         mut attempt: Option<Attempt>,
     ) -> Result<AppendResponse, CallError> {
-        let Shared { env, tenants, log, capacity, .. } = &*self.shared;
+        let Shared { env, node, tenants, log, capacity, .. } = &*self.shared;
         let guard = log.count_push();
         if self.is_stopped() {
             return Err(shutting_down());
@@ -94,7 +92,7 @@ impl Writer {
         let primaries = attempt.as_ref().map_or(1, |attempt| attempt.primaries);
         let (request, mut outcomes) = limits::apply(self, &tenant, request, primaries);
         if request.streams.is_empty() {
-            return Ok(self.response(outcomes, log.applied()));
+            return Ok(AppendResponse { node: node.id(), outcomes });
         }
         if let Some(attempt) = attempt.as_mut().filter(|_| request.streams.len() < outcomes.len()) {
             // The log must not have the refused streams.
@@ -112,24 +110,14 @@ impl Writer {
             return Err(refused(&error));
         }
         let applied = answered.await.map_err(|_| shutting_down())??;
-        let mut duplicates = applied.outcome.duplicates.into_iter();
+        let mut duplicates = applied.duplicates.into_iter();
         for outcome in outcomes.iter_mut().filter(|outcome| outcome.refusal.is_none()) {
             if let Some(duplicates) = duplicates.next() {
                 outcome.duplicate_rows = duplicates.rows;
                 outcome.duplicate_bytes = duplicates.bytes;
             }
         }
-        Ok(self.response(outcomes, applied.position))
-    }
-
-    pub(crate) fn response(&self, outcomes: Vec<StreamOutcome>, wal_position: WalPosition) -> AppendResponse {
-        AppendResponse {
-            node: self.shared.node.id(),
-            outcomes,
-            synced: self.shared.log.is_synced,
-            wal_position,
-            ring_digest: self.shared.node.ring_digest(),
-        }
+        Ok(AppendResponse { node: node.id(), outcomes })
     }
 }
 

@@ -81,8 +81,6 @@ mod tests {
         let entries = (0..rows).map(entry).collect();
         AppendStream {
             labels: "{app=\"checkout\"}".to_owned(),
-            write_shard: None,
-            replica_set: 0,
             entries,
             policy: String::new(),
             write_shards: 0,

@@ -170,7 +170,7 @@ async fn stats_count_each_row_once() {
 #[tokio::test]
 async fn patterns_of_replicas_count_once() {
     let mined = |rows: u64| {
-        let sample = |second, rows| PatternSample { start: Timestamp::from_secs(second), rows, digest: 1 };
+        let sample = |second, rows| PatternSample { start: Timestamp::from_secs(second), rows };
         let pattern = |stream, level, text: &str| Pattern {
             stream,
             level,

@@ -10,7 +10,7 @@ use futures_util::{SinkExt, StreamExt};
 use larch_api::Tenancy;
 use larch_limits::LimitsSettings;
 use larch_membership::ServiceKind;
-use larch_proto::{DroppedRow, RingDigest, SubscribeRequest, TailEvent, TailStart, WalPosition};
+use larch_proto::{DroppedRow, SubscribeRequest, TailEvent, TailStart, WalPosition};
 use larch_rpc::{CallError, StreamResponse, Tail, TenantContext};
 use larch_runtime::Scope;
 use larch_types::{ErrorKind, NodeId, Span, Timestamp};
@@ -107,11 +107,7 @@ impl Tail for FakeTail {
         let live =
             unfold(receiver, |mut receiver| async { receiver.recv().await.map(|next| (next, receiver)) });
         self.subscribed.send_modify(|subscribed| *subscribed += 1);
-        let head = TailStart {
-            node: self.ingester.node,
-            position: WalPosition(position),
-            ring_digest: RingDigest(0),
-        };
+        let head = TailStart { node: self.ingester.node, position: WalPosition(position) };
         Ok(StreamResponse { head, body: futures_util::stream::iter(missed).chain(live).map(Ok).boxed() })
     }
 }
