@@ -96,7 +96,7 @@ pub(crate) fn to_node_ids(nodes: &[NodeId]) -> Vec<Bytes> {
     nodes.iter().map(|node| to_id(node.as_u128())).collect()
 }
 
-pub(crate) fn tombstone_ids(field: &str, ids: &[Bytes]) -> Result<Vec<TombstoneId>, InvalidMessage> {
+pub(crate) fn delete_ids(field: &str, ids: &[Bytes]) -> Result<Vec<TombstoneId>, InvalidMessage> {
     let mut checked = Vec::with_capacity(ids.len());
     for (index, bytes) in ids.iter().enumerate() {
         checked.push(TombstoneId::from_u128(id(&format!("{field}[{index}]"), bytes)?));
@@ -104,7 +104,7 @@ pub(crate) fn tombstone_ids(field: &str, ids: &[Bytes]) -> Result<Vec<TombstoneI
     Ok(checked)
 }
 
-pub(crate) fn to_tombstone_ids(ids: &[TombstoneId]) -> Vec<Bytes> {
+pub(crate) fn to_delete_ids(ids: &[TombstoneId]) -> Vec<Bytes> {
     ids.iter().map(|id| to_id(id.as_u128())).collect()
 }
 

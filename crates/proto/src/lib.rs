@@ -67,7 +67,7 @@ pub use result::{
 };
 pub use rows::{Pair, Row, RowBatch, TieOrder};
 pub use rules::{GroupsResponse, InstantRequest, InstantResponse, InstantSample, PushRequest};
-pub use segments::{EmbeddedLocation, LabelSummary, Partition, SegmentEntry, Tombstone};
+pub use segments::{EmbeddedLocation, LabelSummary, Partition, PlannedDelete, SegmentEntry};
 pub use tail::{DroppedRow, SubscribeRequest, TailEvent, TailStart, WalPoint};
 pub use text::Text;
 

@@ -276,8 +276,8 @@ impl From<Piece> for wire::query::Piece {
             max_series: piece.max_series,
             query_tags: piece.query_tags,
             no_cache: piece.no_cache,
-            keeps_answer: piece.is_cacheable,
-            kept: piece.cached_key.map(|key| wire::query::CacheFacts { key: to_id(key) }),
+            is_cacheable: piece.is_cacheable,
+            cached_key: piece.cached_key.map(|key| wire::query::CacheKey { key: to_id(key) }),
         }
     }
 }
@@ -306,8 +306,8 @@ impl TryFrom<wire::query::Piece> for Piece {
             max_series: piece.max_series,
             query_tags: piece.query_tags,
             no_cache: piece.no_cache,
-            is_cacheable: piece.keeps_answer,
-            cached_key: cache_key("kept", piece.kept)?,
+            is_cacheable: piece.is_cacheable,
+            cached_key: cache_key("cached_key", piece.cached_key)?,
         })
     }
 }

@@ -7,12 +7,12 @@ use bytes::Bytes;
 use larch_types::{Timestamp, TombstoneId};
 
 use crate::check::{
-    list, minutes_per_cell, missing, place, required, to_list, to_nanos, to_tombstone_ids, tombstone_ids,
+    delete_ids, list, minutes_per_cell, missing, place, required, to_delete_ids, to_list, to_nanos,
 };
 use crate::matching::{direction, to_direction};
 use crate::{
-    CountedLabels, Direction, HistogramBatch, InvalidMessage, LabelsQuery, NeedleGroup, Part, SegmentEntry,
-    Selection, TextBatch, Tombstone, wire,
+    CountedLabels, Direction, HistogramBatch, InvalidMessage, LabelsQuery, NeedleGroup, Part, PlannedDelete,
+    SegmentEntry, Selection, TextBatch, wire,
 };
 
 /// Data that a request is about, and how recent the planner's view of the catalog must be.
@@ -22,7 +22,7 @@ pub struct PlanScope {
     /// Segments that ingesters reported as announced in the same query. The planner may not know them yet.
     pub announced: Vec<SegmentEntry>,
     pub max_view_age: Duration,
-    pub tombstones_known: Vec<TombstoneId>,
+    pub deletes_known: Vec<TombstoneId>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -71,7 +71,7 @@ pub struct PlanHead {
     /// Maximum age of the catalog view that was used.
     pub view_age: Duration,
     /// All delete requests of the tenant that affect the time range.
-    pub tombstones: Vec<Tombstone>,
+    pub deletes: Vec<PlannedDelete>,
     /// Number of segments, including those without chunks to read.
     pub segments_in_range: u64,
     /// Number of chunks, including those ruled out.
@@ -144,7 +144,7 @@ impl From<PlanScope> for wire::plan::PlanScope {
             selection: Some(scope.selection.into()),
             announced: to_list(scope.announced),
             max_view_age_ns: to_nanos(scope.max_view_age),
-            tombstones_known: to_tombstone_ids(&scope.tombstones_known),
+            deletes_known: to_delete_ids(&scope.deletes_known),
         }
     }
 }
@@ -157,7 +157,7 @@ impl TryFrom<wire::plan::PlanScope> for PlanScope {
             selection: required("selection", scope.selection)?,
             announced: list("announced", scope.announced)?,
             max_view_age: Duration::from_nanos(scope.max_view_age_ns),
-            tombstones_known: tombstone_ids("tombstones_known", &scope.tombstones_known)?,
+            deletes_known: delete_ids("deletes_known", &scope.deletes_known)?,
         })
     }
 }
@@ -247,7 +247,7 @@ impl From<PlanHead> for wire::plan::PlanHead {
     fn from(head: PlanHead) -> Self {
         Self {
             view_age_ns: to_nanos(head.view_age),
-            tombstones: to_list(head.tombstones),
+            deletes: to_list(head.deletes),
             segments_in_range: head.segments_in_range,
             chunks_in_range: head.chunks_in_range,
             chunks_of_segments: head.chunks_of_segments,
@@ -263,7 +263,7 @@ impl TryFrom<wire::plan::PlanHead> for PlanHead {
     fn try_from(head: wire::plan::PlanHead) -> Result<Self, InvalidMessage> {
         Ok(Self {
             view_age: Duration::from_nanos(head.view_age_ns),
-            tombstones: list("tombstones", head.tombstones)?,
+            deletes: list("deletes", head.deletes)?,
             segments_in_range: head.segments_in_range,
             chunks_in_range: head.chunks_in_range,
             chunks_of_segments: head.chunks_of_segments,

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use larch_types::{NodeId, TombstoneId};
 
 use crate::check::{
-    list, minutes_per_cell, missing, node_id, required, to_id, to_list, to_tombstone_ids, tombstone_ids,
+    delete_ids, list, minutes_per_cell, missing, node_id, required, to_delete_ids, to_id, to_list,
 };
 use crate::matching::{direction, to_direction};
 use crate::{
@@ -23,7 +23,7 @@ pub struct ReadRequest {
     /// Maximum number of rows. Further rows with the same time as the last one are returned, too. 0 means no
     /// limit.
     pub limit: u64,
-    pub tombstones_known: Vec<TombstoneId>,
+    pub deletes_known: Vec<TombstoneId>,
     /// Lets the node send encoded chunks instead of their rows. Use it only without a limit.
     pub chunks: Option<ChunkOffer>,
 }
@@ -71,7 +71,7 @@ pub struct LabelsRequest {
 pub struct HistogramRequest {
     pub selection: Selection,
     pub minutes_per_cell: NonZeroU32,
-    pub tombstones_known: Vec<TombstoneId>,
+    pub deletes_known: Vec<TombstoneId>,
     /// Rows whose metadata contain one of these labels are reported as gaps.
     pub labels: CountedLabels,
 }
@@ -81,7 +81,7 @@ pub struct EstimateRequest {
     pub selection: Selection,
 }
 
-/// Facts about the state of the node that a response was read from.
+/// The state of the node that a response was read from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReadHead {
     pub node: NodeId,
@@ -91,7 +91,7 @@ pub struct ReadHead {
     /// Segments that the node has announced recently.
     pub handed_over: Vec<SegmentEntry>,
     /// Delete requests that were applied to the rows.
-    pub tombstones_applied: Vec<TombstoneId>,
+    pub deletes_applied: Vec<TombstoneId>,
     /// Why rows may be missing from the answer.
     pub warnings: Vec<String>,
     /// Open and recent comparisons of a node that has restarted.
@@ -107,7 +107,7 @@ impl From<ReadRequest> for wire::ingest::ReadRequest {
             needles: to_list(request.needles),
             direction: to_direction(request.direction),
             limit: request.limit,
-            tombstones_known: to_tombstone_ids(&request.tombstones_known),
+            deletes_known: to_delete_ids(&request.deletes_known),
             chunks: request.chunks.map(|offer| wire::ingest::ChunkOffer {
                 format_version: offer.format_version,
                 max_bytes: offer.max_bytes,
@@ -125,7 +125,7 @@ impl TryFrom<wire::ingest::ReadRequest> for ReadRequest {
             needles: list("needles", request.needles)?,
             direction: direction("direction", request.direction)?,
             limit: request.limit,
-            tombstones_known: tombstone_ids("tombstones_known", &request.tombstones_known)?,
+            deletes_known: delete_ids("deletes_known", &request.deletes_known)?,
             chunks: request
                 .chunks
                 .map(|offer| ChunkOffer { format_version: offer.format_version, max_bytes: offer.max_bytes }),
@@ -155,7 +155,7 @@ impl From<HistogramRequest> for wire::ingest::HistogramRequest {
         Self {
             selection: Some(request.selection.into()),
             minutes_per_cell: request.minutes_per_cell.get(),
-            tombstones_known: to_tombstone_ids(&request.tombstones_known),
+            deletes_known: to_delete_ids(&request.deletes_known),
             labels: Some(request.labels.into()),
         }
     }
@@ -168,7 +168,7 @@ impl TryFrom<wire::ingest::HistogramRequest> for HistogramRequest {
         Ok(Self {
             selection: required("selection", request.selection)?,
             minutes_per_cell: minutes_per_cell(request.minutes_per_cell)?,
-            tombstones_known: tombstone_ids("tombstones_known", &request.tombstones_known)?,
+            deletes_known: delete_ids("deletes_known", &request.deletes_known)?,
             labels: request.labels.map(Into::into).unwrap_or_default(),
         })
     }
@@ -195,7 +195,7 @@ impl From<ReadHead> for wire::ingest::ReadHead {
             ring_digest: head.ring_digest.0,
             wal_position: head.wal_position.0,
             handed_over: to_list(head.handed_over),
-            tombstones_applied: to_tombstone_ids(&head.tombstones_applied),
+            deletes_applied: to_delete_ids(&head.deletes_applied),
             comparisons: to_list(head.comparisons),
             warnings: head.warnings,
         }
@@ -211,7 +211,7 @@ impl TryFrom<wire::ingest::ReadHead> for ReadHead {
             ring_digest: RingDigest(head.ring_digest),
             wal_position: WalPosition(head.wal_position),
             handed_over: list("handed_over", head.handed_over)?,
-            tombstones_applied: tombstone_ids("tombstones_applied", &head.tombstones_applied)?,
+            deletes_applied: delete_ids("deletes_applied", &head.deletes_applied)?,
             comparisons: list("comparisons", head.comparisons)?,
             warnings: head.warnings,
         })

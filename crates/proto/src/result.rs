@@ -91,7 +91,7 @@ pub struct PatternSeries {
     pub counts: Vec<(Timestamp, u64)>,
 }
 
-/// Facts about a complete result.
+/// The last part of a complete result.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ResultSummary {
     pub statistics: QueryStatistics,
@@ -315,10 +315,14 @@ impl TryFrom<wire::query::PatternSeries> for PatternSeries {
 
 impl From<ResultSummary> for wire::query::Done {
     fn from(done: ResultSummary) -> Self {
-        let cache = done.cache_key.map(|key| wire::query::CacheFacts { key: to_id(key) });
-        let (warnings, unchanged, reasons) = (done.warnings, done.unchanged, done.reasons);
-        let path = to_path(done.path).into();
-        Self { statistics: Some(done.statistics), cache, warnings, unchanged, path, reasons }
+        Self {
+            statistics: Some(done.statistics),
+            cache: done.cache_key.map(|key| wire::query::CacheKey { key: to_id(key) }),
+            warnings: done.warnings,
+            unchanged: done.unchanged,
+            path: to_path(done.path).into(),
+            reasons: done.reasons,
+        }
     }
 }
 
@@ -341,7 +345,7 @@ const fn to_path(path: AnswerPath) -> wire::query::AnswerPath {
     use wire::query::AnswerPath as Wire;
     match path {
         AnswerPath::Unknown => Wire::Unspecified,
-        AnswerPath::Cached => Wire::Kept,
+        AnswerPath::Cached => Wire::Cached,
         AnswerPath::Histograms => Wire::Histograms,
         AnswerPath::Columns => Wire::Columns,
         AnswerPath::Rows => Wire::Rows,
@@ -353,7 +357,7 @@ const fn path(path: wire::query::AnswerPath) -> AnswerPath {
     use wire::query::AnswerPath as Wire;
     match path {
         Wire::Unspecified => AnswerPath::Unknown,
-        Wire::Kept => AnswerPath::Cached,
+        Wire::Cached => AnswerPath::Cached,
         Wire::Histograms => AnswerPath::Histograms,
         Wire::Columns => AnswerPath::Columns,
         Wire::Rows => AnswerPath::Rows,
@@ -363,10 +367,10 @@ const fn path(path: wire::query::AnswerPath) -> AnswerPath {
 
 pub(crate) fn cache_key(
     field: &str,
-    facts: Option<wire::query::CacheFacts>,
+    key: Option<wire::query::CacheKey>,
 ) -> Result<Option<u128>, InvalidMessage> {
-    match facts {
-        Some(facts) => Ok(Some(id("key", &facts.key).map_err(|error| error.inside(field))?)),
+    match key {
+        Some(key) => Ok(Some(id("key", &key.key).map_err(|error| error.inside(field))?)),
         None => Ok(None),
     }
 }

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use larch_types::{Day, InvalidDay, NodeId, SegmentId, Timestamp, TombstoneId};
 
 use crate::check::{
-    id, list, missing, node_id, optional, required, to_id, to_list, to_tombstone_ids, tombstone_ids,
+    delete_ids, id, list, missing, node_id, optional, required, to_delete_ids, to_id, to_list,
 };
 use crate::matching::range;
 use crate::{InvalidMessage, wire};
@@ -36,7 +36,7 @@ pub struct LabelSummary {
     pub values: Vec<String>,
 }
 
-/// Facts about a segment that a planner needs before reading it.
+/// A segment in the catalog, with all that a planner needs before reading it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SegmentEntry {
     pub id: SegmentId,
@@ -57,12 +57,12 @@ pub struct SegmentEntry {
     /// Labels that are not listed can have any value.
     pub label_summaries: Vec<LabelSummary>,
     /// Delete requests whose rows are already missing from the segment.
-    pub tombstones_applied: Vec<TombstoneId>,
+    pub deletes_applied: Vec<TombstoneId>,
 }
 
-/// Accepted delete request.
+/// A delete request as a plan lists it: only what a reader needs to hide its rows.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Tombstone {
+pub struct PlannedDelete {
     pub id: TombstoneId,
     /// LogQL query: a stream selector with optional line filters.
     pub query: String,
@@ -179,7 +179,7 @@ impl From<SegmentEntry> for wire::types::SegmentEntry {
             footer_bytes: entry.footer_bytes,
             embedded: entry.embedded.map(Into::into),
             label_summaries: to_list(entry.label_summaries),
-            tombstones_applied: to_tombstone_ids(&entry.tombstones_applied),
+            deletes_applied: to_delete_ids(&entry.deletes_applied),
         }
     }
 }
@@ -208,28 +208,28 @@ impl TryFrom<wire::types::SegmentEntry> for SegmentEntry {
             footer_bytes: entry.footer_bytes,
             embedded: optional("embedded", entry.embedded)?,
             label_summaries: list("label_summaries", entry.label_summaries)?,
-            tombstones_applied: tombstone_ids("tombstones_applied", &entry.tombstones_applied)?,
+            deletes_applied: delete_ids("deletes_applied", &entry.deletes_applied)?,
         })
     }
 }
 
-impl From<Tombstone> for wire::types::Tombstone {
-    fn from(tombstone: Tombstone) -> Self {
+impl From<PlannedDelete> for wire::types::PlannedDelete {
+    fn from(delete: PlannedDelete) -> Self {
         Self {
-            id: to_id(tombstone.id.as_u128()),
-            query: tombstone.query,
-            start_ns: tombstone.start.nanos(),
-            end_ns: tombstone.end.nanos(),
+            id: to_id(delete.id.as_u128()),
+            query: delete.query,
+            start_ns: delete.start.nanos(),
+            end_ns: delete.end.nanos(),
         }
     }
 }
 
-impl TryFrom<wire::types::Tombstone> for Tombstone {
+impl TryFrom<wire::types::PlannedDelete> for PlannedDelete {
     type Error = InvalidMessage;
 
-    fn try_from(tombstone: wire::types::Tombstone) -> Result<Self, InvalidMessage> {
-        let (start, end) = range(tombstone.start_ns, tombstone.end_ns)?;
-        Ok(Self { id: TombstoneId::from_u128(id("id", &tombstone.id)?), query: tombstone.query, start, end })
+    fn try_from(delete: wire::types::PlannedDelete) -> Result<Self, InvalidMessage> {
+        let (start, end) = range(delete.start_ns, delete.end_ns)?;
+        Ok(Self { id: TombstoneId::from_u128(id("id", &delete.id)?), query: delete.query, start, end })
     }
 }
 

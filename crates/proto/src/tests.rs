@@ -1,6 +1,6 @@
 //! Messages survive encoding, and invalid ones are refused with the name of the field.
 
-mod dice;
+mod random;
 mod refusals;
 mod samples;
 
@@ -10,7 +10,7 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use prost::Message;
 
-use self::dice::Dice;
+use self::random::Random;
 use crate::{
     AppendRequest, Assignment, FlushResponse, Part, ReportPart, ReportResponse, ResultPart, ResultSummary,
     SampleSeries, StateRequest, fuzz_messages, wire,
@@ -31,59 +31,59 @@ where
 proptest! {
     #[test]
     fn ingest_messages_round_trip(seed in prop::collection::vec(any::<u8>(), 0..600)) {
-        let dice = &mut Dice::new(&seed);
-        round_trip::<wire::ingest::AppendRequest, _>(samples::append_request(dice));
-        round_trip::<wire::ingest::AppendResponse, _>(samples::append_response(dice));
-        round_trip::<wire::ingest::ReadRequest, _>(samples::read_request(dice));
-        round_trip::<wire::ingest::ReadPart, _>(samples::part(dice, samples::read_head, samples::read_batch));
-        round_trip::<wire::ingest::LabelsRequest, _>(samples::labels_request(dice));
+        let random = &mut Random::new(&seed);
+        round_trip::<wire::ingest::AppendRequest, _>(samples::append_request(random));
+        round_trip::<wire::ingest::AppendResponse, _>(samples::append_response(random));
+        round_trip::<wire::ingest::ReadRequest, _>(samples::read_request(random));
+        round_trip::<wire::ingest::ReadPart, _>(samples::part(random, samples::read_head, samples::read_batch));
+        round_trip::<wire::ingest::LabelsRequest, _>(samples::labels_request(random));
         round_trip::<wire::ingest::LabelsPart, _>(
-            samples::part(dice, samples::read_head, samples::text_batch),
+            samples::part(random, samples::read_head, samples::text_batch),
         );
-        round_trip::<wire::ingest::HistogramRequest, _>(samples::histogram_request(dice));
+        round_trip::<wire::ingest::HistogramRequest, _>(samples::histogram_request(random));
         round_trip::<wire::ingest::HistogramPart, _>(
-            samples::part(dice, samples::read_head, samples::histogram_batch),
+            samples::part(random, samples::read_head, samples::histogram_batch),
         );
-        round_trip::<wire::ingest::PatternsRequest, _>(samples::patterns_request(dice));
+        round_trip::<wire::ingest::PatternsRequest, _>(samples::patterns_request(random));
         round_trip::<wire::ingest::PatternsPart, _>(
-            samples::part(dice, samples::read_head, samples::pattern_batch),
+            samples::part(random, samples::read_head, samples::pattern_batch),
         );
-        round_trip::<wire::ingest::EstimateRequest, _>(samples::estimate_request(dice));
-        round_trip::<wire::ingest::FlushRequest, _>(samples::flush_request(dice));
-        round_trip::<wire::ingest::StateResponse, _>(samples::state_response(dice));
+        round_trip::<wire::ingest::EstimateRequest, _>(samples::estimate_request(random));
+        round_trip::<wire::ingest::FlushRequest, _>(samples::flush_request(random));
+        round_trip::<wire::ingest::StateResponse, _>(samples::state_response(random));
     }
 
     #[test]
     fn tail_messages_round_trip(seed in prop::collection::vec(any::<u8>(), 0..300)) {
-        let dice = &mut Dice::new(&seed);
-        round_trip::<wire::ingest::SubscribeRequest, _>(samples::subscribe_request(dice));
+        let random = &mut Random::new(&seed);
+        round_trip::<wire::ingest::SubscribeRequest, _>(samples::subscribe_request(random));
         round_trip::<wire::ingest::TailPart, _>(
-            samples::part(dice, samples::tail_start, samples::tail_event),
+            samples::part(random, samples::tail_start, samples::tail_event),
         );
     }
 
     #[test]
     fn plan_messages_round_trip(seed in prop::collection::vec(any::<u8>(), 0..600)) {
-        let dice = &mut Dice::new(&seed);
-        round_trip::<wire::plan::PlanRequest, _>(samples::plan_request(dice));
-        round_trip::<wire::plan::LabelsRequest, _>(samples::plan_labels_request(dice));
-        round_trip::<wire::plan::HistogramRequest, _>(samples::plan_histogram_request(dice));
-        round_trip::<wire::plan::EstimateRequest, _>(samples::plan_estimate_request(dice));
+        let random = &mut Random::new(&seed);
+        round_trip::<wire::plan::PlanRequest, _>(samples::plan_request(random));
+        round_trip::<wire::plan::LabelsRequest, _>(samples::plan_labels_request(random));
+        round_trip::<wire::plan::HistogramRequest, _>(samples::plan_histogram_request(random));
+        round_trip::<wire::plan::EstimateRequest, _>(samples::plan_estimate_request(random));
         round_trip::<wire::plan::PlanPart, _>(
-            samples::part(dice, samples::plan_head, samples::planned_segment),
+            samples::part(random, samples::plan_head, samples::planned_segment),
         );
-        round_trip::<wire::plan::LabelsPart, _>(samples::part(dice, samples::plan_head, samples::text_batch));
+        round_trip::<wire::plan::LabelsPart, _>(samples::part(random, samples::plan_head, samples::text_batch));
         round_trip::<wire::plan::HistogramPart, _>(
-            samples::part(dice, samples::plan_head, samples::histogram_batch),
+            samples::part(random, samples::plan_head, samples::histogram_batch),
         );
     }
 
     #[test]
     fn query_messages_round_trip(seed in prop::collection::vec(any::<u8>(), 0..400)) {
-        let dice = &mut Dice::new(&seed);
-        round_trip::<wire::query::PullRequest, _>(samples::pull_request(dice));
-        round_trip::<wire::query::Assignment, _>(samples::assignment(dice));
-        round_trip::<wire::query::ReportPart, _>(samples::report_part(dice));
+        let random = &mut Random::new(&seed);
+        round_trip::<wire::query::PullRequest, _>(samples::pull_request(random));
+        round_trip::<wire::query::Assignment, _>(samples::assignment(random));
+        round_trip::<wire::query::ReportPart, _>(samples::report_part(random));
     }
 
     /// Random bytes for any message. `mutated_messages_never_panic` covers bytes that are nearly valid.
@@ -106,7 +106,7 @@ fn small_responses_round_trip() {
 /// an upgrade, and skip log records after a rollback.
 #[test]
 fn pushes_have_the_replica_set_that_earlier_versions_require() {
-    let request = wire::ingest::AppendRequest::from(samples::append_request(&mut Dice::new(&[])));
+    let request = wire::ingest::AppendRequest::from(samples::append_request(&mut Random::new(&[])));
     assert_eq!(request.replica_sets[0].node_ids, [Bytes::from_static(&[0; 16])]);
 }
 
@@ -131,8 +131,8 @@ fn samples_keep_every_bit() {
 /// Lines and metadata share the buffer of the received message.
 #[test]
 fn lines_are_not_copied() {
-    let dice = &mut Dice::new(&[3; 400]);
-    let mut request = samples::append_request(dice);
+    let random = &mut Random::new(&[3; 400]);
+    let mut request = samples::append_request(random);
     request.streams[0].entries[0].line = Bytes::from_static(b"a line that can be found again");
     let message = Bytes::from(wire::ingest::AppendRequest::from(request).encode_to_vec());
     let decoded = wire::ingest::AppendRequest::decode(message.clone()).unwrap();
@@ -187,6 +187,6 @@ fn rare_parts_round_trip() {
     let done = ReportPart::Result(ResultPart::Done(Box::<ResultSummary>::default()));
     round_trip::<wire::query::ReportPart, _>(done);
     round_trip::<wire::query::Assignment, _>(Assignment::Cancel(crate::PieceId(u64::MAX)));
-    let head: Part<_, crate::ReadBatch> = Part::Head(samples::read_head(&mut Dice::new(&[])));
+    let head: Part<_, crate::ReadBatch> = Part::Head(samples::read_head(&mut Random::new(&[])));
     round_trip::<wire::ingest::ReadPart, _>(head);
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_engine::DeletedRows;
 use larch_logql::{QueryBudget, RowFilter};
-use larch_proto::{PlanScope, SegmentEntry, Tombstone};
+use larch_proto::{PlanScope, PlannedDelete, SegmentEntry};
 use larch_rpc::CallError;
 use larch_segment::Corrupt;
 use larch_store::{DeleteRequest, DeleteState, Deletes, Segments, filter_may_match, filter_streams};
@@ -36,8 +36,8 @@ pub(crate) async fn find(
     scope: &PlanScope,
     selection: &VisibleSelection,
     entries: &[SegmentEntry],
-) -> Result<Vec<(Tombstone, DeletedRows)>, CallError> {
-    let requests = deletes.with(tenant, &scope.tombstones_known).await.map_err(|error| {
+) -> Result<Vec<(PlannedDelete, DeletedRows)>, CallError> {
+    let requests = deletes.with(tenant, &scope.deletes_known).await.map_err(|error| {
         CallError::new(
             ErrorKind::Unavailable,
             format!("read the delete requests from the object store: {error}"),
@@ -76,7 +76,7 @@ pub(crate) async fn find(
         in_force.into_iter().zip(filters).filter(|(request, _)| ids.contains(&request.id))
     {
         let DeleteRequest { id, query, start, end, .. } = request.clone();
-        found.push((Tombstone { id, query, start, end }, DeletedRows::of(id, filter, (start, end))));
+        found.push((PlannedDelete { id, query, start, end }, DeletedRows::of(id, filter, (start, end))));
     }
     Ok(found)
 }
@@ -92,7 +92,7 @@ async fn matching(
     let is_open = |one: &&Candidate| {
         one.start <= entry.last
             && entry.first < one.end
-            && entry.tombstones_applied.binary_search(&one.id).is_err()
+            && entry.deletes_applied.binary_search(&one.id).is_err()
     };
     let mut open: Vec<Candidate> = candidates.iter().filter(is_open).cloned().collect();
     let (may_be_slow, owned) = (!open.is_empty(), entry.clone());

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_engine::DeletedRows;
-use larch_proto::{Partition, PlanScope, SegmentEntry, Tombstone};
+use larch_proto::{Partition, PlanScope, PlannedDelete, SegmentEntry};
 use larch_rpc::CallError;
 use larch_runtime::Clock;
 use larch_store::{Catalog, CatalogError, DayView, MAX_UNFOLDED, MAX_VIEW_AGE, REFRESH_VIEW_AFTER};
@@ -35,7 +35,7 @@ pub(crate) struct LiveSegments {
     /// Partitions whose views are due for a refresh.
     pub(crate) needs_refresh: Vec<Partition>,
     /// Delete requests that the querier must apply.
-    pub(crate) tombstones: Vec<Tombstone>,
+    pub(crate) tombstones: Vec<PlannedDelete>,
     /// The same requests, compiled.
     pub(crate) deleted: Vec<DeletedRows>,
 }

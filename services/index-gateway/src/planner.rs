@@ -115,7 +115,7 @@ impl GatewayPlanner {
     fn head(live: &LiveSegments, chunks_in_range: u64) -> PlanHead {
         PlanHead {
             view_age: live.view_age,
-            tombstones: live.tombstones.clone(),
+            deletes: live.tombstones.clone(),
             segments_in_range: live.segments.len() as u64,
             chunks_in_range,
             chunks_of_segments: 0,

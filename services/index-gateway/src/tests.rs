@@ -80,7 +80,7 @@ fn build(id: u128, partition: Partition, lines: &[Line<'_>]) -> (Bytes, SegmentE
         footer_bytes: 40,
         embedded: None,
         label_summaries: Vec::new(),
-        tombstones_applied: Vec::new(),
+        deletes_applied: Vec::new(),
     };
     (bytes, entry)
 }
@@ -130,7 +130,7 @@ impl Fixture {
         let request = PlanRequest { scope, needles: needles.iter().map(group).collect(), of };
         let answer = self.planner.plan(context(), request).await?;
         let head = answer.head;
-        assert!(head.view_age <= Duration::from_secs(300) && head.tombstones.is_empty());
+        assert!(head.view_age <= Duration::from_secs(300) && head.deletes.is_empty());
         Ok((head.segments_in_range, head.chunks_in_range, answer.body.try_collect().await?))
     }
 
@@ -166,7 +166,7 @@ fn scope(selector: &str, start: i64, end: i64) -> PlanScope {
         shard: None,
     };
     let max_view_age = Duration::from_secs(300);
-    PlanScope { selection, announced: Vec::new(), max_view_age, tombstones_known: Vec::new() }
+    PlanScope { selection, announced: Vec::new(), max_view_age, deletes_known: Vec::new() }
 }
 
 #[tokio::test]
@@ -458,10 +458,10 @@ async fn deletes_are_named_while_segments_have_their_rows() {
     let (id, deletes) = (TombstoneId::from_u128(9), Deletes::new(fixture.store.clone(), Env::system()));
     let heads = async |selector: &str, entry: &SegmentEntry, known: Vec<TombstoneId>| {
         let announced = vec![entry.clone()];
-        let scope = PlanScope { announced, tombstones_known: known, ..scope(selector, 0, 50) };
+        let scope = PlanScope { announced, deletes_known: known, ..scope(selector, 0, 50) };
         let of = PlanTarget::AllRows;
         let plan = fixture.planner.plan(context(), PlanRequest { scope, needles: Vec::new(), of }).await;
-        plan.map(|plan| plan.head.tombstones.len()).map_err(|error| error.kind())
+        plan.map(|plan| plan.head.deletes.len()).map_err(|error| error.kind())
     };
     assert_eq!(heads(r#"{app="a"}"#, &entry, Vec::new()).await, Ok(0));
     assert_eq!(
@@ -476,7 +476,7 @@ async fn deletes_are_named_while_segments_have_their_rows() {
     assert_eq!(heads(r#"{app="a"}"#, &entry, vec![id]).await, Ok(1));
     assert_eq!(heads(r#"{app=~".+"}"#, &entry, Vec::new()).await, Ok(1));
     assert_eq!(heads(r#"{app="b"}"#, &entry, Vec::new()).await, Ok(0), "other streams");
-    let rewritten = SegmentEntry { tombstones_applied: vec![id], ..entry };
+    let rewritten = SegmentEntry { deletes_applied: vec![id], ..entry };
     assert_eq!(heads(r#"{app="a"}"#, &rewritten, Vec::new()).await, Ok(0), "its rows are removed");
 }
 

@@ -275,7 +275,7 @@ impl History {
         let request = HistogramRequest {
             selection,
             minutes_per_cell: std::num::NonZeroU32::MIN,
-            tombstones_known: vec![id],
+            deletes_known: vec![id],
             labels: CountedLabels::default(),
         };
         let known = self.ingester().histogram(context(&tenant(of)), request).await;

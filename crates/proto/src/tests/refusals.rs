@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use larch_types::NodeId;
 
-use super::dice::Dice;
+use super::random::Random;
 use super::samples;
 use crate::{
     AppendRequest, Assignment, Attempt, AttemptId, FlushRequest, HistogramBatch, HistogramRequest,
@@ -28,9 +28,9 @@ where
 
 const MISSING: &str = "missing, or of an unknown kind";
 
-/// Dice for messages in which all lists have items and all options are set.
-fn full() -> Dice<'static> {
-    Dice::new(&[3; 4000])
+/// Choices for messages in which all lists have items and all options are set.
+fn full() -> Random<'static> {
+    Random::new(&[3; 4000])
 }
 
 #[test]
@@ -56,7 +56,7 @@ fn read() {
     check(|m| m.direction = 0, &missing("direction"));
     check(|m| m.direction = 7, &missing("direction"));
     check(|m| m.needles[1].any_of.clear(), "needles[1].any_of: no alternatives");
-    check(|m| m.tombstones_known[2] = Bytes::new(), "tombstones_known[2]: 0 bytes, expected 16");
+    check(|m| m.deletes_known[2] = Bytes::new(), "deletes_known[2]: 0 bytes, expected 16");
     let selection = |m: &mut wire::ingest::ReadRequest| m.selection.take().unwrap();
     check(
         |m| m.selection.as_mut().unwrap().any_of[0].matchers[1].op = 0,
@@ -189,8 +189,8 @@ fn segments() {
 #[test]
 fn pieces() {
     let piece = |seed: &[u8]| {
-        let mut dice = Dice::new(seed);
-        match samples::assignment(&mut dice) {
+        let mut random = Random::new(seed);
+        match samples::assignment(&mut random) {
             Assignment::Piece(piece) => *piece,
             Assignment::Cancel(_) => panic!("the seed must yield a piece"),
         }

@@ -196,7 +196,7 @@ fn read_head(text: &str) -> ReadHead {
         ring_digest: RingDigest(number(text)),
         wal_position: WalPosition(number(text)),
         handed_over: vec![segment_entry()],
-        tombstones_applied: Vec::new(),
+        deletes_applied: Vec::new(),
         warnings: vec!["ü".to_owned()],
     }
 }
@@ -204,7 +204,7 @@ fn read_head(text: &str) -> ReadHead {
 fn plan_head(text: &str) -> PlanHead {
     PlanHead {
         view_age: Duration::from_nanos(number(text)),
-        tombstones: Vec::new(),
+        deletes: Vec::new(),
         segments_in_range: number(text),
         chunks_in_range: 2,
         chunks_of_segments: 9,

@@ -49,7 +49,7 @@ fn needles() -> Vec<NeedleGroup> {
     vec![NeedleGroup { any_of: vec![needle] }]
 }
 
-fn tombstone() -> TombstoneId {
+fn delete() -> TombstoneId {
     TombstoneId::from_u128(u128::MAX)
 }
 
@@ -67,7 +67,7 @@ pub(crate) fn segment_entry() -> SegmentEntry {
         footer_bytes: 6,
         embedded: Some(EmbeddedLocation { add_id: 7, offset: 8 }),
         label_summaries: vec![LabelSummary { name: "app".into(), values: vec![String::new(), "a".into()] }],
-        tombstones_applied: vec![tombstone()],
+        deletes_applied: vec![delete()],
     }
 }
 
@@ -93,7 +93,7 @@ pub(crate) fn read() -> ReadRequest {
         needles: needles(),
         direction: Direction::Backward,
         limit: u64::MAX,
-        tombstones_known: vec![tombstone()],
+        deletes_known: vec![delete()],
         chunks: None,
     }
 }
@@ -106,7 +106,7 @@ pub(crate) fn histogram() -> HistogramRequest {
     HistogramRequest {
         selection: selection(),
         minutes_per_cell: NonZeroU32::MAX,
-        tombstones_known: vec![tombstone()],
+        deletes_known: vec![delete()],
         labels: larch_proto::CountedLabels::Only(["app".to_owned()].into()),
     }
 }
@@ -132,7 +132,7 @@ pub(crate) fn plan_scope() -> PlanScope {
         selection: selection(),
         announced: vec![segment_entry()],
         max_view_age: Duration::from_secs(300),
-        tombstones_known: vec![tombstone()],
+        deletes_known: vec![delete()],
     }
 }
 

@@ -293,8 +293,8 @@ fn put_entry(out: &mut Vec<u8>, entry: &SegmentEntry) {
             out.extend_from_slice(&offset.to_le_bytes());
         }
     }
-    put_count(out, entry.tombstones_applied.len());
-    for tombstone in &entry.tombstones_applied {
+    put_count(out, entry.deletes_applied.len());
+    for tombstone in &entry.deletes_applied {
         out.extend_from_slice(&tombstone.as_u128().to_le_bytes());
     }
     put_count(out, entry.label_summaries.len());
@@ -378,7 +378,7 @@ impl EntryContext {
             footer_offset: cursor.u64()?,
             footer_bytes: cursor.u32()?,
             embedded: embedded(cursor)?,
-            tombstones_applied: tombstones(cursor)?,
+            deletes_applied: tombstones(cursor)?,
             label_summaries: summaries(cursor)?,
         };
         let invalid = |what| Err(DecodeError::Invalid(what));

@@ -30,7 +30,7 @@ pub(crate) fn entry(id: u128, version: u64) -> SegmentEntry {
             LabelSummary { name: "app".to_owned(), values: vec!["a".to_owned(), "b\u{e4}".to_owned()] },
             LabelSummary { name: "env".to_owned(), values: vec![String::new()] },
         ],
-        tombstones_applied: vec![TombstoneId::from_u128(5)],
+        deletes_applied: vec![TombstoneId::from_u128(5)],
     }
 }
 

@@ -41,7 +41,7 @@ pub fn plain_entry_of(segment: &Segment, object_bytes: u64) -> SegmentEntry {
         footer_bytes,
         embedded: None,
         label_summaries: Vec::new(),
-        tombstones_applied: provenance.tombstones.clone(),
+        deletes_applied: provenance.tombstones.clone(),
     }
 }
 

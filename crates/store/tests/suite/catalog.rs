@@ -60,7 +60,7 @@ fn entry(id: SegmentId) -> SegmentEntry {
         footer_bytes: 50,
         embedded: None,
         label_summaries: Vec::new(),
-        tombstones_applied: Vec::new(),
+        deletes_applied: Vec::new(),
     }
 }
 

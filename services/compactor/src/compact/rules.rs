@@ -89,7 +89,7 @@ impl Rules {
             entries
                 .iter()
                 .filter(touches)
-                .any(|entry| entry.tombstones_applied.binary_search(&delete.id).is_err())
+                .any(|entry| entry.deletes_applied.binary_search(&delete.id).is_err())
         };
         self.deletes.iter().filter(is_open).map(|delete| delete.id).collect()
     }

@@ -120,8 +120,8 @@ fn applied_deletes(entries: &[SegmentEntry], hidden: &HiddenRows) -> Vec<Tombsto
     let mut applied: Vec<TombstoneId> = hidden.deletes().collect();
     if let Some((first, others)) = entries.split_first() {
         let is_in_all =
-            |id: &&TombstoneId| others.iter().all(|entry| entry.tombstones_applied.binary_search(id).is_ok());
-        applied.extend(first.tombstones_applied.iter().filter(is_in_all));
+            |id: &&TombstoneId| others.iter().all(|entry| entry.deletes_applied.binary_search(id).is_ok());
+        applied.extend(first.deletes_applied.iter().filter(is_in_all));
     }
     applied.sort_unstable();
     applied.dedup();
@@ -178,7 +178,7 @@ async fn download(
     Ok(MergeInput {
         id: entry.id,
         bytes,
-        applied: entry.tombstones_applied.clone(),
+        applied: entry.deletes_applied.clone(),
         skipped_chunks: BTreeSet::new(),
     })
 }

@@ -46,17 +46,17 @@ async fn ask(frame: &Frame, tenant: &TenantId, id: TombstoneId, member: &Member)
     let (any_of, policy, shard) = (Vec::new(), None, None);
     let nothing = Selection { any_of, policy, start: Timestamp::EPOCH, end: Timestamp::EPOCH, shard };
     let context = context(frame, tenant);
-    let tombstones_known = vec![id];
+    let deletes_known = vec![id];
     if member.kind == ServiceKind::Planner {
         let (announced, max_view_age) = (Vec::new(), larch_store::MAX_VIEW_AGE);
-        let scope = PlanScope { selection: nothing, announced, max_view_age, tombstones_known };
+        let scope = PlanScope { selection: nothing, announced, max_view_age, deletes_known };
         let planner = frame.transport.planner(&member.address);
         return planner.estimate(context, PlanEstimateRequest { scope }).await.map(drop);
     }
     let request = HistogramRequest {
         selection: nothing,
         minutes_per_cell: NonZeroU32::MIN,
-        tombstones_known,
+        deletes_known,
         labels: CountedLabels::default(),
     };
     frame.transport.ingester(&member.address).histogram(context, request).await.map(drop)

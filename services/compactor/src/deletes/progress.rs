@@ -34,7 +34,7 @@ impl<'a> Progress<'a> {
             let touches = |entry: &&SegmentEntry| entry.first < request.end && entry.last >= request.start;
             for entry in view.segments().filter(touches) {
                 all += 1;
-                done += u64::from(entry.tombstones_applied.binary_search(&request.id).is_ok());
+                done += u64::from(entry.deletes_applied.binary_search(&request.id).is_ok());
             }
         }
         Ok((100 * done).checked_div(all).unwrap_or(0).min(99))

@@ -35,7 +35,7 @@ impl HiddenStreams<'_> {
     pub(super) async fn remove_from(&self, streams: &mut OrdinalSet) -> Result<(), CallError> {
         let (first, last) = clip(self.selection.range(), self.entry.first, self.entry.last);
         let has_open_delete =
-            self.hidden.deletes().any(|id| self.entry.tombstones_applied.binary_search(&id).is_err());
+            self.hidden.deletes().any(|id| self.entry.deletes_applied.binary_search(&id).is_err());
         let may_be_deleted = has_open_delete && self.hidden.may_be_deleted(first, last);
         if !may_be_deleted && !self.hidden.may_expire(first) {
             return Ok(());
@@ -70,7 +70,7 @@ impl HiddenStreams<'_> {
         let Self { segments, tenant, entry, segment, .. } = *self;
         let mut filters = Vec::new();
         for (id, needles) in self.hidden.line_filters(first, last).collect::<Vec<_>>() {
-            if entry.tombstones_applied.binary_search(&id).is_err() {
+            if entry.deletes_applied.binary_search(&id).is_err() {
                 tokio::task::consume_budget().await;
                 let groups = needle_groups(needles);
                 filters.push((id, possible_chunks(segments, tenant, entry, segment, &groups).await?));
@@ -90,7 +90,7 @@ impl HiddenStreams<'_> {
     ) -> Result<RowHider, CallError> {
         let Self { selection, segments, tenant, entry, segment, .. } = *self;
         let (start, end) = selection.range();
-        let (mut skipped, mut columns) = (entry.tombstones_applied.clone(), Columns::default());
+        let (mut skipped, mut columns) = (entry.deletes_applied.clone(), Columns::default());
         for (id, possible) in filters {
             if possible.contains(number) {
                 columns = Columns::ALL;

@@ -24,7 +24,7 @@ fn entry(id: u128) -> SegmentEntry {
         footer_bytes: 50,
         embedded: None,
         label_summaries: Vec::new(),
-        tombstones_applied: Vec::new(),
+        deletes_applied: Vec::new(),
     }
 }
 

@@ -85,7 +85,7 @@ impl Reader {
         context: &TenantContext,
         request: ReadRequest,
     ) -> Result<StreamResponse<ReadHead, ReadBatch>, CallError> {
-        let selection = self.selection(context, request.selection.clone(), &request.tombstones_known).await?;
+        let selection = self.selection(context, request.selection.clone(), &request.deletes_known).await?;
         let Answer { head, mut sources } = self.open(&context.tenant, &selection).await?;
         let chunks = chunks::take(&context.tenant, &mut sources, &request, &selection).await?;
         let ReadRequest { needles, direction, limit, .. } = request;
@@ -109,7 +109,7 @@ impl Reader {
         request: HistogramRequest,
     ) -> Result<StreamResponse<ReadHead, HistogramBatch>, CallError> {
         let query = histogram::HistogramQuery {
-            selection: self.selection(context, request.selection, &request.tombstones_known).await?,
+            selection: self.selection(context, request.selection, &request.deletes_known).await?,
             minutes_per_cell: request.minutes_per_cell,
             labels: request.labels,
         };
@@ -153,7 +153,7 @@ impl Reader {
             ring_digest: self.shared.node.ring_digest(),
             wal_position: self.shared.log.applied(),
             handed_over: Vec::new(),
-            tombstones_applied: selection.hidden.deletes().collect(),
+            deletes_applied: selection.hidden.deletes().collect(),
             warnings: Vec::new(),
             comparisons: Vec::new(),
         }

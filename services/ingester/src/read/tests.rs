@@ -194,7 +194,7 @@ fn sealed_rows_are_sent_as_chunks_if_the_caller_can_use_them() {
             needles: vec![needle(text)],
             direction: Direction::Forward,
             limit: 0,
-            tombstones_known: Vec::new(),
+            deletes_known: Vec::new(),
             chunks: Some(ChunkOffer { format_version, max_bytes }),
         };
         let (mut sources, selection) =

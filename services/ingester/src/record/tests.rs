@@ -41,7 +41,7 @@ fn a_hand_over() -> HandOverRecord {
         footer_bytes: 100,
         embedded: None,
         label_summaries: vec![summary],
-        tombstones_applied: Vec::new(),
+        deletes_applied: Vec::new(),
     };
     HandOverRecord { file: SegmentId::from_u128(11), entry }
 }

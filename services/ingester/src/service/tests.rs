@@ -123,7 +123,7 @@ async fn rows(service: &IngesterService) -> Result<BTreeMap<String, u32>, CallEr
         needles: Vec::new(),
         direction: Direction::Forward,
         limit: 0,
-        tombstones_known: Vec::new(),
+        deletes_known: Vec::new(),
         chunks: None,
     };
     let mut answer = service.read(context(), request).await?.body;
@@ -147,7 +147,7 @@ async fn rows_in_order(
         needles: Vec::new(),
         direction,
         limit,
-        tombstones_known: Vec::new(),
+        deletes_known: Vec::new(),
         chunks: None,
     };
     let mut answer = service.read(context(), request).await?.body;

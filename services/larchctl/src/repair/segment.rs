@@ -130,7 +130,7 @@ impl Repair<'_> {
         Ok(match Segment::open(&bytes, bytes.len() as u64) {
             Ok(segment) if segment.provenance().id == entry.id => {
                 let (applied, skipped_chunks) =
-                    (entry.tombstones_applied.clone(), damaged_chunks(&segment, &bytes));
+                    (entry.deletes_applied.clone(), damaged_chunks(&segment, &bytes));
                 Remains::Chunks(
                     Box::new(segment),
                     MergeInput { id: entry.id, bytes, applied, skipped_chunks },
@@ -146,7 +146,7 @@ impl Repair<'_> {
     async fn load_deleted(&self, entry: &SegmentEntry) -> Result<Deleted, CareError> {
         let deletes = Deletes::new(self.tool.store.clone(), self.tool.env.clone());
         let mut rows = Vec::new();
-        let mut unknown: BTreeSet<TombstoneId> = entry.tombstones_applied.iter().copied().collect();
+        let mut unknown: BTreeSet<TombstoneId> = entry.deletes_applied.iter().copied().collect();
         for request in
             deletes.of(self.tenant, Duration::ZERO).await?.iter().filter(|request| !request.is_lost())
         {
@@ -173,7 +173,7 @@ impl Repair<'_> {
         is_whole: bool,
     ) -> Result<Option<Replacement>, String> {
         let applied: BTreeSet<TombstoneId> =
-            deleted.rows.deletes().chain(old.tombstones_applied.iter().copied()).collect();
+            deleted.rows.deletes().chain(old.deletes_applied.iter().copied()).collect();
         let provenance = Provenance {
             inputs: if is_whole { vec![old.id] } else { Vec::new() },
             tombstones: applied.into_iter().collect(),

@@ -87,7 +87,7 @@ async fn hash_read(
         needles: read.needles.clone(),
         direction: read.direction,
         limit: 1,
-        tombstones_known: Vec::new(),
+        deletes_known: Vec::new(),
         chunks: None,
     };
     let mut answers = context
@@ -111,7 +111,7 @@ async fn hash_read(
         async move {
             let answer = planner.plan(call, request).await?;
             context.warnings.add(&answer.head.warnings);
-            let tombstones: Vec<u128> = answer.head.tombstones.iter().map(|one| one.id.as_u128()).collect();
+            let tombstones: Vec<u128> = answer.head.deletes.iter().map(|one| one.id.as_u128()).collect();
             let segments: Vec<PlannedSegment> = answer.body.try_collect().await?;
             let ids: Vec<SegmentId> = segments.iter().map(|segment| segment.entry.id).collect();
             Ok((tombstones, ids))

@@ -61,7 +61,7 @@ async fn ask_tenant(
     let request = HistogramRequest {
         selection: selection.clone(),
         minutes_per_cell: cells.minutes_per_cell,
-        tombstones_known: Vec::new(),
+        deletes_known: Vec::new(),
         labels: query.labels.clone(),
     };
     let answers = context
@@ -95,7 +95,7 @@ async fn ask_tenant(
     });
     match planned.await {
         // Histograms include deleted rows, so the rows must be read.
-        Ok(planned) if !planned.head.tombstones.is_empty() => Ok(None),
+        Ok(planned) if !planned.head.deletes.is_empty() => Ok(None),
         Ok(planned) => {
             context.warnings.add(&planned.head.warnings);
             histograms.bodies.push(planned.body);

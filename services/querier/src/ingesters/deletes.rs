@@ -47,7 +47,7 @@ impl MissedDeletes {
         let request = HistogramRequest {
             selection: Selection { any_of: Vec::new(), policy: None, start, end, shard: None },
             minutes_per_cell: NonZeroU32::MIN,
-            tombstones_known: ids.clone(),
+            deletes_known: ids.clone(),
             labels: CountedLabels::default(),
         };
         let loaded = ingester.histogram(context, request).await;

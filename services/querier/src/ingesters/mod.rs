@@ -252,7 +252,7 @@ impl ReadState {
     /// Returns the ingesters that must answer again: they have missed a delete request, or may have rows that a primary
     /// has lost in a restart.
     fn find_outdated(&mut self, heads: &BTreeMap<NodeId, &ReadHead>, now: Monotonic) -> Vec<NodeId> {
-        let applied = heads.iter().map(|(node, head)| (*node, &*head.tombstones_applied));
+        let applied = heads.iter().map(|(node, head)| (*node, &*head.deletes_applied));
         let mut outdated = self.missed.find(&applied.collect());
         for (primary, head) in heads {
             for Comparison { backup, age } in &head.comparisons {

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_engine::{DeletedRows, HiddenRows, ReadFailure, RowHider, StreamRules};
 use larch_logql::{EvalError, QueryBudget};
-use larch_proto::{ChunkStream, PlannedChunk, PlannedSegment, SegmentEntry, Tombstone};
+use larch_proto::{ChunkStream, PlannedChunk, PlannedDelete, PlannedSegment, SegmentEntry};
 use larch_rpc::CallError;
 use larch_segment::{ChunkDirectory, Columns, Decoder};
 use larch_store::FilterThreads;
@@ -41,7 +41,7 @@ pub(super) async fn hide_rows(
     context: &QueryContext,
     tenant: &TenantId,
     read: &Read,
-    tombstones: &[Tombstone],
+    tombstones: &[PlannedDelete],
     plan: Vec<PlannedSegment>,
 ) -> Result<Vec<PlannedSegment>, CallError> {
     if plan.is_empty() {
@@ -174,7 +174,7 @@ impl Within<'_> {
             for part in planned {
                 let rules = rules.get(part.stream as usize).ok_or(ReadFailure::Plan)?;
                 let rows = part.first_row as usize..part.first_row as usize + part.rows as usize;
-                let applied = &at.entry.tombstones_applied;
+                let applied = &at.entry.deletes_applied;
                 hider.visible(rules, &chunk, rows, applied, &mut decoder, &mut |rows| {
                     let (first_row, rows) = (rows.start as u32, rows.len() as u32);
                     visible.push(ChunkStream { first_row, rows, ..part });

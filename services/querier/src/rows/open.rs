@@ -208,7 +208,7 @@ impl QueryContext {
             needles: read.needles.clone(),
             direction: read.direction,
             limit: read.limit,
-            tombstones_known: Vec::new(),
+            deletes_known: Vec::new(),
             // The first few rows are smaller than their chunks.
             chunks: chunks.filter(|_| read.limit == 0),
         };

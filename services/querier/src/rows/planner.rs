@@ -30,12 +30,11 @@ pub(crate) fn plan_scope<'a>(
             announced.entry(entry.id).or_insert_with(|| entry.clone());
         }
     }
-    let mut tombstones_known: Vec<_> =
-        heads.flat_map(|head| head.tombstones_applied.iter().copied()).collect();
-    tombstones_known.sort_unstable();
-    tombstones_known.dedup();
+    let mut deletes_known: Vec<_> = heads.flat_map(|head| head.deletes_applied.iter().copied()).collect();
+    deletes_known.sort_unstable();
+    deletes_known.dedup();
     let announced = announced.into_values().collect();
-    PlanScope { selection, announced, max_view_age: context.max_view_age, tombstones_known }
+    PlanScope { selection, announced, max_view_age: context.max_view_age, deletes_known }
 }
 
 /// Calls a planner. A tenant always uses the same one, which has its footers in the cache. If it is
@@ -90,7 +89,7 @@ pub(super) async fn plan(
     })
     .await?;
     context.warnings.add(&head.warnings);
-    let segments = hide_rows(context, tenant, read, &head.tombstones, segments).await?;
+    let segments = hide_rows(context, tenant, read, &head.deletes, segments).await?;
     refuse_too_many(context.deps.limits.limits(tenant).max_chunks_per_query, &segments)?;
     let extent = PlanExtent {
         segments: head.segments_in_range,

@@ -112,7 +112,7 @@ impl FakeIngester {
             ring_digest: RingDigest(0),
             wal_position: WalPosition(self.rows.lock().unwrap().len() as u64),
             handed_over: self.handed_over.clone(),
-            tombstones_applied: Vec::new(),
+            deletes_applied: Vec::new(),
             warnings: self.warnings.clone(),
         })
     }

@@ -10,7 +10,7 @@ use futures_util::stream::iter;
 use larch_logql::QueryBudget;
 use larch_proto::{
     Estimate, HistogramBatch, LabelsQuery, Partition, PlanEstimateRequest, PlanHead, PlanHistogramRequest,
-    PlanLabelsRequest, PlanRequest, PlanScope, PlannedSegment, SegmentEntry, TextBatch, Tombstone,
+    PlanLabelsRequest, PlanRequest, PlanScope, PlannedDelete, PlannedSegment, SegmentEntry, TextBatch,
 };
 use larch_rpc::{CallError, Planner, StreamResponse, TenantContext};
 use larch_segment::{Effort, OrdinalSet, Provenance, Row, RowStamp, Segment, SegmentBuilder};
@@ -25,7 +25,7 @@ pub(super) struct FakePlanner {
     /// Segments in the catalog, and those in a current view if that differs.
     pub(super) live: Mutex<BTreeMap<TenantId, Vec<SegmentEntry>>>,
     pub(super) fresh: Mutex<Option<BTreeMap<TenantId, Vec<SegmentEntry>>>>,
-    pub(super) tombstones: Mutex<Vec<Tombstone>>,
+    pub(super) tombstones: Mutex<Vec<PlannedDelete>>,
     pub(super) scopes: Mutex<Vec<PlanScope>>,
     pub(super) warnings: Mutex<Vec<String>>,
 }
@@ -79,7 +79,7 @@ impl FakePlanner {
     fn head(&self, segments: usize) -> PlanHead {
         PlanHead {
             view_age: std::time::Duration::ZERO,
-            tombstones: self.tombstones.lock().unwrap().clone(),
+            deletes: self.tombstones.lock().unwrap().clone(),
             segments_in_range: segments as u64,
             chunks_in_range: 0,
             chunks_of_segments: 0,
@@ -137,7 +137,7 @@ pub(super) fn build(id: u128, rows: &[PushedRow]) -> (Bytes, SegmentEntry) {
         footer_bytes: (bytes.len() as u64 - segment.tail_offset()) as u32,
         embedded: None,
         label_summaries: Vec::new(),
-        tombstones_applied: Vec::new(),
+        deletes_applied: Vec::new(),
     };
     (bytes, entry)
 }

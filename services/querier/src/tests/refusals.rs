@@ -188,7 +188,7 @@ async fn segments_are_not_left_out() {
         footer_bytes: 100,
         embedded: None,
         label_summaries: Vec::new(),
-        tombstones_applied: Vec::new(),
+        deletes_applied: Vec::new(),
     };
     let mut ingester = FakeIngester::new(1, rows());
     ingester.handed_over = vec![segment];

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use larch_limits::LimitsSettings;
-use larch_proto::{Direction, LabelsQuery, Piece, Question, ResultPart, TieOrder, Tombstone};
+use larch_proto::{Direction, LabelsQuery, Piece, PlannedDelete, Question, ResultPart, TieOrder};
 use larch_types::{ByteSize, ErrorKind, PushStamp, Span, StreamShard, Timestamp, TombstoneId};
 use proptest::prelude::*;
 
@@ -366,7 +366,7 @@ async fn corrupt_objects_fail_the_query() {
 
 #[tokio::test]
 async fn deleted_rows_are_not_returned() {
-    let delete = |id, query: &str, end| Tombstone {
+    let delete = |id, query: &str, end| PlannedDelete {
         id: TombstoneId::from_u128(id),
         query: query.to_owned(),
         start: Timestamp::EPOCH,

@@ -50,7 +50,7 @@ fn segment(id: u128, rows: &BTreeSet<TestRow>) -> (Segment, SegmentEntry) {
         footer_bytes: 1,
         embedded: None,
         label_summaries: Vec::new(),
-        tombstones_applied: Vec::new(),
+        deletes_applied: Vec::new(),
     };
     (segment, entry)
 }

@@ -43,7 +43,7 @@ async fn read(node: &TestNode) -> (ReadHead, BTreeMap<String, u32>) {
         needles: Vec::new(),
         direction: Direction::Forward,
         limit: 0,
-        tombstones_known: Vec::new(),
+        deletes_known: Vec::new(),
         chunks: None,
     };
     let mut answer = node.service.read(context(), request).await.unwrap();

@@ -50,7 +50,7 @@ fn segment(labels: &Labels) -> (Bytes, SegmentEntry) {
         footer_bytes: 0,
         embedded: None,
         label_summaries: Vec::new(),
-        tombstones_applied: Vec::new(),
+        deletes_applied: Vec::new(),
     };
     (bytes, entry)
 }

@@ -3,11 +3,11 @@
 
 use bytes::Bytes;
 
-pub(super) struct Dice<'a> {
+pub(super) struct Random<'a> {
     bytes: &'a [u8],
 }
 
-impl<'a> Dice<'a> {
+impl<'a> Random<'a> {
     pub(super) fn new(bytes: &'a [u8]) -> Self {
         Self { bytes }
     }
