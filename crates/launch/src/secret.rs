@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use larch_membership::{BUCKET_SECRET, Members, NO_SECRET, ServiceKind};
-use larch_ring::NodeState;
+use larch_ring::RosterState;
 use larch_runtime::{ClusterKey, Env, Keys, Module, Scope, StartError, TlsError};
 use larch_store::{NodeRegistry, Note, RegistryError, Store, StoreError};
 use larch_telemetry::{Gauge, Registry, Spec};
@@ -268,7 +268,7 @@ impl BucketSecret {
             return Ok(false);
         }
         self.registry.refresh(READ_EVERY).await?;
-        let born: Vec<_> = self.registry.view().roster.in_state(NodeState::Born).collect();
+        let born: Vec<_> = self.registry.view().roster.in_state(RosterState::Registered).collect();
         // An ingester that gossip does not show may be cut off from this process, together with other members.
         let (view, now) = (members.view(), env.clock.monotonic());
         let is_alive = |node: &_| view.alive(ServiceKind::Ingester).any(|member| member.node == *node);

@@ -21,7 +21,7 @@ use tracing::{error, info};
 use crate::gate::Gate;
 use crate::member::Heartbeat;
 use crate::members::Members;
-use crate::record::{LOAD, Phase, decode, encode};
+use crate::record::{LOAD, ProcessPhase, decode, encode};
 use crate::search::{SeedSearch, resolve};
 use crate::seeds::seed;
 use crate::settings::MemberlistSettings;
@@ -81,7 +81,7 @@ struct Shared {
     options: GossipOptions,
     members: Members,
     env: Env,
-    phase: watch::Sender<Phase>,
+    phase: watch::Sender<ProcessPhase>,
     /// Replaces the UDP socket in tests.
     transport: Option<Arc<dyn Transport>>,
     /// Where others reach this process. Set at the start.
@@ -104,7 +104,7 @@ impl Gossip {
         members: Members,
         env: Env,
     ) -> Self {
-        let phase = watch::Sender::new(Phase::Joining);
+        let phase = watch::Sender::new(ProcessPhase::Joining);
         Self(Arc::new(Shared {
             options,
             members,
@@ -121,7 +121,7 @@ impl Gossip {
 
     /// Tells other processes that the services of this one accept requests.
     pub fn announce(&self) {
-        self.0.phase.send_replace(Phase::Active);
+        self.0.phase.send_replace(ProcessPhase::Active);
         self.0.announced.get_or_init(|| self.0.env.clock.monotonic());
     }
 
@@ -188,7 +188,7 @@ impl Gossip {
     }
 
     /// Publishes a phase and waits until all others should know it.
-    async fn spread(&self, phase: Phase) {
+    async fn spread(&self, phase: ProcessPhase) {
         self.0.phase.send_replace(phase);
         if self.address().is_some() && !self.is_alone() {
             self.0.env.sleep(self.0.options.interval * ROUNDS_TO_ALL).await;
@@ -216,8 +216,8 @@ impl Module for Gossip {
     fn stop(&self, phase: StopPhase) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             match phase {
-                StopPhase::Withdraw => self.spread(Phase::Leaving).await,
-                StopPhase::Leave => self.spread(Phase::Left).await,
+                StopPhase::Withdraw => self.spread(ProcessPhase::Leaving).await,
+                StopPhase::Leave => self.spread(ProcessPhase::Left).await,
                 StopPhase::Refuse | StopPhase::Drain | StopPhase::Flush | StopPhase::Close => {}
             }
         })

@@ -46,7 +46,11 @@ impl ServiceKind {
     }
 }
 
-/// State of a member. The order is that of preference, if two processes claim the same node.
+/// Which requests a service takes right now, as gossip tells. The state goes back and forth, and ends with the process.
+///
+/// It says nothing about whether an ingester holds rows. The roster tells that, in `larch_ring::RosterState`.
+///
+/// The order is that of preference, if two processes claim the same node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MemberState {
     /// Accepts all requests.
@@ -80,7 +84,7 @@ impl MemberState {
     }
 }
 
-/// Facts about a process that do not change while it runs.
+/// Properties of a process that do not change while it runs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ProcessInfo {
     /// Name for people, usually the host name.

@@ -21,9 +21,9 @@ const PROCESS: &str = "process";
 const PHASE: &str = "phase";
 pub(crate) const LOAD: &str = "load";
 
-/// Stage in the life of a process. It limits the state of all its services.
+/// How far a whole process has started or stopped. Others see the [`MemberState`] of its services only while it is active.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Phase {
+pub(crate) enum ProcessPhase {
     Joining,
     Active,
     Leaving,
@@ -31,7 +31,7 @@ pub(crate) enum Phase {
     Left,
 }
 
-impl Phase {
+impl ProcessPhase {
     const ALL: [Self; 4] = [Self::Joining, Self::Active, Self::Leaving, Self::Left];
 
     const fn name(self) -> &'static str {
@@ -58,12 +58,16 @@ struct ProcessRecord {
 /// The state of another process.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Record {
-    pub(crate) phase: Phase,
+    pub(crate) phase: ProcessPhase,
     pub(crate) members: Vec<Member>,
 }
 
 /// The pairs for this process. A service that does not run has no pair.
-pub(crate) fn encode(process: &ProcessInfo, phase: Phase, own: &[Member]) -> Vec<(&'static str, String)> {
+pub(crate) fn encode(
+    process: &ProcessInfo,
+    phase: ProcessPhase,
+    own: &[Member],
+) -> Vec<(&'static str, String)> {
     let record = ProcessRecord {
         name: process.name.clone(),
         http: process.http.as_ref().map(ToString::to_string).unwrap_or_default(),
@@ -85,7 +89,7 @@ pub(crate) fn encode(process: &ProcessInfo, phase: Phase, own: &[Member]) -> Vec
 /// Returns `None` if the process has not published enough yet, or nothing valid.
 pub(crate) fn decode<'a>(get: impl Fn(&str) -> Option<&'a str>) -> Option<Record> {
     let phase = get(PHASE)?;
-    let phase = Phase::ALL.into_iter().find(|known| known.name() == phase)?;
+    let phase = ProcessPhase::ALL.into_iter().find(|known| known.name() == phase)?;
     let record: ProcessRecord = serde_json::from_str(get(PROCESS)?).ok()?;
     let process = Arc::new(ProcessInfo {
         name: record.name,
@@ -102,15 +106,20 @@ pub(crate) fn decode<'a>(get: impl Fn(&str) -> Option<&'a str>) -> Option<Record
     Some(Record { phase, members })
 }
 
-fn decode_member(kind: ServiceKind, text: &str, phase: Phase, process: &Arc<ProcessInfo>) -> Option<Member> {
+fn decode_member(
+    kind: ServiceKind,
+    text: &str,
+    phase: ProcessPhase,
+    process: &Arc<ProcessInfo>,
+) -> Option<Member> {
     let mut words = text.split(' ');
     let node = words.next()?.parse().ok()?;
     let address: Address = words.next()?.parse().ok()?;
     let state = MemberState::from_name(words.next()?)?;
     let state = match phase {
-        Phase::Joining => MemberState::Joining,
-        Phase::Active => state,
-        Phase::Leaving | Phase::Left => MemberState::Leaving,
+        ProcessPhase::Joining => MemberState::Joining,
+        ProcessPhase::Active => state,
+        ProcessPhase::Leaving | ProcessPhase::Left => MemberState::Leaving,
     };
     Some(Member { kind, node, address, state, process: Arc::clone(process) })
 }
@@ -151,9 +160,9 @@ mod tests {
     fn records_round_trip() {
         let (process, members) = sample();
         for (phase, state) in [
-            (Phase::Joining, MemberState::Joining),
-            (Phase::Active, MemberState::Active),
-            (Phase::Leaving, MemberState::Leaving),
+            (ProcessPhase::Joining, MemberState::Joining),
+            (ProcessPhase::Active, MemberState::Active),
+            (ProcessPhase::Leaving, MemberState::Leaving),
         ] {
             let pairs: HashMap<_, _> = encode(&process, phase, &members).into_iter().collect();
             let record = decode_pairs(&pairs).unwrap();
@@ -166,7 +175,7 @@ mod tests {
     #[test]
     fn invalid_values_are_ignored() {
         let (process, members) = sample();
-        let good: HashMap<_, _> = encode(&process, Phase::Active, &members).into_iter().collect();
+        let good: HashMap<_, _> = encode(&process, ProcessPhase::Active, &members).into_iter().collect();
         for (key, value, left) in [
             ("ingester", "", Some(1)),
             ("ingester", "01 10.0.0.7:9095 ACTIVE", Some(1)),

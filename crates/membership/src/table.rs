@@ -6,7 +6,7 @@ use std::time::Duration;
 use larch_types::{Address, Monotonic};
 
 use crate::member::{Member, MemberState, ServiceKind};
-use crate::record::{Phase, Record};
+use crate::record::{ProcessPhase, Record};
 
 /// How long a process that has disappeared is listed as unhealthy.
 pub(crate) const FORGET_AFTER: Duration = Duration::from_hours(1);
@@ -69,7 +69,8 @@ impl Table {
         self.processes.retain(|_, entry| now.since(entry.changed_at) < FORGET_AFTER);
         let mut members = Vec::new();
         for entry in self.processes.values() {
-            let Some(record) = entry.record.as_ref().filter(|record| record.phase != Phase::Left) else {
+            let Some(record) = entry.record.as_ref().filter(|record| record.phase != ProcessPhase::Left)
+            else {
                 continue;
             };
             let silence = now.since(entry.changed_at);
@@ -109,7 +110,7 @@ mod tests {
 
     const TIMEOUT: Duration = Duration::from_secs(60);
 
-    fn record(kind: ServiceKind, node: u128, phase: Phase) -> Option<Record> {
+    fn record(kind: ServiceKind, node: u128, phase: ProcessPhase) -> Option<Record> {
         let (node, address) = (NodeId::from_u128(node), "a:1".parse().unwrap());
         let member = Member { kind, node, address, state: MemberState::Active, process: Arc::default() };
         Some(Record { phase, members: vec![member] })
@@ -130,7 +131,7 @@ mod tests {
     #[test]
     fn heartbeats_decide_about_health() {
         let mut table = Table::new(TIMEOUT);
-        let record = || record(ServiceKind::Ingester, 1, Phase::Active);
+        let record = || record(ServiceKind::Ingester, 1, ProcessPhase::Active);
         table.observe(at(0), "p", beat(5), record());
         assert_eq!(states(&mut table, 0), [MemberState::Unhealthy], "it may have died long ago");
         table.observe(at(1), "p", beat(6), record());
@@ -146,8 +147,8 @@ mod tests {
     #[test]
     fn processes_that_left_are_not_listed() {
         let mut table = Table::new(TIMEOUT);
-        table.observe(at(0), "p", beat(1), record(ServiceKind::Ingester, 1, Phase::Active));
-        table.observe(at(1), "p", beat(2), record(ServiceKind::Ingester, 1, Phase::Left));
+        table.observe(at(0), "p", beat(1), record(ServiceKind::Ingester, 1, ProcessPhase::Active));
+        table.observe(at(1), "p", beat(2), record(ServiceKind::Ingester, 1, ProcessPhase::Left));
         assert_eq!(states(&mut table, 1), []);
     }
 
@@ -156,7 +157,7 @@ mod tests {
         for (kind, want) in [(ServiceKind::WorkQueue, 1), (ServiceKind::Ingester, 2)] {
             let mut table = Table::new(TIMEOUT);
             for (process, node, seconds) in [("old", 1, 0), ("old", 1, 1), ("new", 2, 99), ("new", 2, 100)] {
-                table.observe(at(seconds), process, beat(seconds), record(kind, node, Phase::Active));
+                table.observe(at(seconds), process, beat(seconds), record(kind, node, ProcessPhase::Active));
             }
             assert_eq!(states(&mut table, 100).len(), want, "{kind:?}");
         }

@@ -8,6 +8,6 @@ mod settings;
 mod shard;
 
 pub use ring::{MemberShare, Ring};
-pub use roster::{NodeInfo, NodeState, Roster, RosterEntry, quorum};
+pub use roster::{NodeInfo, Roster, RosterEntry, RosterState, quorum};
 pub use settings::{KvStore, KvStoreSettings, RingSettings, check_heartbeats, check_tokens};
 pub use shard::{Candidate, shuffle_shard};

@@ -4,8 +4,8 @@
 //! The state of a node only advances, so processes can merge their rosters in any order:
 //!
 //! ```text
-//! Joining ──▶ Born ──▶ Fenced ──▶ Gone ──▶ Ended
-//! └─ queries need an answer ─┘
+//! Introduced ──▶ Registered ──▶ Fenced ──▶ Removed ──▶ Purged
+//! └───── queries need an answer ─────┘
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,18 +14,21 @@ use larch_types::NodeId;
 
 use crate::ring::mix;
 
+/// Whether an ingester may hold rows. The state is durable and only advances; a restart does not change it.
+///
+/// It says nothing about whether the ingester runs. Gossip tells that, in `larch_membership::MemberState`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum NodeState {
-    /// The node has introduced itself. It may already be born.
-    Joining,
+pub enum RosterState {
+    /// Others know of the node. It may be registered already without their knowledge.
+    Introduced,
     /// The node is registered in the object store and can admit others.
-    Born,
+    Registered,
     /// Ingesters refuse all pushes that have this node as a replica.
     Fenced,
     /// Its rows are in the object store, but views of the catalog may not show them yet.
-    Gone,
-    /// All views of the catalog show its rows.
-    Ended,
+    Removed,
+    /// All views of the catalog show its rows. Only its id is remembered.
+    Purged,
 }
 
 /// Properties that a node keeps for life. An ingester with other properties is another node.
@@ -40,7 +43,7 @@ pub struct NodeInfo {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RosterEntry {
-    pub state: NodeState,
+    pub state: RosterState,
     pub info: NodeInfo,
 }
 
@@ -67,17 +70,17 @@ pub const fn quorum(replication_factor: u32) -> usize {
 
 impl Roster {
     /// Adds a node, or advances its state.
-    pub fn add(&mut self, node: NodeId, state: NodeState, info: &NodeInfo) {
+    pub fn add(&mut self, node: NodeId, state: RosterState, info: &NodeInfo) {
         let entry = self.0.entry(node).or_insert_with(|| RosterEntry { state, info: info.clone() });
         entry.state = entry.state.max(state);
-        if entry.state == NodeState::Ended {
-            // Ended nodes stay for ever, so they must be small.
+        if entry.state == RosterState::Purged {
+            // Purged nodes stay for ever, so they must be small.
             entry.info = NodeInfo::default();
         }
     }
 
     /// Advances the state of a known node.
-    pub fn advance(&mut self, node: NodeId, state: NodeState) {
+    pub fn advance(&mut self, node: NodeId, state: RosterState) {
         if self.0.contains_key(&node) {
             self.add(node, state, &NodeInfo::default());
         }
@@ -98,17 +101,17 @@ impl Roster {
     }
 
     /// Whether the node is in this state or a later one.
-    pub fn has_reached(&self, node: NodeId, state: NodeState) -> bool {
+    pub fn has_reached(&self, node: NodeId, state: RosterState) -> bool {
         self.get(node).is_some_and(|entry| entry.state >= state)
     }
 
-    pub fn in_state(&self, state: NodeState) -> impl Iterator<Item = NodeId> {
+    pub fn in_state(&self, state: RosterState) -> impl Iterator<Item = NodeId> {
         self.entries().filter(move |(_, entry)| entry.state == state).map(|(node, _)| node)
     }
 
     /// The nodes that may hold rows.
     pub fn members(&self) -> impl Iterator<Item = NodeId> {
-        self.entries().filter(|(_, entry)| entry.state < NodeState::Gone).map(|(node, _)| node)
+        self.entries().filter(|(_, entry)| entry.state < RosterState::Removed).map(|(node, _)| node)
     }
 
     /// Equal rosters have equal digests.
@@ -134,18 +137,19 @@ impl Roster {
     }
 
     /// Whether every successful query will hear of a new node. `witnesses` have it in their rosters. They must include
-    /// all born nodes of a quorum of zones, or of all zones if there are fewer.
+    /// all registered nodes of a quorum of zones, or of all zones if there are fewer.
     pub fn admits(&self, new: NodeId, witnesses: &BTreeSet<NodeId>) -> bool {
-        let (mut all, mut informed, mut uninformed) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+        let mut all = BTreeSet::new();
+        let (mut informed, mut uninformed) = (BTreeSet::new(), BTreeSet::new());
         let mut needed = 0;
         for (node, entry) in self.entries().filter(|(node, _)| *node != new) {
             let zone = self.zone(node);
             match entry.state {
-                NodeState::Born if witnesses.contains(&node) => informed.insert(zone),
-                NodeState::Born => uninformed.insert(zone),
-                // A fenced node can be gone before it tells anybody.
-                NodeState::Fenced => false,
-                NodeState::Joining | NodeState::Gone | NodeState::Ended => continue,
+                RosterState::Registered if witnesses.contains(&node) => informed.insert(zone),
+                RosterState::Registered => uninformed.insert(zone),
+                // A fenced node can be removed before it tells anybody.
+                RosterState::Fenced => false,
+                RosterState::Introduced | RosterState::Removed | RosterState::Purged => continue,
             };
             all.insert(zone);
             needed = needed.max(quorum(entry.info.replication_factor));
@@ -160,11 +164,11 @@ impl Roster {
 
 #[cfg(test)]
 mod tests {
-    use super::NodeState::{Born, Ended, Fenced, Gone, Joining};
+    use super::RosterState::{Fenced, Introduced, Purged, Registered, Removed};
     use super::*;
 
     /// Nodes are numbered from 0.
-    fn roster(replication_factor: u32, nodes: &[(&str, NodeState)]) -> Roster {
+    fn roster(replication_factor: u32, nodes: &[(&str, RosterState)]) -> Roster {
         let mut roster = Roster::default();
         for (number, (zone, state)) in nodes.iter().enumerate() {
             let info = NodeInfo { name: String::new(), zone: (*zone).to_owned(), replication_factor };
@@ -179,9 +183,9 @@ mod tests {
 
     #[test]
     fn merges_in_any_order() {
-        let one = roster(3, &[("a", Born), ("b", Ended)]);
-        let other = roster(3, &[("a", Fenced), ("b", Born), ("c", Joining)]);
-        let want = roster(3, &[("a", Fenced), ("b", Ended), ("c", Joining)]);
+        let one = roster(3, &[("a", Registered), ("b", Purged)]);
+        let other = roster(3, &[("a", Fenced), ("b", Registered), ("c", Introduced)]);
+        let want = roster(3, &[("a", Fenced), ("b", Purged), ("c", Introduced)]);
         for (mut merged, added) in [(one.clone(), &other), (other.clone(), &one)] {
             assert_ne!(merged.digest(), want.digest());
             merged.merge(added);
@@ -191,7 +195,8 @@ mod tests {
 
     #[test]
     fn spares_fewer_zones_than_a_quorum() {
-        let members = [("a", Born), ("a", Born), ("b", Born), ("", Born), ("", Born)];
+        let members =
+            [("a", Registered), ("a", Registered), ("b", Registered), ("", Registered), ("", Registered)];
         for (factor, missing, want) in [
             (1, &[][..], true),
             (1, &[0], false),
@@ -209,17 +214,17 @@ mod tests {
 
     #[test]
     fn admits_a_node_that_whole_zones_know() {
-        let full = [("a", Born), ("a", Born), ("b", Born), ("c", Born)];
+        let full = [("a", Registered), ("a", Registered), ("b", Registered), ("c", Registered)];
         for (members, witnesses, want) in [
             (&[][..], &[][..], true),
-            (&[("a", Gone), ("b", Joining)], &[], true),
-            (&[("a", Born)], &[], false),
-            (&[("a", Born)], &[0], true),
+            (&[("a", Removed), ("b", Introduced)], &[], true),
+            (&[("a", Registered)], &[], false),
+            (&[("a", Registered)], &[0], true),
             (&full, &[0, 2], false),
             (&full, &[0, 1, 2], true),
             (&full, &[2, 3], true),
-            (&[("a", Fenced), ("b", Born), ("c", Born)], &[0, 1], false),
-            (&[("a", Joining), ("b", Born), ("c", Born)], &[0, 1], false),
+            (&[("a", Fenced), ("b", Registered), ("c", Registered)], &[0, 1], false),
+            (&[("a", Introduced), ("b", Registered), ("c", Registered)], &[0, 1], false),
         ] {
             let admits = roster(3, members).admits(NodeId::from_u128(9), &nodes(witnesses));
             assert_eq!(admits, want, "{members:?} {witnesses:?}");

@@ -16,7 +16,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use larch_proto::{InvalidMessage, NodeReport, SegmentEntry};
-use larch_ring::{NodeInfo, NodeState, Roster};
+use larch_ring::{NodeInfo, Roster, RosterState};
 use larch_runtime::Env;
 use larch_types::{Monotonic, NodeId, TenantId, Timestamp};
 
@@ -43,14 +43,14 @@ pub enum RegistryError {
 /// Name of an object in the registry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NodeFact {
-    Born(NodeId),
+    Registered(NodeId),
     Progress(NodeId),
     Stopped { node: NodeId, at: Timestamp },
     Resumed { node: NodeId, at: Timestamp },
     Claimed(NodeId),
     Fenced { node: NodeId, by: NodeId },
-    Gone(NodeId),
-    Ended(NodeId),
+    Removed(NodeId),
+    Purged(NodeId),
 }
 
 /// Reads and writes the registry, and caches the roster.
@@ -123,11 +123,11 @@ impl NodeRegistry {
             if let NodeFact::Stopped { node, at } = fact {
                 stops.insert((node, at));
             }
-            if fact.state() == NodeState::Joining || roster.has_reached(fact.node(), fact.state()) {
+            if fact.state() == RosterState::Introduced || roster.has_reached(fact.node(), fact.state()) {
                 continue;
             }
-            if let NodeFact::Ended(node) = fact {
-                roster.add(node, NodeState::Ended, &NodeInfo::default());
+            if let NodeFact::Purged(node) = fact {
+                roster.add(node, RosterState::Purged, &NodeInfo::default());
             } else if let Some(report) = self.read(fact).await? {
                 roster.merge(&report.roster);
             }
@@ -141,11 +141,11 @@ impl NodeRegistry {
     /// Checks whether nodes are gone or have ended. Unlike a listing, this never lags.
     pub async fn look_up(&self, nodes: &BTreeSet<NodeId>) -> Result<(), RegistryError> {
         for node in nodes {
-            if let Some(report) = self.read(NodeFact::Gone(*node)).await? {
+            if let Some(report) = self.read(NodeFact::Removed(*node)).await? {
                 self.learn(report.roster).await?;
-            } else if self.read(NodeFact::Ended(*node)).await?.is_some() {
+            } else if self.read(NodeFact::Purged(*node)).await?.is_some() {
                 let mut roster = Roster::default();
-                roster.add(*node, NodeState::Ended, &NodeInfo::default());
+                roster.add(*node, RosterState::Purged, &NodeInfo::default());
                 self.learn(roster).await?;
             }
         }
@@ -158,23 +158,23 @@ impl NodeRegistry {
         let mut reports = BTreeMap::new();
         loop {
             let is_new = |node: &NodeId| {
-                !known.roster.has_reached(*node, NodeState::Gone) && !reports.contains_key(node)
+                !known.roster.has_reached(*node, RosterState::Removed) && !reports.contains_key(node)
             };
-            let Some(node) = roster.in_state(NodeState::Gone).find(is_new) else { break };
-            match self.read(NodeFact::Gone(node)).await? {
+            let Some(node) = roster.in_state(RosterState::Removed).find(is_new) else { break };
+            match self.read(NodeFact::Removed(node)).await? {
                 Some(report) => {
                     roster.merge(&report.roster);
                     reports.insert(node, Arc::new(report));
                 }
                 // Only the end of a node deletes this object.
-                None => roster.advance(node, NodeState::Ended),
+                None => roster.advance(node, RosterState::Purged),
             }
         }
         let mut view = lock(&self.view);
         let view = Arc::make_mut(&mut view);
         view.roster.merge(&roster);
         view.reports.append(&mut reports);
-        view.reports.retain(|node, _| !view.roster.has_reached(*node, NodeState::Ended));
+        view.reports.retain(|node, _| !view.roster.has_reached(*node, RosterState::Purged));
         Ok(())
     }
 
@@ -205,7 +205,7 @@ impl NodeRegistry {
 
     /// Replaces all objects about a node with an empty one.
     pub async fn end(&self, node: NodeId) -> Result<(), RegistryError> {
-        let ended = NodeFact::Ended(node);
+        let ended = NodeFact::Purged(node);
         self.write(ended, NodeReport::default()).await?;
         for fact in self.list().await? {
             if fact.node() == node && fact != ended {
@@ -226,7 +226,7 @@ impl NodeFact {
         let words: Vec<&str> = name.split('-').collect();
         let node = words.get(1)?.parse().ok()?;
         match words[..] {
-            ["born", _] => Some(Self::Born(node)),
+            ["born", _] => Some(Self::Registered(node)),
             ["progress", _] => Some(Self::Progress(node)),
             ["stopped", _, "at", at] => {
                 Some(Self::Stopped { node, at: Timestamp::from_nanos(at.parse().ok()?) })
@@ -236,46 +236,46 @@ impl NodeFact {
             }
             ["claimed", _] => Some(Self::Claimed(node)),
             ["fenced", _, "by", by] => Some(Self::Fenced { node, by: by.parse().ok()? }),
-            ["gone", _] => Some(Self::Gone(node)),
-            ["ended", _] => Some(Self::Ended(node)),
+            ["gone", _] => Some(Self::Removed(node)),
+            ["ended", _] => Some(Self::Purged(node)),
             _ => None,
         }
     }
 
     fn key(self) -> Key {
         Key::node_fact(&match self {
-            Self::Born(node) => format!("born-{node}"),
+            Self::Registered(node) => format!("born-{node}"),
             Self::Progress(node) => format!("progress-{node}"),
             Self::Stopped { node, at } => format!("stopped-{node}-at-{}", at.nanos()),
             Self::Resumed { node, at } => format!("resumed-{node}-at-{}", at.nanos()),
             Self::Claimed(node) => format!("claimed-{node}"),
             Self::Fenced { node, by } => format!("fenced-{node}-by-{by}"),
-            Self::Gone(node) => format!("gone-{node}"),
-            Self::Ended(node) => format!("ended-{node}"),
+            Self::Removed(node) => format!("gone-{node}"),
+            Self::Purged(node) => format!("ended-{node}"),
         })
     }
 
     const fn node(self) -> NodeId {
         match self {
-            Self::Born(node)
+            Self::Registered(node)
             | Self::Progress(node)
             | Self::Stopped { node, .. }
             | Self::Resumed { node, .. }
             | Self::Claimed(node)
             | Self::Fenced { node, .. }
-            | Self::Gone(node)
-            | Self::Ended(node) => node,
+            | Self::Removed(node)
+            | Self::Purged(node) => node,
         }
     }
 
     /// The state that the node has reached at least.
-    const fn state(self) -> NodeState {
+    const fn state(self) -> RosterState {
         match self {
-            Self::Stopped { .. } | Self::Resumed { .. } | Self::Claimed(_) => NodeState::Joining,
-            Self::Born(_) | Self::Progress(_) => NodeState::Born,
-            Self::Fenced { .. } => NodeState::Fenced,
-            Self::Gone(_) => NodeState::Gone,
-            Self::Ended(_) => NodeState::Ended,
+            Self::Stopped { .. } | Self::Resumed { .. } | Self::Claimed(_) => RosterState::Introduced,
+            Self::Registered(_) | Self::Progress(_) => RosterState::Registered,
+            Self::Fenced { .. } => RosterState::Fenced,
+            Self::Removed(_) => RosterState::Removed,
+            Self::Purged(_) => RosterState::Purged,
         }
     }
 }

@@ -9,7 +9,7 @@ use http::header::{HeaderValue, LOCATION};
 use larch_api::Form;
 use larch_membership::ServiceKind;
 use larch_proto::NodeReport;
-use larch_ring::NodeState;
+use larch_ring::RosterState;
 use larch_rpc::CallError;
 use larch_runtime::plain;
 use larch_store::{NodeFact, RegistryError};
@@ -48,16 +48,18 @@ async fn forget_ingester(pages: &RingPages, node: NodeId, accepts_loss: bool) ->
     let mut roster = pages.registry.view().roster.clone();
     let answers = tell_ingesters(pages, &roster).await;
     answers.iter().for_each(|status| roster.merge(&status.roster));
-    let Some(entry) = roster.get(node).filter(|entry| entry.state < NodeState::Gone) else { return Ok(()) };
+    let Some(entry) = roster.get(node).filter(|entry| entry.state < RosterState::Removed) else {
+        return Ok(());
+    };
     let is_missing = |node: &NodeId| answers.iter().all(|status| status.node != *node);
     let missing: BTreeSet<NodeId> = roster.members().filter(is_missing).collect();
     if !missing.contains(&node) {
         return conflict("the ingester is running: remove it with POST /ingester/shutdown");
     }
     if roster.can_spare(&missing) && !answers.is_empty() {
-        roster.advance(node, NodeState::Fenced);
+        roster.advance(node, RosterState::Fenced);
         let answers = tell_ingesters(pages, &roster).await;
-        if !answers.iter().any(|status| status.roster.has_reached(node, NodeState::Fenced)) {
+        if !answers.iter().any(|status| status.roster.has_reached(node, RosterState::Fenced)) {
             return Err(CallError::new(ErrorKind::Unavailable, "no ingester has stored the change"));
         }
         warn!(%node, "an operator has declared an ingester lost: the others take over its rows");
@@ -77,7 +79,8 @@ async fn forget_ingester(pages: &RingPages, node: NodeId, accepts_loss: bool) ->
         );
     }
     let report = NodeReport { roster, ..NodeReport::default() };
-    tell_ingesters(pages, &pages.registry.write(NodeFact::Gone(node), report).await.map_err(failed)?).await;
+    tell_ingesters(pages, &pages.registry.write(NodeFact::Removed(node), report).await.map_err(failed)?)
+        .await;
     warn!(%node, "an operator has accepted the loss of an ingester: queries go on without the rows on its disk");
     Ok(())
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use larch_membership::{MemberState, ServiceKind};
 use larch_proto::NodeStatus;
-use larch_ring::{NodeInfo, NodeState, Roster, quorum};
+use larch_ring::{NodeInfo, Roster, RosterState, quorum};
 use larch_rpc::CallContext;
 use larch_types::NodeId;
 
@@ -36,7 +36,7 @@ pub(super) async fn tell_ingesters(pages: &RingPages, roster: &Roster) -> Vec<No
     let (frame, known) = (&pages.frame, remember(pages, &Roster::default()));
     let mut calls = Vec::new();
     for member in frame.members.view().of(ServiceKind::Ingester) {
-        if !known.has_reached(member.node, NodeState::Gone) {
+        if !known.has_reached(member.node, RosterState::Removed) {
             let replica = frame.transport.replica(&member.address);
             let context = CallContext::background(frame.env.random.next_u128(), CALL_TIMEOUT);
             calls.push(async move { replica.exchange(context, roster.clone()).await });
@@ -78,7 +78,7 @@ impl Survey {
                 entries.push(RingEntry { name, zone, ..RingEntry::missing(ServiceKind::Ingester, node) });
             }
         }
-        entries.retain(|entry| !self.roster.has_reached(entry.node, NodeState::Gone));
+        entries.retain(|entry| !self.roster.has_reached(entry.node, RosterState::Removed));
         for entry in entries {
             entry.state = self.state(entry);
         }
@@ -86,7 +86,7 @@ impl Survey {
 
     /// Distributors follow gossip, so an ingester is active only if both it and gossip say so.
     fn state(&self, entry: &RingEntry) -> &'static str {
-        let is_fenced = self.roster.has_reached(entry.node, NodeState::Fenced);
+        let is_fenced = self.roster.has_reached(entry.node, RosterState::Fenced);
         match self.answers.get(&entry.node) {
             None if is_fenced => LOST,
             None => MemberState::Unhealthy.name(),
@@ -127,7 +127,7 @@ impl Survey {
         let is_unasked = |other: &NodeId| {
             *other != entry.node
                 && !status.compared.contains(other)
-                && !self.roster.has_reached(*other, NodeState::Gone)
+                && !self.roster.has_reached(*other, RosterState::Removed)
         };
         if entry.state != MemberState::Active.name() {
             Some(format!("is {}", entry.state))
@@ -154,7 +154,7 @@ mod tests {
         for (number, zone) in zones.iter().enumerate() {
             let node = NodeId::from_u128(number as u128);
             let info = NodeInfo { name: String::new(), zone: (*zone).to_owned(), replication_factor: factor };
-            survey.roster.add(node, NodeState::Born, &info);
+            survey.roster.add(node, RosterState::Registered, &info);
             let (roster, unreachable) = Default::default();
             let status = NodeStatus {
                 node,
@@ -182,12 +182,12 @@ mod tests {
         type Change = fn(&mut Survey, NodeId);
         let lose: Change = |survey, node| {
             survey.answers.remove(&node);
-            survey.roster.advance(node, NodeState::Fenced);
+            survey.roster.advance(node, RosterState::Fenced);
         };
         let cases: [(Change, &str, &str); 7] = [
             (|survey, node| drop(survey.answers.remove(&node)), "UNHEALTHY", "does not answer"),
             (lose, "LOST", "is lost"),
-            (|survey, node| survey.roster.advance(node, NodeState::Fenced), "LEAVING", "is LEAVING"),
+            (|survey, node| survey.roster.advance(node, RosterState::Fenced), "LEAVING", "is LEAVING"),
             (|survey, node| status(survey, node).takes_pushes = false, "JOINING", "is JOINING"),
             (|survey, node| status(survey, node).has_failed_uploads = true, "ACTIVE", "cannot upload"),
             (|survey, node| status(survey, node).compared.clear(), "ACTIVE", "has not compared"),
@@ -216,7 +216,7 @@ mod tests {
 
     #[test]
     fn gossip_does_not_revive_an_ingester() {
-        let retire = |survey: &mut Survey, node| survey.roster.advance(node, NodeState::Gone);
+        let retire = |survey: &mut Survey, node| survey.roster.advance(node, RosterState::Removed);
         assert_eq!(check(&["a", "a", "b", "c"], 3, retire), (vec!["ACTIVE"; 3], String::new()));
     }
 }

@@ -42,9 +42,9 @@ fn is_open(secrets: &Secrets) -> bool {
 
 async fn add_ingester(world: &World) {
     let mut report = NodeReport::default();
-    report.roster.add(INGESTER, NodeState::Born, &NodeInfo::default());
+    report.roster.add(INGESTER, RosterState::Registered, &NodeInfo::default());
     let registry = NodeRegistry::new(store(world), world.env.clone());
-    registry.write(NodeFact::Born(INGESTER), report).await.unwrap();
+    registry.write(NodeFact::Registered(INGESTER), report).await.unwrap();
 }
 
 fn ingester(is_keyless: bool) -> Member {

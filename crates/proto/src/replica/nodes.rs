@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use larch_ring::{NodeInfo, NodeState, Roster};
+use larch_ring::{NodeInfo, Roster, RosterState};
 use larch_types::{NodeId, TenantId, Timestamp};
 use prost::Message;
 use xxhash_rust::xxh3::xxh3_64;
@@ -146,15 +146,15 @@ fn verify<W: Message + Default>(bytes: &[u8]) -> Result<W, InvalidMessage> {
 
 impl From<Roster> for wire::ingest::Roster {
     fn from(roster: Roster) -> Self {
-        use wire::ingest::NodeState as Wire;
+        use wire::ingest::RosterState as Wire;
         let mut nodes = Vec::new();
         for (node, entry) in roster.entries() {
             let state = match entry.state {
-                NodeState::Joining => Wire::Joining,
-                NodeState::Born => Wire::Born,
-                NodeState::Fenced => Wire::Fenced,
-                NodeState::Gone => Wire::Gone,
-                NodeState::Ended => Wire::Ended,
+                RosterState::Introduced => Wire::Introduced,
+                RosterState::Registered => Wire::Registered,
+                RosterState::Fenced => Wire::Fenced,
+                RosterState::Removed => Wire::Removed,
+                RosterState::Purged => Wire::Purged,
             };
             let NodeInfo { name, zone, replication_factor } = entry.info.clone();
             let (node_id, state) = (to_id(node.as_u128()), state.into());
@@ -168,15 +168,15 @@ impl TryFrom<wire::ingest::Roster> for Roster {
     type Error = InvalidMessage;
 
     fn try_from(message: wire::ingest::Roster) -> Result<Self, InvalidMessage> {
-        use wire::ingest::NodeState as Wire;
+        use wire::ingest::RosterState as Wire;
         let mut roster = Self::default();
         for entry in message.nodes {
             let state = match entry.state() {
-                Wire::Joining => NodeState::Joining,
-                Wire::Born => NodeState::Born,
-                Wire::Fenced => NodeState::Fenced,
-                Wire::Gone => NodeState::Gone,
-                Wire::Ended => NodeState::Ended,
+                Wire::Introduced => RosterState::Introduced,
+                Wire::Registered => RosterState::Registered,
+                Wire::Fenced => RosterState::Fenced,
+                Wire::Removed => RosterState::Removed,
+                Wire::Purged => RosterState::Purged,
                 Wire::Unspecified => return Err(missing("state")),
             };
             let info =

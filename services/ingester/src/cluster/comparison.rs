@@ -17,7 +17,7 @@ use futures_util::future::join_all;
 use larch_proto::{
     CompareRequest, CompareResponse, Comparison, LogProgress, MemberFile, NodeReport, NodeStatus, Settlement,
 };
-use larch_ring::NodeState;
+use larch_ring::RosterState;
 use larch_rpc::CallError;
 use larch_store::NodeFact;
 use larch_types::{ErrorKind, Monotonic, NodeId};
@@ -87,7 +87,7 @@ impl Cluster {
         let mut recent = Vec::new();
         for (backup, end) in &self.comparisons.findings.lock().backups {
             let age = end.map_or(Duration::ZERO, |end| self.now().since(end));
-            if age < RECENT && !own.roster.has_reached(*backup, NodeState::Gone) {
+            if age < RECENT && !own.roster.has_reached(*backup, RosterState::Removed) {
                 recent.push(Comparison { backup: *backup, age });
             }
         }
@@ -205,7 +205,7 @@ pub(super) async fn store_progress(cluster: &Cluster, answers: &BTreeMap<NodeId,
     let stored = cluster.comparisons.findings.lock().stored;
     // The object of an earlier process may show a loss.
     let is_unread = stored.is_none() && cluster.comparisons.resumed == Some(own.node);
-    let takes_rows = own.is_admitted && !own.roster.has_reached(own.node, NodeState::Fenced);
+    let takes_rows = own.is_admitted && !own.roster.has_reached(own.node, RosterState::Fenced);
     let misses_a_replica = other_replicas(&own).iter().any(|node| !answers.contains_key(node));
     if is_unread || stored == Some(progress) || !takes_rows || !misses_a_replica {
         return;

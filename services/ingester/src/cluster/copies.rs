@@ -1,4 +1,4 @@
-//! Ends the life of copies. A primary settles them after their upload. A backup adopts those that nobody will settle.
+//! Frees the copies in backup logs. A primary settles them after their upload. A backup adopts those that nobody will settle.
 
 use std::collections::BTreeSet;
 use std::pin::pin;
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures_util::future::{join_all, select};
 use larch_proto::{FlushRequest, SettleRequest};
-use larch_ring::{NodeState, Roster};
+use larch_ring::{Roster, RosterState};
 use larch_rpc::CallError;
 use larch_types::{Monotonic, NodeId};
 use larch_wal::Position;
@@ -32,7 +32,7 @@ impl Cluster {
 
     async fn deliver_to(&self, backup: NodeId) {
         let outbox = &self.parts.uploader.outbox;
-        if self.identity.get().roster.has_reached(backup, NodeState::Gone) {
+        if self.identity.get().roster.has_reached(backup, RosterState::Removed) {
             return outbox.remove_oldest(backup, usize::MAX);
         }
         let Some(address) = self.address(backup) else { return };
@@ -113,10 +113,10 @@ pub(super) async fn maintain_backups(cluster: Arc<Cluster>) {
     }
 }
 
-/// Adopts the copies of primaries that are gone. If an operator has accepted a loss, they may be the last ones.
+/// Adopts the copies of primaries that are removed. If an operator has accepted a loss, they may be the last ones.
 async fn adopt_orphans(cluster: &Cluster) -> Result<(), CallError> {
     let own = cluster.identity.get();
-    let orphans = cluster.backups.select(|primary| own.roster.has_reached(primary, NodeState::Gone));
+    let orphans = cluster.backups.select(|primary| own.roster.has_reached(primary, RosterState::Removed));
     if !orphans.is_empty() {
         cluster.backups.adopt(&cluster.parts.writer, orphans).await?;
         cluster.parts.flusher.request_flush();

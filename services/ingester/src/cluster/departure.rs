@@ -1,14 +1,14 @@
 //! Takes a fenced node out of the cluster without losing its rows.
 //!
-//! A fenced node that runs drains itself and writes its own `gone`. If it does not answer, the other ingesters drain
-//! themselves, which covers their copies of its rows. Each writes a report, and the last one joins the reports into the
-//! `gone` of the lost node.
+//! A fenced node that runs drains itself and records its own removal in the registry. If it does not answer, the other
+//! ingesters drain themselves, which covers their copies of its rows. Each writes a report, and the last one joins the
+//! reports and records the removal of the lost node.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use larch_proto::{FlushRequest, NodeReport};
-use larch_ring::{NodeState, Roster};
+use larch_ring::{Roster, RosterState};
 use larch_store::{MAX_VIEW_AGE, NodeFact, RegistryError};
 use larch_types::{Monotonic, NodeId};
 use tracing::{info, warn};
@@ -18,21 +18,21 @@ use crate::flush::flush_on_demand;
 
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let mut changes = cluster.identity.watch();
-    let mut gone_since = BTreeMap::new();
+    let mut removed_since = BTreeMap::new();
     loop {
-        if let Err(error) = step(&cluster, &mut gone_since).await {
+        if let Err(error) = step(&cluster, &mut removed_since).await {
             warn!(%error, "cannot update the node registry");
         }
         cluster.wait(cluster.period(), changes.changed()).await;
     }
 }
 
-async fn step(cluster: &Cluster, gone_since: &mut BTreeMap<NodeId, Monotonic>) -> Result<(), StepError> {
+async fn step(cluster: &Cluster, removed_since: &mut BTreeMap<NodeId, Monotonic>) -> Result<(), StepError> {
     let own = cluster.identity.get();
     if cluster.parts.writer.is_stopped() {
         return Ok(());
     }
-    if own.roster.has_reached(own.node, NodeState::Fenced) {
+    if own.roster.has_reached(own.node, RosterState::Fenced) {
         leave_once(cluster).await?;
         if !cluster.parts.writer.is_stopped() {
             cluster.identity.renew().await?;
@@ -40,23 +40,23 @@ async fn step(cluster: &Cluster, gone_since: &mut BTreeMap<NodeId, Monotonic>) -
         }
         return Ok(());
     }
-    for node in own.roster.in_state(NodeState::Fenced) {
+    for node in own.roster.in_state(RosterState::Fenced) {
         let has_replicas = own.roster.can_spare(&BTreeSet::from([node]));
         if has_replicas && cluster.ask(node, own.roster.clone()).await.is_none() {
             take_over(cluster, node, own.node).await?;
         }
     }
-    gone_since.retain(|node, _| !own.roster.has_reached(*node, NodeState::Ended));
-    for node in own.roster.in_state(NodeState::Gone) {
+    removed_since.retain(|node, _| !own.roster.has_reached(*node, RosterState::Purged));
+    for node in own.roster.in_state(RosterState::Removed) {
         // Nobody drains for a node without replicas, but it may have been a backup.
         let is_single = own.roster.get(node).is_some_and(|entry| entry.info.replication_factor == 1);
-        if is_single && cluster.identity.info.replication_factor > 1 && !gone_since.contains_key(&node) {
+        if is_single && cluster.identity.info.replication_factor > 1 && !removed_since.contains_key(&node) {
             cluster.parts.flusher.request_flush();
         }
-        let since = *gone_since.entry(node).or_insert_with(|| cluster.now());
+        let since = *removed_since.entry(node).or_insert_with(|| cluster.now());
         if cluster.now().since(since) >= cluster.settings.keep_handed_over.to_std() {
             cluster.registry.end(node).await?;
-            cluster.identity.advance(node, NodeState::Ended).await?;
+            cluster.identity.advance(node, RosterState::Purged).await?;
         }
     }
     // The next round of `peers` merges the result.
@@ -89,30 +89,30 @@ impl Cluster {
 
 async fn leave_once(cluster: &Cluster) -> Result<(), StepError> {
     let own = cluster.identity.get();
-    if own.roster.has_reached(own.node, NodeState::Gone) {
+    if own.roster.has_reached(own.node, RosterState::Removed) {
         return Ok(());
     }
-    // After a crash, the node must not take rows under an id that may be gone.
-    cluster.identity.advance(own.node, NodeState::Fenced).await?;
+    // After a crash, the node must not take rows under an id that may be removed.
+    cluster.identity.advance(own.node, RosterState::Fenced).await?;
     let report = drain(cluster).await?;
     cluster.comparisons.check_readable(own.node)?;
-    cluster.identity.merge(cluster.registry.write(NodeFact::Gone(own.node), report).await?).await?;
+    cluster.identity.merge(cluster.registry.write(NodeFact::Removed(own.node), report).await?).await?;
     info!(node = %own.node, "left the ring");
     Ok(())
 }
 
 async fn take_over(cluster: &Cluster, lost: NodeId, own: NodeId) -> Result<(), StepError> {
     let registry = &cluster.registry;
-    if let Some(gone) = registry.read(NodeFact::Gone(lost)).await? {
-        return Ok(cluster.identity.merge(gone.roster).await?);
+    if let Some(removal) = registry.read(NodeFact::Removed(lost)).await? {
+        return Ok(cluster.identity.merge(removal.roster).await?);
     }
-    let fact = NodeFact::Fenced { node: lost, by: own };
-    if registry.read(fact).await?.is_none() {
+    let own_report = NodeFact::Fenced { node: lost, by: own };
+    if registry.read(own_report).await?.is_none() {
         stops::check_readable(cluster).await?;
-        registry.write(fact, drain(cluster).await?).await?;
+        registry.write(own_report, drain(cluster).await?).await?;
     }
     if let Some(report) = join_reports(cluster, lost).await? {
-        cluster.identity.merge(registry.write(NodeFact::Gone(lost), report).await?).await?;
+        cluster.identity.merge(registry.write(NodeFact::Removed(lost), report).await?).await?;
         cluster.parts.metrics.forgotten.inc();
         info!(node = %lost, "all rows of a lost ingester are in the object store");
     }

@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use larch_proto::{LogProgress, MemberFile, RingDigest};
-use larch_ring::{NodeInfo, NodeState, Roster};
+use larch_ring::{NodeInfo, Roster, RosterState};
 use larch_rpc::CallError;
 use larch_runtime::OrderedWatch;
 use larch_types::{ErrorKind, NodeId};
@@ -70,7 +70,7 @@ impl Identity {
         self.update(move |file| file.roster.merge(&roster)).await
     }
 
-    pub(super) async fn advance(self: &Arc<Self>, node: NodeId, state: NodeState) -> Result<(), CallError> {
+    pub(super) async fn advance(self: &Arc<Self>, node: NodeId, state: RosterState) -> Result<(), CallError> {
         self.update(move |file| file.roster.advance(node, state)).await
     }
 
@@ -85,7 +85,7 @@ impl Identity {
         let (id, info) = (self.shared.env.new_node_id(), self.info.clone());
         self.update(move |file| {
             if file.node == node {
-                file.roster.advance(node, NodeState::Fenced);
+                file.roster.advance(node, RosterState::Fenced);
                 renew(file, id, &info);
             }
         })
@@ -141,19 +141,19 @@ fn resume(stored: Option<MemberFile>, facts: &StartFacts, new_id: NodeId) -> Mem
         file.unsynced_boot.as_ref().is_some_and(|boot| boot.is_empty() || *boot != facts.boot);
     let may_lack_rows = facts.is_damaged || had_power_cut || file.logs != facts.logs;
     let node = file.node;
-    match file.roster.get(node).filter(|entry| entry.state < NodeState::Gone).map(|entry| &entry.info) {
+    match file.roster.get(node).filter(|entry| entry.state < RosterState::Removed).map(|entry| &entry.info) {
         None => renew(&mut file, new_id, &facts.info),
         // Under the old id, it would answer queries as if it were complete.
         Some(old) if may_lack_rows && old.replication_factor > 1 => {
             warn!(%node, "the log may have lost rows: the other replicas restore them, and this ingester gets a new id");
-            file.roster.advance(node, NodeState::Fenced);
+            file.roster.advance(node, RosterState::Fenced);
             renew(&mut file, new_id, &facts.info);
         }
         Some(old)
             if old.zone != facts.info.zone || old.replication_factor != facts.info.replication_factor =>
         {
             warn!(%node, "the zone or the replication factor has changed: this ingester leaves and joins again");
-            file.roster.advance(node, NodeState::Fenced);
+            file.roster.advance(node, RosterState::Fenced);
         }
         Some(_) => {}
     }
@@ -173,7 +173,7 @@ fn renew(file: &mut MemberFile, id: NodeId, info: &NodeInfo) {
     // The others compare their logs with the new id as with a stranger.
     file.seen.clear();
     file.to_compare.clear();
-    file.roster.add(id, NodeState::Joining, info);
+    file.roster.add(id, RosterState::Introduced, info);
 }
 
 fn read(dir: &dyn Dir) -> io::Result<Option<MemberFile>> {
@@ -227,7 +227,7 @@ mod tests {
         let stored = resume(None, &facts, OLD).encode();
         change(&mut facts);
         let file = resume(Some(MemberFile::decode(&stored).unwrap()), &facts, NEW);
-        (file.node, file.roster.has_reached(OLD, NodeState::Fenced))
+        (file.node, file.roster.has_reached(OLD, RosterState::Fenced))
     }
 
     #[test]

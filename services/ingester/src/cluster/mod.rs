@@ -6,7 +6,7 @@
 //! | `peers` | exchanges rosters with other ingesters, joins, and fences lost nodes |
 //! | `comparison` | finds out whether the disk has kept all writes over a restart |
 //! | `departure` | secures the rows of nodes that are lost or leave |
-//! | `stops` | records clean stops in the bucket, and ends nodes that cannot have the only copy of a row |
+//! | `stops` | records clean stops in the bucket, and removes nodes that cannot have the only copy of a row |
 //! | `copies` | settles attempts as a primary, and adopts or frees them as a backup |
 
 mod comparison;
@@ -28,7 +28,7 @@ use futures_util::future::select;
 use larch_launch::Frame;
 use larch_membership::{MemberState, ServiceKind};
 use larch_proto::{Attempt, LogProgress, NodeStatus};
-use larch_ring::{NodeInfo, NodeState, Roster, quorum};
+use larch_ring::{NodeInfo, Roster, RosterState, quorum};
 use larch_rpc::{CallContext, CallError};
 use larch_runtime::{Scope, StartError};
 use larch_store::{NodeRegistry, RegistryError};
@@ -184,7 +184,7 @@ impl Cluster {
     pub(crate) fn check_sole_copy(&self) -> Result<NodeId, CallError> {
         let node = self.identity.get().node;
         self.check_replicas(&[node])?;
-        // No backup would refuse rows for an id that is gone.
+        // No backup would refuse rows for an id that is removed.
         let starting = || CallError::new(ErrorKind::Unavailable, "the ingester is starting");
         self.is_introduced.load(Ordering::Relaxed).then_some(node).ok_or_else(starting)
     }
@@ -210,7 +210,7 @@ impl Cluster {
     }
 
     pub(crate) fn is_fenced(&self, node: NodeId) -> bool {
-        self.identity.get().roster.has_reached(node, NodeState::Fenced)
+        self.identity.get().roster.has_reached(node, RosterState::Fenced)
     }
 
     /// Merges the roster of a caller. If the disk fails, the caller sees that the node's roster has not changed.
@@ -270,7 +270,7 @@ impl Cluster {
     fn state(&self) -> MemberState {
         let own = self.identity.get();
         let running_call = self.parts.shared.log.running_call().max(self.backups.running_call());
-        if self.parts.writer.is_stopped() || own.roster.has_reached(own.node, NodeState::Fenced) {
+        if self.parts.writer.is_stopped() || own.roster.has_reached(own.node, RosterState::Fenced) {
             MemberState::Leaving
         } else if !own.is_admitted
             || !self.is_introduced.load(Ordering::Relaxed)
@@ -295,13 +295,13 @@ impl Cluster {
     /// Gives the current id and state to gossip.
     fn publish(&self) {
         let (own, members) = (self.identity.get(), &self.frame.members);
-        let is_gone = own.roster.has_reached(own.node, NodeState::Gone);
+        let is_removed = own.roster.has_reached(own.node, RosterState::Removed);
         for member in members.own() {
-            if member.kind == ServiceKind::Ingester && (is_gone || member.node != own.node) {
+            if member.kind == ServiceKind::Ingester && (is_removed || member.node != own.node) {
                 members.leave(member.kind, member.node);
             }
         }
-        if !is_gone {
+        if !is_removed {
             members.publish(ServiceKind::Ingester, own.node, self.frame.here.clone(), self.state());
         }
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures_util::future::{join_all, select};
 use larch_membership::{MemberState, ServiceKind};
 use larch_proto::{LogProgress, MemberFile, NodeReport, NodeStatus};
-use larch_ring::{NodeState, Roster, quorum};
+use larch_ring::{Roster, RosterState, quorum};
 use larch_store::{MAX_VIEW_AGE, NodeFact, Note, RegistryError};
 use larch_types::{Address, NodeId};
 use tracing::{error, info, warn};
@@ -32,8 +32,8 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
     if cluster.frame.settings.has_seeds() {
         cluster.frame.env.sleep(interval * INTERVALS_TO_LISTEN).await;
     }
-    // The node may be gone by now. If the store does not answer, the other ingesters will tell.
-    if own.roster.has_reached(own.node, NodeState::Born) {
+    // The node may be removed by now. If the store does not answer, the other ingesters will tell.
+    if own.roster.has_reached(own.node, RosterState::Registered) {
         cluster.wait(cluster.patience(), cluster.registry.look_up(&BTreeSet::from([own.node]))).await;
     }
     let mut next_warning = cluster.now().plus(PUSHES_AFTER);
@@ -131,7 +131,7 @@ fn note_silence(cluster: &Cluster, own: &MemberFile, answers: &Answers) {
     cluster.parts.metrics.lost.set(cluster.unreachable().len() as i64);
 }
 
-/// Joining takes two rounds. The second one lists the registry after the node's birth, so that the first nodes of a
+/// Joining takes two rounds. The second one lists the registry after the node has registered, so that the first nodes of a
 /// cluster cannot all overlook each other.
 async fn join(cluster: &Cluster, node: NodeId, answers: &Answers) -> Result<(), StepError> {
     cluster.registry.refresh(Duration::ZERO).await?;
@@ -141,16 +141,19 @@ async fn join(cluster: &Cluster, node: NodeId, answers: &Answers) -> Result<(), 
     if !roster.admits(node, &witnesses.map(|status| status.node).collect()) {
         return Ok(());
     }
-    if roster.has_reached(node, NodeState::Born) {
+    if roster.has_reached(node, RosterState::Registered) {
         cluster.identity.update(move |file| file.is_admitted |= file.node == node).await?;
         info!(%node, ingesters = roster.members().count(), "joined the ring");
     } else {
         // Otherwise a process that starts later could take this for a cluster of a version without keys.
-        if roster.in_state(NodeState::Born).next().is_none() {
+        if roster.in_state(RosterState::Registered).next().is_none() {
             cluster.frame.store.write_note(Note::Closed, "closed").await.map_err(RegistryError::Store)?;
         }
-        cluster.registry.write(NodeFact::Born(node), NodeReport { roster, ..NodeReport::default() }).await?;
-        cluster.identity.advance(node, NodeState::Born).await?;
+        cluster
+            .registry
+            .write(NodeFact::Registered(node), NodeReport { roster, ..NodeReport::default() })
+            .await?;
+        cluster.identity.advance(node, RosterState::Registered).await?;
     }
     Ok(())
 }
@@ -160,12 +163,13 @@ pub(super) async fn stay_registered(cluster: Arc<Cluster>) {
     loop {
         cluster.frame.env.sleep(MAX_VIEW_AGE).await;
         let own = cluster.identity.get();
-        let (born, state) = (NodeFact::Born(own.node), own.roster.get(own.node).map(|entry| entry.state));
-        if state == Some(NodeState::Born)
-            && cluster.registry.read(born).await.is_ok_and(|report| report.is_none())
+        let (registration, state) =
+            (NodeFact::Registered(own.node), own.roster.get(own.node).map(|entry| entry.state));
+        if state == Some(RosterState::Registered)
+            && cluster.registry.read(registration).await.is_ok_and(|report| report.is_none())
         {
             let report = NodeReport { roster: own.roster.clone(), ..NodeReport::default() };
-            if let Err(error) = cluster.registry.write(born, report).await {
+            if let Err(error) = cluster.registry.write(registration, report).await {
                 warn!(%error, "the node registry has lost this ingester");
             }
         }
@@ -179,7 +183,7 @@ async fn handle_lost(cluster: &Cluster, answers: &Answers) -> Result<(), StepErr
         own.roster.members().partition(|node| *node == own.node || answers.contains_key(node));
     let unreachable = cluster.unreachable();
     // No running node has rows, so waiting for nodes that have stopped cleanly keeps the whole cluster down.
-    let is_new_cluster = present.iter().all(|node| !own.roster.has_reached(*node, NodeState::Born));
+    let is_new_cluster = present.iter().all(|node| !own.roster.has_reached(*node, RosterState::Registered));
     for (node, entry) in own.roster.entries().filter(|(node, _)| missing.contains(node)) {
         let (name, factor) = (&entry.info.name, entry.info.replication_factor);
         let is_lost =
@@ -190,7 +194,7 @@ async fn handle_lost(cluster: &Cluster, answers: &Answers) -> Result<(), StepErr
         }
         // Without a quorum, this node may be the one that is cut off.
         let may_fence = own.roster.can_spare(&missing) && own.roster.count_zones(&present) >= quorum(factor);
-        if entry.state >= NodeState::Fenced {
+        if entry.state >= RosterState::Fenced {
             continue;
         } else if is_lost && may_fence {
             warn!(%node, name, "an ingester is lost: the others take over its rows");
@@ -199,12 +203,12 @@ async fn handle_lost(cluster: &Cluster, answers: &Answers) -> Result<(), StepErr
         } else {
             continue;
         }
-        cluster.identity.advance(node, NodeState::Fenced).await?;
+        cluster.identity.advance(node, RosterState::Fenced).await?;
     }
     Ok(())
 }
 
-/// Ends a missing node without replicas if it has uploaded everything, or if waiting is of no use.
+/// Removes a missing node without replicas if it has uploaded everything, or if waiting is of no use.
 async fn handle_sole_copy(
     cluster: &Cluster,
     node: NodeId,
@@ -227,7 +231,7 @@ async fn handle_sole_copy(
         }
     }
     let report = stops::final_report(cluster, node).await?;
-    cluster.identity.merge(cluster.registry.write(NodeFact::Gone(node), report).await?).await?;
+    cluster.identity.merge(cluster.registry.write(NodeFact::Removed(node), report).await?).await?;
     if has_stopped {
         info!(%node, name, "an ingester has uploaded its rows and stopped: the cluster goes on without it");
     } else {

@@ -1,10 +1,10 @@
 //! Records clean stops in the bucket, so that an installation can lose its disks afterwards without an operator.
 //!
 //! Each acknowledged row has a primary. So if every missing node has uploaded the rows that it had as a primary, and has
-//! not run since, no row depends on their disks. A node may start just while another one ends it. Each side writes before
+//! not run since, no row depends on their disks. A node may start just while another one removes it. Each side writes before
 //! it reads, so at least one of them sees the other:
 //!
-//! | the node that starts | the node that ends it |
+//! | the node that starts | the node that removes it |
 //! |---|---|
 //! | writes `resumed` | writes `claimed` |
 //! | reads `claimed`, and takes a new id if it exists | reads `resumed`, and gives up if it exists |
@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use futures_util::future::join;
 use larch_proto::NodeReport;
-use larch_ring::NodeState;
+use larch_ring::RosterState;
 use larch_store::NodeFact;
 use larch_types::{NodeId, Timestamp};
 use tracing::{info, warn};
@@ -39,7 +39,7 @@ impl Cluster {
     /// Tells the other nodes and the operator whether the disk is still needed. Call it after pushes have stopped.
     pub(crate) async fn record_stop(&self) {
         let own = self.identity.get();
-        if own.roster.has_reached(own.node, NodeState::Gone) {
+        if own.roster.has_reached(own.node, RosterState::Removed) {
             return;
         }
         match Box::pin(self.try_to_record_stop()).await {
@@ -122,7 +122,7 @@ async fn resume(cluster: &Cluster, node: NodeId, at: Timestamp) -> Result<(), St
     let (claim, deleted) =
         join(registry.read(NodeFact::Claimed(node)), registry.delete(NodeFact::Stopped { node, at })).await;
     if claim?.is_some() {
-        cluster.identity.advance(node, NodeState::Fenced).await?;
+        cluster.identity.advance(node, RosterState::Fenced).await?;
     }
     deleted?;
     Ok(cluster
@@ -177,7 +177,7 @@ pub(super) async fn claim_stopped(cluster: &Cluster, nodes: &BTreeSet<NodeId>) -
 /// at once, only the last one learns that.
 pub(super) async fn claim_silent(cluster: &Cluster, node: NodeId, wait: Duration) -> Result<bool, StepError> {
     let mut claim = NodeReport::default();
-    claim.roster.add(cluster.identity.get().node, NodeState::Joining, &cluster.identity.info);
+    claim.roster.add(cluster.identity.get().node, RosterState::Introduced, &cluster.identity.info);
     let written = cluster.registry.write(NodeFact::Claimed(node), claim).await?;
     cluster.frame.env.sleep(wait).await;
     Ok(cluster.registry.read(NodeFact::Claimed(node)).await?.is_some_and(|found| found.roster == written))

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use larch_proto::NodeStatus;
-use larch_ring::{NodeState, Roster};
+use larch_ring::{Roster, RosterState};
 use larch_rpc::{CallContext, Transport};
 use larch_runtime::Scope;
 use larch_testkit::sim::{Trace, World, run, run_into};
@@ -332,8 +332,8 @@ impl History {
         let NodeStatus { node, roster, compared, .. } = self.status(ingester).await;
         let has_lost_nothing =
             node == lost && roster.members().all(|other| other == node || compared.contains(&other));
-        (has_lost_nothing || roster.has_reached(lost, NodeState::Gone))
-            && roster.in_state(NodeState::Fenced).next().is_none()
+        (has_lost_nothing || roster.has_reached(lost, RosterState::Removed))
+            && roster.in_state(RosterState::Fenced).next().is_none()
     }
 
     fn harm_network(&self, ingester: usize) {

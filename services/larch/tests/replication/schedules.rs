@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use axum::Router;
-use larch_ring::NodeState;
+use larch_ring::RosterState;
 use larch_testkit::sim::{Trace, World, run_into};
 
 use crate::client::{STREAMS, TOTALS, post, push_lines};
@@ -347,7 +347,7 @@ fn a_volume_returns_after_its_node_is_gone() {
             assert_ne!(cluster.ingesters[P].node(), Some(old));
             cluster.read().await;
             cluster.sleep(HOUR).await;
-            assert!(cluster.registered().await.has_reached(old, NodeState::Ended));
+            assert!(cluster.registered().await.has_reached(old, RosterState::Purged));
             cluster.read().await;
         });
     }
@@ -357,7 +357,7 @@ fn a_volume_returns_after_its_node_is_gone() {
 fn a_fenced_node_returns_to_a_cluster_of_three() {
     schedule(THREE, async |cluster| {
         cluster.write().await;
-        // Keeps the node from being gone.
+        // Keeps the node from being removed.
         cluster.world.store.refuse(1000);
         cluster.kill(P).await;
         cluster.sleep(12 * MINUTE).await;

@@ -15,7 +15,7 @@ use futures_util::future::join_all;
 use larch_launch::{Frame, SharedSettings};
 use larch_membership::{Member, MemberState, Members, ServiceKind, View};
 use larch_proto::{AdoptRequest, Comparison, Estimate, ReadHead};
-use larch_ring::{NodeInfo, NodeState, Roster};
+use larch_ring::{NodeInfo, Roster, RosterState};
 use larch_rpc::{CallError, Ingester, StreamResponse, TenantContext, Transport, name_wait};
 use larch_runtime::Env;
 use larch_store::{NodeRegistry, RegistryError};
@@ -274,7 +274,7 @@ impl Cluster {
             let (name, zone) =
                 (member.process.name.clone(), self.settings.zone_of(&member.process).to_owned());
             let info = NodeInfo { name, zone, replication_factor: self.settings.common.replication_factor };
-            roster.add(member.node, NodeState::Joining, &info);
+            roster.add(member.node, RosterState::Introduced, &info);
         }
         roster
     }

@@ -1,7 +1,7 @@
 //! Delete requests remove their rows from all objects, and their reports tell the truth.
 
 use larch_proto::NodeReport;
-use larch_ring::{NodeInfo, NodeState};
+use larch_ring::{NodeInfo, RosterState};
 use larch_store::{DeleteReport, FactKind, FactName, NewDelete, NodeFact, NodeRegistry};
 use larch_types::TombstoneId;
 
@@ -183,8 +183,8 @@ fn the_report_waits_for_an_ingester_that_does_not_answer() {
         let (node, context) = (world.env.new_node_id(), &test.one.context);
         let registry = NodeRegistry::new(context.store.clone(), world.env.clone());
         let mut born = NodeReport::default();
-        born.roster.add(node, NodeState::Born, &NodeInfo::default());
-        registry.write(NodeFact::Born(node), born).await.unwrap();
+        born.roster.add(node, RosterState::Registered, &NodeInfo::default());
+        registry.write(NodeFact::Registered(node), born).await.unwrap();
         assert_eq!(test.report().await, None);
         registry.end(node).await.unwrap();
         assert!(test.report().await.is_some());
