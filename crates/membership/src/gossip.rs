@@ -25,7 +25,7 @@ use crate::record::{LOAD, ProcessPhase, decode, encode};
 use crate::search::{SeedSearch, resolve};
 use crate::seeds::seed;
 use crate::settings::MemberlistSettings;
-use crate::socket::SealedUdp;
+use crate::socket::EncryptedUdp;
 use crate::table::{Beat, FORGET_AFTER, Table};
 
 /// A change reaches all of some hundred processes in this many rounds, as each tells three others per round.
@@ -152,7 +152,7 @@ impl Gossip {
                 };
                 let Shared { members, gate, env, .. } = &*self.0;
                 let bind =
-                    |listen| SealedUdp::bind(listen, members.keyring().clone(), gate.clone(), env.clone());
+                    |listen| EncryptedUdp::bind(listen, members.keyring().clone(), gate.clone(), env.clone());
                 let socket = match bind(options.listen).await {
                     // Several single processes can run on one machine. Others find them through their buckets.
                     Err(_) if options.seeds.is_empty() => {

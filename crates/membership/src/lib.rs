@@ -2,6 +2,7 @@
 //!
 //! Gossip tells which services are alive and where. Placement of keys on members is computed by `larch-ring`.
 
+mod cipher;
 mod fuzz;
 mod gate;
 mod gossip;
@@ -9,7 +10,6 @@ mod member;
 mod members;
 mod message;
 mod record;
-mod seal;
 mod search;
 mod seeds;
 mod settings;

@@ -15,7 +15,7 @@ use std::borrow::Cow;
 
 use chitchat::{ChitchatId, ChitchatMessage, Deserializable, NodeState, Serializable};
 
-/// The largest datagram of UDP over IPv4, less room for the seal.
+/// The largest datagram of UDP over IPv4, less room for the encryption.
 pub(crate) const MAX_MESSAGE_BYTES: usize = 65_507 - 128;
 
 /// A digest cannot be split over datagrams. This leaves room for the largest update of one process.
@@ -149,7 +149,7 @@ impl<'a> Message<'a> {
     }
 }
 
-/// Encodes a message of this process. `chitchat` fills a datagram without regard to its own header and the seal. Then
+/// Encodes a message of this process. `chitchat` fills a datagram without regard to its own header and the encryption. Then
 /// only the first updates are sent, and the others follow in the next rounds.
 pub(crate) fn serialize(message: &ChitchatMessage) -> Vec<u8> {
     let bytes = message.serialize_to_vec();

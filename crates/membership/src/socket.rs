@@ -13,9 +13,9 @@ use parking_lot::Mutex;
 use tokio::net::UdpSocket;
 use tracing::warn;
 
+use crate::cipher::{Cipher, Refusal, ciphers, decrypt};
 use crate::gate::Gate;
 use crate::message::serialize;
-use crate::seal::{Refusal, Seal, open, seals};
 
 /// The largest datagram of UDP over IPv4.
 const MAX_DATAGRAM_BYTES: usize = 65_507;
@@ -25,7 +25,7 @@ const WARN_EVERY: Duration = Duration::from_mins(1);
 
 /// An open socket. The gossip task can restart without closing it.
 #[derive(Clone)]
-pub(crate) struct SealedUdp(Arc<Shared>);
+pub(crate) struct EncryptedUdp(Arc<Shared>);
 
 struct Shared {
     socket: UdpSocket,
@@ -35,7 +35,7 @@ struct Shared {
     last_warning: Mutex<Option<Monotonic>>,
 }
 
-impl SealedUdp {
+impl EncryptedUdp {
     pub(crate) async fn bind(
         listen: SocketAddr,
         keyring: Keyring,
@@ -52,35 +52,35 @@ impl SealedUdp {
 }
 
 #[async_trait]
-impl Transport for SealedUdp {
+impl Transport for EncryptedUdp {
     async fn open(&self, _: SocketAddr) -> anyhow::Result<Box<dyn Socket>> {
         let buffer = vec![0; MAX_DATAGRAM_BYTES];
-        Ok(Box::new(SealedSocket { shared: Arc::clone(&self.0), buffer, last_accepted: None }))
+        Ok(Box::new(EncryptedSocket { shared: Arc::clone(&self.0), buffer, last_accepted: None }))
     }
 }
 
-struct SealedSocket {
+struct EncryptedSocket {
     shared: Arc<Shared>,
     buffer: Vec<u8>,
-    /// The seal of the last message. `chitchat` answers each message before it reads the next one.
-    last_accepted: Option<Seal>,
+    /// The cipher of the last message. `chitchat` answers each message before it reads the next one.
+    last_accepted: Option<Cipher>,
 }
 
 #[async_trait]
-impl Socket for SealedSocket {
-    /// An exchange begins with each seal, because the peer may know only one. Answers have the seal of the question.
+impl Socket for EncryptedSocket {
+    /// An exchange begins with each cipher, because the peer may know only one. Answers have the cipher of the question.
     async fn send(&mut self, to: SocketAddr, message: ChitchatMessage) -> anyhow::Result<()> {
         let Shared { socket, keyring, env, .. } = &*self.shared;
-        let seals = match (&message, &self.last_accepted) {
-            (ChitchatMessage::Syn { .. }, _) | (_, None) => seals(&keyring.get()),
-            (_, Some(seal)) => vec![seal.clone()],
+        let ciphers = match (&message, &self.last_accepted) {
+            (ChitchatMessage::Syn { .. }, _) | (_, None) => ciphers(&keyring.get()),
+            (_, Some(cipher)) => vec![cipher.clone()],
         };
-        for seal in seals {
+        for cipher in ciphers {
             let mut salt = [0; 32];
             for part in salt.chunks_exact_mut(16) {
                 part.copy_from_slice(&env.random.next_u128().to_le_bytes());
             }
-            socket.send_to(&seal.seal(serialize(&message), salt), to).await?;
+            socket.send_to(&cipher.encrypt(serialize(&message), salt), to).await?;
         }
         Ok(())
     }
@@ -90,10 +90,10 @@ impl Socket for SealedSocket {
         loop {
             let (length, from) = self.shared.socket.recv_from(&mut self.buffer).await?;
             let shared = &*self.shared;
-            match open(seals(&shared.keyring.get()), &self.buffer[..length]) {
-                Ok((plain, seal)) => {
+            match decrypt(ciphers(&shared.keyring.get()), &self.buffer[..length]) {
+                Ok((plain, cipher)) => {
                     if let Some(message) = shared.gate.admit(&plain, |why| shared.report(from, why)).await {
-                        self.last_accepted = Some(seal);
+                        self.last_accepted = Some(cipher);
                         return Ok((from, message));
                     }
                 }

@@ -53,11 +53,6 @@ impl Ring {
         &self.nodes
     }
 
-    /// Number of members.
-    pub fn size(&self) -> usize {
-        self.nodes.len()
-    }
-
     /// Share of each member, in the order of [`Ring::new`]. Replicas are not counted.
     pub fn shares(&self) -> Vec<MemberShare> {
         const KEYS: f64 = 4_294_967_296.0;

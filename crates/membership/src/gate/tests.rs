@@ -8,9 +8,9 @@ use larch_types::Secret;
 use tokio::net::UdpSocket;
 
 use super::*;
+use crate::cipher::{ciphers, decrypt};
 use crate::fuzz::{GRACE_PERIOD, Victim, ack, id, last_version, pair, syn, update, victim_config};
-use crate::seal::{open, seals};
-use crate::socket::SealedUdp;
+use crate::socket::EncryptedUdp;
 
 /// A process that knows the process `a` receives the messages, and goes on. Returns what it knows then.
 fn check(messages: Vec<Vec<u8>>, want: Option<Rejection>) -> BTreeMap<ChitchatId, NodeState> {
@@ -49,28 +49,28 @@ fn a_delta_cannot_unpack_to_gigabytes() {
 }
 
 #[test]
-fn long_names_do_not_cut_a_process_off() {
+fn long_names_do_not_isolate_a_process() {
     let messages = ["x", "y"].map(|letter| syn([letter.repeat(40_000)], 1));
     assert_eq!(check(messages.into(), Some(Rejection::LongName)).len(), 2);
 }
 
 #[tokio::test]
-async fn the_socket_checks_sealed_datagrams() {
+async fn the_socket_checks_encrypted_datagrams() {
     let (keyring, gate) = (Keyring::default(), Gate::default());
     keyring.change(|keys| keys.keys.push(ClusterKey::derive(Secret::new("secret")).unwrap()));
-    let seals = seals(&keyring.get());
+    let ciphers = ciphers(&keyring.get());
     let any = "127.0.0.1:0".parse().unwrap();
-    let socket = SealedUdp::bind(any, keyring, gate.clone(), Env::system()).await.unwrap();
+    let socket = EncryptedUdp::bind(any, keyring, gate.clone(), Env::system()).await.unwrap();
     let _task = gate.spawn(victim_config(), Vec::new(), &socket).await.unwrap();
     let member = UdpSocket::bind(any).await.unwrap();
     member.connect(("127.0.0.1", socket.port().unwrap())).await.unwrap();
     for (name, salt) in [("x".repeat(1000), 1), ("a".to_owned(), 2)] {
-        member.send(&seals[0].seal(syn([name], 1), [salt; 32])).await.unwrap();
+        member.send(&ciphers[0].encrypt(syn([name], 1), [salt; 32])).await.unwrap();
     }
     let (mut datagram, mut unpacked) = (vec![0; 65_536], Vec::new());
     let length =
         tokio::time::timeout(Duration::from_secs(60), member.recv(&mut datagram)).await.unwrap().unwrap();
-    let (plain, _) = open(seals, &datagram[..length]).unwrap();
+    let (plain, _) = decrypt(ciphers, &datagram[..length]).unwrap();
     let answer = Message::parse(&plain, &mut unpacked).unwrap();
     assert_eq!(Vec::from_iter(answer.digest.into_iter().map(|entry| entry.id)), [id("a"), id("victim")]);
 }
@@ -163,7 +163,7 @@ fn others_cannot_change_the_own_pairs() {
 }
 
 #[test]
-fn answers_leave_room_for_the_seal() {
+fn answers_leave_room_for_the_encryption() {
     // The digest leaves 5,800 bytes, and with some of these sizes `chitchat` fills them all.
     run(1, async |_| {
         let mut victim = Victim::start().await.unwrap();

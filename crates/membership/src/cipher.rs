@@ -19,7 +19,7 @@ const PURPOSE: &[&[u8]] = &[b"larch gossip"];
 
 /// Encrypts and checks datagrams with one secret. Without a secret, they are sent as they are.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Seal {
+pub(crate) struct Cipher {
     secret: Secret,
 }
 
@@ -34,22 +34,23 @@ pub(crate) enum Refusal {
     OtherSecret,
 }
 
-/// The seals that a process uses and accepts, the preferred one first.
-pub(crate) fn seals(keys: &Keys) -> Vec<Seal> {
-    let mut seals: Vec<Seal> = keys.keys.iter().map(|key| Seal { secret: key.secret().clone() }).collect();
-    seals.extend(keys.allows_plain_gossip.then(Seal::default));
-    seals
+/// The ciphers that a process uses and accepts, the preferred one first.
+pub(crate) fn ciphers(keys: &Keys) -> Vec<Cipher> {
+    let mut ciphers: Vec<Cipher> =
+        keys.keys.iter().map(|key| Cipher { secret: key.secret().clone() }).collect();
+    ciphers.extend(keys.allows_plain_gossip.then(Cipher::default));
+    ciphers
 }
 
-/// Returns the message in a datagram, and the seal that it had.
-pub(crate) fn open(seals: Vec<Seal>, datagram: &[u8]) -> Result<(Vec<u8>, Seal), Refusal> {
-    let opened = seals.into_iter().find_map(|seal| Some((seal.open(datagram)?, seal)));
-    opened.ok_or(if datagram.starts_with(MAGIC) { Refusal::OtherSecret } else { Refusal::Plain })
+/// Returns the message in a datagram, and the cipher that it had.
+pub(crate) fn decrypt(ciphers: Vec<Cipher>, datagram: &[u8]) -> Result<(Vec<u8>, Cipher), Refusal> {
+    let decrypted = ciphers.into_iter().find_map(|cipher| Some((cipher.decrypt(datagram)?, cipher)));
+    decrypted.ok_or(if datagram.starts_with(MAGIC) { Refusal::OtherSecret } else { Refusal::Plain })
 }
 
-impl Seal {
+impl Cipher {
     /// `random` must not repeat.
-    pub(crate) fn seal(&self, mut message: Vec<u8>, random: [u8; SALT_BYTES]) -> Vec<u8> {
+    pub(crate) fn encrypt(&self, mut message: Vec<u8>, random: [u8; SALT_BYTES]) -> Vec<u8> {
         if self.secret.is_empty() {
             return message;
         }
@@ -65,7 +66,7 @@ impl Seal {
         datagram
     }
 
-    fn open(&self, datagram: &[u8]) -> Option<Vec<u8>> {
+    fn decrypt(&self, datagram: &[u8]) -> Option<Vec<u8>> {
         if self.secret.is_empty() {
             return (!datagram.starts_with(MAGIC)).then(|| datagram.to_vec());
         }
@@ -95,8 +96,8 @@ mod tests {
 
     const SALT: [u8; SALT_BYTES] = [7; SALT_BYTES];
 
-    fn with(secret: &str) -> Seal {
-        Seal { secret: Secret::new(secret) }
+    fn with(secret: &str) -> Cipher {
+        Cipher { secret: Secret::new(secret) }
     }
 
     #[test]
@@ -109,21 +110,25 @@ mod tests {
             ("", &["a"], Err(Refusal::Plain)),
             ("", &[], Err(Refusal::Plain)),
         ] {
-            let datagram = with(sender).seal(b"hello".to_vec(), SALT);
-            let opened = open(receiver.iter().copied().map(with).collect(), &datagram);
+            let datagram = with(sender).encrypt(b"hello".to_vec(), SALT);
+            let decrypted = decrypt(receiver.iter().copied().map(with).collect(), &datagram);
             let want = want.map(|secret| (b"hello".to_vec(), Secret::new(secret)));
-            assert_eq!(opened.map(|(message, seal)| (message, seal.secret)), want, "{sender} {receiver:?}");
+            assert_eq!(
+                decrypted.map(|(message, cipher)| (message, cipher.secret)),
+                want,
+                "{sender} {receiver:?}"
+            );
         }
     }
 
     #[test]
     fn changed_datagrams_are_refused() {
-        let datagram = with("a").seal(b"hello".to_vec(), SALT);
+        let datagram = with("a").encrypt(b"hello".to_vec(), SALT);
         for place in 0..datagram.len() {
             let mut changed = datagram.clone();
             changed[place] ^= 1;
-            assert!(with("a").open(&changed).is_none(), "byte {place}");
-            assert!(with("a").open(&datagram[..place]).is_none(), "{place} bytes");
+            assert!(with("a").decrypt(&changed).is_none(), "byte {place}");
+            assert!(with("a").decrypt(&datagram[..place]).is_none(), "{place} bytes");
         }
     }
 }
