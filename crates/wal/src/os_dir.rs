@@ -27,10 +27,6 @@ impl OsDir {
         Ok(Self { path })
     }
 
-    pub fn path(&self) -> &Path {
-        &self.path
-    }
-
     fn at(&self, name: &FileName) -> PathBuf {
         self.path.join(name.as_str())
     }

@@ -77,21 +77,19 @@ impl Recovery {
             Some(node) => node,
             None => node::create(&*dir, env)?,
         };
-        let (env, metrics) = (env.clone(), metrics.clone());
-        let (end, is_replayed) = (None, false);
         Ok(Self {
             dir,
             lock,
             settings,
-            env,
-            metrics,
+            env: env.clone(),
+            metrics: metrics.clone(),
             node,
             files,
             next,
             active,
-            end,
+            end: None,
             lost_newest,
-            is_replayed,
+            is_replayed: false,
         })
     }
 

@@ -10,8 +10,8 @@ use larch_runtime::Scope;
 use tokio::sync::mpsc;
 
 use crate::error::AppendError;
-use crate::log::{Batch, Outcome, Shared};
 use crate::position::Position;
+use crate::queue::{Batch, Outcome, Shared};
 use crate::writer::Writer;
 
 /// Writes queued records until the log or the scope is closed and the queue is empty.
@@ -99,8 +99,8 @@ async fn commit<T: Send + 'static>(
     writer: Writer,
     batch: Batch<T>,
 ) -> Option<(Writer, Vec<Outcome<T>>)> {
-    let (bytes, count) = (batch.bytes(), batch.records.len());
-    let Batch { records, tokens, has_reserved, .. } = batch;
+    let Batch { records, tokens, has_reserved, bytes, .. } = batch;
+    let count = records.len();
     let commit = move |writer: &mut Writer| writer.commit(&records, has_reserved);
     let (writer, committed) = call(shared, writer, commit).await?;
     shared.finish_batch(bytes, count, &writer);
