@@ -15,6 +15,7 @@ mod file_header;
 mod frame;
 mod fuzz;
 mod log;
+mod maintenance;
 mod metrics;
 mod node;
 mod os_dir;
@@ -26,7 +27,6 @@ mod scan;
 mod settings;
 mod synced_end;
 mod task;
-mod upkeep;
 mod writer;
 
 pub use copy::{CopyError, CopyWriter, read_copy, read_records};

@@ -27,9 +27,9 @@ pub(crate) async fn write<T: Send + 'static>(
             shared.close();
         }
         writer.request(shared.requests());
-        let upkeep = writer.next_upkeep();
-        if upkeep == Some(Duration::ZERO) {
-            let Some(after) = run_upkeep(&shared, writer).await else { return };
+        let maintenance = writer.next_maintenance();
+        if maintenance == Some(Duration::ZERO) {
+            let Some(after) = run_maintenance(&shared, writer).await else { return };
             writer = after;
         }
         let batch = shared.take();
@@ -42,8 +42,8 @@ pub(crate) async fn write<T: Send + 'static>(
             }
         } else if batch.closed {
             break;
-        } else if upkeep != Some(Duration::ZERO) {
-            wait(&shared, &scope, upkeep).await;
+        } else if maintenance != Some(Duration::ZERO) {
+            wait(&shared, &scope, maintenance).await;
         }
     }
     let finished = call(&shared, writer, Writer::finish).await;
@@ -62,13 +62,13 @@ impl<T> Drop for EndGuard<T> {
     }
 }
 
-async fn run_upkeep<T>(shared: &Shared<T>, writer: Writer) -> Option<Writer> {
-    let (writer, ()) = call(shared, writer, Writer::run_upkeep).await?;
+async fn run_maintenance<T>(shared: &Shared<T>, writer: Writer) -> Option<Writer> {
+    let (writer, ()) = call(shared, writer, Writer::run_maintenance).await?;
     shared.update(&writer);
     Some(writer)
 }
 
-/// Sends outcomes to the owner, and runs upkeep while the owner is slow. The flag is false if the owner is gone.
+/// Sends outcomes to the owner, and runs maintenance while the owner is slow. The flag is false if the owner is gone.
 async fn send<T>(
     shared: &Shared<T>,
     outcomes: &mpsc::Sender<Vec<Outcome<T>>>,
@@ -78,11 +78,11 @@ async fn send<T>(
     let mut place = pin!(outcomes.reserve());
     loop {
         writer.request(shared.requests());
-        let upkeep = writer.next_upkeep();
-        if upkeep == Some(Duration::ZERO) {
-            writer = run_upkeep(shared, writer).await?;
+        let maintenance = writer.next_maintenance();
+        if maintenance == Some(Duration::ZERO) {
+            writer = run_maintenance(shared, writer).await?;
         }
-        let change = pin!(change(shared, upkeep));
+        let change = pin!(change(shared, maintenance));
         match select(place.as_mut(), change).await {
             Either::Left((Ok(place), _)) => {
                 place.send(batch);
@@ -143,18 +143,18 @@ async fn call<T, R: Send + 'static>(
 }
 
 /// Waits for work. Closes the log when the scope is cancelled.
-async fn wait<T>(shared: &Shared<T>, scope: &Scope, upkeep: Option<Duration>) {
-    let change = pin!(change(shared, upkeep));
+async fn wait<T>(shared: &Shared<T>, scope: &Scope, maintenance: Option<Duration>) {
+    let change = pin!(change(shared, maintenance));
     if scope.until_cancelled(change).await.is_none() {
         shared.close();
     }
 }
 
-/// Waits for a new record or request, or until upkeep is due.
-async fn change<T>(shared: &Shared<T>, upkeep: Option<Duration>) {
+/// Waits for a new record or request, or until maintenance is due.
+async fn change<T>(shared: &Shared<T>, maintenance: Option<Duration>) {
     let woken = pin!(shared.wake.notified());
     let timer = pin!(async {
-        match upkeep {
+        match maintenance {
             Some(wait) => tokio::time::sleep(wait).await,
             None => pending().await,
         }

@@ -1,6 +1,6 @@
 //! Blocking side of the log: picks files, assigns positions, handles disk errors.
 //!
-//! This file appends records. `upkeep` syncs, rotates and removes files in the background.
+//! This file appends records. `maintenance` syncs, rotates and removes files in the background.
 
 use std::collections::VecDeque;
 use std::io;
@@ -229,7 +229,7 @@ impl Writer {
                 // The valid part ends before this batch.
                 let end = active.size;
                 let bytes = active.file.size().unwrap_or(end + total);
-                self.seal_file(active, bytes, end);
+                self.finish_file(active, bytes, end);
                 self.end_is_unrecorded = true;
                 Err(failed)
             }
@@ -299,11 +299,11 @@ impl Writer {
             self.report_lost_sync(&error);
         }
         let size = active.size;
-        self.seal_file(active, size, size);
+        self.finish_file(active, size, size);
     }
 
     /// Makes a file read-only. Its valid part ends at `end`.
-    pub(crate) fn seal_file(&mut self, active: ActiveFile, bytes: u64, end: u64) {
+    pub(crate) fn finish_file(&mut self, active: ActiveFile, bytes: u64, end: u64) {
         self.old.push_back(LogFile { bytes, ..self.as_log_file(&active) });
         self.previous = Some(PreviousFile { first: active.first, end: Some(end) });
     }

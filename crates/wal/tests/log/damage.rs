@@ -96,13 +96,13 @@ fn a_flip_of_every_byte() {
 }
 
 #[test]
-fn a_cut_at_every_byte() {
+fn a_truncation_at_every_byte() {
     let (whole, records) = small_log();
     let frames = frames(&whole, &records);
     for file in 0..=LAST_LOG_FILE {
         for at in 0..whole[file].1.len() {
-            let mut cut = whole.clone();
-            cut[file].1.truncate(at);
+            let mut truncated = whole.clone();
+            truncated[file].1.truncate(at);
             let mut expected = records.clone();
             let mut index = 0;
             expected.retain(|_| {
@@ -111,16 +111,22 @@ fn a_cut_at_every_byte() {
                 *of != file || bytes.end <= at
             });
             let ends = at <= HEADER || frames.iter().any(|(of, bytes)| *of == file && bytes.end == at);
-            for (cut, is_known) in [(without_synced_end(&cut), file < LAST_LOG_FILE), (cut, true)] {
-                let (found, replayed) = read(&directory(&cut));
-                assert_eq!(found, expected, "file {file} cut to {at} bytes");
+            for (truncated, is_known) in
+                [(without_synced_end(&truncated), file < LAST_LOG_FILE), (truncated, true)]
+            {
+                let (found, replayed) = read(&directory(&truncated));
+                assert_eq!(found, expected, "file {file} truncated to {at} bytes");
                 let is_torn = replayed.torn_bytes > 0;
                 match is_known {
                     false => assert_eq!((replayed.corruptions, is_torn), (0, !ends)),
                     // The rest of the header counts separately.
                     true if at < HEADER => assert!(replayed.corruptions > 0 && !is_torn),
                     true => {
-                        assert_eq!((replayed.corruptions, is_torn), (1, false), "file {file} cut to {at}")
+                        assert_eq!(
+                            (replayed.corruptions, is_torn),
+                            (1, false),
+                            "file {file} truncated to {at}"
+                        )
                     }
                 }
             }

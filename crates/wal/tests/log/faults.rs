@@ -223,7 +223,7 @@ fn only_reserved_records_are_accepted_above_the_threshold() {
         );
         assert_eq!(log.log.full(), Some(FullReason::Disk { used_percent: 93, limit_percent: 85 }));
         assert!(log.metric("loki_ingester_wal_disk_usage_percent") > 0.93);
-        log.append_reserved(b"a cut").await.unwrap();
+        log.append_reserved(b"flush").await.unwrap();
         dir.set_capacity(9000);
         world.env.sleep(Duration::from_millis(1100)).await;
         log.append(b"x").await.unwrap();
@@ -262,11 +262,11 @@ fn a_budget_is_kept_and_given_back() {
                 "{error}"
             );
             assert_eq!(error.kind(), ErrorKind::TooMany);
-            let cut = log.append_reserved(&[1; 100]).await.unwrap();
+            let flush = log.append_reserved(&[1; 100]).await.unwrap();
             log.log.release(last);
             a_minute(&world).await;
             assert!(log.log.used_bytes() < 2000, "{:?}", log.log.files());
-            log.log.release(cut);
+            log.log.release(flush);
         }
         loop {
             match log.append_reserved(&[0; 300]).await {
@@ -309,7 +309,7 @@ fn reserved_records_are_synced_in_all_modes() {
             let (mut log, mut expected) =
                 (start(world.wal_dir.clone(), unsynced(sync), &world.env), ExpectedRecords::default());
             expected.append(&mut log, b"a push").await;
-            expected.0.push((log.append_reserved(b"a cut").await.unwrap().0, b"a cut".to_vec()));
+            expected.0.push((log.append_reserved(b"flush").await.unwrap().0, b"flush".to_vec()));
             log.append(b"may be lost").await.unwrap();
             world.wal_dir.power_cut();
             let (mut found, _) = read(&world.wal_dir);
@@ -341,7 +341,7 @@ fn a_closed_file_is_synced_in_all_modes() {
 
 /// Syncs do not wait for a slow owner.
 #[test]
-fn upkeep_runs_while_outcomes_wait() {
+fn maintenance_runs_while_outcomes_wait() {
     for seed in 0..20 {
         run(seed, async |world| {
             let settings = LogSettings { sync: SyncMode::Interval(Duration::from_secs(1)), ..anything() };

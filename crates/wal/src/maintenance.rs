@@ -17,12 +17,12 @@ use crate::writer::{Requests, Writer};
 /// How often the free disk space is read, and how soon a failed rotation is tried again.
 const RETRY_EVERY: Duration = Duration::from_secs(1);
 
-/// How often an idle log checks that its files still exist. A busy one checks after every batch.
+/// How often a log without writes checks that its files still exist. A busy one checks after every batch.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
 
 impl Writer {
-    /// Time until [`Writer::run_upkeep`] has something to do.
-    pub(crate) fn next_upkeep(&self) -> Option<Duration> {
+    /// Time until [`Writer::run_maintenance`] has something to do.
+    pub(crate) fn next_maintenance(&self) -> Option<Duration> {
         if self.is_deleted {
             return None;
         }
@@ -43,7 +43,7 @@ impl Writer {
         Some(next)
     }
 
-    pub(crate) fn run_upkeep(&mut self) {
+    pub(crate) fn run_maintenance(&mut self) {
         let now = self.env.clock.monotonic();
         if now.since(self.checked) >= CHECK_EVERY {
             self.check_files();
@@ -111,7 +111,7 @@ impl Writer {
             Err(error) => {
                 self.report_lost_sync(&error);
                 let size = active.size;
-                self.seal_file(active, size, size);
+                self.finish_file(active, size, size);
             }
         }
     }
@@ -209,7 +209,7 @@ impl Writer {
 
 fn remove_durably(dir: &dyn Dir, first: u64) -> io::Result<()> {
     match dir.remove(&file_name(first)) {
-        // An earlier attempt removed it, but may not have synced the directory.
+        // An earlier try removed it, but may not have synced the directory.
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
         removed => removed?,
     }
