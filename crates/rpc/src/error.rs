@@ -10,7 +10,7 @@ use larch_types::ErrorKind;
 pub const MAX_ERROR_TEXT_BYTES: usize = 8 << 10;
 
 /// Replaces the end of a text that was too long.
-const CUT: &str = "...";
+const ELLIPSIS: &str = "...";
 
 /// Error of a call: a kind for the caller's code and a text for people. Both are the same whether the call
 /// was local or remote.
@@ -27,8 +27,8 @@ impl CallError {
     pub fn new(kind: ErrorKind, text: impl Into<String>) -> Self {
         let mut text: String = text.into();
         if text.len() > MAX_ERROR_TEXT_BYTES {
-            text.truncate(text.floor_char_boundary(MAX_ERROR_TEXT_BYTES - CUT.len()));
-            text.push_str(CUT);
+            text.truncate(text.floor_char_boundary(MAX_ERROR_TEXT_BYTES - ELLIPSIS.len()));
+            text.push_str(ELLIPSIS);
         }
         Self { kind, text }
     }
@@ -81,9 +81,9 @@ mod tests {
         assert_eq!(CallError::new(ErrorKind::Invalid, fits.clone()).text(), fits);
         for character in ["x", "ä", "日", "😀"] {
             let error = CallError::new(ErrorKind::Invalid, character.repeat(MAX_ERROR_TEXT_BYTES + 1));
-            let shown = error.text().strip_suffix(CUT).expect("a truncated text ends with dots");
+            let shown = error.text().strip_suffix(ELLIPSIS).expect("a truncated text ends with dots");
             assert!(error.text().len() <= MAX_ERROR_TEXT_BYTES);
-            assert!(error.text().len() > MAX_ERROR_TEXT_BYTES - CUT.len() - 3);
+            assert!(error.text().len() > MAX_ERROR_TEXT_BYTES - ELLIPSIS.len() - 3);
             assert!(shown.chars().all(|c| character.contains(c)));
         }
     }

@@ -55,7 +55,7 @@ pub trait Ingester: Send + Sync {
     async fn estimate(&self, context: TenantContext, request: EstimateRequest)
     -> Result<Estimate, CallError>;
 
-    /// Cuts and uploads the rows that the request selects.
+    /// Flushes and uploads the rows that the request selects.
     async fn flush(&self, context: CallContext, request: FlushRequest) -> Result<FlushResponse, CallError>;
 
     /// Tells how old the data on the node's disks is.

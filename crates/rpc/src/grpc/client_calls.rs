@@ -6,13 +6,23 @@ use futures_util::stream::StreamExt;
 use larch_proto::Part;
 use larch_types::ErrorKind;
 use prost::Message;
+use tonic::codec::CompressionEncoding;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::metadata::{write_call, write_tenant};
+use super::peer::Peer;
 use super::sizes::check_size;
 use super::status::from_status;
 use crate::streams::{until, within};
 use crate::{CallContext, CallError, CallStream, Deadline, MessageLimits, StreamResponse, TenantContext};
+
+/// Client for the services of another process. It implements all service traits.
+pub(super) struct Remote {
+    pub(super) peer: Peer,
+    pub(super) limits: MessageLimits,
+    /// Only for services with large messages that are not compressed already.
+    pub(super) compression: Option<CompressionEncoding>,
+}
 
 pub(super) fn tenant_request<W: Message>(
     context: &TenantContext,

@@ -15,38 +15,29 @@ use larch_proto::{
 use tonic::codec::CompressionEncoding;
 use tonic::{Request, Response, Status};
 
-use super::client_calls::{self, plain_request, tenant_request};
+use super::client_calls::{self, Remote, plain_request, tenant_request};
 use super::peer::Peer;
-use super::server_calls::{self, Messages, plain_call, tenant_call};
-use super::settings::GrpcSettings;
+use super::server_calls::{Endpoint, Messages, plain_call, tenant_call};
 use crate::{CallContext, CallError, Ingester, MessageLimits, StreamResponse, TenantContext};
 
-/// Client for an ingester in another process.
-pub(super) struct RemoteIngester {
-    client: IngesterClient<Peer>,
-    limits: MessageLimits,
-}
-
-impl RemoteIngester {
-    pub(super) fn new(peer: Peer, settings: &GrpcSettings) -> Self {
-        let limits = settings.limits;
-        let mut client = IngesterClient::new(peer).max_decoding_message_size(limits.max_receive_bytes);
-        if let Some(encoding) = settings.compression {
-            client = client.send_compressed(encoding).accept_compressed(encoding);
-        }
-        Self { client, limits }
+fn client(remote: &Remote) -> IngesterClient<Peer> {
+    let client =
+        IngesterClient::new(remote.peer.clone()).max_decoding_message_size(remote.limits.max_receive_bytes);
+    match remote.compression {
+        Some(encoding) => client.send_compressed(encoding).accept_compressed(encoding),
+        None => client,
     }
 }
 
 #[async_trait]
-impl Ingester for RemoteIngester {
+impl Ingester for Remote {
     async fn append(
         &self,
         context: TenantContext,
         request: AppendRequest,
     ) -> Result<AppendResponse, CallError> {
         let request = tenant_request::<wire::AppendRequest>(&context, self.limits, request)?;
-        client_calls::single(context.call.deadline, self.client.clone().append(request)).await
+        client_calls::single(context.call.deadline, client(self).append(request)).await
     }
 
     async fn read(
@@ -55,7 +46,7 @@ impl Ingester for RemoteIngester {
         request: ReadRequest,
     ) -> Result<StreamResponse<ReadHead, ReadBatch>, CallError> {
         let request = tenant_request::<wire::ReadRequest>(&context, self.limits, request)?;
-        client_calls::head_and_stream(context.call.deadline, self.client.clone().read(request)).await
+        client_calls::head_and_stream(context.call.deadline, client(self).read(request)).await
     }
 
     async fn labels(
@@ -64,7 +55,7 @@ impl Ingester for RemoteIngester {
         request: LabelsRequest,
     ) -> Result<StreamResponse<ReadHead, TextBatch>, CallError> {
         let request = tenant_request::<wire::LabelsRequest>(&context, self.limits, request)?;
-        client_calls::head_and_stream(context.call.deadline, self.client.clone().labels(request)).await
+        client_calls::head_and_stream(context.call.deadline, client(self).labels(request)).await
     }
 
     async fn histogram(
@@ -73,7 +64,7 @@ impl Ingester for RemoteIngester {
         request: HistogramRequest,
     ) -> Result<StreamResponse<ReadHead, HistogramBatch>, CallError> {
         let request = tenant_request::<wire::HistogramRequest>(&context, self.limits, request)?;
-        client_calls::head_and_stream(context.call.deadline, self.client.clone().histogram(request)).await
+        client_calls::head_and_stream(context.call.deadline, client(self).histogram(request)).await
     }
 
     async fn patterns(
@@ -82,7 +73,7 @@ impl Ingester for RemoteIngester {
         request: PatternsRequest,
     ) -> Result<StreamResponse<ReadHead, PatternBatch>, CallError> {
         let request = tenant_request::<wire::PatternsRequest>(&context, self.limits, request)?;
-        client_calls::head_and_stream(context.call.deadline, self.client.clone().patterns(request)).await
+        client_calls::head_and_stream(context.call.deadline, client(self).patterns(request)).await
     }
 
     async fn estimate(
@@ -91,31 +82,25 @@ impl Ingester for RemoteIngester {
         request: EstimateRequest,
     ) -> Result<Estimate, CallError> {
         let request = tenant_request::<wire::EstimateRequest>(&context, self.limits, request)?;
-        client_calls::single(context.call.deadline, self.client.clone().estimate(request)).await
+        client_calls::single(context.call.deadline, client(self).estimate(request)).await
     }
 
     async fn flush(&self, context: CallContext, request: FlushRequest) -> Result<FlushResponse, CallError> {
         let request = plain_request::<wire::FlushRequest>(&context, self.limits, request)?;
-        client_calls::single(context.deadline, self.client.clone().flush(request)).await
+        client_calls::single(context.deadline, client(self).flush(request)).await
     }
 
     async fn state(&self, context: CallContext) -> Result<StateResponse, CallError> {
         let request = plain_request::<wire::StateRequest>(&context, self.limits, StateRequest)?;
-        client_calls::single(context.deadline, self.client.clone().state(request)).await
+        client_calls::single(context.deadline, client(self).state(request)).await
     }
-}
-
-/// Makes an ingester of this process available to others.
-pub(super) struct IngesterEndpoint {
-    service: Arc<dyn Ingester>,
-    limits: MessageLimits,
 }
 
 pub(super) fn serve(
     service: Arc<dyn Ingester>,
     limits: MessageLimits,
-) -> server::IngesterServer<IngesterEndpoint> {
-    server::IngesterServer::new(IngesterEndpoint { service, limits })
+) -> server::IngesterServer<Endpoint<dyn Ingester>> {
+    server::IngesterServer::new(Endpoint { service, limits })
         .max_decoding_message_size(limits.max_receive_bytes)
         // Compresses only for clients that ask for it.
         .accept_compressed(CompressionEncoding::Gzip)
@@ -123,7 +108,7 @@ pub(super) fn serve(
 }
 
 #[async_trait]
-impl server::Ingester for IngesterEndpoint {
+impl server::Ingester for Endpoint<dyn Ingester> {
     type ReadStream = Messages<wire::ReadPart>;
     type LabelsStream = Messages<wire::LabelsPart>;
     type HistogramStream = Messages<wire::HistogramPart>;
@@ -134,13 +119,12 @@ impl server::Ingester for IngesterEndpoint {
         request: Request<wire::AppendRequest>,
     ) -> Result<Response<wire::AppendResponse>, Status> {
         let (context, request) = tenant_call(request)?;
-        server_calls::single(context.call.deadline, self.limits, self.service.append(context, request)).await
+        self.single(context.call.deadline, self.service.append(context, request)).await
     }
 
     async fn read(&self, request: Request<wire::ReadRequest>) -> Result<Response<Self::ReadStream>, Status> {
         let (context, request) = tenant_call(request)?;
-        server_calls::head_and_stream(context.call.deadline, self.limits, self.service.read(context, request))
-            .await
+        self.head_and_stream(context.call.deadline, self.service.read(context, request)).await
     }
 
     async fn labels(
@@ -148,12 +132,7 @@ impl server::Ingester for IngesterEndpoint {
         request: Request<wire::LabelsRequest>,
     ) -> Result<Response<Self::LabelsStream>, Status> {
         let (context, request) = tenant_call(request)?;
-        server_calls::head_and_stream(
-            context.call.deadline,
-            self.limits,
-            self.service.labels(context, request),
-        )
-        .await
+        self.head_and_stream(context.call.deadline, self.service.labels(context, request)).await
     }
 
     async fn histogram(
@@ -161,12 +140,7 @@ impl server::Ingester for IngesterEndpoint {
         request: Request<wire::HistogramRequest>,
     ) -> Result<Response<Self::HistogramStream>, Status> {
         let (context, request) = tenant_call(request)?;
-        server_calls::head_and_stream(
-            context.call.deadline,
-            self.limits,
-            self.service.histogram(context, request),
-        )
-        .await
+        self.head_and_stream(context.call.deadline, self.service.histogram(context, request)).await
     }
 
     async fn patterns(
@@ -174,12 +148,7 @@ impl server::Ingester for IngesterEndpoint {
         request: Request<wire::PatternsRequest>,
     ) -> Result<Response<Self::PatternsStream>, Status> {
         let (context, request) = tenant_call(request)?;
-        server_calls::head_and_stream(
-            context.call.deadline,
-            self.limits,
-            self.service.patterns(context, request),
-        )
-        .await
+        self.head_and_stream(context.call.deadline, self.service.patterns(context, request)).await
     }
 
     async fn estimate(
@@ -187,8 +156,7 @@ impl server::Ingester for IngesterEndpoint {
         request: Request<wire::EstimateRequest>,
     ) -> Result<Response<WireEstimate>, Status> {
         let (context, request) = tenant_call(request)?;
-        server_calls::single(context.call.deadline, self.limits, self.service.estimate(context, request))
-            .await
+        self.single(context.call.deadline, self.service.estimate(context, request)).await
     }
 
     async fn flush(
@@ -196,7 +164,7 @@ impl server::Ingester for IngesterEndpoint {
         request: Request<wire::FlushRequest>,
     ) -> Result<Response<wire::FlushResponse>, Status> {
         let (context, request) = plain_call(request)?;
-        server_calls::single(context.deadline, self.limits, self.service.flush(context, request)).await
+        self.single(context.deadline, self.service.flush(context, request)).await
     }
 
     async fn state(
@@ -204,6 +172,6 @@ impl server::Ingester for IngesterEndpoint {
         request: Request<wire::StateRequest>,
     ) -> Result<Response<wire::StateResponse>, Status> {
         let (context, StateRequest) = plain_call(request)?;
-        server_calls::single(context.deadline, self.limits, self.service.state(context)).await
+        self.single(context.deadline, self.service.state(context)).await
     }
 }

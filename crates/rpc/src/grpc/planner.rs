@@ -14,38 +14,29 @@ use larch_proto::{
 use tonic::codec::CompressionEncoding;
 use tonic::{Request, Response, Status};
 
-use super::client_calls::{self, tenant_request};
+use super::client_calls::{self, Remote, tenant_request};
 use super::peer::Peer;
-use super::server_calls::{self, Messages, tenant_call};
-use super::settings::GrpcSettings;
+use super::server_calls::{Endpoint, Messages, tenant_call};
 use crate::{CallError, MessageLimits, Planner, StreamResponse, TenantContext};
 
-/// Client for a planner in another process.
-pub(super) struct RemotePlanner {
-    client: PlannerClient<Peer>,
-    limits: MessageLimits,
-}
-
-impl RemotePlanner {
-    pub(super) fn new(peer: Peer, settings: &GrpcSettings) -> Self {
-        let limits = settings.limits;
-        let mut client = PlannerClient::new(peer).max_decoding_message_size(limits.max_receive_bytes);
-        if let Some(encoding) = settings.compression {
-            client = client.send_compressed(encoding).accept_compressed(encoding);
-        }
-        Self { client, limits }
+fn client(remote: &Remote) -> PlannerClient<Peer> {
+    let client =
+        PlannerClient::new(remote.peer.clone()).max_decoding_message_size(remote.limits.max_receive_bytes);
+    match remote.compression {
+        Some(encoding) => client.send_compressed(encoding).accept_compressed(encoding),
+        None => client,
     }
 }
 
 #[async_trait]
-impl Planner for RemotePlanner {
+impl Planner for Remote {
     async fn plan(
         &self,
         context: TenantContext,
         request: PlanRequest,
     ) -> Result<StreamResponse<PlanHead, PlannedSegment>, CallError> {
         let request = tenant_request::<wire::PlanRequest>(&context, self.limits, request)?;
-        client_calls::head_and_stream(context.call.deadline, self.client.clone().plan(request)).await
+        client_calls::head_and_stream(context.call.deadline, client(self).plan(request)).await
     }
 
     async fn labels(
@@ -54,7 +45,7 @@ impl Planner for RemotePlanner {
         request: PlanLabelsRequest,
     ) -> Result<StreamResponse<PlanHead, TextBatch>, CallError> {
         let request = tenant_request::<wire::LabelsRequest>(&context, self.limits, request)?;
-        client_calls::head_and_stream(context.call.deadline, self.client.clone().labels(request)).await
+        client_calls::head_and_stream(context.call.deadline, client(self).labels(request)).await
     }
 
     async fn histogram(
@@ -63,7 +54,7 @@ impl Planner for RemotePlanner {
         request: PlanHistogramRequest,
     ) -> Result<StreamResponse<PlanHead, HistogramBatch>, CallError> {
         let request = tenant_request::<wire::HistogramRequest>(&context, self.limits, request)?;
-        client_calls::head_and_stream(context.call.deadline, self.client.clone().histogram(request)).await
+        client_calls::head_and_stream(context.call.deadline, client(self).histogram(request)).await
     }
 
     async fn estimate(
@@ -72,21 +63,15 @@ impl Planner for RemotePlanner {
         request: PlanEstimateRequest,
     ) -> Result<Estimate, CallError> {
         let request = tenant_request::<wire::EstimateRequest>(&context, self.limits, request)?;
-        client_calls::single(context.call.deadline, self.client.clone().estimate(request)).await
+        client_calls::single(context.call.deadline, client(self).estimate(request)).await
     }
-}
-
-/// Makes a planner of this process available to others.
-pub(super) struct PlannerEndpoint {
-    service: Arc<dyn Planner>,
-    limits: MessageLimits,
 }
 
 pub(super) fn serve(
     service: Arc<dyn Planner>,
     limits: MessageLimits,
-) -> server::PlannerServer<PlannerEndpoint> {
-    server::PlannerServer::new(PlannerEndpoint { service, limits })
+) -> server::PlannerServer<Endpoint<dyn Planner>> {
+    server::PlannerServer::new(Endpoint { service, limits })
         .max_decoding_message_size(limits.max_receive_bytes)
         // Compresses only for clients that ask for it.
         .accept_compressed(CompressionEncoding::Gzip)
@@ -94,15 +79,14 @@ pub(super) fn serve(
 }
 
 #[async_trait]
-impl server::Planner for PlannerEndpoint {
+impl server::Planner for Endpoint<dyn Planner> {
     type PlanStream = Messages<wire::PlanPart>;
     type LabelsStream = Messages<wire::LabelsPart>;
     type HistogramStream = Messages<wire::HistogramPart>;
 
     async fn plan(&self, request: Request<wire::PlanRequest>) -> Result<Response<Self::PlanStream>, Status> {
         let (context, request) = tenant_call(request)?;
-        server_calls::head_and_stream(context.call.deadline, self.limits, self.service.plan(context, request))
-            .await
+        self.head_and_stream(context.call.deadline, self.service.plan(context, request)).await
     }
 
     async fn labels(
@@ -110,12 +94,7 @@ impl server::Planner for PlannerEndpoint {
         request: Request<wire::LabelsRequest>,
     ) -> Result<Response<Self::LabelsStream>, Status> {
         let (context, request) = tenant_call(request)?;
-        server_calls::head_and_stream(
-            context.call.deadline,
-            self.limits,
-            self.service.labels(context, request),
-        )
-        .await
+        self.head_and_stream(context.call.deadline, self.service.labels(context, request)).await
     }
 
     async fn histogram(
@@ -123,12 +102,7 @@ impl server::Planner for PlannerEndpoint {
         request: Request<wire::HistogramRequest>,
     ) -> Result<Response<Self::HistogramStream>, Status> {
         let (context, request) = tenant_call(request)?;
-        server_calls::head_and_stream(
-            context.call.deadline,
-            self.limits,
-            self.service.histogram(context, request),
-        )
-        .await
+        self.head_and_stream(context.call.deadline, self.service.histogram(context, request)).await
     }
 
     async fn estimate(
@@ -136,7 +110,6 @@ impl server::Planner for PlannerEndpoint {
         request: Request<wire::EstimateRequest>,
     ) -> Result<Response<WireEstimate>, Status> {
         let (context, request) = tenant_call(request)?;
-        server_calls::single(context.call.deadline, self.limits, self.service.estimate(context, request))
-            .await
+        self.single(context.call.deadline, self.service.estimate(context, request)).await
     }
 }

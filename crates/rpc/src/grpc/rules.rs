@@ -11,22 +11,9 @@ use larch_proto::wire::rules::{pushes_server, queries_server, rules_server};
 use larch_proto::{GroupsResponse, InstantRequest, InstantResponse, PushRequest};
 use tonic::{Request, Response, Status};
 
-use super::client_calls::{self, tenant_request};
-use super::peer::Peer;
-use super::server_calls::{self, tenant_call};
+use super::client_calls::{self, Remote, tenant_request};
+use super::server_calls::{Endpoint, tenant_call};
 use crate::{CallError, MessageLimits, Pushes, Queries, Rules, TenantContext};
-
-/// Client for a query-frontend, distributor or ruler in another process.
-pub(super) struct Remote {
-    peer: Peer,
-    limits: MessageLimits,
-}
-
-impl Remote {
-    pub(super) fn new(peer: Peer, limits: MessageLimits) -> Self {
-        Self { peer, limits }
-    }
-}
 
 #[async_trait]
 impl Queries for Remote {
@@ -61,12 +48,6 @@ impl Rules for Remote {
     }
 }
 
-/// Makes a service of this process available to others.
-pub(super) struct Endpoint<S: ?Sized> {
-    service: Arc<S>,
-    limits: MessageLimits,
-}
-
 pub(super) fn serve_queries(
     service: Arc<dyn Queries>,
     limits: MessageLimits,
@@ -98,8 +79,7 @@ impl queries_server::Queries for Endpoint<dyn Queries> {
         request: Request<wire::InstantRequest>,
     ) -> Result<Response<wire::InstantResponse>, Status> {
         let (context, request) = tenant_call(request)?;
-        let deadline = context.call.deadline;
-        server_calls::single(deadline, self.limits, self.service.instant(context, request)).await
+        self.single(context.call.deadline, self.service.instant(context, request)).await
     }
 }
 
@@ -110,8 +90,7 @@ impl pushes_server::Pushes for Endpoint<dyn Pushes> {
         request: Request<wire::PushRequest>,
     ) -> Result<Response<wire::PushResponse>, Status> {
         let (context, request) = tenant_call(request)?;
-        let deadline = context.call.deadline;
-        server_calls::single(deadline, self.limits, self.service.push(context, request)).await
+        self.single(context.call.deadline, self.service.push(context, request)).await
     }
 }
 
@@ -122,7 +101,6 @@ impl rules_server::Rules for Endpoint<dyn Rules> {
         request: Request<wire::GroupsRequest>,
     ) -> Result<Response<wire::GroupsResponse>, Status> {
         let (context, ()) = tenant_call(request)?;
-        let deadline = context.call.deadline;
-        server_calls::single(deadline, self.limits, self.service.groups(context)).await
+        self.single(context.call.deadline, self.service.groups(context)).await
     }
 }

@@ -1,6 +1,7 @@
 //! Helpers for all gRPC servers: read contexts, convert messages, enforce deadlines.
 
 use std::future::Future;
+use std::sync::Arc;
 
 use futures_util::stream::{BoxStream, StreamExt, once};
 use larch_proto::Part;
@@ -15,6 +16,12 @@ use crate::{CallContext, CallError, CallStream, Deadline, MessageLimits, StreamR
 
 /// Outgoing messages.
 pub(super) type Messages<W> = BoxStream<'static, Result<W, Status>>;
+
+/// Makes a service of this process available to others.
+pub(super) struct Endpoint<S: ?Sized> {
+    pub(super) service: Arc<S>,
+    pub(super) limits: MessageLimits,
+}
 
 /// Reads the context and the message of a tenant's call. Invalid metadata is reported first.
 pub(super) fn tenant_call<W, T>(request: Request<W>) -> Result<(TenantContext, T), Status>
@@ -44,52 +51,54 @@ where
     T::try_from(message).map_err(|error| to_status(&error.into()))
 }
 
-pub(super) async fn single<W, T>(
-    deadline: Deadline,
-    limits: MessageLimits,
-    call: impl Future<Output = Result<T, CallError>>,
-) -> Result<Response<W>, Status>
-where
-    W: From<T> + Message,
-{
-    let answer = within(deadline, call).await;
-    match answer.and_then(|answer| check_size(W::from(answer), limits)) {
-        Ok(message) => Ok(Response::new(message)),
-        Err(error) => Err(to_status(&error)),
+impl<S: ?Sized> Endpoint<S> {
+    pub(super) async fn single<W, T>(
+        &self,
+        deadline: Deadline,
+        call: impl Future<Output = Result<T, CallError>>,
+    ) -> Result<Response<W>, Status>
+    where
+        W: From<T> + Message,
+    {
+        let answer = within(deadline, call).await;
+        match answer.and_then(|answer| check_size(W::from(answer), self.limits)) {
+            Ok(message) => Ok(Response::new(message)),
+            Err(error) => Err(to_status(&error)),
+        }
     }
-}
 
-pub(super) async fn stream<W, T>(
-    deadline: Deadline,
-    limits: MessageLimits,
-    call: impl Future<Output = Result<CallStream<T>, CallError>>,
-) -> Result<Response<Messages<W>>, Status>
-where
-    W: From<T> + Message + 'static,
-    T: Send + 'static,
-{
-    match within(deadline, call).await {
-        Ok(parts) => Ok(Response::new(messages(until(deadline, parts), limits))),
-        Err(error) => Err(to_status(&error)),
+    pub(super) async fn stream<W, T>(
+        &self,
+        deadline: Deadline,
+        call: impl Future<Output = Result<CallStream<T>, CallError>>,
+    ) -> Result<Response<Messages<W>>, Status>
+    where
+        W: From<T> + Message + 'static,
+        T: Send + 'static,
+    {
+        match within(deadline, call).await {
+            Ok(parts) => Ok(Response::new(messages(until(deadline, parts), self.limits))),
+            Err(error) => Err(to_status(&error)),
+        }
     }
-}
 
-pub(super) async fn head_and_stream<W, H, B>(
-    deadline: Deadline,
-    limits: MessageLimits,
-    call: impl Future<Output = Result<StreamResponse<H, B>, CallError>>,
-) -> Result<Response<Messages<W>>, Status>
-where
-    W: From<Part<H, B>> + Message + 'static,
-    H: Send + 'static,
-    B: Send + 'static,
-{
-    let parts = async {
-        let answer = call.await?;
-        let head = once(async { Ok(Part::Head(answer.head)) });
-        Ok(head.chain(answer.body.map(|body| body.map(Part::Body))).boxed())
-    };
-    stream(deadline, limits, parts).await
+    pub(super) async fn head_and_stream<W, H, B>(
+        &self,
+        deadline: Deadline,
+        call: impl Future<Output = Result<StreamResponse<H, B>, CallError>>,
+    ) -> Result<Response<Messages<W>>, Status>
+    where
+        W: From<Part<H, B>> + Message + 'static,
+        H: Send + 'static,
+        B: Send + 'static,
+    {
+        let parts = async {
+            let answer = call.await?;
+            let head = once(async { Ok(Part::Head(answer.head)) });
+            Ok(head.chain(answer.body.map(|body| body.map(Part::Body))).boxed())
+        };
+        self.stream(deadline, parts).await
+    }
 }
 
 fn messages<W, T>(parts: CallStream<T>, limits: MessageLimits) -> Messages<W>

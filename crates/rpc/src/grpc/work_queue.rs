@@ -13,42 +13,33 @@ use larch_types::ErrorKind;
 use tonic::codec::CompressionEncoding;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::client_calls::{self, convert_messages, plain_request, plain_stream};
+use super::client_calls::{self, Remote, convert_messages, plain_request, plain_stream};
 use super::metadata::read_call;
 use super::peer::Peer;
-use super::server_calls::{self, Messages, plain_call};
-use super::settings::GrpcSettings;
+use super::server_calls::{Endpoint, Messages, plain_call};
 use super::sizes::check_size;
 use super::status::to_status;
 use crate::streams::{report_with_end, until, within};
 use crate::{CallContext, CallError, CallStream, Deadline, MessageLimits, WorkQueue};
 
-/// Client for a work queue in another process.
-pub(super) struct RemoteWorkQueue {
-    client: WorkQueueClient<Peer>,
-    limits: MessageLimits,
-}
-
-impl RemoteWorkQueue {
-    pub(super) fn new(peer: Peer, settings: &GrpcSettings) -> Self {
-        let limits = settings.limits;
-        let mut client = WorkQueueClient::new(peer).max_decoding_message_size(limits.max_receive_bytes);
-        if let Some(encoding) = settings.compression {
-            client = client.send_compressed(encoding).accept_compressed(encoding);
-        }
-        Self { client, limits }
+fn client(remote: &Remote) -> WorkQueueClient<Peer> {
+    let client =
+        WorkQueueClient::new(remote.peer.clone()).max_decoding_message_size(remote.limits.max_receive_bytes);
+    match remote.compression {
+        Some(encoding) => client.send_compressed(encoding).accept_compressed(encoding),
+        None => client,
     }
 }
 
 #[async_trait]
-impl WorkQueue for RemoteWorkQueue {
+impl WorkQueue for Remote {
     async fn pull(
         &self,
         context: CallContext,
         request: PullRequest,
     ) -> Result<CallStream<Assignment>, CallError> {
         let request = plain_request::<wire::PullRequest>(&context, self.limits, request)?;
-        client_calls::stream(context.deadline, self.client.clone().pull(request)).await
+        client_calls::stream(context.deadline, client(self).pull(request)).await
     }
 
     async fn report(
@@ -58,7 +49,7 @@ impl WorkQueue for RemoteWorkQueue {
         parts: CallStream<ResultPart>,
     ) -> Result<ReportResponse, CallError> {
         let request = plain_stream(&context, report_messages(context.deadline, self.limits, head, parts));
-        client_calls::single(context.deadline, self.client.clone().report(request)).await
+        client_calls::single(context.deadline, client(self).report(request)).await
     }
 }
 
@@ -78,17 +69,11 @@ fn report_messages(
     head.chain(until(deadline, parts).map(message))
 }
 
-/// Makes a work queue of this process available to others.
-pub(super) struct WorkQueueEndpoint {
-    service: Arc<dyn WorkQueue>,
-    limits: MessageLimits,
-}
-
 pub(super) fn serve(
     service: Arc<dyn WorkQueue>,
     limits: MessageLimits,
-) -> server::WorkQueueServer<WorkQueueEndpoint> {
-    server::WorkQueueServer::new(WorkQueueEndpoint { service, limits })
+) -> server::WorkQueueServer<Endpoint<dyn WorkQueue>> {
+    server::WorkQueueServer::new(Endpoint { service, limits })
         .max_decoding_message_size(limits.max_receive_bytes)
         // Compresses only for clients that ask for it.
         .accept_compressed(CompressionEncoding::Gzip)
@@ -96,12 +81,12 @@ pub(super) fn serve(
 }
 
 #[async_trait]
-impl server::WorkQueue for WorkQueueEndpoint {
+impl server::WorkQueue for Endpoint<dyn WorkQueue> {
     type PullStream = Messages<wire::Assignment>;
 
     async fn pull(&self, request: Request<wire::PullRequest>) -> Result<Response<Self::PullStream>, Status> {
         let (context, request) = plain_call(request)?;
-        server_calls::stream(context.deadline, self.limits, self.service.pull(context, request)).await
+        self.stream(context.deadline, self.service.pull(context, request)).await
     }
 
     async fn report(
@@ -122,7 +107,7 @@ impl server::WorkQueue for WorkQueueEndpoint {
             ReportPart::Head(_) => Err(misplaced_head()),
         };
         let parts = report_with_end(parts.map(part).boxed());
-        server_calls::single(deadline, self.limits, self.service.report(context, head, parts)).await
+        self.single(deadline, self.service.report(context, head, parts)).await
     }
 }
 
