@@ -55,8 +55,10 @@ impl From<TextBatch> for wire::types::TextBatch {
     }
 }
 
-impl From<wire::types::TextBatch> for TextBatch {
-    fn from(batch: wire::types::TextBatch) -> Self {
-        Self { texts: batch.texts }
+impl TryFrom<wire::types::TextBatch> for TextBatch {
+    type Error = InvalidMessage;
+
+    fn try_from(batch: wire::types::TextBatch) -> Result<Self, InvalidMessage> {
+        Ok(Self { texts: batch.texts })
     }
 }

@@ -2,8 +2,8 @@
 
 use larch_types::{Span, Timestamp};
 
-use crate::check::{missing, place, place_if_set, required, span, to_span};
-use crate::{InvalidMessage, Part, ReadHead, Selection, wire};
+use crate::check::{place, place_if_set, required, span, to_span};
+use crate::{InvalidMessage, Selection, wire};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PatternsRequest {
@@ -113,27 +113,4 @@ fn pattern(pattern: wire::ingest::Pattern, streams: usize, levels: usize) -> Res
         text: pattern.text,
         samples: pattern.samples.into_iter().map(sample).collect(),
     })
-}
-
-impl From<Part<ReadHead, PatternBatch>> for wire::ingest::PatternsPart {
-    fn from(part: Part<ReadHead, PatternBatch>) -> Self {
-        use wire::ingest::patterns_part::Part as Wire;
-        let part = match part {
-            Part::Head(head) => Wire::Head(head.into()),
-            Part::Body(batch) => Wire::Batch(batch.into()),
-        };
-        Self { part: Some(part) }
-    }
-}
-
-impl TryFrom<wire::ingest::PatternsPart> for Part<ReadHead, PatternBatch> {
-    type Error = InvalidMessage;
-
-    fn try_from(part: wire::ingest::PatternsPart) -> Result<Self, InvalidMessage> {
-        use wire::ingest::patterns_part::Part as Wire;
-        match part.part.ok_or_else(|| missing("part"))? {
-            Wire::Head(head) => required("head", Some(head)).map(Part::Head),
-            Wire::Batch(batch) => required("batch", Some(batch)).map(Part::Body),
-        }
-    }
 }

@@ -6,13 +6,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use larch_types::{Timestamp, TombstoneId};
 
-use crate::check::{
-    delete_ids, list, minutes_per_cell, missing, place, required, to_delete_ids, to_list, to_nanos,
-};
+use crate::check::{delete_ids, list, minutes_per_cell, place, required, to_delete_ids, to_list, to_nanos};
 use crate::matching::{direction, to_direction};
 use crate::{
-    CountedLabels, Direction, HistogramBatch, InvalidMessage, LabelsQuery, NeedleGroup, Part, PlannedDelete,
-    SegmentEntry, Selection, TextBatch, wire,
+    CountedLabels, Direction, InvalidMessage, LabelsQuery, NeedleGroup, PlannedDelete, SegmentEntry,
+    Selection, wire,
 };
 
 /// Data that a request is about, and how recent the planner's view of the catalog must be.
@@ -357,74 +355,5 @@ impl TryFrom<wire::plan::PlannedSegment> for PlannedSegment {
             chunks.push(one.map_err(|error| error.inside(&format!("chunks[{index}]")))?);
         }
         Ok(Self { entry, format_version: segment.format_version, streams: segment.streams, chunks })
-    }
-}
-
-impl From<Part<PlanHead, PlannedSegment>> for wire::plan::PlanPart {
-    fn from(part: Part<PlanHead, PlannedSegment>) -> Self {
-        use wire::plan::plan_part::Part as Wire;
-        let part = match part {
-            Part::Head(head) => Wire::Head(head.into()),
-            Part::Body(segment) => Wire::Segment(segment.into()),
-        };
-        Self { part: Some(part) }
-    }
-}
-
-impl TryFrom<wire::plan::PlanPart> for Part<PlanHead, PlannedSegment> {
-    type Error = InvalidMessage;
-
-    fn try_from(part: wire::plan::PlanPart) -> Result<Self, InvalidMessage> {
-        use wire::plan::plan_part::Part as Wire;
-        match part.part.ok_or_else(|| missing("part"))? {
-            Wire::Head(head) => required("head", Some(head)).map(Part::Head),
-            Wire::Segment(segment) => required("segment", Some(segment)).map(Part::Body),
-        }
-    }
-}
-
-impl From<Part<PlanHead, TextBatch>> for wire::plan::LabelsPart {
-    fn from(part: Part<PlanHead, TextBatch>) -> Self {
-        use wire::plan::labels_part::Part as Wire;
-        let part = match part {
-            Part::Head(head) => Wire::Head(head.into()),
-            Part::Body(batch) => Wire::Batch(batch.into()),
-        };
-        Self { part: Some(part) }
-    }
-}
-
-impl TryFrom<wire::plan::LabelsPart> for Part<PlanHead, TextBatch> {
-    type Error = InvalidMessage;
-
-    fn try_from(part: wire::plan::LabelsPart) -> Result<Self, InvalidMessage> {
-        use wire::plan::labels_part::Part as Wire;
-        match part.part.ok_or_else(|| missing("part"))? {
-            Wire::Head(head) => required("head", Some(head)).map(Part::Head),
-            Wire::Batch(batch) => Ok(Part::Body(batch.into())),
-        }
-    }
-}
-
-impl From<Part<PlanHead, HistogramBatch>> for wire::plan::HistogramPart {
-    fn from(part: Part<PlanHead, HistogramBatch>) -> Self {
-        use wire::plan::histogram_part::Part as Wire;
-        let part = match part {
-            Part::Head(head) => Wire::Head(head.into()),
-            Part::Body(batch) => Wire::Batch(batch.into()),
-        };
-        Self { part: Some(part) }
-    }
-}
-
-impl TryFrom<wire::plan::HistogramPart> for Part<PlanHead, HistogramBatch> {
-    type Error = InvalidMessage;
-
-    fn try_from(part: wire::plan::HistogramPart) -> Result<Self, InvalidMessage> {
-        use wire::plan::histogram_part::Part as Wire;
-        match part.part.ok_or_else(|| missing("part"))? {
-            Wire::Head(head) => required("head", Some(head)).map(Part::Head),
-            Wire::Batch(batch) => required("batch", Some(batch)).map(Part::Body),
-        }
     }
 }

@@ -5,13 +5,11 @@ use std::num::NonZeroU32;
 use bytes::Bytes;
 use larch_types::{NodeId, TombstoneId};
 
-use crate::check::{
-    delete_ids, list, minutes_per_cell, missing, node_id, required, to_delete_ids, to_id, to_list,
-};
+use crate::check::{delete_ids, list, minutes_per_cell, node_id, required, to_delete_ids, to_id, to_list};
 use crate::matching::{direction, to_direction};
 use crate::{
-    Comparison, CountedLabels, Direction, HistogramBatch, InvalidMessage, LabelsQuery, NeedleGroup, Part,
-    PlannedSegment, RingDigest, RowBatch, SegmentEntry, Selection, TextBatch, WalPosition, wire,
+    Comparison, CountedLabels, Direction, InvalidMessage, LabelsQuery, NeedleGroup, PlannedSegment,
+    RingDigest, RowBatch, SegmentEntry, Selection, WalPosition, wire,
 };
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -215,84 +213,5 @@ impl TryFrom<wire::ingest::ReadHead> for ReadHead {
             comparisons: list("comparisons", head.comparisons)?,
             warnings: head.warnings,
         })
-    }
-}
-
-impl From<Part<ReadHead, ReadBatch>> for wire::ingest::ReadPart {
-    fn from(part: Part<ReadHead, ReadBatch>) -> Self {
-        use wire::ingest::read_part::Part as Wire;
-        let part = match part {
-            Part::Head(head) => Wire::Head(head.into()),
-            Part::Body(ReadBatch::Rows(batch)) => Wire::Batch(batch.into()),
-            Part::Body(ReadBatch::Chunks(batch)) => {
-                Wire::Chunks(wire::ingest::ChunkBatch { plan: Some(batch.plan.into()), pages: batch.pages })
-            }
-        };
-        Self { part: Some(part) }
-    }
-}
-
-impl TryFrom<wire::ingest::ReadPart> for Part<ReadHead, ReadBatch> {
-    type Error = InvalidMessage;
-
-    fn try_from(part: wire::ingest::ReadPart) -> Result<Self, InvalidMessage> {
-        use wire::ingest::read_part::Part as Wire;
-        match part.part.ok_or_else(|| missing("part"))? {
-            Wire::Head(head) => required("head", Some(head)).map(Part::Head),
-            Wire::Batch(batch) => required("batch", Some(batch)).map(ReadBatch::Rows).map(Part::Body),
-            Wire::Chunks(wire::ingest::ChunkBatch { plan, pages }) => {
-                let plan: PlannedSegment = required("chunks.plan", plan)?;
-                if plan.pages().count() != pages.len() {
-                    return Err(InvalidMessage::new("chunks.pages", "their number differs from the plan"));
-                }
-                Ok(Part::Body(ReadBatch::Chunks(Box::new(ChunkBatch { plan, pages }))))
-            }
-        }
-    }
-}
-
-impl From<Part<ReadHead, TextBatch>> for wire::ingest::LabelsPart {
-    fn from(part: Part<ReadHead, TextBatch>) -> Self {
-        use wire::ingest::labels_part::Part as Wire;
-        let part = match part {
-            Part::Head(head) => Wire::Head(head.into()),
-            Part::Body(batch) => Wire::Batch(batch.into()),
-        };
-        Self { part: Some(part) }
-    }
-}
-
-impl TryFrom<wire::ingest::LabelsPart> for Part<ReadHead, TextBatch> {
-    type Error = InvalidMessage;
-
-    fn try_from(part: wire::ingest::LabelsPart) -> Result<Self, InvalidMessage> {
-        use wire::ingest::labels_part::Part as Wire;
-        match part.part.ok_or_else(|| missing("part"))? {
-            Wire::Head(head) => required("head", Some(head)).map(Part::Head),
-            Wire::Batch(batch) => Ok(Part::Body(batch.into())),
-        }
-    }
-}
-
-impl From<Part<ReadHead, HistogramBatch>> for wire::ingest::HistogramPart {
-    fn from(part: Part<ReadHead, HistogramBatch>) -> Self {
-        use wire::ingest::histogram_part::Part as Wire;
-        let part = match part {
-            Part::Head(head) => Wire::Head(head.into()),
-            Part::Body(batch) => Wire::Batch(batch.into()),
-        };
-        Self { part: Some(part) }
-    }
-}
-
-impl TryFrom<wire::ingest::HistogramPart> for Part<ReadHead, HistogramBatch> {
-    type Error = InvalidMessage;
-
-    fn try_from(part: wire::ingest::HistogramPart) -> Result<Self, InvalidMessage> {
-        use wire::ingest::histogram_part::Part as Wire;
-        match part.part.ok_or_else(|| missing("part"))? {
-            Wire::Head(head) => required("head", Some(head)).map(Part::Head),
-            Wire::Batch(batch) => required("batch", Some(batch)).map(Part::Body),
-        }
     }
 }

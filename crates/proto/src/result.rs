@@ -169,7 +169,7 @@ impl TryFrom<wire::query::ReportPart> for ReportPart {
             Wire::Failed(failure) => return Ok(Self::Failed(failure.into())),
             Wire::Entries(batch) => ResultPart::Entries(required("entries", Some(batch))?),
             Wire::Samples(batch) => ResultPart::Samples(list("samples.series", batch.series)?),
-            Wire::Texts(texts) => ResultPart::Texts(texts.into()),
+            Wire::Texts(texts) => ResultPart::Texts(required("texts", Some(texts))?),
             Wire::Stats(stats) => ResultPart::Stats(stats),
             Wire::Patterns(batch) => ResultPart::Patterns(list("patterns.patterns", batch.patterns)?),
             Wire::Done(done) => ResultPart::Done(Box::new(required("done", Some(done))?)),
