@@ -8,14 +8,14 @@ use larch_runtime::StartError;
 use larch_store::MAX_VIEW_AGE;
 use larch_wal::LogMetrics;
 
-use crate::gauges::register_gauges;
-use crate::http::{HttpState, routes};
-use crate::metrics::Metrics;
-use crate::module::{IngesterModule, NAME};
+use crate::ingester::metrics::Metrics;
+use crate::lifecycle::http::{HttpState, routes};
+use crate::lifecycle::shutdown::ShutdownMarker;
+use crate::lifecycle::{IngesterModule, NAME};
 use crate::patterns::Patterns;
 use crate::service::IngesterService;
+use crate::service::gauges::register_gauges;
 use crate::settings::{IDLE, IDLE_OF_PATTERNS, IngesterSettings, PatternIngesterSettings};
-use crate::shutdown::ShutdownMarker;
 
 /// The configuration blocks of this role.
 #[derive(Debug, Clone, Default, PartialEq)]

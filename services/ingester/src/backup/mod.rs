@@ -26,8 +26,8 @@ use larch_wal::{
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::log::last_before_start;
 use crate::record::{BackupRecord, decode_backup, encode_backup};
+use crate::shared::log::last_before_start;
 use index::Index;
 
 pub(crate) use index::{AttemptsByOwner, Owner};

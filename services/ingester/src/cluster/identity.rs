@@ -14,9 +14,9 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tracing::{error, warn};
 
-use crate::node::Origin;
 use crate::segment_file::read_range;
 use crate::shared::Shared;
+use crate::shared::node::Origin;
 
 const NAME: &str = "member";
 const UNFINISHED: &str = "member.new";

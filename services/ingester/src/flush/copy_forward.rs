@@ -16,10 +16,10 @@ use tracing::{error, info};
 
 use super::Flusher;
 use super::file_records::RECORDS_AT_ONCE;
-use crate::capacity::MAX_LOG_FILES;
-use crate::log::{IngesterLog, LogError};
 use crate::record::tenant_of_push;
 use crate::segment_file::SegmentFiles;
+use crate::shared::capacity::MAX_LOG_FILES;
+use crate::shared::log::{IngesterLog, LogError};
 use crate::tenants::Tenant;
 use crate::tenants::rows::RowStats;
 

@@ -6,11 +6,11 @@ use tracing::error;
 
 use super::Flusher;
 use super::set_aside::remove_obsolete;
-use crate::log::{IngesterLog, LogError};
 use crate::record::{HandOverRecord, UploadStartRecord, encode_flush, encode_hand_over, encode_upload_start};
 use crate::segment_file::SegmentFile;
 use crate::segment_file::handed_over::HandedOverSegment;
 use crate::shared::Shared;
+use crate::shared::log::{IngesterLog, LogError};
 use crate::tenants::Tenant;
 
 /// Records that are submitted before their results are awaited: a tenth of the log's queue.

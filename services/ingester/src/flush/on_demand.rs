@@ -16,8 +16,8 @@ use tokio::sync::oneshot;
 use super::Flusher;
 use super::metrics::FlushReason;
 use super::tenant::flush_tenant;
-use crate::compile::compile_selection;
 use crate::segment_file::SegmentFile;
+use crate::selection::compile_selection;
 use crate::tenants::Tenant;
 use crate::tenants::rows::RowLocation;
 

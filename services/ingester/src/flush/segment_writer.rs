@@ -11,9 +11,9 @@ use larch_types::{Day, NodeId, SegmentId, TenantId, Timestamp};
 use larch_wal::Dir;
 
 use super::metrics::FlushMetrics;
-use crate::log::LogError;
 use crate::segment_file::upload_progress::UploadProgress;
 use crate::segment_file::{NewFile, SegmentFile, finish, name, remove};
+use crate::shared::log::LogError;
 
 /// A segment has rows of one UTC day. The eight days with the most rows get a segment each, and all other days share
 /// one.

@@ -9,8 +9,7 @@ use larch_testkit::sim::{World, run};
 use larch_types::{ErrorKind, MatchOp, NodeId};
 
 use super::*;
-use crate::compile::compile_selection;
-use crate::selection::VisibleSelection;
+use crate::selection::{VisibleSelection, compile_selection};
 use crate::testing::{Line, push, selection};
 
 const APP: &str = "{app=\"a\"}";

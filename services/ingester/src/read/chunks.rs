@@ -9,7 +9,7 @@ use larch_types::TenantId;
 
 use super::MESSAGE_BYTES;
 use crate::selection::VisibleSelection;
-use crate::source::{LocalSegment, Source};
+use crate::selection::source::{LocalSegment, Source};
 
 /// Takes the sources that can be sent as chunks. The caller must send the rows of the others.
 pub(super) async fn take(

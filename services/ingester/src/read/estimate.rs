@@ -8,7 +8,7 @@ use larch_store::estimate_rows;
 use super::SelectedSource;
 use super::visible_rows::VisibleRows;
 use crate::selection::VisibleSelection;
-use crate::source::Source;
+use crate::selection::source::Source;
 
 /// Estimates segments by their footers. In other sources, each chunk contributes its bytes in proportion to its
 /// matching rows.

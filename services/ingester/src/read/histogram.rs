@@ -18,7 +18,7 @@ use larch_types::{NodeId, StreamId, Timestamp};
 use super::SelectedSource;
 use super::visible_rows::{Part, VisibleRows};
 use crate::selection::VisibleSelection;
-use crate::source::Source;
+use crate::selection::source::Source;
 
 const NANOS_PER_MINUTE: i64 = 60_000_000_000;
 

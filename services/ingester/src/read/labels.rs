@@ -10,7 +10,7 @@ use larch_segment::{Columns, Decoder, OrdinalSet};
 use super::visible_rows::VisibleRows;
 use super::{MESSAGE_BYTES, SelectedSource};
 use crate::selection::VisibleSelection;
-use crate::source::Source;
+use crate::selection::source::Source;
 
 /// The texts are sorted and distinct.
 pub(super) async fn read(

@@ -26,10 +26,10 @@ use larch_segment::{ChunkInfo, OrdinalSet};
 use larch_types::{TenantId, Timestamp, TombstoneId};
 
 use crate::backup::BackupLog;
-use crate::hidden::HiddenRules;
 use crate::selection::VisibleSelection;
+use crate::selection::hidden::HiddenRules;
+use crate::selection::source::{LocalSegment, Source};
 use crate::shared::Shared;
-use crate::source::{LocalSegment, Source};
 use crate::tenants::rows::{RowLocation, RowsView};
 pub(crate) use costly::CostlyReads;
 use visible_rows::VisibleRows;

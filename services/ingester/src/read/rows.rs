@@ -19,9 +19,8 @@ use super::SelectedSource;
 use super::first_rows::FirstRows;
 use super::open_chunk::OpenChunk;
 use super::visible_rows::{Part, VisibleRows};
-use crate::compile::compile_needles;
-use crate::selection::VisibleSelection;
-use crate::source::Source;
+use crate::selection::source::Source;
+use crate::selection::{VisibleSelection, compile_needles};
 
 /// Size of a batch: large enough to be worth a message, small enough to be buffered.
 const BATCH_ROWS: usize = 4096;

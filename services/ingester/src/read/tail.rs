@@ -14,7 +14,7 @@ use larch_types::{Monotonic, NodeId, TenantId};
 use tokio::sync::watch;
 
 use super::missed_rows::{self, Gap, unknown_rows};
-use crate::compile::{compile_needles, compile_selection};
+use crate::selection::{compile_needles, compile_selection};
 use crate::shared::Shared;
 use crate::tenants::Tenant;
 use crate::tenants::feed::{TailFilter, TailRead};

@@ -16,10 +16,9 @@ use larch_types::{
 use proptest::prelude::*;
 
 use super::{chunks, estimate, histogram, labels, rows};
-use crate::compile::compile_selection;
 use crate::record::PushOrigin;
-use crate::selection::VisibleSelection;
-use crate::source::Source;
+use crate::selection::source::Source;
+use crate::selection::{VisibleSelection, compile_selection};
 use crate::tenants::Tenant;
 use crate::tenants::feed::FeedCount;
 use crate::tenants::rows::RowLocation;

@@ -10,7 +10,7 @@ use larch_types::{ErrorKind, Span, Timestamp};
 
 use super::SelectedSource;
 use crate::selection::VisibleSelection;
-use crate::source::Source;
+use crate::selection::source::Source;
 
 /// The number of a stream, and adjacent rows of it in a chunk. It is never empty.
 pub(super) type Part = (u32, Range<usize>);

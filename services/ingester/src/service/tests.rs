@@ -19,7 +19,7 @@ use larch_wal::{LogMetrics, LogSettings, SyncMode};
 use super::*;
 use crate::flush::flush_everything;
 use crate::ingester::Setup;
-use crate::metrics::Metrics;
+use crate::ingester::metrics::Metrics;
 use crate::replay::Replay;
 use crate::settings::IngesterSettings;
 use crate::testing::{push, selection};

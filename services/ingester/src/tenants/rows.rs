@@ -17,7 +17,7 @@ use super::unsettled::{FlushedAttempts, UnsettledAttempts};
 use crate::record::{FlushRecord, PushOrigin};
 use crate::segment_file::SegmentFile;
 use crate::segment_file::handed_over::HandedOverSegment;
-use crate::source::Source;
+use crate::selection::source::Source;
 
 /// A tenant is flushed at this many raw bytes. They make a segment of about a tenth of the size.
 pub(crate) const FLUSH_BYTES: usize = 64 << 20;

@@ -17,10 +17,10 @@ use parking_lot::Mutex;
 use tracing::warn;
 
 use super::Uploader;
-use crate::log::LogError;
 use crate::record::encode_forget;
 use crate::segment_file::handed_over::HandedOverSegment;
 use crate::shared::Shared;
+use crate::shared::log::LogError;
 use crate::tenants::Tenant;
 
 const CHECK_EVERY: Duration = Duration::from_secs(5);

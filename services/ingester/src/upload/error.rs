@@ -6,7 +6,7 @@ use larch_store::{CatalogError, StoreError};
 use larch_types::ErrorKind;
 
 use super::rewrite::RewriteError;
-use crate::log::LogError;
+use crate::shared::log::LogError;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum UploadError {

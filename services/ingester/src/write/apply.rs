@@ -9,7 +9,7 @@ use larch_wal::Outcomes;
 use tracing::{error, info};
 
 use super::{Writer, limits, refused};
-use crate::log::{PendingPush, Waiter};
+use crate::shared::log::{PendingPush, Waiter};
 use crate::tenants::{Duplicates, PushOutcome};
 
 /// Runs until the log is closed.

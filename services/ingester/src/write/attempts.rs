@@ -9,8 +9,8 @@ use larch_types::{ErrorKind, TenantId};
 use tokio::sync::oneshot;
 
 use super::{Writer, backpressure, check_rows, refused, shutting_down};
-use crate::log::PendingPush;
 use crate::record::PushOrigin;
+use crate::shared::log::PendingPush;
 
 /// Larger attempts are unpacked on another thread, because they take more than a millisecond.
 const SMALL_BYTES: usize = 128 << 10;

@@ -6,7 +6,7 @@ use tracing::info;
 
 use super::Writer;
 use super::refusal::{MAX_TEXT_BYTES, over_a_limit, too_fast, too_many_streams};
-use crate::log::PendingPush;
+use crate::shared::log::PendingPush;
 use crate::tenants::Tenant;
 use crate::tenants::streams::{StreamLimits, StreamPush, StreamRefusal};
 

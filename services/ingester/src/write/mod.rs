@@ -21,9 +21,9 @@ use larch_types::{ErrorKind, TenantId};
 use larch_wal::AppendError;
 use tokio::sync::oneshot;
 
-use crate::log::{PendingPush, Waiter};
 use crate::record::PushOrigin;
 use crate::shared::Shared;
+use crate::shared::log::{PendingPush, Waiter};
 use crate::tenants::{Tenant, for_each_part};
 
 pub(crate) use apply::apply_committed;

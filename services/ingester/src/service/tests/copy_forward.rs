@@ -6,7 +6,7 @@ use futures_util::future::{Either, select};
 use larch_wal::Dir;
 
 use super::*;
-use crate::capacity::MAX_LOG_FILES;
+use crate::shared::capacity::MAX_LOG_FILES;
 
 fn of(tenant: &str) -> TenantContext {
     TenantContext { tenant: tenant.parse().unwrap(), ..context() }

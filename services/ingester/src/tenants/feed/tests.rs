@@ -3,7 +3,7 @@ use std::time::Duration;
 use larch_types::MatchOp;
 
 use super::*;
-use crate::compile::{compile_needles, compile_selection};
+use crate::selection::{compile_needles, compile_selection};
 use crate::testing::{needle, push, selection};
 
 const A: &str = "{app=\"a\"}";

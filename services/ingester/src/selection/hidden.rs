@@ -7,7 +7,7 @@ use larch_runtime::Env;
 use larch_store::{DeleteState, Deletes};
 use larch_types::{ErrorKind, TenantId, TombstoneId};
 
-use crate::selection::panicked;
+use super::panicked;
 
 pub(crate) struct HiddenRules {
     pub(crate) env: Env,

@@ -1,15 +1,19 @@
-//! The state that the five parts of the ingester share.
+//! The state that the parts of the ingester share: the node's id, its log, the limits on memory and disk, and the tenants.
+
+pub(crate) mod capacity;
+pub(crate) mod log;
+pub(crate) mod node;
 
 use std::sync::Arc;
 
 use larch_runtime::Env;
 
-use crate::capacity::Capacity;
-use crate::log::IngesterLog;
-use crate::node::Node;
 use crate::seal::Sealer;
 use crate::segment_file::SegmentFiles;
 use crate::tenants::Tenants;
+use capacity::Capacity;
+use log::IngesterLog;
+use node::Node;
 
 pub(crate) struct Shared {
     pub(crate) env: Env,

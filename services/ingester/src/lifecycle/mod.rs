@@ -1,5 +1,9 @@
 //! Lifecycle of the ingester: replays the log, starts the parts, and stops them step by step.
 
+pub(crate) mod http;
+pub(crate) mod shutdown;
+mod store_probe;
+
 use std::path::Path;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -12,16 +16,16 @@ use larch_types::{Monotonic, Timestamp};
 use larch_wal::{AppendError, Dir, LogMetrics, LogSettings, SyncMode, forget_node};
 use tracing::error;
 
-use crate::capacity::MAX_LOG_FILES;
 use crate::flush::{Backlog, flush_everything, repeat_file_records};
-use crate::ingester::{Ingester, Setup};
-use crate::metrics::Metrics;
+use crate::ingester::metrics::Metrics;
+use crate::ingester::{Ingester, Setup, ShutdownRequest};
 use crate::patterns::Patterns;
 use crate::replay::Replay;
 use crate::service::IngesterService;
 use crate::settings::{IngesterSettings, WalSync};
-use crate::shutdown::{ShutdownMarker, ShutdownRequest, leave_ring};
-use crate::store_probe::StoreProbe;
+use crate::shared::capacity::MAX_LOG_FILES;
+use shutdown::{ShutdownMarker, leave_ring};
+use store_probe::StoreProbe;
 
 /// The name of the role in `-target` and `/services`.
 pub(crate) const NAME: &str = "ingester";

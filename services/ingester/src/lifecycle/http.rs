@@ -15,9 +15,10 @@ use larch_proto::{FlushRequest, Selector};
 use larch_rpc::CallError;
 use larch_runtime::plain;
 
+use super::shutdown::{ShutdownMarker, leave_ring};
 use crate::flush::flush_on_demand;
+use crate::ingester::ShutdownRequest;
 use crate::service::IngesterService;
-use crate::shutdown::{ShutdownMarker, ShutdownRequest, leave_ring};
 
 pub(crate) struct HttpState {
     pub(crate) service: Arc<IngesterService>,

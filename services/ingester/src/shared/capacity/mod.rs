@@ -12,7 +12,7 @@ use larch_rpc::CallError;
 use larch_types::ErrorKind;
 use tokio::sync::Notify;
 
-use crate::log::IngesterLog;
+use crate::shared::log::IngesterLog;
 use crate::tenants::{Tenant, Tenants};
 
 pub(crate) use disk::DiskUsage;

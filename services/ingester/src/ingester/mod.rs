@@ -1,4 +1,4 @@
-//! The five parts of the ingester, connected.
+//! The parts of the ingester, connected.
 //!
 //! ```text
 //!  write    read    replay ──▶ flush ──▶ upload
@@ -7,6 +7,9 @@
 //!      (tenants, log, segment files, capacity)
 //! ```
 
+mod disk_age;
+pub(crate) mod metrics;
+
 use std::sync::{Arc, OnceLock};
 
 use larch_launch::{Frame, TenantLimits};
@@ -14,23 +17,22 @@ use larch_runtime::{Env, Scope, StartError};
 use larch_store::{Catalog, Deletes, Store};
 use larch_wal::{Dir, LogMetrics, LogSettings, Recovery};
 
-use crate::capacity::{Capacity, DiskUsage};
 use crate::cluster::{Cluster, Parts};
 use crate::flush::{FlushSettings, Flusher, flush_everything, flush_when_due};
-use crate::hidden::HiddenRules;
-use crate::log::IngesterLog;
-use crate::metrics::Metrics;
-use crate::node::{Node, Origin};
 use crate::read::Reader;
 use crate::replay::ReplayResult;
 use crate::seal::Sealer;
 use crate::segment_file::SegmentFiles;
+use crate::selection::hidden::HiddenRules;
 use crate::settings::IngesterSettings;
 use crate::shared::Shared;
-use crate::shutdown::ShutdownRequest;
-use crate::turnover::Turnover;
+use crate::shared::capacity::{Capacity, DiskUsage};
+use crate::shared::log::IngesterLog;
+use crate::shared::node::{Node, Origin};
 use crate::upload::{UploadSettings, Uploader, check_uploads, clean_up, upload_queued};
 use crate::write::{WriteSettings, Writer, apply_committed};
+use disk_age::Turnover;
+use metrics::Metrics;
 
 /// Share of the memory for rows that the footers of segment files may use in addition.
 const FOOTER_SHARE: usize = 4;
@@ -48,6 +50,17 @@ pub(crate) struct Ingester {
     /// Tasks of the ingester run in this scope.
     pub(crate) scope: Scope,
     shutdown: OnceLock<ShutdownRequest>,
+}
+
+/// Parameters of `POST /ingester/shutdown`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct ShutdownRequest {
+    /// Flush and upload all rows first.
+    pub(crate) flush: bool,
+    /// Start with a new node id next time.
+    pub(crate) forget_identity: bool,
+    /// Stop the whole process, not only the ingester.
+    pub(crate) terminate: bool,
 }
 
 /// Dependencies and settings of an ingester.

@@ -1,5 +1,7 @@
 //! gRPC entry point of the ingester. Returns `Unavailable` until the log is replayed.
 
+pub(crate) mod gauges;
+
 use std::sync::{Arc, OnceLock};
 
 use async_trait::async_trait;

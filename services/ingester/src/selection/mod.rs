@@ -1,16 +1,17 @@
-//! The selection of a query, with the rows that it must not return.
+//! Selects rows for a query: its compiled selectors and needles, the rows that it must not return, and the sources of rows.
+
+pub(crate) mod hidden;
+pub(crate) mod source;
 
 use std::ops::Deref;
 use std::sync::Arc;
 
 use larch_engine::HiddenRows;
 use larch_logql::QueryBudget;
-use larch_proto::Selection;
+use larch_proto::{NeedleGroup, Selection};
 use larch_rpc::CallError;
-use larch_store::{FilterPanic, FilterThreads, StreamSelection, is_costly};
+use larch_store::{CompileError, FilterPanic, FilterThreads, Needles, StreamSelection, is_costly};
 use larch_types::{ErrorKind, TenantId};
-
-use crate::compile::compile_selection;
 
 #[derive(Debug, Clone)]
 pub(crate) struct VisibleSelection {
@@ -69,6 +70,18 @@ impl Deref for VisibleSelection {
     }
 }
 
-pub(crate) fn panicked(error: FilterPanic) -> CallError {
+fn panicked(error: FilterPanic) -> CallError {
     CallError::new(ErrorKind::Internal, error.to_string())
+}
+
+pub(crate) fn compile_selection(selection: &Selection) -> Result<StreamSelection, CallError> {
+    StreamSelection::new(selection).map_err(|error| invalid(&error))
+}
+
+pub(crate) fn compile_needles(groups: &[NeedleGroup]) -> Result<Needles, CallError> {
+    Needles::new(groups).map_err(|error| invalid(&error))
+}
+
+fn invalid(error: &CompileError) -> CallError {
+    CallError::new(error.kind(), error.to_string())
 }

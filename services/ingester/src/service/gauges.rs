@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use larch_telemetry::{Registry, Sample, Spec};
 
+use super::IngesterService;
 use crate::ingester::Ingester;
-use crate::service::IngesterService;
 use crate::tenants::Tenant;
 use crate::tenants::streams::StreamCounts;
 

@@ -14,8 +14,8 @@ use larch_segment::{
 use larch_store::{StreamIndex, plain_entry_of, possible_chunks};
 use larch_types::{ErrorKind, Labels, StreamId};
 
+use super::VisibleSelection;
 use crate::segment_file::OpenFile;
-use crate::selection::VisibleSelection;
 
 #[derive(Clone)]
 pub(crate) enum Source {

@@ -1,4 +1,4 @@
-//! How the ingester shuts down: requests over HTTP, the marker for the next stop, and leaving the ring.
+//! How the ingester shuts down: the marker for the next stop, and leaving the ring.
 
 use std::io;
 use std::path::Path;
@@ -10,22 +10,11 @@ use larch_types::ErrorKind;
 use larch_wal::{Dir, FileName};
 use tracing::{error, warn};
 
-use crate::node::Node;
-use crate::state_metrics::StateMetrics;
+use crate::ingester::metrics::StateMetrics;
+use crate::shared::node::Node;
 
 /// Loki uses the same name.
 const MARKER: &str = "shutdown-requested.txt";
-
-/// Parameters of `POST /ingester/shutdown`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct ShutdownRequest {
-    /// Flush and upload all rows first.
-    pub(crate) flush: bool,
-    /// Start with a new node id next time.
-    pub(crate) forget_identity: bool,
-    /// Stop the whole process, not only the ingester.
-    pub(crate) terminate: bool,
-}
 
 /// A file in `ingester.shutdown_marker_path`. If it exists, the next stop flushes all rows. It survives restarts.
 #[derive(Clone)]
