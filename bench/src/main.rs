@@ -71,7 +71,7 @@ fn fresh(server: &Server, bodies: &[Vec<u8>], rate: u32) -> Result<()> {
         pushes.join().map_err(|_| "a client panicked")?.and(timings)
     })?;
     let after = Timings::measure(address, |runs| runs < RUNS)?;
-    if server.metric("larch_ingester_cuts_total")? > 0.0 {
+    if server.metric("larch_ingester_flushes_total")? > 0.0 {
         return Err("the server has flushed some rows; use fewer bodies".into());
     }
     println!("rows take {:.1} MiB of memory", server.metric("larch_ingester_memory_bytes")? / bodies::MIB);

@@ -96,7 +96,7 @@ impl Role for IngesterRole {
         let marker = ShutdownMarker {
             open_dir: Arc::clone(&frame.open_dir),
             dir: settings.shutdown_marker_path.clone(),
-            metrics: metrics.state.clone(),
+            metrics: metrics.lifecycle.clone(),
         };
         let module = IngesterModule {
             frame: frame.clone(),

@@ -16,12 +16,12 @@ use tracing::{error, warn};
 
 use crate::segment_file::read_range;
 use crate::shared::Shared;
-use crate::shared::node::Origin;
+use crate::shared::node::IdStart;
 
 const NAME: &str = "member";
 const UNFINISHED: &str = "member.new";
 
-pub(super) struct Identity {
+pub(super) struct NodeIdentity {
     shared: Arc<Shared>,
     pub(super) info: NodeInfo,
     /// The id of the previous process, if that took rows with replicas and this one continues under it.
@@ -30,8 +30,8 @@ pub(super) struct Identity {
     writing: Mutex<()>,
 }
 
-/// The state of a starting process.
-pub(super) struct StartFacts {
+/// The findings of a start that decide whether the node keeps its id.
+pub(super) struct StartConditions {
     pub(super) info: NodeInfo,
     pub(super) logs: Vec<NodeId>,
     pub(super) is_damaged: bool,
@@ -41,10 +41,10 @@ pub(super) struct StartFacts {
     pub(super) syncs_always: bool,
 }
 
-impl Identity {
-    pub(super) async fn open(shared: Arc<Shared>, facts: StartFacts) -> Result<Arc<Self>, CallError> {
+impl NodeIdentity {
+    pub(super) async fn open(shared: Arc<Shared>, start: StartConditions) -> Result<Arc<Self>, CallError> {
         let stored = shared.files.run(read).await?.map_err(failed)?;
-        let file = resume(stored.clone(), &facts, shared.env.new_node_id());
+        let file = resume(stored.clone(), &start, shared.env.new_node_id());
         if stored.as_ref() != Some(&file) {
             let file = file.clone();
             shared.files.run(move |dir| write(dir, &file)).await?.map_err(failed)?;
@@ -53,9 +53,9 @@ impl Identity {
         let resumed = stored
             .filter(|old| old.is_admitted)
             .map(|old| old.node)
-            .filter(|old| *old == file.node && facts.info.replication_factor > 1);
+            .filter(|old| *old == file.node && start.info.replication_factor > 1);
         let current = OrderedWatch::new(Arc::new(file));
-        Ok(Arc::new(Self { shared, info: facts.info, resumed, current, writing: Mutex::default() }))
+        Ok(Arc::new(Self { shared, info: start.info, resumed, current, writing: Mutex::default() }))
     }
 
     pub(super) fn get(&self) -> Arc<MemberFile> {
@@ -80,7 +80,7 @@ impl Identity {
         self.update(move |file| renew(file, id, &info)).await
     }
 
-    /// Like [`Identity::renew`], for an id whose rows the other ingesters must take over.
+    /// Like [`NodeIdentity::renew`], for an id whose rows the other ingesters must take over.
     pub(super) async fn abandon(self: &Arc<Self>, node: NodeId) -> Result<(), CallError> {
         let (id, info) = (self.shared.env.new_node_id(), self.info.clone());
         self.update(move |file| {
@@ -121,12 +121,12 @@ impl Identity {
 }
 
 fn publish(shared: &Shared, file: &MemberFile) {
-    let origin = Origin { time: shared.env.clock.monotonic(), position: shared.log.last_record() };
-    shared.node.set_membership(file.node, RingDigest(file.roster.digest()), origin);
+    let id_start = IdStart { time: shared.env.clock.monotonic(), position: shared.log.last_record() };
+    shared.node.set_membership(file.node, RingDigest(file.roster.digest()), id_start);
 }
 
 /// Decides whether the process continues as the node that wrote this disk.
-fn resume(stored: Option<MemberFile>, facts: &StartFacts, new_id: NodeId) -> MemberFile {
+fn resume(stored: Option<MemberFile>, start: &StartConditions, new_id: NodeId) -> MemberFile {
     let mut file = stored.unwrap_or(MemberFile {
         node: new_id,
         roster: Roster::default(),
@@ -138,19 +138,19 @@ fn resume(stored: Option<MemberFile>, facts: &StartFacts, new_id: NodeId) -> Mem
         stopped_at: None,
     });
     let had_power_cut =
-        file.unsynced_boot.as_ref().is_some_and(|boot| boot.is_empty() || *boot != facts.boot);
-    let may_lack_rows = facts.is_damaged || had_power_cut || file.logs != facts.logs;
+        file.unsynced_boot.as_ref().is_some_and(|boot| boot.is_empty() || *boot != start.boot);
+    let may_lack_rows = start.is_damaged || had_power_cut || file.logs != start.logs;
     let node = file.node;
     match file.roster.get(node).filter(|entry| entry.state < RosterState::Removed).map(|entry| &entry.info) {
-        None => renew(&mut file, new_id, &facts.info),
+        None => renew(&mut file, new_id, &start.info),
         // Under the old id, it would answer queries as if it were complete.
         Some(old) if may_lack_rows && old.replication_factor > 1 => {
             warn!(%node, "the log may have lost rows: the other replicas restore them, and this ingester gets a new id");
             file.roster.advance(node, RosterState::Fenced);
-            renew(&mut file, new_id, &facts.info);
+            renew(&mut file, new_id, &start.info);
         }
         Some(old)
-            if old.zone != facts.info.zone || old.replication_factor != facts.info.replication_factor =>
+            if old.zone != start.info.zone || old.replication_factor != start.info.replication_factor =>
         {
             warn!(%node, "the zone or the replication factor has changed: this ingester leaves and joins again");
             file.roster.advance(node, RosterState::Fenced);
@@ -159,10 +159,10 @@ fn resume(stored: Option<MemberFile>, facts: &StartFacts, new_id: NodeId) -> Mem
     }
     for member in file.roster.members().filter(|member| *member != file.node) {
         // An earlier entry stays: the last process may have written records that hide a loss.
-        file.to_compare.entry(member).or_insert(facts.progress);
+        file.to_compare.entry(member).or_insert(start.progress);
     }
-    file.logs.clone_from(&facts.logs);
-    file.unsynced_boot = (!facts.syncs_always).then(|| facts.boot.clone());
+    file.logs.clone_from(&start.logs);
+    file.unsynced_boot = (!start.syncs_always).then(|| start.boot.clone());
     file
 }
 
@@ -214,9 +214,13 @@ mod tests {
     const NEW: NodeId = NodeId::from_u128(2);
 
     /// Returns the id after a restart, and whether the old one is fenced.
-    fn restart(replication_factor: u32, syncs_always: bool, change: fn(&mut StartFacts)) -> (NodeId, bool) {
+    fn restart(
+        replication_factor: u32,
+        syncs_always: bool,
+        change: fn(&mut StartConditions),
+    ) -> (NodeId, bool) {
         let info = NodeInfo { name: "host".to_owned(), zone: "a".to_owned(), replication_factor };
-        let mut facts = StartFacts {
+        let mut start = StartConditions {
             info,
             logs: vec![OLD],
             is_damaged: false,
@@ -224,26 +228,26 @@ mod tests {
             boot: "1".to_owned(),
             syncs_always,
         };
-        let stored = resume(None, &facts, OLD).encode();
-        change(&mut facts);
-        let file = resume(Some(MemberFile::decode(&stored).unwrap()), &facts, NEW);
+        let stored = resume(None, &start, OLD).encode();
+        change(&mut start);
+        let file = resume(Some(MemberFile::decode(&stored).unwrap()), &start, NEW);
         (file.node, file.roster.has_reached(OLD, RosterState::Fenced))
     }
 
     #[test]
     fn a_node_that_may_lack_rows_gets_a_new_id() {
-        assert_eq!(restart(3, true, |facts| facts.is_damaged = true), (NEW, true));
-        assert_eq!(restart(3, true, |facts| facts.logs = vec![NEW]), (NEW, true));
-        assert_eq!(restart(3, false, |facts| facts.boot.push('0')), (NEW, true));
-        assert_eq!(restart(3, true, |facts| facts.boot.push('0')), (OLD, false));
+        assert_eq!(restart(3, true, |start| start.is_damaged = true), (NEW, true));
+        assert_eq!(restart(3, true, |start| start.logs = vec![NEW]), (NEW, true));
+        assert_eq!(restart(3, false, |start| start.boot.push('0')), (NEW, true));
+        assert_eq!(restart(3, true, |start| start.boot.push('0')), (OLD, false));
         assert_eq!(restart(3, false, |_| ()), (OLD, false), "a crash of the process loses nothing");
-        assert_eq!(restart(1, true, |facts| facts.is_damaged = true), (OLD, false), "nobody has copies");
+        assert_eq!(restart(1, true, |start| start.is_damaged = true), (OLD, false), "nobody has copies");
     }
 
     #[test]
     fn a_node_with_other_properties_leaves_first() {
-        assert_eq!(restart(3, true, |facts| facts.info.zone.clear()), (OLD, true));
-        assert_eq!(restart(1, true, |facts| facts.info.replication_factor = 3), (OLD, true));
-        assert_eq!(restart(3, true, |facts| facts.info.name.clear()), (OLD, false));
+        assert_eq!(restart(3, true, |start| start.info.zone.clear()), (OLD, true));
+        assert_eq!(restart(1, true, |start| start.info.replication_factor = 3), (OLD, true));
+        assert_eq!(restart(3, true, |start| start.info.name.clear()), (OLD, false));
     }
 }

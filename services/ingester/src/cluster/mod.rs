@@ -44,7 +44,7 @@ use crate::shared::Shared;
 use crate::upload::Uploader;
 use crate::write::Writer;
 use comparison::Comparisons;
-use identity::{Identity, StartFacts};
+use identity::{NodeIdentity, StartConditions};
 
 pub(crate) use metrics::ClusterMetrics;
 
@@ -55,7 +55,7 @@ const STALLED_AFTER: Duration = Duration::from_secs(2);
 const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Enough for three requests to a cloud store. A single process waits no longer, because nobody serves meanwhile.
-const SINGLE_PATIENCE: Duration = Duration::from_millis(500);
+const SINGLE_STORE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// How often the node checks its disks and its backup log, and how often it asks the others while it takes writes.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
@@ -80,7 +80,7 @@ pub(crate) struct Cluster {
     settings: IngesterSettings,
     parts: Parts,
     pub(crate) backups: Arc<BackupLog>,
-    identity: Arc<Identity>,
+    identity: Arc<NodeIdentity>,
     comparisons: Comparisons,
     registry: NodeRegistry,
     /// Members that do not answer, each with the time of its first failure.
@@ -122,7 +122,7 @@ impl Cluster {
         let backups = BackupLog::open(dir, log, log_metrics, &frame.env, &parts.scope).await?;
         let process = frame.members.own_process();
         let progress = LogProgress { main: parts.shared.log.last_record(), backup: backups.last_record() };
-        let facts = StartFacts {
+        let start = StartConditions {
             progress,
             info: NodeInfo {
                 name: process.name.clone(),
@@ -134,7 +134,7 @@ impl Cluster {
             boot: std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default(),
             syncs_always,
         };
-        let identity = Identity::open(Arc::clone(&parts.shared), facts).await;
+        let identity = NodeIdentity::open(Arc::clone(&parts.shared), start).await;
         let identity = identity.map_err(|error| StartError::caused_by("restore the node's id", error))?;
         Ok(Arc::new(Self {
             frame: frame.clone(),
@@ -335,8 +335,8 @@ impl Cluster {
     }
 
     /// How long a start waits for an object store that may be down.
-    fn patience(&self) -> Duration {
-        if self.frame.settings.has_seeds() { CALL_TIMEOUT } else { SINGLE_PATIENCE }
+    fn store_timeout(&self) -> Duration {
+        if self.frame.settings.has_seeds() { CALL_TIMEOUT } else { SINGLE_STORE_TIMEOUT }
     }
 
     /// Time between calls to each other ingester, and between retries: 30 s by default.

@@ -34,13 +34,13 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
     }
     // The node may be removed by now. If the store does not answer, the other ingesters will tell.
     if own.roster.has_reached(own.node, RosterState::Registered) {
-        cluster.wait(cluster.patience(), cluster.registry.look_up(&BTreeSet::from([own.node]))).await;
+        cluster.wait(cluster.store_timeout(), cluster.registry.look_up(&BTreeSet::from([own.node]))).await;
     }
     let mut next_warning = cluster.now().plus(PUSHES_AFTER);
     let (mut rosters, mut views) = (cluster.identity.watch(), cluster.frame.members.watch());
     let (mut pause, started) = (interval, cluster.now());
     loop {
-        if let Some(address) = find_older_twin(&cluster).await {
+        if let Some(address) = find_older_duplicate(&cluster).await {
             let text = format!(
                 "the ingester at {address} has the same id, so ingester.wal.dir is a copy of its directory: start \
                  with an empty one"
@@ -81,7 +81,7 @@ async fn wait_for_writes(cluster: &Cluster, since: LogProgress) {
 }
 
 /// Finds a running process with this node's id that has started earlier.
-async fn find_older_twin(cluster: &Cluster) -> Option<Address> {
+async fn find_older_duplicate(cluster: &Cluster) -> Option<Address> {
     let (node, frame) = (cluster.identity.get().node, &cluster.frame);
     for rival in frame.members.rivals(ServiceKind::Ingester, node) {
         let is_older =
@@ -158,7 +158,7 @@ async fn join(cluster: &Cluster, node: NodeId, answers: &Answers) -> Result<(), 
     Ok(())
 }
 
-/// A bucket that is restored from a backup has no registry.
+/// A bucket that is restored from an archive has no registry, so the node registers again.
 pub(super) async fn stay_registered(cluster: Arc<Cluster>) {
     loop {
         cluster.frame.env.sleep(MAX_VIEW_AGE).await;

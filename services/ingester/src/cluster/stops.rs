@@ -91,7 +91,7 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
             }
         });
         // Pushes must work while the store is down.
-        let is_late = tokio::time::timeout(cluster.patience(), &mut resumed).await.is_err();
+        let is_late = tokio::time::timeout(cluster.store_timeout(), &mut resumed).await.is_err();
         cluster.has_resumed.store(true, Ordering::Relaxed);
         cluster.publish();
         if is_late {

@@ -103,11 +103,14 @@ impl FlushMetrics {
         let histogram =
             |name, help, bounds: &[f64]| registry.histogram(Spec { name, help, labels: [] }, bounds).with([]);
         Self {
-            flushes: counter("larch_ingester_cuts_total", "Flushes of a tenant's rows into segment files."),
-            failures: counter("larch_ingester_failed_cuts_total", "Failed flushes; they are repeated."),
+            flushes: counter(
+                "larch_ingester_flushes_total",
+                "Flushes of a tenant's rows into segment files.",
+            ),
+            failures: counter("larch_ingester_failed_flushes_total", "Failed flushes; they are repeated."),
             checkpoints: CheckpointMetrics::new(registry),
             copied_bytes: counter(
-                "larch_ingester_carried_bytes_total",
+                "larch_ingester_copied_forward_bytes_total",
                 "Bytes of log records that were copied to the end of the log, so that an old log file could be deleted.",
             ),
             reasons: reasons(registry),

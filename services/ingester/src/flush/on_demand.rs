@@ -97,10 +97,10 @@ fn has_streams_in_memory(tenant: &Tenant, selection: &StreamSelection) -> bool {
 }
 
 async fn wait_for_uploads(flusher: &Flusher, files: Vec<Arc<SegmentFile>>) -> Result<(), CallError> {
-    let mut attempts = flusher.uploader.attempts();
+    let mut tries = flusher.uploader.tries();
     let mut waiting: Vec<_> = files.into_iter().map(|file| (file.upload.failures().count, file)).collect();
     loop {
-        attempts.mark_unchanged();
+        tries.mark_unchanged();
         waiting.retain(|(_, file)| !file.upload.is_finished());
         for (failures_before, file) in &waiting {
             let failures = file.upload.failures();
@@ -114,7 +114,7 @@ async fn wait_for_uploads(flusher: &Flusher, files: Vec<Arc<SegmentFile>>) -> Re
             return Ok(());
         }
         // Never fails: the uploader has the sender, and it is borrowed here.
-        drop(attempts.changed().await);
+        drop(tries.changed().await);
     }
 }
 
@@ -123,17 +123,17 @@ async fn wait_for_uploads(flusher: &Flusher, files: Vec<Arc<SegmentFile>>) -> Re
 /// # Cancel safety
 /// Finished flushes and uploads stay finished.
 pub(crate) async fn flush_everything(flusher: &Flusher) {
-    let mut attempts = flusher.uploader.attempts();
+    let mut tries = flusher.uploader.tries();
     flush_all_tenants(flusher, true).await;
     flusher.uploader.retry_now();
     loop {
         let mut repeat = pin!(flusher.shared.env.sleep(REPEAT_EVERY));
         loop {
-            attempts.mark_unchanged();
+            tries.mark_unchanged();
             if flusher.backlog().is_empty() {
                 return;
             }
-            if let Either::Right(_) = select(pin!(attempts.changed()), &mut repeat).await {
+            if let Either::Right(_) = select(pin!(tries.changed()), &mut repeat).await {
                 break;
             }
         }

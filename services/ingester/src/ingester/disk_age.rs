@@ -1,10 +1,10 @@
 //! Proves how old the data on the disks of this node is at most. Delete requests wait for this proof.
 //!
 //! A row only moves forward through four places: a copy in the backup log, memory, a segment file, and records that
-//! nothing needs any more. One *turn* waits until each place, in this order, has lost all that it held when the wait
-//! began. Afterwards the disks have no row or label that arrived before the turn.
+//! nothing needs any more. One *pass* waits until each place, in this order, has lost all that it held when the wait
+//! began. Afterwards the disks have no row or label that arrived before the pass.
 //!
-//! A turn causes no flush. It only closes the newest log file, which a quiet node would otherwise keep for ever.
+//! A pass causes no flush. It only closes the newest log file, which a quiet node would otherwise keep for ever.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,15 +20,15 @@ use crate::backup::BackupLog;
 use crate::segment_file::name;
 use crate::shared::Shared;
 
-/// A turn takes hours, and a check looks at every tenant.
+/// A pass takes hours, and a check looks at every tenant.
 const CHECK_EVERY: Duration = Duration::from_mins(1);
 
 /// With the default settings, no place takes a quarter of this time.
 const WARN_EVERY: Duration = Duration::from_hours(24);
 
 #[derive(Default)]
-pub(crate) struct Turnover {
-    /// Start of the last complete turn, on both clocks: the monotonic one stops while the machine is suspended.
+pub(crate) struct DiskAge {
+    /// Start of the last complete pass, on both clocks: the monotonic one stops while the machine is suspended.
     last: Mutex<Option<(Monotonic, Timestamp)>>,
 }
 
@@ -38,14 +38,14 @@ struct Wait<'a> {
     since: Monotonic,
 }
 
-impl Turnover {
-    /// `None` before the first turn of this process is complete.
-    pub(crate) fn disk_age(&self, env: &Env) -> Option<Duration> {
+impl DiskAge {
+    /// `None` before the first pass of this process is complete.
+    pub(crate) fn get(&self, env: &Env) -> Option<Duration> {
         let (monotonic, wall) = (*self.last.lock())?;
         Some(env.clock.monotonic().since(monotonic).max(env.clock.now().since(wall).max(Span::ZERO).to_std()))
     }
 
-    /// Runs turns until it is dropped.
+    /// Runs passes until it is dropped.
     pub(crate) async fn run(&self, shared: &Shared, backups: Option<Arc<BackupLog>>) {
         let env = &shared.env;
         loop {

@@ -17,7 +17,7 @@ pub(crate) struct Metrics {
     pub(crate) seal: SealMetrics,
     pub(crate) upload: UploadMetrics,
     pub(crate) replay: ReplayMetrics,
-    pub(crate) state: StateMetrics,
+    pub(crate) lifecycle: LifecycleMetrics,
     pub(crate) cluster: ClusterMetrics,
 }
 
@@ -30,7 +30,7 @@ impl Metrics {
             seal: SealMetrics::new(registry),
             upload: UploadMetrics::new(registry),
             replay,
-            state: StateMetrics::new(registry),
+            lifecycle: LifecycleMetrics::new(registry),
             cluster: ClusterMetrics::new(registry),
         }
     }
@@ -43,12 +43,12 @@ impl Metrics {
 
 /// Gauges about the start and the stop of the ingester that Loki's dashboards read.
 #[derive(Clone)]
-pub(crate) struct StateMetrics {
+pub(crate) struct LifecycleMetrics {
     is_limiting: Gauge,
     has_shutdown_marker: Gauge,
 }
 
-impl StateMetrics {
+impl LifecycleMetrics {
     pub(crate) fn new(registry: &Registry) -> Self {
         let gauge = |name, help| registry.gauge(Spec { name, help, labels: [] }).with([]);
         gauge(

@@ -23,15 +23,15 @@ use crate::read::Reader;
 use crate::replay::ReplayResult;
 use crate::seal::Sealer;
 use crate::segment_file::SegmentFiles;
-use crate::selection::hidden::HiddenRules;
+use crate::selection::hidden::HiddenRowsSource;
 use crate::settings::IngesterSettings;
 use crate::shared::Shared;
 use crate::shared::capacity::{Capacity, DiskUsage};
 use crate::shared::log::IngesterLog;
-use crate::shared::node::{Node, Origin};
+use crate::shared::node::{IdStart, Node};
 use crate::upload::{UploadSettings, Uploader, check_uploads, clean_up, upload_queued};
 use crate::write::{WriteSettings, Writer, apply_committed};
-use disk_age::Turnover;
+use disk_age::DiskAge;
 use metrics::Metrics;
 
 /// Share of the memory for rows that the footers of segment files may use in addition.
@@ -43,7 +43,7 @@ pub(crate) struct Ingester {
     pub(crate) flusher: Arc<Flusher>,
     pub(crate) uploader: Arc<Uploader>,
     pub(crate) reader: Reader,
-    pub(crate) turnover: Arc<Turnover>,
+    pub(crate) disk_age: Arc<DiskAge>,
     /// `None` if the process runs alone.
     pub(crate) cluster: Option<Arc<Cluster>>,
     pub(crate) metrics: Metrics,
@@ -84,8 +84,8 @@ impl Ingester {
         let log_id = recovery.node();
         let (log, committed) = recovery.start(scope);
         let log = Arc::new(IngesterLog::new(log, replayed.last));
-        let origin = Origin { time: env.clock.monotonic(), position: log.last_record() };
-        let node = Node::new(log_id, started, origin);
+        let id_start = IdStart { time: env.clock.monotonic(), position: log.last_record() };
+        let node = Node::new(log_id, started, id_start);
         let tenants = Arc::new(replayed.tenants);
         let disk = DiskUsage::new(settings.wal.disk_budget.as_u64(), settings.wal.disk_full_threshold);
         let capacity = Capacity::new(Arc::clone(&tenants), Arc::clone(&log), disk, max_memory_bytes);
@@ -100,7 +100,7 @@ impl Ingester {
         let shared = Arc::new(Shared { env, node, tenants, log, files, capacity, sealer });
 
         let write_settings = WriteSettings { max_named_rows: settings.max_returned_stream_errors };
-        let hidden = HiddenRules { env: shared.env.clone(), limits: limits.clone(), deletes };
+        let hidden = HiddenRowsSource { env: shared.env.clone(), limits: limits.clone(), deletes };
         let writer =
             Arc::new(Writer::new(Arc::clone(&shared), limits, write_settings, metrics.write.clone()));
         let uploader = Arc::new(Uploader::new(
@@ -124,8 +124,8 @@ impl Ingester {
             replayed.lost_since,
         );
         scope.spawn("ingester-apply", apply_committed(Arc::clone(&writer), committed));
-        let (scope, shutdown, turnover) = (scope.clone(), OnceLock::new(), Arc::default());
-        Self { shared, writer, flusher, uploader, reader, turnover, cluster: None, metrics, scope, shutdown }
+        let (scope, shutdown, disk_age) = (scope.clone(), OnceLock::new(), Arc::default());
+        Self { shared, writer, flusher, uploader, reader, disk_age, cluster: None, metrics, scope, shutdown }
     }
 
     /// Adds the parts for a cluster. `is_damaged` tells whether the replay has found damage.
@@ -183,12 +183,12 @@ impl Ingester {
     }
 
     /// Starts to prove that old rows leave the disks.
-    pub(crate) fn start_turnover(&self) {
-        let (turnover, shared, scope) =
-            (Arc::clone(&self.turnover), Arc::clone(&self.shared), self.scope.clone());
+    pub(crate) fn track_disk_age(&self) {
+        let (disk_age, shared, scope) =
+            (Arc::clone(&self.disk_age), Arc::clone(&self.shared), self.scope.clone());
         let backups = self.cluster.as_ref().map(|cluster| Arc::clone(&cluster.backups));
-        self.scope.spawn("ingester-turnover", async move {
-            scope.until_cancelled(turnover.run(&shared, backups)).await;
+        self.scope.spawn("ingester-disk-age", async move {
+            scope.until_cancelled(disk_age.run(&shared, backups)).await;
         });
     }
 

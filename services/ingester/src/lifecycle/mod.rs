@@ -122,15 +122,15 @@ impl IngesterModule {
         ingester.start_uploads();
         ingester.start_flushes();
         if frame.limits.is_retention_enabled() {
-            ingester.start_turnover();
+            ingester.track_disk_age();
         }
         spawn_job(scope, &frame.env, Rhythm::every(FORGET_EVERY), ForgetIdle(Arc::downgrade(&ingester)));
         if let Some(patterns) = &self.patterns {
             patterns.start(scope);
         }
-        self.metrics.state.set_shutdown_marker(self.marker.requires_flush());
+        self.metrics.lifecycle.set_shutdown_marker(self.marker.requires_flush());
         self.service.open(Arc::clone(&ingester));
-        self.metrics.state.set_limiting();
+        self.metrics.lifecycle.set_limiting();
         self.open_since.get_or_init(|| frame.env.clock.monotonic());
         frame.local.add_ingester(frame.here.clone(), Arc::clone(&self.service) as Arc<_>);
         frame.local.add_tail(frame.here.clone(), Arc::clone(&self.service) as Arc<_>);

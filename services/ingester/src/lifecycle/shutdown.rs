@@ -10,7 +10,7 @@ use larch_types::ErrorKind;
 use larch_wal::{Dir, FileName};
 use tracing::{error, warn};
 
-use crate::ingester::metrics::StateMetrics;
+use crate::ingester::metrics::LifecycleMetrics;
 use crate::shared::node::Node;
 
 /// Loki uses the same name.
@@ -22,7 +22,7 @@ pub(crate) struct ShutdownMarker {
     pub(crate) open_dir: OpenDir,
     /// Empty if it is not configured.
     pub(crate) dir: String,
-    pub(crate) metrics: StateMetrics,
+    pub(crate) metrics: LifecycleMetrics,
 }
 
 /// Takes the ingester of a single process out of the ring. In a cluster, it answers until the process ends.
@@ -113,7 +113,7 @@ mod tests {
     use super::*;
 
     fn marker(dir: &str, open_dir: OpenDir) -> ShutdownMarker {
-        ShutdownMarker { open_dir, dir: dir.to_owned(), metrics: StateMetrics::new(&Registry::default()) }
+        ShutdownMarker { open_dir, dir: dir.to_owned(), metrics: LifecycleMetrics::new(&Registry::default()) }
     }
 
     #[test]

@@ -31,7 +31,7 @@ use line_queue::{Batch, LineQueue, Row, StreamLines, UNKNOWN_LEVEL};
 use metrics::{DropReason, Metrics, register_gauges};
 use samples::Intervals;
 use tenant_patterns::{MiningContext, PatternSize, SizeChange, TenantPatterns};
-use tree::Rules;
+use tree::TreeLimits;
 
 pub(crate) use line_queue::PushLines;
 
@@ -103,7 +103,7 @@ impl Patterns {
             });
         }
         let tee = Rhythm::every(self.settings.tee_config.batch_flush_interval.to_std());
-        spawn_job(scope, &self.env, tee, Flush(Arc::downgrade(self)));
+        spawn_job(scope, &self.env, tee, CloseBatch(Arc::downgrade(self)));
         spawn_job(scope, &self.env, Rhythm::every(FORGET_EVERY), Forget(Arc::downgrade(self)));
     }
 
@@ -169,7 +169,7 @@ impl Patterns {
         own_bytes: usize,
     ) -> MiningContext<'a> {
         let reserved = if self.has_tenants { own_bytes } else { 0 };
-        let rules = Rules {
+        let tree_limits = TreeLimits {
             max_clusters: self.settings.max_clusters as usize,
             max_eviction_ratio: self.settings.max_eviction_ratio,
             intervals: self.intervals(),
@@ -177,7 +177,7 @@ impl Patterns {
             now: self.env.clock.monotonic(),
         };
         let newest = self.env.clock.now().plus(AHEAD);
-        MiningContext { tenant, fields, oldest: self.oldest(), newest, rules, metrics: &self.metrics }
+        MiningContext { tenant, fields, oldest: self.oldest(), newest, tree_limits, metrics: &self.metrics }
     }
 
     async fn forget_old(&self) {
@@ -216,9 +216,9 @@ fn tokenizable_fields(limits: &LimitsSettings) -> Vec<String> {
 }
 
 /// Closes a batch that has waited long enough for more lines.
-struct Flush(Weak<Patterns>);
+struct CloseBatch(Weak<Patterns>);
 
-impl Job for Flush {
+impl Job for CloseBatch {
     const NAME: &'static str = "pattern-flush";
 
     async fn run_once(&mut self, _: Timestamp) -> Next {

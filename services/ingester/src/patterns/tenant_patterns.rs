@@ -8,7 +8,7 @@ use super::line_queue::Row;
 use super::metrics::{DropReason, Metrics};
 use super::samples::Intervals;
 use super::tokens::{Format, SkipReason, tokenize};
-use super::tree::{Outcome, Rules, Tree};
+use super::tree::{Outcome, Tree, TreeLimits};
 
 /// Levels of a stream that have patterns. Clients may send any text as a level.
 const MAX_LEVELS: usize = 16;
@@ -32,7 +32,7 @@ pub(super) struct MiningContext<'a> {
     /// Rows before `oldest` and after `newest` are skipped.
     pub(super) oldest: Timestamp,
     pub(super) newest: Timestamp,
-    pub(super) rules: Rules,
+    pub(super) tree_limits: TreeLimits,
     pub(super) metrics: &'a Metrics,
 }
 
@@ -74,7 +74,7 @@ impl TenantPatterns {
     ) -> SizeChange {
         let id = StreamId::of_canonical(labels);
         let is_known = self.streams.contains_key(&id);
-        if !is_known && !mining.rules.has_room {
+        if !is_known && !mining.tree_limits.has_room {
             mining.metrics.count_dropped(mining.tenant, DropReason::Full, rows.len() as u64);
             return SizeChange::default();
         }
@@ -160,7 +160,7 @@ impl Stream {
             Err(SkipReason::TooManyTokens) => return drop(DropReason::TooManyTokens),
             Err(SkipReason::NoField) => return drop(DropReason::NoField),
         };
-        match level.tree.add(&tokens, row.time, mining.rules) {
+        match level.tree.add(&tokens, row.time, mining.tree_limits) {
             Outcome::Known => {}
             Outcome::New { evicted } => metrics.count_new(tenant, level.format, evicted),
             Outcome::Paused => drop(DropReason::Paused),

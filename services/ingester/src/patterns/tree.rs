@@ -52,7 +52,7 @@ pub(super) struct Tree {
 
 /// Limits, and the state of the process for one line.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Rules {
+pub(super) struct TreeLimits {
     pub(super) max_clusters: usize,
     pub(super) max_eviction_ratio: f64,
     pub(super) intervals: Intervals,
@@ -120,25 +120,25 @@ impl Default for Tree {
 }
 
 impl Tree {
-    pub(super) fn add(&mut self, line: &Tokens<'_>, time: Timestamp, rules: Rules) -> Outcome {
+    pub(super) fn add(&mut self, line: &Tokens<'_>, time: Timestamp, tree_limits: TreeLimits) -> Outcome {
         self.uses += 1;
         if let Some(place) = self.find(line) {
-            return self.count(place, Some(line), time, rules, Outcome::Known);
+            return self.count(place, Some(line), time, tree_limits, Outcome::Known);
         }
-        if self.is_paused(rules.now) {
+        if self.is_paused(tree_limits.now) {
             return Outcome::Paused;
         }
-        if !rules.has_room {
+        if !tree_limits.has_room {
             return Outcome::Full;
         }
-        let evicted = self.active >= rules.max_clusters && self.evict();
+        let evicted = self.active >= tree_limits.max_clusters && self.evict();
         self.added += 1;
         self.evicted += u32::from(evicted);
-        if f64::from(self.evicted) > f64::from(self.added) * rules.max_eviction_ratio {
-            self.paused_since = Some(rules.now);
+        if f64::from(self.evicted) > f64::from(self.added) * tree_limits.max_eviction_ratio {
+            self.paused_since = Some(tree_limits.now);
         }
         let place = self.insert(line);
-        self.count(place, None, time, rules, Outcome::New { evicted })
+        self.count(place, None, time, tree_limits, Outcome::New { evicted })
     }
 
     /// Text and counts of each pattern.
@@ -187,7 +187,7 @@ impl Tree {
         place: u32,
         line: Option<&Tokens<'_>>,
         time: Timestamp,
-        rules: Rules,
+        tree_limits: TreeLimits,
         outcome: Outcome,
     ) -> Outcome {
         let uses = self.uses;
@@ -197,7 +197,7 @@ impl Tree {
         if let Some(line) = line {
             cluster.generalize(line);
         }
-        let counted = cluster.samples.add(time, rules.intervals, rules.has_room);
+        let counted = cluster.samples.add(time, tree_limits.intervals, tree_limits.has_room);
         let after = cluster.bytes();
         self.bytes = self.bytes + after - before;
         if counted { outcome } else { Outcome::Full }

@@ -27,7 +27,7 @@ use larch_types::{TenantId, Timestamp, TombstoneId};
 
 use crate::backup::BackupLog;
 use crate::selection::VisibleSelection;
-use crate::selection::hidden::HiddenRules;
+use crate::selection::hidden::HiddenRowsSource;
 use crate::selection::source::{LocalSegment, Source};
 use crate::shared::Shared;
 use crate::tenants::rows::{RowLocation, RowsView};
@@ -39,7 +39,7 @@ const MESSAGE_BYTES: usize = 1 << 20;
 
 pub(crate) struct Reader {
     shared: Arc<Shared>,
-    hidden: HiddenRules,
+    hidden: HiddenRowsSource,
     /// How many dropped rows a live tail reports by name.
     max_dropped: usize,
     /// Time of the oldest row that a damaged log may have lost.
@@ -59,7 +59,7 @@ struct Answer {
 impl Reader {
     pub(crate) fn new(
         shared: Arc<Shared>,
-        hidden: HiddenRules,
+        hidden: HiddenRowsSource,
         max_dropped: usize,
         lost_since: Option<Timestamp>,
     ) -> Self {

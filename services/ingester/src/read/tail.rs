@@ -41,10 +41,10 @@ pub(super) fn subscribe(
     });
     let tenant = shared.tenants.find_or_create(tenant);
     let is_missed = |time: Monotonic| request.missed_for.is_some_and(|missed| now.since(time) <= missed);
-    let origin = shared.node.origin();
+    let id_start = shared.node.id_start();
     let from = match request.from.filter(|from| from.node == node) {
         Some(from) => Some(from.position.min(shared.log.last_record())),
-        None => is_missed(origin.time).then_some(origin.position),
+        None => is_missed(id_start.time).then_some(id_start.position),
     };
     let (changes, has_stopped) = (tenant.feed.changes(), shared.node.has_stopped.subscribe());
     let (listener, mut position) = tenant.feed.listen(Arc::clone(&filter), from, shared.log.applied());

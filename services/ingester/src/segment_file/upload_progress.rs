@@ -24,7 +24,7 @@ pub(crate) struct UploadStart {
 #[derive(Debug, Default)]
 pub(crate) struct UploadProgress(Mutex<Steps>);
 
-/// The failed attempts to upload one file.
+/// The failed tries to upload one file.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct UploadFailures {
     pub(crate) count: u64,

@@ -9,13 +9,13 @@ use larch_types::{ErrorKind, TenantId, TombstoneId};
 
 use super::panicked;
 
-pub(crate) struct HiddenRules {
+pub(crate) struct HiddenRowsSource {
     pub(crate) env: Env,
     pub(crate) limits: TenantLimits,
     pub(crate) deletes: Deletes,
 }
 
-impl HiddenRules {
+impl HiddenRowsSource {
     /// Includes delete requests that the caller knows, even if this process does not know them yet.
     pub(crate) async fn of(&self, tenant: &TenantId, known: &[TombstoneId]) -> Result<HiddenRows, CallError> {
         if !self.limits.is_retention_enabled() {

@@ -174,8 +174,8 @@ impl IngesterRpc for IngesterService {
     }
 
     async fn state(&self, _: CallContext) -> Result<StateResponse, CallError> {
-        let Ingester { shared, turnover, .. } = &**self.ingester()?;
-        Ok(StateResponse { node: shared.node.id(), disk_age: turnover.disk_age(&shared.env) })
+        let Ingester { shared, disk_age, .. } = &**self.ingester()?;
+        Ok(StateResponse { node: shared.node.id(), disk_age: disk_age.get(&shared.env) })
     }
 }
 

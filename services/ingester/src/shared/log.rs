@@ -193,8 +193,8 @@ impl IngesterLog {
     pub(crate) fn release_unneeded(&self, tenants: &Tenants) {
         // Read before the tenants are: pushes that are applied from here on stay. So do new records about segment files,
         // because their tenants do not know the positions yet. They do after a whole check.
-        let settled = self.file_records[2].load(Ordering::Relaxed);
-        let mut needed = self.applied().0.max(settled) + 1;
+        let known = self.file_records[2].load(Ordering::Relaxed);
+        let mut needed = self.applied().0.max(known) + 1;
         for tenant in tenants.all() {
             if let Some(oldest) = tenant.rows.oldest_needed_record() {
                 needed = needed.min(oldest.0);

@@ -16,7 +16,7 @@ pub(crate) struct Node {
 
 /// The point from which this process has its current id.
 #[derive(Clone, Copy)]
-pub(crate) struct Origin {
+pub(crate) struct IdStart {
     pub(crate) time: Monotonic,
     /// The last record before it.
     pub(crate) position: WalPosition,
@@ -25,15 +25,15 @@ pub(crate) struct Origin {
 struct Membership {
     id: NodeId,
     digest: RingDigest,
-    origin: Origin,
+    id_start: IdStart,
     /// An earlier id of this process that has lost writes.
     with_lost_writes: Option<NodeId>,
 }
 
 impl Node {
-    pub(crate) fn new(log_id: NodeId, started: Timestamp, origin: Origin) -> Self {
+    pub(crate) fn new(log_id: NodeId, started: Timestamp, id_start: IdStart) -> Self {
         let membership =
-            Mutex::new(Membership { id: log_id, digest: RingDigest(0), origin, with_lost_writes: None });
+            Mutex::new(Membership { id: log_id, digest: RingDigest(0), id_start, with_lost_writes: None });
         Self { log_id, started, has_stopped: OrderedWatch::default(), membership }
     }
 
@@ -47,8 +47,8 @@ impl Node {
         self.membership.lock().digest
     }
 
-    pub(crate) fn origin(&self) -> Origin {
-        self.membership.lock().origin
+    pub(crate) fn id_start(&self) -> IdStart {
+        self.membership.lock().id_start
     }
 
     pub(crate) fn note_lost_writes(&self, id: NodeId) {
@@ -59,10 +59,10 @@ impl Node {
         self.membership.lock().with_lost_writes == Some(id)
     }
 
-    /// `now` becomes the origin if the id changes.
-    pub(crate) fn set_membership(&self, id: NodeId, digest: RingDigest, now: Origin) {
+    /// `now` becomes the start of the id if the id changes.
+    pub(crate) fn set_membership(&self, id: NodeId, digest: RingDigest, now: IdStart) {
         let mut membership = self.membership.lock();
-        let origin = if id == membership.id { membership.origin } else { now };
-        *membership = Membership { id, digest, origin, ..*membership };
+        let id_start = if id == membership.id { membership.id_start } else { now };
+        *membership = Membership { id, digest, id_start, ..*membership };
     }
 }

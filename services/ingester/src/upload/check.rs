@@ -1,6 +1,6 @@
 //! Checks that the object store still has the segments that this node names, and uploads lost ones again.
 //!
-//! A bucket that is restored from a backup lacks the newest segments. Checking all of them all the time would cost too
+//! A bucket that is restored from an archive lacks the newest segments. Checking all of them all the time would cost too
 //! many requests. So the node takes samples, and checks all only at its start, after an outage, and when one is lost. It
 //! also checks each segment before it removes the file.
 
@@ -15,9 +15,9 @@ use larch_types::SegmentId;
 use tracing::{error, warn};
 
 use super::Uploader;
-use super::attempt::{fact_id, put_object};
 use super::cleanup::{Entry, forget};
 use super::error::UploadError;
+use super::steps::{fact_id, put_object};
 
 /// The samples take up to four small requests, which cost a cent a day on S3.
 const CHECK_EVERY: Duration = Duration::from_secs(15);
@@ -40,7 +40,7 @@ pub(crate) async fn check_uploads(uploader: Arc<Uploader>) {
     let (mut checks_all, mut newest, mut failed) = (true, None, Vec::new());
     loop {
         let mut due = list.due(env.clock.monotonic(), keep);
-        // Older than any loss since the last round, and unlikely to be in a backup.
+        // Older than any loss since the last round, and unlikely to be in an archive.
         let previous = std::mem::replace(&mut newest, list.newest());
         let samples = previous.into_iter().chain(list.sample(&env.random)).chain(std::mem::take(&mut failed));
         let chosen = if checks_all { list.all() } else { samples.chain(due.iter().cloned()).collect() };

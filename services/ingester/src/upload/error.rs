@@ -1,4 +1,4 @@
-//! Errors of an upload attempt.
+//! Errors of an upload.
 
 use larch_rpc::CallError;
 use larch_segment::Corrupt;

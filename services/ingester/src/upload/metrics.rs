@@ -8,10 +8,10 @@ use larch_types::TenantId;
 
 #[derive(Clone)]
 pub(crate) struct UploadMetrics {
-    pub(super) attempts: Counter,
+    pub(super) tries: Counter,
     pub(super) failures: Counter,
     pub(super) repeated_uploads: Counter,
-    /// Attempts to remove the files of uploaded segments.
+    /// Tries to remove the files of uploaded segments.
     pub(super) file_removals: Counter,
     pub(super) failed_file_removals: Counter,
     ingester_segments: Family<Counter, 1>,
@@ -28,10 +28,10 @@ impl UploadMetrics {
         let counter = |name, help| registry.counter(Spec { name, help, labels: [] }).with([]);
         let by = |label, name, help| registry.counter(Spec { name, help, labels: [label] });
         Self {
-            attempts: counter("loki_ingester_chunks_flush_requests_total", "Attempts to upload a segment."),
+            tries: counter("loki_ingester_chunks_flush_requests_total", "Tries to upload a segment."),
             failures: counter(
                 "loki_ingester_chunks_flush_failures_total",
-                "Failed attempts to upload a segment.",
+                "Failed tries to upload a segment.",
             ),
             repeated_uploads: counter(
                 "larch_ingester_repeated_uploads_total",
@@ -39,11 +39,11 @@ impl UploadMetrics {
             ),
             file_removals: counter(
                 "loki_ingester_checkpoint_deletions_total",
-                "Attempts to remove segment files that are uploaded.",
+                "Tries to remove segment files that are uploaded.",
             ),
             failed_file_removals: counter(
                 "loki_ingester_checkpoint_deletions_failed_total",
-                "Failed attempts to remove segment files that are uploaded; they are repeated.",
+                "Failed tries to remove segment files that are uploaded; they are repeated.",
             ),
             ingester_segments: by("tenant", "loki_ingester_chunks_stored_total", "Uploaded segments."),
             ingester_bytes: by(

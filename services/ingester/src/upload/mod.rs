@@ -7,7 +7,6 @@
 //!
 //! While the file is left, `check` uploads it again if the store loses the segment.
 
-mod attempt;
 mod check;
 mod cleanup;
 mod error;
@@ -17,6 +16,7 @@ mod outbox;
 mod queue;
 mod rewrite;
 mod rewrite_gate;
+mod steps;
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -61,13 +61,13 @@ pub(crate) struct Uploader {
 pub(crate) struct UploadSettings {
     /// Number of uploads at the same time.
     parallel: usize,
-    /// Timeout of one attempt.
+    /// Timeout of one try.
     timeout: Duration,
-    /// The wait after a failed attempt doubles from the first value to the second.
+    /// The wait after a failed try doubles from the first value to the second.
     first_wait: Duration,
     longest_wait: Duration,
-    /// After this many attempts the waits start again at `first_wait`; 0 means never.
-    max_attempts: u32,
+    /// After this many tries the waits start again at `first_wait`; 0 means never.
+    max_tries: u32,
     /// `ingester.flush_check_period`: the wait before that.
     check_period: Duration,
     /// How long queries get the names of uploaded segments.
@@ -82,7 +82,7 @@ impl UploadSettings {
             timeout: settings.flush_op_timeout.to_std(),
             first_wait: backoff.min_period.to_std(),
             longest_wait: backoff.max_period.to_std(),
-            max_attempts: backoff.max_retries,
+            max_tries: backoff.max_retries,
             check_period: settings.flush_check_period.to_std(),
             keep_handed_over: settings.keep_handed_over.to_std(),
         }
@@ -127,9 +127,9 @@ impl Uploader {
         self.queue.retry_now();
     }
 
-    /// Changes whenever an attempt ends.
-    pub(crate) fn attempts(&self) -> watch::Receiver<u64> {
-        self.queue.attempts()
+    /// Changes whenever a try ends.
+    pub(crate) fn tries(&self) -> watch::Receiver<u64> {
+        self.queue.tries()
     }
 }
 
@@ -163,12 +163,12 @@ pub(crate) async fn upload_queued(uploader: Arc<Uploader>, scope: Scope) {
     }
 }
 
-/// Makes one attempt. A failed task goes back into the queue.
+/// Tries one upload. A failed task goes back into the queue.
 async fn try_upload(uploader: &Uploader, mut task: Task) {
     let Shared { env, capacity, .. } = &*uploader.shared;
     let started = env.clock.monotonic();
-    uploader.metrics.attempts.inc();
-    match attempt::upload(uploader, &task).await {
+    uploader.metrics.tries.inc();
+    match steps::upload(uploader, &task).await {
         Ok(entry) => {
             let now = env.clock.monotonic();
             let (took, waited) = (now.since(started), now.since(task.file.since));
@@ -188,14 +188,14 @@ async fn try_upload(uploader: &Uploader, mut task: Task) {
         }
         Err(problem) => {
             uploader.metrics.failures.inc();
-            task.attempts += 1;
-            let wait = wait_after(uploader, &problem, task.attempts);
+            task.tries += 1;
+            let wait = wait_after(uploader, &problem, task.tries);
             let (tenant, file) = (&task.tenant.id, task.file.name());
-            let (attempts, text) = (task.attempts, problem.text());
+            let (tries, text) = (task.tries, problem.text());
             if problem.is_transient() {
-                warn!(%tenant, %file, attempts, error = %text, "segment upload failed and will be retried");
+                warn!(%tenant, %file, tries, error = %text, "segment upload failed and will be retried");
             } else {
-                error!(%tenant, %file, attempts, error = %text, "segment cannot be uploaded");
+                error!(%tenant, %file, tries, error = %text, "segment cannot be uploaded");
             }
             task.file.upload.add_failure(problem.into_call_error());
             capacity.disk.set_upload_failure(Some(text));
@@ -204,15 +204,15 @@ async fn try_upload(uploader: &Uploader, mut task: Task) {
     }
 }
 
-/// The wait before the next attempt. It doubles up to the longest wait. A permanent problem waits that long at once.
-fn wait_after(uploader: &Uploader, problem: &UploadError, attempts: u32) -> Duration {
-    let UploadSettings { first_wait, longest_wait, max_attempts, check_period, .. } = uploader.settings;
-    // Attempts since the waits last started again.
-    let round = match max_attempts {
-        0 => attempts,
-        max => (attempts - 1) % max + 1,
+/// The wait before the next try. It doubles up to the longest wait. A permanent problem waits that long at once.
+fn wait_after(uploader: &Uploader, problem: &UploadError, tries: u32) -> Duration {
+    let UploadSettings { first_wait, longest_wait, max_tries, check_period, .. } = uploader.settings;
+    // Tries since the waits last started again.
+    let round = match max_tries {
+        0 => tries,
+        max => (tries - 1) % max + 1,
     };
-    let wait = if max_attempts > 0 && round == max_attempts {
+    let wait = if max_tries > 0 && round == max_tries {
         check_period.max(longest_wait)
     } else if problem.is_transient() {
         first_wait.saturating_mul(1 << (round - 1).min(20)).min(longest_wait)

@@ -14,15 +14,15 @@ use crate::tenants::Tenant;
 pub(super) struct Task {
     pub(super) tenant: Arc<Tenant>,
     pub(super) file: Arc<SegmentFile>,
-    /// Failed attempts.
-    pub(super) attempts: u32,
+    /// Failed tries.
+    pub(super) tries: u32,
 }
 
 pub(super) struct Queue {
     tasks: Mutex<Tasks>,
     wake: Notify,
-    /// Number of attempts that have ended.
-    attempts: OrderedWatch<u64>,
+    /// Number of tries that have ended.
+    tries: OrderedWatch<u64>,
 }
 
 #[derive(Default)]
@@ -35,13 +35,13 @@ struct Tasks {
 
 impl Default for Queue {
     fn default() -> Self {
-        Self { tasks: Mutex::default(), wake: Notify::new(), attempts: OrderedWatch::new(0) }
+        Self { tasks: Mutex::default(), wake: Notify::new(), tries: OrderedWatch::new(0) }
     }
 }
 
 impl Queue {
     pub(super) fn add(&self, tenant: &Arc<Tenant>, files: &[Arc<SegmentFile>]) {
-        let task = |file| Task { tenant: Arc::clone(tenant), file: Arc::clone(file), attempts: 0 };
+        let task = |file| Task { tenant: Arc::clone(tenant), file: Arc::clone(file), tries: 0 };
         self.tasks.lock().ready.extend(files.iter().map(task));
         self.wake.notify_one();
     }
@@ -55,19 +55,19 @@ impl Queue {
         tasks.ready.pop_front()
     }
 
-    /// Ends a failed attempt.
+    /// Ends a failed try.
     pub(super) fn put_back(&self, task: Task, due: Monotonic) {
         let mut tasks = self.tasks.lock();
         let number = tasks.next_number;
         tasks.next_number += 1;
         tasks.retries.insert((due, number), task);
         drop(tasks);
-        self.attempts.modify(|count| *count += 1);
+        self.tries.modify(|count| *count += 1);
     }
 
-    /// Ends a successful attempt.
+    /// Ends a successful try.
     pub(super) fn finish(&self) {
-        self.attempts.modify(|count| *count += 1);
+        self.tries.modify(|count| *count += 1);
     }
 
     /// When the first retry is due.
@@ -89,7 +89,7 @@ impl Queue {
         self.wake.notified().await;
     }
 
-    pub(super) fn attempts(&self) -> watch::Receiver<u64> {
-        self.attempts.subscribe()
+    pub(super) fn tries(&self) -> watch::Receiver<u64> {
+        self.tries.subscribe()
     }
 }

@@ -59,7 +59,7 @@ impl RewritePermit<'_> {
 }
 
 impl Drop for RewritePermit<'_> {
-    /// An attempt that ends early, for example by its timeout, counts as a refusal.
+    /// A rewrite that ends early, for example by its timeout, counts as a refusal.
     fn drop(&mut self) {
         let now = self.gate.env.clock.monotonic();
         *self.gate.refused_at.lock() = (!self.has_succeeded).then_some(now);

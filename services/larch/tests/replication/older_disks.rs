@@ -14,7 +14,7 @@ impl Cluster {
         self.write().await;
         self.sleep(MINUTE).await;
         let snapshot = self.ingesters[P].snapshot();
-        self.cut_gateway(WRITER, &[C]);
+        self.disconnect_gateway(WRITER, &[C]);
         self.write().await;
         self.sleep(seconds).await;
         self.kill(P).await;
@@ -59,7 +59,7 @@ fn backups_adopt_the_last_push_before_a_crash() {
 fn a_querier_reaches_the_only_witness_and_the_restored_node_does_not() {
     schedule(THREE, async |cluster| {
         cluster.lose_a_push(0).await;
-        cluster.cut(P, &[B]);
+        cluster.disconnect(P, &[B]);
         cluster.boot(P).await;
         cluster.sleep(30).await;
         cluster.read().await;
@@ -89,7 +89,7 @@ fn a_query_reaches_the_backups_before_they_adopt_and_the_primary_afterwards() {
         cluster.read().await;
         cluster.kill(P).await;
         cluster.ingesters[P].restore(&cluster.world, &snapshot);
-        cluster.cut_gateway(READER, &[P]);
+        cluster.disconnect_gateway(READER, &[P]);
         cluster.boot(P).await;
         cluster.sleep(2).await;
         let heal = async {
@@ -170,7 +170,7 @@ fn a_snapshot_is_noticed_after_all_have_restarted_twice() {
 fn a_restored_node_that_reaches_nobody_answers_no_query() {
     schedule(THREE, async |cluster| {
         cluster.lose_a_push(20).await;
-        cluster.cut(P, &[B, C]);
+        cluster.disconnect(P, &[B, C]);
         cluster.boot(P).await;
         cluster.sleep(MINUTE).await;
         cluster.read().await;

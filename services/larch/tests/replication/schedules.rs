@@ -85,19 +85,19 @@ impl Cluster {
 
     /// Pushes rows that this ingester never gets.
     pub(crate) async fn write_without(&self, ingester: usize) {
-        self.cut_gateway(WRITER, &[ingester]);
+        self.disconnect_gateway(WRITER, &[ingester]);
         self.write().await;
         self.sleep(10).await;
         self.world.net.heal(&self.gateways[WRITER].address, &self.ingesters[ingester].address);
     }
 
-    pub(crate) fn cut_gateway(&self, gateway: usize, from: &[usize]) {
+    pub(crate) fn disconnect_gateway(&self, gateway: usize, from: &[usize]) {
         for other in from {
             self.world.net.cut(&self.gateways[gateway].address, &self.ingesters[*other].address);
         }
     }
 
-    pub(crate) fn cut(&self, ingester: usize, from: &[usize]) {
+    pub(crate) fn disconnect(&self, ingester: usize, from: &[usize]) {
         for other in from {
             self.world.net.cut(&self.ingesters[ingester].address, &self.ingesters[*other].address);
         }
@@ -137,7 +137,7 @@ fn a_small_tenant_has_one_primary() {
 #[test]
 fn only_the_first_push_waits_for_a_silent_primary() {
     schedule(THREE, async |cluster| {
-        cluster.cut_gateway(WRITER, &[P]);
+        cluster.disconnect_gateway(WRITER, &[P]);
         for limit in [2000, 20, 20] {
             tokio::time::timeout(Duration::from_millis(limit), cluster.write()).await.expect("a fast push");
             cluster.read().await;
@@ -194,9 +194,9 @@ fn a_node_joins_an_empty_zone_during_a_partition() {
         cluster.leave(P).await;
         cluster.read().await;
         let new = cluster.add_machine("a");
-        cluster.cut(C, &[new, B]);
-        cluster.cut_gateway(WRITER, &[C]);
-        cluster.cut_gateway(READER, &[new, B]);
+        cluster.disconnect(C, &[new, B]);
+        cluster.disconnect_gateway(WRITER, &[C]);
+        cluster.disconnect_gateway(READER, &[new, B]);
         cluster.boot(new).await;
         cluster.sleep(2 * MINUTE).await;
         assert!(!cluster.try_write().await);
@@ -212,12 +212,12 @@ fn a_node_joins_an_empty_zone_during_a_partition() {
 fn a_new_node_meets_a_fenced_one() {
     schedule(THREE, async |cluster| {
         let new = cluster.add_machine("b");
-        cluster.cut(P, &[B, C, new]);
-        cluster.cut_gateway(READER, &[P]);
+        cluster.disconnect(P, &[B, C, new]);
+        cluster.disconnect_gateway(READER, &[P]);
         cluster.sleep(12 * MINUTE).await;
         cluster.boot(new).await;
         cluster.wait_until_ready().await;
-        cluster.cut_gateway(WRITER, &[B, C]);
+        cluster.disconnect_gateway(WRITER, &[B, C]);
         cluster.sleep(2 * MINUTE).await;
         assert!(!cluster.try_write().await, "only a fenced node and the new one are left");
         cluster.read().await;
@@ -262,7 +262,7 @@ fn a_backup_moves_into_the_zone_of_its_primary() {
 #[test]
 fn a_primary_settles_only_one_of_two_attempts() {
     schedule(THREE, async |cluster| {
-        cluster.cut_gateway(WRITER, &[B]);
+        cluster.disconnect_gateway(WRITER, &[B]);
         // Between the first attempts and the second ones, which replace B.
         let flush = async {
             cluster.world.env.sleep(Duration::from_millis(1450)).await;
@@ -310,7 +310,7 @@ fn a_primary_returns_with_an_empty_disk() {
 fn copies_that_nobody_settles_are_adopted() {
     schedule(THREE, async |cluster| {
         cluster.write().await;
-        cluster.cut(P, &[B]);
+        cluster.disconnect(P, &[B]);
         cluster.sleep(5 * HOUR).await;
         assert!(cluster.metric(ADOPTED) > 0.0);
         assert_eq!(cluster.metric(UNSETTLED), 0.0);
@@ -321,7 +321,7 @@ fn copies_that_nobody_settles_are_adopted() {
 #[test]
 fn only_the_reader_misses_a_primary() {
     schedule(THREE, async |cluster| {
-        cluster.cut_gateway(READER, &[P]);
+        cluster.disconnect_gateway(READER, &[P]);
         for _ in 0..3 {
             cluster.write().await;
             cluster.read().await;

@@ -176,11 +176,11 @@ fn old_ingesters_start_while_new_ones_end_them() {
             cluster.world.store.set_latency(Duration::from_millis(200));
             cluster.install_again().await;
             for (old, new) in [(P, 3), (B, 4), (C, 5)] {
-                cluster.cut(old, &[3, 4, 5]);
-                cluster.cut(new, &[P, B, C]);
+                cluster.disconnect(old, &[3, 4, 5]);
+                cluster.disconnect(new, &[P, B, C]);
             }
-            cluster.cut_gateway(WRITER, &[3, 4, 5]);
-            cluster.cut_gateway(READER, &[P, B, C]);
+            cluster.disconnect_gateway(WRITER, &[3, 4, 5]);
+            cluster.disconnect_gateway(READER, &[P, B, C]);
             cluster.world.env.sleep(Duration::from_millis(2000 + seed * 400)).await;
             cluster.boot_all().await;
             for _ in 0..20 {

@@ -88,7 +88,7 @@ impl Frames {
 impl Cluster {
     /// Starts P, and pushes to it before the querier of the tail can reach it.
     async fn return_unseen(&mut self) {
-        self.cut_gateway(READER, &[P]);
+        self.disconnect_gateway(READER, &[P]);
         self.boot(P).await;
         self.wait_until_ready().await;
         self.write().await;
@@ -132,7 +132,7 @@ fn a_tail_gets_the_first_rows_of_a_new_ingester() {
 fn a_tail_gets_the_last_rows_before_a_crash() {
     schedule(THREE, async |cluster| {
         let tail = Tail::open(cluster).await;
-        cluster.cut_gateway(READER, &[P]);
+        cluster.disconnect_gateway(READER, &[P]);
         cluster.sleep(10).await;
         cluster.write().await;
         cluster.kill(P).await;
@@ -145,7 +145,7 @@ fn a_tail_gets_the_last_rows_before_a_crash() {
 fn a_tail_is_told_about_an_ingester_that_returns_without_its_rows() {
     schedule(THREE, async |cluster| {
         let (tail, snapshot) = (Tail::open(cluster).await, cluster.ingesters[P].snapshot());
-        cluster.cut_gateway(READER, &[P]);
+        cluster.disconnect_gateway(READER, &[P]);
         cluster.sleep(6).await;
         cluster.write().await;
         cluster.sleep(6).await;
@@ -162,7 +162,7 @@ fn a_tail_is_told_about_an_ingester_that_returns_without_its_rows() {
 fn a_tail_is_told_about_an_ingester_that_does_not_return() {
     schedule(THREE, async |cluster| {
         let tail = Tail::open(cluster).await;
-        cluster.cut_gateway(READER, &[P]);
+        cluster.disconnect_gateway(READER, &[P]);
         cluster.sleep(20).await;
         cluster.write().await;
         cluster.kill(P).await;

@@ -6,8 +6,8 @@ use proptest::prelude::*;
 use super::*;
 use crate::patterns::tokens::{Format, tokenize};
 
-fn rules() -> Rules {
-    Rules {
+fn tree_limits() -> TreeLimits {
+    TreeLimits {
         max_clusters: 300,
         max_eviction_ratio: 0.25,
         intervals: Intervals::new(Span::from_secs(10), Span::from_mins(1)),
@@ -16,13 +16,13 @@ fn rules() -> Rules {
     }
 }
 
-fn add(tree: &mut Tree, line: &str, second: i64, rules: Rules) -> Option<Outcome> {
+fn add(tree: &mut Tree, line: &str, second: i64, tree_limits: TreeLimits) -> Option<Outcome> {
     let tokens = tokenize(line, Format::of(line), &["msg".to_owned()]).ok()?;
-    Some(tree.add(&tokens, Timestamp::from_secs(second), rules))
+    Some(tree.add(&tokens, Timestamp::from_secs(second), tree_limits))
 }
 
 fn rows(samples: &Samples) -> u64 {
-    samples.between(Timestamp::MIN, Timestamp::MAX, rules().intervals).map(|(_, rows)| rows).sum()
+    samples.between(Timestamp::MIN, Timestamp::MAX, tree_limits().intervals).map(|(_, rows)| rows).sum()
 }
 
 fn patterns(tree: &Tree) -> BTreeMap<String, u64> {
@@ -37,7 +37,7 @@ fn patterns(tree: &Tree) -> BTreeMap<String, u64> {
 fn check(lines: &[&str], want: &[(&str, u64)]) {
     let mut tree = Tree::default();
     for line in lines {
-        add(&mut tree, line, 0, rules());
+        add(&mut tree, line, 0, tree_limits());
     }
     let want: BTreeMap<String, u64> = want.iter().map(|(text, rows)| ((*text).to_owned(), *rows)).collect();
     assert_eq!(patterns(&tree), want);
@@ -66,7 +66,7 @@ fn too_many_different_words_become_a_placeholder() {
     let lines: Vec<String> = names.chars().map(|name| format!("user {name} logged in again")).collect();
     let mut tree = Tree::default();
     for line in &lines {
-        add(&mut tree, line, 0, rules());
+        add(&mut tree, line, 0, tree_limits());
     }
     let found = patterns(&tree);
     assert_eq!(found.len(), 16);
@@ -95,7 +95,7 @@ fn formats() {
 
 #[test]
 fn the_least_recently_used_pattern_is_evicted() {
-    let few = Rules { max_clusters: 2, max_eviction_ratio: 1.0, ..rules() };
+    let few = TreeLimits { max_clusters: 2, max_eviction_ratio: 1.0, ..tree_limits() };
     let mut tree = Tree::default();
     assert_eq!(add(&mut tree, "one a is here", 0, few), Some(Outcome::New { evicted: false }));
     assert_eq!(add(&mut tree, "two b was there", 0, few), Some(Outcome::New { evicted: false }));
@@ -108,8 +108,8 @@ fn the_least_recently_used_pattern_is_evicted() {
 
 #[test]
 fn mining_pauses_after_too_many_evictions() {
-    let few = Rules { max_clusters: 4, ..rules() };
-    let later = |minute| Rules { now: Monotonic::from_start(Duration::from_mins(minute)), ..few };
+    let few = TreeLimits { max_clusters: 4, ..tree_limits() };
+    let later = |minute| TreeLimits { now: Monotonic::from_start(Duration::from_mins(minute)), ..few };
     let mut tree = Tree::default();
     let words = ["a", "b", "c", "d", "e", "f"];
     let outcomes: Vec<Outcome> = words
@@ -125,9 +125,9 @@ fn mining_pauses_after_too_many_evictions() {
 
 #[test]
 fn without_room_the_tree_does_not_grow() {
-    let full = Rules { has_room: false, ..rules() };
+    let full = TreeLimits { has_room: false, ..tree_limits() };
     let mut tree = Tree::default();
-    add(&mut tree, "one 1 a b", 0, rules());
+    add(&mut tree, "one 1 a b", 0, tree_limits());
     let before = tree.bytes();
     assert_eq!(add(&mut tree, "two 2 not that", 0, full), Some(Outcome::Full));
     assert_eq!(add(&mut tree, "one 1 a b", 0, full), Some(Outcome::Known));
@@ -154,13 +154,13 @@ proptest! {
         max_clusters in 1_usize..60,
         forgotten in 0..400_i64,
     ) {
-        let rules = Rules { max_clusters, max_eviction_ratio: 1.0, ..rules() };
+        let tree_limits = TreeLimits { max_clusters, max_eviction_ratio: 1.0, ..tree_limits() };
         let mut tree = Tree::default();
         let empty = tree.bytes();
         let (mut counted, mut has_evicted) = (Vec::new(), false);
         for (a, b, c, d, second) in lines {
             let line = format!("{a} {b}{c}{d}");
-            let Some(outcome) = add(&mut tree, &line, second, rules) else { continue };
+            let Some(outcome) = add(&mut tree, &line, second, tree_limits) else { continue };
             prop_assert!(tree.len() <= max_clusters);
             if outcome == (Outcome::New { evicted: true }) {
                 has_evicted = true;
@@ -181,9 +181,9 @@ proptest! {
             .map(|(_, node)| node.bytes()).sum();
         let clusters: usize = tree.clusters.iter().flatten().map(Cluster::bytes).sum();
         prop_assert_eq!(tree.bytes(), size_of::<Tree>() + sizes + clusters);
-        tree.forget_before(Timestamp::from_secs(forgotten), rules.intervals);
+        tree.forget_before(Timestamp::from_secs(forgotten), tree_limits.intervals);
         prop_assert!(tree.patterns().all(|(_, samples)| !samples.is_empty()));
-        tree.forget_before(Timestamp::MAX, rules.intervals);
+        tree.forget_before(Timestamp::MAX, tree_limits.intervals);
         prop_assert_eq!((tree.len(), tree.bytes()), (0, empty));
     }
 }

@@ -1,4 +1,4 @@
-//! One attempt to upload a segment file.
+//! The steps that upload one segment file.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,7 +36,7 @@ struct Ticket {
 /// Uploads the file and hands it over. Returns the catalog entry.
 ///
 /// # Cancel safety
-/// The finished steps stay. The next attempt continues from there or repeats a step.
+/// The finished steps stay. The next try continues from there or repeats a step.
 pub(super) async fn upload(uploader: &Uploader, task: &Task) -> Result<SegmentEntry, UploadError> {
     let progress = &task.file.upload;
     let entry = match progress.entry() {
@@ -52,7 +52,7 @@ pub(super) async fn upload(uploader: &Uploader, task: &Task) -> Result<SegmentEn
     Ok(entry)
 }
 
-/// Puts the segment into the object store and the catalog, unless an earlier attempt did.
+/// Puts the segment into the object store and the catalog, unless an earlier try did.
 async fn store(uploader: &Uploader, task: &Task) -> Result<SegmentEntry, UploadError> {
     let env = &uploader.shared.env;
     let open = uploader.shared.files.open(&task.file).await.map_err(UploadError::File)?;
@@ -129,7 +129,7 @@ pub(super) const fn fact_id(segment: SegmentId) -> FactId {
     FactId::from_u128(segment.as_u128())
 }
 
-/// Looks for an entry that an earlier attempt has added.
+/// Looks for an entry that an earlier try has added.
 async fn find_entry(
     uploader: &Uploader,
     task: &Task,
