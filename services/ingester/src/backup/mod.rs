@@ -239,7 +239,9 @@ fn replay(
     env: &Env,
 ) -> Result<ReplayedLog, StartError> {
     let mut recovery = Recovery::open(dir, settings, env, metrics).map_err(replay_failed)?;
-    let (mut index, mut is_damaged, now) = (Index::default(), false, env.clock.monotonic());
+    let now = env.clock.monotonic();
+    let mut index = Index::default();
+    let mut is_damaged = false;
     let stats = recovery.replay(|position, bytes| {
         let record = decode_backup(Bytes::copy_from_slice(bytes));
         is_damaged |= record.is_err();

@@ -40,7 +40,7 @@ use tracing::warn;
 use crate::backup::BackupLog;
 use crate::flush::Flusher;
 use crate::settings::IngesterSettings;
-use crate::shared::Shared;
+use crate::shared::{Shared, spawn_until_cancelled};
 use crate::upload::Uploader;
 use crate::write::Writer;
 use comparison::Comparisons;
@@ -158,13 +158,14 @@ impl Cluster {
             self.parts.flusher.request_flush();
         }
         self.publish();
-        self.spawn("ingester-publish", Arc::clone(self).publish_changes());
-        self.spawn("ingester-resume", stops::run(Arc::clone(self)));
-        self.spawn("ingester-peers", peers::run(Arc::clone(self)));
-        self.spawn("ingester-register", peers::stay_registered(Arc::clone(self)));
-        self.spawn("ingester-departures", departure::run(Arc::clone(self)));
-        self.spawn("ingester-settle", copies::settle_uploads(Arc::clone(self)));
-        self.spawn("ingester-backups", copies::maintain_backups(Arc::clone(self)));
+        let scope = &self.parts.scope;
+        spawn_until_cancelled(scope, "ingester-publish", Arc::clone(self).publish_changes());
+        spawn_until_cancelled(scope, "ingester-resume", stops::run(Arc::clone(self)));
+        spawn_until_cancelled(scope, "ingester-peers", peers::run(Arc::clone(self)));
+        spawn_until_cancelled(scope, "ingester-register", peers::stay_registered(Arc::clone(self)));
+        spawn_until_cancelled(scope, "ingester-departures", departure::run(Arc::clone(self)));
+        spawn_until_cancelled(scope, "ingester-settle", copies::settle_uploads(Arc::clone(self)));
+        spawn_until_cancelled(scope, "ingester-backups", copies::maintain_backups(Arc::clone(self)));
     }
 
     /// Closes the backup log. Call it after the main log is closed.
@@ -351,12 +352,5 @@ impl Cluster {
     /// Waits for an event, but no longer than `limit`.
     async fn wait(&self, limit: Duration, event: impl Future) {
         select(pin!(self.frame.env.sleep(limit)), pin!(event)).await;
-    }
-
-    fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
-        let (scope, task) = (self.parts.scope.clone(), Box::pin(task));
-        self.parts.scope.spawn(name, async move {
-            scope.until_cancelled(task).await;
-        });
     }
 }

@@ -98,8 +98,15 @@ impl Flusher {
         set_aside_bytes: u64,
     ) -> Self {
         let set_aside = SetAsideBudget::new(settings.set_aside_bytes, set_aside_bytes);
-        let (is_requested, has_failures) = (AtomicBool::new(false), AtomicBool::new(true));
-        Self { shared, uploader, settings, metrics, set_aside, is_requested, has_failures }
+        Self {
+            shared,
+            uploader,
+            settings,
+            metrics,
+            set_aside,
+            is_requested: AtomicBool::new(false),
+            has_failures: AtomicBool::new(true),
+        }
     }
 
     /// Makes the flush loop flush all tenants soon.

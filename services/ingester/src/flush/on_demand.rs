@@ -63,7 +63,9 @@ async fn flush(flusher: &Flusher, request: &FlushRequest) -> Result<FlushRespons
             shard: None,
         })?),
     };
-    let (mut segments, mut files, mut failure) = (0, Vec::new(), None);
+    let mut segments = 0;
+    let mut files = Vec::new();
+    let mut failure = None;
     for tenant in tenants {
         if selection.as_ref().is_none_or(|selection| has_streams_in_memory(&tenant, selection)) {
             match flush_tenant(flusher, &tenant, FlushReason::Forced).await {

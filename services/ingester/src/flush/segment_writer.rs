@@ -60,15 +60,15 @@ pub(crate) fn write_files(
     };
     let written = (0..ids.len()).map(write).collect::<Result<Vec<(NewFile, Totals)>, FlushError>>();
     let finished = written.and_then(|files| {
-        finish(dir, owner.tenant, files.iter().map(|(file, _)| file.id()))?;
+        finish(dir, owner.tenant, files.iter().map(|(file, _)| file.id))?;
         Ok(files)
     });
     let written = finished.inspect_err(|_| remove(dir, owner.tenant, &ids))?;
     let now = env.clock.monotonic();
     let mut files = Vec::with_capacity(written.len());
     for (new, totals) in written {
-        let name = name::finished(new.id(), owner.tenant);
-        let file = SegmentFile::new(new.id(), name, new.bytes(), now, UploadProgress::default());
+        let name = name::finished(new.id, owner.tenant);
+        let file = SegmentFile::new(new.id, name, new.bytes, now, UploadProgress::default());
         // Queries of other times then need not open the file.
         file.set_times(totals.first_time, totals.last_time);
         metrics.count_file(&totals);

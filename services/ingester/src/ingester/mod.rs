@@ -25,12 +25,12 @@ use crate::seal::Sealer;
 use crate::segment_file::SegmentFiles;
 use crate::selection::hidden::HiddenRowsSource;
 use crate::settings::IngesterSettings;
-use crate::shared::Shared;
 use crate::shared::capacity::{Capacity, DiskUsage};
 use crate::shared::log::IngesterLog;
 use crate::shared::node::{IdStart, Node};
+use crate::shared::{Shared, spawn_until_cancelled};
 use crate::upload::{UploadSettings, Uploader, check_uploads, clean_up, upload_queued};
-use crate::write::{WriteSettings, Writer, apply_committed};
+use crate::write::{Writer, apply_committed};
 use disk_age::DiskAge;
 use metrics::Metrics;
 
@@ -99,10 +99,13 @@ impl Ingester {
         );
         let shared = Arc::new(Shared { env, node, tenants, log, files, capacity, sealer });
 
-        let write_settings = WriteSettings { max_named_rows: settings.max_returned_stream_errors };
         let hidden = HiddenRowsSource { env: shared.env.clone(), limits: limits.clone(), deletes };
-        let writer =
-            Arc::new(Writer::new(Arc::clone(&shared), limits, write_settings, metrics.write.clone()));
+        let writer = Arc::new(Writer::new(
+            Arc::clone(&shared),
+            limits,
+            settings.max_returned_stream_errors,
+            metrics.write.clone(),
+        ));
         let uploader = Arc::new(Uploader::new(
             Arc::clone(&shared),
             store,
@@ -124,8 +127,18 @@ impl Ingester {
             replayed.lost_since,
         );
         scope.spawn("ingester-apply", apply_committed(Arc::clone(&writer), committed));
-        let (scope, shutdown, disk_age) = (scope.clone(), OnceLock::new(), Arc::default());
-        Self { shared, writer, flusher, uploader, reader, disk_age, cluster: None, metrics, scope, shutdown }
+        Self {
+            shared,
+            writer,
+            flusher,
+            uploader,
+            reader,
+            disk_age: Arc::default(),
+            cluster: None,
+            metrics,
+            scope: scope.clone(),
+            shutdown: OnceLock::new(),
+        }
     }
 
     /// Adds the parts for a cluster. `is_damaged` tells whether the replay has found damage.
@@ -164,10 +177,8 @@ impl Ingester {
     pub(crate) fn start_flushes(&self) {
         let flushes = flush_when_due(Arc::clone(&self.flusher), self.scope.clone());
         self.scope.spawn("ingester-flush-loop", flushes);
-        let (shared, scope) = (Arc::clone(&self.shared), self.scope.clone());
-        self.scope.spawn("ingester-seal", async move {
-            scope.until_cancelled(shared.sealer.run()).await;
-        });
+        let shared = Arc::clone(&self.shared);
+        spawn_until_cancelled(&self.scope, "ingester-seal", async move { shared.sealer.run().await });
     }
 
     /// Starts the uploads, their checks, and the removal of uploaded files.
@@ -176,19 +187,19 @@ impl Ingester {
         self.scope.spawn("ingester-upload", uploads);
         let cleanup = clean_up(Arc::clone(&self.uploader), self.scope.clone());
         self.scope.spawn("ingester-cleanup", cleanup);
-        let (checks, scope) = (check_uploads(Arc::clone(&self.uploader)), self.scope.clone());
-        self.scope.spawn("ingester-check-uploads", async move {
-            scope.until_cancelled(Box::pin(checks)).await;
-        });
+        spawn_until_cancelled(
+            &self.scope,
+            "ingester-check-uploads",
+            check_uploads(Arc::clone(&self.uploader)),
+        );
     }
 
     /// Starts to prove that old rows leave the disks.
     pub(crate) fn track_disk_age(&self) {
-        let (disk_age, shared, scope) =
-            (Arc::clone(&self.disk_age), Arc::clone(&self.shared), self.scope.clone());
+        let (disk_age, shared) = (Arc::clone(&self.disk_age), Arc::clone(&self.shared));
         let backups = self.cluster.as_ref().map(|cluster| Arc::clone(&cluster.backups));
-        self.scope.spawn("ingester-disk-age", async move {
-            scope.until_cancelled(disk_age.run(&shared, backups)).await;
+        spawn_until_cancelled(&self.scope, "ingester-disk-age", async move {
+            disk_age.run(&shared, backups).await
         });
     }
 

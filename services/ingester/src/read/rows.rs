@@ -273,11 +273,7 @@ impl Merge {
             let chunk = self.sources[next.source].source.chunk(next.number, Columns::ALL).await?;
             let (selected, selection) = (&self.sources[next.source], &self.query.selection);
             let visible = self.visible.find(selected, &chunk, selection, &mut self.decoder, |_| true).await?;
-            let matching = self.matching_rows(&chunk, next.source, visible);
-            let mut rows = matching.map_err(|error| match error {
-                MatchError::Read(error) => self.sources[next.source].source.unreadable(&error),
-                MatchError::Call(error) => error,
-            })?;
+            let mut rows = self.matching_rows(&chunk, next.source, visible)?;
             let chunk = Arc::new(OpenChunk::new(chunk, rows.iter().map(|place| place.row).collect()));
             let direction = self.query.direction;
             rows.sort_unstable_by(|a, b| compare(b, a, direction));
@@ -307,15 +303,16 @@ impl Merge {
         chunk: &Chunk,
         source: usize,
         visible: Vec<Part>,
-    ) -> Result<Vec<RowPlace>, MatchError> {
+    ) -> Result<Vec<RowPlace>, CallError> {
         let mut matching = Vec::new();
         let selected = &self.sources[source];
         if visible.is_empty() {
             return Ok(matching);
         }
-        let times = chunk.times()?;
-        let stamps = chunk.stamps(&mut self.decoder)?;
-        let lines = chunk.lines(&mut self.decoder)?;
+        let unreadable = |error| selected.source.unreadable(&error);
+        let times = chunk.times().map_err(unreadable)?;
+        let stamps = chunk.stamps(&mut self.decoder).map_err(unreadable)?;
+        let lines = chunk.lines(&mut self.decoder).map_err(unreadable)?;
         let needles = &self.needles;
         let with_needles =
             (!needles.is_empty()).then(|| needles.filter_rows((0..lines.len() as u32).collect(), lines));
@@ -355,23 +352,6 @@ impl UnopenedChunk {
             Direction::Forward => self.info.first_time.nanos(),
             Direction::Backward => self.info.last_time.nanos(),
         }
-    }
-}
-
-enum MatchError {
-    Read(ReadError),
-    Call(CallError),
-}
-
-impl From<ReadError> for MatchError {
-    fn from(error: ReadError) -> Self {
-        Self::Read(error)
-    }
-}
-
-impl From<CallError> for MatchError {
-    fn from(error: CallError) -> Self {
-        Self::Call(error)
     }
 }
 

@@ -115,8 +115,7 @@ pub(crate) fn encode_push(tenant: &TenantId, request: AppendRequest, buffers: &B
     let message = wire::ingest::AppendRequest::from(request);
     let mut record = buffers.empty(head_bytes(tenant) + message.encoded_len());
     put_head(&mut record, PUSH, tenant);
-    #[expect(clippy::expect_used, reason = "a growing buffer takes every message")]
-    message.encode(&mut record).expect("the buffer grows");
+    put_message(&mut record, &message);
     buffers.share(record)
 }
 
@@ -137,8 +136,7 @@ pub(crate) fn encode_backup(record: &BackupRecord) -> Bytes {
 
 fn encode_message(kind: u8, tenant: &TenantId, message: &impl Message) -> Bytes {
     let mut record = start(kind, tenant, message.encoded_len());
-    #[expect(clippy::expect_used, reason = "a growing buffer takes every message")]
-    message.encode(&mut record).expect("the buffer grows");
+    put_message(&mut record, message);
     record.freeze()
 }
 
@@ -153,8 +151,7 @@ pub(crate) fn encode_hand_over(tenant: &TenantId, hand_over: &HandOverRecord) ->
     let message = wire::types::SegmentEntry::from(hand_over.entry.clone());
     let mut record = start(HAND_OVER, tenant, ID_BYTES + message.encoded_len());
     put_ids(&mut record, &[hand_over.file]);
-    #[expect(clippy::expect_used, reason = "a growing buffer takes every message")]
-    message.encode(&mut record).expect("the buffer grows");
+    put_message(&mut record, &message);
     record.freeze()
 }
 
@@ -168,6 +165,11 @@ pub(crate) fn encode_forget(tenant: &TenantId, files: &[SegmentId]) -> Bytes {
     let mut record = start(FORGET, tenant, files.len() * ID_BYTES);
     put_ids(&mut record, files);
     record.freeze()
+}
+
+#[expect(clippy::expect_used, reason = "a growing buffer takes every message")]
+fn put_message(record: &mut impl BufMut, message: &impl Message) {
+    message.encode(record).expect("the buffer grows");
 }
 
 fn put_ids(record: &mut BytesMut, ids: &[SegmentId]) {

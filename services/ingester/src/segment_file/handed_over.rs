@@ -32,13 +32,12 @@ impl HandedOverSegment {
         since: Monotonic,
         logged: WalPosition,
     ) -> Self {
-        let (logged, is_file_removed) = (AtomicU64::new(logged.0), AtomicBool::new(false));
         Self {
             file,
             entry,
             since,
-            logged,
-            is_file_removed,
+            logged: AtomicU64::new(logged.0),
+            is_file_removed: AtomicBool::new(false),
             is_lost: AtomicBool::new(false),
             failures: AtomicU32::new(0),
         }

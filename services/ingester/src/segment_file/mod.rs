@@ -47,9 +47,9 @@ pub(crate) struct OpenFile {
 
 /// A segment file that is being written. It is written piece by piece, so that no segment is in memory as a whole.
 pub(crate) struct NewFile {
-    id: SegmentId,
+    pub(crate) id: SegmentId,
     file: Box<dyn DirFile>,
-    bytes: u64,
+    pub(crate) bytes: u64,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -63,14 +63,6 @@ pub(crate) enum FileError {
 impl NewFile {
     pub(crate) fn create(dir: &dyn Dir, tenant: &TenantId, id: SegmentId) -> io::Result<Self> {
         Ok(Self { id, file: dir.create(&name::unfinished(id, tenant))?, bytes: 0 })
-    }
-
-    pub(crate) const fn id(&self) -> SegmentId {
-        self.id
-    }
-
-    pub(crate) const fn bytes(&self) -> u64 {
-        self.bytes
     }
 
     pub(crate) fn append(&mut self, bytes: &[u8]) -> io::Result<()> {

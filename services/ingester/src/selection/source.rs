@@ -109,14 +109,6 @@ impl Source {
             .await
     }
 
-    /// Number of streams. They are numbered from 0.
-    pub(crate) fn streams(&self) -> u32 {
-        match self {
-            Self::Plain(snapshot) => snapshot.streams(),
-            Self::Segment(local) => local.segment().index().streams(),
-        }
-    }
-
     pub(crate) fn labels(&self, stream: u32) -> Result<Labels, CallError> {
         match self {
             Self::Plain(snapshot) => Ok(snapshot.labels(stream)),
@@ -200,7 +192,10 @@ impl StreamIndex for Source {
     type Error = CallError;
 
     fn streams(&self) -> u32 {
-        self.streams()
+        match self {
+            Self::Plain(snapshot) => snapshot.streams(),
+            Self::Segment(local) => local.segment().index().streams(),
+        }
     }
 
     fn stream_id(&self, stream: u32) -> Result<StreamId, CallError> {

@@ -6,7 +6,7 @@ pub(crate) mod node;
 
 use std::sync::Arc;
 
-use larch_runtime::Env;
+use larch_runtime::{Env, Scope};
 
 use crate::seal::Sealer;
 use crate::segment_file::SegmentFiles;
@@ -23,4 +23,16 @@ pub(crate) struct Shared {
     pub(crate) files: Arc<SegmentFiles>,
     pub(crate) capacity: Capacity,
     pub(crate) sealer: Sealer,
+}
+
+/// Runs a task, and drops it at any of its awaits when the scope is cancelled.
+pub(crate) fn spawn_until_cancelled(
+    scope: &Scope,
+    name: &'static str,
+    task: impl Future<Output = ()> + Send + 'static,
+) {
+    let (inner, task) = (scope.clone(), Box::pin(task));
+    scope.spawn(name, async move {
+        inner.until_cancelled(task).await;
+    });
 }

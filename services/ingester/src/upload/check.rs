@@ -37,7 +37,9 @@ struct Findings {
 pub(crate) async fn check_uploads(uploader: Arc<Uploader>) {
     let (env, list) = (&uploader.shared.env, &uploader.handed_over);
     let keep = uploader.settings.keep_handed_over;
-    let (mut checks_all, mut newest, mut failed) = (true, None, Vec::new());
+    let mut checks_all = true;
+    let mut newest = None;
+    let mut failed = Vec::new();
     loop {
         let mut due = list.due(env.clock.monotonic(), keep);
         // Older than any loss since the last round, and unlikely to be in an archive.
@@ -121,7 +123,8 @@ async fn check(uploader: &Uploader, catalog: &Catalog, named: &Entry) -> Result<
 
 /// Returns the number of failures so far.
 fn count_failure(Entry { tenant, segment }: &Entry, problem: &UploadError) -> u32 {
-    let (failures, entry, error) = (segment.add_failure(), &segment.entry, problem.text());
+    let failures = segment.add_failure();
+    let (entry, error) = (&segment.entry, problem.text());
     if segment.is_file_removed() || failures >= MAX_FAILURES {
         segment.set_lost();
         error!(

@@ -27,7 +27,6 @@ use futures_util::future::{pending, select};
 use futures_util::stream::FuturesUnordered;
 use larch_runtime::Scope;
 use larch_store::{Catalog, Store};
-use larch_types::FactId;
 use tokio::sync::watch;
 use tracing::{error, info, warn};
 
@@ -99,15 +98,22 @@ impl Uploader {
         metrics: UploadMetrics,
     ) -> Self {
         let rewrites = RewriteGate::new(shared.env.clone(), settings.longest_wait);
-        let (queue, handed_over, outbox) = (Queue::default(), HandOverList::default(), Outbox::default());
-        let uploader =
-            Self { shared, store, catalog, settings, metrics, queue, rewrites, handed_over, outbox };
+        let uploader = Self {
+            shared,
+            store,
+            catalog,
+            settings,
+            metrics,
+            queue: Queue::default(),
+            rewrites,
+            handed_over: HandOverList::default(),
+            outbox: Outbox::default(),
+        };
         for tenant in uploader.shared.tenants.all() {
             uploader.enqueue(&tenant, &tenant.rows.files());
             for segment in tenant.rows.handed_over() {
                 uploader.shared.capacity.disk.add_uploaded(segment.file.bytes);
-                // The add of a segment has the same id.
-                let add = FactId::from_u128(segment.entry.id.as_u128());
+                let add = steps::fact_id(segment.entry.id);
                 uploader.catalog.remember_add(&tenant.id, segment.entry.partition, add);
                 uploader.handed_over.add(&tenant, segment);
             }

@@ -61,7 +61,7 @@ pub(super) fn apply(
         let failure = match refusal {
             _ if text_bytes >= MAX_TEXT_BYTES => over_a_limit(),
             StreamRefusal::TooManyStreams => too_many_streams(&tenant.id, &stream),
-            StreamRefusal::TooFast => too_fast(&tenant.id, &stream, rate, writer.settings.max_named_rows),
+            StreamRefusal::TooFast => too_fast(&tenant.id, &stream, rate, writer.max_named_rows),
         };
         text_bytes += failure.text.len();
         outcomes[place].refusal = Some(failure);

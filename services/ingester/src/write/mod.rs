@@ -35,26 +35,21 @@ const ROW_BYTES: usize = 100;
 pub(crate) struct Writer {
     shared: Arc<Shared>,
     limits: TenantLimits,
-    settings: WriteSettings,
+    /// How many refused rows an error text names; 0 names all.
+    max_named_rows: u32,
     metrics: WriteMetrics,
     /// Set when the ingester shuts down.
     is_stopped: AtomicBool,
-}
-
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct WriteSettings {
-    /// How many refused rows an error text names; 0 names all.
-    pub(crate) max_named_rows: u32,
 }
 
 impl Writer {
     pub(crate) fn new(
         shared: Arc<Shared>,
         limits: TenantLimits,
-        settings: WriteSettings,
+        max_named_rows: u32,
         metrics: WriteMetrics,
     ) -> Self {
-        Self { shared, limits, settings, metrics, is_stopped: AtomicBool::new(false) }
+        Self { shared, limits, max_named_rows, metrics, is_stopped: AtomicBool::new(false) }
     }
 
     /// Refuses all further pushes. Returns `false` if it did already.
