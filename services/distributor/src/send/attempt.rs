@@ -89,6 +89,7 @@ impl AttemptCall {
         while let Some((node, response)) = calls.next().await {
             self.count(&mut tally, node, response);
         }
+        // Discard only after all calls have ended. A settlement that overtakes its copy would leave the copy behind.
         if acknowledged_rows == 0 {
             self.discard(&ingesters, &tally).await;
         } else if tally.stored.len() < self.factor as usize {
@@ -120,6 +121,8 @@ impl AttemptCall {
             Ok(outcomes) => {
                 tally.stored.insert(node);
                 tally.outcomes = tally.outcomes.take().or(outcomes);
+                // No verdict before the primary has answered: only it applies limits and serves the rows. Backups alone could
+                // form a quorum, but queries would not read their copies while the primary answers.
                 let is_refused = tally.outcomes.as_ref()?.iter().all(|outcome| outcome.refusal.is_some());
                 tally.outcomes.take_if(|_| is_refused || tally.stored.len() >= needed).map(Ok)
             }

@@ -36,6 +36,7 @@ impl BackupLog {
                 self.log.rotate();
                 break;
             }
+            // The moved records must be durable before their old file can go.
             let moved = self.move_records(file).await?;
             *released = file.end;
             self.log.release(file.end);

@@ -54,6 +54,7 @@ async fn step(cluster: &Cluster, removed_since: &mut BTreeMap<NodeId, Monotonic>
             cluster.parts.flusher.request_flush();
         }
         let since = *removed_since.entry(node).or_insert_with(|| cluster.now());
+        // The record of the removal names the last uploads. It must stay until every view of the catalog has them.
         if cluster.now().since(since) >= cluster.settings.keep_handed_over.to_std() {
             cluster.registry.end(node).await?;
             cluster.identity.advance(node, RosterState::Purged).await?;
@@ -92,7 +93,8 @@ async fn leave_once(cluster: &Cluster) -> Result<(), StepError> {
     if own.roster.has_reached(own.node, RosterState::Removed) {
         return Ok(());
     }
-    // After a crash, the node must not take rows under an id that may be removed.
+    // Fence, drain, then record the removal. The fence is on disk first, so that no row arrives after the drain, even after
+    // a crash. The removal comes last, because queries stop asking the node as soon as they see it.
     cluster.identity.advance(own.node, RosterState::Fenced).await?;
     let report = drain(cluster).await?;
     cluster.comparisons.check_readable(own.node)?;
@@ -109,6 +111,8 @@ async fn take_over(cluster: &Cluster, lost: NodeId, own: NodeId) -> Result<(), S
     let own_report = NodeFact::Fenced { node: lost, by: own };
     if registry.read(own_report).await?.is_none() {
         stops::check_readable(cluster).await?;
+        // The fence is on this node's disk already, so the drain covers every copy that can have been acknowledged. The
+        // report promises that these are in the object store, and must follow the drain.
         registry.write(own_report, drain(cluster).await?).await?;
     }
     if let Some(report) = join_reports(cluster, lost).await? {
@@ -157,6 +161,8 @@ async fn drain(cluster: &Cluster) -> Result<NodeReport, StepError> {
         parts.uploader.retry_now();
         return Err(StepError::UploadsFail);
     }
+    // Primaries upload first, because their rows are then stored only once. The remaining copies become own rows before
+    // the flush, so that it includes them. The report comes last, because it names the uploads.
     let copies = cluster.backups.select(|_| true);
     cluster.flush_primaries(&copies).await;
     cluster.backups.adopt(&parts.writer, copies).await?;

@@ -75,6 +75,7 @@ impl Cluster {
             resume(self, own.node, earlier).await?;
         }
         let at = self.frame.env.clock.now();
+        // The disk comes before the bucket, so that the next start knows every stop that it must revoke.
         self.identity.update(move |file| file.stopped_at = Some(at)).await?;
         self.registry.write(NodeFact::Stopped { node: own.node, at }, self.report()).await?;
         Ok(())

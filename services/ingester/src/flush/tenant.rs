@@ -70,6 +70,8 @@ async fn flush_rows(
     };
     // Frees the rows as soon as the tenant drops them.
     drop(frozen);
+    // The files are synced before the record that lists them, and the record is durable before the rows leave memory
+    // and the log. In any other order, a crash in between would leave no copy.
     let submit = |record: &FlushRecord| log.submit(encode_flush(&tenant.id, record));
     let logged = tenant.rows.with_flush_record(Some(upto), &files, submit)?.written().await?;
     tenant.rows.finish_flush(files.clone(), Some(logged));

@@ -61,6 +61,7 @@ impl IngesterService {
     ) -> Result<StreamResponse<ReadHead, T>, CallError> {
         let read = self.ingester()?.reader.costly.stream(tenant, is_costly, read);
         let Some(cluster) = &self.ingester()?.cluster else { return read.await };
+        // A check before and after: the node may learn during the read that its disk has lost writes.
         cluster.check_readable()?;
         let mut response = read.await?;
         response.head.comparisons = cluster.check_readable()?;
@@ -94,7 +95,7 @@ impl IngesterRpc for IngesterService {
         };
         let node = cluster.check_sole_copy()?;
         let response = self.write(&context.tenant, request, None).await?;
-        // The upload after a fence covers only what was stored before it.
+        // Store first, then look for a fence, as in `replicate`.
         if cluster.is_fenced(node) {
             return Err(CallError::new(ErrorKind::Unavailable, "the ingester is leaving the ring"));
         }
@@ -167,6 +168,7 @@ impl IngesterRpc for IngesterService {
     async fn flush(&self, _: CallContext, request: FlushRequest) -> Result<FlushResponse, CallError> {
         let ingester = self.ingester()?;
         let response = flush_on_demand(&ingester.flusher, &ingester.scope, request).await?;
+        // Settle before the answer: a backup that has asked for this flush adopts whatever it still keeps afterwards.
         if let Some(cluster) = &ingester.cluster {
             cluster.deliver_settlements().await;
         }
@@ -199,7 +201,8 @@ impl Replica for IngesterService {
             cluster.backups.keep(context.tenant, attempt.clone()).await?;
             AppendResponse { node: shared.node.id(), outcomes: Vec::new() }
         };
-        // The upload after a fence covers only what was stored before it.
+        // Store first, then look for a fence again. A takeover stores the fence first, then uploads what it finds. So
+        // either the takeover includes these rows, or this check sees the fence and the rows are not acknowledged.
         let fenced = cluster.fenced_replicas(&attempt);
         Ok(if fenced.is_empty() {
             ReplicateResponse::Stored(response)

@@ -76,7 +76,7 @@ async fn store(uploader: &Uploader, task: &Task) -> Result<SegmentEntry, UploadE
     Ok(entry)
 }
 
-/// Logs the id of the upload before the first request is sent.
+/// Logs the id of the upload before the first request is sent, so that a restart can find out whether it has succeeded.
 async fn start(uploader: &Uploader, task: &Task, segment: SegmentId) -> Result<Ticket, UploadError> {
     let record = encode_upload_start(&task.tenant.id, UploadStartRecord { file: task.file.id(), segment });
     let logged = uploader.shared.log.write(record).await?;
@@ -93,6 +93,7 @@ async fn put(
     ticket: Ticket,
 ) -> Result<SegmentEntry, UploadError> {
     let Ticket { segment, deadline } = ticket;
+    // The object comes before its catalog entry, because planners read every segment that the catalog lists.
     let new = put_object(uploader, &task.tenant.id, &task.file, open, segment).await?;
     let (partition, fact) = (new.entry.partition, fact_id(segment));
     let clock = &uploader.shared.env.clock;
@@ -195,6 +196,8 @@ async fn hand_over(uploader: &Uploader, task: &Task, entry: SegmentEntry) -> Res
     let logged = uploader.shared.log.write(encode_hand_over(&task.tenant.id, &record)).await?;
     let since = uploader.shared.env.clock.monotonic();
     let segment = Arc::new(HandedOverSegment::new(Arc::clone(&task.file), record.entry, since, logged));
+    // Backups discard their copies when they are settled. So settle last: all segments of the flush are in the catalog
+    // by now, and this node names them to queries even after a crash.
     if let Some(attempts) = task.tenant.rows.hand_over(Arc::clone(&segment)) {
         uploader.outbox.add(&task.tenant.id, attempts);
     }

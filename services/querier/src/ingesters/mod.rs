@@ -109,6 +109,9 @@ impl Ingesters {
     }
 
     /// Returns answers that together contain or name every acknowledged row of the tenant.
+    ///
+    /// Call it before the planner. Rows move from ingesters to the catalog, never back. A plan that is made first misses
+    /// a segment that is uploaded just after it, and the ingester no longer returns these rows.
     pub(crate) async fn ask<T: Response, F>(
         &self,
         context: &TenantContext,
@@ -160,6 +163,7 @@ impl Ingesters {
                 }
                 return Err(too_few(&roster, &missing, &failures));
             }
+            // Answers from before an adoption lack the rows of the missing primary.
             if !missing.is_subset(&read.adopted) {
                 answers.clear();
             }
@@ -218,6 +222,8 @@ impl Ingesters {
         };
         let uncompared = read.uncompared.get(&member.node).into_iter().flatten();
         let request = AdoptRequest { missing: read.adopted.iter().chain(uncompared).copied().collect() };
+        // The adoption must finish before the read, and each read asks again: a primary that only this querier cannot
+        // reach goes on taking rows.
         if !request.missing.is_empty() {
             check(replica.adopt(context.clone(), request).await.map_err(unavailable)?.node)?;
         }
