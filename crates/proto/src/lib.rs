@@ -5,6 +5,25 @@
 //! Lines and metadata are never copied.
 //!
 //! This crate contains no transport and no behaviour. `larch-rpc` sends the messages.
+//!
+//! A message survives the network, and an invalid one names its field:
+//!
+//! ```
+//! use larch_proto::{PullRequest, wire};
+//! use larch_types::NodeId;
+//! use prost::Message;
+//!
+//! let request = PullRequest { worker: NodeId::from_u128(7), concurrency: 4 };
+//! let bytes = wire::query::PullRequest::from(request).encode_to_vec();
+//!
+//! let mut received = wire::query::PullRequest::decode(&bytes[..])?;
+//! assert_eq!(PullRequest::try_from(received.clone())?, request);
+//!
+//! received.concurrency = 0;
+//! let error = PullRequest::try_from(received).unwrap_err();
+//! assert_eq!(error.to_string(), "invalid message: concurrency: must not be 0");
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod append;
 mod check;

@@ -12,6 +12,33 @@
 //!
 //! This crate does not retry (only the outermost caller knows whether that is worth it) and does not spawn
 //! tasks: a call runs in the task of its caller.
+//!
+//! A call to a ruler in the same process:
+//!
+//! ```
+//! use std::{sync::Arc, time::Duration};
+//! use larch_proto::GroupsResponse;
+//! use larch_rpc::{CallContext, CallError, LocalTransport, Rules, TenantContext, Transport};
+//!
+//! struct Ruler;
+//!
+//! #[async_trait::async_trait]
+//! impl Rules for Ruler {
+//!     async fn groups(&self, _: TenantContext) -> Result<GroupsResponse, CallError> {
+//!         Ok(GroupsResponse { groups: "[]".into() })
+//!     }
+//! }
+//!
+//! # tokio::runtime::Builder::new_current_thread().enable_time().build()?.block_on(async {
+//! let transport = LocalTransport::new();
+//! transport.add_rules("ruler:9095".parse()?, Arc::new(Ruler));
+//!
+//! let call = CallContext::background(1, Duration::from_secs(5));
+//! let context = TenantContext { tenant: "acme".parse()?, call };
+//! assert_eq!(transport.rules(&"ruler:9095".parse()?).groups(context).await?.groups, "[]");
+//! # Ok::<(), Box<dyn std::error::Error>>(()) })?;
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod context;
 mod error;

@@ -7,6 +7,35 @@
 //!
 //! The log does not interpret records. It must never report a record as durable that is not, use a number twice, append
 //! to a file after an error or to one of another process, or return bytes that were not appended as a record.
+//!
+//! A record is appended, and the next start replays it:
+//!
+//! ```
+//! use std::{convert::Infallible, sync::Arc};
+//! use larch_runtime::{Env, Scope};
+//! use larch_wal::{LogMetrics, LogSettings, OsDir, Recovery};
+//!
+//! # tokio::runtime::Builder::new_current_thread().enable_time().build()?.block_on(async {
+//! let (folder, env, scope) = (tempfile::tempdir()?, Env::system(), Scope::default());
+//! let dir = Arc::new(OsDir::open(folder.path())?);
+//! let metrics = LogMetrics::new(&Default::default(), &env);
+//! // The folder's disk may be nearly full.
+//! let settings = LogSettings { full_threshold: 0.0, ..LogSettings::default() };
+//!
+//! let (log, mut outcomes) = Recovery::open(dir.clone(), settings.clone(), &env, &metrics)?.start(&scope);
+//! log.append("a record", ()).map_err(|(error, _token)| error)?;
+//! let position = outcomes.next().await.expect("the log is open").remove(0).1?;
+//! log.close().await;
+//!
+//! let mut records = Vec::new();
+//! Recovery::open(dir, settings, &env, &metrics)?.replay(|position, record| {
+//!     records.push((position, record.to_vec()));
+//!     Ok::<(), Infallible>(())
+//! })?;
+//! assert_eq!(records, [(position, b"a record".to_vec())]);
+//! # Ok::<(), Box<dyn std::error::Error>>(()) })?;
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod copy;
 mod dir;
