@@ -149,8 +149,8 @@ impl<'a> Message<'a> {
     }
 }
 
-/// Encodes a message of this process. `chitchat` fills a datagram without regard to its own header and the encryption. Then
-/// only the first updates are sent, and the others follow in the next rounds.
+/// Encodes a message of this process. `chitchat` fills a datagram without regard to its own header and the encryption.
+/// Then only the first updates are sent, and the others follow in the next rounds.
 pub(crate) fn serialize(message: &ChitchatMessage) -> Vec<u8> {
     let bytes = message.serialize_to_vec();
     if bytes.len() <= MAX_MESSAGE_BYTES {

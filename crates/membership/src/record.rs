@@ -21,7 +21,8 @@ const PROCESS: &str = "process";
 const PHASE: &str = "phase";
 pub(crate) const LOAD: &str = "load";
 
-/// How far a whole process has started or stopped. Others see the [`MemberState`] of its services only while it is active.
+/// How far a whole process has started or stopped. Others see the [`MemberState`] of its services only while it is
+/// active.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ProcessPhase {
     Joining,

@@ -68,7 +68,8 @@ struct EncryptedSocket {
 
 #[async_trait]
 impl Socket for EncryptedSocket {
-    /// An exchange begins with each cipher, because the peer may know only one. Answers have the cipher of the question.
+    /// An exchange begins with each cipher, because the peer may know only one. Answers have the cipher of the
+    /// question.
     async fn send(&mut self, to: SocketAddr, message: ChitchatMessage) -> anyhow::Result<()> {
         let Shared { socket, keyring, env, .. } = &*self.shared;
         let ciphers = match (&message, &self.last_accepted) {

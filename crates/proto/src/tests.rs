@@ -102,8 +102,8 @@ fn small_responses_round_trip() {
     round_trip::<wire::ingest::StateRequest, _>(StateRequest);
 }
 
-/// Earlier versions check that the first replica set exists and has a valid id. Without it, they would refuse pushes during
-/// an upgrade, and skip log records after a rollback.
+/// Earlier versions check that the first replica set exists and has a valid id. Without it, they would refuse pushes
+/// during an upgrade, and skip log records after a rollback.
 #[test]
 fn pushes_have_the_replica_set_that_earlier_versions_require() {
     let request = wire::ingest::AppendRequest::from(samples::append_request(&mut Random::new(&[])));

@@ -1,8 +1,9 @@
 //! The ingester: makes pushes durable, serves recent rows, and uploads them as segments.
 //!
-//! `write` takes pushes, `seal` compresses rows in memory, `flush` moves them into segment files, `upload` moves the files
-//! into the object store, `read` answers queries, and `replay` restores the state after a restart. These parts share the
-//! state in `shared`. `ingester` connects them, `service` offers them over gRPC, and `lifecycle` starts and stops them.
+//! `write` takes pushes, `seal` compresses rows in memory, `flush` moves them into segment files, `upload` moves the
+//! files into the object store, `read` answers queries, and `replay` restores the state after a restart. These parts
+//! share the state in `shared`. `ingester` connects them, `service` offers them over gRPC, and `lifecycle` starts and
+//! stops them.
 //!
 //! In a cluster, `backup` keeps copies for other ingesters, and `cluster` coordinates with them.
 

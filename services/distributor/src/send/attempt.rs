@@ -121,8 +121,8 @@ impl AttemptCall {
             Ok(outcomes) => {
                 tally.stored.insert(node);
                 tally.outcomes = tally.outcomes.take().or(outcomes);
-                // No verdict before the primary has answered: only it applies limits and serves the rows. Backups alone could
-                // form a quorum, but queries would not read their copies while the primary answers.
+                // No verdict before the primary has answered: only it applies limits and serves the rows. Backups alone
+                // could form a quorum, but queries would not read their copies while the primary answers.
                 let is_refused = tally.outcomes.as_ref()?.iter().all(|outcome| outcome.refusal.is_some());
                 tally.outcomes.take_if(|_| is_refused || tally.stored.len() >= needed).map(Ok)
             }

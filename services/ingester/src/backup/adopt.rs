@@ -98,8 +98,8 @@ impl BackupLog {
             info!(%tenant, %primary, pushes = attempts.count(), "rows of another ingester adopted");
             settlements.push(Settlement { tenant, attempts, segments: Vec::new() });
         }
-        // Discard only the copies whose rows are durable in the main log. A crash in between adopts them twice, which is
-        // harmless: rows with the same identity are one row.
+        // Discard only the copies whose rows are durable in the main log. A crash in between adopts them twice, which
+        // is harmless: rows with the same identity are one row.
         self.settle(&settlements).await?;
         result
     }

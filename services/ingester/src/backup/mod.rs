@@ -91,8 +91,8 @@ impl BackupLog {
         Ok(backups)
     }
 
-    /// Returns when the copy is durable and in the index. Only then may it count for a quorum, because an adoption finds
-    /// copies through the index.
+    /// Returns when the copy is durable and in the index. Only then may it count for a quorum, because an adoption
+    /// finds copies through the index.
     pub(crate) async fn keep(&self, tenant: TenantId, attempt: Attempt) -> Result<(), CallError> {
         let record = BackupRecord::Copy { tenant, attempt };
         self.write(encode_backup(&record), Some(record)).await
@@ -100,8 +100,8 @@ impl BackupLog {
 
     /// Discards copies, and names the segments with their rows instead.
     ///
-    /// One record does both, so that each row is always either kept or named. The primary may die right after its upload,
-    /// while planners still use a view of the catalog from before it.
+    /// One record does both, so that each row is always either kept or named. The primary may die right after its
+    /// upload, while planners still use a view of the catalog from before it.
     pub(crate) async fn settle(&self, settlements: &[Settlement]) -> Result<(), CallError> {
         for settlements in settlements.chunks(RECORDS_AT_ONCE) {
             let mut writes = Vec::with_capacity(settlements.len());

@@ -1,4 +1,5 @@
-//! Frees the copies in backup logs. A primary settles them after their upload. A backup adopts those that nobody will settle.
+//! Frees the copies in backup logs. A primary settles them after their upload. A backup adopts those that nobody will
+//! settle.
 
 use std::collections::BTreeSet;
 use std::pin::pin;

@@ -93,8 +93,8 @@ async fn leave_once(cluster: &Cluster) -> Result<(), StepError> {
     if own.roster.has_reached(own.node, RosterState::Removed) {
         return Ok(());
     }
-    // Fence, drain, then record the removal. The fence is on disk first, so that no row arrives after the drain, even after
-    // a crash. The removal comes last, because queries stop asking the node as soon as they see it.
+    // Fence, drain, then record the removal. The fence is on disk first, so that no row arrives after the drain, even
+    // after a crash. The removal comes last, because queries stop asking the node as soon as they see it.
     cluster.identity.advance(own.node, RosterState::Fenced).await?;
     let report = drain(cluster).await?;
     cluster.comparisons.check_readable(own.node)?;

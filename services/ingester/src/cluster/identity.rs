@@ -110,7 +110,8 @@ impl NodeIdentity {
         let store = move |dir: &dyn Dir| {
             let _writing = this.writing.lock();
             if let Some(file) = changed(this.get()) {
-                // Disk first. Other nodes rely on a roster or a fence that they have seen here, also after a crash of this one.
+                // Disk first. Other nodes rely on a roster or a fence that they have seen here, also after a crash of
+                // this one.
                 write(dir, &file)?;
                 publish(&this.shared, &file);
                 this.current.modify(|current| *current = Arc::new(file));

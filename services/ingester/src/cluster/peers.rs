@@ -105,8 +105,8 @@ async fn round(cluster: &Cluster) -> Result<(), StepError> {
     let answers = join_all(peers.iter().map(|node| cluster.ask(*node, own.roster.clone()))).await;
     let answers: Answers = answers.into_iter().flatten().map(|status| (status.node, status)).collect();
     note_silence(cluster, &own, &answers);
-    // Merge before joining: a new node must store the fences of those who admit it. Otherwise it could form a quorum with a
-    // fenced node whose rows the others have taken over already.
+    // Merge before joining: a new node must store the fences of those who admit it. Otherwise it could form a quorum
+    // with a fenced node whose rows the others have taken over already.
     let mut roster = cluster.registry.view().roster.clone();
     for status in answers.values() {
         roster.merge(&status.roster);
@@ -133,14 +133,14 @@ fn note_silence(cluster: &Cluster, own: &MemberFile, answers: &Answers) {
     cluster.parts.metrics.lost.set(cluster.unreachable().len() as i64);
 }
 
-/// Joining takes two rounds. The second one lists the registry after the node has registered, so that the first nodes of a
-/// cluster cannot all overlook each other.
+/// Joining takes two rounds. The second one lists the registry after the node has registered, so that the first nodes
+/// of a cluster cannot all overlook each other.
 async fn join(cluster: &Cluster, node: NodeId, answers: &Answers) -> Result<(), StepError> {
     cluster.registry.refresh(Duration::ZERO).await?;
     cluster.identity.merge(cluster.registry.view().roster.clone()).await?;
     let roster = cluster.identity.get().roster.clone();
-    // Enough others must have the node on their disks before it takes a row. Every successful query asks one of them, and
-    // learns of the node from that answer even if the listing of the registry lags.
+    // Enough others must have the node on their disks before it takes a row. Every successful query asks one of them,
+    // and learns of the node from that answer even if the listing of the registry lags.
     let witnesses = answers.values().filter(|status| status.roster.get(node).is_some());
     if !roster.admits(node, &witnesses.map(|status| status.node).collect()) {
         return Ok(());

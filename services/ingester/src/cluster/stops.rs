@@ -1,8 +1,8 @@
 //! Records clean stops in the bucket, so that an installation can lose its disks afterwards without an operator.
 //!
 //! Each acknowledged row has a primary. So if every missing node has uploaded the rows that it had as a primary, and has
-//! not run since, no row depends on their disks. A node may start just while another one removes it. Each side writes before
-//! it reads, so at least one of them sees the other:
+//! not run since, no row depends on their disks. A node may start just while another one removes it. Each side writes
+//! before it reads, so at least one of them sees the other:
 //!
 //! | the node that starts | the node that removes it |
 //! |---|---|

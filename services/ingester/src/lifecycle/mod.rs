@@ -192,7 +192,8 @@ impl IngesterModule {
             drop(tokio::time::timeout(limit, flush_everything(&ingester.flusher)).await);
         }
         if let Some(cluster) = &ingester.cluster {
-            // Settlements are only in memory, and the record of the stop lets others go on without this node. So it is last.
+            // Settlements are only in memory, and the record of the stop lets others go on without this node. So it is
+            // last.
             cluster.deliver_settlements().await;
             cluster.record_stop().await;
         }

@@ -1,4 +1,5 @@
-//! Selects rows for a query: its compiled selectors and needles, the rows that it must not return, and the sources of rows.
+//! Selects rows for a query: its compiled selectors and needles, the rows that it must not return, and the sources of
+//! rows.
 
 pub(crate) mod hidden;
 pub(crate) mod source;

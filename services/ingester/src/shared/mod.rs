@@ -1,4 +1,5 @@
-//! The state that the parts of the ingester share: the node's id, its log, the limits on memory and disk, and the tenants.
+//! The state that the parts of the ingester share: the node's id, its log, the limits on memory and disk, and the
+//! tenants.
 
 pub(crate) mod capacity;
 pub(crate) mod log;

@@ -1,8 +1,8 @@
 //! Checks that the object store still has the segments that this node names, and uploads lost ones again.
 //!
-//! A bucket that is restored from an archive lacks the newest segments. Checking all of them all the time would cost too
-//! many requests. So the node takes samples, and checks all only at its start, after an outage, and when one is lost. It
-//! also checks each segment before it removes the file.
+//! A bucket that is restored from an archive lacks the newest segments. Checking all of them all the time would cost
+//! too many requests. So the node takes samples, and checks all only at its start, after an outage, and when one is
+//! lost. It also checks each segment before it removes the file.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

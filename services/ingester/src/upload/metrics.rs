@@ -11,7 +11,7 @@ pub(crate) struct UploadMetrics {
     pub(super) tries: Counter,
     pub(super) failures: Counter,
     pub(super) repeated_uploads: Counter,
-    /// Tries to remove the files of uploaded segments.
+    /// Started removals of the files of uploaded segments.
     pub(super) file_removals: Counter,
     pub(super) failed_file_removals: Counter,
     ingester_segments: Family<Counter, 1>,
@@ -28,22 +28,19 @@ impl UploadMetrics {
         let counter = |name, help| registry.counter(Spec { name, help, labels: [] }).with([]);
         let by = |label, name, help| registry.counter(Spec { name, help, labels: [label] });
         Self {
-            tries: counter("loki_ingester_chunks_flush_requests_total", "Tries to upload a segment."),
-            failures: counter(
-                "loki_ingester_chunks_flush_failures_total",
-                "Failed tries to upload a segment.",
-            ),
+            tries: counter("loki_ingester_chunks_flush_requests_total", "Started uploads of segments."),
+            failures: counter("loki_ingester_chunks_flush_failures_total", "Failed uploads of segments."),
             repeated_uploads: counter(
                 "larch_ingester_repeated_uploads_total",
                 "Segments that were uploaded again because the object store had lost them.",
             ),
             file_removals: counter(
                 "loki_ingester_checkpoint_deletions_total",
-                "Tries to remove segment files that are uploaded.",
+                "Started removals of uploaded segment files.",
             ),
             failed_file_removals: counter(
                 "loki_ingester_checkpoint_deletions_failed_total",
-                "Failed tries to remove segment files that are uploaded; they are repeated.",
+                "Failed removals of uploaded segment files; they are repeated.",
             ),
             ingester_segments: by("tenant", "loki_ingester_chunks_stored_total", "Uploaded segments."),
             ingester_bytes: by(

@@ -44,8 +44,8 @@ pub(crate) async fn apply_committed(writer: Arc<Writer>, mut committed: Outcomes
 
 fn apply(writer: &Writer, push: &PendingPush, position: WalPosition) -> Result<PushOutcome, CallError> {
     let tenant = &push.tenant;
-    // Log, then memory, then position, then answer. A query must never return a row that a crash can take back, and must
-    // see every row up to the position, which includes all acknowledged ones.
+    // Log, then memory, then position, then answer. A query must never return a row that a crash can take back, and
+    // must see every row up to the position, which includes all acknowledged ones.
     let applied = tenant.apply(&push.request, &push.origin, position, writer.shared.env.clock.monotonic());
     writer.shared.log.set_applied(position);
     let outcome = applied.map_err(|error| {

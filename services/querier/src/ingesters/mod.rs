@@ -110,8 +110,8 @@ impl Ingesters {
 
     /// Returns answers that together contain or name every acknowledged row of the tenant.
     ///
-    /// Call it before the planner. Rows move from ingesters to the catalog, never back. A plan that is made first misses
-    /// a segment that is uploaded just after it, and the ingester no longer returns these rows.
+    /// Call it before the planner. Rows move from ingesters to the catalog, never back. A plan that is made first
+    /// misses a segment that is uploaded just after it, and the ingester no longer returns these rows.
     pub(crate) async fn ask<T: Response, F>(
         &self,
         context: &TenantContext,
