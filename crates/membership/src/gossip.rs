@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use chitchat::transport::Transport;
@@ -14,17 +14,18 @@ use chitchat::{Chitchat, ChitchatConfig, ChitchatHandle, ChitchatId, FailureDete
 use futures_util::future::{BoxFuture, Either, select};
 use larch_runtime::{Env, Module, Scope, StartError, StopPhase};
 use larch_types::{Address, Monotonic};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tracing::{error, info};
 
 use crate::gate::Gate;
 use crate::member::Heartbeat;
 use crate::members::Members;
-use crate::record::{LOAD, Phase, decode, encode};
+use crate::record::{LOAD, ProcessPhase, decode, encode};
 use crate::search::{SeedSearch, resolve};
 use crate::seeds::seed;
 use crate::settings::MemberlistSettings;
-use crate::socket::SealedUdp;
+use crate::socket::EncryptedUdp;
 use crate::table::{Beat, FORGET_AFTER, Table};
 
 /// A change reaches all of some hundred processes in this many rounds, as each tells three others per round.
@@ -80,7 +81,7 @@ struct Shared {
     options: GossipOptions,
     members: Members,
     env: Env,
-    phase: watch::Sender<Phase>,
+    phase: watch::Sender<ProcessPhase>,
     /// Replaces the UDP socket in tests.
     transport: Option<Arc<dyn Transport>>,
     /// Where others reach this process. Set at the start.
@@ -103,7 +104,7 @@ impl Gossip {
         members: Members,
         env: Env,
     ) -> Self {
-        let phase = watch::Sender::new(Phase::Joining);
+        let phase = watch::Sender::new(ProcessPhase::Joining);
         Self(Arc::new(Shared {
             options,
             members,
@@ -120,7 +121,7 @@ impl Gossip {
 
     /// Tells other processes that the services of this one accept requests.
     pub fn announce(&self) {
-        self.0.phase.send_replace(Phase::Active);
+        self.0.phase.send_replace(ProcessPhase::Active);
         self.0.announced.get_or_init(|| self.0.env.clock.monotonic());
     }
 
@@ -131,7 +132,7 @@ impl Gossip {
 
     /// Tries another seed for a while.
     pub fn contact(&self, address: SocketAddr) {
-        self.0.contacts.lock().unwrap_or_else(PoisonError::into_inner).insert(address, CONTACT_ROUNDS);
+        self.0.contacts.lock().insert(address, CONTACT_ROUNDS);
         self.0.phase.send_modify(|_| ());
     }
 
@@ -151,7 +152,7 @@ impl Gossip {
                 };
                 let Shared { members, gate, env, .. } = &*self.0;
                 let bind =
-                    |listen| SealedUdp::bind(listen, members.keyring().clone(), gate.clone(), env.clone());
+                    |listen| EncryptedUdp::bind(listen, members.keyring().clone(), gate.clone(), env.clone());
                 let socket = match bind(options.listen).await {
                     // Several single processes can run on one machine. Others find them through their buckets.
                     Err(_) if options.seeds.is_empty() => {
@@ -187,7 +188,7 @@ impl Gossip {
     }
 
     /// Publishes a phase and waits until all others should know it.
-    async fn spread(&self, phase: Phase) {
+    async fn spread(&self, phase: ProcessPhase) {
         self.0.phase.send_replace(phase);
         if self.address().is_some() && !self.is_alone() {
             self.0.env.sleep(self.0.options.interval * ROUNDS_TO_ALL).await;
@@ -215,8 +216,8 @@ impl Module for Gossip {
     fn stop(&self, phase: StopPhase) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             match phase {
-                StopPhase::Withdraw => self.spread(Phase::Leaving).await,
-                StopPhase::Leave => self.spread(Phase::Left).await,
+                StopPhase::Withdraw => self.spread(ProcessPhase::Leaving).await,
+                StopPhase::Leave => self.spread(ProcessPhase::Left).await,
                 StopPhase::Refuse | StopPhase::Drain | StopPhase::Flush | StopPhase::Close => {}
             }
         })
@@ -309,7 +310,7 @@ impl Exchange {
 
     fn seeds_of_round(&self) -> Vec<SocketAddr> {
         let mut seeds = self.shared.search.take_found();
-        let mut contacts = self.shared.contacts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut contacts = self.shared.contacts.lock();
         seeds.extend(contacts.keys());
         contacts.values_mut().for_each(|rounds| *rounds -= 1);
         contacts.retain(|_, rounds| *rounds > 0);

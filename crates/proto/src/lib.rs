@@ -5,6 +5,25 @@
 //! Lines and metadata are never copied.
 //!
 //! This crate contains no transport and no behaviour. `larch-rpc` sends the messages.
+//!
+//! A message survives the network, and an invalid one names its field:
+//!
+//! ```
+//! use larch_proto::{PullRequest, wire};
+//! use larch_types::NodeId;
+//! use prost::Message;
+//!
+//! let request = PullRequest { worker: NodeId::from_u128(7), concurrency: 4 };
+//! let bytes = wire::query::PullRequest::from(request).encode_to_vec();
+//!
+//! let mut received = wire::query::PullRequest::decode(&bytes[..])?;
+//! assert_eq!(PullRequest::try_from(received.clone())?, request);
+//!
+//! received.concurrency = 0;
+//! let error = PullRequest::try_from(received).unwrap_err();
+//! assert_eq!(error.to_string(), "invalid message: concurrency: must not be 0");
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod append;
 mod check;
@@ -14,7 +33,6 @@ mod fuzz;
 mod histogram;
 mod labels;
 mod matching;
-mod member;
 mod node;
 mod numbers;
 mod part;
@@ -34,9 +52,7 @@ pub mod wire;
 #[cfg(test)]
 mod tests;
 
-pub use append::{
-    AppendEntry, AppendRequest, AppendResponse, AppendStream, RefusalReason, ReplicaSet, StreamOutcome,
-};
+pub use append::{AppendEntry, AppendRequest, AppendResponse, AppendStream, RefusalReason, StreamOutcome};
 pub use check::InvalidMessage;
 pub use failure::Failure;
 pub use foreign::{RemoteSample, decode_remote_write, encode_loki_push, encode_remote_write};
@@ -46,7 +62,6 @@ pub use histogram::{
 };
 pub use labels::{LabelsQuery, TextBatch};
 pub use matching::{AccessPolicy, Direction, Needle, NeedleGroup, Selection, Selector};
-pub use member::{Member, MemberState, Role};
 pub use node::{FlushRequest, FlushResponse, StateRequest, StateResponse};
 pub use numbers::{PieceId, RingDigest, WalPosition};
 pub use part::Part;
@@ -71,11 +86,10 @@ pub use result::{
 };
 pub use rows::{Pair, Row, RowBatch, TieOrder};
 pub use rules::{GroupsResponse, InstantRequest, InstantResponse, InstantSample, PushRequest};
-pub use segments::{EmbeddedLocation, LabelSummary, Partition, SegmentEntry, Tombstone};
+pub use segments::{EmbeddedLocation, LabelSummary, Partition, PlannedDelete, SegmentEntry};
 pub use tail::{DroppedRow, SubscribeRequest, TailEvent, TailStart, WalPoint};
 pub use text::Text;
 
 // Plain counters need no validation, so the generated types are used directly.
 pub use wire::query::QueryStatistics;
-pub use wire::ring::Load;
 pub use wire::types::Estimate;

@@ -6,13 +6,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use larch_types::{DeleteRequestId, Timestamp};
 
-use crate::check::{
-    list, minutes_per_cell, missing, place, required, to_list, to_nanos, to_tombstone_ids, tombstone_ids,
-};
+use crate::check::{delete_ids, list, minutes_per_cell, place, required, to_delete_ids, to_list, to_nanos};
 use crate::matching::{direction, to_direction};
 use crate::{
-    CountedLabels, Direction, HistogramBatch, InvalidMessage, LabelsQuery, NeedleGroup, Part, SegmentEntry,
-    Selection, TextBatch, Tombstone, wire,
+    CountedLabels, Direction, InvalidMessage, LabelsQuery, NeedleGroup, PlannedDelete, SegmentEntry,
+    Selection, wire,
 };
 
 /// Data that a request is about, and how recent the planner's view of the catalog must be.
@@ -22,7 +20,7 @@ pub struct PlanScope {
     /// Segments that ingesters reported as announced in the same query. The planner may not know them yet.
     pub announced: Vec<SegmentEntry>,
     pub max_view_age: Duration,
-    pub tombstones_known: Vec<DeleteRequestId>,
+    pub deletes_known: Vec<DeleteRequestId>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -71,7 +69,7 @@ pub struct PlanHead {
     /// Maximum age of the catalog view that was used.
     pub view_age: Duration,
     /// All delete requests of the tenant that affect the time range.
-    pub tombstones: Vec<Tombstone>,
+    pub deletes: Vec<PlannedDelete>,
     /// Number of segments, including those without chunks to read.
     pub segments_in_range: u64,
     /// Number of chunks, including those ruled out.
@@ -144,7 +142,7 @@ impl From<PlanScope> for wire::plan::PlanScope {
             selection: Some(scope.selection.into()),
             announced: to_list(scope.announced),
             max_view_age_ns: to_nanos(scope.max_view_age),
-            tombstones_known: to_tombstone_ids(&scope.tombstones_known),
+            deletes_known: to_delete_ids(&scope.deletes_known),
         }
     }
 }
@@ -157,7 +155,7 @@ impl TryFrom<wire::plan::PlanScope> for PlanScope {
             selection: required("selection", scope.selection)?,
             announced: list("announced", scope.announced)?,
             max_view_age: Duration::from_nanos(scope.max_view_age_ns),
-            tombstones_known: tombstone_ids("tombstones_known", &scope.tombstones_known)?,
+            deletes_known: delete_ids("deletes_known", &scope.deletes_known)?,
         })
     }
 }
@@ -247,7 +245,7 @@ impl From<PlanHead> for wire::plan::PlanHead {
     fn from(head: PlanHead) -> Self {
         Self {
             view_age_ns: to_nanos(head.view_age),
-            tombstones: to_list(head.tombstones),
+            deletes: to_list(head.deletes),
             segments_in_range: head.segments_in_range,
             chunks_in_range: head.chunks_in_range,
             chunks_of_segments: head.chunks_of_segments,
@@ -263,7 +261,7 @@ impl TryFrom<wire::plan::PlanHead> for PlanHead {
     fn try_from(head: wire::plan::PlanHead) -> Result<Self, InvalidMessage> {
         Ok(Self {
             view_age: Duration::from_nanos(head.view_age_ns),
-            tombstones: list("tombstones", head.tombstones)?,
+            deletes: list("deletes", head.deletes)?,
             segments_in_range: head.segments_in_range,
             chunks_in_range: head.chunks_in_range,
             chunks_of_segments: head.chunks_of_segments,
@@ -357,74 +355,5 @@ impl TryFrom<wire::plan::PlannedSegment> for PlannedSegment {
             chunks.push(one.map_err(|error| error.inside(&format!("chunks[{index}]")))?);
         }
         Ok(Self { entry, format_version: segment.format_version, streams: segment.streams, chunks })
-    }
-}
-
-impl From<Part<PlanHead, PlannedSegment>> for wire::plan::PlanPart {
-    fn from(part: Part<PlanHead, PlannedSegment>) -> Self {
-        use wire::plan::plan_part::Part as Wire;
-        let part = match part {
-            Part::Head(head) => Wire::Head(head.into()),
-            Part::Body(segment) => Wire::Segment(segment.into()),
-        };
-        Self { part: Some(part) }
-    }
-}
-
-impl TryFrom<wire::plan::PlanPart> for Part<PlanHead, PlannedSegment> {
-    type Error = InvalidMessage;
-
-    fn try_from(part: wire::plan::PlanPart) -> Result<Self, InvalidMessage> {
-        use wire::plan::plan_part::Part as Wire;
-        match part.part.ok_or_else(|| missing("part"))? {
-            Wire::Head(head) => required("head", Some(head)).map(Part::Head),
-            Wire::Segment(segment) => required("segment", Some(segment)).map(Part::Body),
-        }
-    }
-}
-
-impl From<Part<PlanHead, TextBatch>> for wire::plan::LabelsPart {
-    fn from(part: Part<PlanHead, TextBatch>) -> Self {
-        use wire::plan::labels_part::Part as Wire;
-        let part = match part {
-            Part::Head(head) => Wire::Head(head.into()),
-            Part::Body(batch) => Wire::Batch(batch.into()),
-        };
-        Self { part: Some(part) }
-    }
-}
-
-impl TryFrom<wire::plan::LabelsPart> for Part<PlanHead, TextBatch> {
-    type Error = InvalidMessage;
-
-    fn try_from(part: wire::plan::LabelsPart) -> Result<Self, InvalidMessage> {
-        use wire::plan::labels_part::Part as Wire;
-        match part.part.ok_or_else(|| missing("part"))? {
-            Wire::Head(head) => required("head", Some(head)).map(Part::Head),
-            Wire::Batch(batch) => Ok(Part::Body(batch.into())),
-        }
-    }
-}
-
-impl From<Part<PlanHead, HistogramBatch>> for wire::plan::HistogramPart {
-    fn from(part: Part<PlanHead, HistogramBatch>) -> Self {
-        use wire::plan::histogram_part::Part as Wire;
-        let part = match part {
-            Part::Head(head) => Wire::Head(head.into()),
-            Part::Body(batch) => Wire::Batch(batch.into()),
-        };
-        Self { part: Some(part) }
-    }
-}
-
-impl TryFrom<wire::plan::HistogramPart> for Part<PlanHead, HistogramBatch> {
-    type Error = InvalidMessage;
-
-    fn try_from(part: wire::plan::HistogramPart) -> Result<Self, InvalidMessage> {
-        use wire::plan::histogram_part::Part as Wire;
-        match part.part.ok_or_else(|| missing("part"))? {
-            Wire::Head(head) => required("head", Some(head)).map(Part::Head),
-            Wire::Batch(batch) => required("batch", Some(batch)).map(Part::Body),
-        }
     }
 }

@@ -5,13 +5,11 @@ use std::num::NonZeroU32;
 use bytes::Bytes;
 use larch_types::{DeleteRequestId, NodeId};
 
-use crate::check::{
-    list, minutes_per_cell, missing, node_id, required, to_id, to_list, to_tombstone_ids, tombstone_ids,
-};
+use crate::check::{delete_ids, list, minutes_per_cell, node_id, required, to_delete_ids, to_id, to_list};
 use crate::matching::{direction, to_direction};
 use crate::{
-    Comparison, CountedLabels, Direction, HistogramBatch, InvalidMessage, LabelsQuery, NeedleGroup, Part,
-    PlannedSegment, RingDigest, RowBatch, SegmentEntry, Selection, TextBatch, WalPosition, wire,
+    Comparison, CountedLabels, Direction, InvalidMessage, LabelsQuery, NeedleGroup, PlannedSegment,
+    RingDigest, RowBatch, SegmentEntry, Selection, WalPosition, wire,
 };
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,7 +21,7 @@ pub struct ReadRequest {
     /// Maximum number of rows. Further rows with the same time as the last one are returned, too. 0 means no
     /// limit.
     pub limit: u64,
-    pub tombstones_known: Vec<DeleteRequestId>,
+    pub deletes_known: Vec<DeleteRequestId>,
     /// Lets the node send encoded chunks instead of their rows. Use it only without a limit.
     pub chunks: Option<ChunkOffer>,
 }
@@ -71,7 +69,7 @@ pub struct LabelsRequest {
 pub struct HistogramRequest {
     pub selection: Selection,
     pub minutes_per_cell: NonZeroU32,
-    pub tombstones_known: Vec<DeleteRequestId>,
+    pub deletes_known: Vec<DeleteRequestId>,
     /// Rows whose metadata contain one of these labels are reported as gaps.
     pub labels: CountedLabels,
 }
@@ -81,7 +79,7 @@ pub struct EstimateRequest {
     pub selection: Selection,
 }
 
-/// Facts about the state of the node that a response was read from.
+/// The state of the node that a response was read from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReadHead {
     pub node: NodeId,
@@ -91,7 +89,7 @@ pub struct ReadHead {
     /// Segments that the node has announced recently.
     pub handed_over: Vec<SegmentEntry>,
     /// Delete requests that were applied to the rows.
-    pub tombstones_applied: Vec<DeleteRequestId>,
+    pub deletes_applied: Vec<DeleteRequestId>,
     /// Why rows may be missing from the answer.
     pub warnings: Vec<String>,
     /// Open and recent comparisons of a node that has restarted.
@@ -107,7 +105,7 @@ impl From<ReadRequest> for wire::ingest::ReadRequest {
             needles: to_list(request.needles),
             direction: to_direction(request.direction),
             limit: request.limit,
-            tombstones_known: to_tombstone_ids(&request.tombstones_known),
+            deletes_known: to_delete_ids(&request.deletes_known),
             chunks: request.chunks.map(|offer| wire::ingest::ChunkOffer {
                 format_version: offer.format_version,
                 max_bytes: offer.max_bytes,
@@ -125,7 +123,7 @@ impl TryFrom<wire::ingest::ReadRequest> for ReadRequest {
             needles: list("needles", request.needles)?,
             direction: direction("direction", request.direction)?,
             limit: request.limit,
-            tombstones_known: tombstone_ids("tombstones_known", &request.tombstones_known)?,
+            deletes_known: delete_ids("deletes_known", &request.deletes_known)?,
             chunks: request
                 .chunks
                 .map(|offer| ChunkOffer { format_version: offer.format_version, max_bytes: offer.max_bytes }),
@@ -155,7 +153,7 @@ impl From<HistogramRequest> for wire::ingest::HistogramRequest {
         Self {
             selection: Some(request.selection.into()),
             minutes_per_cell: request.minutes_per_cell.get(),
-            tombstones_known: to_tombstone_ids(&request.tombstones_known),
+            deletes_known: to_delete_ids(&request.deletes_known),
             labels: Some(request.labels.into()),
         }
     }
@@ -168,7 +166,7 @@ impl TryFrom<wire::ingest::HistogramRequest> for HistogramRequest {
         Ok(Self {
             selection: required("selection", request.selection)?,
             minutes_per_cell: minutes_per_cell(request.minutes_per_cell)?,
-            tombstones_known: tombstone_ids("tombstones_known", &request.tombstones_known)?,
+            deletes_known: delete_ids("deletes_known", &request.deletes_known)?,
             labels: request.labels.map(Into::into).unwrap_or_default(),
         })
     }
@@ -195,7 +193,7 @@ impl From<ReadHead> for wire::ingest::ReadHead {
             ring_digest: head.ring_digest.0,
             wal_position: head.wal_position.0,
             handed_over: to_list(head.handed_over),
-            tombstones_applied: to_tombstone_ids(&head.tombstones_applied),
+            deletes_applied: to_delete_ids(&head.deletes_applied),
             comparisons: to_list(head.comparisons),
             warnings: head.warnings,
         }
@@ -211,88 +209,9 @@ impl TryFrom<wire::ingest::ReadHead> for ReadHead {
             ring_digest: RingDigest(head.ring_digest),
             wal_position: WalPosition(head.wal_position),
             handed_over: list("handed_over", head.handed_over)?,
-            tombstones_applied: tombstone_ids("tombstones_applied", &head.tombstones_applied)?,
+            deletes_applied: delete_ids("deletes_applied", &head.deletes_applied)?,
             comparisons: list("comparisons", head.comparisons)?,
             warnings: head.warnings,
         })
-    }
-}
-
-impl From<Part<ReadHead, ReadBatch>> for wire::ingest::ReadPart {
-    fn from(part: Part<ReadHead, ReadBatch>) -> Self {
-        use wire::ingest::read_part::Part as Wire;
-        let part = match part {
-            Part::Head(head) => Wire::Head(head.into()),
-            Part::Body(ReadBatch::Rows(batch)) => Wire::Batch(batch.into()),
-            Part::Body(ReadBatch::Chunks(batch)) => {
-                Wire::Chunks(wire::ingest::ChunkBatch { plan: Some(batch.plan.into()), pages: batch.pages })
-            }
-        };
-        Self { part: Some(part) }
-    }
-}
-
-impl TryFrom<wire::ingest::ReadPart> for Part<ReadHead, ReadBatch> {
-    type Error = InvalidMessage;
-
-    fn try_from(part: wire::ingest::ReadPart) -> Result<Self, InvalidMessage> {
-        use wire::ingest::read_part::Part as Wire;
-        match part.part.ok_or_else(|| missing("part"))? {
-            Wire::Head(head) => required("head", Some(head)).map(Part::Head),
-            Wire::Batch(batch) => required("batch", Some(batch)).map(ReadBatch::Rows).map(Part::Body),
-            Wire::Chunks(wire::ingest::ChunkBatch { plan, pages }) => {
-                let plan: PlannedSegment = required("chunks.plan", plan)?;
-                if plan.pages().count() != pages.len() {
-                    return Err(InvalidMessage::new("chunks.pages", "their number differs from the plan"));
-                }
-                Ok(Part::Body(ReadBatch::Chunks(Box::new(ChunkBatch { plan, pages }))))
-            }
-        }
-    }
-}
-
-impl From<Part<ReadHead, TextBatch>> for wire::ingest::LabelsPart {
-    fn from(part: Part<ReadHead, TextBatch>) -> Self {
-        use wire::ingest::labels_part::Part as Wire;
-        let part = match part {
-            Part::Head(head) => Wire::Head(head.into()),
-            Part::Body(batch) => Wire::Batch(batch.into()),
-        };
-        Self { part: Some(part) }
-    }
-}
-
-impl TryFrom<wire::ingest::LabelsPart> for Part<ReadHead, TextBatch> {
-    type Error = InvalidMessage;
-
-    fn try_from(part: wire::ingest::LabelsPart) -> Result<Self, InvalidMessage> {
-        use wire::ingest::labels_part::Part as Wire;
-        match part.part.ok_or_else(|| missing("part"))? {
-            Wire::Head(head) => required("head", Some(head)).map(Part::Head),
-            Wire::Batch(batch) => Ok(Part::Body(batch.into())),
-        }
-    }
-}
-
-impl From<Part<ReadHead, HistogramBatch>> for wire::ingest::HistogramPart {
-    fn from(part: Part<ReadHead, HistogramBatch>) -> Self {
-        use wire::ingest::histogram_part::Part as Wire;
-        let part = match part {
-            Part::Head(head) => Wire::Head(head.into()),
-            Part::Body(batch) => Wire::Batch(batch.into()),
-        };
-        Self { part: Some(part) }
-    }
-}
-
-impl TryFrom<wire::ingest::HistogramPart> for Part<ReadHead, HistogramBatch> {
-    type Error = InvalidMessage;
-
-    fn try_from(part: wire::ingest::HistogramPart) -> Result<Self, InvalidMessage> {
-        use wire::ingest::histogram_part::Part as Wire;
-        match part.part.ok_or_else(|| missing("part"))? {
-            Wire::Head(head) => required("head", Some(head)).map(Part::Head),
-            Wire::Batch(batch) => required("batch", Some(batch)).map(Part::Body),
-        }
     }
 }

@@ -16,7 +16,7 @@ use crate::{CallContext, CallError, StreamResponse, TenantContext};
 /// implementation.
 #[async_trait]
 pub trait Ingester: Send + Sync {
-    /// When this returns, accepted streams are in the node's WAL, fsynced unless the response says otherwise.
+    /// When this returns, accepted streams are in the node's WAL, and fsynced if `ingester.wal.sync` is `always`.
     async fn append(
         &self,
         context: TenantContext,
@@ -55,8 +55,9 @@ pub trait Ingester: Send + Sync {
     async fn estimate(&self, context: TenantContext, request: EstimateRequest)
     -> Result<Estimate, CallError>;
 
-    /// Cuts and uploads the rows that the request selects.
+    /// Flushes and uploads the rows that the request selects.
     async fn flush(&self, context: CallContext, request: FlushRequest) -> Result<FlushResponse, CallError>;
 
+    /// Tells how old the data on the node's disks is.
     async fn state(&self, context: CallContext) -> Result<StateResponse, CallError>;
 }

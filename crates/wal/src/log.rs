@@ -1,31 +1,23 @@
-//! Handle of a running log: a bounded queue of records, and their outcomes in order.
+//! Handle of a running log: appends records, and returns their outcomes in order.
 
-use std::collections::VecDeque;
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use larch_runtime::Scope;
-use tokio::sync::{Notify, mpsc, watch};
+use tokio::sync::mpsc;
 
 use crate::error::{AppendError, FullReason};
-use crate::frame::{HEADER_BYTES, MAX_RECORD_BYTES};
 use crate::metrics::LogMetrics;
 use crate::position::Position;
+use crate::queue::{Outcome, Shared};
 use crate::settings::LogSettings;
 use crate::task::{self, EndGuard};
-use crate::writer::{LogFile, Requests, Writer};
-
-/// Bounds of a batch, whose records are written and synced together. Larger batches would delay their first record.
-const BATCH_BYTES: u64 = 8 << 20;
-const BATCH_RECORDS: usize = 8192;
+use crate::writer::{LogFile, Writer};
 
 /// Written batches whose outcomes the owner has not received yet. The writer works on one more.
 const WRITTEN_BATCHES: usize = 2;
-
-/// Token of an appended record, and its position or the reason for its rejection.
-pub type Outcome<T> = (T, Result<Position, AppendError>);
 
 /// Appends records. Clones share the same log.
 pub struct Log<T>(Arc<Shared<T>>);
@@ -34,43 +26,6 @@ pub struct Log<T>(Arc<Shared<T>>);
 #[derive(Debug)]
 pub struct Outcomes<T>(mpsc::Receiver<Vec<Outcome<T>>>);
 
-pub(crate) struct Shared<T> {
-    settings: LogSettings,
-    pub(crate) metrics: LogMetrics,
-    state: Mutex<State<T>>,
-    pub(crate) wake: Notify,
-    ended: watch::Sender<bool>,
-}
-
-struct State<T> {
-    waiting: VecDeque<QueuedRecord<T>>,
-    /// Size and number of the records that are queued or being written.
-    bytes: u64,
-    records: usize,
-    closed: bool,
-    requests: Requests,
-    files: Vec<LogFile>,
-    disk_full: Option<FullReason>,
-    is_deleted: bool,
-}
-
-struct QueuedRecord<T> {
-    record: Bytes,
-    token: T,
-    is_reserved: bool,
-}
-
-/// Records for the writer.
-pub(crate) struct Batch<T> {
-    pub(crate) records: Vec<Bytes>,
-    /// The flag is set for reserved records.
-    pub(crate) tokens: Vec<(T, bool)>,
-    pub(crate) has_reserved: bool,
-    bytes: u64,
-    /// The log accepts no more records.
-    pub(crate) closed: bool,
-}
-
 impl<T: Send + 'static> Log<T> {
     pub(crate) fn start(
         scope: &Scope,
@@ -78,23 +33,7 @@ impl<T: Send + 'static> Log<T> {
         metrics: LogMetrics,
         writer: Writer,
     ) -> (Self, Outcomes<T>) {
-        let state = State {
-            waiting: VecDeque::new(),
-            bytes: 0,
-            records: 0,
-            closed: false,
-            requests: Requests::default(),
-            files: Vec::new(),
-            disk_full: None,
-            is_deleted: false,
-        };
-        let shared = Shared {
-            settings,
-            metrics,
-            state: Mutex::new(state),
-            wake: Notify::new(),
-            ended: watch::Sender::new(false),
-        };
+        let shared = Shared::new(settings, metrics);
         shared.update(&writer);
         let shared = Arc::new(shared);
         let (sender, receiver) = mpsc::channel(WRITTEN_BATCHES);
@@ -108,65 +47,51 @@ impl<T> Log<T> {
     /// Queues a record, or returns the token with an error. The outcome arrives through [`Outcomes`] with the token. If
     /// the log ends earlier, the token is dropped.
     pub fn append(&self, record: impl Into<Bytes>, token: T) -> Result<(), (AppendError, T)> {
-        self.enqueue(record.into(), token, false)
+        self.0.enqueue(record.into(), token, false)
     }
 
     /// Like [`Log::append`], for records that help to free space, such as flushes. They can use the reserved part of
     /// the budget and of the disk. Other copies of the data are deleted because of them, so they are synced in all
     /// modes.
     pub fn append_reserved(&self, record: impl Into<Bytes>, token: T) -> Result<(), (AppendError, T)> {
-        self.enqueue(record.into(), token, true)
-    }
-
-    fn enqueue(&self, record: Bytes, token: T, is_reserved: bool) -> Result<(), (AppendError, T)> {
-        let mut state = self.0.state();
-        if let Err(error) = self.0.admit(&state, record.len(), is_reserved) {
-            return Err((error, token));
-        }
-        state.bytes += frame_bytes(&record);
-        state.records += 1;
-        self.0.metrics.waiting.set(to_gauge(state.bytes));
-        state.waiting.push_back(QueuedRecord { record, token, is_reserved });
-        drop(state);
-        self.0.wake.notify_one();
-        Ok(())
+        self.0.enqueue(record.into(), token, true)
     }
 
     /// Declares that all records before a position are unnecessary. Files without others are removed soon.
     pub fn release(&self, before: Position) {
-        let mut state = self.0.state();
-        state.requests.released = state.requests.released.max(before);
-        drop(state);
+        let mut queue = self.0.queue.lock();
+        queue.requests.released = queue.requests.released.max(before);
+        drop(queue);
         self.0.wake.notify_one();
     }
 
     /// Starts a new file soon, so that the newest one can be removed when its records are released.
     pub fn rotate(&self) {
-        let mut state = self.0.state();
-        let newest = state.files.last().filter(|newest| newest.end > newest.first);
-        state.requests.ending = newest.map(|newest| newest.first);
-        drop(state);
+        let mut queue = self.0.queue.lock();
+        let newest = queue.files.last().filter(|newest| newest.end > newest.first);
+        queue.requests.ending = newest.map(|newest| newest.first);
+        drop(queue);
         self.0.wake.notify_one();
     }
 
     /// All files, oldest first.
     pub fn files(&self) -> Vec<LogFile> {
-        self.0.state().files.clone()
+        self.0.queue.lock().files.clone()
     }
 
     pub fn used_bytes(&self) -> u64 {
-        self.0.state().used()
+        self.0.queue.lock().used()
     }
 
     /// The reason for which only reserved records are accepted, if that is so.
     pub fn full(&self) -> Option<FullReason> {
-        let state = self.0.state();
-        self.0.full(&state, 1, false)
+        let queue = self.0.queue.lock();
+        self.0.full(&queue, 1, false)
     }
 
     /// Whether somebody deleted or moved the files while they were open. Only reserved records are accepted then.
     pub fn is_deleted(&self) -> bool {
-        self.0.state().is_deleted
+        self.0.queue.lock().is_deleted
     }
 
     /// Duration of the running disk operation. A node with a slow disk should report it.
@@ -195,131 +120,6 @@ impl<T> Outcomes<T> {
     pub async fn next(&mut self) -> Option<Vec<Outcome<T>>> {
         self.0.recv().await
     }
-}
-
-impl<T> Shared<T> {
-    /// The holder must neither await nor panic.
-    fn state(&self) -> MutexGuard<'_, State<T>> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn admit(&self, state: &State<T>, bytes: usize, is_reserved: bool) -> Result<(), AppendError> {
-        if state.closed {
-            return Err(AppendError::Closed);
-        }
-        if state.is_deleted && !is_reserved {
-            return Err(AppendError::Deleted);
-        }
-        if bytes > MAX_RECORD_BYTES {
-            return Err(AppendError::TooLarge { bytes });
-        }
-        if let Some(full) = self.full(state, bytes, is_reserved) {
-            return Err(AppendError::Full(full));
-        }
-        let too_many = state.records >= self.settings.queue_records;
-        // An empty queue accepts a record of any length.
-        let too_much = state.records > 0 && state.bytes + bytes as u64 > self.settings.queue_bytes;
-        if too_many || too_much {
-            return Err(AppendError::Busy { bytes: state.bytes, records: state.records });
-        }
-        Ok(())
-    }
-
-    fn full(&self, state: &State<T>, bytes: usize, is_reserved: bool) -> Option<FullReason> {
-        if !is_reserved && state.disk_full.is_some() {
-            return state.disk_full;
-        }
-        let limit = self.settings.budget_limit(is_reserved)?;
-        let used = state.used() + state.bytes;
-        (used + bytes as u64 > limit).then_some(FullReason::Budget { used, limit })
-    }
-
-    pub(crate) fn requests(&self) -> Requests {
-        self.state().requests
-    }
-
-    /// Rejects new records from now on.
-    pub(crate) fn close(&self) {
-        self.state().closed = true;
-        self.wake.notify_one();
-    }
-
-    /// The next batch. Empty if no record is queued.
-    pub(crate) fn take(&self) -> Batch<T> {
-        let mut state = self.state();
-        let mut batch = Batch {
-            records: Vec::new(),
-            tokens: Vec::new(),
-            has_reserved: false,
-            bytes: 0,
-            closed: state.closed,
-        };
-        while let Some(waiting) = state.waiting.front() {
-            let bytes = frame_bytes(&waiting.record);
-            let many = batch.records.len() >= BATCH_RECORDS || batch.bytes + bytes > BATCH_BYTES;
-            if many && !batch.records.is_empty() {
-                break;
-            }
-            let Some(QueuedRecord { record, token, is_reserved }) = state.waiting.pop_front() else { break };
-            batch.records.push(record);
-            batch.tokens.push((token, is_reserved));
-            batch.has_reserved |= is_reserved;
-            batch.bytes += bytes;
-        }
-        batch
-    }
-
-    /// Removes a written or rejected batch from the queue's totals.
-    pub(crate) fn finish_batch(&self, bytes: u64, records: usize, writer: &Writer) {
-        let mut state = self.state();
-        state.bytes -= bytes;
-        state.records -= records;
-        self.metrics.waiting.set(to_gauge(state.bytes));
-        drop(state);
-        self.update(writer);
-    }
-
-    /// Publishes the state of the writer.
-    pub(crate) fn update(&self, writer: &Writer) {
-        let files = writer.files();
-        let mut state = self.state();
-        state.files = files;
-        state.disk_full = writer.full();
-        state.is_deleted = writer.is_deleted();
-        self.metrics.files.set(to_gauge(state.files.len() as u64));
-        self.metrics.size.set(to_gauge(state.used()));
-    }
-
-    /// Called when the writer has ended.
-    pub(crate) fn end(&self) {
-        let mut state = self.state();
-        state.closed = true;
-        let waiting = std::mem::take(&mut state.waiting);
-        drop(state);
-        // Dropping a token can run any code, so the lock is released first.
-        drop(waiting);
-        self.ended.send_replace(true);
-    }
-}
-
-impl<T> State<T> {
-    fn used(&self) -> u64 {
-        self.files.iter().map(|file| file.bytes).sum()
-    }
-}
-
-impl<T> Batch<T> {
-    pub(crate) fn bytes(&self) -> u64 {
-        self.bytes
-    }
-}
-
-fn frame_bytes(record: &Bytes) -> u64 {
-    (HEADER_BYTES + record.len()) as u64
-}
-
-fn to_gauge(number: u64) -> i64 {
-    i64::try_from(number).unwrap_or(i64::MAX)
 }
 
 impl<T> Clone for Log<T> {

@@ -21,16 +21,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use larch_launch::{Frame, Service};
 use larch_proto::{
-    AppendEntry, AppendRequest, AppendStream, CountedLabels, FlushRequest, HistogramRequest, ReplicaSet,
-    Selection,
+    AppendEntry, AppendRequest, AppendStream, CountedLabels, FlushRequest, HistogramRequest, Selection,
 };
 use larch_rpc::{CallContext, CallError, Deadline, Ingester, TenantContext};
 use larch_runtime::Scope;
 use larch_store::NewDelete;
 use larch_testkit::sim::{SimDir, Trace, World, run, run_into};
-use larch_types::{
-    ByteSize, ErrorKind, NodeId, PushStamp, RequestId, Span, TenantId, Timestamp, TraceContext,
-};
+use larch_types::{ByteSize, ErrorKind, PushStamp, RequestId, Span, TenantId, Timestamp, TraceContext};
 use larch_wal::Dir;
 
 use keeping::{Census, Keeper};
@@ -278,7 +275,7 @@ impl History {
         let request = HistogramRequest {
             selection,
             minutes_per_cell: std::num::NonZeroU32::MIN,
-            tombstones_known: vec![id],
+            deletes_known: vec![id],
             labels: CountedLabels::default(),
         };
         let known = self.ingester().histogram(context(&tenant(of)), request).await;
@@ -462,8 +459,12 @@ impl History {
         self.query_all().await;
         // The handover of uploaded segments has ended.
         self.world.env.sleep(Duration::from_secs(2400)).await;
-        let state = self.ingester().state(call()).await.expect("an ingester");
-        assert_eq!((state.uploads_waiting, state.rows), (0, 0));
+        let metrics = &self.life.as_ref().expect("an ingester").frame.metrics;
+        let metrics = metrics.encode(larch_telemetry::Format::Prometheus);
+        for name in ["loki_ingester_flush_queue_length ", "loki_ingester_memory_chunks "] {
+            let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.parse::<f64>().ok());
+            assert_eq!(value, Some(0.0), "{name}");
+        }
         self.query_all().await;
         // Starting new readers is slow, so only some histories do it.
         if self.below(8) > 0 {
@@ -516,8 +517,6 @@ fn request(number: u128, rows: &[Row]) -> AppendRequest {
             let labels = labels.to_owned();
             streams.push(AppendStream {
                 labels,
-                write_shard: None,
-                replica_set: 0,
                 entries: Vec::new(),
                 policy: String::new(),
                 write_shards: 0,
@@ -532,12 +531,7 @@ fn request(number: u128, rows: &[Row]) -> AppendRequest {
             level: None,
         });
     }
-    AppendRequest {
-        stamp: PushStamp(number),
-        replica_sets: vec![ReplicaSet { nodes: vec![NodeId::from_u128(1)] }],
-        levels: Vec::new(),
-        streams,
-    }
+    AppendRequest { stamp: PushStamp(number), levels: Vec::new(), streams }
 }
 
 /// Returns one of a few random lines that do not compress, so that it can be pushed again.

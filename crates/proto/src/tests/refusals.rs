@@ -1,13 +1,14 @@
 //! Valid messages with a single invalid field.
 
 use bytes::Bytes;
+use larch_types::NodeId;
 
-use super::dice::Dice;
+use super::random::Random;
 use super::samples;
 use crate::{
-    AppendRequest, Assignment, FlushRequest, HistogramBatch, HistogramRequest, InvalidMessage, LabelsRequest,
-    Member, Part, PatternsRequest, PlanHead, PlannedSegment, PullRequest, ReadHead, ReadRequest, ReportPart,
-    RowBatch, SegmentEntry, TextBatch,
+    AppendRequest, Assignment, Attempt, AttemptId, FlushRequest, HistogramBatch, HistogramRequest,
+    InvalidMessage, LabelsRequest, Part, PatternsRequest, PlanHead, PlannedSegment, PullRequest, ReadHead,
+    ReadRequest, ReportPart, RowBatch, SegmentEntry, TextBatch,
 };
 use crate::{ReadBatch, wire};
 
@@ -27,9 +28,9 @@ where
 
 const MISSING: &str = "missing, or of an unknown kind";
 
-/// Dice for messages in which all lists have items and all options are set.
-fn full() -> Dice<'static> {
-    Dice::new(&[3; 4000])
+/// Choices for messages in which all lists have items and all options are set.
+fn full() -> Random<'static> {
+    Random::new(&[3; 4000])
 }
 
 #[test]
@@ -38,16 +39,6 @@ fn append() {
         check::<_, AppendRequest>(samples::append_request(&mut full()), spoil, want);
     };
     check(|m| m.push_stamp = Bytes::from_static(b"x"), "push_stamp: 1 bytes, expected 16");
-    check(|m| m.replica_sets[1].node_ids.clear(), "replica_sets[1].node_ids: 0 nodes, expected 1 to 16");
-    check(
-        |m| m.replica_sets[0].node_ids = vec![Bytes::from_static(&[0; 16]); 17],
-        "replica_sets[0].node_ids: 17 nodes, expected 1 to 16",
-    );
-    check(
-        |m| m.replica_sets[0].node_ids[2] = Bytes::new(),
-        "replica_sets[0].node_ids[2]: 0 bytes, expected 16",
-    );
-    check(|m| m.streams[2].replica_set = 4, "streams[2].replica_set: index 4 in a list of 4");
     check(|m| m.streams[1].entries[1].level = Some(9), "streams[1].entries[1].level: index 9 in a list of 4");
     check(
         |m| m.streams[0].entries[1].metadata[2].value = Bytes::from_static(b"\xff"),
@@ -65,7 +56,7 @@ fn read() {
     check(|m| m.direction = 0, &missing("direction"));
     check(|m| m.direction = 7, &missing("direction"));
     check(|m| m.needles[1].any_of.clear(), "needles[1].any_of: no alternatives");
-    check(|m| m.tombstones_known[2] = Bytes::new(), "tombstones_known[2]: 0 bytes, expected 16");
+    check(|m| m.deletes_known[2] = Bytes::new(), "deletes_known[2]: 0 bytes, expected 16");
     let selection = |m: &mut wire::ingest::ReadRequest| m.selection.take().unwrap();
     check(
         |m| m.selection.as_mut().unwrap().any_of[0].matchers[1].op = 0,
@@ -198,8 +189,8 @@ fn segments() {
 #[test]
 fn pieces() {
     let piece = |seed: &[u8]| {
-        let mut dice = Dice::new(seed);
-        match samples::assignment(&mut dice) {
+        let mut random = Random::new(seed);
+        match samples::assignment(&mut random) {
             Assignment::Piece(piece) => *piece,
             Assignment::Cancel(_) => panic!("the seed must yield a piece"),
         }
@@ -222,7 +213,25 @@ fn pieces() {
 }
 
 #[test]
-fn results_and_members() {
+fn attempts() {
+    let check = |spoil: fn(&mut Vec<Bytes>), want: &str| {
+        let attempt = Attempt {
+            id: AttemptId { sequence: 1, number: 2 },
+            primary: NodeId::from_u128(3),
+            backups: vec![NodeId::from_u128(4), NodeId::from_u128(5)],
+            primaries: 1,
+            rows: Bytes::new(),
+        };
+        let spoil = |m: &mut wire::ingest::Attempt| spoil(&mut m.replicas.as_mut().unwrap().node_ids);
+        check(attempt, spoil, want);
+    };
+    check(Vec::clear, "replicas.node_ids: 0 nodes, expected 1 to 16");
+    check(|ids| *ids = vec![ids[0].clone(); 17], "replicas.node_ids: 17 nodes, expected 1 to 16");
+    check(|ids| ids[2] = Bytes::new(), "replicas.node_ids[2]: 0 bytes, expected 16");
+}
+
+#[test]
+fn results() {
     let series = |steps: Vec<u32>, values: Vec<f64>, remainders: Vec<f64>| {
         let series = wire::query::SampleSeries { labels: Vec::new(), steps, values, remainders };
         let batch = wire::query::SampleBatch { series: vec![series] };
@@ -240,24 +249,4 @@ fn results_and_members() {
     ] {
         assert_eq!(bad, Err(format!("invalid message: samples.series[0].{field}")));
     }
-    let check = |spoil: fn(&mut wire::ring::Member), want: &str| {
-        check::<_, Member>(samples::member(&mut full()), spoil, want);
-    };
-    check(|m| m.tokens = vec![2, 1], "tokens: not ascending");
-    check(|m| m.tokens = vec![1, 1], "tokens: not ascending");
-    check(|m| m.state = 0, &format!("state: {MISSING}"));
-    check(|m| m.roles = vec![0, 99], &format!("roles: {MISSING}"));
-    check(
-        |m| m.grpc_address = "nowhere".into(),
-        r#"grpc_address: not an address, expected host:port: "nowhere""#,
-    );
-}
-
-/// Roles of newer versions do not hide the known ones.
-#[test]
-fn unknown_roles_are_ignored() {
-    let good = samples::member(&mut full());
-    let mut message = wire::ring::Member::from(good.clone());
-    message.roles.push(99);
-    assert_eq!(Member::try_from(message), Ok(good));
 }

@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 use std::future::pending;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -11,16 +11,17 @@ use bytes::Bytes;
 use futures_util::stream::{StreamExt, iter, once};
 use larch_proto::{
     AppendRequest, AppendResponse, Assignment, Estimate, EstimateRequest, Failure, FlushRequest,
-    FlushResponse, HistogramBatch, HistogramRequest, LabelsRequest, Load, Member, MemberState, PatternBatch,
-    PatternsRequest, Piece, PieceId, PieceTenant, PlanEstimateRequest, PlanHead, PlanHistogramRequest,
-    PlanLabelsRequest, PlanRequest, PlannedSegment, PullRequest, Question, ReadBatch, ReadHead, ReadRequest,
-    ReportHead, ReportResponse, ResultPart, RingDigest, Role, Row, RowBatch, StateResponse, StreamOutcome,
-    SubscribeRequest, TailEvent, TailStart, TextBatch, WalPosition,
+    FlushResponse, HistogramBatch, HistogramRequest, LabelsRequest, PatternBatch, PatternsRequest, Piece,
+    PieceId, PieceTenant, PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest,
+    PlanRequest, PlannedSegment, PullRequest, Question, ReadBatch, ReadHead, ReadRequest, ReportHead,
+    ReportResponse, ResultPart, RingDigest, Row, RowBatch, StateResponse, StreamOutcome, SubscribeRequest,
+    TailEvent, TailStart, TextBatch, WalPosition,
 };
 use larch_rpc::{
     CallContext, CallError, CallStream, Ingester, Planner, StreamResponse, Tail, TenantContext, WorkQueue,
 };
 use larch_types::{ErrorKind, NodeId, Timestamp};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::requests::segment_entry;
@@ -73,11 +74,11 @@ impl Drop for HangingCall {
 
 impl CallLog {
     pub(crate) fn calls(&self) -> Vec<String> {
-        self.calls.lock().unwrap().clone()
+        self.calls.lock().clone()
     }
 
     pub(crate) fn time_left(&self) -> Duration {
-        *self.time_left.lock().unwrap()
+        *self.time_left.lock()
     }
 
     pub(crate) async fn wait_hanging(&self, count: u64) {
@@ -119,8 +120,8 @@ impl Echo {
     /// Records the call and returns everything received as text.
     async fn call(&self, context: CallContext, request: impl Debug) -> Result<String, CallError> {
         let text = format!("{:?} {:?} {request:?}", context.request, context.trace);
-        self.seen.calls.lock().unwrap().push(text.clone());
-        *self.seen.time_left.lock().unwrap() = context.deadline.time_left();
+        self.seen.calls.lock().push(text.clone());
+        *self.seen.time_left.lock() = context.deadline.time_left();
         match &self.script {
             Script::Fail(error) => Err(error.clone()),
             Script::Hang => {
@@ -195,7 +196,7 @@ fn read_head(text: &str) -> ReadHead {
         ring_digest: RingDigest(number(text)),
         wal_position: WalPosition(number(text)),
         handed_over: vec![segment_entry()],
-        tombstones_applied: Vec::new(),
+        deletes_applied: Vec::new(),
         warnings: vec!["ü".to_owned()],
     }
 }
@@ -203,7 +204,7 @@ fn read_head(text: &str) -> ReadHead {
 fn plan_head(text: &str) -> PlanHead {
     PlanHead {
         view_age: Duration::from_nanos(number(text)),
-        tombstones: Vec::new(),
+        deletes: Vec::new(),
         segments_in_range: number(text),
         chunks_in_range: 2,
         chunks_of_segments: 9,
@@ -236,9 +237,6 @@ impl Ingester for Echo {
         Ok(AppendResponse {
             node: node(),
             outcomes: vec![StreamOutcome::default(), StreamOutcome { refusal, ..StreamOutcome::default() }],
-            synced: true,
-            wal_position: WalPosition(number(&text)),
-            ring_digest: RingDigest(5),
         })
     }
 
@@ -292,37 +290,12 @@ impl Ingester for Echo {
 
     async fn flush(&self, context: CallContext, request: FlushRequest) -> Result<FlushResponse, CallError> {
         let text = self.call(context, request).await?;
-        Ok(FlushResponse { wal_position: WalPosition(number(&text)), segments: 7 })
+        Ok(FlushResponse { segments: number(&text) })
     }
 
     async fn state(&self, context: CallContext) -> Result<StateResponse, CallError> {
         let text = self.call(context, "state").await?;
-        let member = Member {
-            node: node(),
-            roles: vec![Role::Ingester, Role::Querier],
-            grpc_address: Some("[::1]:9095".parse().unwrap()),
-            http_address: None,
-            zone: "a".to_owned(),
-            state: MemberState::Stalled,
-            tokens: vec![1, u32::MAX],
-            load: Load { streams: 1, held_bytes: 2, taken_bytes_per_second: 3 },
-            ring_digest: RingDigest(u64::MAX),
-            started: Timestamp::MIN,
-            registered: Timestamp::MAX,
-            version: text,
-        };
-        Ok(StateResponse {
-            member,
-            wal_position: WalPosition(1),
-            wal_bytes: 2,
-            replaying: true,
-            tenants: 3,
-            streams: 4,
-            rows: 5,
-            raw_bytes: 6,
-            uploads_waiting: 7,
-            disk_age: Some(std::time::Duration::from_secs(8)),
-        })
+        Ok(StateResponse { node: node(), disk_age: Some(Duration::from_nanos(number(&text))) })
     }
 }
 
@@ -437,7 +410,7 @@ impl Tail for Echo {
         };
         let dropped =
             TailEvent::Dropped { rows: 3, examples: Vec::new(), position: WalPosition(number(&text)) };
-        let head = TailStart { node: node(), position: WalPosition(1), ring_digest: RingDigest(2) };
+        let head = TailStart { node: node(), position: WalPosition(1) };
         Ok(StreamResponse { head, body: self.body(vec![rows(1), dropped, rows(0)]) })
     }
 }

@@ -1,7 +1,5 @@
 //! Servers and clients that speak gRPC but violate Larch's protocol.
 
-use std::sync::Mutex;
-
 use async_trait::async_trait;
 use futures_util::stream::{BoxStream, StreamExt, iter, pending};
 use larch_proto::wire::ingest as wire;
@@ -13,6 +11,7 @@ use larch_proto::wire::query::{ReportHead, ReportPart as ReportMessage};
 use larch_proto::wire::types::TextBatch;
 use larch_rpc::{CallError, GrpcTransport, Transport};
 use larch_types::ErrorKind;
+use parking_lot::Mutex;
 use tonic::service::Routes;
 use tonic::{Code, Request, Response, Status};
 
@@ -33,14 +32,14 @@ impl Tail for ScriptedTail {
         &self,
         _: Request<wire::SubscribeRequest>,
     ) -> Result<Response<Self::SubscribeStream>, Status> {
-        let messages = self.messages.lock().unwrap().take();
+        let messages = self.messages.lock().take();
         messages.map(Response::new).ok_or_else(|| Status::unavailable("asked twice"))
     }
 }
 
 fn start() -> Option<Part> {
     let node_id = bytes::Bytes::from_static(&[7; 16]);
-    Some(Part::Start(wire::TailStart { node_id, wal_position: 1, ring_digest: 2 }))
+    Some(Part::Start(wire::TailStart { node_id, wal_position: 1 }))
 }
 
 fn dropped() -> Option<Part> {

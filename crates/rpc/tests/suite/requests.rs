@@ -7,13 +7,12 @@ use bytes::Bytes;
 use larch_proto::{
     AccessPolicy, AppendEntry, AppendRequest, AppendStream, Direction, EmbeddedLocation, EstimateRequest,
     FlushRequest, HistogramRequest, LabelSummary, LabelsQuery, LabelsRequest, Needle, NeedleGroup, Pair,
-    Partition, PatternsRequest, PlanScope, ReadRequest, ReplicaSet, SegmentEntry, Selection, Selector,
-    SubscribeRequest, TextBatch, WalPoint, WalPosition,
+    Partition, PatternsRequest, PlanScope, ReadRequest, SegmentEntry, Selection, Selector, SubscribeRequest,
+    TextBatch, WalPoint, WalPosition,
 };
 use larch_rpc::{CallContext, Deadline, TenantContext};
 use larch_types::{
-    DeleteRequestId, MatchOp, Matcher, NodeId, PushStamp, SegmentId, Span, StreamShard, Timestamp,
-    TraceContext, WriteShard,
+    DeleteRequestId, MatchOp, Matcher, NodeId, PushStamp, SegmentId, Span, StreamShard, Timestamp, TraceContext,
 };
 
 /// Deadline for tests that do not test deadlines: long enough for any machine.
@@ -50,7 +49,7 @@ fn needles() -> Vec<NeedleGroup> {
     vec![NeedleGroup { any_of: vec![needle] }]
 }
 
-fn tombstone() -> DeleteRequestId {
+fn delete() -> DeleteRequestId {
     DeleteRequestId::from_u128(u128::MAX)
 }
 
@@ -68,7 +67,7 @@ pub(crate) fn segment_entry() -> SegmentEntry {
         footer_bytes: 6,
         embedded: Some(EmbeddedLocation { add_id: 7, offset: 8 }),
         label_summaries: vec![LabelSummary { name: "app".into(), values: vec![String::new(), "a".into()] }],
-        tombstones_applied: vec![tombstone()],
+        deletes_applied: vec![delete()],
     }
 }
 
@@ -78,12 +77,9 @@ pub(crate) fn append(line: Bytes) -> AppendRequest {
         AppendEntry { timestamp: Timestamp::from_nanos(42), line, metadata, index: 4, level: Some(0) };
     AppendRequest {
         stamp: PushStamp(u128::MAX / 3),
-        replica_sets: vec![ReplicaSet { nodes: vec![NodeId::from_u128(1), NodeId::from_u128(2)] }],
         levels: vec!["info".into()],
         streams: vec![AppendStream {
             labels: r#"{app="a"}"#.into(),
-            write_shard: Some(WriteShard(2)),
-            replica_set: 0,
             entries: vec![entry],
             policy: "p".into(),
             write_shards: 3,
@@ -97,7 +93,7 @@ pub(crate) fn read() -> ReadRequest {
         needles: needles(),
         direction: Direction::Backward,
         limit: u64::MAX,
-        tombstones_known: vec![tombstone()],
+        deletes_known: vec![delete()],
         chunks: None,
     }
 }
@@ -110,7 +106,7 @@ pub(crate) fn histogram() -> HistogramRequest {
     HistogramRequest {
         selection: selection(),
         minutes_per_cell: NonZeroU32::MAX,
-        tombstones_known: vec![tombstone()],
+        deletes_known: vec![delete()],
         labels: larch_proto::CountedLabels::Only(["app".to_owned()].into()),
     }
 }
@@ -136,7 +132,7 @@ pub(crate) fn plan_scope() -> PlanScope {
         selection: selection(),
         announced: vec![segment_entry()],
         max_view_age: Duration::from_secs(300),
-        tombstones_known: vec![tombstone()],
+        deletes_known: vec![delete()],
     }
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use larch_membership::{Member, MemberState, ServiceKind, View};
-use larch_proto::{AppendRequest, AppendStream, Attempt, RefusalReason, ReplicaSet, pack_rows};
+use larch_proto::{AppendRequest, AppendStream, Attempt, RefusalReason, pack_rows};
 use larch_ring::{Candidate, quorum, shuffle_shard};
 use larch_rpc::{CallContext, CallError, Deadline, TenantContext};
 use larch_types::{ErrorKind, NodeId};
@@ -148,8 +148,7 @@ impl<'a> Delivery<'a> {
         };
         let replicas: Vec<Member> =
             nodes.iter().filter_map(|node| round.view.find(ServiceKind::Ingester, *node)).cloned().collect();
-        let replica_sets = vec![ReplicaSet { nodes: nodes.clone() }];
-        let request = AppendRequest { streams, replica_sets, ..self.head.clone() };
+        let request = AppendRequest { streams, ..self.head.clone() };
         if self.is_single_process(&round.view) {
             let outcomes = ingesters.append(&replicas[0], context, request).await?;
             return Ok(ShareResult { streams: Vec::new(), verdict: Ok(outcomes) });

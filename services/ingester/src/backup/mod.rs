@@ -10,7 +10,7 @@ mod compact;
 mod index;
 
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -23,10 +23,11 @@ use larch_wal::{
     AppendError, CopyError, Dir, Log, LogFile, LogMetrics, LogSettings, Outcomes, Position, Recovery,
     read_copy, read_records,
 };
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::log::last_before_start;
 use crate::record::{BackupRecord, decode_backup, encode_backup};
+use crate::shared::log::last_before_start;
 use index::Index;
 
 pub(crate) use index::{AttemptsByOwner, Owner};
@@ -90,13 +91,17 @@ impl BackupLog {
         Ok(backups)
     }
 
-    /// Stores a copy durably.
+    /// Returns when the copy is durable and in the index. Only then may it count for a quorum, because an adoption
+    /// finds copies through the index.
     pub(crate) async fn keep(&self, tenant: TenantId, attempt: Attempt) -> Result<(), CallError> {
         let record = BackupRecord::Copy { tenant, attempt };
         self.write(encode_backup(&record), Some(record)).await
     }
 
     /// Discards copies, and names the segments with their rows instead.
+    ///
+    /// One record does both, so that each row is always either kept or named. The primary may die right after its
+    /// upload, while planners still use a view of the catalog from before it.
     pub(crate) async fn settle(&self, settlements: &[Settlement]) -> Result<(), CallError> {
         for settlements in settlements.chunks(RECORDS_AT_ONCE) {
             let mut writes = Vec::with_capacity(settlements.len());
@@ -114,12 +119,12 @@ impl BackupLog {
 
     /// The unsettled attempts of some primaries.
     pub(crate) fn select(&self, is_wanted: impl Fn(NodeId) -> bool) -> AttemptsByOwner {
-        self.index().select(is_wanted)
+        self.index.lock().select(is_wanted)
     }
 
     /// Removes the attempts that are settled or adopted by now. Returns whether any are left.
     pub(crate) fn retain_unsettled(&self, attempts: &mut AttemptsByOwner) -> bool {
-        self.index().retain_unsettled(attempts).is_some()
+        self.index.lock().retain_unsettled(attempts).is_some()
     }
 
     pub(crate) fn has_files_before(&self, position: Position) -> bool {
@@ -128,7 +133,8 @@ impl BackupLog {
 
     /// Recently settled segments that may have rows from `start` on and before `end`.
     pub(crate) fn segments(&self, tenant: &TenantId, start: Timestamp, end: Timestamp) -> Vec<SegmentEntry> {
-        self.index()
+        self.index
+            .lock()
             .segments(tenant)
             .filter(|entry| entry.first < end && start <= entry.last)
             .cloned()
@@ -136,23 +142,23 @@ impl BackupLog {
     }
 
     pub(crate) fn report_segments(&self, report: &mut NodeReport) {
-        let index = self.index();
+        let index = self.index.lock();
         for tenant in index.tenants_with_segments() {
             report.add_uploads(tenant, index.segments(tenant).cloned());
         }
     }
 
     pub(crate) fn forget_segments(&self, max_age: Duration) {
-        self.index().forget_segments(self.env.clock.monotonic(), max_age);
+        self.index.lock().forget_segments(self.env.clock.monotonic(), max_age);
     }
 
     /// Position of the last durable record.
     pub(crate) fn last_record(&self) -> WalPosition {
-        self.replayed.max(WalPosition(self.index().applied().0))
+        self.replayed.max(WalPosition(self.index.lock().applied().0))
     }
 
     pub(crate) fn unsettled_bytes(&self) -> u64 {
-        self.index().unsettled_bytes()
+        self.index.lock().unsettled_bytes()
     }
 
     pub(crate) fn used_bytes(&self) -> u64 {
@@ -193,7 +199,7 @@ impl BackupLog {
     /// Updates the index in the order of the log, even if the callers have gone.
     async fn apply_committed(self: Arc<Self>, mut outcomes: Outcomes<Waiter>) {
         while let Some(batch) = outcomes.next().await {
-            let (mut index, now) = (self.index(), self.env.clock.monotonic());
+            let (mut index, now) = (self.index.lock(), self.env.clock.monotonic());
             for (Waiter { record, answer }, result) in batch {
                 drop(answer.send(result.map(|position| index.apply(position, record, now))));
             }
@@ -210,7 +216,7 @@ impl BackupLog {
         let read = move || {
             let mut records = Vec::new();
             let mut visit = |position, bytes| {
-                let is_wanted = |record: &_| filter(record) && this.index().needs(position, record);
+                let is_wanted = |record: &_| filter(record) && this.index.lock().needs(position, record);
                 records.extend(decode_backup(bytes).ok().filter(is_wanted));
             };
             // The node has changed its id because of old damage. New damage must stay until a restart does the same.
@@ -227,10 +233,6 @@ impl BackupLog {
         let records = self.env.compute(read).await.map_err(unreadable)?;
         records.map_err(unreadable)
     }
-
-    fn index(&self) -> MutexGuard<'_, Index> {
-        self.index.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 /// Blocks.
@@ -241,7 +243,9 @@ fn replay(
     env: &Env,
 ) -> Result<ReplayedLog, StartError> {
     let mut recovery = Recovery::open(dir, settings, env, metrics).map_err(replay_failed)?;
-    let (mut index, mut is_damaged, now) = (Index::default(), false, env.clock.monotonic());
+    let now = env.clock.monotonic();
+    let mut index = Index::default();
+    let mut is_damaged = false;
     let stats = recovery.replay(|position, bytes| {
         let record = decode_backup(Bytes::copy_from_slice(bytes));
         is_damaged |= record.is_err();

@@ -6,7 +6,7 @@
 //! | `peers` | exchanges rosters with other ingesters, joins, and fences lost nodes |
 //! | `comparison` | finds out whether the disk has kept all writes over a restart |
 //! | `departure` | secures the rows of nodes that are lost or leave |
-//! | `stops` | records clean stops in the bucket, and ends nodes that cannot have the only copy of a row |
+//! | `stops` | records clean stops in the bucket, and removes nodes that cannot have the only copy of a row |
 //! | `copies` | settles attempts as a primary, and adopts or frees them as a backup |
 
 mod comparison;
@@ -20,41 +20,42 @@ mod stops;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::pin::pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::select;
 use larch_launch::Frame;
 use larch_membership::{MemberState, ServiceKind};
 use larch_proto::{Attempt, LogProgress, NodeStatus};
-use larch_ring::{NodeInfo, NodeState, Roster, quorum};
+use larch_ring::{NodeInfo, Roster, RosterState, quorum};
 use larch_rpc::{CallContext, CallError};
 use larch_runtime::{Scope, StartError};
 use larch_store::{NodeRegistry, RegistryError};
 use larch_types::{Address, ErrorKind, Monotonic, NodeId};
 use larch_wal::{LogMetrics, LogSettings, SyncMode};
+use parking_lot::Mutex;
 use tracing::warn;
 
 use crate::backup::BackupLog;
 use crate::flush::Flusher;
 use crate::settings::IngesterSettings;
-use crate::shared::Shared;
+use crate::shared::{Shared, spawn_until_cancelled};
 use crate::upload::Uploader;
 use crate::write::Writer;
 use comparison::Comparisons;
-use identity::{Identity, StartFacts};
+use identity::{NodeIdentity, StartConditions};
 
 pub(crate) use metrics::ClusterMetrics;
 
 /// After this time, a running disk call means that the disk hangs. Distributors then skip the node.
-pub(crate) const STALLED_AFTER: Duration = Duration::from_secs(2);
+const STALLED_AFTER: Duration = Duration::from_secs(2);
 
 /// Timeout of small calls to other ingesters. They may include a sync of the disk.
 const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Enough for three requests to a cloud store. A single process waits no longer, because nobody serves meanwhile.
-const SINGLE_PATIENCE: Duration = Duration::from_millis(500);
+const SINGLE_STORE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// How often the node checks its disks and its backup log, and how often it asks the others while it takes writes.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
@@ -79,7 +80,7 @@ pub(crate) struct Cluster {
     settings: IngesterSettings,
     parts: Parts,
     pub(crate) backups: Arc<BackupLog>,
-    identity: Arc<Identity>,
+    identity: Arc<NodeIdentity>,
     comparisons: Comparisons,
     registry: NodeRegistry,
     /// Members that do not answer, each with the time of its first failure.
@@ -121,7 +122,7 @@ impl Cluster {
         let backups = BackupLog::open(dir, log, log_metrics, &frame.env, &parts.scope).await?;
         let process = frame.members.own_process();
         let progress = LogProgress { main: parts.shared.log.last_record(), backup: backups.last_record() };
-        let facts = StartFacts {
+        let start = StartConditions {
             progress,
             info: NodeInfo {
                 name: process.name.clone(),
@@ -133,7 +134,7 @@ impl Cluster {
             boot: std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default(),
             syncs_always,
         };
-        let identity = Identity::open(Arc::clone(&parts.shared), facts).await;
+        let identity = NodeIdentity::open(Arc::clone(&parts.shared), start).await;
         let identity = identity.map_err(|error| StartError::caused_by("restore the node's id", error))?;
         Ok(Arc::new(Self {
             frame: frame.clone(),
@@ -157,13 +158,14 @@ impl Cluster {
             self.parts.flusher.request_flush();
         }
         self.publish();
-        self.spawn("ingester-publish", Arc::clone(self).publish_changes());
-        self.spawn("ingester-resume", stops::run(Arc::clone(self)));
-        self.spawn("ingester-peers", peers::run(Arc::clone(self)));
-        self.spawn("ingester-register", peers::stay_registered(Arc::clone(self)));
-        self.spawn("ingester-departures", departure::run(Arc::clone(self)));
-        self.spawn("ingester-settle", copies::settle_uploads(Arc::clone(self)));
-        self.spawn("ingester-backups", copies::maintain_backups(Arc::clone(self)));
+        let scope = &self.parts.scope;
+        spawn_until_cancelled(scope, "ingester-publish", Arc::clone(self).publish_changes());
+        spawn_until_cancelled(scope, "ingester-resume", stops::run(Arc::clone(self)));
+        spawn_until_cancelled(scope, "ingester-peers", peers::run(Arc::clone(self)));
+        spawn_until_cancelled(scope, "ingester-register", peers::stay_registered(Arc::clone(self)));
+        spawn_until_cancelled(scope, "ingester-departures", departure::run(Arc::clone(self)));
+        spawn_until_cancelled(scope, "ingester-settle", copies::settle_uploads(Arc::clone(self)));
+        spawn_until_cancelled(scope, "ingester-backups", copies::maintain_backups(Arc::clone(self)));
     }
 
     /// Closes the backup log. Call it after the main log is closed.
@@ -183,7 +185,7 @@ impl Cluster {
     pub(crate) fn check_sole_copy(&self) -> Result<NodeId, CallError> {
         let node = self.identity.get().node;
         self.check_replicas(&[node])?;
-        // No backup would refuse rows for an id that is gone.
+        // No backup would refuse rows for an id that is removed.
         let starting = || CallError::new(ErrorKind::Unavailable, "the ingester is starting");
         self.is_introduced.load(Ordering::Relaxed).then_some(node).ok_or_else(starting)
     }
@@ -209,7 +211,7 @@ impl Cluster {
     }
 
     pub(crate) fn is_fenced(&self, node: NodeId) -> bool {
-        self.identity.get().roster.has_reached(node, NodeState::Fenced)
+        self.identity.get().roster.has_reached(node, RosterState::Fenced)
     }
 
     /// Merges the roster of a caller. If the disk fails, the caller sees that the node's roster has not changed.
@@ -239,7 +241,7 @@ impl Cluster {
     /// Why a joining node waits, and what an operator can do.
     fn reason_to_wait(&self) -> String {
         let own = self.identity.get();
-        let silent: Vec<NodeId> = self.silent().keys().copied().collect();
+        let silent: Vec<NodeId> = self.silent.lock().keys().copied().collect();
         let (mut names, mut has_replicas) = (Vec::new(), false);
         for (node, entry) in own.roster.entries().filter(|(node, _)| silent.contains(node)) {
             names.push(format!("{} ({node})", entry.info.name));
@@ -269,7 +271,7 @@ impl Cluster {
     fn state(&self) -> MemberState {
         let own = self.identity.get();
         let running_call = self.parts.shared.log.running_call().max(self.backups.running_call());
-        if self.parts.writer.is_stopped() || own.roster.has_reached(own.node, NodeState::Fenced) {
+        if self.parts.writer.is_stopped() || own.roster.has_reached(own.node, RosterState::Fenced) {
             MemberState::Leaving
         } else if !own.is_admitted
             || !self.is_introduced.load(Ordering::Relaxed)
@@ -294,13 +296,13 @@ impl Cluster {
     /// Gives the current id and state to gossip.
     fn publish(&self) {
         let (own, members) = (self.identity.get(), &self.frame.members);
-        let is_gone = own.roster.has_reached(own.node, NodeState::Gone);
+        let is_removed = own.roster.has_reached(own.node, RosterState::Removed);
         for member in members.own() {
-            if member.kind == ServiceKind::Ingester && (is_gone || member.node != own.node) {
+            if member.kind == ServiceKind::Ingester && (is_removed || member.node != own.node) {
                 members.leave(member.kind, member.node);
             }
         }
-        if !is_gone {
+        if !is_removed {
             members.publish(ServiceKind::Ingester, own.node, self.frame.here.clone(), self.state());
         }
     }
@@ -325,21 +327,22 @@ impl Cluster {
     /// Members that have not answered for `takeover_after`.
     fn unreachable(&self) -> Vec<NodeId> {
         let (now, limit) = (self.now(), self.settings.takeover_after.to_std());
-        self.silent().iter().filter(|(_, since)| now.since(**since) >= limit).map(|(node, _)| *node).collect()
+        self.silent
+            .lock()
+            .iter()
+            .filter(|(_, since)| now.since(**since) >= limit)
+            .map(|(node, _)| *node)
+            .collect()
     }
 
     /// How long a start waits for an object store that may be down.
-    fn patience(&self) -> Duration {
-        if self.frame.settings.has_seeds() { CALL_TIMEOUT } else { SINGLE_PATIENCE }
+    fn store_timeout(&self) -> Duration {
+        if self.frame.settings.has_seeds() { CALL_TIMEOUT } else { SINGLE_STORE_TIMEOUT }
     }
 
     /// Time between calls to each other ingester, and between retries: 30 s by default.
     fn period(&self) -> Duration {
         (self.settings.takeover_after.to_std() / 20).min(Duration::from_secs(30))
-    }
-
-    fn silent(&self) -> MutexGuard<'_, BTreeMap<NodeId, Monotonic>> {
-        self.silent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn now(&self) -> Monotonic {
@@ -349,12 +352,5 @@ impl Cluster {
     /// Waits for an event, but no longer than `limit`.
     async fn wait(&self, limit: Duration, event: impl Future) {
         select(pin!(self.frame.env.sleep(limit)), pin!(event)).await;
-    }
-
-    fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
-        let (scope, task) = (self.parts.scope.clone(), Box::pin(task));
-        self.parts.scope.spawn(name, async move {
-            scope.until_cancelled(task).await;
-        });
     }
 }

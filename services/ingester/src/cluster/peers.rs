@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures_util::future::{join_all, select};
 use larch_membership::{MemberState, ServiceKind};
 use larch_proto::{LogProgress, MemberFile, NodeReport, NodeStatus};
-use larch_ring::{NodeState, Roster, quorum};
+use larch_ring::{Roster, RosterState, quorum};
 use larch_store::{MAX_VIEW_AGE, NodeFact, Note, RegistryError};
 use larch_types::{Address, NodeId};
 use tracing::{error, info, warn};
@@ -32,15 +32,15 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
     if cluster.frame.settings.has_seeds() {
         cluster.frame.env.sleep(interval * INTERVALS_TO_LISTEN).await;
     }
-    // The node may be gone by now. If the store does not answer, the other ingesters will tell.
-    if own.roster.has_reached(own.node, NodeState::Born) {
-        cluster.wait(cluster.patience(), cluster.registry.look_up(&BTreeSet::from([own.node]))).await;
+    // The node may be removed by now. If the store does not answer, the other ingesters will tell.
+    if own.roster.has_reached(own.node, RosterState::Registered) {
+        cluster.wait(cluster.store_timeout(), cluster.registry.look_up(&BTreeSet::from([own.node]))).await;
     }
     let mut next_warning = cluster.now().plus(PUSHES_AFTER);
     let (mut rosters, mut views) = (cluster.identity.watch(), cluster.frame.members.watch());
     let (mut pause, started) = (interval, cluster.now());
     loop {
-        if let Some(address) = find_older_twin(&cluster).await {
+        if let Some(address) = find_older_duplicate(&cluster).await {
             let text = format!(
                 "the ingester at {address} has the same id, so ingester.wal.dir is a copy of its directory: start \
                  with an empty one"
@@ -81,7 +81,7 @@ async fn wait_for_writes(cluster: &Cluster, since: LogProgress) {
 }
 
 /// Finds a running process with this node's id that has started earlier.
-async fn find_older_twin(cluster: &Cluster) -> Option<Address> {
+async fn find_older_duplicate(cluster: &Cluster) -> Option<Address> {
     let (node, frame) = (cluster.identity.get().node, &cluster.frame);
     for rival in frame.members.rivals(ServiceKind::Ingester, node) {
         let is_older =
@@ -105,6 +105,8 @@ async fn round(cluster: &Cluster) -> Result<(), StepError> {
     let answers = join_all(peers.iter().map(|node| cluster.ask(*node, own.roster.clone()))).await;
     let answers: Answers = answers.into_iter().flatten().map(|status| (status.node, status)).collect();
     note_silence(cluster, &own, &answers);
+    // Merge before joining: a new node must store the fences of those who admit it. Otherwise it could form a quorum
+    // with a fenced node whose rows the others have taken over already.
     let mut roster = cluster.registry.view().roster.clone();
     for status in answers.values() {
         roster.merge(&status.roster);
@@ -123,7 +125,7 @@ async fn round(cluster: &Cluster) -> Result<(), StepError> {
 
 fn note_silence(cluster: &Cluster, own: &MemberFile, answers: &Answers) {
     let members = own.roster.members().filter(|node| *node != own.node && !answers.contains_key(node));
-    let mut silent = cluster.silent();
+    let mut silent = cluster.silent.lock();
     *silent =
         members.map(|node| (node, silent.get(&node).copied().unwrap_or_else(|| cluster.now()))).collect();
     cluster.parts.metrics.silent.set(silent.len() as i64);
@@ -131,41 +133,47 @@ fn note_silence(cluster: &Cluster, own: &MemberFile, answers: &Answers) {
     cluster.parts.metrics.lost.set(cluster.unreachable().len() as i64);
 }
 
-/// Joining takes two rounds. The second one lists the registry after the node's birth, so that the first nodes of a
-/// cluster cannot all overlook each other.
+/// Joining takes two rounds. The second one lists the registry after the node has registered, so that the first nodes
+/// of a cluster cannot all overlook each other.
 async fn join(cluster: &Cluster, node: NodeId, answers: &Answers) -> Result<(), StepError> {
     cluster.registry.refresh(Duration::ZERO).await?;
     cluster.identity.merge(cluster.registry.view().roster.clone()).await?;
     let roster = cluster.identity.get().roster.clone();
+    // Enough others must have the node on their disks before it takes a row. Every successful query asks one of them,
+    // and learns of the node from that answer even if the listing of the registry lags.
     let witnesses = answers.values().filter(|status| status.roster.get(node).is_some());
     if !roster.admits(node, &witnesses.map(|status| status.node).collect()) {
         return Ok(());
     }
-    if roster.has_reached(node, NodeState::Born) {
+    if roster.has_reached(node, RosterState::Registered) {
         cluster.identity.update(move |file| file.is_admitted |= file.node == node).await?;
         info!(%node, ingesters = roster.members().count(), "joined the ring");
     } else {
         // Otherwise a process that starts later could take this for a cluster of a version without keys.
-        if roster.in_state(NodeState::Born).next().is_none() {
+        if roster.in_state(RosterState::Registered).next().is_none() {
             cluster.frame.store.write_note(Note::Closed, "closed").await.map_err(RegistryError::Store)?;
         }
-        cluster.registry.write(NodeFact::Born(node), NodeReport { roster, ..NodeReport::default() }).await?;
-        cluster.identity.advance(node, NodeState::Born).await?;
+        cluster
+            .registry
+            .write(NodeFact::Registered(node), NodeReport { roster, ..NodeReport::default() })
+            .await?;
+        cluster.identity.advance(node, RosterState::Registered).await?;
     }
     Ok(())
 }
 
-/// A bucket that is restored from a backup has no registry.
+/// A bucket that is restored from an archive has no registry, so the node registers again.
 pub(super) async fn stay_registered(cluster: Arc<Cluster>) {
     loop {
         cluster.frame.env.sleep(MAX_VIEW_AGE).await;
         let own = cluster.identity.get();
-        let (born, state) = (NodeFact::Born(own.node), own.roster.get(own.node).map(|entry| entry.state));
-        if state == Some(NodeState::Born)
-            && cluster.registry.read(born).await.is_ok_and(|report| report.is_none())
+        let (registration, state) =
+            (NodeFact::Registered(own.node), own.roster.get(own.node).map(|entry| entry.state));
+        if state == Some(RosterState::Registered)
+            && cluster.registry.read(registration).await.is_ok_and(|report| report.is_none())
         {
             let report = NodeReport { roster: own.roster.clone(), ..NodeReport::default() };
-            if let Err(error) = cluster.registry.write(born, report).await {
+            if let Err(error) = cluster.registry.write(registration, report).await {
                 warn!(%error, "the node registry has lost this ingester");
             }
         }
@@ -179,7 +187,7 @@ async fn handle_lost(cluster: &Cluster, answers: &Answers) -> Result<(), StepErr
         own.roster.members().partition(|node| *node == own.node || answers.contains_key(node));
     let unreachable = cluster.unreachable();
     // No running node has rows, so waiting for nodes that have stopped cleanly keeps the whole cluster down.
-    let is_new_cluster = present.iter().all(|node| !own.roster.has_reached(*node, NodeState::Born));
+    let is_new_cluster = present.iter().all(|node| !own.roster.has_reached(*node, RosterState::Registered));
     for (node, entry) in own.roster.entries().filter(|(node, _)| missing.contains(node)) {
         let (name, factor) = (&entry.info.name, entry.info.replication_factor);
         let is_lost =
@@ -190,7 +198,7 @@ async fn handle_lost(cluster: &Cluster, answers: &Answers) -> Result<(), StepErr
         }
         // Without a quorum, this node may be the one that is cut off.
         let may_fence = own.roster.can_spare(&missing) && own.roster.count_zones(&present) >= quorum(factor);
-        if entry.state >= NodeState::Fenced {
+        if entry.state >= RosterState::Fenced {
             continue;
         } else if is_lost && may_fence {
             warn!(%node, name, "an ingester is lost: the others take over its rows");
@@ -199,12 +207,12 @@ async fn handle_lost(cluster: &Cluster, answers: &Answers) -> Result<(), StepErr
         } else {
             continue;
         }
-        cluster.identity.advance(node, NodeState::Fenced).await?;
+        cluster.identity.advance(node, RosterState::Fenced).await?;
     }
     Ok(())
 }
 
-/// Ends a missing node without replicas if it has uploaded everything, or if waiting is of no use.
+/// Removes a missing node without replicas if it has uploaded everything, or if waiting is of no use.
 async fn handle_sole_copy(
     cluster: &Cluster,
     node: NodeId,
@@ -214,7 +222,7 @@ async fn handle_sole_copy(
     let own = cluster.identity.get();
     // A restart is over by then.
     let is_away =
-        cluster.silent().get(&node).is_some_and(|since| cluster.now().since(*since) >= cluster.period());
+        cluster.silent.lock().get(&node).is_some_and(|since| cluster.now().since(*since) >= cluster.period());
     let has_stopped =
         (is_away || !own.is_admitted) && stops::claim_stopped(cluster, &BTreeSet::from([node])).await?;
     if !has_stopped && !is_predecessor(cluster, node, name).await? {
@@ -222,12 +230,12 @@ async fn handle_sole_copy(
             return Ok(());
         }
         if !stops::claim_silent(cluster, node, cluster.period().max(stops::TIME_TO_OBJECT)).await? {
-            cluster.silent().insert(node, cluster.now());
+            cluster.silent.lock().insert(node, cluster.now());
             return Ok(());
         }
     }
     let report = stops::final_report(cluster, node).await?;
-    cluster.identity.merge(cluster.registry.write(NodeFact::Gone(node), report).await?).await?;
+    cluster.identity.merge(cluster.registry.write(NodeFact::Removed(node), report).await?).await?;
     if has_stopped {
         info!(%node, name, "an ingester has uploaded its rows and stopped: the cluster goes on without it");
     } else {

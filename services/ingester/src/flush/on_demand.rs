@@ -16,8 +16,8 @@ use tokio::sync::oneshot;
 use super::Flusher;
 use super::metrics::FlushReason;
 use super::tenant::flush_tenant;
-use crate::compile::compile_selection;
 use crate::segment_file::SegmentFile;
+use crate::selection::compile_selection;
 use crate::tenants::Tenant;
 use crate::tenants::rows::RowLocation;
 
@@ -49,7 +49,6 @@ pub(crate) async fn flush_on_demand(
 /// A failure does not keep other tenants from being flushed; the first one is returned in the end. With
 /// `wait_for_upload`, the answer comes when all files of the tenants are uploaded, or with the first upload that fails.
 async fn flush(flusher: &Flusher, request: &FlushRequest) -> Result<FlushResponse, CallError> {
-    let wal_position = flusher.shared.log.applied();
     let tenants = match &request.tenant {
         None => flusher.shared.tenants.all(),
         Some(tenant) => flusher.shared.tenants.find(tenant).into_iter().collect(),
@@ -64,7 +63,9 @@ async fn flush(flusher: &Flusher, request: &FlushRequest) -> Result<FlushRespons
             shard: None,
         })?),
     };
-    let (mut segments, mut files, mut failure) = (0, Vec::new(), None);
+    let mut segments = 0;
+    let mut files = Vec::new();
+    let mut failure = None;
     for tenant in tenants {
         if selection.as_ref().is_none_or(|selection| has_streams_in_memory(&tenant, selection)) {
             match flush_tenant(flusher, &tenant, FlushReason::Forced).await {
@@ -82,7 +83,7 @@ async fn flush(flusher: &Flusher, request: &FlushRequest) -> Result<FlushRespons
         flusher.uploader.retry_now();
         wait_for_uploads(flusher, files).await?;
     }
-    Ok(FlushResponse { wal_position, segments })
+    Ok(FlushResponse { segments })
 }
 
 fn has_streams_in_memory(tenant: &Tenant, selection: &StreamSelection) -> bool {
@@ -98,10 +99,10 @@ fn has_streams_in_memory(tenant: &Tenant, selection: &StreamSelection) -> bool {
 }
 
 async fn wait_for_uploads(flusher: &Flusher, files: Vec<Arc<SegmentFile>>) -> Result<(), CallError> {
-    let mut attempts = flusher.uploader.attempts();
+    let mut tries = flusher.uploader.tries();
     let mut waiting: Vec<_> = files.into_iter().map(|file| (file.upload.failures().count, file)).collect();
     loop {
-        attempts.mark_unchanged();
+        tries.mark_unchanged();
         waiting.retain(|(_, file)| !file.upload.is_finished());
         for (failures_before, file) in &waiting {
             let failures = file.upload.failures();
@@ -115,7 +116,7 @@ async fn wait_for_uploads(flusher: &Flusher, files: Vec<Arc<SegmentFile>>) -> Re
             return Ok(());
         }
         // Never fails: the uploader has the sender, and it is borrowed here.
-        drop(attempts.changed().await);
+        drop(tries.changed().await);
     }
 }
 
@@ -124,17 +125,17 @@ async fn wait_for_uploads(flusher: &Flusher, files: Vec<Arc<SegmentFile>>) -> Re
 /// # Cancel safety
 /// Finished flushes and uploads stay finished.
 pub(crate) async fn flush_everything(flusher: &Flusher) {
-    let mut attempts = flusher.uploader.attempts();
+    let mut tries = flusher.uploader.tries();
     flush_all_tenants(flusher, true).await;
     flusher.uploader.retry_now();
     loop {
         let mut repeat = pin!(flusher.shared.env.sleep(REPEAT_EVERY));
         loop {
-            attempts.mark_unchanged();
+            tries.mark_unchanged();
             if flusher.backlog().is_empty() {
                 return;
             }
-            if let Either::Right(_) = select(pin!(attempts.changed()), &mut repeat).await {
+            if let Either::Right(_) = select(pin!(tries.changed()), &mut repeat).await {
                 break;
             }
         }

@@ -15,7 +15,7 @@ mod tree;
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicIsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use larch_launch::{Frame, TenantLimits};
@@ -24,13 +24,14 @@ use larch_proto::AppendResponse;
 use larch_runtime::{Env, Job, Next, Scope, spawn_job};
 use larch_telemetry::Registry;
 use larch_types::{Span, TenantId, Timestamp};
+use parking_lot::Mutex;
 
 use crate::settings::PatternIngesterSettings;
 use line_queue::{Batch, LineQueue, Row, StreamLines, UNKNOWN_LEVEL};
 use metrics::{DropReason, Metrics, register_gauges};
 use samples::Intervals;
 use tenant_patterns::{MiningContext, PatternSize, SizeChange, TenantPatterns};
-use tree::Rules;
+use tree::TreeLimits;
 
 pub(crate) use line_queue::PushLines;
 
@@ -102,7 +103,7 @@ impl Patterns {
             });
         }
         let tee = self.settings.tee_config.batch_flush_interval.to_std();
-        spawn_job(scope, &self.env, tee, Flush(Arc::downgrade(self)));
+        spawn_job(scope, &self.env, tee, CloseBatch(Arc::downgrade(self)));
         spawn_job(scope, &self.env, FORGET_EVERY, Forget(Arc::downgrade(self)));
     }
 
@@ -142,16 +143,11 @@ impl Patterns {
         self.env.clock.now().minus(self.settings.retain_for)
     }
 
-    /// A poisoned lock is harmless: no code under it can panic halfway through a change.
-    fn tenants(&self) -> MutexGuard<'_, HashMap<TenantId, Arc<tokio::sync::Mutex<TenantPatterns>>>> {
-        self.tenants.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     async fn mine(&self, batch: Batch) {
         for (tenant, offer) in batch.offers {
             self.metrics.count_append(&tenant);
             let fields = tokenizable_fields(&self.limits.limits(&tenant));
-            let mined = Arc::clone(self.tenants().entry(tenant.clone()).or_default());
+            let mined = Arc::clone(self.tenants.lock().entry(tenant.clone()).or_default());
             for StreamLines { labels, rows } in &offer.streams {
                 for rows in rows.chunks(LINES_AT_ONCE) {
                     let rows: Vec<(&Row, &str)> =
@@ -173,7 +169,7 @@ impl Patterns {
         own_bytes: usize,
     ) -> MiningContext<'a> {
         let reserved = if self.has_tenants { own_bytes } else { 0 };
-        let rules = Rules {
+        let tree_limits = TreeLimits {
             max_clusters: self.settings.max_clusters as usize,
             max_eviction_ratio: self.settings.max_eviction_ratio,
             intervals: self.intervals(),
@@ -181,13 +177,13 @@ impl Patterns {
             now: self.env.clock.monotonic(),
         };
         let newest = self.env.clock.now().plus(AHEAD);
-        MiningContext { tenant, fields, oldest: self.oldest(), newest, rules, metrics: &self.metrics }
+        MiningContext { tenant, fields, oldest: self.oldest(), newest, tree_limits, metrics: &self.metrics }
     }
 
     async fn forget_old(&self) {
-        let tenants: Vec<TenantId> = self.tenants().keys().cloned().collect();
+        let tenants: Vec<TenantId> = self.tenants.lock().keys().cloned().collect();
         for tenant in tenants {
-            let Some(mined) = self.tenants().get(&tenant).cloned() else { continue };
+            let Some(mined) = self.tenants.lock().get(&tenant).cloned() else { continue };
             let ids = mined.lock().await.ids();
             for id in ids {
                 let change = mined.lock().await.forget_before(id, self.oldest(), self.intervals());
@@ -195,7 +191,7 @@ impl Patterns {
                 tokio::task::yield_now().await;
             }
             drop(mined);
-            let mut tenants = self.tenants();
+            let mut tenants = self.tenants.lock();
             // A task that uses the patterns holds a reference, which it got from this table.
             let is_unused = tenants.get(&tenant).is_some_and(|mined| {
                 Arc::strong_count(mined) == 1 && mined.try_lock().is_ok_and(|mined| mined.is_empty())
@@ -220,9 +216,9 @@ fn tokenizable_fields(limits: &LimitsSettings) -> Vec<String> {
 }
 
 /// Closes a batch that has waited long enough for more lines.
-struct Flush(Weak<Patterns>);
+struct CloseBatch(Weak<Patterns>);
 
-impl Job for Flush {
+impl Job for CloseBatch {
     const NAME: &'static str = "pattern-flush";
 
     async fn run_once(&mut self, _: Timestamp) -> Next {

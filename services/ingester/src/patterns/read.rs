@@ -47,7 +47,7 @@ impl Patterns {
         selection: VisibleSelection,
         step: Span,
     ) -> CallStream<PatternBatch> {
-        let Some(patterns) = self.tenants().get(tenant).cloned() else { return iter([]).boxed() };
+        let Some(patterns) = self.tenants.lock().get(tenant).cloned() else { return iter([]).boxed() };
         let streams = patterns.lock().await.ids().into();
         let intervals = self.intervals();
         let query = PatternQuery { selection, step: step.max(intervals.width), intervals };
@@ -140,7 +140,6 @@ impl PatternQuery {
             let into = start.nanos().rem_euclid(self.step.nanos().max(1));
             *steps.entry(start.minus(Span::from_nanos(into))).or_default() += rows;
         }
-        // The digest would need the rows, which are not kept.
-        steps.into_iter().map(|(start, rows)| PatternSample { start, rows, digest: 0 }).collect()
+        steps.into_iter().map(|(start, rows)| PatternSample { start, rows }).collect()
     }
 }

@@ -3,14 +3,13 @@
 use futures_util::StreamExt;
 use larch_engine::{DeletedRows, HiddenRows};
 use larch_limits::OperationalSettings;
-use larch_proto::{Failure, RingDigest, StreamOutcome, WalPosition};
+use larch_proto::{Failure, StreamOutcome};
 use larch_telemetry::Namespace;
 use larch_testkit::sim::{World, run};
 use larch_types::{ErrorKind, MatchOp, NodeId};
 
 use super::*;
-use crate::compile::compile_selection;
-use crate::selection::VisibleSelection;
+use crate::selection::{VisibleSelection, compile_selection};
 use crate::testing::{Line, push, selection};
 
 const APP: &str = "{app=\"a\"}";
@@ -41,13 +40,7 @@ impl Fixture {
     fn push(&self, tenant: &str, lines: &[Line<'_>], outcome: StreamOutcome) {
         let request = push(1, lines);
         let outcomes = vec![outcome; request.streams.len()];
-        let response = AppendResponse {
-            node: NodeId::from_u128(1),
-            outcomes,
-            synced: true,
-            wal_position: WalPosition(1),
-            ring_digest: RingDigest(0),
-        };
+        let response = AppendResponse { node: NodeId::from_u128(1), outcomes };
         self.patterns.offer(&tenant.parse().unwrap(), PushLines::new(&request), &response);
     }
 
@@ -178,7 +171,7 @@ fn old_patterns_are_removed() {
         // Counts are removed by the hour.
         fixture.world.env.sleep(Duration::from_hours(4) + Duration::from_mins(3)).await;
         assert_eq!(fixture.patterns.size(), PatternSize::default());
-        assert!(fixture.patterns.tenants().is_empty());
+        assert!(fixture.patterns.tenants.lock().is_empty());
         fixture.scope.close(Duration::from_secs(1)).await.unwrap();
     });
 }
@@ -241,6 +234,6 @@ fn a_tenant_leaves_memory_for_the_patterns_of_others() {
         fixture.settle().await;
         fixture.push("other", &[(APP, now, text)], StreamOutcome::default());
         fixture.settle().await;
-        assert!(!fixture.patterns.tenants()[&"other".parse().unwrap()].try_lock().unwrap().is_empty());
+        assert!(!fixture.patterns.tenants.lock()[&"other".parse().unwrap()].try_lock().unwrap().is_empty());
     });
 }

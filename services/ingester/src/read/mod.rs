@@ -26,10 +26,10 @@ use larch_segment::{ChunkInfo, OrdinalSet};
 use larch_types::{DeleteRequestId, TenantId, Timestamp};
 
 use crate::backup::BackupLog;
-use crate::hidden::HiddenRules;
 use crate::selection::VisibleSelection;
+use crate::selection::hidden::HiddenRowsSource;
+use crate::selection::source::{LocalSegment, Source};
 use crate::shared::Shared;
-use crate::source::{LocalSegment, Source};
 use crate::tenants::rows::{RowLocation, RowsView};
 pub(crate) use costly::CostlyReads;
 use visible_rows::VisibleRows;
@@ -39,7 +39,7 @@ const MESSAGE_BYTES: usize = 1 << 20;
 
 pub(crate) struct Reader {
     shared: Arc<Shared>,
-    hidden: HiddenRules,
+    hidden: HiddenRowsSource,
     /// How many dropped rows a live tail reports by name.
     max_dropped: usize,
     /// Time of the oldest row that a damaged log may have lost.
@@ -59,7 +59,7 @@ struct Answer {
 impl Reader {
     pub(crate) fn new(
         shared: Arc<Shared>,
-        hidden: HiddenRules,
+        hidden: HiddenRowsSource,
         max_dropped: usize,
         lost_since: Option<Timestamp>,
     ) -> Self {
@@ -85,7 +85,7 @@ impl Reader {
         context: &TenantContext,
         request: ReadRequest,
     ) -> Result<StreamResponse<ReadHead, ReadBatch>, CallError> {
-        let selection = self.selection(context, request.selection.clone(), &request.tombstones_known).await?;
+        let selection = self.selection(context, request.selection.clone(), &request.deletes_known).await?;
         let Answer { head, mut sources } = self.open(&context.tenant, &selection).await?;
         let chunks = chunks::take(&context.tenant, &mut sources, &request, &selection).await?;
         let ReadRequest { needles, direction, limit, .. } = request;
@@ -109,7 +109,7 @@ impl Reader {
         request: HistogramRequest,
     ) -> Result<StreamResponse<ReadHead, HistogramBatch>, CallError> {
         let query = histogram::HistogramQuery {
-            selection: self.selection(context, request.selection, &request.tombstones_known).await?,
+            selection: self.selection(context, request.selection, &request.deletes_known).await?,
             minutes_per_cell: request.minutes_per_cell,
             labels: request.labels,
         };
@@ -153,7 +153,7 @@ impl Reader {
             ring_digest: self.shared.node.ring_digest(),
             wal_position: self.shared.log.applied(),
             handed_over: Vec::new(),
-            tombstones_applied: selection.hidden.deletes().collect(),
+            deletes_applied: selection.hidden.deletes().collect(),
             warnings: Vec::new(),
             comparisons: Vec::new(),
         }

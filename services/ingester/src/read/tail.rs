@@ -14,7 +14,7 @@ use larch_types::{Monotonic, NodeId, TenantId};
 use tokio::sync::watch;
 
 use super::missed_rows::{self, Gap, unknown_rows};
-use crate::compile::{compile_needles, compile_selection};
+use crate::selection::{compile_needles, compile_selection};
 use crate::shared::Shared;
 use crate::tenants::Tenant;
 use crate::tenants::feed::{TailFilter, TailRead};
@@ -41,10 +41,10 @@ pub(super) fn subscribe(
     });
     let tenant = shared.tenants.find_or_create(tenant);
     let is_missed = |time: Monotonic| request.missed_for.is_some_and(|missed| now.since(time) <= missed);
-    let origin = shared.node.origin();
+    let id_start = shared.node.id_start();
     let from = match request.from.filter(|from| from.node == node) {
         Some(from) => Some(from.position.min(shared.log.last_record())),
-        None => is_missed(origin.time).then_some(origin.position),
+        None => is_missed(id_start.time).then_some(id_start.position),
     };
     let (changes, has_stopped) = (tenant.feed.changes(), shared.node.has_stopped.subscribe());
     let (listener, mut position) = tenant.feed.listen(Arc::clone(&filter), from, shared.log.applied());
@@ -65,7 +65,7 @@ pub(super) fn subscribe(
         _ => {}
     }
     let shared = Arc::clone(shared);
-    let head = TailStart { node, position, ring_digest: shared.node.ring_digest() };
+    let head = TailStart { node, position };
     let subscription =
         Subscription { shared, node, tenant, listener, filter, changes, has_stopped, has_ended: false };
     Ok(StreamResponse { head, body: missed.chain(subscription.events()).map(Ok).boxed() })

@@ -16,10 +16,9 @@ use larch_types::{
 use proptest::prelude::*;
 
 use super::{chunks, estimate, histogram, labels, rows};
-use crate::compile::compile_selection;
 use crate::record::PushOrigin;
-use crate::selection::VisibleSelection;
-use crate::source::Source;
+use crate::selection::source::Source;
+use crate::selection::{VisibleSelection, compile_selection};
 use crate::tenants::Tenant;
 use crate::tenants::feed::FeedCount;
 use crate::tenants::rows::RowLocation;
@@ -194,7 +193,7 @@ fn sealed_rows_are_sent_as_chunks_if_the_caller_can_use_them() {
             needles: vec![needle(text)],
             direction: Direction::Forward,
             limit: 0,
-            tombstones_known: Vec::new(),
+            deletes_known: Vec::new(),
             chunks: Some(ChunkOffer { format_version, max_bytes }),
         };
         let (mut sources, selection) =

@@ -1,12 +1,12 @@
 //! A whole ingester on a simulated disk and object store.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use larch_launch::TenantLimits;
 use larch_limits::{LimitsSettings, OperationalSettings};
-use larch_membership::Members;
 use larch_proto::Direction;
 use larch_rpc::Deadline;
 use larch_runtime::Scope;
@@ -19,7 +19,7 @@ use larch_wal::{LogMetrics, LogSettings, SyncMode};
 use super::*;
 use crate::flush::flush_everything;
 use crate::ingester::Setup;
-use crate::metrics::Metrics;
+use crate::ingester::metrics::Metrics;
 use crate::replay::Replay;
 use crate::settings::IngesterSettings;
 use crate::testing::{push, selection};
@@ -86,7 +86,6 @@ fn try_start(
         max_memory_bytes: memory_bytes,
     };
     let dir: Arc<dyn larch_wal::Dir> = Arc::new(world.wal_dir.clone());
-    let sync = log.sync;
     let (recovery, replayed) = replay.run(&dir, log)?;
     let options = StoreOptions::default();
     let store =
@@ -94,9 +93,6 @@ fn try_start(
     let setup = Setup {
         env: world.env.clone(),
         limits: limits.clone(),
-        members: Members::default(),
-        address: "node-0:9095".parse().unwrap(),
-        sync,
         settings,
         dir,
         store: store.clone(),
@@ -127,7 +123,7 @@ async fn rows(service: &IngesterService) -> Result<BTreeMap<String, u32>, CallEr
         needles: Vec::new(),
         direction: Direction::Forward,
         limit: 0,
-        tombstones_known: Vec::new(),
+        deletes_known: Vec::new(),
         chunks: None,
     };
     let mut answer = service.read(context(), request).await?.body;
@@ -151,7 +147,7 @@ async fn rows_in_order(
         needles: Vec::new(),
         direction,
         limit,
-        tombstones_known: Vec::new(),
+        deletes_known: Vec::new(),
         chunks: None,
     };
     let mut answer = service.read(context(), request).await?.body;

@@ -9,8 +9,8 @@ use larch_wal::Outcomes;
 use tracing::{error, info};
 
 use super::{Writer, limits, refused};
-use crate::log::{AppliedPush, PendingPush, Waiter};
-use crate::tenants::Duplicates;
+use crate::shared::log::{PendingPush, Waiter};
+use crate::tenants::{Duplicates, PushOutcome};
 
 /// Runs until the log is closed.
 pub(crate) async fn apply_committed(writer: Arc<Writer>, mut committed: Outcomes<Waiter>) {
@@ -42,8 +42,10 @@ pub(crate) async fn apply_committed(writer: Arc<Writer>, mut committed: Outcomes
     }
 }
 
-fn apply(writer: &Writer, push: &PendingPush, position: WalPosition) -> Result<AppliedPush, CallError> {
+fn apply(writer: &Writer, push: &PendingPush, position: WalPosition) -> Result<PushOutcome, CallError> {
     let tenant = &push.tenant;
+    // Log, then memory, then position, then answer. A query must never return a row that a crash can take back, and
+    // must see every row up to the position, which includes all acknowledged ones.
     let applied = tenant.apply(&push.request, &push.origin, position, writer.shared.env.clock.monotonic());
     writer.shared.log.set_applied(position);
     let outcome = applied.map_err(|error| {
@@ -57,7 +59,7 @@ fn apply(writer: &Writer, push: &PendingPush, position: WalPosition) -> Result<A
     }
     writer.metrics.count_push(&tenant.id, position, &outcome);
     log_duplicates(writer, push, &outcome.duplicates);
-    Ok(AppliedPush { outcome, position })
+    Ok(outcome)
 }
 
 /// Logs repeated rows for tenants with `log_duplicate_stream_info`.

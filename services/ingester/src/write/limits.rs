@@ -6,7 +6,7 @@ use tracing::info;
 
 use super::Writer;
 use super::refusal::{MAX_TEXT_BYTES, over_a_limit, too_fast, too_many_streams};
-use crate::log::PendingPush;
+use crate::shared::log::PendingPush;
 use crate::tenants::Tenant;
 use crate::tenants::streams::{StreamLimits, StreamPush, StreamRefusal};
 
@@ -61,7 +61,7 @@ pub(super) fn apply(
         let failure = match refusal {
             _ if text_bytes >= MAX_TEXT_BYTES => over_a_limit(),
             StreamRefusal::TooManyStreams => too_many_streams(&tenant.id, &stream),
-            StreamRefusal::TooFast => too_fast(&tenant.id, &stream, rate, writer.settings.max_named_rows),
+            StreamRefusal::TooFast => too_fast(&tenant.id, &stream, rate, writer.max_named_rows),
         };
         text_bytes += failure.text.len();
         outcomes[place].refusal = Some(failure);

@@ -95,7 +95,7 @@ async fn hash_read(
     let scope = plan_scope(context, selection, heads);
     let request = PlanRequest { scope, needles: read.needles.clone(), of: PlanTarget::Segments };
     let (head, segments) = fetch_plan(context, &tenant.tenant, &request).await?;
-    let mut deletes: Vec<u128> = head.tombstones.iter().map(|one| one.id.as_u128()).collect();
+    let mut deletes: Vec<u128> = head.deletes.iter().map(|one| one.id.as_u128()).collect();
     let mut ids: Vec<SegmentId> = segments.iter().map(|segment| segment.entry.id).collect();
     deletes.sort_unstable();
     ids.sort_unstable();

@@ -12,7 +12,7 @@ use futures_util::future::join_all;
 use larch_launch::{Frame, SharedSettings};
 use larch_membership::{Member, MemberState, ServiceKind, View};
 use larch_proto::{AdoptRequest, Comparison, ReadHead};
-use larch_ring::{NodeInfo, NodeState, Roster};
+use larch_ring::{NodeInfo, RosterState, Roster};
 use larch_rpc::{CallError, Ingester, TenantContext};
 use larch_runtime::Env;
 use larch_store::{NodeRegistry, RegistryError};
@@ -188,6 +188,8 @@ impl<'a> ClusterRead<'a> {
         let replica = self.ingesters.transport.replica(&member.address);
         let uncompared = self.uncompared.get(&member.node).into_iter().flatten();
         let request = AdoptRequest { missing: self.adopted.iter().chain(uncompared).copied().collect() };
+        // The adoption must finish before the read, and each read asks again: a primary that only this querier cannot
+        // reach goes on taking rows.
         if !request.missing.is_empty() {
             check_node(member, replica.adopt(context.clone(), request).await.map_err(unavailable)?.node)?;
         }
@@ -258,7 +260,7 @@ impl Cluster {
             let (name, zone) =
                 (member.process.name.clone(), self.settings.zone_of(&member.process).to_owned());
             let info = NodeInfo { name, zone, replication_factor: self.settings.common.replication_factor };
-            roster.add(member.node, NodeState::Joining, &info);
+            roster.add(member.node, RosterState::Introduced, &info);
         }
         roster
     }

@@ -8,8 +8,9 @@ mod watchdog;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use larch_launch::Frame;
+use larch_launch::{Frame};
 use larch_membership::{Members, ServiceKind};
+use larch_ring::{RosterState};
 use larch_rpc::{CallError, Ingester, TenantContext, Transport, name_wait};
 use larch_types::{ErrorKind, NodeId};
 
@@ -41,6 +42,9 @@ impl Ingesters {
     }
 
     /// Returns answers that together contain or name every acknowledged row of the tenant.
+    ///
+    /// Call it before the planner. Rows move from ingesters to the catalog, never back. A plan that is made first
+    /// misses a segment that is uploaded just after it, and the ingester no longer returns these rows.
     pub(crate) async fn ask<T: Response, F>(
         &self,
         context: &TenantContext,

@@ -113,7 +113,7 @@ impl FakeIngester {
             ring_digest: RingDigest(0),
             wal_position: WalPosition(self.rows.lock().len() as u64),
             handed_over: self.handed_over.clone(),
-            tombstones_applied: Vec::new(),
+            deletes_applied: Vec::new(),
             warnings: self.warnings.clone(),
         })
     }

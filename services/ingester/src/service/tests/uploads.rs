@@ -43,7 +43,7 @@ async fn read(node: &TestNode) -> (ReadHead, BTreeMap<String, u32>) {
         needles: Vec::new(),
         direction: Direction::Forward,
         limit: 0,
-        tombstones_known: Vec::new(),
+        deletes_known: Vec::new(),
         chunks: None,
     };
     let mut answer = node.service.read(context(), request).await.unwrap();
@@ -167,7 +167,7 @@ fn a_flush_may_be_limited_to_streams() {
         assert!(flushed.is_err());
         world.env.sleep(Duration::from_secs(10)).await;
         check_once(&world, &node, &["one", "two"]).await;
-        assert_eq!(node.service.state(context().call).await?.rows, 0);
+        assert_eq!(node.ingester.flusher.backlog().rows, 0);
         Ok::<(), CallError>(())
     });
     result.unwrap();
@@ -225,12 +225,11 @@ fn an_outage_of_the_store() {
         assert_eq!(failed.kind(), ErrorKind::Unavailable, "{failed}");
         append_line(&node.service, 2, 2, "two").await?;
         assert_eq!(rows(&node.service).await?.len(), 2);
-        let state = node.service.state(context().call).await?;
-        assert_eq!(state.uploads_waiting, 1);
+        assert_eq!(node.ingester.flusher.backlog().files, 1);
         world.env.sleep(HOUR * 3).await;
         world.store.refuse(0);
         world.env.sleep(Duration::from_secs(300)).await;
-        assert_eq!(node.service.state(context().call).await?.uploads_waiting, 0);
+        assert_eq!(node.ingester.flusher.backlog().files, 0);
         check_once(&world, &node, &["one", "two"]).await;
         Ok::<(), CallError>(())
     });
@@ -312,7 +311,7 @@ fn a_full_budget_refuses_pushes_until_rows_are_uploaded() {
         world.store.refuse(0);
         world.env.sleep(Duration::from_secs(300)).await;
         append_line(&node.service, 1000, 1000, "goes on").await?;
-        assert_eq!(node.service.state(context().call).await?.uploads_waiting, 0);
+        assert_eq!(node.ingester.flusher.backlog().files, 0);
         let ingester = &node.ingester;
         assert!(
             ingester.shared.capacity.disk.waiting() + ingester.shared.capacity.disk.uploaded() < 4 << 20,
@@ -329,17 +328,17 @@ fn a_full_budget_refuses_pushes_until_rows_are_uploaded() {
 }
 
 /// Pushes, flushes and uploads rows until only the store has them. Collects the acknowledged lines.
-async fn script(world: &World, node: &TestNode, acknowledged: &std::sync::Mutex<Vec<String>>) {
+async fn script(world: &World, node: &TestNode, acknowledged: &parking_lot::Mutex<Vec<String>>) {
     for number in 0..2_u32 {
         let line = format!("line {number}");
         let time = i64::from(number) * DAY_NANOS;
         if append_line(&node.service, u128::from(number), time, &line).await.is_ok() {
-            acknowledged.lock().unwrap().push(line);
+            acknowledged.lock().push(line);
         }
     }
     drop(flush_and_wait(node).await);
     if append_line(&node.service, 9, 1, "between").await.is_ok() {
-        acknowledged.lock().unwrap().push("between".to_owned());
+        acknowledged.lock().push("between".to_owned());
     }
     drop(flush(&node.service).await);
     world.env.sleep(HOUR * 2).await;
@@ -352,7 +351,7 @@ fn a_crash_at_any_step_loses_and_duplicates_nothing() {
     let crash_at = |calls: u64| {
         run(calls, move |world| async move {
             world.fuse.blow_after(calls);
-            let acknowledged = std::sync::Mutex::new(Vec::new());
+            let acknowledged = parking_lot::Mutex::new(Vec::new());
             let mut finished = false;
             if let Some(node) = try_begin(&world) {
                 let ended = select(
@@ -367,7 +366,7 @@ fn a_crash_at_any_step_loses_and_duplicates_nothing() {
                 world.wal_dir.power_cut();
             }
             world.fuse.reset();
-            let acknowledged: BTreeSet<String> = acknowledged.into_inner().unwrap().into_iter().collect();
+            let acknowledged: BTreeSet<String> = acknowledged.into_inner().into_iter().collect();
             let node = begin(&world);
             for wait in [Duration::ZERO, Duration::from_secs(10), HOUR * 3] {
                 world.env.sleep(wait).await;
@@ -375,7 +374,7 @@ fn a_crash_at_any_step_loses_and_duplicates_nothing() {
                 assert!(found.is_superset(&acknowledged), "{calls}: {found:?} after {wait:?}");
             }
             assert!(head(&node).await.handed_over.is_empty(), "{calls}");
-            assert_eq!(node.service.state(context().call).await.unwrap().uploads_waiting, 0, "{calls}");
+            assert_eq!(node.ingester.flusher.backlog().files, 0, "{calls}");
             assert_eq!(file_names(&world).len(), 0, "{calls}");
             if calls > 0 {
                 let twice = everywhere(&world, &node).await.into_values().filter(|count| *count > 2).count();

@@ -1,4 +1,4 @@
-//! The five parts of the ingester, connected.
+//! The parts of the ingester, connected.
 //!
 //! ```text
 //!  write    read    replay ──▶ flush ──▶ upload
@@ -7,32 +7,32 @@
 //!      (tenants, log, segment files, capacity)
 //! ```
 
+mod disk_age;
+pub(crate) mod metrics;
+
 use std::sync::{Arc, OnceLock};
 
 use larch_launch::{Frame, TenantLimits};
-use larch_membership::Members;
 use larch_runtime::{Env, Scope, StartError};
 use larch_store::{Catalog, Deletes, Store};
-use larch_types::Address;
-use larch_wal::{Dir, LogMetrics, LogSettings, Recovery, SyncMode};
+use larch_wal::{Dir, LogMetrics, LogSettings, Recovery};
 
-use crate::capacity::{Capacity, DiskUsage};
 use crate::cluster::{Cluster, Parts};
 use crate::flush::{FlushSettings, Flusher, flush_everything, flush_when_due};
-use crate::hidden::HiddenRules;
-use crate::log::IngesterLog;
-use crate::metrics::Metrics;
-use crate::node::{Node, Origin};
 use crate::read::Reader;
 use crate::replay::ReplayResult;
 use crate::seal::Sealer;
 use crate::segment_file::SegmentFiles;
+use crate::selection::hidden::HiddenRowsSource;
 use crate::settings::IngesterSettings;
-use crate::shared::Shared;
-use crate::shutdown::ShutdownRequest;
-use crate::turnover::Turnover;
+use crate::shared::capacity::{Capacity, DiskUsage};
+use crate::shared::log::IngesterLog;
+use crate::shared::node::{IdStart, Node};
+use crate::shared::{Shared, spawn_until_cancelled};
 use crate::upload::{UploadSettings, Uploader, check_uploads, clean_up, upload_queued};
-use crate::write::{WriteSettings, Writer, apply_committed};
+use crate::write::{Writer, apply_committed};
+use disk_age::DiskAge;
+use metrics::Metrics;
 
 /// Share of the memory for rows that the footers of segment files may use in addition.
 const FOOTER_SHARE: usize = 4;
@@ -43,7 +43,7 @@ pub(crate) struct Ingester {
     pub(crate) flusher: Arc<Flusher>,
     pub(crate) uploader: Arc<Uploader>,
     pub(crate) reader: Reader,
-    pub(crate) turnover: Arc<Turnover>,
+    pub(crate) disk_age: Arc<DiskAge>,
     /// `None` if the process runs alone.
     pub(crate) cluster: Option<Arc<Cluster>>,
     pub(crate) metrics: Metrics,
@@ -52,13 +52,21 @@ pub(crate) struct Ingester {
     shutdown: OnceLock<ShutdownRequest>,
 }
 
+/// Parameters of `POST /ingester/shutdown`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct ShutdownRequest {
+    /// Flush and upload all rows first.
+    pub(crate) flush: bool,
+    /// Start with a new node id next time.
+    pub(crate) forget_identity: bool,
+    /// Stop the whole process, not only the ingester.
+    pub(crate) terminate: bool,
+}
+
 /// Dependencies and settings of an ingester.
 pub(crate) struct Setup {
     pub(crate) env: Env,
     pub(crate) limits: TenantLimits,
-    pub(crate) members: Members,
-    pub(crate) address: Address,
-    pub(crate) sync: SyncMode,
     pub(crate) settings: IngesterSettings,
     pub(crate) dir: Arc<dyn Dir>,
     pub(crate) store: Store,
@@ -70,15 +78,14 @@ pub(crate) struct Setup {
 impl Ingester {
     /// Starts the log and the task that applies pushes.
     pub(crate) fn new(setup: Setup, recovery: Recovery, replayed: ReplayResult, scope: &Scope) -> Self {
-        let Setup { env, limits, members, address, settings, dir, store, catalog, deletes, metrics, .. } =
-            setup;
+        let Setup { env, limits, settings, dir, store, catalog, deletes, metrics } = setup;
         let max_memory_bytes = settings.wal.replay_memory_ceiling.as_usize();
         let started = env.clock.now();
         let log_id = recovery.node();
         let (log, committed) = recovery.start(scope);
-        let log = Arc::new(IngesterLog::new(log, setup.sync == SyncMode::Always, replayed.last));
-        let origin = Origin { time: env.clock.monotonic(), position: log.last_record() };
-        let node = Node::new(log_id, address, started, members, origin);
+        let log = Arc::new(IngesterLog::new(log, replayed.last));
+        let id_start = IdStart { time: env.clock.monotonic(), position: log.last_record() };
+        let node = Node::new(log_id, started, id_start);
         let tenants = Arc::new(replayed.tenants);
         let disk = DiskUsage::new(settings.wal.disk_budget.as_u64(), settings.wal.disk_full_threshold);
         let capacity = Capacity::new(Arc::clone(&tenants), Arc::clone(&log), disk, max_memory_bytes);
@@ -92,10 +99,13 @@ impl Ingester {
         );
         let shared = Arc::new(Shared { env, node, tenants, log, files, capacity, sealer });
 
-        let write_settings = WriteSettings { max_named_rows: settings.max_returned_stream_errors };
-        let hidden = HiddenRules { env: shared.env.clone(), limits: limits.clone(), deletes };
-        let writer =
-            Arc::new(Writer::new(Arc::clone(&shared), limits, write_settings, metrics.write.clone()));
+        let hidden = HiddenRowsSource { env: shared.env.clone(), limits: limits.clone(), deletes };
+        let writer = Arc::new(Writer::new(
+            Arc::clone(&shared),
+            limits,
+            settings.max_returned_stream_errors,
+            metrics.write.clone(),
+        ));
         let uploader = Arc::new(Uploader::new(
             Arc::clone(&shared),
             store,
@@ -117,8 +127,18 @@ impl Ingester {
             replayed.lost_since,
         );
         scope.spawn("ingester-apply", apply_committed(Arc::clone(&writer), committed));
-        let (scope, shutdown, turnover) = (scope.clone(), OnceLock::new(), Arc::default());
-        Self { shared, writer, flusher, uploader, reader, turnover, cluster: None, metrics, scope, shutdown }
+        Self {
+            shared,
+            writer,
+            flusher,
+            uploader,
+            reader,
+            disk_age: Arc::default(),
+            cluster: None,
+            metrics,
+            scope: scope.clone(),
+            shutdown: OnceLock::new(),
+        }
     }
 
     /// Adds the parts for a cluster. `is_damaged` tells whether the replay has found damage.
@@ -157,10 +177,8 @@ impl Ingester {
     pub(crate) fn start_flushes(&self) {
         let flushes = flush_when_due(Arc::clone(&self.flusher), self.scope.clone());
         self.scope.spawn("ingester-flush-loop", flushes);
-        let (shared, scope) = (Arc::clone(&self.shared), self.scope.clone());
-        self.scope.spawn("ingester-seal", async move {
-            scope.until_cancelled(shared.sealer.run()).await;
-        });
+        let shared = Arc::clone(&self.shared);
+        spawn_until_cancelled(&self.scope, "ingester-seal", async move { shared.sealer.run().await });
     }
 
     /// Starts the uploads, their checks, and the removal of uploaded files.
@@ -169,19 +187,19 @@ impl Ingester {
         self.scope.spawn("ingester-upload", uploads);
         let cleanup = clean_up(Arc::clone(&self.uploader), self.scope.clone());
         self.scope.spawn("ingester-cleanup", cleanup);
-        let (checks, scope) = (check_uploads(Arc::clone(&self.uploader)), self.scope.clone());
-        self.scope.spawn("ingester-check-uploads", async move {
-            scope.until_cancelled(Box::pin(checks)).await;
-        });
+        spawn_until_cancelled(
+            &self.scope,
+            "ingester-check-uploads",
+            check_uploads(Arc::clone(&self.uploader)),
+        );
     }
 
     /// Starts to prove that old rows leave the disks.
-    pub(crate) fn start_turnover(&self) {
-        let (turnover, shared, scope) =
-            (Arc::clone(&self.turnover), Arc::clone(&self.shared), self.scope.clone());
+    pub(crate) fn track_disk_age(&self) {
+        let (disk_age, shared) = (Arc::clone(&self.disk_age), Arc::clone(&self.shared));
         let backups = self.cluster.as_ref().map(|cluster| Arc::clone(&cluster.backups));
-        self.scope.spawn("ingester-turnover", async move {
-            scope.until_cancelled(turnover.run(&shared, backups)).await;
+        spawn_until_cancelled(&self.scope, "ingester-disk-age", async move {
+            disk_age.run(&shared, backups).await
         });
     }
 

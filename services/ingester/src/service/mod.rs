@@ -1,15 +1,15 @@
 //! gRPC entry point of the ingester. Returns `Unavailable` until the log is replayed.
 
+pub(crate) mod gauges;
+
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
 use async_trait::async_trait;
 use larch_proto::{
     AdoptRequest, AppendRequest, AppendResponse, Attempt, CompareRequest, CompareResponse, Estimate,
-    EstimateRequest, FlushRequest, FlushResponse, HistogramBatch, HistogramRequest, LabelsRequest, Load,
-    Member, MemberState, NodeStatus, PatternBatch, PatternsRequest, ReadBatch, ReadHead, ReadRequest,
-    Receipt, ReplicateResponse, Role, SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart,
-    TextBatch,
+    EstimateRequest, FlushRequest, FlushResponse, HistogramBatch, HistogramRequest, LabelsRequest,
+    NodeStatus, PatternBatch, PatternsRequest, ReadBatch, ReadHead, ReadRequest, Receipt, ReplicateResponse,
+    SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart, TextBatch,
 };
 use larch_ring::Roster;
 use larch_rpc::{
@@ -18,7 +18,7 @@ use larch_rpc::{
 use larch_store::is_costly;
 use larch_types::{ErrorKind, TenantId};
 
-use crate::cluster::{Cluster, STALLED_AFTER};
+use crate::cluster::Cluster;
 use crate::flush::flush_on_demand;
 use crate::ingester::Ingester;
 use crate::patterns::{Patterns, PushLines};
@@ -61,6 +61,7 @@ impl IngesterService {
     ) -> Result<StreamResponse<ReadHead, T>, CallError> {
         let read = self.ingester()?.reader.costly.stream(tenant, is_costly, read);
         let Some(cluster) = &self.ingester()?.cluster else { return read.await };
+        // A check before and after: the node may learn during the read that its disk has lost writes.
         cluster.check_readable()?;
         let mut response = read.await?;
         response.head.comparisons = cluster.check_readable()?;
@@ -94,7 +95,7 @@ impl IngesterRpc for IngesterService {
         };
         let node = cluster.check_sole_copy()?;
         let response = self.write(&context.tenant, request, None).await?;
-        // The upload after a fence covers only what was stored before it.
+        // Store first, then look for a fence, as in `replicate`.
         if cluster.is_fenced(node) {
             return Err(CallError::new(ErrorKind::Unavailable, "the ingester is leaving the ring"));
         }
@@ -167,6 +168,7 @@ impl IngesterRpc for IngesterService {
     async fn flush(&self, _: CallContext, request: FlushRequest) -> Result<FlushResponse, CallError> {
         let ingester = self.ingester()?;
         let response = flush_on_demand(&ingester.flusher, &ingester.scope, request).await?;
+        // Settle before the answer: a backup that has asked for this flush adopts whatever it still keeps afterwards.
         if let Some(cluster) = &ingester.cluster {
             cluster.deliver_settlements().await;
         }
@@ -174,7 +176,8 @@ impl IngesterRpc for IngesterService {
     }
 
     async fn state(&self, _: CallContext) -> Result<StateResponse, CallError> {
-        Ok(state(self.ingester()?))
+        let Ingester { shared, disk_age, .. } = &**self.ingester()?;
+        Ok(StateResponse { node: shared.node.id(), disk_age: disk_age.get(&shared.env) })
     }
 }
 
@@ -196,9 +199,10 @@ impl Replica for IngesterService {
         } else {
             shared.capacity.check_disk()?;
             cluster.backups.keep(context.tenant, attempt.clone()).await?;
-            writer.response(Vec::new(), shared.log.applied())
+            AppendResponse { node: shared.node.id(), outcomes: Vec::new() }
         };
-        // The upload after a fence covers only what was stored before it.
+        // Store first, then look for a fence again. A takeover stores the fence first, then uploads what it finds. So
+        // either the takeover includes these rows, or this check sees the fence and the rows are not acknowledged.
         let fenced = cluster.fenced_replicas(&attempt);
         Ok(if fenced.is_empty() {
             ReplicateResponse::Stored(response)
@@ -238,55 +242,6 @@ impl Tail for IngesterService {
         let is_costly = is_costly(&request.selection, &request.needles);
         let subscribe = async move { ingester.reader.subscribe(&context.tenant, request) };
         self.ingester()?.reader.costly.stream(tenant, is_costly, subscribe).await
-    }
-}
-
-fn state(ingester: &Ingester) -> StateResponse {
-    let (node, log) = (&ingester.shared.node, &ingester.shared.log);
-    let (mut streams, mut rows, mut raw_bytes, mut tenants, mut files) = (0, 0, 0, 0, 0);
-    for tenant in ingester.shared.tenants.all() {
-        let stats = tenant.rows.stats();
-        tenants += 1;
-        streams += stats.streams as u64;
-        rows += stats.rows;
-        raw_bytes += stats.raw_bytes as u64;
-        files += stats.files as u64;
-    }
-    let member = Member {
-        node: node.id(),
-        roles: vec![Role::Ingester],
-        grpc_address: Some(node.address.clone()),
-        http_address: None,
-        zone: node.members.own_process().zone.clone(),
-        state: member_state(ingester.writer.is_stopped(), log.running_call()),
-        tokens: Vec::new(),
-        load: Load { streams, held_bytes: raw_bytes, taken_bytes_per_second: 0 },
-        ring_digest: node.ring_digest(),
-        started: node.started,
-        registered: node.started,
-        version: env!("CARGO_PKG_VERSION").to_owned(),
-    };
-    StateResponse {
-        member,
-        wal_position: log.applied(),
-        wal_bytes: log.used_bytes(),
-        replaying: false,
-        tenants,
-        streams,
-        rows,
-        raw_bytes,
-        uploads_waiting: files,
-        disk_age: ingester.turnover.disk_age(&ingester.shared.env),
-    }
-}
-
-fn member_state(is_leaving: bool, running_call: Option<Duration>) -> MemberState {
-    if is_leaving {
-        MemberState::Leaving
-    } else if running_call.is_some_and(|took| took > STALLED_AFTER) {
-        MemberState::Stalled
-    } else {
-        MemberState::Active
     }
 }
 

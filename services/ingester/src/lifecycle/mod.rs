@@ -1,5 +1,9 @@
 //! Lifecycle of the ingester: replays the log, starts the parts, and stops them step by step.
 
+pub(crate) mod http;
+pub(crate) mod shutdown;
+mod store_probe;
+
 use std::path::Path;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -12,16 +16,16 @@ use larch_types::{Monotonic, Timestamp};
 use larch_wal::{AppendError, Dir, LogMetrics, LogSettings, SyncMode, forget_node};
 use tracing::error;
 
-use crate::capacity::MAX_LOG_FILES;
 use crate::flush::{Backlog, flush_everything, repeat_file_records};
-use crate::ingester::{Ingester, Setup};
-use crate::metrics::Metrics;
+use crate::ingester::metrics::Metrics;
+use crate::ingester::{Ingester, Setup, ShutdownRequest};
 use crate::patterns::Patterns;
 use crate::replay::Replay;
 use crate::service::IngesterService;
 use crate::settings::{IngesterSettings, WalSync};
-use crate::shutdown::{ShutdownMarker, ShutdownRequest, leave_ring};
-use crate::store_probe::StoreProbe;
+use crate::shared::capacity::MAX_LOG_FILES;
+use shutdown::{ShutdownMarker, leave_ring};
+use store_probe::StoreProbe;
 
 /// The name of the role in `-target` and `/services`.
 pub(crate) const NAME: &str = "ingester";
@@ -118,15 +122,15 @@ impl IngesterModule {
         ingester.start_uploads();
         ingester.start_flushes();
         if frame.limits.is_retention_enabled() {
-            ingester.start_turnover();
+            ingester.track_disk_age();
         }
         spawn_job(scope, &frame.env, FORGET_EVERY, ForgetIdle(Arc::downgrade(&ingester)));
         if let Some(patterns) = &self.patterns {
             patterns.start(scope);
         }
-        self.metrics.state.set_shutdown_marker(self.marker.requires_flush());
+        self.metrics.lifecycle.set_shutdown_marker(self.marker.requires_flush());
         self.service.open(Arc::clone(&ingester));
-        self.metrics.state.set_limiting();
+        self.metrics.lifecycle.set_limiting();
         self.open_since.get_or_init(|| frame.env.clock.monotonic());
         frame.local.add_ingester(frame.here.clone(), Arc::clone(&self.service) as Arc<_>);
         frame.local.add_tail(frame.here.clone(), Arc::clone(&self.service) as Arc<_>);
@@ -159,9 +163,6 @@ impl IngesterModule {
         let setup = Setup {
             env: frame.env.clone(),
             limits: frame.limits.clone(),
-            members: frame.members.clone(),
-            address: frame.here.clone(),
-            sync: self.sync_mode(),
             settings: self.settings.clone(),
             dir,
             store: frame.store.clone(),
@@ -191,6 +192,8 @@ impl IngesterModule {
             drop(tokio::time::timeout(limit, flush_everything(&ingester.flusher)).await);
         }
         if let Some(cluster) = &ingester.cluster {
+            // Settlements are only in memory, and the record of the stop lets others go on without this node. So it is
+            // last.
             cluster.deliver_settlements().await;
             cluster.record_stop().await;
         }

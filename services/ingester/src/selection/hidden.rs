@@ -7,15 +7,15 @@ use larch_runtime::Env;
 use larch_store::{DeleteState, Deletes};
 use larch_types::{DeleteRequestId, ErrorKind, TenantId};
 
-use crate::selection::panicked;
+use super::panicked;
 
-pub(crate) struct HiddenRules {
+pub(crate) struct HiddenRowsSource {
     pub(crate) env: Env,
     pub(crate) limits: TenantLimits,
     pub(crate) deletes: Deletes,
 }
 
-impl HiddenRules {
+impl HiddenRowsSource {
     /// Includes delete requests that the caller knows, even if this process does not know them yet.
     pub(crate) async fn of(
         &self,

@@ -1,16 +1,15 @@
 //! The write-ahead log as the ingester uses it: pushes that wait to be applied, and records about segment files.
 
-use std::ops::Range;
+use std::ops::{Deref, Range};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::time::Duration;
 
 use bytes::Bytes;
 use larch_proto::{AppendRequest, WalPosition};
 use larch_rpc::CallError;
 use larch_runtime::BufferPool;
 use larch_types::ErrorKind;
-use larch_wal::{AppendError, FullReason, Log, LogFile, Position};
+use larch_wal::{AppendError, Log, LogFile, Position};
 use tokio::sync::oneshot;
 
 use crate::record::{self, PushOrigin};
@@ -22,8 +21,6 @@ const IDLE_BUFFER_BYTES: usize = 4 << 20;
 pub(crate) struct IngesterLog {
     log: Log<Waiter>,
     buffers: BufferPool,
-    /// Whether a record is on disk for good when its push is answered.
-    pub(crate) is_synced: bool,
     /// Position of the last push whose rows queries see.
     applied: AtomicU64,
     /// Positions from the last record of earlier processes up to the first one of this process. No record is in between.
@@ -45,15 +42,9 @@ pub(crate) struct PendingPush {
     /// Without refused streams.
     pub(crate) request: Arc<AppendRequest>,
     pub(crate) origin: PushOrigin,
-    pub(crate) answer: oneshot::Sender<Result<AppliedPush, CallError>>,
+    pub(crate) answer: oneshot::Sender<Result<PushOutcome, CallError>>,
     /// Keeps the push counted.
     pub(crate) _guard: PushGuard,
-}
-
-/// A push whose rows queries see.
-pub(crate) struct AppliedPush {
-    pub(crate) outcome: PushOutcome,
-    pub(crate) position: WalPosition,
 }
 
 /// Counts a push from its arrival until its rows are in memory, even if the client has gone.
@@ -101,13 +92,12 @@ pub(crate) fn last_before_start(files: &[LogFile], last_replayed: WalPosition) -
 
 impl IngesterLog {
     /// `applied` is the last record that was replayed.
-    pub(crate) fn new(log: Log<Waiter>, is_synced: bool, applied: WalPosition) -> Self {
+    pub(crate) fn new(log: Log<Waiter>, applied: WalPosition) -> Self {
         let first = WalPosition(log.files().last().map_or(0, |file| file.end.0));
         Self {
             restart: last_before_start(&log.files(), applied)..first,
             log,
             buffers: BufferPool::new(IDLE_BUFFER_BYTES),
-            is_synced,
             applied: AtomicU64::new(applied.0),
             pushes: Arc::default(),
             file_records: Default::default(),
@@ -202,8 +192,8 @@ impl IngesterLog {
     pub(crate) fn release_unneeded(&self, tenants: &Tenants) {
         // Read before the tenants are: pushes that are applied from here on stay. So do new records about segment files,
         // because their tenants do not know the positions yet. They do after a whole check.
-        let settled = self.file_records[2].load(Ordering::Relaxed);
-        let mut needed = self.applied().0.max(settled) + 1;
+        let known = self.file_records[2].load(Ordering::Relaxed);
+        let mut needed = self.applied().0.max(known) + 1;
         for tenant in tenants.all() {
             if let Some(oldest) = tenant.rows.oldest_needed_record() {
                 needed = needed.min(oldest.0);
@@ -211,37 +201,13 @@ impl IngesterLog {
         }
         self.log.release(Position(needed));
     }
+}
 
-    /// Starts a new log file soon, so that the newest one can be deleted when nothing in it is needed.
-    pub(crate) fn rotate(&self) {
-        self.log.rotate();
-    }
+/// For the files and the state of the log. Submit records only through the methods above.
+impl Deref for IngesterLog {
+    type Target = Log<Waiter>;
 
-    /// Whether somebody deleted or moved the log. It takes no pushes then.
-    pub(crate) fn is_deleted(&self) -> bool {
-        self.log.is_deleted()
-    }
-
-    /// The files of the log, the oldest first.
-    pub(crate) fn files(&self) -> Vec<LogFile> {
-        self.log.files()
-    }
-
-    pub(crate) fn used_bytes(&self) -> u64 {
-        self.log.used_bytes()
-    }
-
-    /// Why the log takes no pushes at present, if it takes none.
-    pub(crate) fn full(&self) -> Option<FullReason> {
-        self.log.full()
-    }
-
-    /// How long the current disk call has been running.
-    pub(crate) fn running_call(&self) -> Option<Duration> {
-        self.log.running_call()
-    }
-
-    pub(crate) async fn close(&self) {
-        self.log.close().await;
+    fn deref(&self) -> &Log<Waiter> {
+        &self.log
     }
 }

@@ -1,4 +1,4 @@
-//! How the ingester shuts down: requests over HTTP, the marker for the next stop, and leaving the ring.
+//! How the ingester shuts down: the marker for the next stop, and leaving the ring.
 
 use std::io;
 use std::path::Path;
@@ -10,22 +10,11 @@ use larch_types::ErrorKind;
 use larch_wal::{Dir, FileName};
 use tracing::{error, warn};
 
-use crate::node::Node;
-use crate::state_metrics::StateMetrics;
+use crate::ingester::metrics::LifecycleMetrics;
+use crate::shared::node::Node;
 
 /// Loki uses the same name.
 const MARKER: &str = "shutdown-requested.txt";
-
-/// Parameters of `POST /ingester/shutdown`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct ShutdownRequest {
-    /// Flush and upload all rows first.
-    pub(crate) flush: bool,
-    /// Start with a new node id next time.
-    pub(crate) forget_identity: bool,
-    /// Stop the whole process, not only the ingester.
-    pub(crate) terminate: bool,
-}
 
 /// A file in `ingester.shutdown_marker_path`. If it exists, the next stop flushes all rows. It survives restarts.
 #[derive(Clone)]
@@ -33,7 +22,7 @@ pub(crate) struct ShutdownMarker {
     pub(crate) open_dir: OpenDir,
     /// Empty if it is not configured.
     pub(crate) dir: String,
-    pub(crate) metrics: StateMetrics,
+    pub(crate) metrics: LifecycleMetrics,
 }
 
 /// Takes the ingester of a single process out of the ring. In a cluster, it answers until the process ends.
@@ -41,7 +30,7 @@ pub(crate) fn leave_ring(frame: &Frame, node: &Node) {
     if frame.settings.has_cluster() {
         return;
     }
-    node.members.leave(ServiceKind::Ingester, node.id());
+    frame.members.leave(ServiceKind::Ingester, node.id());
     frame.local.remove(&frame.here);
 }
 
@@ -124,7 +113,7 @@ mod tests {
     use super::*;
 
     fn marker(dir: &str, open_dir: OpenDir) -> ShutdownMarker {
-        ShutdownMarker { open_dir, dir: dir.to_owned(), metrics: StateMetrics::new(&Registry::default()) }
+        ShutdownMarker { open_dir, dir: dir.to_owned(), metrics: LifecycleMetrics::new(&Registry::default()) }
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! One attempt to upload a segment file.
+//! The steps that upload one segment file.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,7 +36,7 @@ struct Ticket {
 /// Uploads the file and hands it over. Returns the catalog entry.
 ///
 /// # Cancel safety
-/// The finished steps stay. The next attempt continues from there or repeats a step.
+/// The finished steps stay. The next try continues from there or repeats a step.
 pub(super) async fn upload(uploader: &Uploader, task: &Task) -> Result<SegmentEntry, UploadError> {
     let progress = &task.file.upload;
     let entry = match progress.entry() {
@@ -52,7 +52,7 @@ pub(super) async fn upload(uploader: &Uploader, task: &Task) -> Result<SegmentEn
     Ok(entry)
 }
 
-/// Puts the segment into the object store and the catalog, unless an earlier attempt did.
+/// Puts the segment into the object store and the catalog, unless an earlier try did.
 async fn store(uploader: &Uploader, task: &Task) -> Result<SegmentEntry, UploadError> {
     let env = &uploader.shared.env;
     let open = uploader.shared.files.open(&task.file).await.map_err(UploadError::File)?;
@@ -76,7 +76,7 @@ async fn store(uploader: &Uploader, task: &Task) -> Result<SegmentEntry, UploadE
     Ok(entry)
 }
 
-/// Logs the id of the upload before the first request is sent.
+/// Logs the id of the upload before the first request is sent, so that a restart can find out whether it has succeeded.
 async fn start(uploader: &Uploader, task: &Task, segment: SegmentId) -> Result<Ticket, UploadError> {
     let record = encode_upload_start(&task.tenant.id, UploadStartRecord { file: task.file.id(), segment });
     let logged = uploader.shared.log.write(record).await?;
@@ -93,6 +93,7 @@ async fn put(
     ticket: Ticket,
 ) -> Result<SegmentEntry, UploadError> {
     let Ticket { segment, deadline } = ticket;
+    // The object comes before its catalog entry, because planners read every segment that the catalog lists.
     let new = put_object(uploader, &task.tenant.id, &task.file, open, segment).await?;
     let (partition, fact) = (new.entry.partition, fact_id(segment));
     let clock = &uploader.shared.env.clock;
@@ -129,7 +130,7 @@ pub(super) const fn fact_id(segment: SegmentId) -> FactId {
     FactId::from_u128(segment.as_u128())
 }
 
-/// Looks for an entry that an earlier attempt has added.
+/// Looks for an entry that an earlier try has added.
 async fn find_entry(
     uploader: &Uploader,
     task: &Task,
@@ -195,6 +196,8 @@ async fn hand_over(uploader: &Uploader, task: &Task, entry: SegmentEntry) -> Res
     let logged = uploader.shared.log.write(encode_hand_over(&task.tenant.id, &record)).await?;
     let since = uploader.shared.env.clock.monotonic();
     let segment = Arc::new(HandedOverSegment::new(Arc::clone(&task.file), record.entry, since, logged));
+    // Backups discard their copies when they are settled. So settle last: all segments of the flush are in the catalog
+    // by now, and this node names them to queries even after a crash.
     if let Some(attempts) = task.tenant.rows.hand_over(Arc::clone(&segment)) {
         uploader.outbox.add(&task.tenant.id, attempts);
     }
