@@ -1,4 +1,4 @@
-//! Errors for damaged segments and for rows that do not fit the format.
+//! Errors for segments that are damaged or cannot be read.
 
 use std::fmt;
 
@@ -122,22 +122,5 @@ impl ReadError {
             Self::Corrupt(_) => ErrorKind::Corrupt,
             Self::NotFetched(_) => ErrorKind::Internal,
         }
-    }
-}
-
-/// Reasons why a row cannot be stored.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum RowError {
-    #[error("line has {0} bytes, the limit is {max}", max = crate::row::MAX_LINE_BYTES)]
-    LineTooLong(usize),
-    #[error("structured metadata has {0} bytes, the limit is {max}", max = crate::row::MAX_METADATA_BYTES)]
-    MetadataTooLarge(usize),
-    #[error("stream labels have {0} bytes, the limit is {max}", max = crate::row::MAX_LABELS_BYTES)]
-    LabelsTooLarge(usize),
-}
-
-impl RowError {
-    pub const fn kind(&self) -> ErrorKind {
-        ErrorKind::TooLarge
     }
 }

@@ -10,10 +10,9 @@ use crate::format::{MAX_READ_ROWS, read_directory};
 use crate::histogram::Histograms;
 use crate::index::{Index, IndexBytes, LabelTest, Selector};
 use crate::metadata_names::MetadataNames;
-use crate::page::{lines, optional, runs, shapes, stamps, times};
+use crate::page::{lines, optional, runs, shapes, stamps, text, times};
 use crate::reader::directory::ChunkDirectory;
 use crate::reader::verify::verify;
-use crate::text;
 
 /// Decodes the bytes as a whole segment. Checksums reject nearly all random input, so it also decodes them
 /// as each kind of page and section. Must never panic, nor use more memory than the format allows for input

@@ -6,6 +6,7 @@
 //! This crate does no I/O, reads no clock and names no runtime: bytes in, bytes out. Input bytes are
 //! untrusted. Damage is reported as a [`Corrupt`] error that names the section, never as a panic.
 
+mod batch;
 mod compress;
 mod error;
 mod filter;
@@ -27,22 +28,21 @@ mod streams;
 mod tally;
 #[cfg(test)]
 mod testing;
-mod text;
 mod wire;
 mod writer;
 
 pub use compress::Decoder;
-pub use error::{Corrupt, OpenError, ReadError, RowError, Section};
+pub use error::{Corrupt, OpenError, ReadError, Section};
 pub use filter::{Filter, Probe};
 pub use footer::{Provenance, Totals};
 pub use format::{Column, PageRef, VERSION as FORMAT_VERSION};
 pub use fuzz::{fuzz_reader, segment_examples};
 pub use histogram::{Histograms, LevelCount, MinuteCount, StreamCounts};
 pub use index::{Index, LabelTest, Selector, SeriesSpan, StreamInfo, StreamWalk};
-pub use memory::arena::{ApplyOutcome, Arena, ArenaUsage, FrozenArena, PushPart};
-pub use memory::budget::{ArenaBudget, ArenaLimits, PushError, ROW_OVERHEAD};
-
+pub use memory::arena::{Arena, FrozenArena};
+pub use memory::budget::{ArenaBudget, ArenaLimits, ArenaUsage, PushError, ROW_OVERHEAD};
 pub use memory::parts::{RowPart, RowParts, SealedRows};
+pub use memory::push::{ApplyOutcome, PushPart};
 pub use memory::snapshot::Snapshot;
 pub use metadata_names::MetadataNames;
 pub use page::lines::{Lines, PickedLines};
@@ -50,6 +50,7 @@ pub use page::optional::OptionalTexts;
 pub use page::runs::StreamRun;
 pub use page::stamps::{RowStamp, Stamps};
 pub use page::templates::{NumberFormat, Outline, SlotKind, SlotValues, Templates};
+pub use page::text::Texts;
 pub use reader::chunk::{Chunk, ChunkInfo, NamedColumn};
 pub use reader::directory::ChunkDirectory;
 pub use reader::inspect::{Inspection, SectionSize, inspect};
@@ -57,9 +58,8 @@ pub use reader::placement::RowFinder;
 pub use reader::presence::Presence;
 pub use reader::verify::{damaged_chunks, verify, verify_checksums};
 pub use reader::{Columns, Segment, TAIL_GUESS_BYTES};
-pub use row::{MAX_LABELS_BYTES, MAX_LINE_BYTES, MAX_METADATA_BYTES, Row, RowIdentity};
+pub use row::{MAX_LABELS_BYTES, MAX_LINE_BYTES, MAX_METADATA_BYTES, Row, RowError, RowIdentity};
 pub use set::OrdinalSet;
 pub use streams::StreamRank;
 pub use tally::{RowTally, select_disjoint};
-pub use text::Texts;
 pub use writer::{BuilderStream, BuiltSegment, Effort, SegmentBuilder, SegmentWriter, WriteError};

@@ -1,9 +1,7 @@
 //! Input row, its size limits, and the hash that identifies it.
 
-use larch_types::{Labels, StreamId, Timestamp};
+use larch_types::{ErrorKind, Labels, StreamId, Timestamp};
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
-
-use crate::error::RowError;
 
 /// Maximum length of a line. A page decodes to at most 64 MiB, so a chunk can hold four such lines.
 pub const MAX_LINE_BYTES: usize = 16 << 20;
@@ -24,6 +22,23 @@ pub struct Row<'a> {
     /// `detected_level`, if Larch derived it. Queries show it with the metadata, but it is not part of the
     /// row's identity.
     pub level: Option<&'a str>,
+}
+
+/// Reasons why a row cannot be stored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum RowError {
+    #[error("line has {0} bytes, the limit is {MAX_LINE_BYTES}")]
+    LineTooLong(usize),
+    #[error("structured metadata has {0} bytes, the limit is {MAX_METADATA_BYTES}")]
+    MetadataTooLarge(usize),
+    #[error("stream labels have {0} bytes, the limit is {MAX_LABELS_BYTES}")]
+    LabelsTooLarge(usize),
+}
+
+impl RowError {
+    pub const fn kind(&self) -> ErrorKind {
+        ErrorKind::TooLarge
+    }
 }
 
 impl Row<'_> {
@@ -52,6 +67,13 @@ pub(crate) fn check_labels(labels: &Labels) -> Result<(), RowError> {
 
 pub(crate) fn label_bytes(labels: &Labels) -> usize {
     labels.iter().map(|label| label.name.len() + label.value.len()).sum()
+}
+
+/// Level for the histograms: the derived one, or else the pushed `detected_level`.
+pub(crate) fn level_of<'a>(metadata: &[(&'a str, &'a str)], derived: Option<&'a str>) -> &'a str {
+    let pushed =
+        || metadata.iter().rev().find(|(name, _)| *name == "detected_level").map(|(_, level)| *level);
+    derived.or_else(pushed).unwrap_or_default()
 }
 
 fn metadata_bytes(metadata: &[(&str, &str)]) -> usize {

@@ -1,12 +1,12 @@
 //! Table of streams in an arena or segment builder, and the order of streams in a segment.
 
 use larch_types::{Labels, StreamId, write_canonical};
+use parking_lot::RwLock;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::error::RowError;
 use crate::hash_index::HashIndex;
 use crate::index::Selector;
-use crate::row::{check_labels, label_bytes};
+use crate::row::{RowError, check_labels, label_bytes};
 use crate::set::OrdinalSet;
 
 /// Labels that name the service of a stream, by priority. Streams of one service are stored side by side:
@@ -45,6 +45,9 @@ pub(crate) struct StreamTable {
     ends: Vec<usize>,
     label_bytes: usize,
 }
+
+/// Stream table of an arena. It only grows, so readers can use it while rows are written.
+pub(crate) type SharedStreams = RwLock<StreamTable>;
 
 /// Set of symbols in insertion order.
 #[derive(Debug, Default)]

@@ -4,12 +4,12 @@ use larch_types::SegmentId;
 use memchr::memchr2_iter;
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::batch::Batch;
 use crate::filter::map::{self, Shape};
 use crate::filter::words::{
     DIGIT, HEX_LETTER, Hasher, LONG_WORD, OTHER, TRIPLES, Triple, UUID_LAST, Word, WordTable,
     for_each_triple, for_each_word, is_mapped, uuid_around, word_around,
 };
-use crate::memory::batch::Batch;
 use crate::page::templates::{SlotSpan, SlotWord, Split, is_mark};
 use crate::wire::put_varint;
 

@@ -74,15 +74,7 @@ impl Index {
 
     /// Reader for many streams in ascending order.
     pub fn walk(&self) -> StreamWalk<'_> {
-        StreamWalk::new(self, self.series.walk())
-    }
-
-    pub(super) const fn symbols(&self) -> &Symbols {
-        &self.symbols
-    }
-
-    pub(super) const fn chunks(&self) -> u32 {
-        self.chunks
+        StreamWalk::new(&self.series, &self.symbols, self.chunks)
     }
 
     pub fn stream(&self, ordinal: u32) -> Result<StreamInfo, Corrupt> {

@@ -3,8 +3,7 @@
 use larch_types::write_canonical;
 
 use crate::error::{Corrupt, Section};
-use crate::index::reader::Index;
-use crate::index::series::{SeriesSpan, SeriesWalk};
+use crate::index::series::{Series, SeriesSpan, SeriesWalk};
 use crate::index::symbols::Symbols;
 
 /// Factor that decides when to decode the whole symbol table: once 1/64 as many streams were read as there
@@ -13,12 +12,14 @@ const SYMBOLS_A_TEXT: usize = 64;
 
 /// Reads streams one after the other. If ordinals ascend, nothing is read twice.
 pub struct StreamWalk<'a> {
-    index: &'a Index,
-    series: SeriesWalk<'a>,
+    series: &'a Series,
+    symbols: &'a Symbols,
+    chunks: u32,
+    records: SeriesWalk<'a>,
     pairs: Vec<(u32, u32)>,
     /// Number of label sets that were formatted.
     texts: usize,
-    symbols: Option<SymbolTexts>,
+    decoded: Option<SymbolTexts>,
 }
 
 /// Decoded symbol table.
@@ -28,26 +29,26 @@ struct SymbolTexts {
 }
 
 impl<'a> StreamWalk<'a> {
-    pub(super) const fn new(index: &'a Index, series: SeriesWalk<'a>) -> Self {
-        Self { index, series, pairs: Vec::new(), texts: 0, symbols: None }
+    pub(super) const fn new(series: &'a Series, symbols: &'a Symbols, chunks: u32) -> Self {
+        Self { series, symbols, chunks, records: series.walk(), pairs: Vec::new(), texts: 0, decoded: None }
     }
 
     /// Replaces the contents of `spans` by the chunks that contain rows of the stream.
     pub fn spans(&mut self, ordinal: u32, spans: &mut Vec<SeriesSpan>) -> Result<(), Corrupt> {
-        self.series.spans(ordinal, self.index.chunks(), spans)
+        self.records.spans(ordinal, self.chunks, spans)
     }
 
     /// Canonical text of the stream's labels.
     pub fn canonical(&mut self, ordinal: u32) -> Result<String, Corrupt> {
-        let symbols = self.index.symbols();
+        let symbols = self.symbols;
         self.texts += 1;
-        if self.symbols.is_none() && self.texts.saturating_mul(SYMBOLS_A_TEXT) >= symbols.len() {
-            self.symbols = Some(SymbolTexts::of(symbols)?);
+        if self.decoded.is_none() && self.texts.saturating_mul(SYMBOLS_A_TEXT) >= symbols.len() {
+            self.decoded = Some(SymbolTexts::of(symbols)?);
         }
-        let Some(texts) = &self.symbols else { return Ok(self.index.labels(ordinal)?.canonical()) };
+        let Some(texts) = &self.decoded else { return Ok(self.series.labels(ordinal, symbols)?.canonical()) };
         let pairs = &mut self.pairs;
         pairs.clear();
-        self.series.labels(ordinal, |name, value| pairs.push((name, value)))?;
+        self.records.labels(ordinal, |name, value| pairs.push((name, value)))?;
         let mut last = "";
         for (name, value) in pairs.iter() {
             let (name, value) = (texts.get(*name)?, texts.get(*value)?);

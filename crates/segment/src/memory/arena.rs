@@ -2,63 +2,19 @@
 //! takes them out without stopping writers: later pushes go to a new generation.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
-use larch_types::{Day, Labels, PushStamp, StreamId, Timestamp};
+use larch_types::{Day, StreamId, Timestamp};
+use parking_lot::Mutex;
 
-use crate::error::RowError;
-use crate::memory::batch::Batch;
-use crate::memory::budget::{ArenaBudget, ArenaLimits, PushError};
-use crate::memory::generation::{Generation, SharedStreams};
+use crate::batch::Batch;
+use crate::memory::budget::{ArenaBudget, ArenaLimits, ArenaUsage, PushError};
+use crate::memory::generation::Generation;
+use crate::memory::push::{ApplyOutcome, PushPart};
 use crate::memory::snapshot::Snapshot;
 use crate::memory::sorted_chunk::chunk_of;
 use crate::row::{Row, RowIdentity, check_labels};
-
-/// Rows of one stream in a push. A part is accepted or refused as a whole.
-#[derive(Debug, Clone, Copy)]
-pub struct PushPart<'a> {
-    pub labels: &'a Labels,
-    /// Id of the stream with these labels.
-    pub id: StreamId,
-    pub stamp: PushStamp,
-    /// Index of the first row within the push. The others count up from it.
-    pub first_index: u32,
-    pub rows: &'a [Row<'a>],
-}
-
-impl PushPart<'_> {
-    /// Checks that a segment can hold the labels and rows. The limits of the distributor are lower.
-    pub fn check(&self) -> Result<(), RowError> {
-        check_labels(self.labels)?;
-        self.rows.iter().try_for_each(Row::check)
-    }
-}
-
-/// Result of applying a part of a push.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct ApplyOutcome {
-    pub rows: usize,
-    /// Rows that the arena already had.
-    pub duplicates: usize,
-    /// Line bytes of the duplicates.
-    pub duplicate_bytes: usize,
-    /// Rows that exceed the limits of the format. Always 0 if the part was checked before.
-    pub unfit: usize,
-}
-
-/// Size of an arena's contents.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct ArenaUsage {
-    pub rows: u64,
-    pub raw_bytes: usize,
-    pub streams: usize,
-    /// Memory for streams, with or without rows.
-    pub stream_bytes: usize,
-    /// Total memory, including `stream_bytes`.
-    pub memory_bytes: usize,
-    /// Time range of the rows; both ends are inclusive.
-    pub times: Option<(Timestamp, Timestamp)>,
-}
+use crate::streams::SharedStreams;
 
 /// Rows of one tenant that are not flushed yet. All methods take `&self`, so writers and readers share it.
 pub struct Arena {
@@ -71,15 +27,10 @@ impl Arena {
         Self { limits, generation: Mutex::default() }
     }
 
-    /// A poisoned lock is safe to use: no change under the lock can panic halfway.
-    fn lock(&self) -> MutexGuard<'_, Generation> {
-        self.generation.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Space that is left until the next freeze. Rows that are being logged are not counted until they are
     /// applied, so the caller must limit how much is logged at once.
     pub fn budget(&self) -> ArenaBudget {
-        self.lock().budget(self.limits)
+        self.generation.lock().budget(self.limits)
     }
 
     /// Checks that the part fits into a segment, and reserves its size in `budget`. Call this before the part
@@ -92,7 +43,7 @@ impl Arena {
 
     /// Whether the stream has rows in this generation.
     pub fn has_stream(&self, stream: StreamId) -> bool {
-        let streams = Arc::clone(&self.lock().streams);
+        let streams = Arc::clone(&self.generation.lock().streams);
         streams.read().find(stream).is_some()
     }
 
@@ -105,7 +56,7 @@ impl Arena {
         let identity_of =
             |row: &Row<'_>| RowIdentity::of(part.id, row.timestamp, row.line, row.metadata.iter().copied());
         let identities: Vec<RowIdentity> = part.rows.iter().map(identity_of).collect();
-        self.lock().apply(part, &identities)
+        self.generation.lock().apply(part, &identities)
     }
 
     /// [`Arena::admit`] followed by [`Arena::apply`].
@@ -116,17 +67,17 @@ impl Arena {
 
     /// Consistent view of all current rows.
     pub fn snapshot(&self) -> Snapshot {
-        self.lock().snapshot()
+        self.generation.lock().snapshot()
     }
 
     pub fn usage(&self) -> ArenaUsage {
-        self.lock().usage()
+        self.generation.lock().usage()
     }
 
     /// Takes all rows out for flushing. Returns `None` if there are none; the streams then stay, too.
     pub fn freeze(&self) -> Option<FrozenArena> {
         let generation = {
-            let mut current = self.lock();
+            let mut current = self.generation.lock();
             if current.rows() == 0 {
                 return None;
             }

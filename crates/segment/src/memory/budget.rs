@@ -1,10 +1,10 @@
-//! Memory limits of an arena, checked before a push is logged.
+//! Memory use of an arena, and the limits that are checked before a push is logged.
 
-use larch_types::ErrorKind;
+use larch_types::{ErrorKind, Timestamp};
 
-use crate::error::RowError;
 use crate::index::MAX_LABEL_BYTES;
-use crate::memory::arena::PushPart;
+use crate::memory::push::PushPart;
+use crate::row::{Row, RowError};
 use crate::streams::{StreamTable, max_stream_bytes};
 
 /// Limits on the contents of an arena between two freezes.
@@ -18,6 +18,20 @@ pub struct ArenaLimits {
 
 /// Memory per row besides its own bytes: fixed columns, and the slots of a hash index that has just grown.
 pub const ROW_OVERHEAD: usize = 64;
+
+/// Size of an arena's contents.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct ArenaUsage {
+    pub rows: u64,
+    pub raw_bytes: usize,
+    pub streams: usize,
+    /// Memory for streams, with or without rows.
+    pub stream_bytes: usize,
+    /// Total memory, including `stream_bytes`.
+    pub memory_bytes: usize,
+    /// Time range of the rows; both ends are inclusive.
+    pub times: Option<(Timestamp, Timestamp)>,
+}
 
 /// Space left in an arena. The parts of a push reserve their shares one after the other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,7 +75,7 @@ impl ArenaBudget {
 
     /// Reserves the size of the part, or nothing if it does not fit.
     pub fn reserve(&mut self, part: &PushPart<'_>, is_new_stream: bool) -> Result<(), PushError> {
-        let raw_bytes: usize = part.rows.iter().map(crate::Row::raw_bytes).sum();
+        let raw_bytes: usize = part.rows.iter().map(Row::raw_bytes).sum();
         let row_bytes = raw_bytes + part.rows.len() * ROW_OVERHEAD;
         let stream_bytes = if is_new_stream { max_stream_bytes(part.labels) } else { 0 };
         let rows_left = self.row_bytes.checked_sub(row_bytes).ok_or(PushError::Full)?;

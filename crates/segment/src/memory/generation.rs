@@ -1,20 +1,20 @@
 //! Contents of an arena between two freezes: sorted chunks, and a head that collects new rows.
 
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::Arc;
 
 use larch_types::{PushStamp, Timestamp};
 
+use crate::batch::{Batch, RowView, read_extras};
 use crate::format::MAX_CHUNK_ROWS;
 use crate::hash_index::HashIndex;
-use crate::memory::arena::{ApplyOutcome, ArenaUsage, PushPart};
-use crate::memory::batch::{Batch, RowView};
-use crate::memory::budget::{ArenaBudget, ArenaLimits};
+use crate::memory::budget::{ArenaBudget, ArenaLimits, ArenaUsage};
+use crate::memory::push::{ApplyOutcome, PushPart};
 use crate::memory::snapshot::Snapshot;
 use crate::memory::sorted_chunk::SortedChunk;
 use crate::page::stamps::RowStamp;
 use crate::reader::chunk::Chunk;
 use crate::row::{Row, RowIdentity};
-use crate::streams::StreamTable;
+use crate::streams::SharedStreams;
 
 /// The head is closed at this size, which equals the size of chunks in segments.
 const HEAD_BYTES: usize = 1 << 20;
@@ -22,23 +22,6 @@ const HEAD_BYTES: usize = 1 << 20;
 /// Maximum number of rows. They are numbered with 32 bits, and the hash index reserves one value. The memory
 /// limits apply long before.
 const MAX_ROWS: u32 = u32::MAX - 1;
-
-/// Stream table of a generation. It only grows, so readers can use it while rows are written.
-#[derive(Debug, Default)]
-pub(crate) struct SharedStreams {
-    table: RwLock<StreamTable>,
-}
-
-impl SharedStreams {
-    /// A poisoned lock is safe to use: no change under the lock can panic halfway.
-    pub(crate) fn read(&self) -> RwLockReadGuard<'_, StreamTable> {
-        self.table.read().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(crate) fn change<T>(&self, change: impl FnOnce(&mut StreamTable) -> T) -> T {
-        change(&mut self.table.write().unwrap_or_else(PoisonError::into_inner))
-    }
-}
 
 #[derive(Default)]
 pub(crate) struct Generation {
@@ -86,7 +69,7 @@ impl Generation {
 
     fn stream_of(&self, part: &PushPart<'_>) -> u32 {
         let known = self.streams.read().find(part.id);
-        known.unwrap_or_else(|| self.streams.change(|streams| streams.add(part.id, part.labels)))
+        known.unwrap_or_else(|| self.streams.write().add(part.id, part.labels))
     }
 
     /// Adds a row. Returns false if it is a duplicate.
@@ -198,7 +181,7 @@ impl RowView<'_> {
             return false;
         }
         let mut metadata = Vec::new();
-        crate::memory::batch::read_extras(self.extras, &mut metadata);
+        read_extras(self.extras, &mut metadata);
         metadata == row.metadata
     }
 }

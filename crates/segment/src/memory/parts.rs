@@ -10,7 +10,8 @@ use bytes::Bytes;
 use larch_types::{Day, Timestamp};
 
 use crate::footer::{Provenance, Totals};
-use crate::memory::arena::{ArenaUsage, FrozenArena};
+use crate::memory::arena::FrozenArena;
+use crate::memory::budget::ArenaUsage;
 use crate::reader::Segment;
 use crate::writer::{Effort, Input, SegmentWriter, WriteError, assemble};
 

@@ -5,10 +5,9 @@ use std::sync::Arc;
 use larch_types::{Labels, StreamId};
 
 use crate::index::Selector;
-use crate::memory::generation::SharedStreams;
 use crate::reader::chunk::Chunk;
 use crate::set::OrdinalSet;
-use crate::streams::{StreamTable, SymbolSet};
+use crate::streams::{SharedStreams, StreamTable, SymbolSet};
 
 /// Streams that are read under one lock. That takes a fraction of a millisecond, for which pushes wait.
 const STREAMS_AT_ONCE: usize = 1 << 15;

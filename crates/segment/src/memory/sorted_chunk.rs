@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use larch_types::Timestamp;
 
-use crate::memory::batch::{Batch, RowView};
+use crate::batch::{Batch, RowView};
 use crate::page::stamps::RowStamp;
 use crate::reader::chunk::{Chunk, ChunkInfo};
 

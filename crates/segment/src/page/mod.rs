@@ -3,12 +3,14 @@
 
 pub(crate) mod lines;
 pub(crate) mod optional;
+pub(crate) mod plain;
 pub(crate) mod runs;
 pub(crate) mod separated;
 pub(crate) mod shapes;
 pub(crate) mod sized;
 pub(crate) mod stamps;
 pub(crate) mod templates;
+pub(crate) mod text;
 pub(crate) mod times;
 
 use std::sync::OnceLock;

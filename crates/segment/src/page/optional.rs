@@ -6,7 +6,7 @@
 use crate::compress::{Decoder, Encoder};
 use crate::error::{Corrupt, Section};
 use crate::page::codec;
-use crate::text::{self, Texts};
+use crate::page::text::{self, Texts};
 use crate::wire::{Cursor, put_bytes, put_varint};
 
 /// An optional text for each row.

@@ -4,7 +4,7 @@
 use crate::compress::{Decoder, Encoder};
 use crate::error::{Corrupt, Section};
 use crate::page::codec;
-use crate::page::lines::PlainLinesBuf;
+use crate::page::plain::PlainLinesBuf;
 use crate::wire::Cursor;
 
 pub(crate) fn encode(joined: &[u8], encoder: &mut Encoder) -> Vec<u8> {

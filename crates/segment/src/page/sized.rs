@@ -3,7 +3,7 @@
 use crate::compress::{Decoder, Encoder};
 use crate::error::{Corrupt, Section};
 use crate::page::codec;
-use crate::page::lines::PlainLinesBuf;
+use crate::page::plain::PlainLinesBuf;
 use crate::wire::{Cursor, put_bytes, put_varint};
 
 pub(crate) fn encode<'a>(lines: impl Iterator<Item = &'a [u8]>, encoder: &mut Encoder) -> Vec<u8> {

@@ -7,19 +7,18 @@ use bytes::Bytes;
 use larch_types::{StreamId, Timestamp};
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::batch::{Batch, read_extras};
 use crate::compress::Decoder;
 use crate::error::{Corrupt, ReadError};
 use crate::format::{ChunkEntry, Column, PageEntry, PageRef};
-use crate::memory::batch::{Batch, read_extras};
 use crate::page::lines::{self, DecodedLines, Lines};
 use crate::page::optional::{self, OptionalTexts};
 use crate::page::runs::{self, StreamRun};
 use crate::page::shapes::{self, Place, Shapes, ShapesBuilder};
 use crate::page::stamps::{self, Stamps};
 use crate::page::templates::Outline;
-use crate::page::{once, times};
+use crate::page::{once, text, times};
 use crate::row::RowIdentity;
-use crate::text;
 
 /// Size and ranges of a chunk, known without reading it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

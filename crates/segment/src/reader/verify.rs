@@ -15,7 +15,7 @@ use crate::metadata_names::MetadataNames;
 use crate::page::stamps::RowStamp;
 use crate::reader::chunk::Chunk;
 use crate::reader::{Columns, Segment};
-use crate::row::RowIdentity;
+use crate::row::{Row, RowIdentity, level_of};
 use crate::set::OrdinalSet;
 
 /// Verifies the checksums of a complete segment. They cover every byte, so this detects all damage that happened after
@@ -177,9 +177,9 @@ impl<'a> Checker<'a> {
         let timestamp = Timestamp::from_nanos(time);
         let id = self.segment.index.stream_id(stream)?;
         let identity = RowIdentity::of(id, timestamp, line, metadata.iter().copied());
-        let row = crate::Row { timestamp, line, metadata: &metadata, level };
+        let row = Row { timestamp, line, metadata: &metadata, level };
         let bytes = RowBytes::new(line.len(), row.raw_bytes());
-        self.histograms.add(timestamp, identity, bytes, crate::writer::level_of(&metadata, level));
+        self.histograms.add(timestamp, identity, bytes, level_of(&metadata, level));
         self.rows += 1;
         self.raw_bytes += bytes.line + bytes.metadata;
         let (first, last) = self.times.unwrap_or((time, time));

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use larch_types::Timestamp;
 
+use crate::batch::{Batch, RowView};
 use crate::footer::Totals;
-use crate::memory::batch::{Batch, RowView};
 use crate::row::RowIdentity;
 use crate::writer::input::{Input, Run};
 use crate::writer::{SegmentWriter, WriteError};

@@ -4,11 +4,10 @@ use std::sync::Arc;
 
 use larch_types::{Labels, StreamId};
 
-use crate::error::RowError;
+use crate::batch::Batch;
 use crate::footer::Provenance;
-use crate::memory::batch::Batch;
 use crate::page::stamps::RowStamp;
-use crate::row::{Row, RowIdentity};
+use crate::row::{Row, RowError, RowIdentity};
 use crate::streams::StreamTable;
 use crate::writer::{BuiltSegment, Effort, Input, SegmentWriter, WriteError, assemble};
 

@@ -2,15 +2,14 @@
 
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::batch::{Batch, has_metadata, read_extras};
 use crate::compress::Encoder;
 use crate::filter::ChunkWords;
 use crate::format::Column;
-use crate::memory::batch::{Batch, has_metadata, read_extras};
 use crate::page::lines::PageEffort;
 use crate::page::shapes::ShapesBuilder;
 use crate::page::stamps::Stamps;
-use crate::page::{lines, optional, runs, shapes, stamps, times};
-use crate::text;
+use crate::page::{lines, optional, runs, shapes, stamps, text, times};
 
 /// Encoded page without its offset.
 pub(super) struct Page {

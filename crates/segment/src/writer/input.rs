@@ -8,9 +8,9 @@ use std::vec::IntoIter;
 use bytes::Bytes;
 use larch_types::{Labels, Timestamp};
 
+use crate::batch::Batch;
 use crate::compress::Decoder;
 use crate::error::ReadError;
-use crate::memory::batch::Batch;
 use crate::reader::{Columns, Segment};
 use crate::row::{Row, RowIdentity};
 use crate::streams::{StreamRank, StreamTable};

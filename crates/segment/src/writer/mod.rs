@@ -15,17 +15,17 @@ pub(crate) use assemble::assemble;
 pub use builder::{BuilderStream, SegmentBuilder};
 pub(crate) use input::Input;
 
+use crate::batch::{Batch, metadata_bytes, read_extras};
 use crate::compress::Encoder;
-use crate::error::{OpenError, ReadError, RowError};
+use crate::error::{OpenError, ReadError};
 use crate::filter::FilterBuilder;
 use crate::footer::{Provenance, Totals};
 use crate::format::{HEADER, MAX_CHUNK_ROWS};
 use crate::histogram::{HistogramBuilder, RowBytes};
 use crate::index::{IndexBuilder, MAX_LABEL_BYTES, SeriesSpan};
-use crate::memory::batch::{Batch, metadata_bytes, read_extras};
 use crate::page::lines::PageEffort;
 use crate::page::stamps::RowStamp;
-use crate::row::{Row, RowIdentity, check_labels, label_bytes};
+use crate::row::{Row, RowError, RowIdentity, check_labels, label_bytes, level_of};
 use crate::streams::StreamRank;
 use chunk::ChunkEncoder;
 use pages::PageWriter;
@@ -336,13 +336,6 @@ impl SegmentWriter {
         let bytes = sections::finish(self, &totals);
         BuiltSegment { bytes, totals }
     }
-}
-
-/// Level for the histograms: the derived one, or else the pushed `detected_level`.
-pub(crate) fn level_of<'a>(metadata: &[(&'a str, &'a str)], derived: Option<&'a str>) -> &'a str {
-    let pushed =
-        || metadata.iter().rev().find(|(name, _)| *name == "detected_level").map(|(_, level)| *level);
-    derived.or_else(pushed).unwrap_or_default()
 }
 
 #[cfg(test)]

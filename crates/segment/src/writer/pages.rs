@@ -7,8 +7,8 @@
 
 use larch_types::Timestamp;
 
+use crate::batch::Batch;
 use crate::format::{ChunkEntry, Column, PageEntry};
-use crate::memory::batch::Batch;
 use crate::metadata_names::NamesBuilder;
 use crate::writer::chunk::{self, ChunkEncoder, Page};
 

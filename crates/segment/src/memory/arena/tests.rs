@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use larch_types::ErrorKind;
+use larch_types::{ErrorKind, Labels, PushStamp};
 use proptest::prelude::*;
 
 use super::*;

@@ -20,7 +20,7 @@ use bytes::Bytes;
 
 use crate::compress::Encoder;
 use crate::pack::{pack, packed_len, width_of};
-use crate::page::lines::{PlainLinesBuf, SEPARATOR};
+use crate::page::plain::{PlainLinesBuf, SEPARATOR};
 use crate::page::templates::SlotKind;
 use crate::page::templates::block_buffer::{BLOCK, BlockBuffer};
 use crate::scan;

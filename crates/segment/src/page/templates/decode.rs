@@ -4,7 +4,7 @@ use std::sync::{Arc, OnceLock};
 
 use crate::compress::{Decoder, MAX_PAGE_BYTES};
 use crate::error::{Corrupt, Section};
-use crate::page::lines::{PlainLines, PlainLinesBuf, SEPARATOR};
+use crate::page::plain::{PlainLines, PlainLinesBuf, SEPARATOR};
 use crate::page::templates::block_buffer::{BLOCK, BlockBuffer};
 use crate::page::templates::column::Column;
 use crate::page::templates::encoded_column::EncodedColumn;

@@ -8,7 +8,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::compress::{Encoder, MAX_PAGE_BYTES};
 use crate::page::codec;
-use crate::page::lines::{PlainLines, SEPARATOR};
+use crate::page::plain::{PlainLines, SEPARATOR};
 use crate::page::templates::block_buffer::BlockBuffer;
 use crate::page::templates::column::Values;
 use crate::page::templates::split::split;

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crate::compress::Decoder;
 use crate::error::{Corrupt, Section};
 use crate::pack::{packed_len, unpack_bytes, unpack_into, width_of};
-use crate::page::lines::PlainLinesBuf;
+use crate::page::plain::PlainLinesBuf;
 use crate::page::templates::SlotKind;
 use crate::page::templates::column::{
     Column, ENTRIES, HEX, MAX_DIGITS, MAX_ENTRIES, PACKED, PREFIXED, RUNS, TEXT, longest_number,

@@ -12,7 +12,7 @@ use xxhash_rust::xxh3::xxh3_128;
 use crate::compress::Decoder;
 use crate::error::{Corrupt, Section};
 use crate::format::MAX_READ_ROWS;
-use crate::page::lines::SEPARATOR;
+use crate::page::plain::SEPARATOR;
 use crate::page::templates::split::is_literal;
 use crate::page::templates::{MAX_TEMPLATE_BYTES, SlotKind, is_mark};
 use crate::wire::Cursor;

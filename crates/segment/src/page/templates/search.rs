@@ -11,7 +11,7 @@
 
 use memchr::{memchr_iter, memmem};
 
-use crate::page::lines::{PlainLines, PlainLinesBuf};
+use crate::page::plain::{PlainLines, PlainLinesBuf};
 use crate::page::templates::Template;
 use crate::page::templates::decode::TemplateLines;
 use crate::page::templates::encoded_column::EncodedColumn;

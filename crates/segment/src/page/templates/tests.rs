@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::compress::{Decoder, Encoder};
 use crate::error::Corrupt;
-use crate::page::lines::PlainLinesBuf;
+use crate::page::plain::PlainLinesBuf;
 use crate::testing::Rng;
 
 fn joined(lines: &[Vec<u8>]) -> PlainLinesBuf {

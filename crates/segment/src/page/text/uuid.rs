@@ -2,8 +2,8 @@
 
 use crate::error::{Corrupt, Section};
 use crate::page::codec;
-use crate::text::hex::{push_hex, put_hex};
-use crate::text::{Texts, TextsBuilder};
+use crate::page::text::hex::{push_hex, put_hex};
+use crate::page::text::{Texts, TextsBuilder};
 use crate::wire::Cursor;
 
 /// Number of digits in each group.

@@ -6,7 +6,8 @@ use std::ops::Range;
 use larch_types::{PushStamp, Timestamp};
 
 use crate::error::{Corrupt, Section};
-use crate::page::lines::{Lines, SEPARATOR};
+use crate::page::lines::Lines;
+use crate::page::plain::SEPARATOR;
 use crate::page::runs::StreamRun;
 use crate::page::stamps::RowStamp;
 use crate::row::{Row, RowIdentity};

@@ -2,7 +2,7 @@
 
 use crate::error::{Corrupt, Section};
 use crate::page::codec;
-use crate::text::{Texts, TextsBuilder};
+use crate::page::text::{Texts, TextsBuilder};
 use crate::wire::{Cursor, put_varint};
 
 const LOWER: u8 = 0;

@@ -2,9 +2,9 @@
 
 use crate::compress::{Decoder, Encoder};
 use crate::error::{Corrupt, Section};
-use crate::page::lines::{self, SEPARATOR};
-use crate::page::{codec, separated, sized};
-use crate::text::{Texts, TextsBuilder};
+use crate::page::plain::SEPARATOR;
+use crate::page::text::{Texts, TextsBuilder};
+use crate::page::{codec, lines, separated, sized};
 
 pub(super) fn encode(values: &[&str], encoder: &mut Encoder) -> Vec<u8> {
     let mut out = vec![codec::TEXT_STRINGS];

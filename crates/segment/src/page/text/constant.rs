@@ -2,7 +2,7 @@
 
 use crate::error::{Corrupt, Section};
 use crate::page::codec;
-use crate::text::{Texts, TextsBuilder};
+use crate::page::text::{Texts, TextsBuilder};
 use crate::wire::Cursor;
 
 pub(super) fn encode(values: &[&str]) -> Option<Vec<u8>> {

@@ -5,8 +5,8 @@
 
 use crate::error::{Corrupt, Section};
 use crate::pack::{pack, packed_len, unpack, width_of};
+use crate::page::text::{Texts, TextsBuilder};
 use crate::page::{codec, times};
-use crate::text::{Texts, TextsBuilder};
 use crate::wire::{Cursor, put_signed};
 
 const PACKED: u8 = 0;

@@ -3,8 +3,8 @@
 
 use crate::error::{Corrupt, Section};
 use crate::page::codec;
-use crate::text::integers::{put_numbers, read_numbers};
-use crate::text::{Texts, TextsBuilder};
+use crate::page::text::integers::{put_numbers, read_numbers};
+use crate::page::text::{Texts, TextsBuilder};
 use crate::wire::Cursor;
 
 /// With more digits, hardly any number fits 64 bits.

@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use crate::compress::{Decoder, Encoder};
 use crate::error::{Corrupt, Section};
 use crate::page::codec;
-use crate::text::{Texts, TextsBuilder};
+use crate::page::text::{Texts, TextsBuilder};
 use crate::wire::{Cursor, put_bytes, put_varint};
 
 const MAX_ENTRIES: usize = 256;
