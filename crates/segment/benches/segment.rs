@@ -205,25 +205,26 @@ fn stamps_of_small_pushes(pushes: &[Push]) {
         [(1, 10), (10, 10), (100, 10), (1, u64::MAX), (10, u64::MAX), (100, u64::MAX)]
     {
         let mut builder = SegmentBuilder::new();
-        let mut dice = 0x2545_f491_4f6c_dd1d_u64;
+        let mut random = 0x2545_f491_4f6c_dd1d_u64;
         for stream in pushes[..pushes.len().min(100)].iter().flat_map(|push| &push.streams) {
             let place = builder.stream(&stream.labels).unwrap();
             for rows in stream.rows.chunks(rows_at_once) {
-                dice = dice.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-                let millis = rows[rows.len() - 1].0 as u64 / 1_000_000 + (dice >> 32) % 500;
-                let low = (dice % makers).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+                random =
+                    random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+                let millis = rows[rows.len() - 1].0 as u64 / 1_000_000 + (random >> 32) % 500;
+                let low = (random % makers).wrapping_mul(0x9e37_79b9_7f4a_7c15);
                 let stamp = PushStamp(u128::from(millis) << 80 | u128::from(low));
                 for (index, (time, _)) in rows.iter().enumerate() {
                     let timestamp = Timestamp::from_nanos(*time);
                     let row = Row { timestamp, line: &time.to_le_bytes(), metadata: &[], level: None };
-                    let index = (dice >> 40) as u32 % 100 + index as u32;
+                    let index = (random >> 40) as u32 % 100 + index as u32;
                     builder.push(place, &row, Some(RowStamp { stamp, index })).unwrap();
                 }
             }
         }
-        let rows = builder.rows();
         let object = Bytes::from(builder.finish(provenance(0), Effort::Fresh).unwrap().bytes);
         let segment = Segment::open(&object, object.len() as u64).unwrap();
+        let rows = segment.totals().rows;
         let sizes = inspect(&segment).sizes;
         let stamps = sizes.iter().find(|size| size.section.is_some_and(|section| section.name() == "stamps"));
         let bytes = stamps.unwrap().bytes as f64 / rows as f64;

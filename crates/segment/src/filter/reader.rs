@@ -156,8 +156,9 @@ impl Filter {
         self.probe(possible, lookups)
     }
 
-    /// Finds chunks that can have a row with this metadata.
-    pub fn metadata(&self, name: &str, value: &str) -> Probe {
+    /// Finds chunks that can have a row with this metadata. The format has these entries, but no query uses them.
+    #[cfg(test)]
+    pub(super) fn metadata(&self, name: &str, value: &str) -> Probe {
         let all = OrdinalSet::all(self.chunks.len() as u32);
         self.probe(all.clone(), vec![Lookup::of_whole(self.hasher.metadata(name, value), all)])
     }

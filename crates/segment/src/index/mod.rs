@@ -15,7 +15,7 @@ pub(crate) use builder::{IndexBuilder, IndexSections, MAX_LABEL_BYTES};
 pub use reader::Index;
 pub(crate) use reader::IndexBytes;
 pub use selector::{LabelTest, Selector};
-pub use series::{SeriesSpan, StreamInfo};
+pub use series::SeriesSpan;
 pub use walk::StreamWalk;
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use larch_types::{Labels, StreamId};
 use crate::error::{Corrupt, Section};
 use crate::index::postings::{Postings, ValueTable};
 use crate::index::selector::{LabelTest, Selector};
-use crate::index::series::{Series, SeriesSpan, StreamInfo};
+use crate::index::series::{Series, SeriesSpan};
 use crate::index::symbols::Symbols;
 use crate::index::walk::StreamWalk;
 use crate::set::OrdinalSet;
@@ -77,15 +77,6 @@ impl Index {
         StreamWalk::new(&self.series, &self.symbols, self.chunks)
     }
 
-    pub fn stream(&self, ordinal: u32) -> Result<StreamInfo, Corrupt> {
-        Ok(StreamInfo {
-            ordinal,
-            id: self.stream_id(ordinal)?,
-            labels: self.labels(ordinal)?,
-            spans: self.spans(ordinal)?,
-        })
-    }
-
     /// All label names, sorted.
     pub fn label_names(&self) -> Result<Vec<String>, Corrupt> {
         self.postings.names().map(|name| self.symbols.get(name)).collect()
@@ -154,10 +145,9 @@ impl Index {
     fn streams_that(&self, selector: &Selector<'_>) -> Result<OrdinalSet, Corrupt> {
         let table = self.table(selector.name)?;
         match selector.test {
-            LabelTest::Is(value) => self.streams_with(table.as_ref(), &[value]),
-            LabelTest::OneOf(values) => self.streams_with(table.as_ref(), values),
+            LabelTest::Is(value) => self.streams_with(table.as_ref(), value),
             LabelTest::IsNot(value) => {
-                let mut set = self.streams_with(table.as_ref(), &[value])?;
+                let mut set = self.streams_with(table.as_ref(), value)?;
                 set.invert();
                 Ok(set)
             }
@@ -177,15 +167,13 @@ impl Index {
         }
     }
 
-    fn streams_with(&self, table: Option<&ValueTable>, values: &[&str]) -> Result<OrdinalSet, Corrupt> {
-        let mut set = if values.contains(&"") { self.streams_without(table)? } else { self.no_streams() };
-        let Some(table) = table else { return Ok(set) };
-        for value in values {
-            if let Some(symbol) = self.symbols.find(value)?
-                && let Some(list) = table.find(symbol)
-            {
-                self.postings.add_list(list, &mut set)?;
-            }
+    fn streams_with(&self, table: Option<&ValueTable>, value: &str) -> Result<OrdinalSet, Corrupt> {
+        let mut set = if value.is_empty() { self.streams_without(table)? } else { self.no_streams() };
+        if let Some(table) = table
+            && let Some(symbol) = self.symbols.find(value)?
+            && let Some(list) = table.find(symbol)
+        {
+            self.postings.add_list(list, &mut set)?;
         }
         Ok(set)
     }
@@ -220,7 +208,9 @@ impl Index {
             walk.get(symbol as u32)?;
         }
         for stream in 0..self.streams() {
-            self.stream(stream)?;
+            self.stream_id(stream)?;
+            self.labels(stream)?;
+            self.spans(stream)?;
         }
         for name in self.postings.names() {
             let mut set = self.no_streams();

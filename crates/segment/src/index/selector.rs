@@ -1,7 +1,6 @@
 //! Condition on one label of a stream.
 
-/// Selects streams by one label. Callers compile regexes themselves: they pass a predicate, or the literal
-/// values if the regex is an alternation of literals.
+/// Selects streams by one label. Callers compile regexes themselves: they pass a predicate.
 #[derive(Clone, Copy)]
 pub struct Selector<'a> {
     pub name: &'a str,
@@ -13,7 +12,6 @@ pub struct Selector<'a> {
 pub enum LabelTest<'a> {
     Is(&'a str),
     IsNot(&'a str),
-    OneOf(&'a [&'a str]),
     /// Called once for each value of the label in the segment, and once for the empty value.
     Passes(&'a dyn Fn(&str) -> bool),
 }
@@ -24,7 +22,6 @@ impl Selector<'_> {
         match self.test {
             LabelTest::Is(wanted) => value == wanted,
             LabelTest::IsNot(unwanted) => value != unwanted,
-            LabelTest::OneOf(wanted) => wanted.contains(&value),
             LabelTest::Passes(predicate) => predicate(value),
         }
     }

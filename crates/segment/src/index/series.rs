@@ -9,7 +9,7 @@
 //! Names and values are symbols.
 
 use bytes::Bytes;
-use larch_types::{Labels, StreamId, Timestamp};
+use larch_types::{Labels, Timestamp};
 
 use crate::error::{Corrupt, Section};
 use crate::index::symbols::Symbols;
@@ -26,16 +26,6 @@ pub struct SeriesSpan {
     /// Time range; both ends are inclusive.
     pub first_time: Timestamp,
     pub last_time: Timestamp,
-}
-
-/// Stream of a segment, fully decoded.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct StreamInfo {
-    pub ordinal: u32,
-    pub id: StreamId,
-    pub labels: Labels,
-    /// Ascending by chunk and time.
-    pub spans: Vec<SeriesSpan>,
 }
 
 /// Labels as pairs of symbols, and the chunks of a stream.

@@ -57,16 +57,15 @@ proptest! {
         let name = name.as_str();
         check(&streams, &index, Selector { name, test: LabelTest::Is(&value) }, |v| v == value);
         check(&streams, &index, Selector { name, test: LabelTest::IsNot(&value) }, |v| v != value);
-        check(&streams, &index, Selector { name, test: LabelTest::OneOf(&[&value, "ab"]) }, |v| v == value || v == "ab");
         let predicate = |v: &str| v >= value.as_str();
         check(&streams, &index, Selector { name, test: LabelTest::Passes(&predicate) }, predicate);
         let values: BTreeSet<&str> = streams.iter().filter_map(|s| s.get(name)).collect();
         prop_assert_eq!(index.label_values(name).unwrap(), values.into_iter().collect::<Vec<_>>());
         for (ordinal, labels) in streams.iter().enumerate() {
-            let info = index.stream(ordinal as u32).unwrap();
-            prop_assert_eq!(&info.labels, labels);
-            prop_assert_eq!(info.id, StreamId::of(labels));
-            prop_assert_eq!(info.spans, vec![span(ordinal as u32)]);
+            let ordinal = ordinal as u32;
+            prop_assert_eq!(&index.labels(ordinal).unwrap(), labels);
+            prop_assert_eq!(index.stream_id(ordinal).unwrap(), StreamId::of(labels));
+            prop_assert_eq!(index.spans(ordinal).unwrap(), vec![span(ordinal)]);
         }
         prop_assert_eq!(index.verify(), Ok(()));
         let mut some = OrdinalSet::none(streams.len() as u32);
@@ -98,5 +97,5 @@ fn selectors_are_combined_with_and() {
         .unwrap();
     assert_eq!(set.iter().collect::<Vec<_>>(), [1]);
     assert_eq!(index.label_names().unwrap(), ["a", "b"]);
-    assert!(index.stream(3).is_err());
+    assert!(index.labels(3).is_err());
 }

@@ -59,12 +59,6 @@ impl Arena {
         self.generation.lock().apply(part, &identities)
     }
 
-    /// [`Arena::admit`] followed by [`Arena::apply`].
-    pub fn push(&self, part: &PushPart<'_>) -> Result<ApplyOutcome, PushError> {
-        self.admit(part, &mut self.budget())?;
-        Ok(self.apply(part))
-    }
-
     /// Consistent view of all current rows.
     pub fn snapshot(&self) -> Snapshot {
         self.generation.lock().snapshot()

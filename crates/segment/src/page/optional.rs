@@ -28,19 +28,6 @@ impl OptionalTexts {
         }
     }
 
-    pub fn len(&self) -> usize {
-        self.places.len()
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.places.is_empty()
-    }
-
-    /// The existing texts, in row order.
-    pub fn texts(&self) -> &Texts {
-        &self.texts
-    }
-
     pub(crate) fn new(places: Vec<u32>, texts: Texts) -> Self {
         Self { texts, places }
     }

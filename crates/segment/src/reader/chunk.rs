@@ -73,17 +73,6 @@ struct Rest {
     starts: Vec<u32>,
 }
 
-/// Values of one metadata name in a chunk.
-#[derive(Debug)]
-pub enum NamedColumn<'a> {
-    /// No row has the name.
-    Absent,
-    /// Each row has it at most once.
-    One(&'a OptionalTexts),
-    /// Some row has it twice, or it has no column of its own. Use [`Chunk::row_metadata`] instead.
-    Several,
-}
-
 impl Chunk {
     pub(crate) fn in_memory(batch: Arc<Batch>, info: ChunkInfo) -> Self {
         Self::new(info, Source::Memory(batch))
@@ -185,21 +174,6 @@ impl Chunk {
     /// Metadata names of all rows, without derived levels.
     pub fn metadata_names(&self, decoder: &mut Decoder) -> Result<&[Box<str>], ReadError> {
         Ok(&self.shapes(decoder)?.names)
-    }
-
-    /// All values of a metadata name.
-    pub fn metadata_column(&self, name: &str, decoder: &mut Decoder) -> Result<NamedColumn<'_>, ReadError> {
-        let shapes = self.shapes(decoder)?;
-        let Some(number) = shapes.names.iter().position(|known| **known == *name) else {
-            return Ok(NamedColumn::Absent);
-        };
-        let mut places = shapes.shapes.iter().flatten().filter(|pair| pair.name as usize == number);
-        let Some(first) = places.next() else { return Ok(NamedColumn::Absent) };
-        let Place::Column(column) = first.place else { return Ok(NamedColumn::Several) };
-        if places.any(|pair| pair.place != first.place) {
-            return Ok(NamedColumn::Several);
-        }
-        self.column(column, decoder).map(NamedColumn::One)
     }
 
     /// Metadata of a row as it was pushed. Panics if the row does not exist.

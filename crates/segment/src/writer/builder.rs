@@ -15,13 +15,12 @@ use crate::writer::{BuiltSegment, Effort, Input, SegmentWriter, WriteError, asse
 /// the last row has the maximum size.
 const BATCH_BYTES: usize = 8 << 20;
 
-/// Collects rows in memory and writes them as one segment.
+/// Collects rows in memory and writes them as one segment. Servers use an [`Arena`](crate::Arena) instead, which can be
+/// read while it fills.
 #[derive(Default)]
 pub struct SegmentBuilder {
     streams: StreamTable,
     batches: Vec<Batch>,
-    rows: usize,
-    raw_bytes: usize,
 }
 
 /// Handle of a stream in a [`SegmentBuilder`].
@@ -56,18 +55,7 @@ impl SegmentBuilder {
         if let Some(batch) = self.batches.last_mut() {
             batch.push(stream.place, row, identity, stamp);
         }
-        self.rows += 1;
-        self.raw_bytes += row.raw_bytes();
         Ok(())
-    }
-
-    /// Number of pushed rows, including duplicates.
-    pub fn rows(&self) -> usize {
-        self.rows
-    }
-
-    pub fn raw_bytes(&self) -> usize {
-        self.raw_bytes
     }
 
     pub fn finish(self, provenance: Provenance, effort: Effort) -> Result<BuiltSegment, WriteError> {

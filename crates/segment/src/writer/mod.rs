@@ -124,8 +124,8 @@ struct CurrentStream {
     span: Option<SeriesSpan>,
 }
 
-/// Streaming writer. It keeps one chunk, the index and the filter entries in memory; finished pages can be
-/// taken out while it writes.
+/// Streaming writer. It keeps one chunk, the index and the filter entries in memory, and the pages that it has
+/// finished.
 pub struct SegmentWriter {
     provenance: Provenance,
     effort: Effort,
@@ -302,12 +302,6 @@ impl SegmentWriter {
         let with = ChunkEncoder { encoder: &mut self.encoder, page_effort: self.effort.page_effort(), words };
         self.pages.add(&self.chunk, with);
         self.chunk.clear();
-    }
-
-    /// Takes the bytes that are final so far. They must be stored in order, followed by those of
-    /// [`SegmentWriter::finish`].
-    pub fn take_bytes(&mut self) -> Vec<u8> {
-        self.pages.take_bytes()
     }
 
     /// Passes final bytes to `put`, once there are enough of them.

@@ -142,7 +142,7 @@ fn bytes_can_be_taken_while_writing() {
         let line = format!("{time} {}", "x".repeat(time as usize % 300));
         let timestamp = Timestamp::from_nanos(time);
         writer.push(&Row { timestamp, line: line.as_bytes(), metadata: &[], level: None }, None).unwrap();
-        object.extend(writer.take_bytes());
+        object.extend(writer.pages.take_bytes());
     }
     object.extend(writer.finish().bytes);
     let segment = verify(&object.into()).unwrap();
@@ -196,16 +196,9 @@ fn metadata_columns() {
     let chunk = segment.chunk_of(&object, 0, Columns { metadata: true, ..Columns::default() }).unwrap();
     let mut decoder = Decoder::new();
     assert_eq!(chunk.metadata_names(&mut decoder).unwrap().len(), 3);
-    let crate::NamedColumn::One(status) = chunk.metadata_column("status", &mut decoder).unwrap() else {
-        panic!("status is a column");
-    };
-    assert_eq!(status.texts().entries(), 3, "encoded as a dictionary");
-    assert_eq!(status.get(4), Some("201"));
-    let crate::NamedColumn::One(trace) = chunk.metadata_column("trace", &mut decoder).unwrap() else {
-        panic!("trace is a column");
-    };
-    assert_eq!((trace.get(1), trace.get(2)), (None, Some(format!("{:032x}", 2).as_str())));
-    assert!(matches!(chunk.metadata_column("twice", &mut decoder).unwrap(), crate::NamedColumn::Several));
-    assert!(matches!(chunk.metadata_column("no", &mut decoder).unwrap(), crate::NamedColumn::Absent));
+    let trace = format!("{:032x}", 2);
+    assert_eq!(chunk.row_metadata(1, &mut decoder).unwrap(), [("status", "201")]);
+    let pairs = [("status", "202"), ("trace", trace.as_str()), ("twice", "1"), ("twice", "2")];
+    assert_eq!(chunk.row_metadata(2, &mut decoder).unwrap(), pairs);
     assert!(chunk.lines(&mut decoder).is_err(), "lines were not fetched");
 }

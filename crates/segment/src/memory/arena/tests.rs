@@ -18,7 +18,8 @@ fn push(arena: &Arena, labels: &Labels, rows: &[OwnedRow]) -> Result<ApplyOutcom
     for row in rows {
         let pushed = row.with(|row, RowStamp { stamp, index }| {
             let rows = std::slice::from_ref(row);
-            arena.push(&PushPart { labels, id: StreamId::of(labels), stamp, first_index: index, rows })
+            let part = PushPart { labels, id: StreamId::of(labels), stamp, first_index: index, rows };
+            arena.admit(&part, &mut arena.budget()).map(|()| arena.apply(&part))
         })?;
         all.rows += pushed.rows;
         all.duplicates += pushed.duplicates;
@@ -295,7 +296,6 @@ fn selectors_match_streams() {
     assert_eq!(select("app", LabelTest::Is("a")), [0, 2]);
     assert_eq!(select("app", LabelTest::IsNot("a")), [1, 3]);
     assert_eq!(select("none", LabelTest::Is("")), [0, 1, 2, 3]);
-    assert_eq!(select("pod", LabelTest::OneOf(&["1", "2"])), [1, 2]);
     assert_eq!(select("pod", LabelTest::Passes(&|pod| pod > "2")), [3]);
     assert_eq!(snapshot.stream_id(3), StreamId::of(&stream(3)));
 }

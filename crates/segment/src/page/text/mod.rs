@@ -15,7 +15,7 @@ use crate::page::codec;
 
 /// Decoded texts. If the page was a dictionary, each distinct text is stored once.
 #[derive(Debug, Clone, Default)]
-pub struct Texts {
+pub(crate) struct Texts {
     entries: String,
     /// Start of each entry, and the end of the last.
     starts: Vec<u32>,
@@ -25,34 +25,9 @@ pub struct Texts {
 
 impl Texts {
     /// Panics if the value does not exist.
-    pub fn get(&self, index: usize) -> &str {
-        self.entry(self.code(index))
-    }
-
-    /// Entry of a value. Equal codes mean equal texts.
-    pub fn code(&self, index: usize) -> usize {
-        match &self.codes {
-            Some(codes) => codes[index] as usize,
-            None => index,
-        }
-    }
-
-    /// Panics if the entry does not exist.
-    pub fn entry(&self, code: usize) -> &str {
-        &self.entries[self.starts[code] as usize..self.starts[code + 1] as usize]
-    }
-
-    /// Number of entries. A predicate needs to test only these to know the result for all values.
-    pub fn entries(&self) -> usize {
-        self.starts.len().saturating_sub(1)
-    }
-
-    pub fn len(&self) -> usize {
-        self.codes.as_ref().map_or(self.entries(), Vec::len)
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.len() == 0
+    pub(crate) fn get(&self, index: usize) -> &str {
+        let entry = self.codes.as_ref().map_or(index, |codes| codes[index] as usize);
+        &self.entries[self.starts[entry] as usize..self.starts[entry + 1] as usize]
     }
 
     pub(crate) fn from_values(values: &[&str]) -> Self {

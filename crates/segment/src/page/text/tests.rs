@@ -9,7 +9,7 @@ fn check(values: &[&str]) -> u8 {
     let page = encode(values, &mut Encoder::new(1));
     let mut decoder = Decoder::new();
     let back = decode(&page, values.len(), Section::Metadata, &mut decoder).unwrap();
-    assert_eq!(back.len(), values.len());
+    assert_eq!(back.codes.as_ref().map_or(back.starts.len() - 1, Vec::len), values.len());
     for (index, value) in values.iter().enumerate() {
         assert_eq!(back.get(index), *value);
     }
