@@ -118,8 +118,7 @@ impl Data {
             }
         }
         let (id, uploader) = (SegmentId::from_u128(1), NodeId::from_u128(1));
-        let provenance =
-            Provenance { id, uploader, inputs: Vec::new(), siblings: Vec::new(), tombstones: Vec::new() };
+        let provenance = Provenance::fresh(id, uploader);
         let bytes = Bytes::from(builder.finish(provenance, Effort::Fresh).unwrap().bytes);
         let segment = Segment::open(&bytes, bytes.len() as u64).unwrap();
         let rows = chunk_rows(&segment, &known);

@@ -41,12 +41,12 @@ impl ChunkReader<'_> {
         if is_few || (forms.value_label().is_some() && self.uses.metadata) {
             return Ok(rows);
         }
-        let Some(outline) = chunk.outline(self.decoder)? else { return Ok(rows) };
+        let Some(outline) = chunk.templates(self.decoder)? else { return Ok(rows) };
         let readings: Vec<_> =
             (0..outline.count()).map(|template| out.forms.reading(forms, outline, template)).collect();
         let mut templates = None;
         if readings.iter().flatten().any(|reading| reading.all_slots().next().is_some()) {
-            let Some(columns) = chunk.lines(self.decoder)?.templates() else { return Ok(rows) };
+            let Some(columns) = chunk.lines(self.decoder)?.slot_columns() else { return Ok(rows) };
             templates = Some(columns);
         }
         let metadata = RowsMetadata::read(chunk, &rows, self.uses, self.decoder)?;

@@ -164,7 +164,7 @@ impl Search {
     }
 
     fn rows(&self, chunk: &Chunk, decoder: &mut Decoder) -> Result<Vec<u32>, ReadError> {
-        let by_outline = chunk.outline(decoder)?.and_then(|outline| match self {
+        let by_outline = chunk.templates(decoder)?.and_then(|outline| match self {
             Self::Exact(finder) => outline.rows_with(finder),
             Self::AnyCase(needle) => outline.rows_with_any_case(needle),
         });

@@ -10,7 +10,7 @@ use std::hash::{BuildHasherDefault, Hash, Hasher};
 use std::sync::Arc;
 
 use larch_logql::{FormReader, FormReading, LabelSet, LineForm, SlotBytes};
-use larch_segment::{Outline, SlotKind};
+use larch_segment::{PageTemplates, SlotKind};
 use larch_types::Labels;
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -125,7 +125,7 @@ impl FormCache {
     pub(crate) fn reading(
         &mut self,
         reader: &FormReader,
-        outline: &Outline,
+        outline: &PageTemplates,
         template: usize,
     ) -> Option<Arc<FormReading>> {
         let key = FormKey(outline.key(template));

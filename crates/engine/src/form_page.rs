@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use larch_logql::{FormReader, FormReading};
-use larch_segment::{Outline, SlotKind, Templates};
+use larch_segment::{PageTemplates, SlotColumns, SlotKind};
 
 use crate::form_cache::{FormCache, FormKey, KeyParts};
 use crate::form_value::{FormValue, ReadColumn};
@@ -17,9 +17,9 @@ pub(crate) const MARKER: &str = "9070605";
 const MAX_VARIANTS: usize = 32;
 
 pub(crate) struct TemplatePage<'c> {
-    outline: &'c Outline,
+    outline: &'c PageTemplates,
     /// `None` if no plan reads a slot.
-    templates: Option<Templates<'c>>,
+    templates: Option<SlotColumns<'c>>,
     /// Templates share a plan if they differ only in text that the range ignores. `None` is the plan of rows that must be
     /// evaluated one by one.
     pub(crate) plans: Vec<Option<TemplatePlan>>,
@@ -50,8 +50,8 @@ impl<'c> TemplatePage<'c> {
     /// `readings` has an entry for each template. `templates` is needed if one of them reads a slot.
     pub(crate) fn new(
         forms: &FormReader,
-        outline: &'c Outline,
-        templates: Option<Templates<'c>>,
+        outline: &'c PageTemplates,
+        templates: Option<SlotColumns<'c>>,
         readings: Vec<Option<Arc<FormReading>>>,
         cache: &mut FormCache,
     ) -> Self {
@@ -123,7 +123,7 @@ impl<'c> TemplatePage<'c> {
             key_columns.extend(reading.slots.iter().map(|slot| index_of(*slot)));
             value = reading.value.as_ref().map(|parts| FormValue::new(forms, parts, &mut index_of));
         }
-        let formats = key_columns.iter().map(|key| self.columns[*key].values.form());
+        let formats = key_columns.iter().map(|key| self.columns[*key].values.key_format());
         TemplatePlan {
             template,
             group: cache.group(&reading.signature, formats),

@@ -1,7 +1,7 @@
 //! Computes the sample of a row from the number slots in its line, without decoding the line.
 
 use larch_logql::{FormPart, FormReader};
-use larch_segment::{NumberFormat, SlotValues, Templates};
+use larch_segment::{NumberFormat, SlotColumns, SlotValues};
 
 /// A column of slot values, read from front to back.
 #[derive(Debug)]
@@ -18,7 +18,7 @@ pub(crate) struct ReadColumn<'c> {
 }
 
 impl<'c> ReadColumn<'c> {
-    pub(crate) fn new(column: usize, templates: Templates<'c>, rows: usize) -> Self {
+    pub(crate) fn new(column: usize, templates: SlotColumns<'c>, rows: usize) -> Self {
         let values = templates.values(column);
         Self { column, values, is_dense: values.count() == rows, format: values.number_format(), next: 0 }
     }

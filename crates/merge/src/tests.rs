@@ -16,9 +16,9 @@ const STREAMS: [&str; 4] = [r#"{app="a"}"#, r#"{app="b", pod="1"}"#, r#"{app="b"
 type Rows = BTreeMap<(usize, i64, String, String), (u128, u32)>;
 
 fn provenance(id: u128, inputs: Vec<SegmentId>) -> Provenance {
-    let (siblings, tombstones) = (Vec::new(), Vec::new());
+    let (siblings, applied_deletes) = (Vec::new(), Vec::new());
     let (id, uploader) = (SegmentId::from_u128(id), NodeId::from_u128(1));
-    Provenance { id, uploader, inputs, siblings, tombstones }
+    Provenance { id, uploader, inputs, siblings, applied_deletes }
 }
 
 fn build(id: u128, rows: &Rows) -> MergeInput {

@@ -17,13 +17,13 @@ pub struct Provenance {
     /// Other outputs of the same merge.
     pub siblings: Vec<SegmentId>,
     /// Delete requests that were already applied to the rows.
-    pub tombstones: Vec<TombstoneId>,
+    pub applied_deletes: Vec<TombstoneId>,
 }
 
 impl Provenance {
     /// For a segment that an ingester writes.
     pub const fn fresh(id: SegmentId, uploader: NodeId) -> Self {
-        Self { id, uploader, inputs: Vec::new(), siblings: Vec::new(), tombstones: Vec::new() }
+        Self { id, uploader, inputs: Vec::new(), siblings: Vec::new(), applied_deletes: Vec::new() }
     }
 }
 
@@ -72,12 +72,12 @@ impl Footer {
     /// first section that every reader needs.
     pub(crate) fn encode(&self, tail: u64, end: u64) -> Vec<u8> {
         let mut out = Vec::new();
-        let Provenance { id, uploader, inputs, siblings, tombstones } = &self.provenance;
+        let Provenance { id, uploader, inputs, siblings, applied_deletes } = &self.provenance;
         out.extend_from_slice(&id.as_u128().to_le_bytes());
         out.extend_from_slice(&uploader.as_u128().to_le_bytes());
         put_ids(&mut out, inputs.iter().map(|id| id.as_u128()));
         put_ids(&mut out, siblings.iter().map(|id| id.as_u128()));
-        put_ids(&mut out, tombstones.iter().map(|id| id.as_u128()));
+        put_ids(&mut out, applied_deletes.iter().map(|id| id.as_u128()));
         let Totals { rows, raw_bytes, streams, chunks, first_time, last_time } = self.totals;
         put_varint(&mut out, rows);
         put_varint(&mut out, raw_bytes);
@@ -109,7 +109,7 @@ impl Footer {
             uploader: NodeId::from_u128(cursor.u128_le()?),
             inputs: read_ids(&mut cursor)?.into_iter().map(SegmentId::from_u128).collect(),
             siblings: read_ids(&mut cursor)?.into_iter().map(SegmentId::from_u128).collect(),
-            tombstones: read_ids(&mut cursor)?.into_iter().map(TombstoneId::from_u128).collect(),
+            applied_deletes: read_ids(&mut cursor)?.into_iter().map(TombstoneId::from_u128).collect(),
         };
         let totals = Totals {
             rows: cursor.varint()?,

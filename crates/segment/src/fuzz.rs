@@ -65,7 +65,8 @@ fn read_as_page(page: &[u8], rows: usize) -> Result<(), Corrupt> {
         }
     }
     let lines = lines::decode(&Bytes::copy_from_slice(page), rows, &mut decoder)?;
-    if let Some(found) = lines.outline().and_then(|outline| outline.rows_with_any_case(b"s")) {
+    if let Some(found) = lines.templates().and_then(|page_templates| page_templates.rows_with_any_case(b"s"))
+    {
         assert!(found.len() <= rows);
     }
     let lines = lines.view(&mut decoder)?;

@@ -5,6 +5,25 @@
 //!
 //! This crate does no I/O, reads no clock and names no runtime: bytes in, bytes out. Input bytes are
 //! untrusted. Damage is reported as a [`Corrupt`] error that names the section, never as a panic.
+//!
+//! ```
+//! use larch_segment::{Columns, Decoder, Effort, Provenance, Row, Segment, SegmentWriter};
+//! use larch_types::{NodeId, SegmentId, Timestamp};
+//!
+//! let provenance = Provenance::fresh(SegmentId::from_u128(1), NodeId::from_u128(1));
+//! let mut writer = SegmentWriter::new(provenance, Effort::Fresh);
+//! writer.start_stream(&r#"{app="shop"}"#.parse()?)?;
+//! for (second, line) in [(1, "GET /cart took 17ms"), (2, "payment failed")] {
+//!     let timestamp = Timestamp::from_secs(second);
+//!     writer.push(&Row { timestamp, line: line.as_bytes(), metadata: &[], level: None }, None)?;
+//! }
+//! let object = bytes::Bytes::from(writer.finish().bytes);
+//!
+//! let segment = Segment::open(&object, object.len() as u64)?;
+//! let chunk = segment.chunk_of(&object, 0, Columns { lines: true, ..Columns::default() })?;
+//! assert_eq!(chunk.lines(&mut Decoder::new())?.get(1), b"payment failed");
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod batch;
 mod compress;
@@ -49,7 +68,7 @@ pub use page::lines::{Lines, PickedLines};
 pub use page::optional::OptionalTexts;
 pub use page::runs::StreamRun;
 pub use page::stamps::{RowStamp, Stamps};
-pub use page::templates::{NumberFormat, Outline, SlotKind, SlotValues, Templates};
+pub use page::templates::{NumberFormat, PageTemplates, SlotColumns, SlotKind, SlotValues};
 pub use reader::chunk::{Chunk, ChunkInfo};
 pub use reader::directory::ChunkDirectory;
 pub use reader::inspect::{Inspection, SectionSize, inspect};

@@ -69,7 +69,7 @@ pub(crate) fn provenance() -> Provenance {
         uploader: NodeId::from_u128(8),
         inputs: vec![SegmentId::from_u128(1), SegmentId::from_u128(2)],
         siblings: vec![SegmentId::from_u128(3)],
-        tombstones: Vec::new(),
+        applied_deletes: Vec::new(),
     }
 }
 

@@ -61,8 +61,7 @@ fn build(id: u128, partition: Partition, lines: &[Line<'_>]) -> (Bytes, SegmentE
             .unwrap();
     }
     let (id, uploader) = (SegmentId::from_u128(id), NodeId::from_u128(1));
-    let (inputs, siblings, tombstones) = (Vec::new(), Vec::new(), Vec::new());
-    let provenance = Provenance { id, uploader, inputs, siblings, tombstones };
+    let provenance = Provenance::fresh(id, uploader);
     let bytes: Bytes = builder.finish(provenance, Effort::Fresh).unwrap().bytes.into();
     let segment = Segment::open(&bytes, bytes.len() as u64).unwrap();
     let totals = segment.totals();

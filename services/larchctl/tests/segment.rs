@@ -19,7 +19,7 @@ fn segment() -> Vec<u8> {
         uploader: NodeId::from_u128(2),
         inputs: Vec::new(),
         siblings: Vec::new(),
-        tombstones: Vec::new(),
+        applied_deletes: Vec::new(),
     };
     builder.finish(provenance, Effort::Fresh).unwrap().bytes
 }

@@ -18,9 +18,8 @@ fn segment(hours: i64) -> (Segment, bytes::Bytes) {
             builder.push(stream, &row, None).unwrap();
         }
     }
-    let (inputs, siblings, tombstones) = (Vec::new(), Vec::new(), Vec::new());
     let (id, uploader) = (SegmentId::from_u128(1), NodeId::from_u128(2));
-    let provenance = Provenance { id, uploader, inputs, siblings, tombstones };
+    let provenance = Provenance::fresh(id, uploader);
     let bytes: bytes::Bytes = builder.finish(provenance, Effort::Fresh).unwrap().bytes.into();
     (Segment::open(&bytes, bytes.len() as u64).unwrap(), bytes)
 }

@@ -268,8 +268,7 @@ fn build(id: u8, rows: &[(&HeldRow, u128)]) -> (Segment, Bytes) {
         builder.push(stream, &shown, Some(stamp)).expect("a row");
     }
     let (id, uploader) = (SegmentId::from_u128(id.into()), NodeId::from_u128(1));
-    let provenance =
-        Provenance { id, uploader, inputs: Vec::new(), siblings: Vec::new(), tombstones: Vec::new() };
+    let provenance = Provenance::fresh(id, uploader);
     let bytes = Bytes::from(builder.finish(provenance, Effort::Fresh).expect("a segment").bytes);
     (Segment::open(&bytes, bytes.len() as u64).expect("a valid segment"), bytes)
 }

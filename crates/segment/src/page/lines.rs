@@ -9,10 +9,10 @@ use memchr::memmem;
 use crate::compress::{Decoder, Encoder};
 use crate::error::{Corrupt, Section};
 use crate::page::plain::{PlainLines, PlainLinesBuf};
-use crate::page::templates::{self, Outline, Split, TemplateLines, Templates};
+use crate::page::templates::{self, PageTemplates, SlotColumns, Split, TemplateLines};
 use crate::page::{codec, once, separated, sized};
 
-/// Lines of a chunk in either form.
+/// Lines of a chunk, as plain text or as templates.
 #[derive(Debug, Clone, Copy)]
 pub struct Lines<'a>(Source<'a>);
 
@@ -85,10 +85,10 @@ impl<'a> Lines<'a> {
         }
     }
 
-    /// The lines as templates. `None` if they are stored as plain text or were rebuilt already.
-    pub fn templates(&self) -> Option<Templates<'a>> {
+    /// The values in the slots of the templates. `None` if the lines are stored as plain text or were rebuilt already.
+    pub fn slot_columns(&self) -> Option<SlotColumns<'a>> {
         match self.0 {
-            Source::Templates(lines) if !lines.is_joined() => Some(Templates(lines)),
+            Source::Templates(lines) if !lines.is_joined() => Some(SlotColumns(lines)),
             _ => None,
         }
     }
@@ -134,7 +134,7 @@ impl PickedLines<'_> {
 pub(crate) enum DecodedLines {
     Plain(PlainLinesBuf),
     /// The columns are decoded on first use.
-    Templates(Arc<Outline>, OnceLock<TemplateLines>),
+    Templates(Arc<PageTemplates>, OnceLock<TemplateLines>),
 }
 
 impl DecodedLines {
@@ -142,25 +142,25 @@ impl DecodedLines {
     pub(crate) fn into_buffer(self) -> Option<Vec<u8>> {
         match self {
             Self::Plain(lines) => Some(lines.bytes),
-            Self::Templates(outline, lines) => {
+            Self::Templates(page_templates, lines) => {
                 match lines.into_inner().and_then(TemplateLines::into_joined) {
                     Some(lines) => Some(lines.bytes),
-                    None => Arc::into_inner(outline).map(Outline::into_buffer),
+                    None => Arc::into_inner(page_templates).map(PageTemplates::into_buffer),
                 }
             }
         }
     }
 
-    pub(crate) fn outline(&self) -> Option<&Outline> {
-        let Self::Templates(outline, _) = self else { return None };
-        Some(outline)
+    pub(crate) fn templates(&self) -> Option<&PageTemplates> {
+        let Self::Templates(page_templates, _) = self else { return None };
+        Some(page_templates)
     }
 
     pub(crate) fn view(&self, decoder: &mut Decoder) -> Result<Lines<'_>, Corrupt> {
         Ok(Lines(match self {
             Self::Plain(lines) => Source::Plain(lines.view()),
-            Self::Templates(outline, lines) => {
-                Source::Templates(once(lines, || templates::decode(outline, decoder))?)
+            Self::Templates(page_templates, lines) => {
+                Source::Templates(once(lines, || templates::decode(page_templates, decoder))?)
             }
         }))
     }
@@ -209,7 +209,7 @@ pub(crate) fn encode(
 pub(crate) fn decode(page: &Bytes, rows: usize, decoder: &mut Decoder) -> Result<DecodedLines, Corrupt> {
     match page.first() {
         Some(&codec::LINES_TEMPLATES) => Ok(DecodedLines::Templates(
-            Arc::new(Outline::decode(&page.slice(1..), rows, decoder)?),
+            Arc::new(PageTemplates::decode(&page.slice(1..), rows, decoder)?),
             OnceLock::new(),
         )),
         _ => decode_plain(page, rows, Section::Lines, decoder).map(DecodedLines::Plain),

@@ -16,7 +16,7 @@ use crate::page::optional::{self, OptionalTexts};
 use crate::page::runs::{self, StreamRun};
 use crate::page::shapes::{self, Place, Shapes, ShapesBuilder};
 use crate::page::stamps::{self, Stamps};
-use crate::page::templates::Outline;
+use crate::page::templates::PageTemplates;
 use crate::page::{once, text, times};
 use crate::row::RowIdentity;
 
@@ -164,10 +164,10 @@ impl Chunk {
     }
 
     /// The templates of the lines, which cost less to decode than [`Chunk::lines`]. `None` if the lines are plain text.
-    pub fn outline(&self, decoder: &mut Decoder) -> Result<Option<&Outline>, ReadError> {
+    pub fn templates(&self, decoder: &mut Decoder) -> Result<Option<&PageTemplates>, ReadError> {
         match &self.source {
             Source::Memory(_) => Ok(None),
-            Source::Pages { .. } => Ok(self.page_of_lines(decoder)?.outline()),
+            Source::Pages { .. } => Ok(self.page_of_lines(decoder)?.templates()),
         }
     }
 

@@ -99,9 +99,8 @@ mod tests {
         let stream = builder.stream(&r#"{app="a"}"#.parse().unwrap()).unwrap();
         let row = Row { timestamp: Timestamp::from_secs(1), line: b"line", metadata: &[], level: None };
         builder.push(stream, &row, None).unwrap();
-        let (inputs, siblings, tombstones) = Default::default();
         let uploader = NodeId::from_u128(9);
-        let provenance = Provenance { id: SegmentId::from_u128(id), uploader, inputs, siblings, tombstones };
+        let provenance = Provenance::fresh(SegmentId::from_u128(id), uploader);
         let bytes: Bytes = builder.finish(provenance, Effort::Fresh).unwrap().bytes.into();
         let entry =
             entry_of(&Segment::open(&bytes, bytes.len() as u64).unwrap(), bytes.len() as u64).unwrap();

@@ -294,8 +294,8 @@ fn put_entry(out: &mut Vec<u8>, entry: &SegmentEntry) {
         }
     }
     put_count(out, entry.tombstones_applied.len());
-    for tombstone in &entry.tombstones_applied {
-        out.extend_from_slice(&tombstone.as_u128().to_le_bytes());
+    for id in &entry.tombstones_applied {
+        out.extend_from_slice(&id.as_u128().to_le_bytes());
     }
     put_count(out, entry.label_summaries.len());
     for summary in &entry.label_summaries {
@@ -378,7 +378,7 @@ impl EntryContext {
             footer_offset: cursor.u64()?,
             footer_bytes: cursor.u32()?,
             embedded: embedded(cursor)?,
-            tombstones_applied: tombstones(cursor)?,
+            tombstones_applied: delete_ids(cursor)?,
             label_summaries: summaries(cursor)?,
         };
         let invalid = |what| Err(DecodeError::Invalid(what));
@@ -413,7 +413,7 @@ fn embedded(cursor: &mut Cursor<'_>) -> Result<Option<EmbeddedLocation>, DecodeE
     }
 }
 
-fn tombstones(cursor: &mut Cursor<'_>) -> Result<Vec<TombstoneId>, DecodeError> {
+fn delete_ids(cursor: &mut Cursor<'_>) -> Result<Vec<TombstoneId>, DecodeError> {
     let count = cursor.count(ID_BYTES)?;
     let mut ids = Vec::with_capacity(count);
     for _ in 0..count {

@@ -41,7 +41,7 @@ pub fn plain_entry_of(segment: &Segment, object_bytes: u64) -> SegmentEntry {
         footer_bytes,
         embedded: None,
         label_summaries: Vec::new(),
-        tombstones_applied: provenance.tombstones.clone(),
+        tombstones_applied: provenance.applied_deletes.clone(),
     }
 }
 
@@ -85,9 +85,8 @@ mod tests {
                 builder.push(stream, &row, None).unwrap();
             }
         }
-        let (inputs, siblings, tombstones) = (Vec::new(), Vec::new(), Vec::new());
         let (id, uploader) = (SegmentId::from_u128(7), NodeId::from_u128(9));
-        let provenance = Provenance { id, uploader, inputs, siblings, tombstones };
+        let provenance = Provenance::fresh(id, uploader);
         let bytes = builder.finish(provenance, Effort::Fresh).unwrap().bytes;
         let length = bytes.len() as u64;
         (Segment::open(&bytes.into(), length).unwrap(), length)

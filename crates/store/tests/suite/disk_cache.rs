@@ -35,9 +35,8 @@ fn segment(id: u128) -> (Bytes, SegmentEntry) {
         let row = Row { timestamp, line: line.as_bytes(), metadata: &[], level: None };
         builder.push(stream, &row, None).unwrap();
     }
-    let (inputs, siblings, tombstones) = (Vec::new(), Vec::new(), Vec::new());
     let (id, uploader) = (SegmentId::from_u128(id), NodeId::from_u128(1));
-    let provenance = Provenance { id, uploader, inputs, siblings, tombstones };
+    let provenance = Provenance::fresh(id, uploader);
     let bytes: Bytes = builder.finish(provenance, Effort::Fresh).unwrap().bytes.into();
     let opened = Segment::open(&bytes, bytes.len() as u64).unwrap();
     let entry = entry_of(&opened, bytes.len() as u64).unwrap();

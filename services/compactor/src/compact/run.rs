@@ -47,7 +47,7 @@ pub(crate) async fn replace(
         uploader: context.node,
         inputs: entries.iter().map(|entry| entry.id).collect(),
         siblings: Vec::new(),
-        tombstones: applied_deletes(entries, &rules.hidden),
+        applied_deletes: applied_deletes(entries, &rules.hidden),
     };
     let MergeOutput { segment, counts, deleted } =
         merge_entries(context, tenant, entries, rules, provenance).await?;

@@ -128,8 +128,7 @@ impl Compactor {
         }
         let (env, catalog) = (&self.context.env, &self.context.catalog);
         let (id, uploader) = (env.new_segment_id(), env.new_node_id());
-        let (inputs, siblings, tombstones) = (Vec::new(), Vec::new(), Vec::new());
-        let provenance = Provenance { id, uploader, inputs, siblings, tombstones };
+        let provenance = Provenance::fresh(id, uploader);
         let bytes: Bytes = builder.finish(provenance, Effort::Fresh).unwrap().bytes.into();
         let segment = Segment::open(&bytes, bytes.len() as u64).unwrap();
         let entry = entry_of(&segment, bytes.len() as u64).unwrap();

@@ -119,8 +119,8 @@ fn made(id: SegmentId, timestamp: Timestamp, line: &str, inputs: &[u128]) -> (Se
     let row = Row { timestamp, line: line.as_bytes(), metadata: &[], level: None };
     builder.push(stream, &row, None).unwrap();
     let inputs = inputs.iter().map(|id| SegmentId::from_u128(*id)).collect();
-    let (siblings, tombstones) = (Vec::new(), Vec::new());
-    let provenance = Provenance { id, uploader: NodeId::from_u128(1), inputs, siblings, tombstones };
+    let (siblings, applied_deletes) = (Vec::new(), Vec::new());
+    let provenance = Provenance { id, uploader: NodeId::from_u128(1), inputs, siblings, applied_deletes };
     let bytes: Bytes = builder.finish(provenance, Effort::Fresh).unwrap().bytes.into();
     let opened = Segment::open(&bytes, bytes.len() as u64).unwrap();
     (entry_of(&opened, bytes.len() as u64).unwrap(), bytes)

@@ -23,7 +23,7 @@ impl OpenChunk {
 
     pub(super) fn line(&self, row: usize, decoder: &mut Decoder) -> Result<&[u8], ReadError> {
         let lines = self.chunk.lines(decoder)?;
-        if lines.templates().is_some()
+        if lines.slot_columns().is_some()
             && self.rows.len() * FEW_ROWS < lines.len()
             && let Ok(place) = self.rows.binary_search(&(row as u32))
         {

@@ -130,8 +130,7 @@ mod tests {
 
     fn segment(id: SegmentId) -> Segment {
         let uploader = NodeId::from_u128(1);
-        let provenance =
-            Provenance { id, uploader, inputs: Vec::new(), siblings: Vec::new(), tombstones: Vec::new() };
+        let provenance = Provenance::fresh(id, uploader);
         let bytes = SegmentBuilder::new().finish(provenance, Effort::Fresh).unwrap().bytes;
         let length = bytes.len() as u64;
         Segment::open(&bytes.into(), length).unwrap()

@@ -105,6 +105,6 @@ fn extract(object: Bytes, input: Input) -> Option<MergeInput> {
         bytes = bytes.slice_ref(bytes.get(start..start.checked_add(entry.object_bytes as usize)?)?);
     }
     let segment = larch_segment::verify(&bytes).ok().filter(|segment| segment.provenance().id == input.id)?;
-    let applied = segment.provenance().tombstones.clone();
+    let applied = segment.provenance().applied_deletes.clone();
     Some(MergeInput { id: input.id, bytes, applied, skipped_chunks: BTreeSet::new() })
 }

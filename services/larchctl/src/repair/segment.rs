@@ -176,7 +176,7 @@ impl Repair<'_> {
             deleted.rows.deletes().chain(old.tombstones_applied.iter().copied()).collect();
         let provenance = Provenance {
             inputs: if is_whole { vec![old.id] } else { Vec::new() },
-            tombstones: applied.into_iter().collect(),
+            applied_deletes: applied.into_iter().collect(),
             ..Provenance::fresh(self.tool.env.new_segment_id(), self.tool.env.new_node_id())
         };
         let merged = merge(inputs, &deleted.rows, provenance, &StopFlag::default());

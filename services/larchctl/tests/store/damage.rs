@@ -137,7 +137,7 @@ impl Installation {
             };
             deletes.finish(&tenant(), DELETE, &report).await.map_err(|error| error.to_string())
         });
-        let provenance = Provenance { tombstones: vec![DELETE], ..fresh(3) };
+        let provenance = Provenance { applied_deletes: vec![DELETE], ..fresh(3) };
         self.swap(&[1, 2], build(provenance, &[("a", (0..5).chain(15..20).collect())], 0));
         fs::remove_file(self.segment_file(1)).unwrap();
         fs::remove_file(self.add_file(2)).unwrap();

@@ -80,8 +80,13 @@ fn segment(id: u128, lines: std::ops::Range<i64>, inputs: &[u128], siblings: &[u
         builder.push(stream, &row, None).unwrap();
     }
     let (id, uploader) = (SegmentId::from_u128(id), NodeId::from_u128(9));
-    let provenance =
-        Provenance { id, uploader, inputs: ids(inputs), siblings: ids(siblings), tombstones: Vec::new() };
+    let provenance = Provenance {
+        id,
+        uploader,
+        inputs: ids(inputs),
+        siblings: ids(siblings),
+        applied_deletes: Vec::new(),
+    };
     builder.finish(provenance, Effort::Fresh).unwrap().bytes.into()
 }
 

@@ -119,8 +119,7 @@ pub(super) fn build(id: u128, rows: &[PushedRow]) -> (Bytes, SegmentEntry) {
         builder.push(stream, &stored, Some(stamp)).unwrap();
     }
     let uploader = NodeId::from_u128(1);
-    let (inputs, siblings, tombstones) = (Vec::new(), Vec::new(), Vec::new());
-    let provenance = Provenance { id: SegmentId::from_u128(id), uploader, inputs, siblings, tombstones };
+    let provenance = Provenance::fresh(SegmentId::from_u128(id), uploader);
     let bytes: Bytes = builder.finish(provenance, Effort::Fresh).unwrap().bytes.into();
     let segment = Segment::open(&bytes, bytes.len() as u64).unwrap();
     let totals = segment.totals();

@@ -104,7 +104,7 @@ impl Values {
             scan::number(lines, *start as usize, *len as usize)
         };
         let mut numbers: Vec<u64> = self.spans.iter().map(parse).collect();
-        let form = if !has_leading_zeros {
+        let format = if !has_leading_zeros {
             PLAIN
         } else if self.has_one_length() {
             self.longest as u8
@@ -114,7 +114,7 @@ impl Values {
             }
             PREFIXED
         };
-        put_numbers(&numbers, form, out);
+        put_numbers(&numbers, format, out);
     }
 
     fn put_hex(&self, lines: &[u8], out: &mut Vec<u8>) {
@@ -134,7 +134,7 @@ const fn nibble(digit: u8) -> u8 {
 }
 
 /// Encodes the numbers in the shortest of the three ways.
-fn put_numbers(numbers: &[u64], form: u8, out: &mut Vec<u8>) {
+fn put_numbers(numbers: &[u64], format: u8, out: &mut Vec<u8>) {
     let (least, most) =
         numbers.iter().fold((u64::MAX, 0), |(least, most), number| (least.min(*number), most.max(*number)));
     let width = width_of(most.saturating_sub(least));
@@ -147,11 +147,11 @@ fn put_numbers(numbers: &[u64], form: u8, out: &mut Vec<u8>) {
     let entry_width = width_of(entries.len().saturating_sub(1) as u64);
     let entry_bytes = packed_len(numbers.len(), entry_width) + entries.len() * 3;
     if run_bytes < packed_bytes && (!has_few || run_bytes < entry_bytes) {
-        out.extend_from_slice(&[RUNS, form]);
+        out.extend_from_slice(&[RUNS, format]);
         put_varint(out, runs as u64);
         put_runs(numbers, out);
     } else if has_few && entry_bytes < packed_bytes {
-        out.extend_from_slice(&[ENTRIES, form]);
+        out.extend_from_slice(&[ENTRIES, format]);
         put_varint(out, entries.len() as u64);
         for entry in &entries {
             put_varint(out, *entry);
@@ -159,7 +159,7 @@ fn put_numbers(numbers: &[u64], form: u8, out: &mut Vec<u8>) {
         let place = |number: &u64| entries.iter().position(|entry| entry == number).unwrap_or(0) as u64;
         pack(numbers.iter().map(place), entry_width, out);
     } else {
-        out.extend_from_slice(&[PACKED, form]);
+        out.extend_from_slice(&[PACKED, format]);
         put_varint(out, least);
         out.push(width as u8);
         pack(numbers.iter().map(|number| number - least), width, out);
@@ -202,12 +202,12 @@ fn put_runs(numbers: &[u64], out: &mut Vec<u8>) {
 #[derive(Debug)]
 pub(super) enum Column {
     Numbers {
-        form: u8,
+        format: u8,
         values: Vec<u64>,
     },
     /// Numbers as indexes into `known`.
     Entries {
-        form: u8,
+        format: u8,
         known: Vec<u64>,
         codes: Vec<u8>,
     },
@@ -222,8 +222,8 @@ impl Column {
     /// Upper bound of the size of all values: each counts as much as the longest.
     pub(super) fn max_total_bytes(&self) -> usize {
         match self {
-            Self::Numbers { form, values } | Self::Entries { form, known: values, .. } => {
-                longest_number(*form, values.iter().copied().max().unwrap_or(0)) * self.len()
+            Self::Numbers { format, values } | Self::Entries { format, known: values, .. } => {
+                longest_number(*format, values.iter().copied().max().unwrap_or(0)) * self.len()
             }
             Self::Hex { digits, .. } => digits * self.len(),
             Self::Text(texts) => texts.view().buffer().len(),
@@ -264,8 +264,8 @@ impl Column {
     /// Appends the text of the n-th value.
     pub(super) fn put_value(&self, n: usize, out: &mut BlockBuffer) {
         match self {
-            Self::Numbers { form, values } => put_number(values[n], *form, out),
-            Self::Entries { form, known, codes } => put_number(known[usize::from(codes[n])], *form, out),
+            Self::Numbers { format, values } => put_number(values[n], *format, out),
+            Self::Entries { format, known, codes } => put_number(known[usize::from(codes[n])], *format, out),
             Self::Hex { digits, bytes } => {
                 let len = digits / 2;
                 let value = &bytes[n * digits.div_ceil(2)..];
@@ -282,9 +282,9 @@ impl Column {
 }
 
 /// Length of the longest number in this format, if none is greater than `most`.
-pub(super) fn longest_number(form: u8, most: u64) -> usize {
+pub(super) fn longest_number(format: u8, most: u64) -> usize {
     let digits = most.checked_ilog10().unwrap_or(0) as usize + 1;
-    match form {
+    match format {
         PLAIN => digits,
         PREFIXED => digits - 1,
         fixed => digits.max(usize::from(fixed)),
@@ -318,9 +318,9 @@ const fn decimal_pairs() -> [[u8; 2]; 100] {
     pairs
 }
 
-fn put_number(value: u64, form: u8, out: &mut BlockBuffer) {
-    if form <= 4 && value < 10_000 {
-        put_short_number(value as usize, form, out);
+fn put_number(value: u64, format: u8, out: &mut BlockBuffer) {
+    if format <= 4 && value < 10_000 {
+        put_short_number(value as usize, format, out);
         return;
     }
     let mut digits = [b'0'; MAX_U64_DIGITS];
@@ -334,7 +334,7 @@ fn put_number(value: u64, form: u8, out: &mut BlockBuffer) {
     start -= 2;
     digits[start..start + 2].copy_from_slice(&DECIMAL_PAIRS[left as usize]);
     start += usize::from(left < 10);
-    match form {
+    match format {
         PLAIN => {}
         PREFIXED => start += 1,
         fixed => start = start.min(digits.len() - usize::from(fixed)),
@@ -343,10 +343,10 @@ fn put_number(value: u64, form: u8, out: &mut BlockBuffer) {
 }
 
 /// Appends a number below 10,000. Its four digits are written as one block, shifted to drop those not needed.
-fn put_short_number(value: usize, form: u8, out: &mut BlockBuffer) {
+fn put_short_number(value: usize, format: u8, out: &mut BlockBuffer) {
     let [a, b] = DECIMAL_PAIRS[value / 100];
     let [c, d] = DECIMAL_PAIRS[value % 100];
-    let least = if form == PLAIN { 1 } else { usize::from(form) };
+    let least = if format == PLAIN { 1 } else { usize::from(format) };
     let len =
         (1 + usize::from(value >= 10) + usize::from(value >= 100) + usize::from(value >= 1000)).max(least);
     let digits = u32::from_le_bytes([a, b, c, d]) >> (8 * (4 - len));

@@ -8,14 +8,14 @@ use crate::page::plain::{PlainLines, PlainLinesBuf, SEPARATOR};
 use crate::page::templates::block_buffer::{BLOCK, BlockBuffer};
 use crate::page::templates::column::Column;
 use crate::page::templates::encoded_column::EncodedColumn;
-use crate::page::templates::outline::Outline;
+use crate::page::templates::page_templates::PageTemplates;
 use crate::page::templates::{ColumnPlan, MAX_COLUMNS, MAX_VALUES, Slot, Template};
 use crate::wire::Cursor;
 
 /// Lines as templates and columns. The lines are rebuilt when they are first read.
 #[derive(Debug)]
 pub(crate) struct TemplateLines {
-    pub(super) outline: Arc<Outline>,
+    pub(super) page_templates: Arc<PageTemplates>,
     pub(super) templates: Vec<Template>,
     pub(super) columns: Vec<EncodedColumn>,
     /// Total size of the literal text in all rows, including separators.
@@ -23,12 +23,15 @@ pub(crate) struct TemplateLines {
     joined: OnceLock<PlainLinesBuf>,
 }
 
-pub(crate) fn decode(outline: &Arc<Outline>, decoder: &mut Decoder) -> Result<TemplateLines, Corrupt> {
-    let (body, uses) = (&outline.columns, outline.uses());
+pub(crate) fn decode(
+    page_templates: &Arc<PageTemplates>,
+    decoder: &mut Decoder,
+) -> Result<TemplateLines, Corrupt> {
+    let (body, uses) = (&page_templates.columns, page_templates.uses());
     let mut cursor = Cursor::new(body, Section::Lines);
-    let (mut plan, mut templates) = (ColumnPlan::default(), Vec::with_capacity(outline.count()));
-    for template in 0..outline.count() {
-        templates.push(plan.template(outline.text(template)));
+    let (mut plan, mut templates) = (ColumnPlan::default(), Vec::with_capacity(page_templates.count()));
+    for template in 0..page_templates.count() {
+        templates.push(plan.template(page_templates.text(template)));
         if plan.kinds.len() > MAX_COLUMNS {
             return Err(cursor.corrupt("too many columns"));
         }
@@ -48,7 +51,7 @@ pub(crate) fn decode(outline: &Arc<Outline>, decoder: &mut Decoder) -> Result<Te
         decoded.push(EncodedColumn::read(&mut cursor, body, *count, decoder)?);
     }
     cursor.finish()?;
-    let mut text_len = outline.of_rows().len();
+    let mut text_len = page_templates.of_rows().len();
     for (template, uses) in templates.iter().zip(uses) {
         text_len = text_len.saturating_add(template.text_len().saturating_mul(*uses));
     }
@@ -61,7 +64,7 @@ pub(crate) fn decode(outline: &Arc<Outline>, decoder: &mut Decoder) -> Result<Te
         return Err(cursor.corrupt("lines exceed the maximum page size"));
     }
     Ok(TemplateLines {
-        outline: Arc::clone(outline),
+        page_templates: Arc::clone(page_templates),
         templates,
         columns: decoded,
         text_len,
@@ -71,7 +74,7 @@ pub(crate) fn decode(outline: &Arc<Outline>, decoder: &mut Decoder) -> Result<Te
 
 impl TemplateLines {
     pub(crate) fn len(&self) -> usize {
-        self.outline.of_rows().len()
+        self.page_templates.of_rows().len()
     }
 
     pub(crate) fn into_joined(self) -> Option<PlainLinesBuf> {
@@ -93,10 +96,10 @@ impl TemplateLines {
             self.text_len + columns.iter().map(|column| column.max_total_bytes()).sum::<usize>(),
         );
         let pieces: Vec<PaddedPieces> = self.templates.iter().map(PaddedPieces::of).collect();
-        let mut starts = Vec::with_capacity(self.outline.of_rows().len() + 1);
+        let mut starts = Vec::with_capacity(self.page_templates.of_rows().len() + 1);
         starts.push(0);
         let mut next = vec![0_usize; columns.len()];
-        for template in self.outline.of_rows() {
+        for template in self.page_templates.of_rows() {
             let slots = &self.templates[usize::from(*template)].slots;
             pieces[usize::from(*template)].put_line(&mut out, slots, |slot, out| {
                 columns[slot.column].put_value(next[slot.column], out);
@@ -115,7 +118,7 @@ impl TemplateLines {
         starts.push(0);
         let mut next = vec![0_usize; self.columns.len()];
         let mut rows = rows.iter().peekable();
-        for (row, template) in self.outline.of_rows().iter().enumerate() {
+        for (row, template) in self.page_templates.of_rows().iter().enumerate() {
             let Some(pick) = rows.peek() else { break };
             let template = usize::from(*template);
             let slots = &self.templates[template].slots;

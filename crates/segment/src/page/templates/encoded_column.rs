@@ -25,9 +25,9 @@ pub(super) struct EncodedColumn {
 /// Encoding of a column, already validated.
 #[derive(Debug)]
 enum Encoding {
-    Packed { form: u8, least: u64, width: u32, bytes: Bytes },
-    Entries { form: u8, known: Vec<u64>, width: u32, bytes: Bytes },
-    Runs { form: u8, runs: Vec<(u64, u32)> },
+    Packed { format: u8, least: u64, width: u32, bytes: Bytes },
+    Entries { format: u8, known: Vec<u64>, width: u32, bytes: Bytes },
+    Runs { format: u8, runs: Vec<(u64, u32)> },
     Hex { digits: usize },
     Text,
 }
@@ -56,11 +56,11 @@ impl EncodedColumn {
                 Ok(Self { count, stored: Encoding::Text, values: OnceLock::from(Column::Text(texts)) })
             }
             way => {
-                let form = cursor.u8()?;
-                if form as usize > MAX_DIGITS && form != PREFIXED {
+                let format = cursor.u8()?;
+                if format as usize > MAX_DIGITS && format != PREFIXED {
                     return Err(cursor.corrupt("unknown number format"));
                 }
-                read_numbers(way, form, cursor, page, count).map(column)
+                read_numbers(way, format, cursor, page, count).map(column)
             }
         }
     }
@@ -72,44 +72,44 @@ impl EncodedColumn {
 
     fn decode(&self) -> Column {
         let mut values = Vec::new();
-        let form = match &self.stored {
-            Encoding::Packed { form, least, width, bytes } => {
+        let format = match &self.stored {
+            Encoding::Packed { format, least, width, bytes } => {
                 values.resize(self.count, 0);
                 unpack_into(bytes, *width, &mut values);
                 values.iter_mut().for_each(|value| *value = least.wrapping_add(*value));
-                *form
+                *format
             }
-            Encoding::Entries { form, known, width, bytes } => {
+            Encoding::Entries { format, known, width, bytes } => {
                 let (mut codes, last) = (unpack_bytes(bytes, *width, self.count), known.len() as u8 - 1);
                 // Only a forged page has indexes out of range. Checking them early would decode unused columns.
                 codes.iter_mut().for_each(|code| *code = last.min(*code));
-                return Column::Entries { form: *form, known: known.clone(), codes };
+                return Column::Entries { format: *format, known: known.clone(), codes };
             }
-            Encoding::Runs { form, runs } => {
+            Encoding::Runs { format, runs } => {
                 values.reserve_exact(self.count);
                 for (value, len) in runs {
                     values.resize(values.len() + *len as usize, *value);
                 }
-                *form
+                *format
             }
             // These two are decoded when the column is read.
             Encoding::Hex { .. } | Encoding::Text => 0,
         };
-        Column::Numbers { form, values }
+        Column::Numbers { format, values }
     }
 
     /// Upper bound of the size of all values, without decoding them.
     pub(super) fn size_estimate(&self) -> usize {
         match &self.stored {
-            Encoding::Packed { form, least, width, .. } => {
+            Encoding::Packed { format, least, width, .. } => {
                 let widest = u64::MAX.checked_shr(64 - width).unwrap_or(0);
-                longest_number(*form, least.checked_add(widest).unwrap_or(u64::MAX)) * self.count
+                longest_number(*format, least.checked_add(widest).unwrap_or(u64::MAX)) * self.count
             }
-            Encoding::Entries { form, known, .. } => {
-                longest_number(*form, known.iter().copied().max().unwrap_or(0)) * self.count
+            Encoding::Entries { format, known, .. } => {
+                longest_number(*format, known.iter().copied().max().unwrap_or(0)) * self.count
             }
-            Encoding::Runs { form, runs } => {
-                longest_number(*form, runs.iter().map(|(value, _)| *value).max().unwrap_or(0)) * self.count
+            Encoding::Runs { format, runs } => {
+                longest_number(*format, runs.iter().map(|(value, _)| *value).max().unwrap_or(0)) * self.count
             }
             Encoding::Hex { .. } | Encoding::Text => self.get().max_total_bytes(),
         }
@@ -132,7 +132,7 @@ impl EncodedColumn {
 
 fn read_numbers(
     way: u8,
-    form: u8,
+    format: u8,
     cursor: &mut Cursor<'_>,
     page: &Bytes,
     count: usize,
@@ -145,7 +145,7 @@ fn read_numbers(
                 return Err(cursor.corrupt("bit width out of range"));
             }
             let bytes = page.slice_ref(cursor.take(packed_len(count, width))?);
-            Ok(Encoding::Packed { form, least, width, bytes })
+            Ok(Encoding::Packed { format, least, width, bytes })
         }
         ENTRIES => {
             let entries = cursor.at_most(MAX_ENTRIES)?;
@@ -158,7 +158,7 @@ fn read_numbers(
             }
             let width = width_of(entries as u64 - 1);
             let bytes = page.slice_ref(cursor.take(packed_len(count, width))?);
-            Ok(Encoding::Entries { form, known, width, bytes })
+            Ok(Encoding::Entries { format, known, width, bytes })
         }
         RUNS => {
             let (mut value, mut left, mut runs) = (0_u64, count, Vec::new());
@@ -172,7 +172,7 @@ fn read_numbers(
             if left > 0 {
                 return Err(cursor.corrupt("runs do not cover all rows"));
             }
-            Ok(Encoding::Runs { form, runs })
+            Ok(Encoding::Runs { format, runs })
         }
         _ => Err(cursor.corrupt("unknown kind of column")),
     }

@@ -26,7 +26,7 @@ mod column;
 mod decode;
 mod encode;
 mod encoded_column;
-mod outline;
+mod page_templates;
 mod search;
 mod split;
 mod view;
@@ -39,9 +39,9 @@ use crate::scan;
 
 pub(crate) use decode::{TemplateLines, decode};
 pub(crate) use encode::encode;
-pub use outline::Outline;
+pub use page_templates::PageTemplates;
 pub(crate) use split::{SlotSpan, SlotWord};
-pub use view::{NumberFormat, SlotValues, Templates};
+pub use view::{NumberFormat, SlotColumns, SlotValues};
 
 /// Bytes that mark slots in a template. Lines that contain them are stored as plain text.
 const DIGITS_MARK: u8 = 1;

@@ -86,7 +86,7 @@ impl<'a> Conditions<'a> {
 impl TemplateLines {
     /// Rows whose line contains the needle, which must not be empty.
     pub(crate) fn rows_with(&self, needle: &[u8]) -> Vec<u32> {
-        if let Some(rows) = self.outline.rows_with(&memmem::Finder::new(needle)) {
+        if let Some(rows) = self.page_templates.rows_with(&memmem::Finder::new(needle)) {
             return rows;
         }
         let found = self.rows_of(&self.templates, needle);
@@ -96,7 +96,7 @@ impl TemplateLines {
     /// Like [`TemplateLines::rows_with`], ignoring ASCII case. The needle must be lower case, as slot values
     /// always are.
     pub(crate) fn rows_with_any_case(&self, needle: &[u8]) -> Vec<u32> {
-        if let Some(rows) = self.outline.rows_with_any_case(needle) {
+        if let Some(rows) = self.page_templates.rows_with_any_case(needle) {
             return rows;
         }
         let mut templates = self.templates.clone();
@@ -124,7 +124,7 @@ impl TemplateLines {
             self.templates.iter().map(|template| conditions.columns_of(template)).collect();
         let mut next = vec![0_usize; self.columns.len()];
         let mut rows = Vec::new();
-        for (row, template) in self.outline.of_rows().iter().enumerate() {
+        for (row, template) in self.page_templates.of_rows().iter().enumerate() {
             let template = usize::from(*template);
             let holds = |number: &usize| results[*number][next[conditions.list[*number].column]];
             let has_it = match &answers[template] {

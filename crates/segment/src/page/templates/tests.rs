@@ -22,7 +22,7 @@ fn joined(lines: &[Vec<u8>]) -> PlainLinesBuf {
 }
 
 fn decode(body: &Bytes, rows: usize, decoder: &mut Decoder) -> Result<TemplateLines, Corrupt> {
-    super::decode(&Outline::decode(body, rows, decoder)?.into(), decoder)
+    super::decode(&PageTemplates::decode(body, rows, decoder)?.into(), decoder)
 }
 
 #[track_caller]
@@ -52,9 +52,9 @@ fn check(lines: &[Vec<u8>], needles: &[&[u8]]) {
 }
 
 /// A few formats with awkward values: leading zeros, long numbers, ids of several lengths.
-fn line(rng: &mut Rng, form: usize) -> Vec<u8> {
+fn line(rng: &mut Rng, template: usize) -> Vec<u8> {
     let (a, b) = (rng.next(), rng.next());
-    match form % 8 {
+    match template % 8 {
         0 => format!(r#"{{"user":{},"trace":"{a:016x}{b:016x}","took":{}.{:02}}}"#, a % 99, b % 50, a % 100),
         1 => format!("ts=2026-10-01T{:02}:{:02}:{:02}.{:03}Z n={a}", a % 24, b % 60, a % 60, b % 1000),
         2 => format!("{}", a % 12),

@@ -8,11 +8,11 @@ use crate::page::templates::block_buffer::BlockBuffer;
 use crate::page::templates::column::{Column, PLAIN, PREFIXED};
 use crate::page::templates::decode::TemplateLines;
 
-/// The columns behind the templates of an [`Outline`](crate::Outline).
+/// The values of the slots in the [`PageTemplates`](crate::PageTemplates), column by column.
 #[derive(Debug, Clone, Copy)]
-pub struct Templates<'a>(pub(crate) &'a TemplateLines);
+pub struct SlotColumns<'a>(pub(crate) &'a TemplateLines);
 
-impl<'a> Templates<'a> {
+impl<'a> SlotColumns<'a> {
     pub fn columns(&self) -> usize {
         self.0.columns.len()
     }
@@ -56,8 +56,8 @@ impl<'a> SlotValues<'a> {
 
     /// `None` if the values are not numbers.
     pub fn number_format(&self) -> Option<NumberFormat> {
-        let (Column::Numbers { form, .. } | Column::Entries { form, .. }) = self.0 else { return None };
-        Some(match *form {
+        let (Column::Numbers { format, .. } | Column::Entries { format, .. }) = self.0 else { return None };
+        Some(match *format {
             PLAIN => NumberFormat::Plain,
             PREFIXED => NumberFormat::AfterLeadingOne,
             fixed => NumberFormat::Fixed(fixed),
@@ -88,18 +88,18 @@ impl<'a> SlotValues<'a> {
         Some((known.len(), codes))
     }
 
-    /// Identifies the meaning of [`SlotValues::key`]: columns with the same form have equal keys for equal
+    /// Identifies the meaning of [`SlotValues::key`]: columns with the same format have equal keys for equal
     /// values.
-    pub fn form(&self) -> u32 {
+    pub fn key_format(&self) -> u32 {
         match self.0 {
-            Column::Numbers { form, .. } | Column::Entries { form, .. } => u32::from(*form),
+            Column::Numbers { format, .. } | Column::Entries { format, .. } => u32::from(*format),
             Column::Text(_) => 1 << 8,
             // A page has far fewer than 2^31 bytes of lines.
             Column::Hex { digits, .. } => 1 << 9 | (*digits as u32) << 10,
         }
     }
 
-    /// Identifies the n-th value among columns of the same form: the value itself, or a 128-bit hash of it.
+    /// Identifies the n-th value among columns of the same format: the value itself, or a 128-bit hash of it.
     pub fn key(&self, n: usize) -> u128 {
         match self.0 {
             Column::Numbers { values, .. } => u128::from(values[n]),

@@ -32,8 +32,7 @@ fn segment(id: u128, rows: &BTreeSet<TestRow>) -> (Segment, SegmentEntry) {
         builder.push(stream, &Row { timestamp, line: line.as_bytes(), metadata, level }, None).unwrap();
     }
     let (id, uploader) = (SegmentId::from_u128(id), NodeId::from_u128(id));
-    let (inputs, siblings, tombstones) = (Vec::new(), Vec::new(), Vec::new());
-    let provenance = Provenance { id, uploader, inputs, siblings, tombstones };
+    let provenance = Provenance::fresh(id, uploader);
     let bytes: Bytes = builder.finish(provenance, Effort::Fresh).unwrap().bytes.into();
     let segment = Segment::open(&bytes, bytes.len() as u64).unwrap();
     let totals = segment.totals();

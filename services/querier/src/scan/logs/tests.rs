@@ -34,8 +34,7 @@ fn segment(labels: &Labels) -> (Bytes, SegmentEntry) {
         builder.push(stream, &row, Some(RowStamp { stamp: PushStamp(1), index: second })).unwrap();
     }
     let (id, uploader) = (SegmentId::from_u128(1), NodeId::from_u128(1));
-    let (inputs, siblings, tombstones) = (Vec::new(), Vec::new(), Vec::new());
-    let provenance = Provenance { id, uploader, inputs, siblings, tombstones };
+    let provenance = Provenance::fresh(id, uploader);
     let bytes: Bytes = builder.finish(provenance, Effort::Fresh).unwrap().bytes.into();
     let entry = SegmentEntry {
         id,

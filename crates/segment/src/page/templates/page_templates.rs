@@ -17,9 +17,10 @@ use crate::page::templates::split::is_literal;
 use crate::page::templates::{MAX_TEMPLATE_BYTES, SlotKind, is_mark};
 use crate::wire::Cursor;
 
-/// Lines of a chunk without the values of their slots. Methods panic if a template does not exist.
+/// The templates of a page and the template of each row, without the values of slots. Methods
+/// panic if a template does not exist.
 #[derive(Debug)]
-pub struct Outline {
+pub struct PageTemplates {
     /// Each template is followed by a separator.
     text: Vec<u8>,
     /// Start of each template in `text`, and the end of the last.
@@ -30,7 +31,7 @@ pub struct Outline {
     pub(super) columns: Bytes,
 }
 
-impl Outline {
+impl PageTemplates {
     pub(crate) fn decode(body: &Bytes, rows: usize, decoder: &mut Decoder) -> Result<Self, Corrupt> {
         let mut cursor = Cursor::new(body, Section::Lines);
         let text = decoder.blob(&mut Cursor::new(cursor.bytes()?, Section::Lines))?.into_owned();
@@ -96,7 +97,7 @@ impl Outline {
         is_literal(needle.needle()).then(|| self.search(&self.text, needle))
     }
 
-    /// Like [`Outline::rows_with`], ignoring ASCII case. The needle must be lower case.
+    /// Like [`PageTemplates::rows_with`], ignoring ASCII case. The needle must be lower case.
     pub fn rows_with_any_case(&self, needle: &[u8]) -> Option<Vec<u32>> {
         is_literal(needle).then(|| self.search(&self.text.to_ascii_lowercase(), &memmem::Finder::new(needle)))
     }
