@@ -16,3 +16,6 @@ mod verify;
 
 pub use role::{Config, role};
 pub use settings::CompactorSettings;
+
+/// Name of the role in `-target` and `/services`.
+const NAME: &str = "compactor";

@@ -38,7 +38,7 @@ impl Job for SlowJob {
 
 impl Module for CompactorModule {
     fn name(&self) -> &'static str {
-        crate::role::NAME
+        crate::NAME
     }
 
     fn start<'a>(&'a self, scope: &'a Scope) -> BoxFuture<'a, Result<(), StartError>> {

@@ -22,9 +22,6 @@ pub struct Config {
     pub compactor: CompactorSettings,
 }
 
-/// Name in `-target` and `/services`.
-pub(crate) const NAME: &str = "compactor";
-
 /// Creates the role without a configuration.
 pub fn role() -> Box<dyn Role> {
     Box::new(Compactor::default())
@@ -37,7 +34,7 @@ struct Compactor {
 
 impl Role for Compactor {
     fn name(&self) -> &'static str {
-        NAME
+        crate::NAME
     }
 
     fn configure(&mut self, blocks: &mut Blocks<'_, '_>) {

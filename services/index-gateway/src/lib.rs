@@ -23,3 +23,6 @@ mod tests;
 
 pub use role::{Config, role};
 pub use settings::{IndexGatewayMode, IndexGatewaySettings};
+
+/// Name of the role in `-target` and `/services`.
+const NAME: &str = "index-gateway";

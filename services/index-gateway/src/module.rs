@@ -19,7 +19,7 @@ pub(crate) struct GatewayModule {
 
 impl Module for GatewayModule {
     fn name(&self) -> &'static str {
-        crate::role::NAME
+        crate::NAME
     }
 
     fn start<'a>(&'a self, scope: &'a Scope) -> BoxFuture<'a, Result<(), StartError>> {

@@ -16,9 +16,6 @@ pub struct Config {
     pub index_gateway: IndexGatewaySettings,
 }
 
-/// Name in `-target` and `/services`.
-pub(crate) const NAME: &str = "index-gateway";
-
 /// Creates the role without a configuration.
 pub fn role() -> Box<dyn Role> {
     Box::new(IndexGateway::default())
@@ -31,7 +28,7 @@ struct IndexGateway {
 
 impl Role for IndexGateway {
     fn name(&self) -> &'static str {
-        NAME
+        crate::NAME
     }
 
     fn configure(&mut self, blocks: &mut Blocks<'_, '_>) {

@@ -3,7 +3,7 @@
 use larch_proto::{Partition, SegmentEntry};
 use larch_types::{FactId, TenantId};
 
-use super::format::FactBody;
+use super::fact::FactBody;
 use super::view::{Catalog, CatalogError};
 use crate::key::{FactKind, FactName};
 

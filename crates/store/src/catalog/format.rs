@@ -7,64 +7,13 @@ use larch_proto::{EmbeddedLocation, LabelSummary, Partition, SegmentEntry};
 use larch_types::{FactId, NodeId, SegmentId, Timestamp, TombstoneId};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::cursor::Cursor;
-use super::sets::{CatalogSets, Removal};
+use super::entry_format::encode_entry;
+use super::fact::{Fact, FactBody};
+use super::sets::{CatalogSets, Input, Removal};
+use super::wire::{Cursor, DecodeError, VERSION, put_count, put_text};
 use crate::key::{FactKind, FactName};
 
-/// One object of the catalog.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Fact {
-    pub id: FactId,
-    pub partition: Partition,
-    pub body: FactBody,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum FactBody {
-    /// Announces segments.
-    Add {
-        entries: Vec<SegmentEntry>,
-        /// Adds that the same process wrote before and that no other add names yet.
-        earlier: Vec<FactId>,
-    },
-    /// Replaces segments by others.
-    Swap { outputs: Vec<SegmentEntry>, inputs: Vec<Input> },
-    /// Summarizes other facts.
-    Snap {
-        sets: CatalogSets,
-        folds: BTreeSet<FactName>,
-        /// Adds that somebody deleted.
-        missing: BTreeSet<FactId>,
-    },
-}
-
-/// A removed segment.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct Input {
-    pub id: SegmentId,
-    /// The add that embeds the segment. It is deleted instead of a segment object.
-    pub carried_by: Option<FactId>,
-}
-
-/// The bytes are not a valid fact.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum DecodeError {
-    #[error("it is truncated")]
-    Short,
-    #[error("it is not a catalog object")]
-    Magic,
-    #[error("it has version {0}, but this program only reads version {VERSION}")]
-    Version(u16),
-    #[error("its checksum is wrong")]
-    Checksum,
-    #[error("its content belongs to {0}")]
-    Name(String),
-    #[error("{0}")]
-    Invalid(&'static str),
-}
-
 const MAGIC: [u8; 8] = *b"LARCHCAT";
-const VERSION: u16 = 1;
 /// Magic, version, kind, zero and length of the body.
 const HEADER_BYTES: usize = 16;
 const CHECKSUM_BYTES: usize = 8;
@@ -82,15 +31,6 @@ const NAME_BYTES: usize = 17;
 const REMOVAL_BYTES: usize = 24;
 
 impl Fact {
-    pub fn name(&self) -> FactName {
-        let kind = match self.body {
-            FactBody::Add { .. } => FactKind::Add,
-            FactBody::Swap { .. } => FactKind::Swap,
-            FactBody::Snap { .. } => FactKind::Snap,
-        };
-        FactName { kind, id: self.id }
-    }
-
     /// Encodes the fact without embedded segments, which follow it in the object.
     pub fn encode(&self) -> Vec<u8> {
         let mut body = Vec::new();
@@ -202,13 +142,6 @@ pub(crate) fn fact_length(object: &[u8]) -> Option<usize> {
     Some(HEADER_BYTES + header.u32().ok()? as usize + CHECKSUM_BYTES)
 }
 
-/// Defines which of two entries with the same id all readers keep.
-pub(super) fn encode_entry(entry: &SegmentEntry) -> Vec<u8> {
-    let mut out = Vec::new();
-    put_entry(&mut out, entry);
-    out
-}
-
 /// Fuzz target: valid facts must decode to the same fact after encoding. Corrects the checksum first, because a wrong
 /// one would end every test early.
 pub fn fuzz_fact(bytes: &[u8]) {
@@ -244,16 +177,6 @@ fn kind_of(number: u8) -> Result<FactKind, DecodeError> {
     known.ok_or(DecodeError::Invalid("its kind is unknown"))
 }
 
-fn put_count(out: &mut Vec<u8>, count: usize) {
-    // Objects are below MAX_FACT_BYTES, which the writer checks.
-    out.extend_from_slice(&(count as u32).to_le_bytes());
-}
-
-fn put_text(out: &mut Vec<u8>, text: &str) {
-    put_count(out, text.len());
-    out.extend_from_slice(text.as_bytes());
-}
-
 /// A list that earlier versions did not write. An empty one is omitted.
 fn put_more_ids<'a>(out: &mut Vec<u8>, ids: impl ExactSizeIterator<Item = &'a FactId>) {
     if ids.len() == 0 {
@@ -268,42 +191,9 @@ fn put_more_ids<'a>(out: &mut Vec<u8>, ids: impl ExactSizeIterator<Item = &'a Fa
 fn put_entries<'a>(out: &mut Vec<u8>, entries: impl ExactSizeIterator<Item = &'a SegmentEntry>) {
     put_count(out, entries.len());
     for entry in entries {
-        let mut bytes = Vec::new();
-        put_entry(&mut bytes, entry);
+        let bytes = encode_entry(entry);
         put_count(out, bytes.len());
         out.extend_from_slice(&bytes);
-    }
-}
-
-fn put_entry(out: &mut Vec<u8>, entry: &SegmentEntry) {
-    out.extend_from_slice(&entry.id.as_u128().to_le_bytes());
-    out.extend_from_slice(&entry.first.nanos().to_le_bytes());
-    out.extend_from_slice(&entry.last.nanos().to_le_bytes());
-    out.extend_from_slice(&entry.rows.to_le_bytes());
-    out.extend_from_slice(&entry.raw_bytes.to_le_bytes());
-    out.extend_from_slice(&entry.uploader.as_u128().to_le_bytes());
-    out.extend_from_slice(&entry.object_bytes.to_le_bytes());
-    out.extend_from_slice(&entry.footer_offset.to_le_bytes());
-    out.extend_from_slice(&entry.footer_bytes.to_le_bytes());
-    match entry.embedded {
-        None => out.push(0),
-        Some(EmbeddedLocation { add_id, offset }) => {
-            out.push(1);
-            out.extend_from_slice(&add_id.to_le_bytes());
-            out.extend_from_slice(&offset.to_le_bytes());
-        }
-    }
-    put_count(out, entry.tombstones_applied.len());
-    for id in &entry.tombstones_applied {
-        out.extend_from_slice(&id.as_u128().to_le_bytes());
-    }
-    put_count(out, entry.label_summaries.len());
-    for summary in &entry.label_summaries {
-        put_text(out, &summary.name);
-        put_count(out, summary.values.len());
-        for value in &summary.values {
-            put_text(out, value);
-        }
     }
 }
 

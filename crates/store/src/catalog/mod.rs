@@ -5,10 +5,11 @@
 //! reading one late or twice, so no clock, generation or lock is needed. A snapshot is a cache that summarizes other
 //! facts.
 //!
-//! `format` encodes facts and `sets` combines them, both without IO. `view` reads and caches partitions, `days` evicts
-//! them, and `write` announces segments. `named_adds`, `last_adds` and `missing` detect deleted facts.
+//! `format` encodes facts and `sets` combines them, both without IO. `view` reads and caches partitions, and `write`
+//! announces segments. `named_adds`, `last_adds` and `missing` detect deleted facts.
 
-mod cursor;
+mod entry_format;
+mod fact;
 mod find;
 mod format;
 mod last_adds;
@@ -19,11 +20,14 @@ mod sets;
 #[cfg(test)]
 mod testing;
 mod view;
+mod wire;
 mod write;
 
+pub use fact::{Fact, FactBody};
 pub(crate) use format::fact_length;
-pub use format::{DecodeError, Fact, FactBody, Input, MAX_FACT_BYTES, fuzz_fact};
+pub use format::{MAX_FACT_BYTES, fuzz_fact};
 pub(crate) use named_adds::NamedAdds;
-pub use sets::{CatalogSets, Removal};
+pub use sets::{CatalogSets, Input, Removal};
 pub use view::{Catalog, CatalogError, DayView, MAX_UNFOLDED, MAX_VIEW_AGE, REFRESH_VIEW_AFTER};
+pub use wire::DecodeError;
 pub use write::{EMBED_BELOW_BYTES, LATEST_FACT, NewSegment, SegmentPlace, embedding_add};

@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 
 use larch_types::{FactId, SegmentId};
 
-use super::format::{Fact, FactBody};
+use super::fact::{Fact, FactBody};
 use super::sets::CatalogSets;
 use crate::key::FactKind;
 

@@ -1,11 +1,11 @@
-//! Combines facts. No IO and no clock.
+//! The live and the removed segments of a partition. No IO and no clock.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use larch_proto::SegmentEntry;
 use larch_types::{FactId, SegmentId};
 
-use super::format::{Fact, FactBody, Input, encode_entry};
+use super::entry_format::encode_entry;
 
 /// The two sets of a partition: entries of live segments, and all removals. The entry of a removed segment is dropped,
 /// and ignored if its add is read later.
@@ -24,6 +24,14 @@ pub struct Removal {
     pub inputs: BTreeSet<Input>,
 }
 
+/// A removed segment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub struct Input {
+    pub id: SegmentId,
+    /// The add that embeds the segment. It is deleted instead of a segment object.
+    pub carried_by: Option<FactId>,
+}
+
 impl CatalogSets {
     pub(super) fn of(entries: Vec<SegmentEntry>, removals: BTreeMap<FactId, Removal>) -> Self {
         let mut sets = Self::default();
@@ -36,30 +44,8 @@ impl CatalogSets {
         sets
     }
 
-    /// Adds the content of a fact. Applying one twice has no effect.
-    pub fn apply(&mut self, fact: &Fact) {
-        match &fact.body {
-            FactBody::Add { entries, .. } => {
-                for entry in entries {
-                    self.add(entry.clone());
-                }
-            }
-            FactBody::Swap { outputs, inputs } => {
-                let removal = Removal {
-                    outputs: outputs.iter().map(|entry| entry.id).collect(),
-                    inputs: inputs.iter().copied().collect(),
-                };
-                self.remove(fact.id, removal);
-                for entry in outputs {
-                    self.add(entry.clone());
-                }
-            }
-            FactBody::Snap { sets, .. } => self.unite(sets),
-        }
-    }
-
     /// Adds the content of other sets.
-    pub fn unite(&mut self, other: &Self) {
+    pub(super) fn unite(&mut self, other: &Self) {
         for (by, removal) in &other.removals {
             self.remove(*by, removal.clone());
         }
@@ -96,7 +82,7 @@ impl CatalogSets {
         &self.removals
     }
 
-    fn add(&mut self, entry: SegmentEntry) {
+    pub(super) fn add(&mut self, entry: SegmentEntry) {
         if self.removed.contains(&entry.id) {
             return;
         }
@@ -109,7 +95,7 @@ impl CatalogSets {
         self.live.insert(entry.id, entry);
     }
 
-    fn remove(&mut self, by: FactId, removal: Removal) {
+    pub(super) fn remove(&mut self, by: FactId, removal: Removal) {
         for input in &removal.inputs {
             self.removed.insert(input.id);
             self.live.remove(&input.id);

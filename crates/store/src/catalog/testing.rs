@@ -3,7 +3,7 @@
 use larch_proto::{LabelSummary, Partition, SegmentEntry};
 use larch_types::{FactId, NodeId, SegmentId, Timestamp, TombstoneId};
 
-use super::format::{Fact, FactBody};
+use super::fact::{Fact, FactBody};
 
 pub(crate) const DAY: &str = "20260701";
 

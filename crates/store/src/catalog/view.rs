@@ -14,11 +14,13 @@ use larch_telemetry::{Counter, DURATION_BUCKETS, Family, Histogram, Registry, Sp
 use larch_types::{ErrorKind, FactId, Monotonic, SegmentId, TenantId};
 use tracing::debug;
 
-use super::format::{DecodeError, Fact, FactBody, MAX_FACT_BYTES, fact_length};
+use super::fact::{Fact, FactBody};
+use super::format::{MAX_FACT_BYTES, fact_length};
 use super::last_adds::LastAdds;
 use super::moment::Moment;
 use super::named_adds::NamedAdds;
 use super::sets::CatalogSets;
+use super::wire::DecodeError;
 use crate::error::{StoreError, repair_advice};
 use crate::key::{FactKind, FactName, Folder, Key};
 use crate::lru::Lru;

@@ -7,8 +7,10 @@ use bytes::Bytes;
 use larch_proto::{Partition, SegmentEntry};
 use larch_types::{FactId, Monotonic, TenantId};
 
-use super::format::{Fact, FactBody, Input, encode_add};
+use super::fact::{Fact, FactBody};
+use super::format::encode_add;
 use super::last_adds::MAX_EARLIER;
+use super::sets::Input;
 use super::view::{Catalog, CatalogError};
 use crate::key::{FactKind, FactName, Key};
 

@@ -1,10 +1,6 @@
 //! Metrics of the cache on disk.
 
-use std::sync::{Arc, OnceLock};
-
 use larch_telemetry::{Counter, Family, Registry, Spec};
-
-use super::state::Shared;
 
 #[derive(Clone)]
 pub(super) struct CacheMetrics {
@@ -15,16 +11,13 @@ pub(super) struct CacheMetrics {
 }
 
 impl CacheMetrics {
-    pub(super) fn new(registry: &Registry, opened: Arc<OnceLock<Arc<Shared>>>) -> Self {
-        let shown = Arc::clone(&opened);
-        registry.gauge_fn(BYTES, move || {
-            let bytes = shown.get().map_or(0, |shared| shared.state().index.bytes());
-            vec![([], bytes as f64)]
-        });
-        registry.gauge_fn(ENTRIES, move || {
-            let entries = opened.get().map_or(0, |shared| shared.state().index.entries());
-            vec![([], entries as f64)]
-        });
+    pub(super) fn new(
+        registry: &Registry,
+        bytes: impl Fn() -> u64 + Send + Sync + 'static,
+        entries: impl Fn() -> u64 + Send + Sync + 'static,
+    ) -> Self {
+        registry.gauge_fn(BYTES, move || vec![([], bytes() as f64)]);
+        registry.gauge_fn(ENTRIES, move || vec![([], entries() as f64)]);
         Self {
             evicted: registry.counter(EVICTED).with([]),
             damaged: registry.counter(DAMAGED).with([]),

@@ -45,6 +45,7 @@ use larch_wal::{Dir, DirLock};
 
 use crate::settings::DiskCacheSettings;
 use entry::EntryKey;
+use index::Index;
 use metrics::CacheMetrics;
 use state::{Bounds, Shared};
 use writer::Writer;
@@ -71,7 +72,11 @@ pub(crate) enum Admission {
 impl DiskCache {
     pub(crate) fn new(env: Env, settings: &DiskCacheSettings, registry: &Registry) -> Self {
         let opened: Arc<OnceLock<Arc<Shared>>> = Arc::default();
-        let metrics = CacheMetrics::new(registry, Arc::clone(&opened));
+        let gauge = |value: fn(&Index) -> u64| {
+            let opened = Arc::clone(&opened);
+            move || opened.get().map_or(0, |shared| value(&shared.state().index))
+        };
+        let metrics = CacheMetrics::new(registry, gauge(Index::bytes), gauge(Index::entries));
         Self { env, bounds: Bounds::new(settings), metrics, opened }
     }
 

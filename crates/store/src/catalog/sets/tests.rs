@@ -7,6 +7,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::catalog::testing::{entry, fact};
+use crate::catalog::{Fact, FactBody};
 use crate::key::FactName;
 
 /// Facts of one day, as written by several processes.

@@ -1,6 +1,24 @@
-//! Decodes untrusted bytes.
+//! Encodes counts and texts, and decodes untrusted bytes.
 
-use super::format::DecodeError;
+/// Version of the format of facts.
+pub(super) const VERSION: u16 = 1;
+
+/// The bytes are not a valid fact.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum DecodeError {
+    #[error("it is truncated")]
+    Short,
+    #[error("it is not a catalog object")]
+    Magic,
+    #[error("it has version {0}, but this program only reads version {VERSION}")]
+    Version(u16),
+    #[error("its checksum is wrong")]
+    Checksum,
+    #[error("its content belongs to {0}")]
+    Name(String),
+    #[error("{0}")]
+    Invalid(&'static str),
+}
 
 /// Reads forward. Counts are checked against the remaining bytes before memory is allocated.
 pub(super) struct Cursor<'a>(pub(super) &'a [u8]);
@@ -52,4 +70,14 @@ impl<'a> Cursor<'a> {
     pub(super) fn finish(&self) -> Result<(), DecodeError> {
         if self.0.is_empty() { Ok(()) } else { Err(DecodeError::Invalid("it has extra bytes at the end")) }
     }
+}
+
+pub(super) fn put_count(out: &mut Vec<u8>, count: usize) {
+    // Objects are below MAX_FACT_BYTES, which the writer checks.
+    out.extend_from_slice(&(count as u32).to_le_bytes());
+}
+
+pub(super) fn put_text(out: &mut Vec<u8>, text: &str) {
+    put_count(out, text.len());
+    out.extend_from_slice(text.as_bytes());
 }
