@@ -2,12 +2,13 @@
 
 use std::collections::HashMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use larch_limits::SseType;
 use object_store::memory::InMemory;
 use object_store::multipart::MultipartStore;
 use object_store::{Attributes, ObjectStore};
+use parking_lot::Mutex;
 
 use crate::directory::{Directory, SharedDirectory};
 use crate::versions::VersionLister;
@@ -172,7 +173,7 @@ impl Backing {
 
 impl WritersBySse {
     fn of(&self, sse: &Sse) -> object_store::Result<Writer> {
-        let mut made = self.made.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut made = self.made.lock();
         if let Some(writer) = made.get(sse) {
             return Ok(writer.clone());
         }

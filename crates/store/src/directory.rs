@@ -9,8 +9,8 @@ use std::fmt;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::{Duration, SystemTime};
 
 use async_trait::async_trait;
@@ -22,6 +22,7 @@ use object_store::{
     CopyOptions, Error, Extensions, GetOptions, GetResult, ListResult, MultipartUpload, ObjectMeta,
     ObjectStore, PutMode, PutMultipartOptions, PutOptions, PutPayload, PutResult, Result,
 };
+use parking_lot::{Mutex, RwLock};
 
 const STORE: &str = "directory";
 
@@ -132,14 +133,14 @@ impl Directory {
 
     fn give_name(&self, unfinished: &std::path::Path, target: &std::path::Path) -> io::Result<()> {
         let folder = target.parent().unwrap_or(&self.root);
-        let _stay = self.folders.read().unwrap_or_else(PoisonError::into_inner);
+        let _stay = self.folders.read();
         self.make_durable(folder)?;
         if let Err(error) = fs::rename(unfinished, target) {
             if error.kind() != io::ErrorKind::NotFound {
                 return Err(error);
             }
             // Another process deleted the empty folder.
-            self.forget();
+            self.synced.lock().clear();
             self.make_durable(folder)?;
             fs::rename(unfinished, target)?;
         }
@@ -149,19 +150,19 @@ impl Directory {
     /// Creates a folder and its parents, and syncs all names that this process has not synced. An existing folder may
     /// be new and not synced by its creator.
     fn make_durable(&self, folder: &std::path::Path) -> io::Result<()> {
-        if self.lock().contains(folder) {
+        if self.synced.lock().contains(folder) {
             return Ok(());
         }
         fs::create_dir_all(folder)?;
         let mut durable = Vec::new();
         for child in folder.ancestors().take_while(|child| *child != self.root) {
-            if self.lock().contains(child) {
+            if self.synced.lock().contains(child) {
                 break;
             }
             sync_folder(child.parent().unwrap_or(&self.root))?;
             durable.push(child.to_owned());
         }
-        let mut synced = self.lock();
+        let mut synced = self.synced.lock();
         if synced.len() >= MAX_SYNCED {
             synced.clear();
         }
@@ -185,22 +186,14 @@ impl Directory {
         if !is_empty {
             return;
         }
-        let _alone = self.folders.write().unwrap_or_else(PoisonError::into_inner);
+        let _alone = self.folders.write();
         for folder in folder.ancestors().take_while(|folder| *folder != self.root) {
             // Fails if another process has used the folder.
             if fs::remove_dir(folder).is_err() {
                 return;
             }
-            self.lock().remove(folder);
+            self.synced.lock().remove(folder);
         }
-    }
-
-    fn forget(&self) {
-        self.lock().clear();
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, HashSet<PathBuf>> {
-        self.synced.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn file(&self, location: &Path) -> PathBuf {

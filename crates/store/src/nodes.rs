@@ -12,13 +12,14 @@
 //! | `ended-<id>` | all views of the catalog show these uploads | nothing; the other objects are deleted |
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use larch_proto::{InvalidMessage, NodeReport, SegmentEntry};
 use larch_ring::{NodeInfo, NodeState, Roster};
 use larch_runtime::Env;
 use larch_types::{Monotonic, NodeId, TenantId, Timestamp};
+use parking_lot::Mutex;
 
 use crate::catalog::{MAX_VIEW_AGE, REFRESH_VIEW_AFTER};
 use crate::early_refresh::EarlyRefresh;
@@ -93,14 +94,14 @@ impl NodeRegistry {
     }
 
     pub fn view(&self) -> Arc<RegistryView> {
-        Arc::clone(&lock(&self.view))
+        Arc::clone(&self.view.lock())
     }
 
     /// Makes sure that the last listing is recent enough for a query. Lists long before that is necessary, so that
     /// queries go on while the store does not answer.
     pub async fn refresh_for_query(&self) -> Result<(), RegistryError> {
         let now = self.env.clock.monotonic();
-        let is_usable = lock(&self.listed).is_some_and(|listed| now.since(listed) < MAX_VIEW_AGE);
+        let is_usable = self.listed.lock().is_some_and(|listed| now.since(listed) < MAX_VIEW_AGE);
         if is_usable && self.listing.try_lock().is_ok() {
             self.early.run(&self.env, self.refresh(REFRESH_VIEW_AFTER)).await;
         }
@@ -110,7 +111,7 @@ impl NodeRegistry {
     /// Lists the registry, unless the last listing is younger than `max_age`.
     pub async fn refresh(&self, max_age: Duration) -> Result<(), RegistryError> {
         let now = self.env.clock.monotonic();
-        let is_fresh = || lock(&self.listed).is_some_and(|listed| now.since(listed) < max_age);
+        let is_fresh = || self.listed.lock().is_some_and(|listed| now.since(listed) < max_age);
         if is_fresh() {
             return Ok(());
         }
@@ -133,8 +134,8 @@ impl NodeRegistry {
             }
         }
         self.learn(roster).await?;
-        Arc::make_mut(&mut lock(&self.view)).stops = stops;
-        *lock(&self.listed) = Some(now);
+        Arc::make_mut(&mut self.view.lock()).stops = stops;
+        *self.listed.lock() = Some(now);
         Ok(())
     }
 
@@ -170,7 +171,7 @@ impl NodeRegistry {
                 None => roster.advance(node, NodeState::Ended),
             }
         }
-        let mut view = lock(&self.view);
+        let mut view = self.view.lock();
         let view = Arc::make_mut(&mut view);
         view.roster.merge(&roster);
         view.reports.append(&mut reports);
@@ -278,8 +279,4 @@ impl NodeFact {
             Self::Ended(_) => NodeState::Ended,
         }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 use std::fmt::Write;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::State;
@@ -12,6 +12,7 @@ use http::StatusCode;
 use larch_proto::Partition;
 use larch_runtime::plain;
 use larch_types::{NodeId, TenantId, Timestamp};
+use parking_lot::Mutex;
 
 /// Failures that the page shows.
 const MAX_FAILURES: usize = 20;
@@ -47,24 +48,20 @@ struct Failure {
 }
 
 impl Status {
-    fn lock(&self) -> MutexGuard<'_, Activity> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(crate) fn start_round(&self, node: NodeId, started: Timestamp, tenants: Vec<TenantId>) {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         state.node = Some(node);
         state.round = Some((started, tenants));
     }
 
     pub(crate) fn finish_tenant(&self, tenant: &TenantId) {
-        if let Some((_, waiting)) = &mut self.lock().round {
+        if let Some((_, waiting)) = &mut self.0.lock().round {
             waiting.retain(|waiting| waiting != tenant);
         }
     }
 
     pub(crate) fn finish_round(&self, round: LastRound) {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         state.round = None;
         state.last_round = Some(round);
     }
@@ -77,7 +74,7 @@ impl Status {
         day: Option<Partition>,
         problem: &dyn std::error::Error,
     ) {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         if state.failures.len() == MAX_FAILURES {
             state.failures.pop_front();
         }
@@ -86,7 +83,7 @@ impl Status {
     }
 
     fn text(&self) -> String {
-        let state = self.lock();
+        let state = self.0.lock();
         let mut text = String::new();
         // Writing to a string does not fail.
         let mut line = |line: String| writeln!(text, "{line}").unwrap_or_default();

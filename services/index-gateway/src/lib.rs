@@ -10,6 +10,7 @@ mod live;
 mod metrics;
 mod module;
 mod needles;
+mod partition_queue;
 mod planner;
 mod read;
 mod refresh;

@@ -18,8 +18,9 @@ use larch_types::{ErrorKind, TenantId};
 use crate::deletes;
 use crate::live::{self, LiveSegments};
 use crate::metrics::Metrics;
+use crate::partition_queue::PartitionQueue;
 use crate::read::{estimate, histogram, labels, plan};
-use crate::refresh::RefreshQueue;
+use crate::refresh;
 use crate::selection::VisibleSelection;
 use crate::snapshots::SnapshotQueue;
 
@@ -29,7 +30,7 @@ pub(crate) struct GatewayPlanner {
     segments: Segments,
     metrics: Metrics,
     snapshots: SnapshotQueue,
-    refreshes: RefreshQueue,
+    refreshes: PartitionQueue,
     limits: TenantLimits,
     deletes: Deletes,
 }
@@ -72,7 +73,8 @@ impl GatewayPlanner {
         deletes: Deletes,
         metrics: Metrics,
     ) -> Self {
-        let (snapshots, refreshes) = Default::default();
+        let snapshots = SnapshotQueue::default();
+        let refreshes = PartitionQueue::new(refresh::MAX_WAITING);
         Self { env, segments, metrics, snapshots, refreshes, limits, deletes }
     }
 
@@ -83,7 +85,7 @@ impl GatewayPlanner {
 
     /// Refreshes the views that plans use until it is dropped.
     pub(crate) async fn refresh_views(&self) {
-        self.refreshes.run(self.segments.catalog()).await;
+        refresh::run(&self.refreshes, self.segments.catalog()).await;
     }
 
     async fn find(
@@ -99,7 +101,7 @@ impl GatewayPlanner {
                 .await?;
         let mut live = live::find(self.segments.catalog(), clock, tenant, scope, &selection).await?;
         for partition in &live.needs_refresh {
-            self.refreshes.request(tenant, *partition);
+            self.refreshes.push(tenant, *partition);
         }
         if self.limits.is_retention_enabled() {
             let found =

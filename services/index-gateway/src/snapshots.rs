@@ -3,72 +3,54 @@
 //! A plan that reads many catalog objects of a partition requests a snapshot and does not wait for it. Several
 //! gateways may write snapshots of the same partition at once; readers combine them.
 
-use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Mutex, PoisonError};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use larch_proto::Partition;
 use larch_runtime::Env;
 use larch_store::Catalog;
 use larch_types::{Monotonic, TenantId};
-use tokio::sync::Notify;
+use parking_lot::Mutex;
 use tracing::{debug, warn};
 
 use crate::metrics::Metrics;
+use crate::partition_queue::PartitionQueue;
 
-/// Limit for waiting partitions. The next plan that reads a skipped partition requests it again.
+/// Limit for waiting partitions, and for those that wait for a retry.
 const MAX_WAITING: usize = 256;
-
-/// A query over many days must leave room for other tenants.
-const MAX_WAITING_PER_TENANT: usize = MAX_WAITING / 8;
 
 /// Delay before a failed snapshot is retried. Matches the maximum age of a catalog view, so a store that rejects
 /// writes does not get one from every plan.
 const RETRY_DELAY: Duration = Duration::from_secs(5 * 60);
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct SnapshotQueue {
-    state: Mutex<QueueState>,
-    requested: Notify,
+    waiting: PartitionQueue,
+    /// Failed snapshots and the earliest time of their next try.
+    retry_at: Mutex<BTreeMap<(TenantId, Partition), Monotonic>>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct SnapshotTarget {
-    tenant: TenantId,
-    partition: Partition,
-}
-
-#[derive(Debug, Default)]
-struct QueueState {
-    waiting: VecDeque<SnapshotTarget>,
-    /// Failed snapshots and the earliest time of their next attempt.
-    retry_at: BTreeMap<SnapshotTarget, Monotonic>,
+impl Default for SnapshotQueue {
+    fn default() -> Self {
+        Self { waiting: PartitionQueue::new(MAX_WAITING), retry_at: Mutex::default() }
+    }
 }
 
 impl SnapshotQueue {
     /// Requests a snapshot, unless the last attempt failed recently or too many partitions are waiting.
     pub(crate) fn request(&self, tenant: &TenantId, partition: Partition, now: Monotonic) {
-        let mut state = self.lock();
-        let target = SnapshotTarget { tenant: tenant.clone(), partition };
-        let is_delayed = state.retry_at.get(&target).is_some_and(|retry_at| now < *retry_at);
-        let own = state.waiting.iter().filter(|other| other.tenant == *tenant).count();
-        let has_room = state.waiting.len() < MAX_WAITING && own < MAX_WAITING_PER_TENANT;
-        if !is_delayed && has_room && !state.waiting.contains(&target) {
-            state.waiting.push_back(target);
-            self.requested.notify_one();
+        let retry_at = self.retry_at.lock().get(&(tenant.clone(), partition)).copied();
+        if retry_at.is_none_or(|retry_at| now >= retry_at) {
+            self.waiting.push(tenant, partition);
         }
     }
 
-    fn delay_retry(&self, target: SnapshotTarget, now: Monotonic) {
-        let mut state = self.lock();
-        state.retry_at.retain(|_, retry_at| now < *retry_at);
-        if state.retry_at.len() < MAX_WAITING {
-            state.retry_at.insert(target, now.plus(RETRY_DELAY));
+    fn delay_retry(&self, target: (TenantId, Partition), now: Monotonic) {
+        let mut delayed = self.retry_at.lock();
+        delayed.retain(|_, retry_at| now < *retry_at);
+        if delayed.len() < MAX_WAITING {
+            delayed.insert(target, now.plus(RETRY_DELAY));
         }
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, QueueState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Writes requested snapshots one at a time, forever.
@@ -78,16 +60,13 @@ impl SnapshotQueue {
     pub(crate) async fn run(&self, catalog: &Catalog, env: &Env, metrics: &Metrics) {
         loop {
             self.write_waiting(catalog, env, metrics).await;
-            self.requested.notified().await;
+            self.waiting.pushed().await;
         }
     }
 
     async fn write_waiting(&self, catalog: &Catalog, env: &Env, metrics: &Metrics) {
-        loop {
-            let next = self.lock().waiting.pop_front();
-            let Some(target) = next else { return };
-            let SnapshotTarget { tenant, partition } = &target;
-            let result = match catalog.fold(tenant, *partition).await {
+        while let Some((tenant, partition)) = self.waiting.pop() {
+            let result = match catalog.fold(&tenant, partition).await {
                 Ok(Some(name)) => {
                     debug!(%tenant, %partition, %name, "wrote a catalog snapshot");
                     "written"
@@ -95,7 +74,7 @@ impl SnapshotQueue {
                 Ok(None) => "not_needed",
                 Err(error) => {
                     warn!(%tenant, %partition, %error, "failed to write a catalog snapshot");
-                    self.delay_retry(target, env.clock.monotonic());
+                    self.delay_retry((tenant, partition), env.clock.monotonic());
                     "failed"
                 }
             };

@@ -4,7 +4,7 @@
 //! that lags adds its objects later. The age of a view counts from the start of its last listing.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -12,6 +12,7 @@ use larch_proto::{Partition, SegmentEntry};
 use larch_runtime::Env;
 use larch_telemetry::{Counter, DURATION_BUCKETS, Family, Histogram, Registry, Spec};
 use larch_types::{ErrorKind, FactId, Monotonic, SegmentId, TenantId};
+use parking_lot::{Mutex, MutexGuard};
 use tracing::debug;
 
 use super::fact::{Fact, FactBody};
@@ -192,10 +193,10 @@ impl Catalog {
         max_age: Duration,
     ) -> Result<DayView, CatalogError> {
         let key = (tenant.clone(), partition);
-        let slot = self.days().used(&key);
+        let slot = self.0.days.lock().used(&key);
         // Taken before the lock: a refresh that another task starts meanwhile is recent enough.
         let asked = Moment::now(&self.0.env);
-        let recent = || slot.latest().clone().filter(|view| asked.since(view.as_of) <= max_age);
+        let recent = || slot.latest.lock().clone().filter(|view| asked.since(view.as_of) <= max_age);
         if let Some(view) = recent() {
             return Ok(view);
         }
@@ -207,8 +208,8 @@ impl Catalog {
         self.refresh(tenant, partition, &mut day).await?;
         day.as_of = Some(begun);
         self.0.metrics.refresh.observe_duration(self.0.env.clock.monotonic().since(begun.monotonic));
-        self.days().weigh(&key, &slot, day.held_bytes());
-        Ok(slot.latest().insert(day.view(begun)).clone())
+        self.0.days.lock().weigh(&key, &slot, day.held_bytes());
+        Ok(slot.latest.lock().insert(day.view(begun)).clone())
     }
 
     /// Writes a snapshot and returns its name, if more than [`MAX_UNFOLDED`] objects are not folded. Views stay
@@ -228,7 +229,7 @@ impl Catalog {
         partition: Partition,
         max_unfolded: usize,
     ) -> Result<Option<FactName>, CatalogError> {
-        let slot = self.days().used(&(tenant.clone(), partition));
+        let slot = self.0.days.lock().used(&(tenant.clone(), partition));
         let (sets, folds, missing) = {
             let day = slot.state.lock().await;
             if day.read.difference(&day.folded).count() <= max_unfolded {
@@ -243,7 +244,7 @@ impl Catalog {
         let mut day = slot.state.lock().await;
         day.folded.extend(folds);
         day.read.insert(name);
-        *slot.latest() = day.as_of.map(|as_of| day.view(as_of));
+        *slot.latest.lock() = day.as_of.map(|as_of| day.view(as_of));
         Ok(Some(name))
     }
 
@@ -266,28 +267,23 @@ impl Catalog {
     /// Adds a fact of this process to the cached view, if there is one.
     pub(super) async fn learn(&self, tenant: &TenantId, fact: &Fact) {
         let key = (tenant.clone(), fact.partition);
-        let kept = self.days().kept(&key);
+        let kept = self.0.days.lock().kept(&key);
         let Some(slot) = kept else { return };
         let mut day = slot.state.lock().await;
-        let mut latest = slot.latest();
+        let mut latest = slot.latest.lock();
         // Without this reference, the sets change in place.
         *latest = None;
         day.take(fact);
         *latest = day.as_of.map(|as_of| day.view(as_of));
-        self.days().weigh(&key, &slot, day.held_bytes());
+        self.0.days.lock().weigh(&key, &slot, day.held_bytes());
     }
 
     pub(super) fn last_adds(&self) -> MutexGuard<'_, LastAdds> {
-        self.0.last_adds.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.last_adds.lock()
     }
 
     pub(super) fn count_missing(&self, objects: u64) {
         self.0.metrics.missing.add(objects);
-    }
-
-    /// The holder must not await.
-    fn days(&self) -> MutexGuard<'_, Lru<(TenantId, Partition), Slot>> {
-        self.0.days.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// # Cancel safety
@@ -450,13 +446,6 @@ impl Catalog {
     /// A new unique name for a fact.
     pub fn new_fact_id(&self) -> FactId {
         self.0.env.new_fact_id()
-    }
-}
-
-impl Slot {
-    /// The holder must not await.
-    fn latest(&self) -> MutexGuard<'_, Option<DayView>> {
-        self.latest.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

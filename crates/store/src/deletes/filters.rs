@@ -1,10 +1,11 @@
 //! Compiles the queries of delete requests, once in each process and off the async threads.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use larch_logql::{QueryBudget, RowFilter};
 use larch_types::{TenantId, TombstoneId};
+use parking_lot::Mutex;
 
 use super::Deletes;
 use crate::filter_threads::{FilterPanic, FilterThreads};
@@ -40,7 +41,7 @@ impl Deletes {
         if wanted.is_empty() {
             return Ok(Vec::new());
         }
-        let filters = lock(&self.0.filters).used(tenant);
+        let filters = self.0.filters.lock().used(tenant);
         if let Some(found) = filters.cached(wanted) {
             return Ok(found);
         }
@@ -51,15 +52,15 @@ impl Deletes {
         let known = Arc::clone(&filters.known);
         let wanted: Vec<_> = wanted.iter().map(|(id, query)| (*id, (*query).to_owned())).collect();
         let found = self.threads().run(tenant, move |budget| compile(&known, &wanted, budget)).await?;
-        let bytes = bytes_of(&lock(&filters.known));
-        lock(&self.0.filters).weigh(tenant, &filters, bytes);
+        let bytes = bytes_of(&filters.known.lock());
+        self.0.filters.lock().weigh(tenant, &filters, bytes);
         Ok(found)
     }
 }
 
 impl Filters {
     fn cached(&self, wanted: &[(TombstoneId, &str)]) -> Option<Vec<Arc<RowFilter>>> {
-        let (known, mut room) = (lock(&self.known), MAX_FILTER_BYTES);
+        let (known, mut room) = (self.known.lock(), MAX_FILTER_BYTES);
         let mut found = Vec::with_capacity(wanted.len());
         for (id, _) in wanted {
             let filter = known.get(id).filter(|filter| filter.is_same_with(room))?;
@@ -78,14 +79,14 @@ fn compile(
 ) -> Vec<Arc<RowFilter>> {
     let (mut found, mut room) = (Vec::with_capacity(wanted.len()), MAX_FILTER_BYTES);
     for (id, query) in wanted.iter().take_while(|_| !budget.is_stopped()) {
-        let cached = lock(known).get(id).filter(|filter| filter.is_same_with(room)).cloned();
+        let cached = known.lock().get(id).filter(|filter| filter.is_same_with(room)).cloned();
         let filter = cached.unwrap_or_else(|| Arc::new(RowFilter::new(query, room)));
         room -= filter.bytes();
-        lock(known).insert(*id, Arc::clone(&filter));
+        known.lock().insert(*id, Arc::clone(&filter));
         found.push(filter);
     }
     // Queriers ask only for some requests, and never learn which of the others are cancelled.
-    let mut known = lock(known);
+    let mut known = known.lock();
     if bytes_of(&known) > MAX_FILTER_BYTES {
         let ids: BTreeSet<TombstoneId> = wanted.iter().take(found.len()).map(|(id, _)| *id).collect();
         known.retain(|id, _| ids.contains(id));
@@ -95,8 +96,4 @@ fn compile(
 
 fn bytes_of(known: &KnownFilters) -> u64 {
     known.values().map(|filter| filter.bytes()).sum()
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

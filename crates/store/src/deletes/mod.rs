@@ -22,11 +22,12 @@ mod document;
 mod filters;
 mod known;
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use larch_runtime::Env;
 use larch_types::{Monotonic, SegmentId, TenantId, Timestamp, TombstoneId};
+use parking_lot::Mutex;
 
 use crate::early_refresh::EarlyRefresh;
 use crate::error::{Operation, StoreError};
@@ -420,19 +421,19 @@ impl Deletes {
     }
 
     fn slot(&self, tenant: &TenantId) -> Arc<Slot> {
-        self.0.tenants.lock().unwrap_or_else(PoisonError::into_inner).used(tenant)
+        self.0.tenants.lock().used(tenant)
     }
 
     /// The state and its copy for readers both have the queries.
     fn weigh(&self, tenant: &TenantId, slot: &Arc<Slot>) {
         let texts: usize = slot.latest().requests.iter().map(|one| REQUEST_BYTES + 2 * one.query.len()).sum();
-        self.0.tenants.lock().unwrap_or_else(PoisonError::into_inner).weigh(tenant, slot, texts as u64);
+        self.0.tenants.lock().weigh(tenant, slot, texts as u64);
     }
 }
 
 impl Slot {
     fn latest(&self) -> Latest {
-        self.latest.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.latest.lock().clone()
     }
 
     fn is_recent(&self, now: Monotonic, max_age: Duration) -> bool {
@@ -441,7 +442,7 @@ impl Slot {
 
     fn publish(&self, state: &TenantState) {
         let latest = Latest { requests: Arc::new(state.known.requests()), as_of: state.as_of };
-        *self.latest.lock().unwrap_or_else(PoisonError::into_inner) = latest;
+        *self.latest.lock() = latest;
     }
 }
 

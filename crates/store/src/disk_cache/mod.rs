@@ -74,7 +74,7 @@ impl DiskCache {
         let opened: Arc<OnceLock<Arc<Shared>>> = Arc::default();
         let gauge = |value: fn(&Index) -> u64| {
             let opened = Arc::clone(&opened);
-            move || opened.get().map_or(0, |shared| value(&shared.state().index))
+            move || opened.get().map_or(0, |shared| value(&shared.state.lock().index))
         };
         let metrics = CacheMetrics::new(registry, gauge(Index::bytes), gauge(Index::entries));
         Self { env, bounds: Bounds::new(settings), metrics, opened }
@@ -120,7 +120,7 @@ impl DiskCache {
     ) {
         let Some(shared) = self.opened.get() else { return };
         let mut is_new = false;
-        let mut state = shared.state();
+        let mut state = shared.state.lock();
         for (range, bytes) in ranges {
             is_new |= state.offer(tenant, segment, admission, range.start, bytes);
         }
@@ -133,7 +133,7 @@ impl DiskCache {
     /// Reports damaged ranges that are the same in the store.
     pub(crate) fn forget(&self, tenant: &TenantId, segment: SegmentId, ranges: &[Range<u64>]) {
         let Some(shared) = self.opened.get() else { return };
-        let mut state = shared.state();
+        let mut state = shared.state.lock();
         for range in ranges {
             if let Some(key) = EntryKey::of(tenant, segment, range) {
                 state.forget(&key);

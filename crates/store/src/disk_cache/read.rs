@@ -76,7 +76,7 @@ fn look_up(
     ranges: &[Range<u64>],
 ) -> Vec<CachedRange> {
     let mut known = Vec::new();
-    let mut state = shared.state();
+    let mut state = shared.state.lock();
     if state.index.entries() == 0 || state.reads.is_off(shared.env.clock.monotonic()) {
         return known;
     }
@@ -144,7 +144,7 @@ fn outcome_of(error: &io::Error) -> Outcome {
 fn judge(shared: &Shared, outcomes: Vec<(CachedRange, Outcome)>) -> Vec<(usize, Bytes)> {
     let mut right = Vec::with_capacity(outcomes.len());
     let mut failure = None;
-    let mut state = shared.state();
+    let mut state = shared.state.lock();
     for (known, outcome) in outcomes {
         match outcome {
             Outcome::Right(bytes) => right.push((known.position, bytes)),
@@ -174,7 +174,7 @@ fn judge(shared: &Shared, outcomes: Vec<(CachedRange, Outcome)>) -> Vec<(usize, 
 fn leave_alone(shared: &Shared, error: &io::Error) {
     shared.metrics.read_failed();
     let now = shared.env.clock.monotonic();
-    if shared.state().reads.turn_off(now) {
+    if shared.state.lock().reads.turn_off(now) {
         warn!(%error, pause_s = PAUSE.as_secs(), "cannot read the segment cache on disk; pausing");
     }
 }

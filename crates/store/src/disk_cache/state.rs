@@ -2,13 +2,14 @@
 
 use std::collections::{HashMap, VecDeque};
 use std::ops::Range;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use larch_runtime::Env;
 use larch_types::{Monotonic, SegmentId, TenantId};
 use larch_wal::Dir;
+use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
 
 use super::Admission;
@@ -45,7 +46,8 @@ pub(super) struct Shared {
     /// Wakes the writer.
     pub(super) wake: Notify,
     pub(super) reads: Arc<Semaphore>,
-    state: Mutex<State>,
+    /// Locked for short times, never during IO.
+    pub(super) state: Mutex<State>,
 }
 
 pub(super) struct State {
@@ -129,12 +131,7 @@ impl Shared {
     }
 
     pub(super) fn has_expired_slab(&self) -> bool {
-        self.state().index.oldest().is_some_and(|number| is_expired(number, self.env.clock.now()))
-    }
-
-    /// Held for short times, never during IO.
-    pub(super) fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().index.oldest().is_some_and(|number| is_expired(number, self.env.clock.now()))
     }
 }
 

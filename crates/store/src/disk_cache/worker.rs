@@ -27,13 +27,13 @@ pub(super) async fn run(shared: Arc<Shared>, mut writer: Writer, lock: Box<dyn D
     loop {
         let now = shared.env.clock.monotonic();
         if scope.is_cancelled() && stop_at.is_none() {
-            shared.state().close();
+            shared.state.lock().close();
             stop_at = Some(now.plus(LAST_WRITES));
         }
         if stop_at.is_some_and(|at| at < now) {
             break;
         }
-        let jobs = shared.state().take(BATCH_BYTES);
+        let jobs = shared.state.lock().take(BATCH_BYTES);
         if jobs.is_empty() && !shared.has_expired_slab() {
             if stop_at.is_some() {
                 break;
@@ -58,7 +58,7 @@ async fn write(shared: &Arc<Shared>, mut writer: Writer, jobs: Vec<Job>) -> Opti
     };
     match shared.env.compute(work).await {
         Ok((writer, Ok(()))) => {
-            if shared.state().writes.works() {
+            if shared.state.lock().writes.works() {
                 info!("the segment cache on disk is written to again");
             }
             Some(writer)
@@ -76,7 +76,7 @@ async fn leave_alone(shared: &Arc<Shared>, mut writer: Writer, error: io::Error)
     shared.metrics.write_failed();
     let now = shared.env.clock.monotonic();
     let is_news = {
-        let mut state = shared.state();
+        let mut state = shared.state.lock();
         state.drop_waiting();
         state.writes.turn_off(now)
     };

@@ -74,7 +74,7 @@ impl Writer {
         let name = slab_name(number);
         let is_damaged = match self.look_into(number) {
             Ok((size, found)) if !found.rows.is_empty() => {
-                let mut state = self.shared.state();
+                let mut state = self.shared.state.lock();
                 state.index.add_slab(number, size);
                 for row in found.rows {
                     state.index.put(row);
@@ -118,12 +118,12 @@ impl Writer {
             let Some(evicted) = self.take_oldest(false)? else { break };
             let used = self.read_used(&evicted);
             self.shared.dir.remove(&slab_name(evicted.number))?;
-            if self.shared.state().index.slabs() == 0 {
+            if self.shared.state.lock().index.slabs() == 0 {
                 // The numbers may have been ahead of the clock.
                 self.next = 0;
             }
             for (digest, entry) in used {
-                let Some(ticket) = self.shared.state().carry(digest) else { continue };
+                let Some(ticket) = self.shared.state.lock().carry(digest) else { continue };
                 self.append(digest, &entry, Origin::Carried { ticket })?;
             }
         }
@@ -134,7 +134,7 @@ impl Writer {
         let mut entry = Vec::new();
         let (digest, origin) = match &job {
             Job::Keep { ticket, digest, range, bytes } => {
-                if !self.shared.state().is_wanted(*digest, *ticket) {
+                if !self.shared.state.lock().is_wanted(*digest, *ticket) {
                     return Ok(());
                 }
                 let Some(key) = range.key() else { return Ok(()) };
@@ -159,7 +159,7 @@ impl Writer {
         while self.is_over(needed, carried.len()) {
             let Some(evicted) = self.take_oldest(true)? else { break };
             for (digest, entry) in self.read_used(&evicted) {
-                let Some(ticket) = self.shared.state().carry(digest) else { continue };
+                let Some(ticket) = self.shared.state.lock().carry(digest) else { continue };
                 needed += entry.len() as u64 + ROW_BYTES;
                 carried.push((digest, entry, ticket));
             }
@@ -174,7 +174,7 @@ impl Writer {
     fn is_over(&self, needed: u64, carried: usize) -> bool {
         let buffered = self.active.as_ref().map_or(0, |active| active.unpublished.len());
         let bounds = &self.shared.bounds;
-        let state = self.shared.state();
+        let state = self.shared.state.lock();
         let entries = state.index.entries() + (buffered + carried) as u64 + u64::from(needed > 0);
         state.index.bytes() + needed + NEW_SLAB_BYTES > bounds.bytes
             || entries > bounds.entries
@@ -183,10 +183,10 @@ impl Writer {
 
     /// `None` if there is only the active file, which is finished first.
     fn take_oldest(&mut self, frees_space: bool) -> io::Result<Option<EvictedSlab>> {
-        if self.shared.state().index.slabs() <= 1 {
+        if self.shared.state.lock().index.slabs() <= 1 {
             self.finish()?;
         }
-        let evicted = self.shared.state().index.take_oldest(frees_space);
+        let evicted = self.shared.state.lock().index.take_oldest(frees_space);
         if let Some(evicted) = &evicted {
             self.shared.metrics.evicted.add(evicted.unused);
         }
@@ -234,7 +234,7 @@ impl Writer {
         active.bytes += bytes;
         active.buffer.extend_from_slice(entry);
         active.unpublished.push((row, origin));
-        self.shared.state().index.grow(bytes);
+        self.shared.state.lock().index.grow(bytes);
         if active.buffer.len() >= BUFFER_BYTES { self.flush() } else { Ok(()) }
     }
 
@@ -246,7 +246,7 @@ impl Writer {
         }
         active.file.append(&active.buffer)?;
         active.buffer.clear();
-        let (mut state, mut written, mut carried) = (self.shared.state(), 0, 0);
+        let (mut state, mut written, mut carried) = (self.shared.state.lock(), 0, 0);
         for (row, origin) in active.unpublished.drain(..) {
             let is_to_be_read = match origin {
                 Origin::Offered { ticket } | Origin::Carried { ticket } => state.end(row.digest, ticket),
@@ -284,7 +284,7 @@ impl Writer {
 
     /// Frees space on a full disk for others.
     pub(super) fn give_room(&mut self) -> io::Result<()> {
-        let evicted = self.shared.state().index.take_oldest(true);
+        let evicted = self.shared.state.lock().index.take_oldest(true);
         let Some(evicted) = evicted else { return Ok(()) };
         self.shared.metrics.evicted.add(evicted.unused + evicted.used.len() as u64);
         self.shared.dir.remove(&slab_name(evicted.number))
@@ -296,7 +296,7 @@ fn begin_slab(shared: &Shared, next: &mut u32) -> io::Result<Active> {
     // The file may exist even if its creation failed.
     *next = number.checked_add(1).ok_or_else(|| io::Error::other("file numbers are used up"))?;
     let file = shared.dir.create(&slab_name(number))?;
-    shared.state().index.add_slab(number, HEADER_BYTES + TRAILER_BYTES);
+    shared.state.lock().index.add_slab(number, HEADER_BYTES + TRAILER_BYTES);
     Ok(Active {
         file,
         bytes: HEADER_BYTES,

@@ -1,7 +1,6 @@
 //! Hedged reads: a second request for a slow one, because two parallel requests are rarely both slow.
 
 use std::future::Future;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -10,6 +9,7 @@ use futures_util::stream::FuturesUnordered;
 use larch_limits::TokenBucket;
 use larch_runtime::Env;
 use larch_telemetry::{Counter, Registry, Spec};
+use parking_lot::Mutex;
 
 use crate::error::StoreError;
 use crate::settings::HedgingSettings;
@@ -18,7 +18,6 @@ use crate::settings::HedgingSettings;
 pub(super) struct Hedging {
     wait: Duration,
     most: u32,
-    /// The holder must not await.
     tokens: Mutex<TokenBucket>,
     sent: Counter,
     held_back: Counter,
@@ -111,7 +110,6 @@ impl Hedging {
     }
 
     fn may_send(&self, env: &Env) -> bool {
-        let mut tokens = self.tokens.lock().unwrap_or_else(PoisonError::into_inner);
-        tokens.allow(env.clock.monotonic(), 1)
+        self.tokens.lock().allow(env.clock.monotonic(), 1)
     }
 }

@@ -2,8 +2,8 @@
 
 use std::net::SocketAddr;
 use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 
 use futures_util::FutureExt;
 use hyper::body::Incoming;
@@ -14,6 +14,7 @@ use larch_runtime::{Clock, Env, Random, Scope};
 use larch_store::{Backend, Backing, OpenError, Patience, Store, StoreOptions};
 use larch_telemetry::{Format, Registry};
 use larch_types::{Monotonic, Timestamp};
+use parking_lot::Mutex;
 use rustls::ServerConfig;
 use rustls::pki_types::PrivatePkcs8KeyDer;
 use s3s::auth::SimpleAuth;
@@ -168,7 +169,7 @@ impl Server {
     }
 
     pub(crate) fn requests(&self) -> Vec<RecordedRequest> {
-        self.seen.lock().unwrap().clone()
+        self.seen.lock().clone()
     }
 }
 
@@ -202,7 +203,7 @@ impl Shared {
         request: http::Request<Incoming>,
     ) -> Result<http::Response<s3s::Body>, std::io::Error> {
         let headers = request.headers().iter();
-        self.seen.lock().unwrap().push(RecordedRequest {
+        self.seen.lock().push(RecordedRequest {
             method: request.method().to_string(),
             uri: request.uri().to_string(),
             headers: headers

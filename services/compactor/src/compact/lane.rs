@@ -7,13 +7,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use larch_logql::{StopFlag, StopOnDrop};
 use larch_merge::MergeError;
 use larch_runtime::Env;
 use larch_types::{Monotonic, TenantId, TombstoneId};
+use parking_lot::Mutex;
 
 use super::CompactError;
 
@@ -95,17 +96,17 @@ impl SlowTenants {
     pub(super) fn add(&self, tenant: &TenantId, now: Monotonic) {
         let (set_aside, groups) = (BTreeMap::new(), BTreeSet::new());
         let new = SlowTenant { since: now, set_aside, groups, turn: None, rests_until: now };
-        self.lock().tenants.entry(tenant.clone()).or_insert(new);
+        self.0.lock().tenants.entry(tenant.clone()).or_insert(new);
     }
 
     pub(super) fn has(&self, tenant: &TenantId) -> bool {
-        self.lock().tenants.contains_key(tenant)
+        self.0.lock().tenants.contains_key(tenant)
     }
 
     /// Returns tenants to the main lane when their time is over, and lists those for the next round. Call it between two
     /// rounds of the slow lane, so that only one lane works for a tenant.
     pub(super) fn update(&self, now: Monotonic) -> Vec<TenantId> {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         state.tenants.retain(|_, slow| now.since(slow.since) < SLOW_FOR);
         let is_alone = state.tenants.len() == 1;
         let ready = state.tenants.iter().filter(|(_, slow)| is_alone || slow.rests_until <= now);
@@ -120,7 +121,7 @@ impl SlowTenants {
         wasted: Duration,
         now: Monotonic,
     ) {
-        if let Some(slow) = self.lock().tenants.get_mut(tenant) {
+        if let Some(slow) = self.0.lock().tenants.get_mut(tenant) {
             slow.groups.extend(requests.get(requests.len().div_ceil(2)));
             slow.since = now;
             slow.rests_until = slow.rests_until.max(now).plus(wasted * REST_PER_WASTE);
@@ -129,7 +130,7 @@ impl SlowTenants {
 
     /// Whether the request is in the group of the current pass.
     pub(super) fn has_turn(&self, tenant: &TenantId, id: TombstoneId) -> bool {
-        let state = self.lock();
+        let state = self.0.lock();
         state
             .tenants
             .get(tenant)
@@ -138,32 +139,28 @@ impl SlowTenants {
 
     /// Gives the next pass to the next group. Returns false if all groups have had their turn.
     pub(super) fn next_turn(&self, tenant: &TenantId) -> bool {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         let Some(slow) = state.tenants.get_mut(tenant) else { return false };
         slow.turn = slow.groups.iter().copied().find(|first| Some(*first) > slow.turn);
         slow.turn.is_some()
     }
 
     pub(super) fn set_aside(&self, tenant: &TenantId, id: TombstoneId, problem: String) {
-        if let Some(slow) = self.lock().tenants.get_mut(tenant) {
+        if let Some(slow) = self.0.lock().tenants.get_mut(tenant) {
             slow.set_aside.insert(id, problem);
         }
     }
 
     /// The reason for which a request is set aside.
     pub(crate) fn problem(&self, tenant: &TenantId, id: TombstoneId) -> Option<String> {
-        self.lock().tenants.get(tenant)?.set_aside.get(&id).cloned()
+        self.0.lock().tenants.get(tenant)?.set_aside.get(&id).cloned()
     }
 
     pub(super) fn failures(&self) -> u64 {
-        self.lock().failures
+        self.0.lock().failures
     }
 
     pub(super) fn set_failures(&self, failures: u64) {
-        self.lock().failures = failures;
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().failures = failures;
     }
 }

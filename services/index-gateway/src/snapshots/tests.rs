@@ -59,13 +59,3 @@ fn failed_snapshots_are_retried_after_a_delay() {
         assert_eq!(snapshots("written").await, Some(1.0));
     });
 }
-
-#[test]
-fn a_tenant_cannot_fill_the_queue() {
-    let (queue, now) = (SnapshotQueue::default(), Env::system().clock.monotonic());
-    for day in 0..1000 {
-        queue.request(&"a".parse().unwrap(), Partition::Day(Timestamp::from_secs(day * 86_400).day()), now);
-    }
-    queue.request(&"b".parse().unwrap(), Partition::Wide, now);
-    assert!(queue.lock().waiting.iter().any(|target| target.tenant.as_str() == "b"));
-}

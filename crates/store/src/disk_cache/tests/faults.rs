@@ -131,7 +131,7 @@ async fn files_that_cannot_be_read_keep_nobody_from_starting() {
 fn a_disk_that_hangs_is_waited_for_no_longer_than_the_deadline() {
     let mut builder = tokio::runtime::Builder::new_current_thread();
     let runtime = builder.enable_time().build().unwrap();
-    let (dir, hold) = (FailingDir::default(), Arc::new(std::sync::Mutex::new(())));
+    let (dir, hold) = (FailingDir::default(), Arc::new(parking_lot::Mutex::new(())));
     let dir = FailingDir { hold: Arc::clone(&hold), ..dir };
     let env = larch_runtime::Env { compute: larch_runtime::Compute::Threads, ..env() };
     let house = runtime.block_on(async {
@@ -139,7 +139,7 @@ fn a_disk_that_hangs_is_waited_for_no_longer_than_the_deadline() {
         house.put(id(1)).await;
         house
     });
-    let held = hold.lock().unwrap();
+    let held = hold.lock();
     runtime.block_on(async {
         let (asked, ranges) = (id(1), [id(1).range()]);
         let (tenant, segment) = (asked.tenant(), asked.segment());
@@ -160,7 +160,7 @@ fn a_disk_that_hangs_is_waited_for_no_longer_than_the_deadline() {
 struct FailingDir {
     dir: SimDir,
     fails: Arc<AtomicBool>,
-    hold: Arc<std::sync::Mutex<()>>,
+    hold: Arc<parking_lot::Mutex<()>>,
 }
 
 impl Default for FailingDir {

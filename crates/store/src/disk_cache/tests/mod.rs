@@ -111,7 +111,7 @@ impl TestCache {
 
     /// Waits until the queue is empty.
     async fn idle(&self) {
-        while !self.cache.opened.get().unwrap().state().is_idle() {
+        while !self.cache.opened.get().unwrap().state.lock().is_idle() {
             tokio::task::yield_now().await;
         }
     }

@@ -135,7 +135,7 @@ impl Model {
 
     fn check_bounds(&self) {
         let shared = self.house.cache.opened.get().unwrap();
-        let state = shared.state();
+        let state = shared.state.lock();
         let bounds = &shared.bounds;
         assert!(state.index.entries() <= bounds.entries);
         let on_disk: u64 = files(&self.dir).values().map(|bytes| on_disk(bytes.len() as u64)).sum();
