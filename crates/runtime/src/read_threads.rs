@@ -45,7 +45,8 @@ impl ReadThreads {
         Self::with_bounds(env, MIN_THREADS.max(2 * cores), cores)
     }
 
-    fn with_bounds(env: &Env, threads: usize, per_tenant: usize) -> Self {
+    /// A tenant gets `per_tenant` of the `threads` at most.
+    pub fn with_bounds(env: &Env, threads: usize, per_tenant: usize) -> Self {
         let [polls, computations] = [(); 2].map(|()| Arc::new(FairQueue::new(threads, per_tenant)));
         Self { env: env.clone(), polls, computations }
     }
@@ -56,6 +57,23 @@ impl ReadThreads {
     /// Dropping the future leaves the queue.
     pub async fn turn(&self, tenant: &TenantId) -> Turn {
         self.computations.turn(tenant).await
+    }
+
+    /// Runs a computation on a thread when it is the tenant's turn. Fails if it panics.
+    ///
+    /// # Cancel safety
+    /// Dropping the future leaves the queue. Work that has begun keeps its turn until it ends.
+    pub async fn compute<T: Send + 'static>(
+        &self,
+        tenant: &TenantId,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, JoinError> {
+        let turn = self.turn(tenant).await;
+        let in_turn = move || {
+            let _turn = turn;
+            work()
+        };
+        self.env.compute(in_turn).await
     }
 
     /// Runs a future on the calling thread until `is_costly`, and from then on in the tenant's turns. Fails if it panics

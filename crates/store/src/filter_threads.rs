@@ -4,7 +4,7 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use larch_logql::{MemoryPool, QueryBudget, StopOnDrop};
-use larch_runtime::{Env, FairQueue};
+use larch_runtime::{Env, ReadThreads};
 use larch_types::{ByteSize, TenantId};
 
 /// Memory for the rows that all threads work on. One gets half of it at most.
@@ -17,11 +17,10 @@ const SLOW_TENANTS: usize = 16;
 /// Half of the 512 blocking threads of a process. Files and merges need them too.
 const MAX_THREADS: usize = 256;
 
-/// Runs work off the async threads, in turns that are fair between tenants. Clones share the threads.
+/// [`ReadThreads`] whose work gets a budget of memory and a stop flag. Clones share the threads and the memory.
 #[derive(Debug, Clone)]
 pub struct FilterThreads {
-    env: Env,
-    queue: Arc<FairQueue>,
+    threads: ReadThreads,
     memory: Arc<MemoryPool>,
 }
 
@@ -33,8 +32,7 @@ impl FilterThreads {
     pub fn new(env: &Env) -> Self {
         let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
         Self {
-            env: env.clone(),
-            queue: Arc::new(FairQueue::new((SLOW_TENANTS * cores).min(MAX_THREADS), cores)),
+            threads: ReadThreads::with_bounds(env, (SLOW_TENANTS * cores).min(MAX_THREADS), cores),
             memory: MemoryPool::new(MEMORY),
         }
     }
@@ -48,13 +46,11 @@ impl FilterThreads {
         tenant: &TenantId,
         work: impl FnOnce(&Arc<QueryBudget>) -> T + Send + 'static,
     ) -> Result<T, FilterPanic> {
-        let (turn, stop) = (self.queue.turn(tenant).await, StopOnDrop::default());
-        let budget = QueryBudget::of_pool(ByteSize::bytes(MEMORY.as_u64() / 2), &self.memory, stop.flag());
-        let done = self.env.compute(move || {
-            let _turn = turn;
-            work(&budget)
-        });
-        done.await.map_err(|_| FilterPanic)
+        let stop = StopOnDrop::default();
+        let (memory, flag) = (Arc::clone(&self.memory), stop.flag());
+        let with_budget =
+            move || work(&QueryBudget::of_pool(ByteSize::bytes(MEMORY.as_u64() / 2), &memory, flag));
+        self.threads.compute(tenant, with_budget).await.map_err(|_| FilterPanic)
     }
 
     /// Like [`FilterThreads::run`], but other work runs in place, which saves two changes of thread.
