@@ -40,8 +40,16 @@ pub(super) struct RowRef {
 
 impl<'s> Cursor<'s> {
     pub(super) fn new(input: &'s MergeInput, segment: &'s Segment) -> Result<Self, MergeError> {
-        let (spans, rows) = (VecDeque::new(), VecDeque::new());
-        let mut cursor = Self { input, segment, stream: 0, rank: None, rules: None, spans, open: None, rows };
+        let mut cursor = Self {
+            input,
+            segment,
+            stream: 0,
+            rank: None,
+            rules: None,
+            spans: VecDeque::new(),
+            open: None,
+            rows: VecDeque::new(),
+        };
         cursor.enter_stream()?;
         Ok(cursor)
     }

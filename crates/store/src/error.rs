@@ -13,7 +13,7 @@ use crate::http::{ErrorResponse, RequestFailure};
 
 /// Type of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum Operation {
+pub(crate) enum Operation {
     Put,
     Get,
     GetRange,
@@ -102,10 +102,6 @@ impl StoreError {
         Self::new(Operation::GetRange, key, Failure::Short)
     }
 
-    pub fn operation(&self) -> Operation {
-        self.operation
-    }
-
     pub fn key(&self) -> &str {
         &self.key
     }
@@ -152,7 +148,7 @@ impl Error for StoreError {
 
 impl Operation {
     /// Name in errors and logs.
-    pub const fn as_str(self) -> &'static str {
+    pub(crate) const fn as_str(self) -> &'static str {
         match self {
             Self::Put => "put",
             Self::Get => "get",

@@ -33,9 +33,9 @@ pub use cache_call::cache_call;
 pub use cache_watch::CacheWatch;
 pub use care::{
     CheckTotals, Content, Copies, CopyDirection, CopyPart, CopyReport, CopyRoute, CopyTotals, Depth, Facts,
-    Finding, IntactCopy, MAX_PIN, Mark, Problem, Rebuild, RebuildMode, RebuildTotals, check_documents,
-    check_segment, check_tenant, copy_marks, copy_tenant, is_obsolete, is_repeated, list_pins, pin,
-    pin_expiry, read_facts, rebuild_tenant, sort_pins, unpin, upload_tenant,
+    Finding, IntactCopy, Mark, Problem, Rebuild, RebuildMode, RebuildTotals, check_documents, check_segment,
+    check_tenant, copy_marks, copy_tenant, is_obsolete, is_repeated, list_pins, pin, pin_expiry, read_facts,
+    rebuild_tenant, sort_pins, unpin, upload_tenant,
 };
 pub use catalog::{
     Catalog, CatalogError, CatalogSets, DayView, DecodeError, EMBED_BELOW_BYTES, Fact, FactBody, Input,
@@ -47,7 +47,7 @@ pub use deletes::{
     MAX_FILTER_BYTES, NewDelete, RemovedRows,
 };
 pub use disk_cache::{MAX_UNUSED_CACHE_AGE, OpenCacheError, fuzz_slab, slab_examples};
-pub use error::{Failure, Operation, StoreError};
+pub use error::{Failure, StoreError};
 pub use filter_threads::{FilterPanic, FilterThreads};
 pub use http::fuzz_answer;
 pub use index_requests::index_requests;
@@ -71,7 +71,5 @@ pub use settings::{
     S3BucketSettings, S3Http, S3Settings, SchemaSettings, ShipperSettings, SignatureVersion, SseSettings,
     StorageSettings, TablePeriodSettings,
 };
-pub use store::{
-    FileSource, ListedObject, Listing, ObjectInfo, Patience, Source, Store, StoreOptions, Tail, TenantSse,
-};
+pub use store::{ListedObject, Listing, ObjectInfo, Patience, Source, Store, StoreOptions, Tail, TenantSse};
 pub use survey::{CLOCK_PROBE, CareError, Survey, TenantSurvey, partitions_of, survey, survey_tenant};

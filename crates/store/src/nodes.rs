@@ -89,8 +89,14 @@ impl RegistryView {
 
 impl NodeRegistry {
     pub fn new(store: Store, env: Env) -> Self {
-        let (view, listed, listing, early) = Default::default();
-        Self { store, env, view, listed, listing, early }
+        Self {
+            store,
+            env,
+            view: Mutex::default(),
+            listed: Mutex::default(),
+            listing: tokio::sync::Mutex::default(),
+            early: EarlyRefresh::default(),
+        }
     }
 
     pub fn view(&self) -> Arc<RegistryView> {

@@ -73,15 +73,14 @@ struct TaskResult {
 
 impl Verifier {
     pub(crate) fn new(context: CompactContext, options: VerifyOptions) -> Self {
-        let (pass, damaged, rechecks) = Default::default();
         Self {
             context,
             options,
-            pass,
+            pass: VecDeque::new(),
             has_pass_failed: false,
             next_pass: None,
-            damaged,
-            rechecks,
+            damaged: BTreeMap::new(),
+            rechecks: Vec::new(),
             next_recheck: None,
         }
     }
@@ -104,7 +103,8 @@ impl Verifier {
     fn start_due_work(&mut self, recheck_interval: Duration) {
         let now = self.context.env.clock.monotonic();
         if self.pass.is_empty() && self.next_pass.is_none_or(|next| now >= next) {
-            (self.pass, self.has_pass_failed) = ([vec![Task::Store]].into(), false);
+            self.pass.push_back(vec![Task::Store]);
+            self.has_pass_failed = false;
             self.next_pass = Some(now.plus(self.options.interval));
         }
         if self.rechecks.is_empty() && self.next_recheck.is_none_or(|next| now >= next) {

@@ -4,7 +4,7 @@ use larch_engine::{DeletedRows, HiddenRows};
 use larch_launch::TenantLimits;
 use larch_rpc::CallError;
 use larch_runtime::Env;
-use larch_store::{DeleteState, Deletes};
+use larch_store::Deletes;
 use larch_types::{ErrorKind, TenantId, TombstoneId};
 
 use crate::selection::panicked;
@@ -25,12 +25,9 @@ impl HiddenRules {
             let text = format!("read the delete requests from the object store: {error}");
             CallError::new(ErrorKind::Unavailable, text)
         })?;
-        let in_force: Vec<_> =
-            requests.iter().filter(|request| request.state != DeleteState::Cancelled).collect();
-        let queries: Vec<_> = in_force.iter().map(|request| (request.id, request.query.as_str())).collect();
-        let filters = self.deletes.filters(tenant, &queries).await.map_err(panicked)?;
-        let mut deletes = Vec::with_capacity(filters.len());
-        for (request, filter) in in_force.into_iter().zip(filters) {
+        let in_force = self.deletes.in_force(tenant, &requests).await.map_err(panicked)?;
+        let mut deletes = Vec::with_capacity(in_force.len());
+        for (request, filter) in in_force {
             deletes.push(DeletedRows::of(request.id, filter, (request.start, request.end)));
         }
         // Invalid settings expire nothing.

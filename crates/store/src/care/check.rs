@@ -95,14 +95,14 @@ pub async fn read_facts(
     let (mut facts, mut adds) = (Facts::default(), NamedAdds::default());
     for name in found.facts.keys() {
         match catalog.fact(tenant, partition, *name).await {
-            Ok(fact) => {
+            Ok(Some(fact)) => {
                 facts.sets.apply(&fact);
                 adds.apply(&fact);
                 facts.readable.push(fact);
             }
             Err(CatalogError::Corrupt { source, .. }) => facts.bad.push((*name, source)),
             // Folded and deleted after the listing.
-            Err(CatalogError::Store(error)) if error.is_missing() => {}
+            Ok(None) => {}
             Err(error) => return Err(error.into()),
         }
     }

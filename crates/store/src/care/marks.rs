@@ -39,10 +39,7 @@ impl Mark {
     }
 
     pub async fn is_in(self, store: &Store) -> Result<bool, StoreError> {
-        match store.head(&self.key()).await {
-            Err(error) if error.is_missing() => Ok(false),
-            found => found.map(|_| true),
-        }
+        Ok(store.find(&self.key()).await?.is_some())
     }
 }
 

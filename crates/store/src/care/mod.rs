@@ -19,7 +19,7 @@ pub use copies::{Copies, IntactCopy};
 pub use copy::{CopyReport, CopyTotals, copy_tenant};
 pub use copy_plan::{CopyDirection, CopyPart, CopyRoute, is_obsolete};
 pub use marks::{Mark, copy_marks};
-pub use pins::{MAX_PIN, list_pins, pin, pin_expiry, sort_pins, unpin};
+pub use pins::{list_pins, pin, pin_expiry, sort_pins, unpin};
 pub use rebuild::{Rebuild, RebuildMode, RebuildTotals, rebuild_tenant};
 pub use repeated::is_repeated;
 pub use upload::upload_tenant;

@@ -14,7 +14,7 @@ use crate::store::{ObjectInfo, Store};
 use crate::survey::{CareError, list};
 
 /// Maximum lifetime of a pin after it was written. A pin with a wrong expiry must not keep objects forever.
-pub const MAX_PIN: Duration = Duration::from_secs(31 * 86_400);
+const MAX_PIN: Duration = Duration::from_secs(31 * 86_400);
 
 /// Protects all objects of the tenant until a time of the store's clock. Returns the name of the pin.
 pub async fn pin(

@@ -92,27 +92,27 @@ impl Rebuild<'_> {
         totals: &mut RebuildTotals,
         tell: &mut (dyn FnMut(Finding) + Send),
     ) -> Result<Vec<SegmentEntry>, CareError> {
-        let Self { store, catalog, env, tenant, mode } = *self;
+        let Self { store, catalog, tenant, mode, .. } = *self;
         let found = survey(store, tenant, partition).await?;
         let facts = read_facts(catalog, tenant, partition, &found).await?;
         let mut corrupt = Vec::new();
-        let unnamed = read_unnamed(store, tenant, partition, &found, &facts.sets, &mut corrupt).await?;
+        let unnamed = self.read_unnamed(partition, &found, &facts.sets, &mut corrupt).await?;
         let announced: BTreeSet<SegmentId> = unnamed.keys().copied().collect();
-        let sound = sound_siblings(store, catalog, tenant, &unnamed, &facts.sets).await?;
-        let plan = arrange(unnamed, &facts.sets, &sound);
+        let intact = self.intact_siblings(&unnamed, &facts.sets).await?;
+        let plan = arrange(unnamed, &facts.sets, &intact);
         let inputs = plan.swaps.iter().flat_map(|(_, inputs)| inputs);
         let replaced: BTreeSet<SegmentId> = inputs.map(|input| input.id).collect();
         totals.added += plan.segments().count() as u64;
         totals.rows += plan.segments().map(|entry| entry.rows).sum::<u64>();
         totals.replaced += replaced.len() as u64;
         if mode != RebuildMode::DryRun {
-            write(catalog, env, tenant, partition, plan).await?;
+            self.write(partition, plan).await?;
         }
         for id in facts.missing.iter().filter(|id| !announced.contains(&segment_of(**id))) {
             let object = Key::fact(tenant, partition, FactName { kind: FactKind::Add, id: *id }).to_string();
             let mut problem = Problem::Missing;
             if mode == RebuildMode::AcceptLoss {
-                give_up(catalog, env, tenant, partition, *id).await?;
+                self.give_up(partition, *id).await?;
                 problem = Problem::GivenUp("it is missing".to_owned());
             }
             tell(Finding { object, problem });
@@ -164,9 +164,96 @@ impl Rebuild<'_> {
             }
             // If a snapshot names the segment, it is missing now, and a repair of segments reports its streams.
             if name.kind == FactKind::Add && live.is_none() {
-                give_up(catalog, env, tenant, partition, name.id).await?;
+                self.give_up(partition, name.id).await?;
             }
             tell(Finding { object, problem: Problem::GivenUp(text) });
+        }
+        Ok(())
+    }
+
+    /// Reads and verifies all segments that no fact names.
+    async fn read_unnamed(
+        &self,
+        partition: Partition,
+        found: &Survey,
+        sets: &CatalogSets,
+        corrupt: &mut Vec<Finding>,
+    ) -> Result<BTreeMap<SegmentId, UnnamedSegment>, CareError> {
+        let Self { store, tenant, .. } = *self;
+        let mut unnamed = BTreeMap::new();
+        for (id, info) in &found.segments {
+            if sets.live_entry(*id).is_some() || sets.is_removed(*id) {
+                continue;
+            }
+            let key = Key::segment(tenant, partition, *id);
+            let bytes = match store.get(&key, info.size).await {
+                Ok(bytes) => bytes,
+                // Deleted after the listing.
+                Err(error) if error.is_missing() => continue,
+                Err(error) => return Err(error.into()),
+            };
+            let read = larch_segment::verify(&bytes).map_err(|error| error.to_string()).and_then(|segment| {
+                if segment.provenance().id != *id {
+                    return Err(format!("it is segment {}", segment.provenance().id));
+                }
+                let entry = entry_of(&segment, bytes.len() as u64).map_err(|error| error.to_string())?;
+                if entry.partition != partition && partition != Partition::Wide {
+                    return Err("it contains rows of other days".to_owned());
+                }
+                Ok(UnnamedSegment {
+                    entry: SegmentEntry { partition, ..entry },
+                    provenance: segment.provenance().clone(),
+                })
+            });
+            match read {
+                Ok(one) => drop(unnamed.insert(*id, one)),
+                Err(text) => {
+                    corrupt
+                        .push(Finding { object: key.as_str().to_owned(), problem: Problem::Corrupt(text) });
+                }
+            }
+        }
+        Ok(unnamed)
+    }
+
+    /// Finds segments that are in the catalog, come from the same merges as unnamed ones, and are intact.
+    async fn intact_siblings(
+        &self,
+        unnamed: &BTreeMap<SegmentId, UnnamedSegment>,
+        sets: &CatalogSets,
+    ) -> Result<BTreeSet<SegmentId>, CareError> {
+        let Self { store, catalog, tenant, .. } = *self;
+        let merged = unnamed.values().filter(|one| !one.provenance.inputs.is_empty());
+        let siblings: BTreeSet<SegmentId> =
+            merged.flat_map(|one| one.provenance.siblings.iter().copied()).collect();
+        let mut intact = BTreeSet::new();
+        for entry in siblings.iter().filter_map(|id| sets.live_entry(*id)) {
+            if check_segment(store, catalog, tenant, entry, Depth::Rows).await?.is_none() {
+                intact.insert(entry.id);
+            }
+        }
+        Ok(intact)
+    }
+
+    /// Marks an add and its embedded segment as removed, so that queries no longer warn about them.
+    async fn give_up(&self, partition: Partition, id: FactId) -> Result<(), CareError> {
+        let Self { catalog, env, tenant, .. } = *self;
+        let input = Input { id: segment_of(id), carried_by: Some(id) };
+        let last = env.clock.monotonic().plus(LATEST_FACT);
+        Ok(catalog.swap(tenant, partition, catalog.new_fact_id(), Vec::new(), vec![input], last).await?)
+    }
+
+    async fn write(&self, partition: Partition, plan: Plan) -> Result<(), CareError> {
+        let Self { catalog, env, tenant, .. } = *self;
+        let last = env.clock.monotonic().plus(LATEST_FACT);
+        for (outputs, inputs) in plan.swaps {
+            let id = catalog.new_fact_id();
+            catalog.swap(tenant, partition, id, outputs, inputs, last).await?;
+        }
+        for entries in plan.adds.chunks(ENTRIES_OF_ADD) {
+            let new = |entry: &SegmentEntry| NewSegment { entry: entry.clone(), carried: None };
+            let segments = entries.iter().map(new).collect();
+            catalog.add(tenant, partition, catalog.new_fact_id(), segments, last).await?;
         }
         Ok(())
     }
@@ -190,75 +277,11 @@ impl Plan {
     }
 }
 
-/// Reads and verifies all segments that no fact names.
-async fn read_unnamed(
-    store: &Store,
-    tenant: &TenantId,
-    partition: Partition,
-    found: &Survey,
-    sets: &CatalogSets,
-    corrupt: &mut Vec<Finding>,
-) -> Result<BTreeMap<SegmentId, UnnamedSegment>, CareError> {
-    let mut unnamed = BTreeMap::new();
-    for (id, info) in &found.segments {
-        if sets.live_entry(*id).is_some() || sets.is_removed(*id) {
-            continue;
-        }
-        let key = Key::segment(tenant, partition, *id);
-        let bytes = match store.get(&key, info.size).await {
-            Ok(bytes) => bytes,
-            // Deleted after the listing.
-            Err(error) if error.is_missing() => continue,
-            Err(error) => return Err(error.into()),
-        };
-        let read = larch_segment::verify(&bytes).map_err(|error| error.to_string()).and_then(|segment| {
-            if segment.provenance().id != *id {
-                return Err(format!("it is segment {}", segment.provenance().id));
-            }
-            let entry = entry_of(&segment, bytes.len() as u64).map_err(|error| error.to_string())?;
-            if entry.partition != partition && partition != Partition::Wide {
-                return Err("it contains rows of other days".to_owned());
-            }
-            Ok(UnnamedSegment {
-                entry: SegmentEntry { partition, ..entry },
-                provenance: segment.provenance().clone(),
-            })
-        });
-        match read {
-            Ok(one) => drop(unnamed.insert(*id, one)),
-            Err(text) => {
-                corrupt.push(Finding { object: key.as_str().to_owned(), problem: Problem::Corrupt(text) });
-            }
-        }
-    }
-    Ok(unnamed)
-}
-
-/// Finds segments that are in the catalog, come from the same merges as unnamed ones, and are intact.
-async fn sound_siblings(
-    store: &Store,
-    catalog: &Catalog,
-    tenant: &TenantId,
-    unnamed: &BTreeMap<SegmentId, UnnamedSegment>,
-    sets: &CatalogSets,
-) -> Result<BTreeSet<SegmentId>, CareError> {
-    let merged = unnamed.values().filter(|one| !one.provenance.inputs.is_empty());
-    let siblings: BTreeSet<SegmentId> =
-        merged.flat_map(|one| one.provenance.siblings.iter().copied()).collect();
-    let mut sound = BTreeSet::new();
-    for entry in siblings.iter().filter_map(|id| sets.live_entry(*id)) {
-        if check_segment(store, catalog, tenant, entry, Depth::Rows).await?.is_none() {
-            sound.insert(entry.id);
-        }
-    }
-    Ok(sound)
-}
-
 /// Creates a swap for each merge whose outputs are all intact.
 fn arrange(
     unnamed: BTreeMap<SegmentId, UnnamedSegment>,
     sets: &CatalogSets,
-    sound: &BTreeSet<SegmentId>,
+    intact: &BTreeSet<SegmentId>,
 ) -> Plan {
     let (mut plan, mut done) = (Plan::default(), BTreeSet::new());
     for (id, one) in &unnamed {
@@ -267,7 +290,7 @@ fn arrange(
         }
         let mut group: BTreeSet<SegmentId> = one.provenance.siblings.iter().copied().collect();
         group.insert(*id);
-        let is_there = |id: &SegmentId| unnamed.contains_key(id) || sound.contains(id);
+        let is_there = |id: &SegmentId| unnamed.contains_key(id) || intact.contains(id);
         if one.provenance.inputs.is_empty() || !group.iter().all(is_there) {
             plan.adds.push(one.entry.clone());
             continue;
@@ -282,37 +305,4 @@ fn arrange(
         done.extend(group);
     }
     plan
-}
-
-/// Marks an add and its embedded segment as removed, so that queries no longer warn about them.
-async fn give_up(
-    catalog: &Catalog,
-    env: &Env,
-    tenant: &TenantId,
-    partition: Partition,
-    id: FactId,
-) -> Result<(), CareError> {
-    let input = Input { id: segment_of(id), carried_by: Some(id) };
-    let last = env.clock.monotonic().plus(LATEST_FACT);
-    Ok(catalog.swap(tenant, partition, catalog.new_fact_id(), Vec::new(), vec![input], last).await?)
-}
-
-async fn write(
-    catalog: &Catalog,
-    env: &Env,
-    tenant: &TenantId,
-    partition: Partition,
-    plan: Plan,
-) -> Result<(), CareError> {
-    let last = env.clock.monotonic().plus(LATEST_FACT);
-    for (outputs, inputs) in plan.swaps {
-        let id = catalog.new_fact_id();
-        catalog.swap(tenant, partition, id, outputs, inputs, last).await?;
-    }
-    for entries in plan.adds.chunks(ENTRIES_OF_ADD) {
-        let new = |entry: &SegmentEntry| NewSegment { entry: entry.clone(), carried: None };
-        let segments = entries.iter().map(new).collect();
-        catalog.add(tenant, partition, catalog.new_fact_id(), segments, last).await?;
-    }
-    Ok(())
 }

@@ -16,11 +16,7 @@ impl Catalog {
         id: FactId,
     ) -> Result<Option<Vec<SegmentEntry>>, CatalogError> {
         let name = FactName { kind: FactKind::Add, id };
-        let fact = match self.read(tenant, partition, name).await {
-            Ok(fact) => fact,
-            Err(CatalogError::Store(error)) if error.is_missing() => return Ok(None),
-            Err(error) => return Err(error),
-        };
+        let Some(fact) = self.fact(tenant, partition, name).await? else { return Ok(None) };
         self.learn(tenant, &fact).await;
         match fact.body {
             FactBody::Add { entries, .. } => {

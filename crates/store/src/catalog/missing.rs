@@ -33,10 +33,8 @@ impl Catalog {
         };
         let unlisted = day.read.iter().filter(is_unlisted).map(|name| name.id).collect();
         for id in day.adds.vanished(unlisted, &day.sets).into_iter().take(MAX_ASKED) {
-            match self.store().head(&Key::fact(tenant, partition, add(id))).await {
-                Ok(_) => {}
-                Err(error) if error.is_missing() => lost.push(id),
-                Err(error) => return Err(error.into()),
+            if self.store().find(&Key::fact(tenant, partition, add(id))).await?.is_none() {
+                lost.push(id);
             }
         }
         let mut missing = BTreeSet::new();
@@ -45,13 +43,12 @@ impl Catalog {
                 missing.insert(id);
                 continue;
             }
-            match self.read(tenant, partition, add(id)).await {
-                Ok(fact) => day.take(&fact),
-                Err(CatalogError::Store(error)) if error.is_missing() => {
+            match self.fact(tenant, partition, add(id)).await? {
+                Some(fact) => day.take(&fact),
+                None => {
                     missing.insert(id);
                     lost.push(id);
                 }
-                Err(error) => return Err(error),
             }
         }
         if let Some(first) = lost.first() {

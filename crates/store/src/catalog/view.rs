@@ -177,8 +177,7 @@ impl Catalog {
             refresh: registry.histogram(REFRESH, &DURATION_BUCKETS).with([]),
             missing: registry.counter(MISSING).with([]),
         };
-        let (days, last_adds) = (Mutex::default(), Mutex::default());
-        Self(Arc::new(Inner { store, env, days, last_adds, metrics }))
+        Self(Arc::new(Inner { store, env, days: Mutex::default(), last_adds: Mutex::default(), metrics }))
     }
 
     pub(crate) fn env(&self) -> &Env {
@@ -366,17 +365,20 @@ impl Catalog {
         Ok(())
     }
 
-    /// Reads one object without adding it to the view.
+    /// Reads one object without adding it to the view. `None` if it does not exist: it may have been folded and deleted.
     pub async fn fact(
         &self,
         tenant: &TenantId,
         partition: Partition,
         name: FactName,
-    ) -> Result<Fact, CatalogError> {
-        self.read(tenant, partition, name).await
+    ) -> Result<Option<Fact>, CatalogError> {
+        match self.read(tenant, partition, name).await {
+            Err(CatalogError::Store(error)) if error.is_missing() => Ok(None),
+            read => read.map(Some),
+        }
     }
 
-    pub(super) async fn read(
+    async fn read(
         &self,
         tenant: &TenantId,
         partition: Partition,

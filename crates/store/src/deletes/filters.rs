@@ -7,7 +7,7 @@ use larch_logql::{QueryBudget, RowFilter};
 use larch_types::{TenantId, TombstoneId};
 use parking_lot::Mutex;
 
-use super::Deletes;
+use super::{DeleteRequest, DeleteState, Deletes};
 use crate::filter_threads::{FilterPanic, FilterThreads};
 
 /// Memory of the compiled requests of a tenant, enough for 17,000 with 100 characters each. The API accepts half as much, so
@@ -27,6 +27,20 @@ impl Deletes {
     /// The threads on which filters must run.
     pub fn threads(&self) -> &FilterThreads {
         &self.0.threads
+    }
+
+    /// The requests that are not cancelled, each with its filter. Pass all requests of the tenant, so that the same ones
+    /// lack memory in every process.
+    pub async fn in_force<'r>(
+        &self,
+        tenant: &TenantId,
+        requests: &'r [DeleteRequest],
+    ) -> Result<Vec<(&'r DeleteRequest, Arc<RowFilter>)>, FilterPanic> {
+        let in_force: Vec<_> =
+            requests.iter().filter(|request| request.state != DeleteState::Cancelled).collect();
+        let queries: Vec<_> = in_force.iter().map(|request| (request.id, request.query.as_str())).collect();
+        let filters = self.filters(tenant, &queries).await?;
+        Ok(in_force.into_iter().zip(filters).collect())
     }
 
     /// One filter for each id and query. Those that follow after [`MAX_FILTER_BYTES`] have a problem.

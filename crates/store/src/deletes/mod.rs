@@ -205,11 +205,7 @@ impl Deletes {
 
     /// Asks the store, because a listing may lag.
     pub async fn is_cancelled(&self, tenant: &TenantId, id: TombstoneId) -> Result<bool, CareError> {
-        match self.0.store.head(&key(tenant, id, Part::Cancelled)?).await {
-            Ok(_) => Ok(true),
-            Err(error) if error.is_missing() => Ok(false),
-            Err(error) => Err(error.into()),
-        }
+        Ok(self.0.store.find(&key(tenant, id, Part::Cancelled)?).await?.is_some())
     }
 
     /// When a request has reached a step, by the store's clock. `None` if it has not.
@@ -219,11 +215,7 @@ impl Deletes {
         id: TombstoneId,
         step: DeleteStep,
     ) -> Result<Option<Timestamp>, CareError> {
-        match self.0.store.head(&key(tenant, id, step.into())?).await {
-            Ok(info) => Ok(Some(info.modified)),
-            Err(error) if error.is_missing() => Ok(None),
-            Err(error) => Err(error.into()),
-        }
+        Ok(self.0.store.find(&key(tenant, id, step.into())?).await?.map(|info| info.modified))
     }
 
     /// Records [`DeleteStep::Uploaded`].
@@ -416,8 +408,7 @@ impl Deletes {
         let key = key(tenant, id, part)?;
         let problem = |problem| CareError::Document { key: key.to_string(), problem };
         let bytes = encode(document).map_err(problem)?;
-        let stored: Result<(), StoreError> = self.0.store.put(&key, bytes.into()).await;
-        Ok(stored?)
+        Ok(self.0.store.put(&key, bytes.into()).await?)
     }
 
     fn slot(&self, tenant: &TenantId) -> Arc<Slot> {

@@ -41,7 +41,7 @@ struct Inner {
     /// Pages are cached before they are verified. If one is damaged, the caches may hold more, even after a repair.
     distrusted: Cache<SegmentKey, ()>,
     disk: DiskCache,
-    metrics: CacheMetrics,
+    requests: Family<Counter, 2>,
 }
 
 /// Contains the tenant, so that a wrong segment id can never show data of another tenant.
@@ -75,11 +75,6 @@ enum Origin {
     Store,
 }
 
-#[derive(Clone)]
-struct CacheMetrics {
-    requests: Family<Counter, 2>,
-}
-
 const REQUESTS: Spec<2> = Spec {
     name: "larch_segment_cache_requests_total",
     help: "Requested footers and pages of segments, by location: in memory (hit), in the on-disk cache (disk), or only in the store (miss).",
@@ -108,10 +103,10 @@ impl Segments {
                 (["pages".to_owned()], shown_pages.weighted_size() as f64),
             ]
         });
-        let metrics = CacheMetrics { requests: registry.counter(REQUESTS) };
+        let requests = registry.counter(REQUESTS);
         let disk = DiskCache::new(catalog.env().clone(), &settings.disk_cache, registry);
         let distrusted = Cache::builder().max_capacity(MAX_DISTRUSTED).time_to_live(DISTRUST_PERIOD).build();
-        Self(Arc::new(Inner { catalog, footers, pages, distrusted, disk, metrics }))
+        Self(Arc::new(Inner { catalog, footers, pages, distrusted, disk, requests }))
     }
 
     /// Opens the cache on disk. A task in the scope writes to it.
@@ -133,7 +128,7 @@ impl Segments {
             cache_call(self.0.footers.entry(key).or_try_insert_with(self.0.read_footer(tenant, entry))).await;
         let opened = opened.map_err(|error: Arc<SegmentError>| SegmentError::clone(&error))?;
         if !opened.is_fresh() {
-            self.0.metrics.count("footers", Origin::Memory, 1);
+            self.0.count("footers", Origin::Memory, 1);
         }
         Ok(opened.into_value())
     }
@@ -165,7 +160,7 @@ impl Segments {
             }
         }
         let from_memory = fetched.from_cache;
-        self.0.metrics.count("pages", Origin::Memory, from_memory);
+        self.0.count("pages", Origin::Memory, from_memory);
         let in_memory = ranges.iter().zip(&fetched.pages).filter(|(_, page)| !page.is_empty());
         self.0.disk.offer(tenant, entry.id, Admission::SecondTime, in_memory);
         if missing.is_empty() {
@@ -182,8 +177,8 @@ impl Segments {
                 None => elsewhere.push((place, range)),
             }
         }
-        self.0.metrics.count("pages", Origin::Disk, fetched.from_cache - from_memory);
-        self.0.metrics.count("pages", Origin::Store, elsewhere.len() as u64);
+        self.0.count("pages", Origin::Disk, fetched.from_cache - from_memory);
+        self.0.count("pages", Origin::Store, elsewhere.len() as u64);
         self.0.fetch(tenant, entry, elsewhere, &mut fetched).await?;
         Ok(fetched)
     }
@@ -240,6 +235,17 @@ where
 }
 
 impl Inner {
+    fn count(&self, cache: &str, origin: Origin, amount: u64) {
+        let result = match origin {
+            Origin::Memory => "hit",
+            Origin::Disk => "disk",
+            Origin::Store => "miss",
+        };
+        if amount > 0 {
+            self.requests.with([cache, result]).add(amount);
+        }
+    }
+
     /// Pages that no cache has, with their index in the response.
     async fn fetch(
         &self,
@@ -292,7 +298,7 @@ impl Inner {
                     (from, is_second) = (begins, true);
                 }
                 Ok(segment) if !is_from_disk || segment.provenance().id == entry.id => {
-                    self.metrics.count("footers", origin, 1);
+                    self.count("footers", origin, 1);
                     return is_entry(&place, entry, segment);
                 }
                 Err(source) if !is_from_disk => {
@@ -338,17 +344,4 @@ fn is_entry(
         return Err(SegmentError::Other { key: place.key.as_str().into(), wanted: entry.id, found });
     }
     Ok(Arc::new(segment))
-}
-
-impl CacheMetrics {
-    fn count(&self, cache: &str, origin: Origin, amount: u64) {
-        let result = match origin {
-            Origin::Memory => "hit",
-            Origin::Disk => "disk",
-            Origin::Store => "miss",
-        };
-        if amount > 0 {
-            self.requests.with([cache, result]).add(amount);
-        }
-    }
 }

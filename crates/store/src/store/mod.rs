@@ -33,7 +33,7 @@ use metrics::StoreMetrics;
 
 pub use list::{ListedObject, Listing};
 pub use read::{ObjectInfo, Tail};
-pub use source::{FileSource, Source};
+pub use source::Source;
 
 /// Retry settings.
 #[derive(Debug, Clone, Copy, PartialEq)]

@@ -63,7 +63,8 @@ impl Store {
         let path = self.path(key);
         let request = Request::new(Operation::Get, key.as_str(), max_bytes);
         let too_large = request.fails(Failure::TooLarge);
-        let found = self.0.read(request, || async {
+        let size = |found: &Option<Bytes>| found.as_ref().map_or(0, Bytes::len);
+        let found = self.0.read(request, size, || async {
             let options = GetOptions { version: version.map(str::to_owned), ..GetOptions::default() };
             let found = self.0.backing.objects().get_opts(&path, options).await?;
             if found.meta.size > max_bytes {
@@ -114,7 +115,8 @@ impl Store {
             return Ok(Tail { bytes, size });
         }
         let request = Request::new(Operation::GetRange, key.as_str(), bytes);
-        let read = self.0.read(request, || async {
+        let size = |tail: &Tail| tail.bytes.len();
+        let read = self.0.read(request, size, || async {
             let options = GetOptions { range: Some(GetRange::Suffix(bytes)), ..GetOptions::default() };
             let found = self.0.backing.objects().get_opts(&path, options).await?;
             let size = found.meta.size;
@@ -139,13 +141,21 @@ impl Store {
     pub async fn head(&self, key: &Key) -> Result<ObjectInfo, StoreError> {
         self.0.head(key, &self.path(key)).await
     }
+
+    /// Like [`Store::head`], but `None` if the object does not exist. Unlike a listing, this never lags.
+    pub async fn find(&self, key: &Key) -> Result<Option<ObjectInfo>, StoreError> {
+        match self.head(key).await {
+            Err(error) if error.is_missing() => Ok(None),
+            found => found.map(Some),
+        }
+    }
 }
 
 impl Inner {
     async fn get_range(&self, key: &Key, path: &Path, range: Range<u64>) -> Result<Bytes, StoreError> {
         let wanted = range.end - range.start;
         let request = Request::new(Operation::GetRange, key.as_str(), wanted);
-        let read = self.read(request, || async {
+        let read = self.read(request, Bytes::len, || async {
             let options = GetOptions { range: Some(range.clone().into()), ..GetOptions::default() };
             let found: GetResult = self.backing.objects().get_opts(path, options).await?;
             found.bytes().await
@@ -168,18 +178,22 @@ impl Inner {
         Ok(info(&found.await?))
     }
 
-    /// Reads with hedging, if it is enabled.
-    async fn read<T, F>(&self, request: Request<'_>, run: impl Fn() -> F) -> Result<T, StoreError>
+    /// Reads with hedging, if it is enabled. `bytes` tells how much was transferred, for metrics.
+    async fn read<T, F>(
+        &self,
+        request: Request<'_>,
+        bytes: fn(&T) -> usize,
+        run: impl Fn() -> F,
+    ) -> Result<T, StoreError>
     where
         F: Future<Output = object_store::Result<T>>,
-        T: TransferSize,
     {
         let once = || self.attempt(request, &run);
         let value = match &self.hedging {
             Some(hedging) => self.measured(request, hedging.run(&self.env, once)).await?,
             None => self.measured(request, once()).await?,
         };
-        self.metrics.transferred(request.operation, value.bytes());
+        self.metrics.transferred(request.operation, bytes(&value) as u64);
         Ok(value)
     }
 }
@@ -188,29 +202,6 @@ pub(super) fn info(meta: &ObjectMeta) -> ObjectInfo {
     let told = meta.last_modified.timestamp_nanos_opt().map(Timestamp::from_nanos);
     let known = told.filter(|told| *told >= EARLIEST);
     ObjectInfo { size: meta.size, modified: known.unwrap_or(Timestamp::MAX) }
-}
-
-/// Number of transferred bytes, for metrics.
-trait TransferSize {
-    fn bytes(&self) -> u64;
-}
-
-impl TransferSize for Bytes {
-    fn bytes(&self) -> u64 {
-        self.len() as u64
-    }
-}
-
-impl TransferSize for Option<Bytes> {
-    fn bytes(&self) -> u64 {
-        self.as_ref().map_or(0, TransferSize::bytes)
-    }
-}
-
-impl TransferSize for Tail {
-    fn bytes(&self) -> u64 {
-        self.bytes.len() as u64
-    }
 }
 
 #[cfg(test)]

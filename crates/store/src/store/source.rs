@@ -1,10 +1,7 @@
 //! Sources of uploads that can be read again for a retry.
 
-use std::fs::File;
 use std::io;
-use std::os::unix::fs::FileExt;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::path::Path;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -20,44 +17,6 @@ pub trait Source: Send + Sync {
     /// link to it.
     fn file(&self) -> Option<&Path> {
         None
-    }
-}
-
-/// A complete and synced local file that never changes.
-#[derive(Debug)]
-pub struct FileSource {
-    path: PathBuf,
-    file: Arc<File>,
-    size: u64,
-}
-
-impl FileSource {
-    /// Opens the file. Blocks.
-    pub fn open(path: impl Into<PathBuf>) -> io::Result<Self> {
-        let path = path.into();
-        let file = File::open(&path)?;
-        let size = file.metadata()?.len();
-        Ok(Self { path, file: Arc::new(file), size })
-    }
-}
-
-impl Source for FileSource {
-    fn size(&self) -> u64 {
-        self.size
-    }
-
-    fn read(&self, offset: u64, length: usize) -> BoxFuture<'_, io::Result<Bytes>> {
-        let file = Arc::clone(&self.file);
-        let read = move || {
-            let mut bytes = vec![0; length];
-            file.read_exact_at(&mut bytes, offset)?;
-            Ok(Bytes::from(bytes))
-        };
-        Box::pin(async { tokio::task::spawn_blocking(read).await.map_err(io::Error::other)? })
-    }
-
-    fn file(&self) -> Option<&Path> {
-        Some(&self.path)
     }
 }
 

@@ -14,7 +14,7 @@ use object_store::{
 use tracing::warn;
 
 use super::attempt::Request;
-use super::source::{FileSource, Source};
+use super::source::Source;
 use super::{Inner, Store};
 use crate::backing::Writer;
 use crate::error::{Failure, Operation, StoreError};
@@ -45,15 +45,6 @@ impl Store {
     /// Like [`Store::put`], from a source that is not in memory.
     pub async fn put_source(&self, key: &Key, source: &dyn Source) -> Result<(), StoreError> {
         self.write(key, source, None).await
-    }
-
-    /// Like [`Store::put`], from a complete and synced file that never changes.
-    pub async fn put_file(&self, key: &Key, path: &std::path::Path) -> Result<(), StoreError> {
-        let path = path.to_owned();
-        let opened = tokio::task::spawn_blocking(move || FileSource::open(path)).await;
-        let failed = || StoreError::new(Operation::Put, key.as_str(), Failure::Local);
-        let source = opened.map_err(|error| failed().caused_by(error))?;
-        self.write(key, &source.map_err(|error| failed().caused_by(error))?, None).await
     }
 
     /// Deletes an object. Succeeds if it does not exist. The request has no encryption headers, because some stores

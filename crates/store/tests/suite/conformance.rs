@@ -1,8 +1,11 @@
 //! Requirements for every store. The store may contain objects of earlier runs.
 
+use std::io;
 use std::ops::Range;
+use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_proto::Partition;
 use larch_store::{
@@ -134,24 +137,47 @@ async fn tails(store: &Store, tenant: &TenantId) {
     }
 }
 
+/// A file with [`LARGE_BYTES`].
+struct FileSource {
+    path: PathBuf,
+    may_link: bool,
+}
+
+impl Source for FileSource {
+    fn size(&self) -> u64 {
+        LARGE_BYTES as u64
+    }
+
+    fn read(&self, offset: u64, length: usize) -> BoxFuture<'_, io::Result<Bytes>> {
+        Box::pin(async move {
+            Ok(Bytes::from(std::fs::read(&self.path)?).slice(offset as usize..).slice(..length))
+        })
+    }
+
+    fn file(&self) -> Option<&Path> {
+        self.may_link.then_some(self.path.as_path())
+    }
+}
+
 async fn large_objects(store: &Store, tenant: &TenantId) {
     let bytes = pattern(LARGE_BYTES);
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("segment");
     std::fs::write(&file, &bytes).unwrap();
+    let source = FileSource { path: file, may_link: true };
     let (whole, sourced, filed) = (segment(tenant, 1), segment(tenant, 2), segment(tenant, 3));
     store.put(&whole, bytes.clone()).await.unwrap();
     store.put_source(&sourced, &bytes as &dyn Source).await.unwrap();
-    store.put_file(&filed, &file).await.unwrap();
+    store.put_source(&filed, &source).await.unwrap();
     // A retry after a lost response.
-    store.put_file(&filed, &file).await.unwrap();
+    store.put_source(&filed, &source).await.unwrap();
     for key in [&whole, &sourced, &filed] {
         assert!(store.get(key, LARGE_BYTES as u64).await.unwrap() == bytes, "{key}");
         assert_eq!(store.get_tail(key, 9).await.unwrap().bytes, bytes.slice(LARGE_BYTES - 9..));
         store.delete(key).await.unwrap();
     }
-    let missing = store.put_file(&whole, &folder.path().join("missing")).await.unwrap_err();
-    assert_eq!(missing.failure(), Failure::Local);
+    let missing = FileSource { path: folder.path().join("missing"), may_link: false };
+    assert_eq!(store.put_source(&whole, &missing).await.unwrap_err().failure(), Failure::Local);
 }
 
 async fn listings(store: &Store, run: &str) {

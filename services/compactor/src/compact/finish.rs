@@ -101,11 +101,7 @@ impl Finisher {
         match self.waits.get(&id) {
             Some(Wait::Caches { until }) => Ok(now < *until),
             Some(Wait::Object { until, .. }) if now >= *until => Ok(false),
-            Some(Wait::Object { key, .. }) => match context.store.head(key).await {
-                Ok(_) => Ok(true),
-                Err(error) if error.is_missing() => Ok(false),
-                Err(error) => Err(error.into()),
-            },
+            Some(Wait::Object { key, .. }) => Ok(context.store.find(key).await?.is_some()),
             Some(Wait::Ingester(_) | Wait::Pass | Wait::Operator { .. }) | None => Ok(false),
         }
     }

@@ -94,8 +94,13 @@ impl Lane {
 
 impl SlowTenants {
     pub(super) fn add(&self, tenant: &TenantId, now: Monotonic) {
-        let (set_aside, groups) = (BTreeMap::new(), BTreeSet::new());
-        let new = SlowTenant { since: now, set_aside, groups, turn: None, rests_until: now };
+        let new = SlowTenant {
+            since: now,
+            set_aside: BTreeMap::new(),
+            groups: BTreeSet::new(),
+            turn: None,
+            rests_until: now,
+        };
         self.0.lock().tenants.entry(tenant.clone()).or_insert(new);
     }
 

@@ -38,7 +38,7 @@ impl Rules {
     pub(crate) async fn load(
         context: &CompactContext,
         tenant: &TenantId,
-        in_force: Vec<DeleteRequest>,
+        in_force: &[DeleteRequest],
         only: Option<&[TombstoneId]>,
         now: Timestamp,
     ) -> Result<Self, CompactError> {
@@ -55,12 +55,10 @@ impl Rules {
                 None
             }
         };
-        // All of them and in this order, so that the same ones lack memory as for readers.
-        let queries: Vec<_> = in_force.iter().map(|request| (request.id, request.query.as_str())).collect();
-        let filters = context.deletes.filters(tenant, &queries).await.map_err(|_| CompactError::Panic)?;
+        let in_force = context.deletes.in_force(tenant, in_force).await.map_err(|_| CompactError::Panic)?;
         let (mut deletes, mut rows, mut set_aside) = (Vec::new(), Vec::new(), Vec::new());
-        for (request, filter) in in_force.into_iter().zip(filters) {
-            if !is_due(context, &request, now) {
+        for (request, filter) in in_force {
+            if !is_due(context, request, now) {
                 continue;
             }
             let problem = filter.problem().map(str::to_owned);
@@ -68,10 +66,10 @@ impl Rules {
                 set_aside.push((request.id, problem));
             } else if only.is_none_or(|only| only.binary_search(&request.id).is_ok())
                 && context.slow_tenants.has_turn(tenant, request.id)
-                && start(context, tenant, &request).await?
+                && start(context, tenant, request).await?
             {
                 rows.push(DeletedRows::of(request.id, filter, (request.start, request.end)));
-                deletes.push(request);
+                deletes.push(request.clone());
             }
         }
         let mut hasher = DefaultHasher::new();

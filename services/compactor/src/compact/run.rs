@@ -19,6 +19,8 @@ use super::rules::Rules;
 use super::{CompactContext, CompactError};
 
 const PARALLEL_DOWNLOADS: usize = 8;
+/// A swap that only removes segments is sent at most this long after the decision.
+const LATEST_REMOVAL: Duration = Duration::from_secs(600);
 
 /// The outcome of a merge.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,7 +75,7 @@ pub(crate) async fn replace(
     record_deleted(context, tenant, id, entries, &deleted).await?;
     let written: u64 = outputs.iter().map(|output| output.object_bytes).sum();
     let last = upload_started.plus(LATEST_FACT);
-    remove(context, tenant, partition, entries, outputs, last).await?;
+    swap(context, tenant, partition, entries, outputs, last).await?;
     let read: u64 = entries.iter().map(|entry| entry.object_bytes).sum();
     let took = context.env.clock.monotonic().since(begun);
     context.metrics.count_merge(entries, written, counts, took);
@@ -101,8 +103,19 @@ async fn record_deleted(
     Ok(())
 }
 
-/// Removes segments from the catalog, and adds their replacements.
+/// Removes segments from the catalog without reading them.
 pub(crate) async fn remove(
+    context: &CompactContext,
+    tenant: &TenantId,
+    partition: Partition,
+    entries: &[SegmentEntry],
+) -> Result<(), CompactError> {
+    let last = context.env.clock.monotonic().plus(LATEST_REMOVAL);
+    swap(context, tenant, partition, entries, Vec::new(), last).await
+}
+
+/// Removes segments from the catalog, and adds their replacements.
+async fn swap(
     context: &CompactContext,
     tenant: &TenantId,
     partition: Partition,

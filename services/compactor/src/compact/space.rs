@@ -11,9 +11,6 @@ use tracing::warn;
 use super::run::remove;
 use super::{CompactContext, CompactError};
 
-/// Catalog objects are sent at most this long after the decision.
-const LATEST_REMOVAL: Duration = Duration::from_secs(600);
-
 /// Segments of one day, with their tenants.
 type DaySegments = Vec<(TenantId, SegmentEntry)>;
 
@@ -51,8 +48,7 @@ pub(crate) async fn free_space(
             segments.chunk_by(|one, other| one.0 == other.0 && one.1.partition == other.1.partition)
         {
             let entries: Vec<SegmentEntry> = of_tenant.iter().map(|(_, entry)| entry.clone()).collect();
-            let last = context.env.clock.monotonic().plus(LATEST_REMOVAL);
-            remove(context, &of_tenant[0].0, entries[0].partition, &entries, Vec::new(), last).await?;
+            remove(context, &of_tenant[0].0, entries[0].partition, &entries).await?;
             context.metrics.count_removed("full", &entries);
         }
         stored -= bytes;

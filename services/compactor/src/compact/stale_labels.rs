@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use larch_proto::{Partition, SegmentEntry};
-use larch_store::{CatalogError, CatalogSets, FactBody, FactKind, FactName, survey};
+use larch_store::{CatalogSets, Fact, FactBody, FactKind, FactName, survey};
 use larch_types::TenantId;
 
 use super::{CompactContext, CompactError};
@@ -25,7 +25,8 @@ pub(super) async fn fold_stale_labels(
         names.iter().rev().filter(|name| name.kind == FactKind::Snap).copied().collect();
     for name in snapshots {
         if names.contains(&name)
-            && let Some(FactBody::Snap { folds, .. }) = read(context, tenant, partition, name).await?
+            && let Some(Fact { body: FactBody::Snap { folds, .. }, .. }) =
+                context.catalog.fact(tenant, partition, name).await?
         {
             names.retain(|name| !folds.contains(name));
         }
@@ -50,12 +51,12 @@ pub(super) async fn find_stale_fact(
         let is_stale = |entry: &SegmentEntry| {
             sets.is_removed(entry.id) && is_wanted(entry) && labels(entry).any(|label| !live.contains(&label))
         };
-        let has_stale = match read(context, tenant, partition, name).await? {
-            Some(FactBody::Add { entries, .. } | FactBody::Swap { outputs: entries, .. }) => {
+        let Some(fact) = context.catalog.fact(tenant, partition, name).await? else { continue };
+        let has_stale = match fact.body {
+            FactBody::Add { entries, .. } | FactBody::Swap { outputs: entries, .. } => {
                 entries.iter().any(is_stale)
             }
-            Some(FactBody::Snap { sets, .. }) => sets.live().any(is_stale),
-            None => false,
+            FactBody::Snap { sets, .. } => sets.live().any(is_stale),
         };
         if has_stale {
             return Ok(Some(name));
@@ -73,18 +74,4 @@ fn labels(entry: &SegmentEntry) -> impl Iterator<Item = (&str, &str)> {
             .filter(|value| !value.is_empty())
             .map(|value| (summary.name.as_str(), value.as_str()))
     })
-}
-
-/// `None` if the fact was deleted after the listing.
-async fn read(
-    context: &CompactContext,
-    tenant: &TenantId,
-    partition: Partition,
-    name: FactName,
-) -> Result<Option<FactBody>, CompactError> {
-    match context.catalog.fact(tenant, partition, name).await {
-        Ok(fact) => Ok(Some(fact.body)),
-        Err(CatalogError::Store(error)) if error.is_missing() => Ok(None),
-        Err(error) => Err(error.into()),
-    }
 }

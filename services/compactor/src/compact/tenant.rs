@@ -24,9 +24,6 @@ use super::run::{Outcome, remove, replace};
 use super::stale_labels::fold_stale_labels;
 use super::{CompactContext, CompactError, Lane};
 
-/// Catalog objects that remove expired segments are sent at most this long after the decision.
-const LATEST_REMOVAL: Duration = Duration::from_secs(600);
-
 /// A tenant with more work continues in the next round. A merge takes up to ten seconds, so one tenant delays the next
 /// round of the others by about five minutes at most.
 pub(super) const MAX_CHANGES_PER_ROUND: u32 = 32;
@@ -281,7 +278,7 @@ impl TenantWork {
             }
         }
         let only = pass.as_ref().map(|pass| pass.deletes.as_slice());
-        let rules = Rules::load(context, &self.tenant, in_force, only, now).await?;
+        let rules = Rules::load(context, &self.tenant, &in_force, only, now).await?;
         let pass = pass.unwrap_or_else(|| Pass {
             started: now,
             deletes: Vec::new(),
@@ -387,8 +384,7 @@ impl TenantWork {
             }
         }
         if !all.is_empty() {
-            let last = context.env.clock.monotonic().plus(LATEST_REMOVAL);
-            remove(context, &self.tenant, partition, &all, Vec::new(), last).await?;
+            remove(context, &self.tenant, partition, &all).await?;
             let rows: u64 = all.iter().map(|entry| entry.rows).sum();
             context.metrics.count_removed("expired", &all);
             info!(tenant = %self.tenant, %partition, segments = all.len(), rows, "removed expired segments");

@@ -180,7 +180,7 @@ impl Compactor {
                 ));
             }
             for name in found.facts.into_keys() {
-                let fact = catalog.fact(&tenant(), partition, name).await.unwrap();
+                let fact = catalog.fact(&tenant(), partition, name).await.unwrap().unwrap();
                 let FactBody::Add { entries, .. } = fact.body else { continue };
                 for entry in entries.iter().filter(|entry| entry.embedded.is_some()) {
                     rows.extend(self.read(entry).await.unwrap());

@@ -18,8 +18,8 @@ const BETWEEN_TRIES: Duration = Duration::from_secs(1);
 /// Returns the readers that did not confirm the request. They may show its rows for a few more minutes.
 pub(super) async fn confirm(frame: &Frame, tenant: &TenantId, id: TombstoneId) -> Vec<Address> {
     let mut missing = Vec::new();
-    for attempt in 0..TRIES {
-        if attempt > 0 {
+    for number in 0..TRIES {
+        if number > 0 {
             frame.env.sleep(BETWEEN_TRIES).await;
         }
         // Services of this process share what it knows. Members that left do not read any more.
@@ -43,8 +43,13 @@ pub(super) async fn confirm(frame: &Frame, tenant: &TenantId, id: TombstoneId) -
 
 /// Reads nothing, but names the request. A reader that does not know it has to load it first.
 async fn ask(frame: &Frame, tenant: &TenantId, id: TombstoneId, member: &Member) -> Result<(), CallError> {
-    let (any_of, policy, shard) = (Vec::new(), None, None);
-    let nothing = Selection { any_of, policy, start: Timestamp::EPOCH, end: Timestamp::EPOCH, shard };
+    let nothing = Selection {
+        any_of: Vec::new(),
+        policy: None,
+        start: Timestamp::EPOCH,
+        end: Timestamp::EPOCH,
+        shard: None,
+    };
     let context = context(frame, tenant);
     let tombstones_known = vec![id];
     if member.kind == ServiceKind::Planner {

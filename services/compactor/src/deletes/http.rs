@@ -16,7 +16,7 @@ use larch_launch::Frame;
 use larch_limits::DeletionMode;
 use larch_logql::RowFilter;
 use larch_runtime::plain;
-use larch_store::{CareError, DeleteReport, DeleteRequest, DeleteState, NewDelete};
+use larch_store::{CareError, DeleteReport, DeleteRequest, DeleteState, FilterPanic, NewDelete};
 use larch_types::{Span, TenantId, Timestamp, TombstoneId};
 use serde::Serialize;
 use tracing::{error, info};
@@ -43,6 +43,12 @@ enum Failure {
     Refused(#[from] Refusal),
     #[error(transparent)]
     Store(#[from] CareError),
+}
+
+impl From<FilterPanic> for Failure {
+    fn from(panic: FilterPanic) -> Self {
+        Self::Refused(panic.into())
+    }
 }
 
 pub(crate) fn routes(api: Arc<DeleteApi>) -> Router {
@@ -176,20 +182,14 @@ impl DeleteApi {
         let _turn = turn(&self.turns.create, tenant).await?;
         let known = deletes.of(tenant, Duration::ZERO).await?;
         check_counts(&known, new, limits.limits(tenant).deletion_mode)?;
-        let used: u64 = self.in_force(tenant, &known).await?.iter().map(|(_, filter)| filter.bytes()).sum();
+        let in_force = deletes.in_force(tenant, &known).await?;
+        let used: u64 = in_force.iter().map(|(_, filter)| filter.bytes()).sum();
         let (query, room) = (new.query.clone(), MAX_COMPILED_BYTES.saturating_sub(used));
-        let filter = deletes
-            .threads()
-            .run(tenant, move |_| RowFilter::new(&query, room))
-            .await
-            .map_err(Refusal::from)?;
+        let filter = deletes.threads().run(tenant, move |_| RowFilter::new(&query, room)).await?;
         if let Some(problem) = filter.problem() {
-            return Err(if filter.is_too_large() {
-                Refusal::Memory
-            } else {
-                Refusal::Query(problem.to_owned())
-            }
-            .into());
+            let refusal =
+                if filter.is_too_large() { Refusal::Memory } else { Refusal::Query(problem.to_owned()) };
+            return Err(refusal.into());
         }
         let id = loop {
             let id = env.new_tombstone_id();
@@ -201,18 +201,6 @@ impl DeleteApi {
         Ok(id)
     }
 
-    async fn in_force<'r>(
-        &self,
-        tenant: &TenantId,
-        known: &'r [DeleteRequest],
-    ) -> Result<Vec<(&'r DeleteRequest, Arc<RowFilter>)>, Refusal> {
-        let in_force: Vec<_> =
-            known.iter().filter(|request| request.state != DeleteState::Cancelled).collect();
-        let queries: Vec<_> = in_force.iter().map(|request| (request.id, request.query.as_str())).collect();
-        let filters = self.frame.deletes.filters(tenant, &queries).await?;
-        Ok(in_force.into_iter().zip(filters).collect())
-    }
-
     async fn listed(
         &self,
         tenant: &TenantId,
@@ -221,7 +209,7 @@ impl DeleteApi {
         let _turn = turn(&self.turns.list, tenant).await?;
         let known = self.frame.deletes.of(tenant, Duration::ZERO).await?;
         let (mut listed, mut progress) = (Vec::new(), Progress::new(&self.frame.catalog, tenant));
-        for (request, filter) in self.in_force(tenant, &known).await? {
+        for (request, filter) in self.frame.deletes.in_force(tenant, &known).await? {
             if range.is_none_or(|(start, end)| request.start <= end && request.end > start) {
                 listed.push(self.show(tenant, request, &filter, &mut progress).await?);
             }

@@ -97,13 +97,11 @@ impl FactSweep<'_> {
     /// Returns `None` if the fact is missing or damaged. Damaged facts are kept.
     async fn read(&self, name: FactName) -> Result<Option<Fact>, SweepError> {
         match self.catalog.fact(self.tenant, self.partition, name).await {
-            Ok(fact) => Ok(Some(fact)),
             Err(error @ CatalogError::Corrupt { .. }) => {
                 warn!(tenant = %self.tenant, %error, "keeping a damaged catalog object");
                 Ok(None)
             }
-            Err(CatalogError::Store(error)) if error.is_missing() => Ok(None),
-            Err(error) => Err(error.into()),
+            read => Ok(read?),
         }
     }
 }

@@ -44,8 +44,17 @@ impl<'a> Removals<'a> {
                 swaps.entry(input.id).or_default().push(*swap);
             }
         }
-        let (is_old, exists) = (BTreeMap::new(), BTreeMap::new());
-        Self { store, tenant, partition, sets, survey, now, swaps, is_old, exists }
+        Self {
+            store,
+            tenant,
+            partition,
+            sets,
+            survey,
+            now,
+            swaps,
+            is_old: BTreeMap::new(),
+            exists: BTreeMap::new(),
+        }
     }
 
     /// If several swaps removed the segment, one whose outputs all exist is enough.
@@ -65,15 +74,11 @@ impl<'a> Removals<'a> {
             return Ok(*known);
         }
         let name = FactName { kind: FactKind::Swap, id: swap };
-        let written = match self.survey.facts.get(&name) {
-            Some(info) => Some(info.modified),
-            None => match self.store.head(&Key::fact(self.tenant, self.partition, name)).await {
-                Ok(info) => Some(info.modified),
-                Err(error) if error.is_missing() => None,
-                Err(error) => return Err(error.into()),
-            },
+        let info = match self.survey.facts.get(&name) {
+            Some(info) => Some(*info),
+            None => self.store.find(&Key::fact(self.tenant, self.partition, name)).await?,
         };
-        let is_old = written.is_none_or(|written| self.now.since(written) >= Span::from(REMOVED_AGE));
+        let is_old = info.is_none_or(|info| self.now.since(info.modified) >= Span::from(REMOVED_AGE));
         self.is_old.insert(swap, is_old);
         Ok(is_old)
     }
@@ -95,11 +100,7 @@ impl<'a> Removals<'a> {
             return Ok(*known);
         }
         let key = Key::segment(self.tenant, self.partition, output);
-        let mut exists = match self.store.head(&key).await {
-            Ok(_) => true,
-            Err(error) if error.is_missing() => false,
-            Err(error) => return Err(error.into()),
-        };
+        let mut exists = self.store.find(&key).await?.is_some();
         if !exists && steps > 0 {
             for swap in self.swaps.get(&output).cloned().unwrap_or_default() {
                 if self.has_outputs(swap, steps - 1).await? {
