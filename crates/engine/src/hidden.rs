@@ -30,12 +30,12 @@ struct Expiry {
 /// The rows that a delete request matches.
 #[derive(Debug, Clone)]
 pub struct DeletedRows {
-    id: TombstoneId,
-    filter: Arc<RowFilter>,
+    pub id: TombstoneId,
+    pub filter: Arc<RowFilter>,
     /// Inclusive.
-    start: Timestamp,
+    pub start: Timestamp,
     /// Exclusive.
-    end: Timestamp,
+    pub end: Timestamp,
 }
 
 /// The query of a delete request is invalid.

@@ -35,7 +35,7 @@ pub(crate) struct LiveSegments {
     /// Partitions whose views are due for a refresh.
     pub(crate) needs_refresh: Vec<Partition>,
     /// Delete requests that the querier must apply.
-    pub(crate) tombstones: Vec<Tombstone>,
+    pub(crate) delete_requests: Vec<Tombstone>,
     /// The same requests, compiled.
     pub(crate) deleted: Vec<DeletedRows>,
 }
@@ -83,7 +83,7 @@ pub(crate) async fn find(
         warnings,
         needs_snapshot,
         needs_refresh,
-        tombstones: Vec::new(),
+        delete_requests: Vec::new(),
         deleted: Vec::new(),
     })
 }

@@ -20,6 +20,7 @@ use crate::live::{self, LiveSegments};
 use crate::metrics::Metrics;
 use crate::partition_queue::PartitionQueue;
 use crate::read::{estimate, histogram, labels, plan};
+use crate::reader::SegmentReader;
 use crate::refresh;
 use crate::selection::VisibleSelection;
 use crate::snapshots::SnapshotQueue;
@@ -104,9 +105,8 @@ impl GatewayPlanner {
             self.refreshes.push(tenant, *partition);
         }
         if self.limits.is_retention_enabled() {
-            let found =
-                deletes::find(&self.segments, &self.deletes, tenant, scope, &selection, &live.segments);
-            (live.tombstones, live.deleted) = found.await?.into_iter().unzip();
+            let found = deletes::find(self.reader(tenant, &selection), &self.deletes, scope, &live.segments);
+            (live.delete_requests, live.deleted) = found.await?.into_iter().unzip();
         }
         for partition in &live.needs_snapshot {
             self.snapshots.request(tenant, *partition, clock.monotonic());
@@ -114,10 +114,14 @@ impl GatewayPlanner {
         Ok((selection, live))
     }
 
+    fn reader<'a>(&'a self, tenant: &'a TenantId, selection: &'a VisibleSelection) -> SegmentReader<'a> {
+        SegmentReader { segments: &self.segments, tenant, selection }
+    }
+
     fn head(live: &LiveSegments, chunks_in_range: u64) -> PlanHead {
         PlanHead {
             view_age: live.view_age,
-            tombstones: live.tombstones.clone(),
+            tombstones: live.delete_requests.clone(),
             segments_in_range: live.segments.len() as u64,
             chunks_in_range,
             chunks_of_segments: 0,
@@ -150,13 +154,14 @@ impl GatewayPlanner {
         let (selection, live) = self.find(tenant, &request.scope).await?;
         let of = match request.of {
             // The querier removes expired and deleted rows, so more rows may be needed to reach the limit.
-            PlanTarget::FirstRows { .. } if selection.may_have_expired() || !live.tombstones.is_empty() => {
+            PlanTarget::FirstRows { .. }
+                if selection.may_have_expired() || !live.delete_requests.is_empty() =>
+            {
                 PlanTarget::AllRows
             }
             of => of,
         };
-        let plans =
-            plan::read(&self.segments, tenant, &live.segments, &selection, &request.needles, of).await?;
+        let plans = plan::read(self.reader(tenant, &selection), &live.segments, &request.needles, of).await?;
         let (planned, ruled_out) = (plans.chunks(), plans.chunks_in_range - plans.chunks());
         self.metrics.chunks.with(["planned"]).add(planned);
         self.metrics.chunks.with(["ruled_out"]).add(ruled_out);
@@ -180,7 +185,7 @@ impl GatewayPlanner {
         let hidden =
             Arc::new(HiddenRows::new(retention, self.env.clock.now(), std::mem::take(&mut live.deleted)));
         let found =
-            labels::read(&self.segments, tenant, &live.segments, &selection, &hidden, &request.query).await?;
+            labels::read(self.reader(tenant, &selection), &live.segments, &hidden, &request.query).await?;
         let head = Self::head(&live, found.chunks_in_range);
         Ok(StreamResponse { head, body: iter(found.batches).map(Ok).boxed() })
     }
@@ -197,7 +202,7 @@ impl GatewayPlanner {
         }
         let (minutes, labels) = (request.minutes_per_cell, request.labels);
         let counted =
-            histogram::read(&self.segments, tenant, &live.segments, &selection, minutes, labels).await?;
+            histogram::read(self.reader(tenant, &selection), &live.segments, minutes, labels).await?;
         let head = Self::head(&live, counted.chunks_in_range);
         Ok(StreamResponse { head, body: iter(counted.batches).map(Ok).boxed() })
     }
@@ -208,7 +213,7 @@ impl GatewayPlanner {
         request: &PlanEstimateRequest,
     ) -> Result<Estimate, CallError> {
         let (selection, live) = self.find(tenant, &request.scope).await?;
-        estimate::read(&self.segments, tenant, &live.segments, &selection).await
+        estimate::read(self.reader(tenant, &selection), &live.segments).await
     }
 }
 

@@ -3,23 +3,14 @@
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_proto::{Estimate, SegmentEntry};
 use larch_rpc::CallError;
-use larch_segment::Corrupt;
-use larch_store::{Segments, estimate_rows};
-use larch_types::{StreamId, TenantId};
+use larch_store::estimate_rows;
+use larch_types::StreamId;
 
-use super::PARALLEL_SEGMENTS;
-use crate::failure::{corrupt, failed};
-use crate::selection::VisibleSelection;
+use crate::reader::{PARALLEL_SEGMENTS, SegmentReader};
 
 /// Duplicates count as often as they are stored, because a query reads all of them.
-pub(crate) async fn read(
-    segments: &Segments,
-    tenant: &TenantId,
-    entries: &[SegmentEntry],
-    selection: &VisibleSelection,
-) -> Result<Estimate, CallError> {
-    let calls: Vec<_> =
-        entries.iter().map(|entry| estimate_segment(segments, tenant, entry, selection)).collect();
+pub(crate) async fn read(reader: SegmentReader<'_>, entries: &[SegmentEntry]) -> Result<Estimate, CallError> {
+    let calls: Vec<_> = entries.iter().map(|entry| estimate_segment(reader, entry)).collect();
     let mut found = stream::iter(calls).buffered(PARALLEL_SEGMENTS);
     let (mut all, mut sum) = (Vec::new(), Estimate::default());
     while let Some((streams, part)) = found.try_next().await? {
@@ -35,13 +26,10 @@ pub(crate) async fn read(
 }
 
 async fn estimate_segment(
-    segments: &Segments,
-    tenant: &TenantId,
+    reader: SegmentReader<'_>,
     entry: &SegmentEntry,
-    selection: &VisibleSelection,
 ) -> Result<(Vec<StreamId>, Estimate), CallError> {
-    let to_call_error = |error: Corrupt| corrupt(tenant, entry, error);
-    let segment = segments.open(tenant, entry).await.map_err(|error| failed(&error))?;
-    let streams = selection.streams(entry, &segment).await?;
-    estimate_rows(&segment, &streams, selection.start, selection.end).map_err(to_call_error)
+    let open = reader.open(entry).await?;
+    let (start, end) = reader.selection.range();
+    estimate_rows(&open.segment, &open.streams, start, end).map_err(|error| reader.corrupt(entry, error))
 }

@@ -8,25 +8,14 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::num::NonZeroU64;
-use std::sync::Arc;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_proto::{Direction, SegmentEntry};
 use larch_rpc::CallError;
-use larch_segment::{Corrupt, OrdinalSet, Segment, SeriesSpan};
-use larch_store::Segments;
-use larch_types::{Span, TenantId, Timestamp};
+use larch_segment::{Corrupt, SeriesSpan};
+use larch_types::{Span, Timestamp};
 
-use super::PARALLEL_SEGMENTS;
-use crate::failure::{corrupt, failed};
-use crate::selection::VisibleSelection;
-
-/// An open segment and its selected streams.
-pub(crate) struct OpenSegment<'e> {
-    pub(crate) entry: &'e SegmentEntry,
-    pub(crate) segment: Arc<Segment>,
-    pub(crate) streams: OrdinalSet,
-}
+use crate::reader::{OpenSegment, PARALLEL_SEGMENTS, SegmentReader};
 
 /// Segments that can contain the first rows, and the time range of these rows.
 pub(crate) struct FirstRows<'e> {
@@ -37,14 +26,12 @@ pub(crate) struct FirstRows<'e> {
 /// Opens segments in the order of the result until the remaining ones cannot contribute. It starts with one segment and
 /// doubles the number each time, because the first segments usually suffice.
 pub(crate) async fn find<'e>(
-    segments: &Segments,
-    tenant: &TenantId,
+    reader: SegmentReader<'_>,
     entries: &'e [SegmentEntry],
-    selection: &VisibleSelection,
     direction: Direction,
     limit: NonZeroU64,
 ) -> Result<FirstRows<'e>, CallError> {
-    let order = Order { direction, range: selection.range() };
+    let order = Order { direction, range: reader.selection.range() };
     let mut waiting: Vec<&SegmentEntry> = entries.iter().collect();
     // Sorted in reverse, so that `pop` returns the next segment.
     waiting.sort_by_key(|entry| order.first_of(entry));
@@ -59,11 +46,11 @@ pub(crate) async fn find<'e>(
         if next.is_empty() {
             break;
         }
-        let calls: Vec<_> = next.into_iter().map(|entry| open(segments, tenant, entry, selection)).collect();
+        let calls: Vec<_> = next.into_iter().map(|entry| reader.open(entry)).collect();
         let batch: Vec<OpenSegment<'_>> = stream::iter(calls).buffered(batch_size).try_collect().await?;
         for segment in &batch {
             let own =
-                order.bound(segment, limit.get()).map_err(|error| corrupt(tenant, segment.entry, error))?;
+                order.bound(segment, limit.get()).map_err(|error| reader.corrupt(segment.entry, error))?;
             bound = bound.max(own);
         }
         opened.extend(batch);
@@ -72,17 +59,6 @@ pub(crate) async fn find<'e>(
     opened.retain(|segment| bound <= Some(order.first_of(segment.entry)));
     opened.sort_by_key(|segment| segment.entry.id);
     Ok(FirstRows { segments: opened, range: order.range_from(bound) })
-}
-
-async fn open<'e>(
-    segments: &Segments,
-    tenant: &TenantId,
-    entry: &'e SegmentEntry,
-    selection: &VisibleSelection,
-) -> Result<OpenSegment<'e>, CallError> {
-    let segment = segments.open(tenant, entry).await.map_err(|error| failed(&error))?;
-    let streams = selection.streams(entry, &segment).await?;
-    Ok(OpenSegment { entry, segment, streams })
 }
 
 /// Order of the result. Timestamps map to ranks; rows with a higher rank come first.

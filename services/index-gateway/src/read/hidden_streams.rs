@@ -8,45 +8,42 @@ use std::sync::Arc;
 
 use larch_engine::{HiddenRows, ReadFailure, RowHider, StreamRules};
 use larch_logql::QueryBudget;
-use larch_proto::SegmentEntry;
 use larch_rpc::CallError;
 use larch_segment::{Columns, Corrupt, Decoder, OrdinalSet, RowFinder, Segment};
-use larch_store::{SegmentError, SegmentPlace, Segments, needle_groups};
-use larch_types::{ErrorKind, Span, StreamId, TenantId, Timestamp, TombstoneId};
+use larch_store::{SegmentPlace, needle_groups};
+use larch_types::{ErrorKind, Span, StreamId, Timestamp, TombstoneId};
 
-use crate::failure::{corrupt, failed};
-use crate::needles::possible_chunks;
+use crate::failure::failed;
+use crate::reader::{OpenSegment, SegmentReader};
 use crate::selection::VisibleSelection;
 
 /// The streams that only their rows can decide about, by chunk.
 type OpenStreams = BTreeMap<u32, Vec<(u32, Arc<StreamRules>)>>;
 
 pub(super) struct HiddenStreams<'a> {
-    pub(super) selection: &'a VisibleSelection,
-    pub(super) segments: &'a Segments,
-    pub(super) tenant: &'a TenantId,
-    pub(super) entry: &'a SegmentEntry,
-    pub(super) segment: &'a Arc<Segment>,
+    pub(super) reader: SegmentReader<'a>,
+    pub(super) source: &'a OpenSegment<'a>,
     pub(super) hidden: &'a Arc<HiddenRows>,
 }
 
 impl HiddenStreams<'_> {
     /// Takes streams with rows in the range, and removes those without a visible one.
     pub(super) async fn remove_from(&self, streams: &mut OrdinalSet) -> Result<(), CallError> {
-        let (first, last) = clip(self.selection.range(), self.entry.first, self.entry.last);
+        let OpenSegment { entry, segment, .. } = self.source;
+        let (first, last) = clip(self.reader.selection.range(), entry.first, entry.last);
         let has_open_delete =
-            self.hidden.deletes().any(|id| self.entry.tombstones_applied.binary_search(&id).is_err());
+            self.hidden.deletes().any(|id| entry.tombstones_applied.binary_search(&id).is_err());
         let may_be_deleted = has_open_delete && self.hidden.may_be_deleted(first, last);
         if !may_be_deleted && !self.hidden.may_expire(first) {
             return Ok(());
         }
-        let (hidden, segment, mut kept) =
-            (Arc::clone(self.hidden), Arc::clone(self.segment), streams.clone());
-        let asked = self.selection.run_if(true, move |selection, budget| {
+        let (hidden, segment) = (Arc::clone(self.hidden), Arc::clone(segment));
+        let mut kept = streams.clone();
+        let asked = self.reader.selection.run_if(true, move |selection, budget| {
             ask_index(&segment, &hidden, selection.range(), &mut kept, budget).map(|open| (kept, open))
         });
-        let open;
-        (*streams, open) = asked.await?.map_err(|error| corrupt(self.tenant, self.entry, error))?;
+        let (kept, open) = asked.await?.map_err(|error| self.reader.corrupt(entry, error))?;
+        *streams = kept;
         if open.is_empty() {
             return Ok(());
         }
@@ -67,13 +64,12 @@ impl HiddenStreams<'_> {
         first: Timestamp,
         last: Timestamp,
     ) -> Result<Vec<(TombstoneId, OrdinalSet)>, CallError> {
-        let Self { segments, tenant, entry, segment, .. } = *self;
         let mut filters = Vec::new();
         for (id, needles) in self.hidden.line_filters(first, last).collect::<Vec<_>>() {
-            if entry.tombstones_applied.binary_search(&id).is_err() {
+            if self.source.entry.tombstones_applied.binary_search(&id).is_err() {
                 tokio::task::consume_budget().await;
                 let groups = needle_groups(needles);
-                filters.push((id, possible_chunks(segments, tenant, entry, segment, &groups).await?));
+                filters.push((id, self.reader.possible_chunks(self.source, &groups).await?));
             }
         }
         Ok(filters)
@@ -88,7 +84,8 @@ impl HiddenStreams<'_> {
         open: Vec<(u32, Arc<StreamRules>)>,
         streams: &mut OrdinalSet,
     ) -> Result<RowHider, CallError> {
-        let Self { selection, segments, tenant, entry, segment, .. } = *self;
+        let SegmentReader { segments, tenant, selection } = self.reader;
+        let OpenSegment { entry, segment, .. } = self.source;
         let (start, end) = selection.range();
         let (mut skipped, mut columns) = (entry.tombstones_applied.clone(), Columns::default());
         for (id, possible) in filters {
@@ -100,8 +97,9 @@ impl HiddenStreams<'_> {
         }
         skipped.sort_unstable();
         let ordinals: Vec<u32> = open.iter().map(|(stream, _)| *stream).collect();
-        let rows =
-            RowFinder::new(segment).rows(number, &ordinals).map_err(|error| corrupt(tenant, entry, error))?;
+        let rows = RowFinder::new(segment)
+            .rows(number, &ordinals)
+            .map_err(|error| self.reader.corrupt(entry, error))?;
         let pages = segment.pages(number, columns);
         let ranges: Vec<_> = pages.iter().map(|page| page.range.clone()).collect();
         let fetched = segments.pages(tenant, entry, &ranges).await.map_err(|error| failed(&error))?;
@@ -125,7 +123,7 @@ impl HiddenStreams<'_> {
                 return Ok(hider);
             }
             Err(ReadFailure::Query(error)) => return Err(CallError::new(error.kind(), error.to_string())),
-            Err(ReadFailure::Chunk(error)) => failed(&SegmentError::in_page(tenant, entry, error)),
+            Err(ReadFailure::Chunk(error)) => self.reader.corrupt(entry, error),
             Err(error @ ReadFailure::Plan) => {
                 let key = SegmentPlace::of(tenant, entry).key;
                 CallError::new(

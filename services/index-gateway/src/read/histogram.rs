@@ -5,12 +5,11 @@ use std::num::NonZeroU32;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_proto::{CountedLabels, HistogramBatch, SegmentEntry};
 use larch_rpc::CallError;
-use larch_store::{SegmentCounter, Segments};
-use larch_types::{ErrorKind, TenantId};
+use larch_store::SegmentCounter;
+use larch_types::ErrorKind;
 
-use super::PARALLEL_SEGMENTS;
-use crate::failure::{corrupt, failed};
-use crate::selection::VisibleSelection;
+use crate::failure::failed;
+use crate::reader::{PARALLEL_SEGMENTS, SegmentReader};
 
 /// Limit for stream and time cells without a histogram. Beyond it, reading the rows costs no more.
 const MAX_GAPS: usize = 100_000;
@@ -21,13 +20,12 @@ pub(crate) struct HistogramResult<P> {
 }
 
 pub(crate) async fn read(
-    segments: &Segments,
-    tenant: &TenantId,
+    reader: SegmentReader<'_>,
     entries: &[SegmentEntry],
-    selection: &VisibleSelection,
     minutes_per_cell: NonZeroU32,
     labels: CountedLabels,
 ) -> Result<HistogramResult<impl Iterator<Item = HistogramBatch> + Send + 'static>, CallError> {
+    let SegmentReader { segments, tenant, selection } = reader;
     let calls: Vec<_> = entries.iter().map(|entry| segments.open(tenant, entry)).collect();
     let mut opened = stream::iter(calls).buffered(PARALLEL_SEGMENTS);
     let mut counting = SegmentCounter::new(selection.range(), minutes_per_cell, labels);
@@ -35,7 +33,7 @@ pub(crate) async fn read(
         let next = opened.try_next().await.map_err(|error| failed(&error))?;
         let Some(segment) = next else { break };
         let streams = selection.streams(entry, &segment).await?;
-        counting.add(&segment, entry, &streams).map_err(|error| corrupt(tenant, entry, error))?;
+        counting.add(&segment, entry, &streams).map_err(|error| reader.corrupt(entry, error))?;
         if counting.gaps() > MAX_GAPS {
             let text = "too many streams have no histogram; read their rows instead";
             return Err(CallError::new(ErrorKind::Unprocessable, text));

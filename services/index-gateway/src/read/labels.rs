@@ -8,13 +8,11 @@ use larch_engine::HiddenRows;
 use larch_proto::{LabelsQuery, SegmentEntry, TextBatch};
 use larch_rpc::CallError;
 use larch_segment::{Columns, Corrupt, OrdinalSet, Presence, RowFinder, Segment};
-use larch_store::{SegmentError, Segments};
-use larch_types::{ErrorKind, TenantId, Timestamp};
+use larch_types::{ErrorKind, Timestamp};
 
-use super::PARALLEL_SEGMENTS;
 use super::hidden_streams::HiddenStreams;
-use crate::failure::{corrupt, failed};
-use crate::selection::VisibleSelection;
+use crate::failure::failed;
+use crate::reader::{PARALLEL_SEGMENTS, SegmentReader};
 
 /// Approximate size of one batch.
 const BATCH_BYTES: usize = 1 << 20;
@@ -29,15 +27,12 @@ pub(crate) struct LabelsResult {
 }
 
 pub(crate) async fn read(
-    segments: &Segments,
-    tenant: &TenantId,
+    reader: SegmentReader<'_>,
     entries: &[SegmentEntry],
-    selection: &VisibleSelection,
     hidden: &Arc<HiddenRows>,
     query: &LabelsQuery,
 ) -> Result<LabelsResult, CallError> {
-    let calls: Vec<_> =
-        entries.iter().map(|entry| list_segment(segments, tenant, entry, selection, hidden, query)).collect();
+    let calls: Vec<_> = entries.iter().map(|entry| list_segment(reader, entry, hidden, query)).collect();
     let mut found = stream::iter(calls).buffered(PARALLEL_SEGMENTS);
     let (mut texts, mut bytes, mut chunks_in_range) = (BTreeSet::new(), 0, 0);
     while let Some((segment_texts, chunks)) = found.try_next().await? {
@@ -57,23 +52,20 @@ pub(crate) async fn read(
 }
 
 async fn list_segment(
-    segments: &Segments,
-    tenant: &TenantId,
+    reader: SegmentReader<'_>,
     entry: &SegmentEntry,
-    selection: &VisibleSelection,
     hidden: &Arc<HiddenRows>,
     query: &LabelsQuery,
 ) -> Result<(Vec<String>, u64), CallError> {
-    let to_call_error = |error: Corrupt| corrupt(tenant, entry, error);
-    let segment = segments.open(tenant, entry).await.map_err(|error| failed(&error))?;
-    let streams = selection.streams(entry, &segment).await?;
-    let (start, end) = selection.range();
-    let presence = segment.presence(&streams, start, end).map_err(to_call_error)?;
+    let to_call_error = |error: Corrupt| reader.corrupt(entry, error);
+    let open = reader.open(entry).await?;
+    let (start, end) = reader.selection.range();
+    let presence = open.segment.presence(&open.streams, start, end).map_err(to_call_error)?;
     let chunks = presence.chunks;
-    let mut with_rows = streams_with_rows(segments, tenant, entry, &segment, presence, selection).await?;
-    let hidden = HiddenStreams { selection, segments, tenant, entry, segment: &segment, hidden };
+    let mut with_rows = streams_with_rows(reader, entry, &open.segment, presence).await?;
+    let hidden = HiddenStreams { reader, source: &open, hidden };
     hidden.remove_from(&mut with_rows).await?;
-    let index = segment.index();
+    let index = open.segment.index();
     let texts = match query {
         LabelsQuery::Names => index.names_of(&with_rows),
         LabelsQuery::Values(name) => index.values_of(name, &with_rows),
@@ -88,13 +80,12 @@ async fn list_segment(
 /// Finds the streams with rows in the range. A stream whose first or last row in a chunk lies in the range qualifies. If a
 /// stream starts before and ends after the range, its timestamps must be read.
 async fn streams_with_rows(
-    segments: &Segments,
-    tenant: &TenantId,
+    reader: SegmentReader<'_>,
     entry: &SegmentEntry,
     segment: &Segment,
     presence: Presence,
-    selection: &VisibleSelection,
 ) -> Result<OrdinalSet, CallError> {
+    let SegmentReader { segments, tenant, selection } = reader;
     let Presence { mut with_rows, undecided, .. } = presence;
     let mut finder = RowFinder::new(segment);
     for (chunk, mut open) in undecided {
@@ -102,7 +93,7 @@ async fn streams_with_rows(
         if open.is_empty() {
             continue;
         }
-        let rows = finder.rows(chunk, &open).map_err(|error| corrupt(tenant, entry, error))?;
+        let rows = finder.rows(chunk, &open).map_err(|error| reader.corrupt(entry, error))?;
         let pages = segment.pages(chunk, Columns::default());
         let ranges: Vec<_> = pages.iter().map(|page| page.range.clone()).collect();
         let fetched = segments.pages(tenant, entry, &ranges).await.map_err(|error| failed(&error))?;
@@ -111,7 +102,7 @@ async fn streams_with_rows(
             Ok(times) => times,
             Err(error) => {
                 segments.forget(tenant, entry, &ranges).await;
-                return Err(failed(&SegmentError::in_page(tenant, entry, error)));
+                return Err(reader.corrupt(entry, error));
             }
         };
         for (stream, rows) in open.into_iter().zip(rows) {

@@ -6,6 +6,3 @@ mod hidden_streams;
 pub(crate) mod histogram;
 pub(crate) mod labels;
 pub(crate) mod plan;
-
-/// Segments that one call opens in parallel, because their footers may have to be fetched from the store.
-const PARALLEL_SEGMENTS: usize = 16;

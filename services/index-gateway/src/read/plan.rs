@@ -3,15 +3,13 @@
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_proto::{NeedleGroup, PlanTarget, PlannedSegment, SegmentEntry};
 use larch_rpc::CallError;
-use larch_segment::{FORMAT_VERSION, OrdinalSet};
-use larch_store::{Overlap, Segments};
-use larch_types::{ErrorKind, TenantId, Timestamp};
+use larch_segment::FORMAT_VERSION;
+use larch_store::Overlap;
+use larch_types::{ErrorKind, Timestamp};
 
-use super::PARALLEL_SEGMENTS;
-use super::first_rows::{self, OpenSegment};
-use crate::failure::{corrupt, failed};
-use crate::needles::possible_chunks;
-use crate::selection::VisibleSelection;
+use super::first_rows;
+use crate::failure::failed;
+use crate::reader::{OpenSegment, PARALLEL_SEGMENTS, SegmentReader};
 
 /// Limit for one plan. Each chunk takes about a kilobyte in the plan and a megabyte to read.
 const MAX_CHUNKS: u64 = 200_000;
@@ -56,10 +54,8 @@ impl QueryPlan {
 }
 
 pub(crate) async fn read(
-    segments: &Segments,
-    tenant: &TenantId,
+    reader: SegmentReader<'_>,
     entries: &[SegmentEntry],
-    selection: &VisibleSelection,
     needles: &[NeedleGroup],
     of: PlanTarget,
 ) -> Result<QueryPlan, CallError> {
@@ -68,18 +64,15 @@ pub(crate) async fn read(
             Ok(QueryPlan { segments: entries.iter().map(without_chunks).collect(), ..QueryPlan::default() })
         }
         PlanTarget::FirstRows { direction, limit } if needles.is_empty() => {
-            let found = first_rows::find(segments, tenant, entries, selection, direction, limit).await?;
+            let found = first_rows::find(reader, entries, direction, limit).await?;
             let mut plans = QueryPlan::default();
             for open in &found.segments {
-                plans.add(plan_segment(segments, tenant, open, found.range, &[]).await?)?;
+                plans.add(plan_segment(reader, open, found.range, &[]).await?)?;
             }
             Ok(plans)
         }
         PlanTarget::FirstRows { .. } | PlanTarget::AllRows => {
-            let calls: Vec<_> = entries
-                .iter()
-                .map(|entry| open_and_plan(segments, tenant, entry, selection, needles))
-                .collect();
+            let calls: Vec<_> = entries.iter().map(|entry| open_and_plan(reader, entry, needles)).collect();
             let mut found = stream::iter(calls).buffered(PARALLEL_SEGMENTS);
             let mut plans = QueryPlan::default();
             while let Some(segment) = found.try_next().await? {
@@ -91,40 +84,38 @@ pub(crate) async fn read(
 }
 
 fn without_chunks(entry: &SegmentEntry) -> PlannedSegment {
-    let (format_version, streams, chunks) = (u32::from(FORMAT_VERSION), Vec::new(), Vec::new());
-    PlannedSegment { entry: entry.clone(), format_version, streams, chunks }
+    PlannedSegment {
+        entry: entry.clone(),
+        format_version: u32::from(FORMAT_VERSION),
+        streams: Vec::new(),
+        chunks: Vec::new(),
+    }
 }
 
 async fn open_and_plan(
-    segments: &Segments,
-    tenant: &TenantId,
+    reader: SegmentReader<'_>,
     entry: &SegmentEntry,
-    selection: &VisibleSelection,
     needles: &[NeedleGroup],
 ) -> Result<SegmentPlan, CallError> {
-    let segment = segments.open(tenant, entry).await.map_err(|error| failed(&error))?;
-    let streams = selection.streams(entry, &segment).await?;
-    let open = OpenSegment { entry, segment, streams };
-    plan_segment(segments, tenant, &open, selection.range(), needles).await
+    plan_segment(reader, &reader.open(entry).await?, reader.selection.range(), needles).await
 }
 
 async fn plan_segment(
-    segments: &Segments,
-    tenant: &TenantId,
+    reader: SegmentReader<'_>,
     open: &OpenSegment<'_>,
     (start, end): (Timestamp, Timestamp),
     needles: &[NeedleGroup],
 ) -> Result<SegmentPlan, CallError> {
     let OpenSegment { entry, segment, streams } = open;
     let overlap =
-        Overlap::new(segment, streams, (start, end)).map_err(|error| corrupt(tenant, entry, error))?;
+        Overlap::new(segment, streams, (start, end)).map_err(|error| reader.corrupt(entry, error))?;
     let in_range = overlap.chunks().len() as u64;
     let touches = segment.chunks().filter(|chunk| chunk.first_time < end && chunk.last_time >= start).count();
     let (chunks, in_time) = (segment.chunks().len() as u64, touches as u64);
     if in_range == 0 {
         return Ok(SegmentPlan { parts: Vec::new(), in_range, chunks, in_time });
     }
-    let possible: OrdinalSet = possible_chunks(segments, tenant, entry, segment, needles).await?;
-    let parts = overlap.plan(tenant, entry, &possible).map_err(|error| failed(&error))?;
+    let possible = reader.possible_chunks(open, needles).await?;
+    let parts = overlap.plan(reader.tenant, entry, &possible).map_err(|error| failed(&error))?;
     Ok(SegmentPlan { parts, in_range, chunks, in_time })
 }
