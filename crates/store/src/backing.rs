@@ -37,9 +37,9 @@ pub struct Sse {
 
 /// Clones share the same client.
 #[derive(Clone)]
-pub struct Backing(Arc<Inner>);
+pub struct Backing(Arc<Clients>);
 
-struct Inner {
+struct Clients {
     kind: Kind,
     bucket: String,
     objects: Arc<dyn ObjectStore>,
@@ -132,7 +132,7 @@ impl Backing {
         writers: Writers,
         versions: Option<VersionLister>,
     ) -> Self {
-        Self(Arc::new(Inner { kind, bucket: bucket.to_owned(), objects, writers, versions }))
+        Self(Arc::new(Clients { kind, bucket: bucket.to_owned(), objects, writers, versions }))
     }
 
     pub fn kind(&self) -> Kind {

@@ -68,10 +68,10 @@ impl CacheWatch {
         V: Clone + Send + Sync + 'static,
     {
         let watch = self.clone();
-        builder.eviction_listener(move |_, value, cause| watch.let_go(bytes(&value), cause))
+        builder.eviction_listener(move |_, value, cause| watch.count_eviction(bytes(&value), cause))
     }
 
-    fn let_go(&self, bytes: u64, cause: RemovalCause) {
+    fn count_eviction(&self, bytes: u64, cause: RemovalCause) {
         self.entries.add(-1);
         self.bytes.add(-to_gauge(bytes));
         if let Some((_, removed)) = self.removed.iter().find(|(known, _)| *known == cause) {

@@ -7,7 +7,7 @@ use larch_types::Monotonic;
 use parking_lot::Mutex;
 
 /// A healthy store answers a few small requests within this time.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// After a failure, readers use the old value at once for this long.
 const PAUSE: Duration = Duration::from_secs(10);
@@ -23,7 +23,7 @@ impl EarlyRefresh {
         if self.failed.lock().is_some_and(|failed| env.clock.monotonic().since(failed) < PAUSE) {
             return;
         }
-        if !matches!(tokio::time::timeout(PATIENCE, refresh).await, Ok(Ok(()))) {
+        if !matches!(tokio::time::timeout(TIMEOUT, refresh).await, Ok(Ok(()))) {
             *self.failed.lock() = Some(env.clock.monotonic());
         }
     }

@@ -122,7 +122,7 @@ impl Key {
         Self { tenant: Some(tenant.clone()), path: format!("{}/{rest}", tenant.key()).into() }
     }
 
-    pub(crate) fn node_fact(name: &str) -> Self {
+    pub(crate) fn in_registry(name: &str) -> Self {
         Self { tenant: None, path: format!("{}{name}", Folder::nodes()).into() }
     }
 

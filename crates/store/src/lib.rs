@@ -7,7 +7,6 @@ mod backend;
 mod backing;
 mod cache_call;
 mod cache_watch;
-mod care;
 mod catalog;
 mod deletes;
 mod directory;
@@ -18,25 +17,20 @@ mod filter_threads;
 mod http;
 mod index_requests;
 mod key;
+mod listing;
 mod lru;
+mod maintenance;
 mod nodes;
 mod notes;
 mod segments;
 mod settings;
 mod store;
-mod survey;
 mod versions;
 
 pub use backend::{Backend, OpenError, S3Access, Variables};
 pub use backing::{Backing, Kind, Sse};
 pub use cache_call::cache_call;
 pub use cache_watch::CacheWatch;
-pub use care::{
-    CheckTotals, Content, Copies, CopyDirection, CopyPart, CopyReport, CopyRoute, CopyTotals, Depth, Facts,
-    Finding, IntactCopy, Mark, Problem, Rebuild, RebuildMode, RebuildTotals, check_documents, check_segment,
-    check_tenant, copy_marks, copy_tenant, is_obsolete, is_repeated, list_pins, pin, pin_expiry, read_facts,
-    rebuild_tenant, sort_pins, unpin, upload_tenant,
-};
 pub use catalog::{
     Catalog, CatalogError, CatalogSets, DayView, DecodeError, EMBED_BELOW_BYTES, Fact, FactBody, Input,
     LATEST_FACT, MAX_FACT_BYTES, MAX_UNFOLDED, MAX_VIEW_AGE, NewSegment, REFRESH_VIEW_AFTER, Removal,
@@ -55,6 +49,15 @@ pub use key::{
     DocumentKind, FactKind, FactName, Folder, InvalidKey, InvalidName, Key, MAX_DOCUMENT_NAME_BYTES,
     fuzz_names, parse_document_name, parse_segment_name,
 };
+pub use listing::{
+    CLOCK_PROBE, ObjectError, PartitionListing, TenantListing, list_partition, list_tenant, partitions_of,
+};
+pub use maintenance::{
+    CheckTotals, Content, Copies, CopyDirection, CopyPart, CopyReport, CopyRoute, CopyTotals, Depth, Facts,
+    Finding, IntactCopy, Mark, Problem, Rebuild, RebuildMode, RebuildTotals, check_documents, check_segment,
+    check_tenant, copy_marks, copy_tenant, is_obsolete, is_repeated, list_pins, pin, pin_expiry, read_facts,
+    rebuild_tenant, sort_pins, unpin, upload_tenant,
+};
 pub use nodes::{NodeFact, NodeRegistry, RegistryError, RegistryView};
 pub use notes::Note;
 pub use segments::{
@@ -71,5 +74,6 @@ pub use settings::{
     S3BucketSettings, S3Http, S3Settings, SchemaSettings, ShipperSettings, SignatureVersion, SseSettings,
     StorageSettings, TablePeriodSettings,
 };
-pub use store::{ListedObject, Listing, ObjectInfo, Patience, Source, Store, StoreOptions, Tail, TenantSse};
-pub use survey::{CLOCK_PROBE, CareError, Survey, TenantSurvey, partitions_of, survey, survey_tenant};
+pub use store::{
+    ListPage, ListedObject, ObjectInfo, RetryPolicy, Source, Store, StoreOptions, Tail, TenantSse,
+};

@@ -32,7 +32,7 @@ impl<K, T> Default for Lru<K, T> {
 
 impl<K: Ord + Clone, T: Default> Lru<K, T> {
     /// Gets or creates an entry and marks it as used. Existing references to an evicted one stay valid.
-    pub(crate) fn used(&mut self, key: &K) -> Arc<T> {
+    pub(crate) fn get_or_create(&mut self, key: &K) -> Arc<T> {
         self.uses += 1;
         let last_use = self.uses;
         let new = || Slot { last_use, bytes: 0, value: Arc::default() };
@@ -41,12 +41,12 @@ impl<K: Ord + Clone, T: Default> Lru<K, T> {
         slot.last_use = last_use;
         let value = Arc::clone(&slot.value);
         self.by_use.insert(last_use, key.clone());
-        self.let_go();
+        self.evict();
         value
     }
 
     /// Gets a cached entry without marking it as used.
-    pub(crate) fn kept(&self, key: &K) -> Option<Arc<T>> {
+    pub(crate) fn peek(&self, key: &K) -> Option<Arc<T>> {
         self.known.get(key).map(|slot| Arc::clone(&slot.value))
     }
 
@@ -57,11 +57,11 @@ impl<K: Ord + Clone, T: Default> Lru<K, T> {
         };
         self.bytes = self.bytes.saturating_sub(slot.bytes).saturating_add(bytes);
         slot.bytes = bytes;
-        self.let_go();
+        self.evict();
     }
 
     /// Never evicts the most recently used entry.
-    fn let_go(&mut self) {
+    fn evict(&mut self) {
         while self.known.len() > 1 && (self.known.len() > MAX_ENTRIES || self.bytes > MAX_BYTES) {
             let Some((_, key)) = self.by_use.pop_first() else { return };
             if let Some(slot) = self.known.remove(&key) {
@@ -85,31 +85,31 @@ mod tests {
         (format!("t{number}").parse().unwrap(), Partition::Wide)
     }
 
-    fn kept(days: &Days<u8>, numbers: std::ops::Range<usize>) -> Vec<usize> {
-        numbers.filter(|number| days.kept(&key(*number)).is_some()).collect()
+    fn peek(days: &Days<u8>, numbers: std::ops::Range<usize>) -> Vec<usize> {
+        numbers.filter(|number| days.peek(&key(*number)).is_some()).collect()
     }
 
     #[test]
     fn the_longest_unused_days_give_way_to_bytes() {
         let mut days = Days::<u8>::default();
         for number in 0..5 {
-            let day = days.used(&key(number));
+            let day = days.get_or_create(&key(number));
             days.weigh(&key(number), &day, MAX_BYTES / 4);
         }
         assert_eq!(kept(&days, 0..5), [1, 2, 3, 4]);
-        days.used(&key(1));
-        let day = days.used(&key(5));
+        days.get_or_create(&key(1));
+        let day = days.get_or_create(&key(5));
         days.weigh(&key(5), &day, MAX_BYTES / 2);
         assert_eq!(kept(&days, 0..6), [1, 4, 5]);
         // One partition shrinks. Another one is larger than the limit.
         days.weigh(&key(5), &day, 1);
         assert_eq!(days.bytes, MAX_BYTES / 2 + 1);
-        let large = days.used(&key(6));
+        let large = days.get_or_create(&key(6));
         days.weigh(&key(6), &large, MAX_BYTES + 1);
         assert_eq!(kept(&days, 0..7), [6]);
         // The size of an evicted partition does not count.
         days.weigh(&key(5), &day, 7);
-        days.used(&key(5));
+        days.get_or_create(&key(5));
         days.weigh(&key(5), &day, 7);
         assert_eq!((kept(&days, 0..7), days.bytes), (vec![5], 0));
     }
@@ -118,7 +118,7 @@ mod tests {
     fn days_are_bounded_in_number() {
         let mut days = Days::<u8>::default();
         for number in 0..MAX_ENTRIES + 3 {
-            days.used(&key(number));
+            days.get_or_create(&key(number));
         }
         assert_eq!((days.known.len(), days.by_use.len()), (MAX_ENTRIES, MAX_ENTRIES));
         assert_eq!(kept(&days, 0..5), [3, 4]);

@@ -25,8 +25,8 @@ use crate::catalog::{MAX_VIEW_AGE, REFRESH_VIEW_AFTER};
 use crate::early_refresh::EarlyRefresh;
 use crate::error::StoreError;
 use crate::key::{Folder, Key};
+use crate::listing::{ObjectError, list};
 use crate::store::Store;
-use crate::survey::{CareError, list};
 
 /// Half an hour of uploads takes some megabytes with 10,000 tenants.
 const MAX_REPORT_BYTES: u64 = 256 << 20;
@@ -36,7 +36,7 @@ pub enum RegistryError {
     #[error("node registry: {0}")]
     Store(#[from] StoreError),
     #[error("node registry: {0}")]
-    List(#[from] CareError),
+    List(#[from] ObjectError),
     #[error("node registry: {key} is damaged: {problem}")]
     Corrupt { key: String, problem: InvalidMessage },
 }
@@ -250,7 +250,7 @@ impl NodeFact {
     }
 
     fn key(self) -> Key {
-        Key::node_fact(&match self {
+        Key::in_registry(&match self {
             Self::Born(node) => format!("born-{node}"),
             Self::Progress(node) => format!("progress-{node}"),
             Self::Stopped { node, at } => format!("stopped-{node}-at-{}", at.nanos()),

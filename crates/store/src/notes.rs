@@ -21,7 +21,7 @@ pub enum Note {
 
 impl Note {
     fn key(self) -> Key {
-        Key::node_fact(match self {
+        Key::in_registry(match self {
             Self::Secret => "secret",
             Self::Closed => "closed",
             Self::Seed => "seed",

@@ -2,7 +2,7 @@
 //! verifies the others.
 //!
 //! It must never lose a row that has neither expired nor been deleted, and never delete an object that a live segment,
-//! an older catalog view or a backup may still need.
+//! an older catalog view or an archive in progress may still need.
 
 mod compact;
 mod deletes;

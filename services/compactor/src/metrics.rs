@@ -8,7 +8,7 @@ use larch_telemetry::{Counter, Family, FloatCounter, Gauge, Registry, Spec};
 use larch_types::{Span, Timestamp};
 
 #[derive(Clone)]
-pub(crate) struct Metrics {
+pub(crate) struct SweepMetrics {
     pub(crate) swept: Family<Counter, 1>,
     pub(crate) failures: Family<Counter, 1>,
     pub(crate) last_success: Gauge,
@@ -17,7 +17,7 @@ pub(crate) struct Metrics {
     pub(crate) partitions: Counter,
 }
 
-impl Metrics {
+impl SweepMetrics {
     pub(crate) fn new(registry: &Registry) -> Self {
         Self {
             swept: registry.counter(SWEPT),

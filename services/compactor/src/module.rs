@@ -8,7 +8,7 @@ use larch_runtime::{Job, Module, Next, Rhythm, Scope, StartError, StopPhase, spa
 use larch_types::{Address, Timestamp};
 
 use crate::compact::{CompactContext, CompactJob, Lane};
-use crate::metrics::Metrics;
+use crate::metrics::SweepMetrics;
 use crate::sweep::{SweepContext, SweepJob};
 use crate::verify::{Verifier, VerifyOptions};
 
@@ -16,7 +16,7 @@ pub(crate) struct CompactorModule {
     pub(crate) here: Address,
     pub(crate) compact: CompactContext,
     pub(crate) sweep: SweepContext,
-    pub(crate) metrics: Metrics,
+    pub(crate) metrics: SweepMetrics,
     pub(crate) compaction_interval: Duration,
     pub(crate) sweep_interval: Duration,
     pub(crate) verify: VerifyOptions,

@@ -9,7 +9,7 @@ use larch_types::ByteSize;
 
 use crate::compact::{CompactContext, Lane, SlowTenants};
 use crate::deletes::{self, DeleteApi, Turns};
-use crate::metrics::{CompactMetrics, DeleteMetrics, Metrics, VerifyMetrics};
+use crate::metrics::{CompactMetrics, DeleteMetrics, SweepMetrics, VerifyMetrics};
 use crate::module::CompactorModule;
 use crate::settings::{CompactorSettings, IDLE};
 use crate::status::{self, Status};
@@ -79,7 +79,7 @@ impl Role for Compactor {
                 catalog: frame.catalog.clone(),
                 parallel: settings.retention_delete_worker_count as usize,
             },
-            metrics: Metrics::new(&frame.metrics),
+            metrics: SweepMetrics::new(&frame.metrics),
             compaction_interval: settings.compaction_interval.to_std(),
             sweep_interval: settings.sweep_interval.to_std(),
             verify: VerifyOptions {

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use larch_proto::{Partition, SegmentEntry};
 use larch_store::{
-    CareError, CatalogError, Depth, Failure, Finding, Problem, check_documents, check_segment, partitions_of,
-    read_facts, survey,
+    CatalogError, Depth, Failure, Finding, ObjectError, Problem, check_documents, check_segment,
+    list_partition, partitions_of, read_facts,
 };
 use larch_types::{Monotonic, TenantId};
 use tracing::{error, warn};
@@ -87,16 +87,16 @@ impl Verifier {
 
     /// Runs until it is dropped. It only reads, so that is safe at any time.
     pub(crate) async fn run(mut self) {
-        let idle = self.options.interval.min(RECHECK_INTERVAL);
+        let recheck_interval = self.options.interval.min(RECHECK_INTERVAL);
         // The first pause also lets the compactors find each other.
-        let mut pause = idle;
+        let mut pause = recheck_interval;
         loop {
             self.context.env.sleep(pause).await;
-            self.start_due_work(idle);
+            self.start_due_work(recheck_interval);
             // One task of each kind, so that neither delays the other for long.
             let cost = self.recheck().await + self.continue_pass().await;
             let seconds = cost as f64 / self.options.bytes_per_second as f64;
-            pause = if cost == 0 { idle } else { Duration::from_secs_f64(seconds) };
+            pause = if cost == 0 { recheck_interval } else { Duration::from_secs_f64(seconds) };
         }
     }
 
@@ -148,7 +148,7 @@ impl Verifier {
         let result = match self.check(&task).await {
             Ok(result) => result,
             // A bad sector. If the cause passes, the next check ends the alert.
-            Err(CareError::Store(error) | CareError::Catalog(CatalogError::Store(error)))
+            Err(ObjectError::Store(error) | ObjectError::Catalog(CatalogError::Store(error)))
                 if error.failure() == Failure::Local =>
             {
                 let (object, problem) = (error.key().to_owned(), Problem::Corrupt(error.to_string()));
@@ -174,7 +174,7 @@ impl Verifier {
         Some(result)
     }
 
-    async fn check(&self, task: &Task) -> Result<TaskResult, CareError> {
+    async fn check(&self, task: &Task) -> Result<TaskResult, ObjectError> {
         let CompactContext { store, catalog, .. } = &self.context;
         let mut result = TaskResult::default();
         match task {
@@ -193,7 +193,7 @@ impl Verifier {
                 result.cost = 3 * MIN_REQUEST_BYTES;
             }
             Task::Day(tenant, partition) => {
-                let listed = survey(store, tenant, *partition).await?;
+                let listed = list_partition(store, tenant, *partition).await?;
                 let facts = read_facts(catalog, tenant, *partition, &listed).await?;
                 result.findings = facts.findings(tenant, *partition);
                 let segment = |entry: &SegmentEntry| Task::Segment(tenant.clone(), Box::new(entry.clone()));

@@ -37,7 +37,7 @@ impl Default for SnapshotQueue {
 }
 
 impl SnapshotQueue {
-    /// Requests a snapshot, unless the last attempt failed recently or too many partitions are waiting.
+    /// Requests a snapshot, unless the last try failed recently or too many partitions are waiting.
     pub(crate) fn request(&self, tenant: &TenantId, partition: Partition, now: Monotonic) {
         let retry_at = self.retry_at.lock().get(&(tenant.clone(), partition)).copied();
         if retry_at.is_none_or(|retry_at| now >= retry_at) {

@@ -110,9 +110,9 @@ impl Fixture {
         entry
     }
 
-    async fn add(&self, entry: SegmentEntry, carried: Option<Bytes>) -> SegmentEntry {
+    async fn add(&self, entry: SegmentEntry, embedded_bytes: Option<Bytes>) -> SegmentEntry {
         let (name, last) = (self.catalog.new_fact_id(), in_an_hour(&Env::system()));
-        let new = vec![NewSegment { entry: entry.clone(), carried }];
+        let new = vec![NewSegment { entry: entry.clone(), embedded_bytes }];
         let added = self.catalog.add(&tenant(), entry.partition, name, new, last).await.unwrap();
         added.into_iter().next().unwrap()
     }
@@ -199,7 +199,7 @@ async fn removed_and_announced_segments() {
     fixture.add(other.clone(), None).await;
     let any = || scope(r#"{app="a"}"#, 0, 100);
     assert_eq!(fixture.ids(any()).await, [1, 2]);
-    let inputs = vec![Input { id: one.id, carried_by: None }, Input { id: other.id, carried_by: None }];
+    let inputs = vec![Input { id: one.id, embedded_in: None }, Input { id: other.id, embedded_in: None }];
     let merged = fixture.put(4, day(0), line).await;
     let (name, last) = (fixture.catalog.new_fact_id(), in_an_hour(&Env::system()));
     fixture.catalog.swap(&tenant(), day(0), name, vec![merged], inputs, last).await.unwrap();
@@ -367,7 +367,7 @@ async fn a_deleted_object_of_the_catalog_is_a_warning() {
     let fixture = Fixture::new();
     for id in 1..=3 {
         let entry = fixture.put(id, day(0), &[(r#"{app="a"}"#, 1, "line")]).await;
-        let (new, last) = (vec![NewSegment { entry, carried: None }], in_an_hour(&Env::system()));
+        let (new, last) = (vec![NewSegment { entry, embedded_bytes: None }], in_an_hour(&Env::system()));
         fixture.catalog.add(&tenant(), day(0), FactId::from_u128(id), new, last).await.unwrap();
     }
     let deleted = FactName { kind: FactKind::Add, id: FactId::from_u128(2) };

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use larch_launch::{Tool, with_existing_store, with_store};
 use larch_store::{
-    CareError, CopyDirection, CopyPart, CopyRoute, CopyTotals, DELETES_LEASE, DeleteDocument, DeleteState,
-    Deletes, Finding, NewDelete, copy_marks, copy_tenant,
+    CopyDirection, CopyPart, CopyRoute, CopyTotals, DELETES_LEASE, DeleteDocument, DeleteState, Deletes,
+    Finding, NewDelete, ObjectError, copy_marks, copy_tenant,
 };
 use larch_types::{Span, TenantId, Timestamp, TombstoneId};
 use serde::Deserialize;
@@ -55,13 +55,13 @@ pub(crate) fn run(direction: CopyDirection, arguments: &[&str]) -> Result<String
             return Err("name one directory or configuration file for the backup".to_owned());
         };
         let other = match direction {
-            CopyDirection::Backup => open_target(&tool, place).await?,
+            CopyDirection::Archive => open_target(&tool, place).await?,
             CopyDirection::Restore => open_backup(&tool, place).await?,
         };
         copy_all(direction, &tool, &other, &options).await
     };
     let copied = match direction {
-        CopyDirection::Backup => with_existing_store(&settings, command),
+        CopyDirection::Archive => with_existing_store(&settings, command),
         CopyDirection::Restore => with_store(&settings, command),
     };
     match copied.map_err(Failure::Command)? {
@@ -100,7 +100,7 @@ fn parse(direction: CopyDirection, arguments: &[&str]) -> Result<(Options, Vec<S
                 options.deletes = Some((*rest.next().ok_or(Failure::Usage)?).to_owned());
             }
             ("--accept-loss", CopyDirection::Restore) => options.accepts_loss = true,
-            ("--flush", CopyDirection::Backup) => {
+            ("--flush", CopyDirection::Archive) => {
                 options.flush.push((*rest.next().ok_or(Failure::Usage)?).to_owned());
             }
             (other, _) => settings.push(other.to_owned()),
@@ -119,7 +119,7 @@ async fn copy_all(
     options: &Options,
 ) -> Result<Report, String> {
     let (from, to) = match direction {
-        CopyDirection::Backup => (tool, other),
+        CopyDirection::Archive => (tool, other),
         CopyDirection::Restore => (other, tool),
     };
     // Before the listing, because all rows of a new tenant may be in memory.
@@ -135,7 +135,7 @@ async fn copy_all(
     let (totals, findings, failures) = Default::default();
     let mut transfer = Transfer { direction, from, to, totals, findings, failures };
     match direction {
-        CopyDirection::Backup => transfer.back_up(&tenants).await?,
+        CopyDirection::Archive => transfer.back_up(&tenants).await?,
         CopyDirection::Restore => transfer.restore(&tenants, options).await?,
     }
     let report = transfer.report(tenants.len(), options.is_json);
@@ -199,7 +199,7 @@ impl Transfer<'_> {
         target: &TenantId,
         listed: &[NewDelete],
         accepts_loss: bool,
-    ) -> Result<Option<u64>, CareError> {
+    ) -> Result<Option<u64>, ObjectError> {
         let (known, deletes) =
             (self.findings.len(), Deletes::new(self.to.store.clone(), self.to.env.clone()));
         let requests = self.copy(tenant, target, CopyPart::Documents).await?;
@@ -224,7 +224,7 @@ impl Transfer<'_> {
         tenant: &TenantId,
         target: &TenantId,
         part: CopyPart,
-    ) -> Result<Vec<TombstoneId>, CareError> {
+    ) -> Result<Vec<TombstoneId>, ObjectError> {
         let route = CopyRoute {
             from: (&self.from.store, &self.from.catalog, tenant),
             to: (&self.to.store, &self.to.catalog, target),
@@ -241,7 +241,7 @@ impl Transfer<'_> {
     }
 
     /// Records the failure of one tenant. Fails if the others would fail too.
-    fn fail(&mut self, tenant: &TenantId, error: &CareError) -> Result<(), String> {
+    fn fail(&mut self, tenant: &TenantId, error: &ObjectError) -> Result<(), String> {
         let text = format!("{tenant}: {}", with_causes(error));
         if is_outage(error) {
             return Err(format!("copy {text}; run the command again"));
@@ -268,7 +268,7 @@ impl Transfer<'_> {
         );
         if !self.findings.is_empty() {
             text += match self.direction {
-                CopyDirection::Backup => {
+                CopyDirection::Archive => {
                     "\nThe backup lacks the damaged objects. Run `larchctl repair`, then back up again."
                 }
                 CopyDirection::Restore => {
@@ -330,9 +330,9 @@ async fn create_deletes(
     tenant: &TenantId,
     target: &TenantId,
     mut wanted: Vec<NewDelete>,
-) -> Result<u64, CareError> {
+) -> Result<u64, ObjectError> {
     let deletes = Deletes::new(to.store.clone(), to.env.clone());
-    let in_force = async |tenant: &TenantId| -> Result<Vec<NewDelete>, CareError> {
+    let in_force = async |tenant: &TenantId| -> Result<Vec<NewDelete>, ObjectError> {
         let mut found = Vec::new();
         for request in deletes.of(tenant, Duration::ZERO).await?.iter() {
             if request.state != DeleteState::Cancelled {

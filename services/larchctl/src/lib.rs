@@ -82,7 +82,7 @@ pub fn main() -> ExitCode {
         ["pins", "list", rest @ ..] => store::run(Command::ListPins, rest),
         ["pins", "remove", rest @ ..] => store::run(Command::RemovePins, rest),
         ["retention", "plan", rest @ ..] => store::run(Command::Retention, rest),
-        ["backup", rest @ ..] => backup::run(CopyDirection::Backup, rest),
+        ["backup", rest @ ..] => backup::run(CopyDirection::Archive, rest),
         ["restore", rest @ ..] => backup::run(CopyDirection::Restore, rest),
         ["bucket", rest @ ..] => Err(bucket::exec(rest)),
         ["zone", node, template, file] => zone::run(node, template, file),

@@ -5,7 +5,7 @@ use std::pin::pin;
 use futures_util::future::{Either, LocalBoxFuture, select};
 use larch_launch::Tool;
 use larch_runtime::Signals;
-use larch_store::{CareError, list_pins, pin_expiry, unpin};
+use larch_store::{ObjectError, list_pins, pin_expiry, unpin};
 use larch_types::{Span, TenantId};
 use serde_json::{Value, json};
 
@@ -30,8 +30,8 @@ impl<'a> Pins<'a> {
         &mut self,
         tenant: &TenantId,
         lifetime: Option<Span>,
-        work: LocalBoxFuture<'_, Result<T, CareError>>,
-    ) -> Result<Option<T>, CareError> {
+        work: LocalBoxFuture<'_, Result<T, ObjectError>>,
+    ) -> Result<Option<T>, ObjectError> {
         let Some(lifetime) = lifetime else { return self.until_signal(work).await.transpose() };
         let Tool { store, env, .. } = self.tool;
         // Signals wait for this request, because a cancelled one could still arrive after the removal.
@@ -55,7 +55,7 @@ impl<'a> Pins<'a> {
     }
 }
 
-pub(crate) async fn list(tool: &Tool, tenants: &[TenantId], is_json: bool) -> Result<Report, CareError> {
+pub(crate) async fn list(tool: &Tool, tenants: &[TenantId], is_json: bool) -> Result<Report, ObjectError> {
     let (mut lines, mut all) = (Vec::new(), Vec::new());
     for tenant in tenants {
         for (name, info) in list_pins(&tool.store, tenant).await? {

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use larch_store::{CareError, CatalogError, Finding, Problem};
+use larch_store::{CatalogError, Finding, ObjectError, Problem};
 use serde_json::{Value, json};
 
 /// Output of a command, and whether the data is intact.
@@ -26,9 +26,9 @@ pub(crate) fn with_causes(error: &dyn std::error::Error) -> String {
 }
 
 /// Whether the store does not answer. After any other error, a command continues with the next tenant.
-pub(crate) fn is_outage(error: &CareError) -> bool {
+pub(crate) fn is_outage(error: &ObjectError) -> bool {
     match error {
-        CareError::Store(error) | CareError::Catalog(CatalogError::Store(error)) => {
+        ObjectError::Store(error) | ObjectError::Catalog(CatalogError::Store(error)) => {
             error.failure().is_transient()
         }
         _ => false,

@@ -4,7 +4,7 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use larch_launch::Tool;
-use larch_store::{DayView, Survey, partitions_of, survey};
+use larch_store::{DayView, PartitionListing, list_partition, partitions_of};
 use larch_types::{Span, TenantId, Timestamp};
 use serde_json::{Value, json};
 
@@ -34,7 +34,8 @@ pub(crate) async fn plan(tool: &Tool, tenants: &[TenantId], is_json: bool) -> Re
         writeln!(text, "{tenant}: {}", describe_periods(tool, &periods)).unwrap_or_default();
         let mut days = Vec::new();
         for partition in partitions_of(&tool.store, tenant).await.map_err(|error| with_causes(&error))? {
-            let found = survey(&tool.store, tenant, partition).await.map_err(|error| with_causes(&error))?;
+            let found =
+                list_partition(&tool.store, tenant, partition).await.map_err(|error| with_causes(&error))?;
             let view = tool.catalog.view(tenant, partition, Duration::ZERO).await;
             let day = plan_day(&found, &view.map_err(|error| with_causes(&error))?, &periods, now);
             let name = partition.to_string();
@@ -73,7 +74,7 @@ fn describe_periods(tool: &Tool, periods: &[Span]) -> String {
     }
 }
 
-fn plan_day(found: &Survey, view: &DayView, periods: &[Span], now: Timestamp) -> DayPlan {
+fn plan_day(found: &PartitionListing, view: &DayView, periods: &[Span], now: Timestamp) -> DayPlan {
     let mut day = DayPlan::default();
     let finite = || periods.iter().filter(|period| !period.is_zero());
     for entry in view.segments() {

@@ -7,7 +7,7 @@ use std::fmt::Write;
 
 use larch_launch::{Tool, with_existing_store};
 use larch_store::{
-    CareError, CatalogError, CatalogSets, CheckTotals, Finding, RebuildTotals, check_tenant, partitions_of,
+    CatalogError, CatalogSets, CheckTotals, Finding, ObjectError, RebuildTotals, check_tenant, partitions_of,
     rebuild_tenant,
 };
 use larch_types::{Span, TenantId};
@@ -61,7 +61,7 @@ pub(crate) fn run(command: Command, arguments: &[&str]) -> Result<String, Failur
                 tenants.extend(choose_tenants(&tool.catalog, Some(&named)).await?);
             }
         }
-        let failed = |error: CareError| with_causes(&error);
+        let failed = |error: ObjectError| with_causes(&error);
         match command {
             Command::Show => show(&tool, &tenants, options.is_json).await.map_err(failed),
             Command::Verify => verify(&tool, &tenants, options.is_json).await.map_err(failed),
@@ -102,7 +102,7 @@ fn parse(command: Command, arguments: &[&str]) -> Result<(Options, Vec<String>),
     Ok((options, settings))
 }
 
-async fn show(tool: &Tool, tenants: &[TenantId], is_json: bool) -> Result<Report, CareError> {
+async fn show(tool: &Tool, tenants: &[TenantId], is_json: bool) -> Result<Report, ObjectError> {
     let (mut text, mut all, mut is_good) = (String::new(), Vec::new(), true);
     for tenant in tenants {
         for partition in partitions_of(&tool.store, tenant).await? {
@@ -183,7 +183,7 @@ fn show_partition(
     })
 }
 
-async fn verify(tool: &Tool, tenants: &[TenantId], is_json: bool) -> Result<Report, CareError> {
+async fn verify(tool: &Tool, tenants: &[TenantId], is_json: bool) -> Result<Report, ObjectError> {
     let (mut findings, mut sum) = (Vec::new(), CheckTotals::default());
     for tenant in tenants {
         let mut report = |finding: Finding| findings.push(finding);

@@ -10,7 +10,7 @@ use super::open::{Environment, HttpPlace, client_error, endpoint_url, no_retries
 use super::{OpenError, Place};
 use crate::backing::{Backing, Kind};
 use crate::settings::{AzureBucketSettings, AzureEnvironment, AzureSettings};
-use crate::store::Patience;
+use crate::store::RetryPolicy;
 use crate::versions::{Protocol, VersionLister};
 
 #[derive(Debug, Clone, PartialEq)]
@@ -26,7 +26,7 @@ pub(super) struct AzurePlace {
     endpoint_suffix: String,
     authority: String,
     identity: Identity,
-    pub(super) patience: Patience,
+    pub(super) retries: RetryPolicy,
 }
 
 /// Identity to use without an account key.
@@ -65,7 +65,7 @@ pub(super) fn newer(at: &str, block: &AzureBucketSettings) -> Option<Place> {
         endpoint_suffix: block.endpoint_suffix,
         authority: String::new(),
         identity: Identity::Any { id: block.user_assigned_id },
-        patience: Patience { tries: block.max_retries.max(1), ..Patience::default() },
+        retries: RetryPolicy { tries: block.max_retries.max(1), ..RetryPolicy::default() },
     })))
 }
 
@@ -88,7 +88,7 @@ pub(super) fn older(at: &str, block: &AzureSettings) -> Option<Place> {
     } else {
         Identity::Any { id: block.user_assigned_id }
     };
-    let usual = Patience::default();
+    let usual = RetryPolicy::default();
     Some(Place::Azure(Box::new(AzurePlace {
         at: at.to_owned(),
         cloud: block.environment,
@@ -99,7 +99,7 @@ pub(super) fn older(at: &str, block: &AzureSettings) -> Option<Place> {
         endpoint_suffix: block.endpoint_suffix,
         authority: block.active_directory_endpoint,
         identity,
-        patience: Patience {
+        retries: RetryPolicy {
             tries: block.max_retries.max(1),
             first_wait: set(block.min_retry_delay).unwrap_or(usual.first_wait),
             longest_wait: set(block.max_retry_delay).unwrap_or(usual.longest_wait),

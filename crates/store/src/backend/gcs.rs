@@ -10,7 +10,7 @@ use super::open::{Environment, HttpPlace, client_error, endpoint_url, no_retries
 use super::{OpenError, Place};
 use crate::backing::{Backing, Kind};
 use crate::settings::{GcsBucketSettings, GcsSettings};
-use crate::store::Patience;
+use crate::store::RetryPolicy;
 use crate::versions::{Protocol, VersionLister};
 
 const DEFAULT_ENDPOINT: &str = "https://storage.googleapis.com";
@@ -22,7 +22,7 @@ pub(super) struct GcsPlace {
     bucket: String,
     endpoint: String,
     service_account: Secret,
-    pub(super) patience: Patience,
+    pub(super) retries: RetryPolicy,
 }
 
 /// `None` if the block is not set.
@@ -36,7 +36,7 @@ pub(super) fn newer(at: &str, block: &GcsBucketSettings) -> Option<Place> {
         bucket: bucket_name,
         endpoint: String::new(),
         service_account,
-        patience: Patience { tries: max_retries.max(1), ..Patience::default() },
+        retries: RetryPolicy { tries: max_retries.max(1), ..RetryPolicy::default() },
     }))
 }
 
@@ -47,13 +47,13 @@ pub(super) fn older(at: &str, block: &GcsSettings) -> Option<Place> {
     }
     let GcsSettings { bucket_name, endpoint, service_account, request_timeout, enable_retries } =
         block.clone();
-    let usual = Patience::default();
+    let usual = RetryPolicy::default();
     Some(Place::Gcs(GcsPlace {
         at: at.to_owned(),
         bucket: bucket_name,
         endpoint,
         service_account,
-        patience: Patience {
+        retries: RetryPolicy {
             tries: if enable_retries { usual.tries } else { 1 },
             try_timeout: set(request_timeout),
             ..usual

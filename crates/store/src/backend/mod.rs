@@ -17,7 +17,7 @@ use larch_runtime::TlsError;
 use crate::backing::{Backing, Sse};
 use crate::directory::{Directory, UNFINISHED};
 use crate::settings::{CommonStorage, ObjectStoreSettings, SchemaSettings, StorageSettings};
-use crate::store::{Patience, StoreOptions};
+use crate::store::{RetryPolicy, StoreOptions};
 use azure::AzurePlace;
 use gcs::GcsPlace;
 use open::Environment;
@@ -172,15 +172,15 @@ impl Backend {
 
     /// Options from the settings of this store and of all stores.
     pub fn options(&self, storage: &StorageSettings) -> StoreOptions {
-        let patience = match &self.place {
-            Place::S3(place) => place.patience,
-            Place::Gcs(place) => place.patience,
-            Place::Azure(place) => place.patience,
-            Place::Directory { .. } | Place::Memory => Patience::default(),
+        let retries = match &self.place {
+            Place::S3(place) => place.retries,
+            Place::Gcs(place) => place.retries,
+            Place::Azure(place) => place.retries,
+            Place::Directory { .. } | Place::Memory => RetryPolicy::default(),
         };
         StoreOptions {
             prefix: self.prefix.clone(),
-            patience,
+            retries,
             max_reads: usize::try_from(storage.max_parallel_get_chunk).unwrap_or(usize::MAX),
             hedging: storage.hedging.clone(),
             part_bytes: if let Place::S3(place) = &self.place { place.part_bytes } else { 0 },

@@ -19,7 +19,7 @@ use crate::backing::{Backing, Sse, Writer};
 use crate::http::Connections;
 use crate::key::percent_decoded;
 use crate::settings::{BucketLookup, S3BucketSettings, S3Settings, SseSettings};
-use crate::store::Patience;
+use crate::store::RetryPolicy;
 use crate::versions::{Protocol, VersionLister};
 
 #[derive(Debug, Clone, PartialEq)]
@@ -42,7 +42,7 @@ pub(super) struct S3Place {
     sts_endpoint: String,
     sse: Sse,
     http: HttpPlace,
-    pub(super) patience: Patience,
+    pub(super) retries: RetryPolicy,
     pub(super) part_bytes: u64,
 }
 
@@ -96,7 +96,7 @@ pub(super) fn newer(at: &str, block: &S3BucketSettings) -> Option<Place> {
         sts_endpoint: block.sts_endpoint,
         sse: sse(&block.sse),
         http,
-        patience: Patience { tries: block.max_retries.max(1), ..Patience::default() },
+        retries: RetryPolicy { tries: block.max_retries.max(1), ..RetryPolicy::default() },
         part_bytes: block.part_size.as_u64(),
     })))
 }
@@ -116,12 +116,12 @@ pub(super) fn older(at: &str, block: &S3Settings) -> Option<Place> {
         ..http
     };
     let backoff = &block.backoff_config;
-    let patience = Patience {
+    let retries = RetryPolicy {
         tries: backoff.max_retries.max(1),
         first_wait: set(backoff.min_period).unwrap_or(Duration::ZERO),
         longest_wait: set(backoff.max_period).unwrap_or(Duration::ZERO),
         try_timeout: set(block.http_config.timeout),
-        ..Patience::default()
+        ..RetryPolicy::default()
     };
     Some(Place::S3(Box::new(S3Place {
         at: at.to_owned(),
@@ -140,7 +140,7 @@ pub(super) fn older(at: &str, block: &S3Settings) -> Option<Place> {
         sts_endpoint: String::new(),
         sse: sse(&block.sse),
         http,
-        patience,
+        retries,
         part_bytes: 0,
     })))
 }

@@ -114,20 +114,20 @@ pub(super) fn encode_add(
         Fact { id, partition, body }.encode()
     };
     let mut entries: Vec<SegmentEntry> = segments.iter().map(|(entry, _)| entry.clone()).collect();
-    for ((_, carried), entry) in segments.iter().zip(&mut entries) {
-        entry.embedded = carried.is_some().then_some(EmbeddedLocation { add_id: id.as_u128(), offset: 0 });
+    for ((_, embedded), entry) in segments.iter().zip(&mut entries) {
+        entry.embedded = embedded.is_some().then_some(EmbeddedLocation { add_id: id.as_u128(), offset: 0 });
     }
     // Offsets have a fixed width, so zeros give the right length.
     let mut offset = encode(&entries).len() as u64;
-    for ((_, carried), entry) in segments.iter().zip(&mut entries) {
-        if let (Some(bytes), Some(place)) = (carried, &mut entry.embedded) {
+    for ((_, embedded), entry) in segments.iter().zip(&mut entries) {
+        if let (Some(bytes), Some(place)) = (embedded, &mut entry.embedded) {
             place.offset = offset;
             offset += bytes.len() as u64;
         }
     }
     let mut out = encode(&entries);
-    for (_, carried) in segments {
-        out.extend_from_slice(carried.as_deref().unwrap_or_default());
+    for (_, embedded) in segments {
+        out.extend_from_slice(embedded.as_deref().unwrap_or_default());
     }
     (out, entries)
 }
@@ -201,8 +201,8 @@ fn put_inputs<'a>(out: &mut Vec<u8>, inputs: impl ExactSizeIterator<Item = &'a I
     put_count(out, inputs.len());
     for input in inputs {
         out.extend_from_slice(&input.id.as_u128().to_le_bytes());
-        out.push(u8::from(input.carried_by.is_some()));
-        if let Some(add) = input.carried_by {
+        out.push(u8::from(input.embedded_in.is_some()));
+        if let Some(add) = input.embedded_in {
             out.extend_from_slice(&add.as_u128().to_le_bytes());
         }
     }
@@ -288,7 +288,7 @@ impl EntryContext {
             let end = place.offset.checked_add(entry.object_bytes);
             let is_here = place.add_id == self.id.as_u128();
             if end.is_none() || (is_here && end.is_some_and(|end| end > self.bytes)) {
-                return invalid("a segment is not inside the fact that carries it");
+                return invalid("a segment is not inside the fact that embeds it");
             }
         }
         Ok(entry)
@@ -336,12 +336,12 @@ fn inputs(cursor: &mut Cursor<'_>) -> Result<Vec<Input>, DecodeError> {
     let mut inputs = Vec::with_capacity(count);
     for _ in 0..count {
         let id = SegmentId::from_u128(cursor.u128()?);
-        let carried_by = match cursor.u8()? {
+        let embedded_in = match cursor.u8()? {
             0 => None,
             1 => Some(FactId::from_u128(cursor.u128()?)),
             _ => return Err(DecodeError::Invalid("the location of an input is invalid")),
         };
-        inputs.push(Input { id, carried_by });
+        inputs.push(Input { id, embedded_in });
     }
     Ok(inputs)
 }

@@ -17,7 +17,7 @@ const MAX_REMEMBERED: usize = 100_000;
 pub(super) struct LastAdds {
     /// Adds that no other add names yet.
     unnamed: BTreeMap<(TenantId, Partition), BTreeSet<FactId>>,
-    /// The adds that each add names. Another attempt must write the same bytes, because readers may already know the
+    /// The adds that each add names. Another try must write the same bytes, because readers may already know the
     /// offsets of the embedded segments.
     named_by: BTreeMap<FactId, Vec<FactId>>,
 }

@@ -64,7 +64,7 @@ impl NamedAdds {
     pub(super) fn vanished(&self, unlisted: BTreeSet<FactId>, sets: &CatalogSets) -> BTreeSet<FactId> {
         let mut vanished = unlisted;
         vanished.retain(|id| !self.is_folded(*id));
-        remove_carriers(&mut vanished, sets);
+        remove_embedding_adds(&mut vanished, sets);
         vanished
     }
 
@@ -84,17 +84,17 @@ fn remove_superfluous(adds: &mut BTreeSet<FactId>, sets: &CatalogSets) {
         let segment = SegmentId::from_u128(id.as_u128());
         sets.live_entry(segment).is_none() && !sets.is_removed(segment)
     });
-    remove_carriers(adds, sets);
+    remove_embedding_adds(adds, sets);
 }
 
 /// An add with embedded segments is deleted after these are removed.
-fn remove_carriers(adds: &mut BTreeSet<FactId>, sets: &CatalogSets) {
+fn remove_embedding_adds(adds: &mut BTreeSet<FactId>, sets: &CatalogSets) {
     if adds.is_empty() {
         return;
     }
     for removal in sets.removals().values() {
-        for carrier in removal.inputs.iter().filter_map(|input| input.carried_by) {
-            adds.remove(&carrier);
+        for add in removal.inputs.iter().filter_map(|input| input.embedded_in) {
+            adds.remove(&add);
         }
     }
 }
@@ -150,9 +150,9 @@ mod tests {
     #[test]
     fn an_add_that_had_to_go_is_not_missing() {
         let [a, b] = [1, 2].map(|number| id(100, number));
-        let input = Input { id: SegmentId::from_u128(7), carried_by: Some(a) };
+        let input = Input { id: SegmentId::from_u128(7), embedded_in: Some(a) };
         let swap = fact(9, FactBody::Swap { outputs: Vec::new(), inputs: vec![input] });
-        assert_eq!(unfound(&[add(b, &[a]), swap]), [], "what it carried is removed");
+        assert_eq!(unfound(&[add(b, &[a]), swap]), [], "what it embedded is removed");
         assert_eq!(unfound(&[add(b, &[a]), snapshot(id(100, 5), &[a], &[])]), [], "it is folded");
         assert_eq!(unfound(&[add(b, &[a]), snapshot(id(104, 5), &[], &[])]), [a]);
         assert_eq!(unfound(&[add(b, &[a]), snapshot(id(105, 5), &[], &[])]), [], "it was folded long ago");

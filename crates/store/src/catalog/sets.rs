@@ -29,7 +29,7 @@ pub struct Removal {
 pub struct Input {
     pub id: SegmentId,
     /// The add that embeds the segment. It is deleted instead of a segment object.
-    pub carried_by: Option<FactId>,
+    pub embedded_in: Option<FactId>,
 }
 
 impl CatalogSets {

@@ -77,9 +77,9 @@ const FIRST_READ: u64 = 16 << 10;
 
 /// The catalogs of all tenants. Clones share their cache.
 #[derive(Clone)]
-pub struct Catalog(Arc<Inner>);
+pub struct Catalog(Arc<CatalogCache>);
 
-struct Inner {
+struct CatalogCache {
     store: Store,
     env: Env,
     days: Mutex<Lru<(TenantId, Partition), Slot>>,
@@ -177,7 +177,13 @@ impl Catalog {
             refresh: registry.histogram(REFRESH, &DURATION_BUCKETS).with([]),
             missing: registry.counter(MISSING).with([]),
         };
-        Self(Arc::new(Inner { store, env, days: Mutex::default(), last_adds: Mutex::default(), metrics }))
+        Self(Arc::new(CatalogCache {
+            store,
+            env,
+            days: Mutex::default(),
+            last_adds: Mutex::default(),
+            metrics,
+        }))
     }
 
     pub(crate) fn env(&self) -> &Env {
@@ -192,7 +198,7 @@ impl Catalog {
         max_age: Duration,
     ) -> Result<DayView, CatalogError> {
         let key = (tenant.clone(), partition);
-        let slot = self.0.days.lock().used(&key);
+        let slot = self.0.days.lock().get_or_create(&key);
         // Taken before the lock: a refresh that another task starts meanwhile is recent enough.
         let asked = Moment::now(&self.0.env);
         let recent = || slot.latest.lock().clone().filter(|view| asked.since(view.as_of) <= max_age);
@@ -228,7 +234,7 @@ impl Catalog {
         partition: Partition,
         max_unfolded: usize,
     ) -> Result<Option<FactName>, CatalogError> {
-        let slot = self.0.days.lock().used(&(tenant.clone(), partition));
+        let slot = self.0.days.lock().get_or_create(&(tenant.clone(), partition));
         let (sets, folds, missing) = {
             let day = slot.state.lock().await;
             if day.read.difference(&day.folded).count() <= max_unfolded {
@@ -266,7 +272,7 @@ impl Catalog {
     /// Adds a fact of this process to the cached view, if there is one.
     pub(super) async fn learn(&self, tenant: &TenantId, fact: &Fact) {
         let key = (tenant.clone(), fact.partition);
-        let kept = self.0.days.lock().kept(&key);
+        let kept = self.0.days.lock().peek(&key);
         let Some(slot) = kept else { return };
         let mut day = slot.state.lock().await;
         let mut latest = slot.latest.lock();

@@ -26,7 +26,7 @@ pub const LATEST_FACT: Duration = Duration::from_secs(3600);
 pub struct NewSegment {
     pub entry: SegmentEntry,
     /// The bytes of an embedded segment.
-    pub carried: Option<Bytes>,
+    pub embedded_bytes: Option<Bytes>,
 }
 
 /// Location of a segment.
@@ -64,7 +64,7 @@ pub fn embedding_add(entry: &SegmentEntry) -> Option<FactId> {
 }
 
 impl Catalog {
-    /// Announces segments. Another attempt must use the same id. No attempt starts after `last`, because the sweeper
+    /// Announces segments. Another try must use the same id. No try starts after `last`, because the sweeper
     /// may delete segments whose upload started long ago. Returns the entries with their locations.
     pub async fn add(
         &self,
@@ -75,12 +75,12 @@ impl Catalog {
         last: Monotonic,
     ) -> Result<Vec<SegmentEntry>, CatalogError> {
         let mut given = Vec::with_capacity(segments.len());
-        for NewSegment { entry, carried } in segments {
-            let fits = carried.as_ref().is_none_or(|bytes| bytes.len() as u64 == entry.object_bytes);
+        for NewSegment { entry, embedded_bytes } in segments {
+            let fits = embedded_bytes.as_ref().is_none_or(|bytes| bytes.len() as u64 == entry.object_bytes);
             if entry.partition != partition || !fits {
                 return Err(CatalogError::Misplaced { id: entry.id });
             }
-            given.push((entry, carried));
+            given.push((entry, embedded_bytes));
         }
         let earlier = self.last_adds().earlier(tenant, partition, id);
         let (bytes, entries) = encode_add(id, partition, &given, &earlier);
@@ -100,8 +100,8 @@ impl Catalog {
         id: FactId,
         segment: NewSegment,
     ) -> Result<(), CatalogError> {
-        let NewSegment { entry, carried } = segment;
-        let given = [(entry.clone(), carried)];
+        let NewSegment { entry, embedded_bytes } = segment;
+        let given = [(entry.clone(), embedded_bytes)];
         // The offset depends on the number of earlier adds that the fact names. If the process has forgotten them, the
         // fact's own id takes their places.
         let known = self.last_adds().earlier(tenant, entry.partition, id);

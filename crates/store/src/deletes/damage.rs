@@ -8,8 +8,8 @@ use super::document::{DeleteReport, LogEntry, MAX_BYTES, NewDelete, RemovedRows,
 use super::known::Part;
 use super::{DeleteRequest, Deletes, key, log_key, part_of};
 use crate::key::Key;
+use crate::listing::ObjectError;
 use crate::store::{ListedObject, Store};
-use crate::survey::CareError;
 
 /// Query of the empty request that takes the place of a lost one.
 const LOST_QUERY: &str = r#"{delete_request="lost"}"#;
@@ -42,7 +42,7 @@ impl DeleteDocument {
         }
     }
 
-    pub(crate) fn key(self, tenant: &TenantId) -> Result<Key, CareError> {
+    pub(crate) fn key(self, tenant: &TenantId) -> Result<Key, ObjectError> {
         match self {
             Self::Request(id) => key(tenant, id, Part::Request),
             Self::LogEntry(number) => log_key(tenant, number),
@@ -70,7 +70,7 @@ pub(crate) async fn unlisted_requests(
     store: &Store,
     tenant: &TenantId,
     listed: &[ListedObject],
-) -> Result<Vec<DeleteDocument>, CareError> {
+) -> Result<Vec<DeleteDocument>, ObjectError> {
     let (mut named, mut found) = (BTreeSet::<TombstoneId>::new(), BTreeSet::new());
     for ListedObject { name, .. } in listed {
         match DeleteDocument::of_name(name) {
@@ -103,7 +103,7 @@ impl Deletes {
     /// Lets readers do without a damaged or missing document.
     ///
     /// A request becomes an empty, cancelled one, because the log and running processes still name its id.
-    pub async fn give_up(&self, tenant: &TenantId, document: DeleteDocument) -> Result<(), CareError> {
+    pub async fn give_up(&self, tenant: &TenantId, document: DeleteDocument) -> Result<(), ObjectError> {
         let key = document.key(tenant)?;
         let replacement = match document {
             DeleteDocument::Request(id) => {
@@ -116,12 +116,12 @@ impl Deletes {
                 return Ok(self.0.store.delete(&key).await?);
             }
         };
-        let bytes = replacement.map_err(|problem| CareError::Document { key: key.to_string(), problem })?;
+        let bytes = replacement.map_err(|problem| ObjectError::Document { key: key.to_string(), problem })?;
         Ok(self.0.store.put(&key, bytes.into()).await?)
     }
 
     /// Adds copied requests to the log, so that running readers find them. Returns the number of those that it lacked.
-    pub async fn complete_log(&self, tenant: &TenantId, ids: &[TombstoneId]) -> Result<u64, CareError> {
+    pub async fn complete_log(&self, tenant: &TenantId, ids: &[TombstoneId]) -> Result<u64, ObjectError> {
         let mut unnamed: BTreeMap<String, TombstoneId> = ids.iter().map(|id| (id.to_string(), *id)).collect();
         let mut number = 0;
         while let Some(entry) = self.log_entry(tenant, number).await? {

@@ -33,9 +33,9 @@ use crate::early_refresh::EarlyRefresh;
 use crate::error::{Operation, StoreError};
 use crate::filter_threads::FilterThreads;
 use crate::key::{DocumentKind, Folder, Key, parse_document_name};
+use crate::listing::{ObjectError, list};
 use crate::lru::Lru;
 use crate::store::Store;
-use crate::survey::{CareError, list};
 pub use damage::DeleteDocument;
 pub(crate) use damage::unlisted_requests;
 pub use document::{DeleteReport, NewDelete, RemovedRows};
@@ -95,9 +95,9 @@ pub enum DeleteStep {
 
 /// The delete requests of all tenants. Clones share what they know.
 #[derive(Clone)]
-pub struct Deletes(Arc<Inner>);
+pub struct Deletes(Arc<RequestCache>);
 
-struct Inner {
+struct RequestCache {
     store: Store,
     env: Env,
     threads: FilterThreads,
@@ -111,7 +111,7 @@ struct Slot {
     /// Locked while the store is asked.
     state: tokio::sync::Mutex<TenantState>,
     /// A copy for readers, which must not wait for that lock.
-    latest: Mutex<Latest>,
+    latest: Mutex<PublishedRequests>,
     early: EarlyRefresh,
 }
 
@@ -127,7 +127,7 @@ struct TenantState {
 }
 
 #[derive(Default, Clone)]
-struct Latest {
+struct PublishedRequests {
     requests: Arc<Vec<DeleteRequest>>,
     as_of: Option<Monotonic>,
 }
@@ -135,7 +135,13 @@ struct Latest {
 impl Deletes {
     pub fn new(store: Store, env: Env) -> Self {
         let threads = FilterThreads::new(&env);
-        Self(Arc::new(Inner { store, env, threads, tenants: Mutex::default(), filters: Mutex::default() }))
+        Self(Arc::new(RequestCache {
+            store,
+            env,
+            threads,
+            tenants: Mutex::default(),
+            filters: Mutex::default(),
+        }))
     }
 
     /// All requests of a tenant, sorted by id, as of at most `max_age` ago.
@@ -143,7 +149,7 @@ impl Deletes {
         &self,
         tenant: &TenantId,
         max_age: Duration,
-    ) -> Result<Arc<Vec<DeleteRequest>>, CareError> {
+    ) -> Result<Arc<Vec<DeleteRequest>>, ObjectError> {
         let slot = self.slot(tenant);
         self.refresh(tenant, &slot, max_age).await?;
         Ok(slot.latest().requests)
@@ -155,7 +161,7 @@ impl Deletes {
         &self,
         tenant: &TenantId,
         known_elsewhere: &[TombstoneId],
-    ) -> Result<Arc<Vec<DeleteRequest>>, CareError> {
+    ) -> Result<Arc<Vec<DeleteRequest>>, ObjectError> {
         let (slot, env) = (self.slot(tenant), &self.0.env);
         if slot.is_recent(env.clock.monotonic(), MAX_AGE) {
             slot.early.run(env, self.refresh(tenant, &slot, DELETES_LEASE)).await;
@@ -179,7 +185,12 @@ impl Deletes {
     }
 
     /// Stores a new request. This process knows it at once.
-    pub async fn create(&self, tenant: &TenantId, id: TombstoneId, new: NewDelete) -> Result<(), CareError> {
+    pub async fn create(
+        &self,
+        tenant: &TenantId,
+        id: TombstoneId,
+        new: NewDelete,
+    ) -> Result<(), ObjectError> {
         self.put(tenant, id, Part::Request, &new).await?;
         let slot = self.slot(tenant);
         let mut state = slot.state.lock().await;
@@ -190,7 +201,7 @@ impl Deletes {
     }
 
     /// Makes the rows visible again.
-    pub async fn cancel(&self, tenant: &TenantId, id: TombstoneId) -> Result<(), CareError> {
+    pub async fn cancel(&self, tenant: &TenantId, id: TombstoneId) -> Result<(), ObjectError> {
         self.mark(tenant, id, Part::Cancelled).await?;
         let slot = self.slot(tenant);
         let mut state = slot.state.lock().await;
@@ -198,13 +209,13 @@ impl Deletes {
     }
 
     /// Records that rows may be removed from now on. Returns false if the request was cancelled.
-    pub async fn start(&self, tenant: &TenantId, id: TombstoneId) -> Result<bool, CareError> {
+    pub async fn start(&self, tenant: &TenantId, id: TombstoneId) -> Result<bool, ObjectError> {
         self.mark(tenant, id, Part::Started).await?;
         Ok(!self.is_cancelled(tenant, id).await?)
     }
 
     /// Asks the store, because a listing may lag.
-    pub async fn is_cancelled(&self, tenant: &TenantId, id: TombstoneId) -> Result<bool, CareError> {
+    pub async fn is_cancelled(&self, tenant: &TenantId, id: TombstoneId) -> Result<bool, ObjectError> {
         Ok(self.0.store.find(&key(tenant, id, Part::Cancelled)?).await?.is_some())
     }
 
@@ -214,17 +225,17 @@ impl Deletes {
         tenant: &TenantId,
         id: TombstoneId,
         step: DeleteStep,
-    ) -> Result<Option<Timestamp>, CareError> {
+    ) -> Result<Option<Timestamp>, ObjectError> {
         Ok(self.0.store.find(&key(tenant, id, step.into())?).await?.map(|info| info.modified))
     }
 
     /// Records [`DeleteStep::Uploaded`].
-    pub async fn mark_uploaded(&self, tenant: &TenantId, id: TombstoneId) -> Result<(), CareError> {
+    pub async fn mark_uploaded(&self, tenant: &TenantId, id: TombstoneId) -> Result<(), ObjectError> {
         self.mark(tenant, id, Part::Uploaded).await
     }
 
     /// Records [`DeleteStep::Erased`].
-    pub async fn mark_erased(&self, tenant: &TenantId, id: TombstoneId) -> Result<(), CareError> {
+    pub async fn mark_erased(&self, tenant: &TenantId, id: TombstoneId) -> Result<(), ObjectError> {
         self.mark(tenant, id, Part::Erased).await
     }
 
@@ -235,12 +246,12 @@ impl Deletes {
         id: TombstoneId,
         segment: SegmentId,
         removed: &RemovedRows,
-    ) -> Result<(), CareError> {
+    ) -> Result<(), ObjectError> {
         self.put(tenant, id, Part::Removed(segment), removed).await
     }
 
     /// All rewrites for a request.
-    pub async fn removed(&self, tenant: &TenantId, id: TombstoneId) -> Result<Vec<RemovedRows>, CareError> {
+    pub async fn removed(&self, tenant: &TenantId, id: TombstoneId) -> Result<Vec<RemovedRows>, ObjectError> {
         let mut all = Vec::new();
         for object in list(&self.0.store, &Folder::documents(tenant, DocumentKind::Deletes)).await? {
             if let Some((of, part @ Part::Removed(_))) = part_of(&object.name)
@@ -258,7 +269,7 @@ impl Deletes {
         tenant: &TenantId,
         id: TombstoneId,
         report: &DeleteReport,
-    ) -> Result<(), CareError> {
+    ) -> Result<(), ObjectError> {
         self.put(tenant, id, Part::Report, report).await?;
         self.learn_mark(tenant, id, Part::Report).await;
         Ok(())
@@ -269,15 +280,15 @@ impl Deletes {
         &self,
         tenant: &TenantId,
         id: TombstoneId,
-    ) -> Result<Option<DeleteReport>, CareError> {
+    ) -> Result<Option<DeleteReport>, ObjectError> {
         match self.get(tenant, id, Part::Report).await {
             Ok(report) => Ok(Some(report)),
-            Err(CareError::Store(error)) if error.is_missing() => Ok(None),
+            Err(ObjectError::Store(error)) if error.is_missing() => Ok(None),
             Err(error) => Err(error),
         }
     }
 
-    async fn mark(&self, tenant: &TenantId, id: TombstoneId, part: Part) -> Result<(), CareError> {
+    async fn mark(&self, tenant: &TenantId, id: TombstoneId, part: Part) -> Result<(), ObjectError> {
         self.put(tenant, id, part, &document::Mark::at(self.0.env.clock.now())).await?;
         self.learn_mark(tenant, id, part).await;
         Ok(())
@@ -292,7 +303,12 @@ impl Deletes {
 
     /// # Cancel safety
     /// A dropped refresh keeps the requests that it has read, for the next one.
-    async fn refresh(&self, tenant: &TenantId, slot: &Arc<Slot>, max_age: Duration) -> Result<(), CareError> {
+    async fn refresh(
+        &self,
+        tenant: &TenantId,
+        slot: &Arc<Slot>,
+        max_age: Duration,
+    ) -> Result<(), ObjectError> {
         // Taken before the lock: a refresh that another task starts meanwhile is recent enough.
         let asked = self.0.env.clock.monotonic();
         if slot.is_recent(asked, max_age) {
@@ -316,11 +332,11 @@ impl Deletes {
     }
 
     /// Reads the new entries of the log.
-    async fn read_log(&self, tenant: &TenantId, state: &mut TenantState) -> Result<(), CareError> {
+    async fn read_log(&self, tenant: &TenantId, state: &mut TenantState) -> Result<(), ObjectError> {
         while let Some(LogEntry { id, is_cancelled }) = self.log_entry(tenant, state.next).await? {
             if let Ok(id) = id.parse() {
                 self.read(tenant, id, state).await.map_err(|error| match error {
-                    CareError::Store(error) if error.is_missing() => damaged(error.key(), "it is missing"),
+                    ObjectError::Store(error) if error.is_missing() => damaged(error.key(), "it is missing"),
                     error => error,
                 })?;
                 if is_cancelled {
@@ -337,11 +353,11 @@ impl Deletes {
         tenant: &TenantId,
         state: &mut TenantState,
         entry: &LogEntry,
-    ) -> Result<(), CareError> {
+    ) -> Result<(), ObjectError> {
         for _ in 0..MAX_LOG_TRIES {
             self.read_log(tenant, state).await?;
             let key = log_key(tenant, state.next)?;
-            let problem = |problem| CareError::Document { key: key.to_string(), problem };
+            let problem = |problem| ObjectError::Document { key: key.to_string(), problem };
             self.0.store.put(&key, encode(entry).map_err(problem)?.into()).await?;
             // Another process may have written the same number.
             if self.log_entry(tenant, state.next).await?.as_ref() == Some(entry) {
@@ -350,18 +366,18 @@ impl Deletes {
             }
         }
         let problem = "other processes write it all the time".to_owned();
-        Err(CareError::Document { key: log_key(tenant, state.next)?.to_string(), problem })
+        Err(ObjectError::Document { key: log_key(tenant, state.next)?.to_string(), problem })
     }
 
-    async fn log_entry(&self, tenant: &TenantId, number: u64) -> Result<Option<LogEntry>, CareError> {
+    async fn log_entry(&self, tenant: &TenantId, number: u64) -> Result<Option<LogEntry>, ObjectError> {
         match self.get_document(&log_key(tenant, number)?).await {
             Ok(entry) => Ok(Some(entry)),
-            Err(CareError::Store(error)) if error.is_missing() => Ok(None),
+            Err(ObjectError::Store(error)) if error.is_missing() => Ok(None),
             Err(error) => Err(error),
         }
     }
 
-    async fn list(&self, tenant: &TenantId, state: &mut TenantState) -> Result<(), CareError> {
+    async fn list(&self, tenant: &TenantId, state: &mut TenantState) -> Result<(), ObjectError> {
         for object in list(&self.0.store, &Folder::documents(tenant, DocumentKind::Deletes)).await? {
             match part_of(&object.name) {
                 Some((id, Part::Request)) if !state.known.has(id) => self.read(tenant, id, state).await?,
@@ -377,7 +393,7 @@ impl Deletes {
         tenant: &TenantId,
         id: TombstoneId,
         state: &mut TenantState,
-    ) -> Result<(), CareError> {
+    ) -> Result<(), ObjectError> {
         if !state.known.has(id) {
             state.known.add_request(id, self.get(tenant, id, Part::Request).await?);
         }
@@ -389,11 +405,11 @@ impl Deletes {
         tenant: &TenantId,
         id: TombstoneId,
         part: Part,
-    ) -> Result<T, CareError> {
+    ) -> Result<T, ObjectError> {
         self.get_document(&key(tenant, id, part)?).await
     }
 
-    async fn get_document<T: serde::de::DeserializeOwned>(&self, key: &Key) -> Result<T, CareError> {
+    async fn get_document<T: serde::de::DeserializeOwned>(&self, key: &Key) -> Result<T, ObjectError> {
         let bytes = self.0.store.get(key, document::MAX_BYTES).await?;
         decode(&bytes).map_err(|problem| damaged(key.as_str(), &problem))
     }
@@ -404,15 +420,15 @@ impl Deletes {
         id: TombstoneId,
         part: Part,
         document: &impl serde::Serialize,
-    ) -> Result<(), CareError> {
+    ) -> Result<(), ObjectError> {
         let key = key(tenant, id, part)?;
-        let problem = |problem| CareError::Document { key: key.to_string(), problem };
+        let problem = |problem| ObjectError::Document { key: key.to_string(), problem };
         let bytes = encode(document).map_err(problem)?;
         Ok(self.0.store.put(&key, bytes.into()).await?)
     }
 
     fn slot(&self, tenant: &TenantId) -> Arc<Slot> {
-        self.0.tenants.lock().used(tenant)
+        self.0.tenants.lock().get_or_create(tenant)
     }
 
     /// The state and its copy for readers both have the queries.
@@ -423,7 +439,7 @@ impl Deletes {
 }
 
 impl Slot {
-    fn latest(&self) -> Latest {
+    fn latest(&self) -> PublishedRequests {
         self.latest.lock().clone()
     }
 
@@ -432,22 +448,22 @@ impl Slot {
     }
 
     fn publish(&self, state: &TenantState) {
-        let latest = Latest { requests: Arc::new(state.known.requests()), as_of: state.as_of };
+        let latest = PublishedRequests { requests: Arc::new(state.known.requests()), as_of: state.as_of };
         *self.latest.lock() = latest;
     }
 }
 
-fn damaged(key: &str, problem: &str) -> CareError {
-    CareError::Document { key: key.to_owned(), problem: format!("{problem}; run `larchctl repair`") }
+fn damaged(key: &str, problem: &str) -> ObjectError {
+    ObjectError::Document { key: key.to_owned(), problem: format!("{problem}; run `larchctl repair`") }
 }
 
-fn key(tenant: &TenantId, id: TombstoneId, part: Part) -> Result<Key, CareError> {
+fn key(tenant: &TenantId, id: TombstoneId, part: Part) -> Result<Key, ObjectError> {
     let parts = [id.to_string(), part.to_string()];
-    Key::document(tenant, DocumentKind::Deletes, &[&parts[0], &parts[1]]).map_err(CareError::Name)
+    Key::document(tenant, DocumentKind::Deletes, &[&parts[0], &parts[1]]).map_err(ObjectError::Name)
 }
 
-fn log_key(tenant: &TenantId, number: u64) -> Result<Key, CareError> {
-    Key::document(tenant, DocumentKind::Deletes, &["log", &number.to_string()]).map_err(CareError::Name)
+fn log_key(tenant: &TenantId, number: u64) -> Result<Key, ObjectError> {
+    Key::document(tenant, DocumentKind::Deletes, &["log", &number.to_string()]).map_err(ObjectError::Name)
 }
 
 fn part_of(name: &str) -> Option<(TombstoneId, Part)> {

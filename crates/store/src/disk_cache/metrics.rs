@@ -30,9 +30,9 @@ impl CacheMetrics {
         self.writes.with(["written"]).add(entries);
     }
 
-    /// Rewritten, because they were in use when their file was evicted.
-    pub(super) fn carried(&self, entries: u64) {
-        self.writes.with(["carried"]).add(entries);
+    /// Copied forward, because they were in use when their file was evicted.
+    pub(super) fn copied_forward(&self, entries: u64) {
+        self.writes.with(["copied_forward"]).add(entries);
     }
 
     /// Dropped, because the queue or the disk was full, or the disk failed.
@@ -71,7 +71,7 @@ const DAMAGED: Spec<0> = Spec {
 };
 const WRITES: Spec<1> = Spec {
     name: "larch_segment_disk_cache_writes_total",
-    help: "Footers and pages for the on-disk segment cache: written, kept during an eviction (carried), or dropped.",
+    help: "Footers and pages for the on-disk segment cache: written, kept during an eviction (copied_forward), or dropped.",
     labels: ["result"],
 };
 const FAILURES: Spec<1> = Spec {

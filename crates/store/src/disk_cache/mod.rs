@@ -9,11 +9,11 @@
 //! to be rewritten to evict a part of it. A slab is written sequentially, deleted as a whole, and ends with a table, so
 //! that a start reads one table per slab.
 //!
-//! Eviction removes the oldest slab, and rewrites the entries that were used since they were written, up to half of the
-//! slab. So it approximates LRU and at most doubles the writes.
+//! Eviction removes the oldest slab, and copies forward the entries that were used since they were written, up to half
+//! of the slab. So it approximates LRU and at most doubles the writes.
 //!
-//! A slab is also evicted when it is a day old, and then all of its used entries are rewritten. An unused entry therefore
-//! leaves the disk within [`MAX_UNUSED_CACHE_AGE`]. Delete requests rely on this.
+//! A slab is also evicted when it is a day old, and then all of its used entries are copied forward. An unused entry
+//! therefore leaves the disk within [`MAX_UNUSED_CACHE_AGE`]. Delete requests rely on this.
 //!
 //! Footers are cached on first use, because there are few and every plan needs them. Other ranges are cached on second
 //! use. Otherwise a single query over everything would evict the data that is used daily.
@@ -47,7 +47,7 @@ use crate::settings::DiskCacheSettings;
 use entry::EntryKey;
 use index::Index;
 use metrics::CacheMetrics;
-use state::{Bounds, Shared};
+use state::{Bounds, OpenCache};
 use writer::Writer;
 
 pub use error::OpenCacheError;
@@ -58,7 +58,7 @@ pub(crate) struct DiskCache {
     env: Env,
     bounds: Bounds,
     metrics: CacheMetrics,
-    opened: Arc<OnceLock<Arc<Shared>>>,
+    opened: Arc<OnceLock<Arc<OpenCache>>>,
 }
 
 /// When to cache a range.
@@ -71,7 +71,7 @@ pub(crate) enum Admission {
 
 impl DiskCache {
     pub(crate) fn new(env: Env, settings: &DiskCacheSettings, registry: &Registry) -> Self {
-        let opened: Arc<OnceLock<Arc<Shared>>> = Arc::default();
+        let opened: Arc<OnceLock<Arc<OpenCache>>> = Arc::default();
         let gauge = |value: fn(&Index) -> u64| {
             let opened = Arc::clone(&opened);
             move || opened.get().map_or(0, |shared| value(&shared.state.lock().index))
@@ -83,7 +83,7 @@ impl DiskCache {
     /// Opens the directory with its existing entries. A task in the scope writes to it, and writes the queue before it
     /// ends.
     pub(crate) async fn open(&self, dir: Arc<dyn Dir>, scope: &Scope) -> Result<(), OpenCacheError> {
-        let shared = Arc::new(Shared::new(self.bounds, self.env.clone(), self.metrics.clone(), dir));
+        let shared = Arc::new(OpenCache::new(self.bounds, self.env.clone(), self.metrics.clone(), dir));
         let begin = Arc::clone(&shared);
         let begun = self.env.compute(move || begin_in(begin)).await;
         let (lock, writer) = begun.map_err(|_| OpenCacheError::Stopped)??;
@@ -146,7 +146,7 @@ impl DiskCache {
 
 type LockedWriter = (Box<dyn DirLock>, Writer);
 
-fn begin_in(shared: Arc<Shared>) -> Result<LockedWriter, OpenCacheError> {
+fn begin_in(shared: Arc<OpenCache>) -> Result<LockedWriter, OpenCacheError> {
     let lock = shared.dir.lock().map_err(OpenCacheError::Lock)?;
     let writer = Writer::begin(shared).map_err(OpenCacheError::Read)?;
     Ok((lock, writer))

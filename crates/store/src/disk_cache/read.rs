@@ -13,7 +13,7 @@ use tracing::warn;
 use super::entry::{EntryKey, check_range};
 use super::index::Place;
 use super::slab::slab_name;
-use super::state::{PAUSE, Shared};
+use super::state::{OpenCache, PAUSE};
 
 /// Timeout. A slower disk is slower than any store.
 const DEADLINE: Duration = Duration::from_secs(10);
@@ -27,7 +27,7 @@ struct CachedRange {
 }
 
 enum Outcome {
-    Right(Bytes),
+    Intact(Bytes),
     /// The entry is damaged, or its file is missing.
     Damaged,
     Failed(io::Error),
@@ -35,7 +35,7 @@ enum Outcome {
 
 /// Reads all valid entries of a request.
 pub(super) async fn read(
-    shared: &Arc<Shared>,
+    shared: &Arc<OpenCache>,
     tenant: &TenantId,
     segment: SegmentId,
     ranges: &[Range<u64>],
@@ -58,19 +58,19 @@ pub(super) async fn read(
     };
     match tokio::time::timeout(DEADLINE, reading).await {
         Ok(Some(outcomes)) => {
-            for (position, bytes) in judge(shared, outcomes) {
+            for (position, bytes) in keep_valid(shared, outcomes) {
                 found[position] = Some(bytes);
             }
         }
         // The process stops, or the task panicked and the runtime has logged it.
         Ok(None) => {}
-        Err(_) => leave_alone(shared, &io::ErrorKind::TimedOut.into()),
+        Err(_) => pause(shared, &io::ErrorKind::TimedOut.into()),
     }
     found
 }
 
 fn look_up(
-    shared: &Shared,
+    shared: &OpenCache,
     tenant: &TenantId,
     segment: SegmentId,
     ranges: &[Range<u64>],
@@ -128,7 +128,7 @@ fn read_one(file: &dyn DirFile, place: Place, key: &EntryKey<'_>) -> Outcome {
         Err(error) => return outcome_of(&error),
     }
     match check_range(&entry, key) {
-        Some(inside) => Outcome::Right(Bytes::from(entry).slice(inside)),
+        Some(inside) => Outcome::Intact(Bytes::from(entry).slice(inside)),
         None => Outcome::Damaged,
     }
 }
@@ -141,13 +141,13 @@ fn outcome_of(error: &io::Error) -> Outcome {
 }
 
 /// Keeps valid entries and removes the others from the index.
-fn judge(shared: &Shared, outcomes: Vec<(CachedRange, Outcome)>) -> Vec<(usize, Bytes)> {
+fn keep_valid(shared: &OpenCache, outcomes: Vec<(CachedRange, Outcome)>) -> Vec<(usize, Bytes)> {
     let mut right = Vec::with_capacity(outcomes.len());
     let mut failure = None;
     let mut state = shared.state.lock();
     for (known, outcome) in outcomes {
         match outcome {
-            Outcome::Right(bytes) => right.push((known.position, bytes)),
+            Outcome::Intact(bytes) => right.push((known.position, bytes)),
             // The file was evicted, so the index no longer contains it.
             Outcome::Damaged => {
                 if state.index.remove_at(known.digest, known.place) {
@@ -160,18 +160,18 @@ fn judge(shared: &Shared, outcomes: Vec<(CachedRange, Outcome)>) -> Vec<(usize, 
             }
         }
     }
-    let is_said = failure.is_none() && !right.is_empty() && state.reads.works();
+    let has_recovered = failure.is_none() && !right.is_empty() && state.reads.works();
     drop(state);
-    if is_said {
+    if has_recovered {
         tracing::info!("the segment cache on disk is read again");
     }
     if let Some(error) = failure {
-        leave_alone(shared, &error);
+        pause(shared, &error);
     }
     right
 }
 
-fn leave_alone(shared: &Shared, error: &io::Error) {
+fn pause(shared: &OpenCache, error: &io::Error) {
     shared.metrics.read_failed();
     let now = shared.env.clock.monotonic();
     if shared.state.lock().reads.turn_off(now) {

@@ -120,7 +120,7 @@ pub(super) fn find_entries(file: &dyn DirFile, number: u32, most_rows: u64) -> i
     }
     match read_table(file, size, most_rows)? {
         Some(rows) => Ok(SlabContent { rows, is_damaged: false }),
-        None => go_through(file, size, most_rows),
+        None => scan_entries(file, size, most_rows),
     }
 }
 
@@ -155,7 +155,7 @@ fn read_table(file: &dyn DirFile, size: u64, most_rows: u64) -> io::Result<Optio
 }
 
 /// Reads entry by entry, up to the first invalid one.
-fn go_through(file: &dyn DirFile, size: u64, most_rows: u64) -> io::Result<SlabContent> {
+fn scan_entries(file: &dyn DirFile, size: u64, most_rows: u64) -> io::Result<SlabContent> {
     let mut found = SlabContent::default();
     let mut at = HEADER_BYTES;
     while at < size && (found.rows.len() as u64) < most_rows {

@@ -38,7 +38,7 @@ pub(super) struct Bounds {
     pub(super) slab_bytes: u64,
 }
 
-pub(super) struct Shared {
+pub(super) struct OpenCache {
     pub(super) env: Env,
     pub(super) bounds: Bounds,
     pub(super) metrics: CacheMetrics,
@@ -47,10 +47,10 @@ pub(super) struct Shared {
     pub(super) wake: Notify,
     pub(super) reads: Arc<Semaphore>,
     /// Locked for short times, never during IO.
-    pub(super) state: Mutex<State>,
+    pub(super) state: Mutex<CacheTables>,
 }
 
-pub(super) struct State {
+pub(super) struct CacheTables {
     pub(super) index: Index,
     seen: RecentRanges,
     waiting: VecDeque<Job>,
@@ -85,7 +85,7 @@ pub(super) struct OwnedKey {
 pub(super) struct Switch {
     off_until: Option<Monotonic>,
     /// A disk error was logged, and the disk has not worked since.
-    is_said: bool,
+    is_logged: bool,
 }
 
 impl Bounds {
@@ -102,9 +102,9 @@ impl Bounds {
     }
 }
 
-impl Shared {
+impl OpenCache {
     pub(super) fn new(bounds: Bounds, env: Env, metrics: CacheMetrics, dir: Arc<dyn Dir>) -> Self {
-        let state = State {
+        let state = CacheTables {
             index: Index::default(),
             seen: RecentRanges::new(),
             waiting: VecDeque::new(),
@@ -135,7 +135,7 @@ impl Shared {
     }
 }
 
-impl State {
+impl CacheTables {
     /// Whether the writer has new work.
     pub(super) fn offer(
         &mut self,
@@ -195,15 +195,15 @@ impl State {
         while taken < bytes
             && let Some(job) = self.waiting.pop_front()
         {
-            taken += job.takes();
+            taken += job.queued_bytes();
             jobs.push(job);
         }
         self.waiting_bytes = self.waiting_bytes.saturating_sub(taken);
         jobs
     }
 
-    /// A ticket for rewriting an entry. `None` if it is queued anyway.
-    pub(super) fn carry(&mut self, digest: u128) -> Option<u64> {
+    /// A ticket for copying an entry forward. `None` if it is queued anyway.
+    pub(super) fn ticket_to_copy_forward(&mut self, digest: u128) -> Option<u64> {
         if self.index.has(digest) || self.pending.contains_key(&digest) {
             return None;
         }
@@ -237,7 +237,7 @@ impl State {
 
     /// Whether the queue is empty and no job is running.
     #[cfg(test)]
-    pub(super) fn is_idle(&self) -> bool {
+    pub(super) fn is_drained(&self) -> bool {
         self.waiting.is_empty() && self.pending.is_empty()
     }
 
@@ -248,7 +248,7 @@ impl State {
 }
 
 impl Job {
-    fn takes(&self) -> u64 {
+    fn queued_bytes(&self) -> u64 {
         match self {
             Self::Keep { bytes, .. } => JOB_BYTES + bytes.len() as u64,
             Self::Remove { .. } => JOB_BYTES,
@@ -276,12 +276,12 @@ impl Switch {
     /// Returns whether to log it.
     pub(super) fn turn_off(&mut self, now: Monotonic) -> bool {
         self.off_until = Some(now.plus(PAUSE));
-        !std::mem::replace(&mut self.is_said, true)
+        !std::mem::replace(&mut self.is_logged, true)
     }
 
     /// Records that the disk works. Returns whether to log it.
     pub(super) fn works(&mut self) -> bool {
         self.off_until = None;
-        std::mem::take(&mut self.is_said)
+        std::mem::take(&mut self.is_logged)
     }
 }

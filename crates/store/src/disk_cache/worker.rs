@@ -9,7 +9,7 @@ use larch_runtime::Scope;
 use larch_wal::DirLock;
 use tracing::{info, warn};
 
-use super::state::{Job, PAUSE, Shared};
+use super::state::{Job, OpenCache, PAUSE};
 use super::writer::Writer;
 
 /// Size of one write, which limits how long a stop takes.
@@ -22,7 +22,7 @@ const LAST_WRITES: Duration = Duration::from_secs(2);
 const CHECK_EVERY: Duration = Duration::from_mins(1);
 
 /// Runs until the scope ends. The directory is unlocked when the task has ended.
-pub(super) async fn run(shared: Arc<Shared>, mut writer: Writer, lock: Box<dyn DirLock>, scope: Scope) {
+pub(super) async fn run(shared: Arc<OpenCache>, mut writer: Writer, lock: Box<dyn DirLock>, scope: Scope) {
     let mut stop_at = None;
     loop {
         let now = shared.env.clock.monotonic();
@@ -51,7 +51,7 @@ pub(super) async fn run(shared: Arc<Shared>, mut writer: Writer, lock: Box<dyn D
 }
 
 /// `None` if the process ends.
-async fn write(shared: &Arc<Shared>, mut writer: Writer, jobs: Vec<Job>) -> Option<Writer> {
+async fn write(shared: &Arc<OpenCache>, mut writer: Writer, jobs: Vec<Job>) -> Option<Writer> {
     let work = move || {
         let written = writer.write(jobs);
         (writer, written)
@@ -63,7 +63,7 @@ async fn write(shared: &Arc<Shared>, mut writer: Writer, jobs: Vec<Job>) -> Opti
             }
             Some(writer)
         }
-        Ok((writer, Err(error))) => leave_alone(shared, writer, error).await,
+        Ok((writer, Err(error))) => pause(shared, writer, error).await,
         Err(error) => match error.try_into_panic() {
             // Fails the scope, like any panic.
             Ok(panic) => std::panic::resume_unwind(panic),
@@ -72,23 +72,23 @@ async fn write(shared: &Arc<Shared>, mut writer: Writer, jobs: Vec<Job>) -> Opti
     }
 }
 
-async fn leave_alone(shared: &Arc<Shared>, mut writer: Writer, error: io::Error) -> Option<Writer> {
+async fn pause(shared: &Arc<OpenCache>, mut writer: Writer, error: io::Error) -> Option<Writer> {
     shared.metrics.write_failed();
     let now = shared.env.clock.monotonic();
-    let is_news = {
+    let is_first_failure = {
         let mut state = shared.state.lock();
         state.drop_waiting();
         state.writes.turn_off(now)
     };
-    if is_news {
+    if is_first_failure {
         warn!(%error, pause_s = PAUSE.as_secs(), "cannot write the segment cache on disk; pausing");
     }
     let is_full = matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);
     let clean_up = move || {
-        writer.give_up_slab();
+        writer.abandon_slab();
         if is_full {
             // If this fails too, the next pause ends the same way.
-            drop(writer.give_room());
+            drop(writer.free_space());
         }
         writer
     };

@@ -12,7 +12,7 @@ use super::slab::{
     HEADER_BYTES, ROW_BYTES, Row, SlabContent, TRAILER_BYTES, encode_header, encode_table, find_entries,
     number_at, number_of, slab_name,
 };
-use super::state::{Job, Shared};
+use super::state::{Job, OpenCache};
 
 /// Size of an append.
 const BUFFER_BYTES: usize = 1 << 20;
@@ -24,14 +24,14 @@ const NEW_SLAB_BYTES: u64 = 16 << 10;
 const MAX_SLABS: usize = 4096;
 
 pub(super) struct Writer {
-    shared: Arc<Shared>,
-    active: Option<Active>,
+    shared: Arc<OpenCache>,
+    active: Option<ActiveSlab>,
     /// Lowest number for the next file.
     next: u32,
 }
 
 /// The newest file, which is appended to.
-struct Active {
+struct ActiveSlab {
     file: Box<dyn DirFile>,
     /// Size of header and entries, including buffered ones.
     bytes: u64,
@@ -47,16 +47,16 @@ enum Origin {
         ticket: u64,
     },
     /// Moved from an evicted file.
-    Carried {
+    CopiedForward {
         ticket: u64,
     },
     /// Records the removal of a range.
-    Crossed,
+    Removal,
 }
 
 impl Writer {
     /// Reads the existing files. Ignores files with other names.
-    pub(super) fn begin(shared: Arc<Shared>) -> io::Result<Self> {
+    pub(super) fn begin(shared: Arc<OpenCache>) -> io::Result<Self> {
         let mut numbers: Vec<u32> = shared.dir.list()?.iter().filter_map(number_of).collect();
         numbers.sort_unstable();
         let mut writer = Self { shared, active: None, next: 0 };
@@ -72,7 +72,7 @@ impl Writer {
     /// Adds a file of an earlier process. Useless files are deleted.
     fn take_over(&mut self, number: u32) -> io::Result<()> {
         let name = slab_name(number);
-        let is_damaged = match self.look_into(number) {
+        let is_damaged = match self.read_slab(number) {
             Ok((size, found)) if !found.rows.is_empty() => {
                 let mut state = self.shared.state.lock();
                 state.index.add_slab(number, size);
@@ -98,7 +98,7 @@ impl Writer {
         Ok(())
     }
 
-    fn look_into(&self, number: u32) -> io::Result<(u64, SlabContent)> {
+    fn read_slab(&self, number: u32) -> io::Result<(u64, SlabContent)> {
         let file = self.shared.dir.open(&slab_name(number))?;
         Ok((file.size()?, find_entries(&*file, number, self.shared.bounds.entries)?))
     }
@@ -112,7 +112,7 @@ impl Writer {
         self.flush()
     }
 
-    /// Evicts the files that are too old, and rewrites their used entries.
+    /// Evicts the files that are too old, and copies their used entries forward.
     fn expire(&mut self) -> io::Result<()> {
         while self.shared.has_expired_slab() {
             let Some(evicted) = self.take_oldest(false)? else { break };
@@ -123,8 +123,8 @@ impl Writer {
                 self.next = 0;
             }
             for (digest, entry) in used {
-                let Some(ticket) = self.shared.state.lock().carry(digest) else { continue };
-                self.append(digest, &entry, Origin::Carried { ticket })?;
+                let Some(ticket) = self.shared.state.lock().ticket_to_copy_forward(digest) else { continue };
+                self.append(digest, &entry, Origin::CopiedForward { ticket })?;
             }
         }
         Ok(())
@@ -145,37 +145,37 @@ impl Writer {
             Job::Remove { digest, range } => {
                 let Some(key) = range.key() else { return Ok(()) };
                 encode_removed(&mut entry, &key);
-                (*digest, Origin::Crossed)
+                (*digest, Origin::Removal)
             }
         };
         self.make_room(entry.len() as u64 + ROW_BYTES)?;
         self.append(digest, &entry, origin)
     }
 
-    /// Evicts the oldest files until there is space, and rewrites their used entries.
+    /// Evicts the oldest files until there is space, and copies their used entries forward.
     fn make_room(&mut self, bytes: u64) -> io::Result<()> {
-        let mut carried = Vec::new();
+        let mut copied = Vec::new();
         let mut needed = bytes;
-        while self.is_over(needed, carried.len()) {
+        while self.is_over(needed, copied.len()) {
             let Some(evicted) = self.take_oldest(true)? else { break };
             for (digest, entry) in self.read_used(&evicted) {
-                let Some(ticket) = self.shared.state.lock().carry(digest) else { continue };
+                let Some(ticket) = self.shared.state.lock().ticket_to_copy_forward(digest) else { continue };
                 needed += entry.len() as u64 + ROW_BYTES;
-                carried.push((digest, entry, ticket));
+                copied.push((digest, entry, ticket));
             }
             self.shared.dir.remove(&slab_name(evicted.number))?;
         }
-        for (digest, entry, ticket) in carried {
-            self.append(digest, &entry, Origin::Carried { ticket })?;
+        for (digest, entry, ticket) in copied {
+            self.append(digest, &entry, Origin::CopiedForward { ticket })?;
         }
         Ok(())
     }
 
-    fn is_over(&self, needed: u64, carried: usize) -> bool {
+    fn is_over(&self, needed: u64, copied: usize) -> bool {
         let buffered = self.active.as_ref().map_or(0, |active| active.unpublished.len());
         let bounds = &self.shared.bounds;
         let state = self.shared.state.lock();
-        let entries = state.index.entries() + (buffered + carried) as u64 + u64::from(needed > 0);
+        let entries = state.index.entries() + (buffered + copied) as u64 + u64::from(needed > 0);
         state.index.bytes() + needed + NEW_SLAB_BYTES > bounds.bytes
             || entries > bounds.entries
             || state.index.slabs() >= MAX_SLABS
@@ -229,7 +229,7 @@ impl Writer {
             none => none.insert(begin_slab(&self.shared, &mut self.next)?),
         };
         // Slabs are far below 4 GiB.
-        let length = if matches!(origin, Origin::Crossed) { 0 } else { bytes as u32 };
+        let length = if matches!(origin, Origin::Removal) { 0 } else { bytes as u32 };
         let row = Row { digest, offset: active.bytes as u32, bytes: length };
         active.bytes += bytes;
         active.buffer.extend_from_slice(entry);
@@ -246,27 +246,29 @@ impl Writer {
         }
         active.file.append(&active.buffer)?;
         active.buffer.clear();
-        let (mut state, mut written, mut carried) = (self.shared.state.lock(), 0, 0);
+        let (mut state, mut written, mut copied) = (self.shared.state.lock(), 0, 0);
         for (row, origin) in active.unpublished.drain(..) {
-            let is_to_be_read = match origin {
-                Origin::Offered { ticket } | Origin::Carried { ticket } => state.end(row.digest, ticket),
-                Origin::Crossed => false,
+            let is_readable = match origin {
+                Origin::Offered { ticket } | Origin::CopiedForward { ticket } => {
+                    state.end(row.digest, ticket)
+                }
+                Origin::Removal => false,
             };
             match origin {
                 // The table does not contain it, so the next process does not find it either.
-                Origin::Offered { .. } | Origin::Carried { .. } if !is_to_be_read => continue,
+                Origin::Offered { .. } | Origin::CopiedForward { .. } if !is_readable => continue,
                 Origin::Offered { .. } => written += 1,
-                Origin::Carried { .. } => carried += 1,
-                Origin::Crossed => {}
+                Origin::CopiedForward { .. } => copied += 1,
+                Origin::Removal => {}
             }
-            if is_to_be_read {
+            if is_readable {
                 state.index.put(row);
             }
             active.rows.push(row);
         }
         drop(state);
         self.shared.metrics.written(written);
-        self.shared.metrics.carried(carried);
+        self.shared.metrics.copied_forward(copied);
         Ok(())
     }
 
@@ -278,12 +280,12 @@ impl Writer {
     }
 
     /// Closes the file after an error, because the end of its content is unknown.
-    pub(super) fn give_up_slab(&mut self) {
+    pub(super) fn abandon_slab(&mut self) {
         self.active = None;
     }
 
     /// Frees space on a full disk for others.
-    pub(super) fn give_room(&mut self) -> io::Result<()> {
+    pub(super) fn free_space(&mut self) -> io::Result<()> {
         let evicted = self.shared.state.lock().index.take_oldest(true);
         let Some(evicted) = evicted else { return Ok(()) };
         self.shared.metrics.evicted.add(evicted.unused + evicted.used.len() as u64);
@@ -291,13 +293,13 @@ impl Writer {
     }
 }
 
-fn begin_slab(shared: &Shared, next: &mut u32) -> io::Result<Active> {
+fn begin_slab(shared: &OpenCache, next: &mut u32) -> io::Result<ActiveSlab> {
     let number = number_at(shared.env.clock.now()).max(*next);
     // The file may exist even if its creation failed.
     *next = number.checked_add(1).ok_or_else(|| io::Error::other("file numbers are used up"))?;
     let file = shared.dir.create(&slab_name(number))?;
     shared.state.lock().index.add_slab(number, HEADER_BYTES + TRAILER_BYTES);
-    Ok(Active {
+    Ok(ActiveSlab {
         file,
         bytes: HEADER_BYTES,
         rows: Vec::new(),

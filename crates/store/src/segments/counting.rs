@@ -5,7 +5,7 @@
 //! if the chunk lies in a single cell and its bytes contain only lines.
 
 mod parts;
-mod settle;
+mod resolve;
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -26,7 +26,7 @@ const LEVEL_LABEL: &str = "detected_level";
 #[derive(Debug)]
 pub struct SegmentCounter {
     cells: CellGrid,
-    matter: CountedLabels,
+    counted: CountedLabels,
     by_level: bool,
     levels: Levels,
     sources: Vec<HistogramSource>,
@@ -53,14 +53,14 @@ struct FromSegment<'a> {
     minutes: Option<Vec<MinuteCount>>,
     /// Indexes of the segment's levels in the response, if levels matter.
     levels: Option<&'a [Option<u32>]>,
-    chunks: &'a [ChunkFacts],
+    chunks: &'a [ChunkMetadata],
 }
 
 /// Metadata in the rows of a chunk.
 #[derive(Debug, Clone, Copy)]
-struct ChunkFacts {
+struct ChunkMetadata {
     /// No relevant label, so counts can replace the rows.
-    may_stand: bool,
+    is_countable: bool,
     /// None at all, so the raw bytes are those of the lines.
     has_none: bool,
 }
@@ -100,12 +100,12 @@ impl SegmentCounter {
     pub fn new(
         (start, end): (Timestamp, Timestamp),
         minutes_per_cell: NonZeroU32,
-        matter: CountedLabels,
+        counted: CountedLabels,
     ) -> Self {
         Self {
             cells: CellGrid::new(start, end, minutes_per_cell),
-            by_level: matter.has(LEVEL_LABEL),
-            matter,
+            by_level: counted.has(LEVEL_LABEL),
+            counted,
             levels: Levels::default(),
             sources: Vec::new(),
             places: HashMap::new(),
@@ -135,8 +135,9 @@ impl SegmentCounter {
         // Cannot exceed the range of the type.
         let source = self.sources.len() as u32;
         self.sources.push(HistogramSource { uploader: entry.uploader, segment: Some(entry.id) });
-        let chunks: Vec<ChunkFacts> =
-            (0..segment.chunks().len() as u32).map(|chunk| facts(segment, chunk, &self.matter)).collect();
+        let chunks: Vec<ChunkMetadata> = (0..segment.chunks().len() as u32)
+            .map(|chunk| chunk_metadata(segment, chunk, &self.counted))
+            .collect();
         let (mut spans_walk, mut texts_walk) = (segment.index().walk(), segment.index().walk());
         let mut spans: Vec<SeriesSpan> = Vec::new();
         let mut counted = counts.streams.into_iter().peekable();
@@ -165,14 +166,14 @@ impl SegmentCounter {
     /// Parts of the stream that may have rows in the range.
     fn add_stream(&mut self, spans: &[SeriesSpan], from: FromSegment<'_>) {
         let FromSegment { stream, source, minutes, levels, chunks } = from;
-        let no_facts = ChunkFacts { may_stand: false, has_none: false };
-        let facts_of = |span: &SeriesSpan| chunks.get(span.chunk as usize).copied().unwrap_or(no_facts);
+        let unknown = ChunkMetadata { is_countable: false, has_none: false };
+        let metadata_of = |span: &SeriesSpan| chunks.get(span.chunk as usize).copied().unwrap_or(unknown);
         for span in spans {
-            let ChunkFacts { may_stand, has_none } = facts_of(span);
-            let counts_by_itself = minutes.is_none() && may_stand && has_none && !self.by_level;
+            let ChunkMetadata { is_countable, has_none } = metadata_of(span);
+            let counts_by_itself = minutes.is_none() && is_countable && has_none && !self.by_level;
             match self.cells.of_span(span).filter(|_| counts_by_itself) {
                 Some(end) => self.counts.push(Count::of_span(span, stream, source, end)),
-                None if minutes.is_some() && may_stand => {}
+                None if minutes.is_some() && is_countable => {}
                 None => self.add_gap(stream, span),
             }
         }
@@ -213,7 +214,7 @@ impl SegmentCounter {
         let Self { cells, levels, sources, streams, mut counts, mut gaps, .. } = self;
         counts.sort_unstable_by_key(|count| (count.stream, count.end, count.source));
         gaps.sort_unstable_by_key(|gap| (gap.stream, gap.start, gap.end));
-        Parts::new(levels.texts, sources, settle::SettledCounts::new(cells, streams, counts, gaps))
+        Parts::new(levels.texts, sources, resolve::ResolvedCounts::new(cells, streams, counts, gaps))
     }
 }
 
@@ -255,12 +256,12 @@ impl CellGrid {
 }
 
 /// Counts can replace rows only if no row has relevant metadata.
-fn facts(segment: &Segment, chunk: u32, matter: &CountedLabels) -> ChunkFacts {
+fn chunk_metadata(segment: &Segment, chunk: u32, counted: &CountedLabels) -> ChunkMetadata {
     let names: Option<Vec<&str>> =
         segment.metadata_names().and_then(|names| names.of_chunk(chunk)).map(Iterator::collect);
-    let is_clear = names.as_ref().is_some_and(|names| !names.iter().any(|name| matter.has(name)));
-    ChunkFacts {
-        may_stand: is_clear || *matter == CountedLabels::default(),
+    let is_clear = names.as_ref().is_some_and(|names| !names.iter().any(|name| counted.has(name)));
+    ChunkMetadata {
+        is_countable: is_clear || *counted == CountedLabels::default(),
         has_none: names.is_some_and(|names| names.is_empty()),
     }
 }

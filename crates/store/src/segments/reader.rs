@@ -32,9 +32,9 @@ const MAX_DISTRUSTED: u64 = 10_000;
 
 /// Reader for the segments of all tenants. Clones share the caches.
 #[derive(Clone)]
-pub struct Segments(Arc<Inner>);
+pub struct Segments(Arc<SegmentCaches>);
 
-struct Inner {
+struct SegmentCaches {
     catalog: Catalog,
     footers: Cache<SegmentKey, Arc<Segment>>,
     pages: Cache<PageKey, CachedPage>,
@@ -106,7 +106,7 @@ impl Segments {
         let requests = registry.counter(REQUESTS);
         let disk = DiskCache::new(catalog.env().clone(), &settings.disk_cache, registry);
         let distrusted = Cache::builder().max_capacity(MAX_DISTRUSTED).time_to_live(DISTRUST_PERIOD).build();
-        Self(Arc::new(Inner { catalog, footers, pages, distrusted, disk, requests }))
+        Self(Arc::new(SegmentCaches { catalog, footers, pages, distrusted, disk, requests }))
     }
 
     /// Opens the cache on disk. A task in the scope writes to it.
@@ -234,7 +234,7 @@ where
     }
 }
 
-impl Inner {
+impl SegmentCaches {
     fn count(&self, cache: &str, origin: Origin, amount: u64) {
         let result = match origin {
             Origin::Memory => "hit",

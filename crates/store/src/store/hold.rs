@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use larch_types::Monotonic;
 
-use super::attempt::Request;
-use super::{Inner, Store};
+use super::retry::Request;
+use super::{Store, StoreClient};
 use crate::error::{Failure, StoreError};
 use crate::key::Folder;
 
@@ -45,7 +45,7 @@ impl Store {
     }
 }
 
-impl Inner {
+impl StoreClient {
     pub(super) async fn wait_for_release(&self, request: Request<'_>) -> Result<(), StoreError> {
         let applies =
             |hold: &Hold| hold.includes_registry || !request.key.starts_with(Folder::nodes().as_str());

@@ -4,10 +4,10 @@ use futures_util::StreamExt;
 use object_store::ObjectMeta;
 use object_store::path::Path;
 
-use super::attempt::Request;
 use super::long_names::{goes_on, rejoin, split};
 use super::read::info;
-use super::{Inner, ObjectInfo, Store};
+use super::retry::Request;
+use super::{ObjectInfo, Store, StoreClient};
 use crate::error::{Operation, StoreError};
 use crate::key::Folder;
 
@@ -21,7 +21,7 @@ pub struct ListedObject {
 
 /// A page of objects, sorted by name.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Listing {
+pub struct ListPage {
     pub objects: Vec<ListedObject>,
     /// More objects follow.
     pub has_more: bool,
@@ -35,12 +35,12 @@ impl Store {
         folder: &Folder,
         after: Option<&str>,
         limit: usize,
-    ) -> Result<Listing, StoreError> {
+    ) -> Result<ListPage, StoreError> {
         let shown = folder.to_string();
         let request = Request::new(Operation::List, &shown, 0);
         let root = self.folder(folder);
         let offset = after.map(|name| joined(&root, name));
-        let listed = self.0.attempt(request, || self.0.list_once(&root, offset.as_ref(), limit));
+        let listed = self.0.with_retries(request, || self.0.list_once(&root, offset.as_ref(), limit));
         self.0.measured(request, listed).await
     }
 
@@ -63,7 +63,7 @@ impl Store {
             let (mut names, mut to_read) = (Vec::new(), vec![root.clone()]);
             while let Some(folder) = to_read.pop() {
                 let list = || self.0.backing.objects().list_with_delimiter(some(&folder));
-                for inner in self.0.attempt(request, list).await?.common_prefixes {
+                for inner in self.0.with_retries(request, list).await?.common_prefixes {
                     if goes_on(&inner) {
                         to_read.push(inner);
                     } else {
@@ -79,14 +79,14 @@ impl Store {
     }
 }
 
-impl Inner {
+impl StoreClient {
     /// A failed page starts again from its beginning.
     async fn list_once(
         &self,
         root: &Path,
         offset: Option<&Path>,
         limit: usize,
-    ) -> object_store::Result<Listing> {
+    ) -> object_store::Result<ListPage> {
         let objects = self.backing.objects();
         let mut found = match offset {
             Some(offset) => objects.list_with_offset(some(root), offset),
@@ -106,7 +106,7 @@ impl Inner {
         if has_more {
             metas.truncate(limit);
         }
-        Ok(Listing { objects: metas.iter().filter_map(|meta| relative(root, meta)).collect(), has_more })
+        Ok(ListPage { objects: metas.iter().filter_map(|meta| relative(root, meta)).collect(), has_more })
     }
 }
 
@@ -116,7 +116,7 @@ fn relative(root: &Path, meta: &ObjectMeta) -> Option<ListedObject> {
 }
 
 /// Name below a folder.
-fn below<'a>(root: &Path, inner: &'a Path) -> Option<&'a str> {
+fn below<'a>(root: &Path, client: &'a Path) -> Option<&'a str> {
     if root.as_ref().is_empty() {
         return Some(inner.as_ref());
     }

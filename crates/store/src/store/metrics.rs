@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use larch_telemetry::{Counter, DURATION_BUCKETS, Family, Histogram, Registry, Spec};
 
-use super::Inner;
-use super::attempt::Request;
+use super::StoreClient;
+use super::retry::Request;
 use crate::backing::{Backing, Kind};
 use crate::error::{Failure, Operation, StoreError};
 
@@ -17,7 +17,7 @@ pub(super) struct StoreMetrics {
     duration: Family<Histogram, 2>,
     bytes: Family<Counter, 1>,
     retries: Family<Counter, 1>,
-    /// Single attempts. The name of the metric depends on the type of the store.
+    /// Single tries. The name of the metric depends on the type of the store.
     tries: Option<Family<Histogram, 2>>,
 }
 
@@ -91,7 +91,7 @@ impl StoreMetrics {
     }
 }
 
-impl Inner {
+impl StoreClient {
     /// Counts a request and measures its duration.
     pub(super) async fn measured<T>(
         &self,

@@ -1,10 +1,9 @@
 //! [`Store`]: client for object storage.
 //!
-//! Each attempt of a request has a timeout, and all attempts together have a time budget. The number of parallel
+//! Each try of a request has a timeout, and all tries together have a time budget. The number of parallel
 //! requests is limited, and only temporary errors are retried. Dropping a future cancels its request. Parts of a
 //! cancelled upload can stay behind, so the bucket needs a lifecycle rule that deletes them.
 
-mod attempt;
 mod hedge;
 mod hold;
 mod list;
@@ -12,6 +11,7 @@ mod long_names;
 mod metrics;
 mod ranges;
 mod read;
+mod retry;
 mod source;
 mod write;
 
@@ -31,25 +31,25 @@ use crate::settings::HedgingSettings;
 use hedge::Hedging;
 use metrics::StoreMetrics;
 
-pub use list::{ListedObject, Listing};
+pub use list::{ListPage, ListedObject};
 pub use read::{ObjectInfo, Tail};
 pub use source::Source;
 
 /// Retry settings.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Patience {
-    /// Maximum number of attempts, at least one.
+pub struct RetryPolicy {
+    /// Maximum number of tries, at least one.
     pub tries: u32,
-    /// Delay before the second attempt. It doubles after each attempt.
+    /// Delay before the second try. It doubles after each try.
     pub first_wait: Duration,
     pub longest_wait: Duration,
-    /// No attempt starts later than this after the first one.
+    /// No try starts later than this after the first one.
     pub budget: Duration,
-    /// Timeout of one attempt. `None` means a minute plus time for the transfer.
+    /// Timeout of one try. `None` means a minute plus time for the transfer.
     pub try_timeout: Option<Duration>,
 }
 
-impl Default for Patience {
+impl Default for RetryPolicy {
     fn default() -> Self {
         Self {
             tries: 10,
@@ -67,7 +67,7 @@ impl Default for Patience {
 pub struct StoreOptions {
     /// Prefix of all keys, without slashes at the ends. Can be empty.
     pub prefix: String,
-    pub patience: Patience,
+    pub retries: RetryPolicy,
     /// Maximum number of parallel reads.
     pub max_reads: usize,
     /// Hedged reads.
@@ -85,7 +85,7 @@ impl Default for StoreOptions {
     fn default() -> Self {
         Self {
             prefix: String::new(),
-            patience: Patience::default(),
+            retries: RetryPolicy::default(),
             max_reads: 150,
             hedging: HedgingSettings::default(),
             part_bytes: 0,
@@ -96,9 +96,9 @@ impl Default for StoreOptions {
 
 /// Object storage client. Clones share the same client.
 #[derive(Clone)]
-pub struct Store(Arc<Inner>);
+pub struct Store(Arc<StoreClient>);
 
-struct Inner {
+struct StoreClient {
     backing: Backing,
     options: StoreOptions,
     env: Env,
@@ -118,7 +118,7 @@ impl Store {
     pub fn new(backing: Backing, options: StoreOptions, env: Env, registry: &Registry) -> Self {
         let metrics = StoreMetrics::new(registry, &backing);
         let hedging = Hedging::new(&options.hedging, &env, registry);
-        Self(Arc::new(Inner {
+        Self(Arc::new(StoreClient {
             reads: Semaphore::new(options.max_reads.max(1)),
             writes: Semaphore::new(MAX_WRITES),
             backing,
@@ -133,7 +133,7 @@ impl Store {
     /// Another client of the same store. It is not held, and its requests appear in no metrics.
     #[must_use]
     pub fn detached(&self) -> Self {
-        let Inner { backing, options, env, .. } = &*self.0;
+        let StoreClient { backing, options, env, .. } = &*self.0;
         Self::new(backing.clone(), options.clone(), env.clone(), &Registry::default())
     }
 

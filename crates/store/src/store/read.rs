@@ -8,9 +8,9 @@ use larch_types::Timestamp;
 use object_store::path::Path;
 use object_store::{GetOptions, GetRange, GetResult, ObjectMeta, ObjectStoreExt};
 
-use super::attempt::Request;
 use super::ranges::{JoinedRange, join};
-use super::{Inner, Store};
+use super::retry::Request;
+use super::{Store, StoreClient};
 use crate::error::{Failure, Operation, StoreError};
 use crate::key::Key;
 
@@ -50,7 +50,7 @@ impl Store {
         let Some(lister) = self.0.backing.versions() else { return Ok(Vec::new()) };
         let path = self.path(key);
         let request = Request::new(Operation::List, key.as_str(), 0);
-        self.0.measured(request, self.0.attempt(request, || lister.list(path.as_ref()))).await
+        self.0.measured(request, self.0.with_retries(request, || lister.list(path.as_ref()))).await
     }
 
     /// Like [`Store::get`]. `None` reads the current version.
@@ -151,7 +151,7 @@ impl Store {
     }
 }
 
-impl Inner {
+impl StoreClient {
     async fn get_range(&self, key: &Key, path: &Path, range: Range<u64>) -> Result<Bytes, StoreError> {
         let wanted = range.end - range.start;
         let request = Request::new(Operation::GetRange, key.as_str(), wanted);
@@ -174,7 +174,7 @@ impl Inner {
 
     pub(super) async fn head(&self, key: &Key, path: &Path) -> Result<ObjectInfo, StoreError> {
         let request = Request::new(Operation::Head, key.as_str(), 0);
-        let found = self.measured(request, self.attempt(request, || self.backing.objects().head(path)));
+        let found = self.measured(request, self.with_retries(request, || self.backing.objects().head(path)));
         Ok(info(&found.await?))
     }
 
@@ -188,7 +188,7 @@ impl Inner {
     where
         F: Future<Output = object_store::Result<T>>,
     {
-        let once = || self.attempt(request, &run);
+        let once = || self.with_retries(request, &run);
         let value = match &self.hedging {
             Some(hedging) => self.measured(request, hedging.run(&self.env, once)).await?,
             None => self.measured(request, once()).await?,

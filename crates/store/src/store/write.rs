@@ -1,6 +1,6 @@
 //! Writes and deletes objects.
 //!
-//! Keys contain unique ids, so writing an object again writes the same bytes. Therefore every attempt can be repeated,
+//! Keys contain unique ids, so writing an object again writes the same bytes. Therefore every try can be repeated,
 //! even if the result of the previous one is unknown.
 
 use bytes::Bytes;
@@ -13,9 +13,9 @@ use object_store::{
 };
 use tracing::warn;
 
-use super::attempt::Request;
+use super::retry::Request;
 use super::source::Source;
-use super::{Inner, Store};
+use super::{Store, StoreClient};
 use crate::backing::Writer;
 use crate::error::{Failure, Operation, StoreError};
 use crate::key::Key;
@@ -37,7 +37,7 @@ impl Store {
         self.write(key, &bytes, None).await
     }
 
-    /// Like [`Store::put`], but no attempt starts after `last`.
+    /// Like [`Store::put`], but no try starts after `last`.
     pub async fn put_before(&self, key: &Key, bytes: Bytes, last: Monotonic) -> Result<(), StoreError> {
         self.write(key, &bytes, Some(last)).await
     }
@@ -52,7 +52,7 @@ impl Store {
     pub async fn delete(&self, key: &Key) -> Result<(), StoreError> {
         let path = self.path(key);
         let request = Request::new(Operation::Delete, key.as_str(), 0);
-        let deleted = self.0.attempt(request, || self.0.backing.objects().delete(&path));
+        let deleted = self.0.with_retries(request, || self.0.backing.objects().delete(&path));
         match self.0.measured(request, deleted).await {
             Ok(_) => Ok(()),
             Err(error) if error.is_missing() => Ok(()),
@@ -69,7 +69,7 @@ impl Store {
         let size = source.size();
         let request = Request { not_after, ..Request::new(Operation::Put, key.as_str(), size) };
         let upload =
-            Upload { inner: &self.0, request, path: self.path(key), key, writer: self.writer(key)?, source };
+            Upload { client: &self.0, request, path: self.path(key), key, writer: self.writer(key)?, source };
         self.0.measured(request, upload.run()).await?;
         self.0.metrics.transferred(Operation::Put, size);
         Ok(())
@@ -84,7 +84,7 @@ impl Store {
 
 /// An upload in progress.
 struct Upload<'a> {
-    inner: &'a Inner,
+    client: &'a StoreClient,
     request: Request<'a>,
     path: Path,
     key: &'a Key,
@@ -95,7 +95,7 @@ struct Upload<'a> {
 impl Upload<'_> {
     async fn run(&self) -> Result<(), StoreError> {
         if let (Some(directory), Some(file)) = (&self.writer.directory, self.source.file()) {
-            self.inner.attempt(self.request, || directory.link(file, &self.path)).await?;
+            self.client.with_retries(self.request, || directory.link(file, &self.path)).await?;
             return Ok(());
         }
         let size = self.source.size();
@@ -115,7 +115,7 @@ impl Upload<'_> {
             };
             self.writer.objects.put_opts(&self.path, PutPayload::from(bytes.clone()), options)
         };
-        self.inner.attempt(self.request, put).await?;
+        self.client.with_retries(self.request, put).await?;
         Ok(())
     }
 
@@ -124,12 +124,12 @@ impl Upload<'_> {
             let attributes = self.writer.attributes.clone();
             parts.create_multipart_opts(&self.path, PutMultipartOptions { attributes, ..Default::default() })
         };
-        let id = self.inner.attempt(self.small(), begin).await?;
+        let id = self.client.with_retries(self.small(), begin).await?;
         let result = self.send_parts(parts, &id, size).await;
         if result.is_err() {
             // Parts that stay behind cost money until the bucket's lifecycle rule deletes them.
             let abort = || parts.abort_multipart(&self.path, &id);
-            if let Err(error) = self.inner.attempt(self.small(), abort).await {
+            if let Err(error) = self.client.with_retries(self.small(), abort).await {
                 warn!(key = self.request.key, %error, "cannot delete the parts of a cancelled upload");
             }
         }
@@ -142,14 +142,14 @@ impl Upload<'_> {
         id: &MultipartId,
         size: u64,
     ) -> Result<(), StoreError> {
-        let part_bytes = part_bytes(self.inner.options.part_bytes, size);
+        let part_bytes = part_bytes(self.client.options.part_bytes, size);
         let send = |index: u64| async move {
             let (start, end) = (index * part_bytes, size.min((index + 1) * part_bytes));
             let bytes = self.read(start, end - start).await?;
             let request = Request { bytes: end - start, ..self.request };
             let index = usize::try_from(index).unwrap_or(usize::MAX);
             let put = || parts.put_part(&self.path, id, index, PutPayload::from(bytes.clone()));
-            self.inner.attempt(request, put).await
+            self.client.with_retries(request, put).await
         };
         let sent: Vec<PartId> = stream::iter(0..size.div_ceil(part_bytes))
             .map(send)
@@ -169,9 +169,9 @@ impl Upload<'_> {
     ) -> Result<(), StoreError> {
         let complete = || parts.complete_multipart(&self.path, id, sent.to_vec());
         // The store combines the parts before it responds.
-        match self.inner.attempt::<PutResult, _>(self.request, complete).await {
+        match self.client.with_retries::<PutResult, _>(self.request, complete).await {
             Ok(_) => Ok(()),
-            Err(error) => match self.inner.head(self.key, &self.path).await {
+            Err(error) => match self.client.head(self.key, &self.path).await {
                 Ok(info) if info.size == size => Ok(()),
                 _ => Err(error),
             },

@@ -65,7 +65,7 @@ fn entry(id: SegmentId) -> SegmentEntry {
 }
 
 fn plain(id: SegmentId) -> NewSegment {
-    NewSegment { entry: entry(id), carried: None }
+    NewSegment { entry: entry(id), embedded_bytes: None }
 }
 
 /// The latest time for an add: an hour from now.
@@ -108,7 +108,7 @@ fn what_one_announces_others_see() {
         assert!(reader.live(MAX_VIEW_AGE).await.is_empty(), "the view is young enough");
         world.env.sleep(MAX_VIEW_AGE).await;
         assert_eq!(reader.live(MAX_VIEW_AGE).await, set(&[a, b]));
-        let inputs = vec![Input { id: a, carried_by: None }];
+        let inputs = vec![Input { id: a, embedded_in: None }];
         let swap = writer.catalog.new_fact_id();
         writer.catalog.swap(&tenant(), day(), swap, vec![entry(c)], inputs, in_time(&world)).await.unwrap();
         assert_eq!(reader.live(Duration::ZERO).await, set(&[b, c]));
@@ -126,11 +126,11 @@ fn small_segments_travel_inside() {
     let ((), _) = run(2, async |world: World| {
         let (writer, reader) = (process(&world), process(&world));
         let [small, tiny, large] = [1, 2, 3].map(SegmentId::from_u128);
-        let carried = |id, byte: u8| {
+        let embedded = |id, byte: u8| {
             let bytes = Bytes::from((0..100).map(|at| at ^ byte).collect::<Vec<u8>>());
-            NewSegment { entry: entry(id), carried: Some(bytes) }
+            NewSegment { entry: entry(id), embedded_bytes: Some(bytes) }
         };
-        let segments = vec![carried(small, 0), plain(large), carried(tiny, 0x55)];
+        let segments = vec![embedded(small, 0), plain(large), embedded(tiny, 0x55)];
         let add = FactId::from_u128(9);
         let entries =
             writer.catalog.add(&tenant(), day(), add, segments.clone(), in_time(&world)).await.unwrap();
@@ -174,7 +174,7 @@ async fn a_bad_day(world: World) -> (BTreeSet<SegmentId>, BTreeSet<SegmentId>) {
         }
         if step % 10 == 9 {
             let live: Vec<SegmentId> = writer.live(Duration::ZERO).await.into_iter().take(4).collect();
-            let inputs = live.iter().map(|id| Input { id: *id, carried_by: None }).collect();
+            let inputs = live.iter().map(|id| Input { id: *id, embedded_in: None }).collect();
             let output = world.env.new_segment_id();
             let swap = writer.catalog.new_fact_id();
             let last = in_time(&world);
@@ -359,7 +359,7 @@ fn an_add_that_comes_too_late_is_not_sent() {
         assert!(writer.live(Duration::ZERO).await.is_empty());
         let elsewhere = NewSegment {
             entry: SegmentEntry { partition: Partition::Wide, ..entry(SegmentId::from_u128(2)) },
-            carried: None,
+            embedded_bytes: None,
         };
         let (id, last) = (FactId::from_u128(2), in_time(&world));
         let error = writer.catalog.add(&tenant(), day(), id, vec![elsewhere], last).await.unwrap_err();
@@ -447,21 +447,21 @@ fn those_who_ask_together_do_not_queue_for_listings() {
 
 /// Embedded segments are read with their rows, not with the catalog.
 #[test]
-fn of_adds_that_carry_segments_the_facts_are_read() {
+fn of_adds_that_embed_segments_the_facts_are_read() {
     let ((), _) = run(11, async |world: World| {
         let (writer, reader) = (process(&world), process(&world));
         let summary = |of: u32| LabelSummary { name: "x".repeat(of as usize), values: Vec::new() };
         // The fact of one add is larger than the first read.
-        for (add, (entries, carried_bytes)) in
+        for (add, (entries, embedded_size)) in
             [(1, 200_000), (1, 50_000), (300, 50_000)].into_iter().enumerate()
         {
             let mut segments = Vec::new();
             for number in 0..entries {
                 let mut entry = entry(SegmentId::from_u128(add as u128 * 1_000 + u128::from(number)));
                 entry.label_summaries = vec![summary(number)];
-                entry.object_bytes = carried_bytes / u64::from(entries);
+                entry.object_bytes = embedded_size / u64::from(entries);
                 let bytes = Bytes::from(vec![number as u8; entry.object_bytes as usize]);
-                segments.push(NewSegment { entry, carried: Some(bytes) });
+                segments.push(NewSegment { entry, embedded_bytes: Some(bytes) });
             }
             let id = FactId::from_u128(add as u128);
             writer.catalog.add(&tenant(), day(), id, segments, in_time(&world)).await.unwrap();

@@ -143,10 +143,10 @@ async fn a_warm_directory_spares_the_store() {
     // Footers are cached again, and pages on their second use.
     assert_eq!(damaged.read(&entries).await, wanted);
     damaged.stop().await;
-    let mended = Process::start(&backing, &directory).await;
-    assert_eq!(mended.read(&entries).await, wanted);
-    assert_eq!(mended.bytes_from_store(), 0);
-    mended.stop().await;
+    let repaired = Process::start(&backing, &directory).await;
+    assert_eq!(repaired.read(&entries).await, wanted);
+    assert_eq!(repaired.bytes_from_store(), 0);
+    repaired.stop().await;
 }
 
 /// Flips one bit in each 16 bytes of all entries, but not in the tables.

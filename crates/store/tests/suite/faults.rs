@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use larch_proto::Partition;
 use larch_store::{
-    Backing, FactKind, FactName, Failure, Folder, HedgingSettings, Key, Patience, Store, StoreOptions,
+    Backing, FactKind, FactName, Failure, Folder, HedgingSettings, Key, RetryPolicy, Store, StoreOptions,
 };
 use larch_telemetry::Registry;
 use larch_testkit::sim::{World, run};
@@ -67,7 +67,7 @@ fn nobody_waits_for_ever() {
         );
         let took = world.env.clock.monotonic().since(start);
         assert!(took <= Duration::from_secs(30), "{took:?}");
-        // A hanging store exceeds the timeout of each attempt and the budget of the request.
+        // A hanging store exceeds the timeout of each try and the budget of the request.
         world.store.refuse(0);
         world.store.set_latency(Duration::from_secs(100_000));
         let start = world.env.clock.monotonic();
@@ -94,8 +94,9 @@ fn waits_are_drawn_from_the_seed() {
 #[test]
 fn what_is_too_late_is_not_tried_again() {
     let ((), _) = run(1, async |world: World| {
-        let patience = Patience { budget: Duration::from_secs(7200), tries: 1000, ..Patience::default() };
-        let store = open(&world, StoreOptions { patience, ..StoreOptions::default() }, &Registry::default());
+        let retries =
+            RetryPolicy { budget: Duration::from_secs(7200), tries: 1000, ..RetryPolicy::default() };
+        let store = open(&world, StoreOptions { retries, ..StoreOptions::default() }, &Registry::default());
         world.store.refuse(1000);
         let minute = Duration::from_secs(60);
         let last = larch_types::Monotonic::from_start(minute);
@@ -123,8 +124,8 @@ fn an_upload_whose_completion_was_not_answered_is_done() {
 #[test]
 fn late_and_repeated_puts_arrive() {
     let ((), _) = run(3, async |world: World| {
-        let patience = Patience { tries: 1, ..Patience::default() };
-        let store = open(&world, StoreOptions { patience, ..StoreOptions::default() }, &Registry::default());
+        let retries = RetryPolicy { tries: 1, ..RetryPolicy::default() };
+        let store = open(&world, StoreOptions { retries, ..StoreOptions::default() }, &Registry::default());
         world.store.delay_puts(1000, Duration::from_secs(86_400));
         store.put(&fact(1), "late".into()).await.unwrap_err();
         assert!(store.head(&fact(1)).await.unwrap_err().is_missing());

@@ -11,7 +11,7 @@ use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto;
 use larch_runtime::{Clock, Env, Random, Scope};
-use larch_store::{Backend, Backing, OpenError, Patience, Store, StoreOptions};
+use larch_store::{Backend, Backing, OpenError, RetryPolicy, Store, StoreOptions};
 use larch_telemetry::{Format, Registry};
 use larch_types::{Monotonic, Timestamp};
 use parking_lot::Mutex;
@@ -51,9 +51,9 @@ impl Clock for TimerClock {
 }
 
 /// Few retries, for tests that expect a failure.
-pub(crate) fn impatient() -> Patience {
+pub(crate) fn quick_retries() -> RetryPolicy {
     let millis = std::time::Duration::from_millis;
-    Patience { tries: 3, first_wait: millis(1), longest_wait: millis(2), ..Patience::default() }
+    RetryPolicy { tries: 3, first_wait: millis(1), longest_wait: millis(2), ..RetryPolicy::default() }
 }
 
 pub(crate) fn store(backing: Backing, options: StoreOptions) -> Store {
@@ -77,7 +77,7 @@ pub(crate) fn open(storage: &Value, kind: &str) -> Store {
     let options = backend.options(&serde_json::from_value(storage.clone()).unwrap());
     Store::new(
         backing,
-        StoreOptions { patience: Patience { tries: 8, ..impatient() }, ..options },
+        StoreOptions { retries: RetryPolicy { tries: 8, ..quick_retries() }, ..options },
         env(),
         &registry,
     )

@@ -7,7 +7,7 @@ use larch_proto::SegmentEntry;
 use larch_segment::{Corrupt, Segment};
 use larch_types::TenantId;
 
-use super::rules::Rules;
+use super::policy::RemovalPolicy;
 use super::{CompactContext, CompactError};
 
 /// Whether the segment has streams with rows that a delete request may match.
@@ -15,12 +15,12 @@ pub(crate) async fn may_have_deleted_rows(
     context: &CompactContext,
     tenant: &TenantId,
     entry: &SegmentEntry,
-    rules: &Rules,
+    policy: &RemovalPolicy,
 ) -> Result<bool, CompactError> {
     let segment = context.segments.open(tenant, entry).await;
     let segment = segment.map_err(|error| CompactError::Segment(entry.id, error))?;
-    let open = rules.open_deletes(std::slice::from_ref(entry));
-    let (id, hidden) = (entry.id, rules.hidden.only(&open));
+    let open = policy.open_deletes(std::slice::from_ref(entry));
+    let (id, hidden) = (entry.id, policy.hidden.only(&open));
     let search = move |stop: &StopFlag| {
         has_matching_stream(&segment, &hidden, stop).map_err(|error| MergeError::Read(id, error.into()))
     };

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use larch_engine::request_id;
 use larch_merge::MergeError;
-use larch_store::{CareError, CatalogError, SegmentError, StoreError};
+use larch_store::{CatalogError, ObjectError, SegmentError, StoreError};
 use larch_types::{ErrorKind, SegmentId, TombstoneId};
 
 use crate::sweep::SweepError;
@@ -12,7 +12,7 @@ use crate::sweep::SweepError;
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CompactError {
     #[error(transparent)]
-    Care(#[from] CareError),
+    Object(#[from] ObjectError),
     #[error("{1}")]
     Segment(SegmentId, #[source] SegmentError),
     #[error(transparent)]
@@ -31,7 +31,7 @@ pub(crate) enum CompactError {
 impl CompactError {
     pub(crate) fn kind(&self) -> ErrorKind {
         match self {
-            Self::Care(error) => error.kind(),
+            Self::Object(error) => error.kind(),
             Self::Segment(_, error) => error.kind(),
             Self::Merge(error) => error.kind(),
             Self::Clock(_) => ErrorKind::Unavailable,
@@ -62,12 +62,12 @@ impl CompactError {
 
 impl From<StoreError> for CompactError {
     fn from(error: StoreError) -> Self {
-        Self::Care(error.into())
+        Self::Object(error.into())
     }
 }
 
 impl From<CatalogError> for CompactError {
     fn from(error: CatalogError) -> Self {
-        Self::Care(error.into())
+        Self::Object(error.into())
     }
 }

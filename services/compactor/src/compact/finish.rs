@@ -12,7 +12,7 @@ use larch_engine::request_id;
 use larch_proto::{Partition, SegmentEntry};
 use larch_store::{
     DeleteReport, DeleteRequest, DeleteState, DeleteStep, FactKind, FactName, Folder, Input, Key,
-    MAX_UNUSED_CACHE_AGE, RemovedRows, partitions_of, survey,
+    MAX_UNUSED_CACHE_AGE, RemovedRows, list_partition, partitions_of,
 };
 use larch_types::{FactId, SegmentId, Span, TenantId, Timestamp, TombstoneId};
 use tracing::info;
@@ -23,7 +23,7 @@ use super::stale_labels::{find_stale_fact, fold_stale_labels};
 use super::{CompactContext, CompactError};
 
 /// Covers listings that lag by 20 minutes, views that are 5 minutes old, clocks that differ by 5 minutes, and queries.
-const SETTLE: Span = Span::from_hours(1);
+const PROPAGATION_TIME: Span = Span::from_hours(1);
 
 /// An awaited object may never be deleted: a repair can announce an orphan. A whole check lists all days of the request,
 /// so it runs only a few times in the two days that an orphan lives.
@@ -117,7 +117,7 @@ impl Finisher {
         let (deletes, id) = (&context.deletes, request.id);
         let stored = deletes.reached(tenant, id, DeleteStep::Stored).await?.unwrap_or(now);
         // Also after step 1: an ingester that had left the ring may be back with its old disk.
-        if let Err(reason) = self.disks.confirm(context, stored.plus(SETTLE), now).await {
+        if let Err(reason) = self.disks.confirm(context, stored.plus(PROPAGATION_TIME), now).await {
             return Ok(Progress::Waiting(Wait::Ingester(reason)));
         }
         let Some(uploaded) = deletes.reached(tenant, id, DeleteStep::Uploaded).await? else {
@@ -125,14 +125,15 @@ impl Finisher {
             return Ok(Progress::Waiting(Wait::Pass));
         };
         let Some(erased) = deletes.reached(tenant, id, DeleteStep::Erased).await? else {
-            if examined >= uploaded.plus(SETTLE) {
+            if examined >= uploaded.plus(PROPAGATION_TIME) {
                 deletes.mark_erased(tenant, id).await?;
             }
             return Ok(Progress::Waiting(Wait::Pass));
         };
         let removed = deletes.removed(tenant, id).await?;
         // Rows that arrive late cause further rewrites.
-        let last_use = removed.iter().map(|rewrite| rewrite.time).fold(erased, Timestamp::max).plus(SETTLE);
+        let last_use =
+            removed.iter().map(|rewrite| rewrite.time).fold(erased, Timestamp::max).plus(PROPAGATION_TIME);
         let until = last_use.plus(MAX_UNUSED_CACHE_AGE.into());
         if now < until {
             return Ok(Progress::Waiting(Wait::Caches { until }));
@@ -181,7 +182,7 @@ async fn find_leftover(
     request: &DeleteRequest,
     before: Timestamp,
 ) -> Result<Option<Wait>, CompactError> {
-    let found = survey(&context.store, tenant, partition).await?;
+    let found = list_partition(&context.store, tenant, partition).await?;
     let view = context.catalog.view(tenant, partition, Duration::ZERO).await?;
     let sets = view.sets();
     let wait_for = |key| Wait::Object { key, until: context.env.clock.now().plus(RECHECK_OBJECT) };
@@ -199,7 +200,7 @@ async fn find_leftover(
         fold_stale_labels(context, tenant, partition).await?;
         return Ok(Some(wait_for(Key::fact(tenant, partition, name))));
     }
-    for id in inputs.iter().filter_map(|input| input.carried_by) {
+    for id in inputs.iter().filter_map(|input| input.embedded_in) {
         let name = FactName { kind: FactKind::Add, id };
         if found.facts.contains_key(&name) {
             return Ok(Some(wait_for(Key::fact(tenant, partition, name))));

@@ -32,10 +32,10 @@ pub(crate) enum Lane {
 
 /// The tenants of the slow lane. Clones share them.
 #[derive(Clone, Default)]
-pub(crate) struct SlowTenants(Arc<Mutex<State>>);
+pub(crate) struct SlowTenants(Arc<Mutex<SlowLane>>);
 
 #[derive(Default)]
-struct State {
+struct SlowLane {
     tenants: BTreeMap<TenantId, SlowTenant>,
     /// Failures in the last round of the slow lane.
     failures: u64,

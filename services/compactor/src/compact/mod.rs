@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! plan      chooses segments            pure function of the catalog
-//! rules     decide which rows are removed
+//! policy    decides which rows are removed
 //! expiry    finds expired segments
 //! erase     finds segments with deleted rows
 //! finish    reports a delete request when no object or disk has its rows
@@ -25,7 +25,7 @@ mod ingester_disks;
 mod job;
 mod lane;
 mod plan;
-mod rules;
+mod policy;
 mod run;
 mod space;
 mod stale_labels;

@@ -15,7 +15,7 @@ use larch_store::{
 use larch_types::{SegmentId, TenantId, TombstoneId};
 use tracing::info;
 
-use super::rules::Rules;
+use super::policy::RemovalPolicy;
 use super::{CompactContext, CompactError};
 
 const PARALLEL_DOWNLOADS: usize = 8;
@@ -30,7 +30,7 @@ pub(crate) enum Outcome {
     Unchanged,
     /// Another compactor has removed some of the inputs.
     Outrun,
-    /// A delete request was cancelled, so the rules are out of date.
+    /// A delete request was cancelled, so the policy is out of date.
     Cancelled,
 }
 
@@ -40,7 +40,7 @@ pub(crate) async fn replace(
     tenant: &TenantId,
     partition: Partition,
     entries: &[SegmentEntry],
-    rules: &Rules,
+    policy: &RemovalPolicy,
 ) -> Result<Outcome, CompactError> {
     let begun = context.env.clock.monotonic();
     let id = context.env.new_segment_id();
@@ -49,10 +49,10 @@ pub(crate) async fn replace(
         uploader: context.node,
         inputs: entries.iter().map(|entry| entry.id).collect(),
         siblings: Vec::new(),
-        applied_deletes: applied_deletes(entries, &rules.hidden),
+        applied_deletes: applied_deletes(entries, &policy.hidden),
     };
     let MergeOutput { segment, counts, deleted } =
-        merge_entries(context, tenant, entries, rules, provenance).await?;
+        merge_entries(context, tenant, entries, policy, provenance).await?;
     if entries.len() == 1 && counts.hidden == 0 {
         return Ok(Outcome::Unchanged);
     }
@@ -123,7 +123,7 @@ async fn swap(
     outputs: Vec<SegmentEntry>,
     last: larch_types::Monotonic,
 ) -> Result<(), CompactError> {
-    let input = |entry: &SegmentEntry| Input { id: entry.id, carried_by: embedding_add(entry) };
+    let input = |entry: &SegmentEntry| Input { id: entry.id, embedded_in: embedding_add(entry) };
     let (id, inputs) = (context.catalog.new_fact_id(), entries.iter().map(input).collect());
     Ok(context.catalog.swap(tenant, partition, id, outputs, inputs, last).await?)
 }
@@ -145,14 +145,14 @@ async fn merge_entries(
     context: &CompactContext,
     tenant: &TenantId,
     entries: &[SegmentEntry],
-    rules: &Rules,
+    policy: &RemovalPolicy,
     provenance: Provenance,
 ) -> Result<MergeOutput, CompactError> {
     let calls: Vec<_> = entries.iter().map(|entry| download(context, tenant, entry)).collect();
     let inputs: Vec<MergeInput> = stream::iter(calls).buffered(PARALLEL_DOWNLOADS).try_collect().await?;
     // The others match no row of the inputs, so the output counts them as applied. Their selectors could be slow.
-    let open = rules.open_deletes(entries);
-    let hidden = Arc::new(rules.hidden.only(&open));
+    let open = policy.open_deletes(entries);
+    let hidden = Arc::new(policy.hidden.only(&open));
     let raw_bytes = entries.iter().map(|entry| entry.raw_bytes).sum();
     let merged = context
         .lane

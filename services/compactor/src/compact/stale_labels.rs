@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use larch_proto::{Partition, SegmentEntry};
-use larch_store::{CatalogSets, Fact, FactBody, FactKind, FactName, survey};
+use larch_store::{CatalogSets, Fact, FactBody, FactKind, FactName, list_partition};
 use larch_types::TenantId;
 
 use super::{CompactContext, CompactError};
@@ -19,7 +19,7 @@ pub(super) async fn fold_stale_labels(
     partition: Partition,
 ) -> Result<(), CompactError> {
     let mut names: BTreeSet<FactName> =
-        survey(&context.store, tenant, partition).await?.facts.into_keys().collect();
+        list_partition(&context.store, tenant, partition).await?.facts.into_keys().collect();
     let view = context.catalog.view(tenant, partition, Duration::ZERO).await?;
     let snapshots: Vec<FactName> =
         names.iter().rev().filter(|name| name.kind == FactKind::Snap).copied().collect();

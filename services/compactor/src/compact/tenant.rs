@@ -11,7 +11,9 @@ use std::time::Duration;
 
 use larch_merge::MergeError;
 use larch_proto::{Partition, SegmentEntry};
-use larch_store::{CareError, CatalogSets, DeleteState, Survey, partitions_of, survey, survey_tenant};
+use larch_store::{
+    CatalogSets, DeleteState, ObjectError, PartitionListing, list_partition, list_tenant, partitions_of,
+};
 use larch_types::{SegmentId, TenantId, Timestamp, TombstoneId};
 use tracing::{error, info};
 
@@ -19,7 +21,7 @@ use super::erase::may_have_deleted_rows;
 use super::expiry::{ExpiredPart, expired, expired_streams, next_expiry};
 use super::finish::Finisher;
 use super::plan::{next_merge, next_phase};
-use super::rules::{Rules, is_due, requests_in_force};
+use super::policy::{RemovalPolicy, is_due, requests_in_force};
 use super::run::{Outcome, remove, replace};
 use super::stale_labels::fold_stale_labels;
 use super::{CompactContext, CompactError, Lane};
@@ -41,14 +43,14 @@ const MAX_PENDING_IN_MAIN_LANE: usize = 100;
 #[derive(Debug, Default)]
 pub(crate) struct ExaminedDays {
     /// Days that need no work until something changes.
-    idle: HashMap<(TenantId, Partition), Idle>,
+    compacted: HashMap<(TenantId, Partition), CompactedDay>,
     clean: CleanSegments,
     /// Passes that continue in the next round.
     passes: HashMap<TenantId, Pass>,
     finisher: Finisher,
 }
 
-/// Segments without deleted rows, with the digest of the rules. The first request of the rules tells the groups of the slow
+/// Segments without deleted rows, with the digest of the policy. The first request of the policy tells the groups of the slow
 /// lane apart.
 type CleanSegments = HashMap<(SegmentId, Option<TombstoneId>), u64>;
 
@@ -66,7 +68,7 @@ struct Pass {
 }
 
 #[derive(Debug)]
-struct Idle {
+struct CompactedDay {
     digest: u64,
     /// `None` if only new objects can make work.
     until: Option<Timestamp>,
@@ -81,7 +83,7 @@ pub(crate) struct TenantWork {
     pub(crate) tenant: TenantId,
     /// Days to examine, with the digest of their objects.
     days: BTreeMap<Partition, u64>,
-    rules: Option<Arc<Rules>>,
+    policy: Option<Arc<RemovalPolicy>>,
     pass: Option<Pass>,
     /// Unreadable segments of the current day. They are reported once per round and do not stop the others.
     broken: BTreeSet<SegmentId>,
@@ -113,7 +115,7 @@ impl TenantWork {
         Self {
             tenant,
             days: BTreeMap::new(),
-            rules: None,
+            policy: None,
             pass: None,
             broken: BTreeSet::new(),
             failures: 0,
@@ -131,7 +133,7 @@ impl TenantWork {
 
     /// Reports the requests that this round has not applied. They do not make it fail, because the tenant must fix them.
     pub(crate) fn report_set_aside(&self, context: &CompactContext, now: Timestamp) {
-        let Some(all @ [(id, problem), ..]) = self.rules.as_ref().map(|rules| rules.set_aside.as_slice())
+        let Some(all @ [(id, problem), ..]) = self.policy.as_ref().map(|policy| policy.set_aside.as_slice())
         else {
             return;
         };
@@ -148,7 +150,7 @@ impl TenantWork {
         examined: &mut ExaminedDays,
         now: Timestamp,
     ) -> Result<bool, CompactError> {
-        let (Some(rules), Some(pass)) = (self.rules.clone(), &mut self.pass) else {
+        let (Some(policy), Some(pass)) = (self.policy.clone(), &mut self.pass) else {
             return self.load(context, examined, now).await;
         };
         pass.has_failures |= self.failures > 0;
@@ -156,7 +158,7 @@ impl TenantWork {
         else {
             self.has_backlog = context.slow_tenants.next_turn(&self.tenant) || pass.has_skipped_merges;
             if !pass.has_failures {
-                examined.finisher.advance(context, &self.tenant, &rules.deletes, pass.started, now).await?;
+                examined.finisher.advance(context, &self.tenant, &policy.deletes, pass.started, now).await?;
             }
             return Ok(false);
         };
@@ -167,12 +169,13 @@ impl TenantWork {
             return Ok(false);
         }
         let key = (self.tenant.clone(), partition);
-        let is_idle = |idle: &Idle| idle.digest == digest && idle.until.is_none_or(|until| rules.now < until);
-        if examined.idle.get(&key).is_some_and(is_idle) {
+        let needs_no_work =
+            |day: &CompactedDay| day.digest == digest && day.until.is_none_or(|until| policy.now < until);
+        if examined.compacted.get(&key).is_some_and(needs_no_work) {
             self.days.remove(&partition);
             return Ok(true);
         }
-        Ok(self.step_in_day(context, examined, &rules, (partition, digest), now).await)
+        Ok(self.step_in_day(context, examined, &policy, (partition, digest), now).await)
     }
 
     /// Like `step`, for a day that may have work.
@@ -180,12 +183,12 @@ impl TenantWork {
         &mut self,
         context: &CompactContext,
         examined: &mut ExaminedDays,
-        rules: &Rules,
+        policy: &RemovalPolicy,
         (partition, digest): (Partition, u64),
         now: Timestamp,
     ) -> bool {
         let (key, begun) = ((self.tenant.clone(), partition), context.env.clock.monotonic());
-        let remaining = self.work_on(context, partition, rules, &mut examined.clean).await;
+        let remaining = self.work_on(context, partition, policy, &mut examined.clean).await;
         self.spent += context.env.clock.monotonic().since(begun);
         match remaining {
             Ok(RemainingWork::Search) => return true,
@@ -204,8 +207,8 @@ impl TenantWork {
             // Every round must fail on a broken segment, or a delete request would count as finished.
             Ok(RemainingWork::Nothing { .. }) if !self.broken.is_empty() => {}
             Ok(RemainingWork::Nothing { until }) => {
-                if examined.idle.len() < MAX_EXAMINED || examined.idle.contains_key(&key) {
-                    examined.idle.insert(key, Idle { digest, until });
+                if examined.compacted.len() < MAX_EXAMINED || examined.compacted.contains_key(&key) {
+                    examined.compacted.insert(key, CompactedDay { digest, until });
                 }
             }
             Err(problem) => {
@@ -247,7 +250,7 @@ impl TenantWork {
         if let Some(request) = request {
             context.slow_tenants.set_aside(&self.tenant, request, problem.to_string());
         }
-        self.rules = None;
+        self.policy = None;
         Some(true)
     }
 
@@ -256,7 +259,7 @@ impl TenantWork {
         context.slow_tenants.add(&self.tenant, context.env.clock.monotonic());
     }
 
-    /// Loads the rules, and lists the days that the pass has not visited yet. Returns false if the other lane has the tenant.
+    /// Loads the policy, and lists the days that the pass has not visited yet. Returns false if the other lane has the tenant.
     async fn load(
         &mut self,
         context: &CompactContext,
@@ -278,7 +281,7 @@ impl TenantWork {
             }
         }
         let only = pass.as_ref().map(|pass| pass.deletes.as_slice());
-        let rules = Rules::load(context, &self.tenant, &in_force, only, now).await?;
+        let policy = RemovalPolicy::load(context, &self.tenant, &in_force, only, now).await?;
         let pass = pass.unwrap_or_else(|| Pass {
             started: now,
             deletes: Vec::new(),
@@ -287,11 +290,11 @@ impl TenantWork {
             has_failures: false,
             has_skipped_merges: false,
         });
-        self.days = list_days(context, &self.tenant, &rules).await?;
+        self.days = list_days(context, &self.tenant, &policy).await?;
         self.days.retain(|day, _| Some(*day) >= pass.day);
-        // A request that these rules lack must not return in this pass, because it would miss some days.
-        self.pass = Some(Pass { deletes: rules.deletes.iter().map(|delete| delete.id).collect(), ..pass });
-        self.rules = Some(Arc::new(rules));
+        // A request that this policy lacks must not return in this pass, because it would miss some days.
+        self.pass = Some(Pass { deletes: policy.deletes.iter().map(|delete| delete.id).collect(), ..pass });
+        self.policy = Some(Arc::new(policy));
         Ok(true)
     }
 
@@ -314,11 +317,11 @@ impl TenantWork {
         context: &CompactContext,
         partition: Partition,
         entries: &[SegmentEntry],
-        rules: &Rules,
+        policy: &RemovalPolicy,
     ) -> Result<bool, CompactError> {
-        let outcome = replace(context, &self.tenant, partition, entries, rules).await?;
+        let outcome = replace(context, &self.tenant, partition, entries, policy).await?;
         if outcome == Outcome::Cancelled {
-            self.rules = None;
+            self.policy = None;
         }
         Ok(outcome != Outcome::Unchanged)
     }
@@ -327,30 +330,30 @@ impl TenantWork {
         &mut self,
         context: &CompactContext,
         partition: Partition,
-        rules: &Rules,
+        policy: &RemovalPolicy,
         clean: &mut CleanSegments,
     ) -> Result<RemainingWork, CompactError> {
         let view = context.catalog.view(&self.tenant, partition, Duration::ZERO).await?;
         let sets = view.sets();
-        if self.expire(context, partition, sets, rules).await? {
+        if self.expire(context, partition, sets, policy).await? {
             return Ok(RemainingWork::Removals);
         }
-        if let Some(remaining) = self.erase(context, partition, sets, rules, clean).await? {
+        if let Some(remaining) = self.erase(context, partition, sets, policy, clean).await? {
             return Ok(remaining);
         }
         if self.pass.as_mut().is_some_and(|pass| std::mem::take(&mut pass.has_removed_rows)) {
             fold_stale_labels(context, &self.tenant, partition).await?;
         }
-        if let Some(entries) = next_merge(partition, sets, &self.broken, rules.now) {
+        if let Some(entries) = next_merge(partition, sets, &self.broken, policy.now) {
             // Another merge may have been faster. Then the catalog looks different now.
-            self.rewrite(context, partition, &entries, rules).await?;
+            self.rewrite(context, partition, &entries, policy).await?;
             return Ok(RemainingWork::Merges);
         }
-        let expiries = rules
+        let expiries = policy
             .retention
             .iter()
-            .flat_map(|retention| sets.live().filter_map(|entry| next_expiry(entry, retention, rules.now)));
-        Ok(RemainingWork::Nothing { until: expiries.chain(next_phase(partition, rules.now)).min() })
+            .flat_map(|retention| sets.live().filter_map(|entry| next_expiry(entry, retention, policy.now)));
+        Ok(RemainingWork::Nothing { until: expiries.chain(next_phase(partition, policy.now)).min() })
     }
 
     /// Removes expired segments, or rewrites one with expired streams. Returns false if there was nothing to do.
@@ -359,17 +362,17 @@ impl TenantWork {
         context: &CompactContext,
         partition: Partition,
         sets: &CatalogSets,
-        rules: &Rules,
+        policy: &RemovalPolicy,
     ) -> Result<bool, CompactError> {
-        let Some(retention) = &rules.retention else { return Ok(false) };
+        let Some(retention) = &policy.retention else { return Ok(false) };
         let (mut all, mut partly) = (Vec::new(), None::<SegmentEntry>);
         for entry in sets.live().filter(|entry| !self.broken.contains(&entry.id)) {
-            let found = match expired(entry, retention, rules.now) {
+            let found = match expired(entry, retention, policy.now) {
                 Some(found) => found,
                 None => {
                     let opened = context.segments.open(&self.tenant, entry).await;
                     let segment = opened.map_err(|error| CompactError::Segment(entry.id, error))?;
-                    let (id, retention, now) = (entry.id, Arc::clone(retention), rules.now);
+                    let (id, retention, now) = (entry.id, Arc::clone(retention), policy.now);
                     let found = context.lane.compute(&context.env, Vec::new(), 0, move |_| {
                         expired_streams(&segment, &retention, now)
                             .map_err(|error| MergeError::Read(id, error.into()))
@@ -391,7 +394,7 @@ impl TenantWork {
             return Ok(true);
         }
         let Some(entry) = partly else { return Ok(false) };
-        self.rewrite(context, partition, &[entry], rules).await
+        self.rewrite(context, partition, &[entry], policy).await
     }
 
     /// Rewrites one segment with deleted rows. `None` if there is none.
@@ -400,25 +403,25 @@ impl TenantWork {
         context: &CompactContext,
         partition: Partition,
         sets: &CatalogSets,
-        rules: &Rules,
+        policy: &RemovalPolicy,
         clean: &mut CleanSegments,
     ) -> Result<Option<RemainingWork>, CompactError> {
         let begun = context.env.clock.monotonic();
         for entry in sets.live() {
-            let key = (entry.id, rules.deletes.first().map(|delete| delete.id));
-            let is_known = self.broken.contains(&entry.id) || clean.get(&key) == Some(&rules.digest);
-            if is_known || rules.open_deletes(std::slice::from_ref(entry)).is_empty() {
+            let key = (entry.id, policy.deletes.first().map(|delete| delete.id));
+            let is_known = self.broken.contains(&entry.id) || clean.get(&key) == Some(&policy.digest);
+            if is_known || policy.open_deletes(std::slice::from_ref(entry)).is_empty() {
                 continue;
             }
-            if may_have_deleted_rows(context, &self.tenant, entry, rules).await?
-                && self.rewrite(context, partition, std::slice::from_ref(entry), rules).await?
+            if may_have_deleted_rows(context, &self.tenant, entry, policy).await?
+                && self.rewrite(context, partition, std::slice::from_ref(entry), policy).await?
             {
                 return Ok(Some(RemainingWork::Removals));
             }
             if clean.len() >= MAX_EXAMINED {
                 clean.clear();
             }
-            clean.insert(key, rules.digest);
+            clean.insert(key, policy.digest);
             if context.env.clock.monotonic().since(begun) > MAX_SEARCH_TIME {
                 return Ok(Some(RemainingWork::Search));
             }
@@ -431,14 +434,16 @@ impl TenantWork {
 async fn list_days(
     context: &CompactContext,
     tenant: &TenantId,
-    rules: &Rules,
-) -> Result<BTreeMap<Partition, u64>, CareError> {
-    match survey_tenant(&context.store, tenant).await {
-        Ok(found) => Ok(found.partitions.iter().map(|(day, survey)| (*day, digest(survey, rules))).collect()),
-        Err(CareError::TooMany { .. }) => {
+    policy: &RemovalPolicy,
+) -> Result<BTreeMap<Partition, u64>, ObjectError> {
+    match list_tenant(&context.store, tenant).await {
+        Ok(found) => {
+            Ok(found.partitions.iter().map(|(day, listing)| (*day, digest(listing, policy))).collect())
+        }
+        Err(ObjectError::TooMany { .. }) => {
             let mut days = BTreeMap::new();
             for day in partitions_of(&context.store, tenant).await? {
-                days.insert(day, digest(&survey(&context.store, tenant, day).await?, rules));
+                days.insert(day, digest(&list_partition(&context.store, tenant, day).await?, policy));
             }
             Ok(days)
         }
@@ -446,11 +451,11 @@ async fn list_days(
     }
 }
 
-/// Hashes the names of all objects and the rules. A collision only delays work until the next change.
-fn digest(survey: &Survey, rules: &Rules) -> u64 {
+/// Hashes the names of all objects and the policy. A collision only delays work until the next change.
+fn digest(listing: &PartitionListing, policy: &RemovalPolicy) -> u64 {
     let mut hasher = DefaultHasher::new();
-    rules.digest.hash(&mut hasher);
-    for name in survey.facts.keys() {
+    policy.digest.hash(&mut hasher);
+    for name in listing.facts.keys() {
         name.hash(&mut hasher);
     }
     hasher.finish()

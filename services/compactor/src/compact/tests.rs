@@ -15,8 +15,8 @@ use larch_proto::{Partition, SegmentEntry};
 use larch_runtime::{Job, Next};
 use larch_segment::{Columns, Decoder, Effort, Provenance, Row, Segment, SegmentBuilder};
 use larch_store::{
-    Backing, Deletes, FactBody, Key, NewSegment, SegmentPlace, Segments, StoreOptions, entry_of, survey,
-    survey_tenant,
+    Backing, Deletes, FactBody, Key, NewSegment, SegmentPlace, Segments, StoreOptions, entry_of,
+    list_partition, list_tenant,
 };
 use larch_telemetry::{Format, Registry};
 use larch_testkit::sim::{World, run};
@@ -134,13 +134,13 @@ impl Compactor {
         let entry = entry_of(&segment, bytes.len() as u64).unwrap();
         let (partition, last) = (entry.partition, self.in_an_hour());
         // Half of the segments are embedded in the catalog.
-        let carried = if env.random.below(2) == 0 {
+        let embedded_bytes = if env.random.below(2) == 0 {
             self.context.store.put(&Key::segment(tenant, partition, id), bytes).await?;
             None
         } else {
             Some(bytes)
         };
-        let new = vec![NewSegment { entry, carried }];
+        let new = vec![NewSegment { entry, embedded_bytes }];
         catalog.add(tenant, partition, catalog.new_fact_id(), new, last).await?;
         Ok(())
     }
@@ -173,7 +173,7 @@ impl Compactor {
     async fn rows_in_any_object(&self) -> BTreeSet<TestRow> {
         let CompactContext { store, catalog, .. } = &self.context;
         let mut rows = BTreeSet::new();
-        for (partition, found) in survey_tenant(store, &tenant()).await.unwrap().partitions {
+        for (partition, found) in list_tenant(store, &tenant()).await.unwrap().partitions {
             for (id, info) in found.segments {
                 rows.extend(decode(
                     &store.get(&Key::segment(&tenant(), partition, id), info.size).await.unwrap(),
@@ -263,9 +263,9 @@ impl History {
             }
             7 => {
                 // The process dies in the middle of a round.
-                let patience = Duration::from_millis(self.below(300));
+                let lifetime = Duration::from_millis(self.below(300));
                 let dying = &mut self.compactors[1];
-                drop(tokio::time::timeout(patience, dying.compact()).await);
+                drop(tokio::time::timeout(lifetime, dying.compact()).await);
                 dying.compact = CompactJob::new(dying.context.clone());
             }
             8 => self.change_store(),
@@ -323,7 +323,7 @@ async fn history(world: World, keeps_all: bool) {
     }
     let sweep = &history.compactors[1].sweep;
     for partition in sweep.catalog.partitions(&tenant()).await.unwrap() {
-        let found = survey(&sweep.store, &tenant(), partition).await.unwrap();
+        let found = list_partition(&sweep.store, &tenant(), partition).await.unwrap();
         let view = sweep.catalog.view(&tenant(), partition, Duration::ZERO).await.unwrap();
         let live: BTreeSet<_> = view.segments().map(|entry| entry.id).collect();
         let orphans: Vec<_> = found.segments.keys().filter(|id| !live.contains(id)).collect();

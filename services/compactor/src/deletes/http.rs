@@ -16,7 +16,7 @@ use larch_launch::Frame;
 use larch_limits::DeletionMode;
 use larch_logql::RowFilter;
 use larch_runtime::plain;
-use larch_store::{CareError, DeleteReport, DeleteRequest, DeleteState, FilterPanic, NewDelete};
+use larch_store::{DeleteReport, DeleteRequest, DeleteState, FilterPanic, NewDelete, ObjectError};
 use larch_types::{Span, TenantId, Timestamp, TombstoneId};
 use serde::Serialize;
 use tracing::{error, info};
@@ -42,7 +42,7 @@ enum Failure {
     #[error(transparent)]
     Refused(#[from] Refusal),
     #[error(transparent)]
-    Store(#[from] CareError),
+    Store(#[from] ObjectError),
 }
 
 impl From<FilterPanic> for Failure {
@@ -224,7 +224,7 @@ impl DeleteApi {
         request: &DeleteRequest,
         filter: &RowFilter,
         progress: &mut Progress<'_>,
-    ) -> Result<ListedRequest, CareError> {
+    ) -> Result<ListedRequest, ObjectError> {
         let (mut status, mut report) = ("received".to_owned(), None);
         if request.state == DeleteState::Finished {
             report = self.frame.deletes.report(tenant, request.id).await?;
@@ -272,7 +272,7 @@ fn refuse(status: StatusCode, text: impl std::fmt::Display) -> Response {
     plain(status, format!("{text}\n"))
 }
 
-fn failed(problem: &CareError) -> Response {
+fn failed(problem: &ObjectError) -> Response {
     error!(error = %problem, "a request about deletes failed");
     let status = StatusCode::from_u16(problem.kind().http()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     refuse(status, problem)

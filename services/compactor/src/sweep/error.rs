@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use larch_proto::Partition;
-use larch_store::{CareError, CatalogError, InvalidKey, StoreError};
+use larch_store::{CatalogError, InvalidKey, ObjectError, StoreError};
 use larch_types::{ErrorKind, TenantId};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SweepError {
     #[error(transparent)]
-    Care(#[from] CareError),
+    Object(#[from] ObjectError),
     #[error("invalid name of an object: {0}")]
     InvalidName(InvalidKey),
     #[error(
@@ -27,7 +27,7 @@ impl SweepError {
     /// Label value for the failure metric.
     pub(crate) fn reason(&self) -> &'static str {
         match self {
-            Self::Care(error) => error.kind().name(),
+            Self::Object(error) => error.kind().name(),
             Self::InvalidName(_) => ErrorKind::Invalid.name(),
             Self::Clock { .. } => ErrorKind::Unavailable.name(),
             Self::Unannounced { .. } => "unannounced",
@@ -37,12 +37,12 @@ impl SweepError {
 
 impl From<StoreError> for SweepError {
     fn from(error: StoreError) -> Self {
-        Self::Care(error.into())
+        Self::Object(error.into())
     }
 }
 
 impl From<CatalogError> for SweepError {
     fn from(error: CatalogError) -> Self {
-        Self::Care(error.into())
+        Self::Object(error.into())
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use larch_proto::Partition;
 use larch_store::{
-    Catalog, CatalogError, CatalogSets, Fact, FactBody, FactKind, FactName, Survey, embedding_add,
+    Catalog, CatalogError, CatalogSets, Fact, FactBody, FactKind, FactName, PartitionListing, embedding_add,
 };
 use larch_types::{FactId, Span, TenantId, Timestamp};
 use tracing::warn;
@@ -25,7 +25,7 @@ pub(super) struct FactSweep<'a> {
     pub(super) tenant: &'a TenantId,
     pub(super) partition: Partition,
     pub(super) sets: &'a CatalogSets,
-    pub(super) survey: &'a Survey,
+    pub(super) listing: &'a PartitionListing,
     pub(super) now: Timestamp,
 }
 
@@ -36,10 +36,10 @@ impl FactSweep<'_> {
         let adds_with_live_segments: BTreeSet<FactId> = self.sets.live().filter_map(embedding_add).collect();
         let mut adds_with_removed_segments: BTreeSet<FactId> = BTreeSet::new();
         for removal in self.sets.removals().values() {
-            adds_with_removed_segments.extend(removal.inputs.iter().filter_map(|input| input.carried_by));
+            adds_with_removed_segments.extend(removal.inputs.iter().filter_map(|input| input.embedded_in));
         }
         let mut deletable = Vec::new();
-        for name in self.survey.facts.keys() {
+        for name in self.listing.facts.keys() {
             let is_folded = folded.contains(name);
             let can_delete = match name.kind {
                 FactKind::Swap | FactKind::Snap => is_folded,
@@ -59,7 +59,7 @@ impl FactSweep<'_> {
     /// Returns the facts that old and readable snapshots fold.
     async fn folded(&self) -> Result<BTreeSet<FactName>, SweepError> {
         let is_old = |written: Timestamp| self.now.since(written) >= Span::from(FOLDED_AGE);
-        let snapshots = self.survey.facts.iter().rev();
+        let snapshots = self.listing.facts.iter().rev();
         let old = snapshots.filter(|(name, info)| name.kind == FactKind::Snap && is_old(info.modified));
         let mut folded = BTreeSet::new();
         for (name, _) in old.take(MAX_SNAPSHOTS) {

@@ -5,7 +5,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use larch_proto::Partition;
-use larch_store::{FactKind, Survey};
+use larch_store::{FactKind, PartitionListing};
 use larch_types::{Monotonic, TenantId};
 
 /// Interval for partitions with objects that are not old enough yet. Minimum ages are days, so hours are precise enough.
@@ -32,32 +32,32 @@ impl SweepHistory {
         &self,
         tenant: &TenantId,
         partition: Partition,
-        survey: &Survey,
+        listing: &PartitionListing,
         now: Monotonic,
     ) -> bool {
         // Only separate segment objects, swaps and snapshots can lead to deletions.
         let has_candidates =
-            !survey.segments.is_empty() || survey.facts.keys().any(|name| name.kind != FactKind::Add);
+            !listing.segments.is_empty() || listing.facts.keys().any(|name| name.kind != FactKind::Add);
         has_candidates
             && self
                 .0
                 .get(&(tenant.clone(), partition))
-                .is_none_or(|last| last.digest != digest(survey) || last.next <= now)
+                .is_none_or(|last| last.digest != digest(listing) || last.next <= now)
     }
 
-    /// Records that a partition with the surveyed objects was swept.
+    /// Records that a partition with the listed objects was swept.
     pub(crate) fn record(
         &mut self,
         tenant: &TenantId,
         partition: Partition,
-        survey: &Survey,
+        listing: &PartitionListing,
         is_pending: bool,
         now: Monotonic,
     ) {
         let next = now.plus(if is_pending { PENDING_INTERVAL } else { MAX_INTERVAL });
         let key = (tenant.clone(), partition);
         if self.0.len() < MAX_PARTITIONS || self.0.contains_key(&key) {
-            self.0.insert(key, LastSweep { digest: digest(survey), next });
+            self.0.insert(key, LastSweep { digest: digest(listing), next });
         }
     }
 
@@ -68,13 +68,13 @@ impl SweepHistory {
 }
 
 /// Hashes the names of all objects. A collision only delays the next sweep by a week.
-fn digest(survey: &Survey) -> u64 {
+fn digest(listing: &PartitionListing) -> u64 {
     let mut hasher = DefaultHasher::new();
-    for id in survey.segments.keys() {
+    for id in listing.segments.keys() {
         id.as_u128().hash(&mut hasher);
     }
-    survey.facts.len().hash(&mut hasher);
-    for name in survey.facts.keys() {
+    listing.facts.len().hash(&mut hasher);
+    for name in listing.facts.keys() {
         name.kind.as_str().hash(&mut hasher);
         name.id.as_u128().hash(&mut hasher);
     }

@@ -5,7 +5,8 @@ use std::collections::VecDeque;
 use larch_proto::Partition;
 use larch_runtime::{Env, Job, Next};
 use larch_store::{
-    CareError, Survey, TenantSurvey, list_pins, partitions_of, sort_pins, survey, survey_tenant, unpin,
+    ObjectError, PartitionListing, TenantListing, list_partition, list_pins, list_tenant, partitions_of,
+    sort_pins, unpin,
 };
 use larch_types::{TenantId, Timestamp};
 use tracing::{info, warn};
@@ -15,7 +16,7 @@ use super::orphans::lacks_catalog;
 use super::{
     DeletedObjects, StoreClock, SweepContext, SweepError, SweepHistory, read_store_clock, sweep_partition,
 };
-use crate::metrics::Metrics;
+use crate::metrics::SweepMetrics;
 
 /// After this many days with work, the other tenants get their turn. The next turn lists the tenant again, because a pin may
 /// be new.
@@ -24,7 +25,7 @@ const DAYS_PER_TURN: usize = 100;
 pub(crate) struct SweepJob {
     context: SweepContext,
     env: Env,
-    metrics: Metrics,
+    metrics: SweepMetrics,
     history: SweepHistory,
     round: Option<Round>,
 }
@@ -32,7 +33,7 @@ pub(crate) struct SweepJob {
 /// One round over all tenants.
 struct Round {
     clock: StoreClock,
-    tenants: VecDeque<Waiting>,
+    tenants: VecDeque<WaitingTenant>,
     deleted: DeletedObjects,
     failures: u64,
     /// Days whose catalog may be lost.
@@ -40,7 +41,7 @@ struct Round {
 }
 
 /// A tenant that has not had its last turn in this round.
-struct Waiting {
+struct WaitingTenant {
     tenant: TenantId,
     /// Earlier days are done.
     day: Option<Partition>,
@@ -48,7 +49,7 @@ struct Waiting {
 }
 
 impl SweepJob {
-    pub(crate) fn new(context: SweepContext, env: Env, metrics: Metrics) -> Self {
+    pub(crate) fn new(context: SweepContext, env: Env, metrics: SweepMetrics) -> Self {
         Self { context, env, metrics, history: SweepHistory::default(), round: None }
     }
 
@@ -57,8 +58,10 @@ impl SweepJob {
         self.history.remove_stale(self.env.clock.monotonic());
         let Some(first) = tenants.first() else { return Ok(None) };
         let clock = read_store_clock(&self.context.store, &self.env, first).await?;
-        let tenants =
-            tenants.into_iter().map(|tenant| Waiting { tenant, day: None, keep_orphans: false }).collect();
+        let tenants = tenants
+            .into_iter()
+            .map(|tenant| WaitingTenant { tenant, day: None, keep_orphans: false })
+            .collect();
         Ok(Some(Round { clock, tenants, deleted: DeletedObjects::default(), failures: 0, unannounced: 0 }))
     }
 
@@ -68,15 +71,18 @@ impl SweepJob {
         &self,
         tenant: &TenantId,
         clock: StoreClock,
-    ) -> Result<Vec<(Partition, Option<Survey>)>, SweepError> {
+    ) -> Result<Vec<(Partition, Option<PartitionListing>)>, SweepError> {
         let store = &self.context.store;
-        let (pins, partitions) = match survey_tenant(store, tenant).await {
-            Ok(TenantSurvey { partitions, pins, probes }) => {
+        let (pins, partitions) = match list_tenant(store, tenant).await {
+            Ok(TenantListing { partitions, pins, probes }) => {
                 let now = clock.now(&*self.env.clock);
                 self.metrics.swept.with(["probe"]).add(clear_probes(store, tenant, &probes, now).await?);
-                (pins, partitions.into_iter().map(|(partition, survey)| (partition, Some(survey))).collect())
+                (
+                    pins,
+                    partitions.into_iter().map(|(partition, listing)| (partition, Some(listing))).collect(),
+                )
             }
-            Err(CareError::TooMany { .. }) => {
+            Err(ObjectError::TooMany { .. }) => {
                 let partitions = partitions_of(store, tenant).await?;
                 let each = partitions.into_iter().map(|partition| (partition, None)).collect();
                 (list_pins(store, tenant).await?, each)
@@ -92,37 +98,38 @@ impl SweepJob {
     }
 
     async fn step(&mut self, round: &mut Round) -> Result<bool, SweepError> {
-        let Some(Waiting { tenant, day, mut keep_orphans }) = round.tenants.pop_front() else {
+        let Some(WaitingTenant { tenant, day, mut keep_orphans }) = round.tenants.pop_front() else {
             return Ok(false);
         };
         self.metrics.tenants.add(u64::from(day.is_none()));
         let mut partitions = self.partitions(&tenant, round.clock).await?;
         let now = round.clock.now(&*self.env.clock);
         // If the catalog of one day is lost, parts of other days may be lost too.
-        let lacks =
-            |survey: &Option<Survey>| survey.as_ref().is_some_and(|survey| lacks_catalog(survey, now));
-        keep_orphans |= partitions.iter().any(|(_, survey)| lacks(survey));
+        let lacks = |listing: &Option<PartitionListing>| {
+            listing.as_ref().is_some_and(|listing| lacks_catalog(listing, now))
+        };
+        keep_orphans |= partitions.iter().any(|(_, listing)| lacks(listing));
         partitions.retain(|(partition, _)| Some(*partition) >= day);
         partitions.sort_by_key(|(partition, _)| *partition);
         let mut swept_days = 0;
         for (partition, listed) in partitions {
             if swept_days == DAYS_PER_TURN {
-                round.tenants.push_back(Waiting { tenant, day: Some(partition), keep_orphans });
+                round.tenants.push_back(WaitingTenant { tenant, day: Some(partition), keep_orphans });
                 break;
             }
             let at = self.env.clock.monotonic();
-            let survey = match listed {
-                Some(survey) => survey,
-                None => survey(&self.context.store, &tenant, partition).await?,
+            let listing = match listed {
+                Some(listing) => listing,
+                None => list_partition(&self.context.store, &tenant, partition).await?,
             };
-            keep_orphans |= lacks_catalog(&survey, now);
-            if !self.history.is_due(&tenant, partition, &survey, at) {
+            keep_orphans |= lacks_catalog(&listing, now);
+            if !self.history.is_due(&tenant, partition, &listing, at) {
                 continue;
             }
             self.metrics.partitions.inc();
             swept_days += 1;
             let now = round.clock.now(&*self.env.clock);
-            let swept = sweep_partition(&self.context, &tenant, partition, &survey, now, keep_orphans).await;
+            let swept = sweep_partition(&self.context, &tenant, partition, &listing, now, keep_orphans).await;
             let pass = match swept {
                 Ok(pass) => pass,
                 Err(error) => {
@@ -133,7 +140,7 @@ impl SweepJob {
                     continue;
                 }
             };
-            self.history.record(&tenant, partition, &survey, pass.is_pending, at);
+            self.history.record(&tenant, partition, &listing, pass.is_pending, at);
             self.count(round, pass.deleted);
         }
         Ok(true)

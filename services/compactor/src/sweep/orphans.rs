@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use larch_proto::Partition;
-use larch_store::{DayView, Survey, is_repeated};
+use larch_store::{DayView, PartitionListing, is_repeated};
 use larch_types::{FactId, SegmentId, Span, TenantId, Timestamp};
 
 use super::{SweepContext, SweepError};
@@ -21,8 +21,8 @@ const MAX_UNPROVEN: usize = 16;
 
 /// Returns true if a day has old segments but no facts. A delayed listing can look the same, so callers read the
 /// catalog before they report it.
-pub(super) fn lacks_catalog(survey: &Survey, now: Timestamp) -> bool {
-    survey.facts.is_empty() && survey.segments.values().any(|info| is_old(info.modified, now))
+pub(super) fn lacks_catalog(listing: &PartitionListing, now: Timestamp) -> bool {
+    listing.facts.is_empty() && listing.segments.values().any(|info| is_old(info.modified, now))
 }
 
 fn is_old(written: Timestamp, now: Timestamp) -> bool {
@@ -38,7 +38,7 @@ pub(super) async fn find_orphans(
     tenant: &TenantId,
     partition: Partition,
     view: &DayView,
-    survey: &Survey,
+    listing: &PartitionListing,
     now: Timestamp,
 ) -> Result<BTreeSet<SegmentId>, SweepError> {
     let sets = view.sets();
@@ -46,8 +46,8 @@ pub(super) async fn find_orphans(
     let has_lost_add = |id: SegmentId| view.missing().contains(&FactId::from_u128(id.as_u128()));
     let is_named = |id| sets.live_entry(id).is_some() || sets.is_removed(id) || has_lost_add(id);
     let old = |(id, info): (&SegmentId, &larch_store::ObjectInfo)| is_old(info.modified, now).then_some(*id);
-    let old: BTreeSet<SegmentId> = survey.segments.iter().filter_map(old).collect();
-    let segments = survey.segments.len();
+    let old: BTreeSet<SegmentId> = listing.segments.iter().filter_map(old).collect();
+    let segments = listing.segments.len();
     let unannounced =
         |unnamed| SweepError::Unannounced { tenant: tenant.clone(), partition, unnamed, segments };
     if view.facts == 0 && !old.is_empty() {
@@ -56,7 +56,7 @@ pub(super) async fn find_orphans(
     let orphans: BTreeSet<SegmentId> = old.into_iter().filter(|id| !is_named(*id)).collect();
     if orphans.len() > MAX_UNPROVEN && orphans.len() > segments / 2 {
         for id in &orphans {
-            if !is_repeated(&context.store, tenant, partition, *id, (sets, survey)).await? {
+            if !is_repeated(&context.store, tenant, partition, *id, (sets, listing)).await? {
                 return Err(unannounced(orphans.len()));
             }
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_proto::Partition;
-use larch_store::{FactKind, FactName, Key, Survey};
+use larch_store::{FactKind, FactName, Key, PartitionListing};
 use larch_types::{TenantId, Timestamp};
 
 use super::facts::FactSweep;
@@ -34,25 +34,25 @@ pub(crate) struct PassResult {
 
 /// Deletes the unreferenced objects of a partition. `now` is the store's time.
 ///
-/// The survey must be older than the catalog view that this function reads: a segment that was announced in between is not
+/// The listing must be older than the catalog view that this function reads: a segment that was announced in between is not
 /// an orphan. With `keep_orphans`, orphans are never deleted.
 pub(crate) async fn sweep_partition(
     context: &SweepContext,
     tenant: &TenantId,
     partition: Partition,
-    survey: &Survey,
+    listing: &PartitionListing,
     now: Timestamp,
     keep_orphans: bool,
 ) -> Result<PassResult, SweepError> {
     let view = context.catalog.view(tenant, partition, Duration::ZERO).await?;
     let sets = view.sets();
-    let mut orphans = find_orphans(context, tenant, partition, &view, survey, now).await?;
+    let mut orphans = find_orphans(context, tenant, partition, &view, listing, now).await?;
     if keep_orphans {
         orphans = BTreeSet::new();
     }
-    let mut removals = Removals::new(&context.store, tenant, partition, sets, survey, now);
+    let mut removals = Removals::new(&context.store, tenant, partition, sets, listing, now);
     let (mut keys, mut deleted) = (Vec::new(), DeletedObjects::default());
-    for id in survey.segments.keys() {
+    for id in listing.segments.keys() {
         if keys.len() >= MAX_DELETED {
             break;
         }
@@ -64,7 +64,7 @@ pub(crate) async fn sweep_partition(
             keys.push(Key::segment(tenant, partition, *id));
         }
     }
-    let facts = FactSweep { catalog: &context.catalog, tenant, partition, sets, survey, now };
+    let facts = FactSweep { catalog: &context.catalog, tenant, partition, sets, listing, now };
     let mut deleted_facts = BTreeSet::new();
     for name in facts.find(&mut removals).await? {
         if keys.len() < MAX_DELETED {
@@ -73,16 +73,16 @@ pub(crate) async fn sweep_partition(
             keys.push(Key::fact(tenant, partition, name));
         }
     }
-    let snapshots = survey.facts.keys().filter(|name| name.kind == FactKind::Snap).count() as u64;
-    let others = survey.segments.keys().filter(|id| sets.live_entry(**id).is_none()).count() as u64;
+    let snapshots = listing.facts.keys().filter(|name| name.kind == FactKind::Snap).count() as u64;
+    let others = listing.segments.keys().filter(|id| sets.live_entry(**id).is_none()).count() as u64;
     // While there are other facts, a snapshot folds some of them or will be folded itself.
-    let waits_for_snapshot = snapshots > 0 && survey.facts.len() as u64 > deleted.facts + 1;
+    let waits_for_snapshot = snapshots > 0 && listing.facts.len() as u64 > deleted.facts + 1;
     // Adds with removed segments hold rows, too.
     let mut adds =
-        sets.removals().values().flat_map(|removal| &removal.inputs).filter_map(|input| input.carried_by);
+        sets.removals().values().flat_map(|removal| &removal.inputs).filter_map(|input| input.embedded_in);
     let has_removed_adds = adds.any(|id| {
         let name = FactName { kind: FactKind::Add, id };
-        survey.facts.contains_key(&name) && !deleted_facts.contains(&name)
+        listing.facts.contains_key(&name) && !deleted_facts.contains(&name)
     });
     delete(context, &keys).await?;
     Ok(PassResult {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use larch_proto::Partition;
-use larch_store::{CatalogSets, FactKind, FactName, Key, Store, Survey};
+use larch_store::{CatalogSets, FactKind, FactName, Key, PartitionListing, Store};
 use larch_types::{FactId, SegmentId, Span, TenantId, Timestamp};
 
 use super::SweepError;
@@ -21,7 +21,7 @@ pub(super) struct Removals<'a> {
     tenant: &'a TenantId,
     partition: Partition,
     sets: &'a CatalogSets,
-    survey: &'a Survey,
+    listing: &'a PartitionListing,
     now: Timestamp,
     /// The swaps that removed each segment.
     swaps: BTreeMap<SegmentId, Vec<FactId>>,
@@ -35,7 +35,7 @@ impl<'a> Removals<'a> {
         tenant: &'a TenantId,
         partition: Partition,
         sets: &'a CatalogSets,
-        survey: &'a Survey,
+        listing: &'a PartitionListing,
         now: Timestamp,
     ) -> Self {
         let mut swaps: BTreeMap<SegmentId, Vec<FactId>> = BTreeMap::new();
@@ -49,7 +49,7 @@ impl<'a> Removals<'a> {
             tenant,
             partition,
             sets,
-            survey,
+            listing,
             now,
             swaps,
             is_old: BTreeMap::new(),
@@ -74,7 +74,7 @@ impl<'a> Removals<'a> {
             return Ok(*known);
         }
         let name = FactName { kind: FactKind::Swap, id: swap };
-        let info = match self.survey.facts.get(&name) {
+        let info = match self.listing.facts.get(&name) {
             Some(info) => Some(*info),
             None => self.store.find(&Key::fact(self.tenant, self.partition, name)).await?,
         };

@@ -10,15 +10,15 @@ use larch_proto::{Partition, SegmentEntry};
 use larch_runtime::{Clock, Env, Job, Next};
 use larch_segment::{Effort, Provenance, Row, Segment, SegmentBuilder, verify};
 use larch_store::{
-    Backing, Catalog, DocumentKind, Folder, Input, Key, NewSegment, Patience, SegmentPlace, Store,
-    StoreOptions, entry_of, pin, rebuild_tenant, survey, survey_tenant,
+    Backing, Catalog, DocumentKind, Folder, Input, Key, NewSegment, RetryPolicy, SegmentPlace, Store,
+    StoreOptions, entry_of, list_partition, list_tenant, pin, rebuild_tenant,
 };
 use larch_telemetry::{Format, Registry};
 use larch_testkit::sim::{World, run};
 use larch_types::{FactId, Monotonic, NodeId, SegmentId, Span, TenantId, Timestamp};
 
 use super::*;
-use crate::metrics::Metrics;
+use crate::metrics::SweepMetrics;
 
 const HOUR: Duration = Duration::from_secs(3600);
 
@@ -33,9 +33,9 @@ struct Process {
 impl Process {
     fn new(world: &World, env: Env) -> Self {
         let registry = Registry::default();
-        // With more attempts, delayed puts would succeed in time.
-        let patience = Patience { tries: 2, ..Patience::default() };
-        let options = StoreOptions { patience, ..StoreOptions::default() };
+        // With more tries, delayed puts would succeed in time.
+        let retries = RetryPolicy { tries: 2, ..RetryPolicy::default() };
+        let options = StoreOptions { retries, ..StoreOptions::default() };
         let backing = Backing::other(Arc::new(world.store.clone()));
         let store = Store::new(backing, options, env.clone(), &registry);
         let catalog = Catalog::new(store.clone(), env.clone(), &registry);
@@ -43,7 +43,7 @@ impl Process {
     }
 
     fn job(&self) -> SweepJob {
-        SweepJob::new(self.context.clone(), self.env.clone(), Metrics::new(&self.registry))
+        SweepJob::new(self.context.clone(), self.env.clone(), SweepMetrics::new(&self.registry))
     }
 
     /// Runs a whole round and returns the metrics of deleted objects.
@@ -84,7 +84,8 @@ impl Process {
     }
 
     async fn lose_facts(&self, partition: Partition) {
-        for name in survey(&self.context.store, &tenant(), partition).await.unwrap().facts.into_keys() {
+        for name in list_partition(&self.context.store, &tenant(), partition).await.unwrap().facts.into_keys()
+        {
             self.context.store.delete(&Key::fact(&tenant(), partition, name)).await.unwrap();
         }
     }
@@ -131,11 +132,11 @@ fn numbered(id: u128) -> (SegmentEntry, Bytes) {
 }
 
 fn plain(entry: SegmentEntry) -> NewSegment {
-    NewSegment { entry, carried: None }
+    NewSegment { entry, embedded_bytes: None }
 }
 
 fn input(entry: &SegmentEntry) -> Input {
-    Input { id: entry.id, carried_by: entry.embedded.map(|place| FactId::from_u128(place.add_id)) }
+    Input { id: entry.id, embedded_in: entry.embedded.map(|place| FactId::from_u128(place.add_id)) }
 }
 
 #[test]
@@ -166,8 +167,8 @@ fn deletes_merged_inputs_after_a_day() {
         }
         let entry = |number: usize| all[number].0.clone();
         let mut added = process.add(vec![plain(entry(1)), plain(entry(2)), plain(entry(5))]).await.unwrap();
-        let carried = vec![NewSegment { entry: entry(3), carried: Some(all[3].1.clone()) }];
-        added.extend(process.add(carried).await.unwrap());
+        let embedded = vec![NewSegment { entry: entry(3), embedded_bytes: Some(all[3].1.clone()) }];
+        added.extend(process.add(embedded).await.unwrap());
         let swap = async |outputs: Vec<SegmentEntry>, inputs: &[&SegmentEntry]| {
             let (id, inputs) =
                 (process.context.catalog.new_fact_id(), inputs.iter().map(|one| input(one)).collect());
@@ -187,7 +188,8 @@ fn deletes_merged_inputs_after_a_day() {
         world.env.sleep(2 * HOUR).await;
         process.sweep().await;
         assert!(process.is_there(1).await && !process.is_there(5).await);
-        let facts = async || survey(&process.context.store, &tenant(), day()).await.unwrap().facts.len();
+        let facts =
+            async || list_partition(&process.context.store, &tenant(), day()).await.unwrap().facts.len();
         assert_eq!(facts().await, 4);
         process.put(&all[4].0, all[4].1.clone()).await.unwrap();
         process.sweep().await;
@@ -203,12 +205,13 @@ fn deletes_folded_facts_after_a_week() {
         for number in 0..70 {
             let (entry, bytes) = numbered(number);
             // One is embedded in its add, which must stay.
-            let carried = (number == 0).then_some(bytes);
-            process.add(vec![NewSegment { entry, carried }]).await.unwrap();
+            let embedded_bytes = (number == 0).then_some(bytes);
+            process.add(vec![NewSegment { entry, embedded_bytes }]).await.unwrap();
         }
         let before = process.live().await;
         process.context.catalog.fold(&tenant(), day()).await.unwrap().expect("a snapshot");
-        let facts = async || survey(&process.context.store, &tenant(), day()).await.unwrap().facts.len();
+        let facts =
+            async || list_partition(&process.context.store, &tenant(), day()).await.unwrap().facts.len();
         world.env.sleep(7 * 24 * HOUR - HOUR).await;
         process.sweep().await;
         assert_eq!(facts().await, 71);
@@ -260,7 +263,7 @@ fn keeps_segments_of_days_without_facts() {
             assert!(!swept.contains("orphan\"} 1"), "orphans of other days stay too: {swept}");
             assert!(swept.contains("unannounced_partitions 1"), "{swept}");
         }
-        let left = survey_tenant(&fresh.context.store, &tenant()).await.unwrap();
+        let left = list_tenant(&fresh.context.store, &tenant()).await.unwrap();
         assert_eq!(left.partitions.values().map(|found| found.segments.len()).sum::<usize>(), 5);
         let (store, catalog) = (&fresh.context.store, &fresh.context.catalog);
         rebuild_tenant(store, catalog, &world.env, &tenant(), true, &mut |_| {}).await.unwrap();
@@ -297,7 +300,8 @@ fn many_orphans_need_proof() {
             }
             world.env.sleep(50 * HOUR).await;
             let swept = process.sweep().await;
-            let left = survey(&process.context.store, &tenant(), day()).await.unwrap().segments.len() as u128;
+            let left = list_partition(&process.context.store, &tenant(), day()).await.unwrap().segments.len()
+                as u128;
             assert_eq!(left, if goes { names } else { names + orphans }, "{names} {orphans} {line}: {swept}");
             assert_eq!(swept.contains("unannounced\"} 1"), !goes, "{swept}");
         });
@@ -376,11 +380,11 @@ async fn random_step(world: &World, process: &Process, model: &mut Model) {
     match random.below(10) {
         0..=4 => {
             let (entry, bytes) = segment(process.env.new_segment_id());
-            let carried = random.below(3) == 0;
-            let is_put = carried || process.put(&entry, bytes.clone()).await.is_ok();
+            let is_embedded = random.below(3) == 0;
+            let is_put = is_embedded || process.put(&entry, bytes.clone()).await.is_ok();
             // Some processes die between upload and announcement.
             if is_put && random.below(8) > 0 {
-                let new = NewSegment { entry, carried: carried.then_some(bytes) };
+                let new = NewSegment { entry, embedded_bytes: is_embedded.then_some(bytes) };
                 for entry in process.add(vec![new]).await.into_iter().flatten() {
                     model.added.insert(entry.id, entry);
                 }
@@ -472,7 +476,7 @@ fn never_deletes_live_segments() {
             check(&world, &model).await;
             let process = Process::new(&world, world.env.clone());
             let live = process.live().await;
-            let left = survey(&process.context.store, &tenant(), day()).await.unwrap();
+            let left = list_partition(&process.context.store, &tenant(), day()).await.unwrap();
             let own: BTreeSet<SegmentId> =
                 live.iter().filter(|entry| entry.embedded.is_none()).map(|entry| entry.id).collect();
             assert_eq!(left.segments.keys().copied().collect::<BTreeSet<_>>(), own, "orphans are swept");
@@ -502,7 +506,7 @@ fn unchanged_tenants_are_cheap() {
             let tenant: TenantId = format!("small-{number}").parse().unwrap();
             let (entry, bytes) = numbered(100 + number);
             let id = process.context.catalog.new_fact_id();
-            let new = NewSegment { entry, carried: Some(bytes) };
+            let new = NewSegment { entry, embedded_bytes: Some(bytes) };
             process.context.catalog.add(&tenant, day(), id, vec![new], process.in_an_hour()).await.unwrap();
         }
         let (entry, bytes) = numbered(1);

@@ -38,7 +38,7 @@ fn failed_snapshots_are_retried_after_a_delay() {
         let (queue, metrics) = (SnapshotQueue::default(), Metrics::new(&registry));
         let tenant: TenantId = "t".parse().unwrap();
         for id in 0..=MAX_UNFOLDED as u128 {
-            let new = vec![NewSegment { entry: entry(id), carried: None }];
+            let new = vec![NewSegment { entry: entry(id), embedded_bytes: None }];
             let last = env.clock.monotonic().plus(RETRY_DELAY);
             catalog.add(&tenant, Partition::Wide, catalog.new_fact_id(), new, last).await.unwrap();
         }

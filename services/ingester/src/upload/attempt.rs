@@ -116,12 +116,12 @@ pub(super) async fn put_object(
     let key = Key::segment(tenant, entry.partition, segment);
     match bytes {
         Some(bytes) if entry.object_bytes < EMBED_BELOW_BYTES => {
-            return Ok(NewSegment { entry, carried: Some(bytes) });
+            return Ok(NewSegment { entry, embedded_bytes: Some(bytes) });
         }
         Some(bytes) => uploader.store.put(&key, bytes).await?,
         None => uploader.store.put_source(&key, &FileSource::new(&uploader.shared.files, file)).await?,
     }
-    Ok(NewSegment { entry, carried: None })
+    Ok(NewSegment { entry, embedded_bytes: None })
 }
 
 /// The catalog fact about a segment has the segment's id, so that it can be found without a search.

@@ -148,8 +148,8 @@ async fn upload_again(uploader: &Uploader, Entry { tenant, segment }: &Entry) ->
     let (file, id) = (Arc::clone(&segment.file), segment.entry.id);
     let upload = async {
         let open = uploader.shared.files.open(&file).await.map_err(UploadError::File)?;
-        let NewSegment { carried, .. } = put_object(uploader, &tenant.id, &file, &open, id).await?;
-        let new = NewSegment { entry: segment.entry.clone(), carried };
+        let NewSegment { embedded_bytes, .. } = put_object(uploader, &tenant.id, &file, &open, id).await?;
+        let new = NewSegment { entry: segment.entry.clone(), embedded_bytes };
         uploader.catalog.add_again(&tenant.id, fact_id(id), new).await.map_err(UploadError::Add)
     };
     tokio::time::timeout(uploader.settings.timeout, upload).await.map_err(|_| UploadError::Timeout)?

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use larch_launch::Frame;
 use larch_runtime::{Env, Scope};
-use larch_store::{FactKind, survey};
+use larch_store::{FactKind, list_partition};
 use larch_testkit::sim::{SimClock, World};
 use larch_types::{SegmentId, Span, TenantId, Timestamp};
 
@@ -84,7 +84,8 @@ impl Keeper {
         let mut census = Census::default();
         for tenant in tenants {
             for partition in self.frame.catalog.partitions(tenant).await.expect("a store that answers") {
-                let found = survey(&self.frame.store, tenant, partition).await.expect("a store that answers");
+                let found =
+                    list_partition(&self.frame.store, tenant, partition).await.expect("a store that answers");
                 let view = self.frame.catalog.view(tenant, partition, Duration::ZERO).await;
                 let view = view.expect("a store that answers");
                 let mut live: BTreeSet<SegmentId> = BTreeSet::new();

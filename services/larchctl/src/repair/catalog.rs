@@ -5,16 +5,16 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use larch_proto::Partition;
 use larch_store::{
-    CareError, CatalogSets, Content, DeleteDocument, Deletes, Depth, Fact, FactName, Facts, Finding,
-    IntactCopy, Key, MAX_FACT_BYTES, Problem, Rebuild, RebuildMode, RebuildTotals, check_documents,
-    is_obsolete, read_facts, survey,
+    CatalogSets, Content, DeleteDocument, Deletes, Depth, Fact, FactName, Facts, Finding, IntactCopy, Key,
+    MAX_FACT_BYTES, ObjectError, Problem, Rebuild, RebuildMode, RebuildTotals, check_documents, is_obsolete,
+    list_partition, read_facts,
 };
 
 use super::Repair;
 use super::outcome::{Loss, Outcome};
 
 impl Repair<'_> {
-    pub(super) async fn repair_documents(&mut self) -> Result<(), CareError> {
+    pub(super) async fn repair_documents(&mut self) -> Result<(), ObjectError> {
         let deletes = Deletes::new(self.tool.store.clone(), self.tool.env.clone());
         for (key, document, problem) in check_documents(&self.tool.store, self.tenant).await? {
             let outcome = match self.put_back(&key, &Content::Delete(document)).await? {
@@ -35,7 +35,7 @@ impl Repair<'_> {
         &mut self,
         key: &Key,
         content: &Content,
-    ) -> Result<Option<Outcome>, CareError> {
+    ) -> Result<Option<Outcome>, ObjectError> {
         let accept = |bytes: Bytes| content.check(&bytes, Depth::Rows).is_ok().then_some(bytes);
         let Some(copy) = self.copies.find(key, content.max_bytes(), accept).await? else { return Ok(None) };
         self.tool.store.put(key, copy.value).await?;
@@ -43,7 +43,7 @@ impl Repair<'_> {
     }
 
     /// Returns the facts after the repair.
-    pub(super) async fn repair_facts(&mut self, partition: Partition) -> Result<Facts, CareError> {
+    pub(super) async fn repair_facts(&mut self, partition: Partition) -> Result<Facts, ObjectError> {
         let (mut facts, mut tried) = (self.read_facts(partition).await?, BTreeSet::new());
         // An add that returns may name another missing one.
         while facts.problems().iter().any(|(name, _)| !tried.contains(name)) {
@@ -76,7 +76,7 @@ impl Repair<'_> {
     }
 
     /// Rebuilds a partition whose damaged facts have no copy.
-    async fn rebuild_facts(&mut self, partition: Partition, facts: &Facts) -> Result<(), CareError> {
+    async fn rebuild_facts(&mut self, partition: Partition, facts: &Facts) -> Result<(), ObjectError> {
         let mode = if self.accepts_loss { RebuildMode::AcceptLoss } else { RebuildMode::Lossless };
         let mut results = Vec::new();
         let rebuild = Rebuild { mode, ..self.lossless_rebuild() };
@@ -97,13 +97,13 @@ impl Repair<'_> {
     }
 
     /// Announces intact segments that no fact names.
-    pub(super) async fn rebuild(&self, partition: Partition) -> Result<(), CareError> {
+    pub(super) async fn rebuild(&self, partition: Partition) -> Result<(), ObjectError> {
         self.lossless_rebuild().partition(partition, &mut RebuildTotals::default(), &mut |_| {}).await?;
         Ok(())
     }
 
-    pub(super) async fn read_facts(&self, partition: Partition) -> Result<Facts, CareError> {
-        let listed = survey(&self.tool.store, self.tenant, partition).await?;
+    pub(super) async fn read_facts(&self, partition: Partition) -> Result<Facts, ObjectError> {
+        let listed = list_partition(&self.tool.store, self.tenant, partition).await?;
         read_facts(&self.tool.catalog, self.tenant, partition, &listed).await
     }
 

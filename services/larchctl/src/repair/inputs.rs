@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use larch_merge::MergeInput;
 use larch_proto::{Partition, SegmentEntry};
-use larch_store::{CareError, CatalogSets, Fact, FactBody, FactKind, FactName, Failure, Input, Key};
+use larch_store::{CatalogSets, Fact, FactBody, FactKind, FactName, Failure, Input, Key, ObjectError};
 use larch_types::{SegmentId, TenantId};
 
 use super::Repair;
@@ -39,7 +39,7 @@ impl Repair<'_> {
         entry: &SegmentEntry,
         sets: &CatalogSets,
         reach: Reach,
-    ) -> Result<FoundInputs, CareError> {
+    ) -> Result<FoundInputs, ObjectError> {
         let mut waiting = inputs_of(entry.id, sets);
         let mut found = FoundInputs { inputs: Vec::new(), is_complete: !waiting.is_empty() };
         // Racing merges share inputs, and damaged facts could form a circle.
@@ -65,7 +65,7 @@ impl Repair<'_> {
         partition: Partition,
         input: Input,
         reach: Reach,
-    ) -> Result<Option<MergeInput>, CareError> {
+    ) -> Result<Option<MergeInput>, ObjectError> {
         let key = key_of(self.tenant, partition, input);
         let stored = match self.tool.store.get(&key, MAX_INPUT_BYTES).await {
             Ok(object) => extract(object, input),
@@ -82,7 +82,7 @@ impl Repair<'_> {
 
 /// The object that contains a removed segment.
 pub(super) fn key_of(tenant: &TenantId, partition: Partition, input: Input) -> Key {
-    match input.carried_by {
+    match input.embedded_in {
         Some(id) => Key::fact(tenant, partition, FactName { kind: FactKind::Add, id }),
         None => Key::segment(tenant, partition, input.id),
     }
@@ -97,7 +97,7 @@ fn inputs_of(id: SegmentId, sets: &CatalogSets) -> Vec<Input> {
 /// The segment in an object, if it is intact.
 fn extract(object: Bytes, input: Input) -> Option<MergeInput> {
     let mut bytes = object;
-    if let Some(id) = input.carried_by {
+    if let Some(id) = input.embedded_in {
         let fact = Fact::decode(FactName { kind: FactKind::Add, id }, &bytes).ok()?;
         let FactBody::Add { entries, .. } = fact.body else { return None };
         let entry = entries.iter().find(|entry| entry.id == input.id)?;

@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use larch_launch::Tool;
 use larch_proto::Partition;
-use larch_store::{CareError, Copies, Depth, Facts, Key, SegmentPlace, check_segment, partitions_of};
+use larch_store::{Copies, Depth, Facts, Key, ObjectError, SegmentPlace, check_segment, partitions_of};
 use larch_types::{Span, TenantId};
 
 use crate::backup::open_backup;
@@ -108,7 +108,7 @@ fn parse_objects(words: &[String]) -> Result<BTreeMap<TenantId, NamedObjects>, S
 }
 
 impl Repair<'_> {
-    async fn run(&mut self, named: &NamedObjects) -> Result<(), CareError> {
+    async fn run(&mut self, named: &NamedObjects) -> Result<(), ObjectError> {
         self.repair_documents().await?;
         let mut partitions: BTreeSet<Partition> = named.keys().copied().collect();
         if partitions.is_empty() {
@@ -124,7 +124,7 @@ impl Repair<'_> {
         &mut self,
         partition: Partition,
         named: Option<&BTreeSet<Key>>,
-    ) -> Result<(), CareError> {
+    ) -> Result<(), ObjectError> {
         let (Tool { store, catalog, .. }, tenant) = (self.tool, self.tenant);
         let facts = self.repair_facts(partition).await?;
         // Without all facts, nobody knows which segments are live.

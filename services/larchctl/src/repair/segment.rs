@@ -19,8 +19,8 @@ use larch_merge::{MergeInput, merge};
 use larch_proto::SegmentEntry;
 use larch_segment::{OpenError, Provenance, Segment, damaged_chunks};
 use larch_store::{
-    CareError, CatalogSets, Content, DeleteState, Deletes, FactKind, FactName, Failure, Input, Key,
-    LATEST_FACT, SegmentPlace, embedding_add, entry_of,
+    CatalogSets, Content, DeleteState, Deletes, FactKind, FactName, Failure, Input, Key, LATEST_FACT,
+    ObjectError, SegmentPlace, embedding_add, entry_of,
 };
 use larch_types::TombstoneId;
 
@@ -54,7 +54,7 @@ impl Repair<'_> {
         &mut self,
         entry: &SegmentEntry,
         sets: &CatalogSets,
-    ) -> Result<Outcome, CareError> {
+    ) -> Result<Outcome, ObjectError> {
         let deleted = self.load_deleted(entry).await?;
         let mut found = FoundInputs::default();
         if deleted.is_complete {
@@ -85,7 +85,7 @@ impl Repair<'_> {
         entry: &SegmentEntry,
         mut inputs: Vec<MergeInput>,
         deleted: &Deleted,
-    ) -> Result<Outcome, CareError> {
+    ) -> Result<Outcome, ObjectError> {
         let mut loss = Some(Loss::of_entry(entry));
         let mut built = None;
         match self.read_remains(entry).await? {
@@ -116,7 +116,7 @@ impl Repair<'_> {
         Ok(outcome)
     }
 
-    async fn read_remains(&self, entry: &SegmentEntry) -> Result<Remains, CareError> {
+    async fn read_remains(&self, entry: &SegmentEntry) -> Result<Remains, ObjectError> {
         let place = SegmentPlace::of(self.tenant, entry);
         let range = place.offset..place.offset.saturating_add(place.bytes);
         let bytes = match self.tool.store.get_range(&place.key, range).await {
@@ -143,7 +143,7 @@ impl Repair<'_> {
 
     /// Finished requests, and those that the damaged segment had applied. The compactor applies all others later, and
     /// counts their rows for its reports.
-    async fn load_deleted(&self, entry: &SegmentEntry) -> Result<Deleted, CareError> {
+    async fn load_deleted(&self, entry: &SegmentEntry) -> Result<Deleted, ObjectError> {
         let deletes = Deletes::new(self.tool.store.clone(), self.tool.env.clone());
         let mut rows = Vec::new();
         let mut unknown: BTreeSet<TombstoneId> = entry.tombstones_applied.iter().copied().collect();
@@ -153,7 +153,7 @@ impl Repair<'_> {
             if unknown.remove(&request.id) || request.state == DeleteState::Finished {
                 let found = DeletedRows::new(request.id, &request.query, (request.start, request.end));
                 let key = format!("delete request {}", request.id);
-                rows.push(found.map_err(|error| CareError::Document { key, problem: error.to_string() })?);
+                rows.push(found.map_err(|error| ObjectError::Document { key, problem: error.to_string() })?);
             }
         }
         // Readers hide expired rows, and the compactor removes them again.
@@ -188,7 +188,7 @@ impl Repair<'_> {
         Ok(Some(Replacement { entry: SegmentEntry { partition: old.partition, ..entry }, bytes }))
     }
 
-    async fn replace(&self, old: &SegmentEntry, new: Option<Replacement>) -> Result<(), CareError> {
+    async fn replace(&self, old: &SegmentEntry, new: Option<Replacement>) -> Result<(), ObjectError> {
         let (store, catalog) = (&self.tool.store, &self.tool.catalog);
         let last = self.tool.env.clock.monotonic().plus(LATEST_FACT);
         let mut outputs = Vec::new();
@@ -200,7 +200,7 @@ impl Repair<'_> {
         if catalog.view(self.tenant, old.partition, Duration::ZERO).await?.is_removed(old.id) {
             return Ok(());
         }
-        let inputs = vec![Input { id: old.id, carried_by: embedding_add(old) }];
+        let inputs = vec![Input { id: old.id, embedded_in: embedding_add(old) }];
         Ok(catalog.swap(self.tenant, old.partition, catalog.new_fact_id(), outputs, inputs, last).await?)
     }
 }

@@ -76,7 +76,7 @@ impl Installation {
             let view = tool.catalog.view(&tenant, partition, Duration::ZERO).await.unwrap();
             let input = |old: &SegmentEntry| Input {
                 id: old.id,
-                carried_by: old.embedded.map(|place| FactId::from_u128(place.add_id)),
+                embedded_in: old.embedded.map(|place| FactId::from_u128(place.add_id)),
             };
             let inputs =
                 view.segments().filter(|old| inputs.contains(&old.id.as_u128())).map(input).collect();

@@ -102,7 +102,7 @@ async fn add(tool: &Tool, bytes: Bytes, carried: bool) -> Result<(), String> {
         let key = Key::segment(&tenant, partition, entry.id);
         tool.store.put(&key, bytes.clone()).await.map_err(|error| error.to_string())?;
     }
-    let new = NewSegment { entry, carried: carried.then_some(bytes) };
+    let new = NewSegment { entry, embedded_bytes: carried.then_some(bytes) };
     tool.catalog.add(&tenant, partition, id, vec![new], last).await.map_err(|error| error.to_string())?;
     Ok(())
 }
@@ -202,7 +202,7 @@ fn a_lost_catalog_is_made_again() {
             put(&tool, &merged).await;
         }
         let (tenant, input) =
-            ("t".parse().unwrap(), |id| Input { id: SegmentId::from_u128(id), carried_by: None });
+            ("t".parse().unwrap(), |id| Input { id: SegmentId::from_u128(id), embedded_in: None });
         let bytes = segment(10, 0..5, &[1, 3], &[11]);
         let entry =
             entry_of(&Segment::open(&bytes, bytes.len() as u64).unwrap(), bytes.len() as u64).unwrap();
@@ -248,7 +248,7 @@ fn a_damaged_catalog_is_mended() {
             entry_of(&Segment::open(&bytes, bytes.len() as u64).unwrap(), bytes.len() as u64).unwrap();
         let last = tool.env.clock.monotonic().plus(Duration::from_secs(60));
         let (partition, id) = (entry.partition, tool.catalog.new_fact_id());
-        let inputs = vec![Input { id: SegmentId::from_u128(1), carried_by: None }];
+        let inputs = vec![Input { id: SegmentId::from_u128(1), embedded_in: None }];
         tool.catalog.swap(&tenant, partition, id, vec![entry], inputs, last).await.map_err(|e| e.to_string())
     });
     assert_eq!(live(&installation), [2, 3, 4]);

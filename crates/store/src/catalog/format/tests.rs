@@ -11,17 +11,17 @@ use larch_testkit::fuzz::mutations;
 
 fn add() -> (Fact, Vec<u8>) {
     let (small, large) = (SegmentEntry { object_bytes: 1000, footer_offset: 10, ..entry(1, 0) }, entry(2, 0));
-    let carried = Bytes::from(vec![7; 1000]);
-    let given = [(small, Some(carried)), (large, None)];
+    let embedded = Bytes::from(vec![7; 1000]);
+    let given = [(small, Some(embedded)), (large, None)];
     let (bytes, entries) = encode_add(FactId::from_u128(11), partition(), &given, &[]);
     (fact(11, FactBody::Add { entries, earlier: Vec::new() }), bytes)
 }
 
 fn swap() -> Fact {
-    let carried_by = Some(FactId::from_u128(11));
+    let embedded_in = Some(FactId::from_u128(11));
     let inputs = vec![
-        Input { id: SegmentId::from_u128(1), carried_by },
-        Input { id: SegmentId::from_u128(2), carried_by: None },
+        Input { id: SegmentId::from_u128(1), embedded_in },
+        Input { id: SegmentId::from_u128(2), embedded_in: None },
     ];
     fact(12, FactBody::Swap { outputs: vec![entry(3, 0)], inputs })
 }
@@ -119,7 +119,7 @@ fn refuses_entries_that_cannot_be() {
         ),
         (
             SegmentEntry { embedded: Some(EmbeddedLocation { add_id: 11, offset: 1 << 20 }), ..good.clone() },
-            "a segment is not inside the fact that carries it",
+            "a segment is not inside the fact that embeds it",
         ),
         (
             SegmentEntry {

@@ -21,7 +21,7 @@ fn any_fact() -> impl Strategy<Value = Fact> {
         outputs: outputs.into_iter().map(|id| entry(100 + id, 0)).collect(),
         inputs: inputs
             .into_iter()
-            .map(|id| Input { id: SegmentId::from_u128(id * 9 % 112), carried_by: None })
+            .map(|id| Input { id: SegmentId::from_u128(id * 9 % 112), embedded_in: None })
             .collect(),
     });
     prop_oneof![3 => add, 1 => swap].prop_map(|body| fact(0, body))
@@ -136,7 +136,7 @@ proptest! {
 
 #[test]
 fn a_removal_before_the_add_hides_it() {
-    let input = Input { id: SegmentId::from_u128(1), carried_by: Some(FactId::from_u128(9)) };
+    let input = Input { id: SegmentId::from_u128(1), embedded_in: Some(FactId::from_u128(9)) };
     let swap = fact(1, FactBody::Swap { outputs: vec![entry(2, 0)], inputs: vec![input] });
     let add = fact(2, FactBody::Add { entries: vec![entry(1, 0)], earlier: Vec::new() });
     let sets = all(&[swap, add]);

@@ -22,24 +22,24 @@ const IDS: [Id; 5] = [
 /// A complete file, and one that was not finished.
 async fn small() -> Vec<(FileName, Vec<u8>)> {
     let dir = SimDir::new(1);
-    let house = TestCache::open(SMALL, &dir).await;
-    house.put(IDS[0]).await;
-    house.put(IDS[1]).await;
-    house.stop().await;
-    let house = TestCache::open(SMALL, &dir).await;
-    house.put(IDS[2]).await;
-    house.put(IDS[3]).await;
-    house.put(IDS[4]).await;
+    let cache = TestCache::open(SMALL, &dir).await;
+    cache.put(IDS[0]).await;
+    cache.put(IDS[1]).await;
+    cache.stop().await;
+    let cache = TestCache::open(SMALL, &dir).await;
+    cache.put(IDS[2]).await;
+    cache.put(IDS[3]).await;
+    cache.put(IDS[4]).await;
     files(&dir).into_iter().collect()
 }
 
 /// Number of cached ranges. They must be correct, also in a second read.
 async fn count_right(dir: &SimDir) -> usize {
-    let house = TestCache::open(SMALL, dir).await;
+    let cache = TestCache::open(SMALL, dir).await;
     let mut right = 0;
     for id in IDS {
-        let is_there = house.has(id).await;
-        assert_eq!(house.has(id).await, is_there, "damage is met once");
+        let is_there = cache.has(id).await;
+        assert_eq!(cache.has(id).await, is_there, "damage is met once");
         right += usize::from(is_there);
     }
     right
@@ -96,12 +96,12 @@ async fn files_may_have_each_others_names() {
 async fn a_file_is_gone_while_it_is_in_use() {
     let files = small().await;
     let dir = dir_of(files.iter().map(|(name, bytes)| (name, bytes)));
-    let house = TestCache::open(SMALL, &dir).await;
+    let cache = TestCache::open(SMALL, &dir).await;
     dir.remove(&files[0].0).unwrap();
-    assert!(!house.has(IDS[0]).await && house.has(IDS[2]).await);
-    assert_eq!(house.metric("damaged_total"), 1);
-    house.put(IDS[0]).await;
-    assert!(house.has(IDS[0]).await);
+    assert!(!cache.has(IDS[0]).await && cache.has(IDS[2]).await);
+    assert_eq!(cache.metric("damaged_total"), 1);
+    cache.put(IDS[0]).await;
+    assert!(cache.has(IDS[0]).await);
 }
 
 /// The table maps every key to the entry of another tenant with the same length.
@@ -125,10 +125,10 @@ async fn a_table_that_lies() {
     let end = file.len() as u32;
     file.extend_from_slice(&encode_table(&rows, end));
     let dir = dir_of([(&slab_name(0), &file)]);
-    let house = TestCache::open(SMALL, &dir).await;
-    assert_eq!(house.metric("entries"), 2);
-    assert!(!house.has(wanted).await && !house.has(other).await);
-    assert_eq!((house.metric("entries"), house.metric("damaged_total")), (0, 2));
+    let cache = TestCache::open(SMALL, &dir).await;
+    assert_eq!(cache.metric("entries"), 2);
+    assert!(!cache.has(wanted).await && !cache.has(other).await);
+    assert_eq!((cache.metric("entries"), cache.metric("damaged_total")), (0, 2));
 }
 
 #[tokio::test(start_paused = true)]
@@ -137,11 +137,11 @@ async fn what_is_none_of_ours_stays() {
     let unfit: FileName = "0000000003.slab".parse().unwrap();
     let (notes, text) = (b"remember the milk".to_vec(), vec![7; 5000]);
     let dir = dir_of([(&foreign, &notes), (&unfit, &text)]);
-    let house = TestCache::open(Bounds { entries: 1, ..SMALL }, &dir).await;
+    let cache = TestCache::open(Bounds { entries: 1, ..SMALL }, &dir).await;
     for id in IDS {
-        house.put(id).await;
+        cache.put(id).await;
     }
-    house.stop().await;
+    cache.stop().await;
     let left = files(&dir);
     assert_eq!(left[&foreign], notes);
     assert!(!left.contains_key(&unfit));

@@ -18,45 +18,45 @@ fn id(number: u64) -> Id {
 #[tokio::test(start_paused = true)]
 async fn a_full_disk_is_left_alone_for_a_while() {
     let dir = SimDir::new(1);
-    let house = TestCache::open(SMALL, &dir).await;
+    let cache = TestCache::open(SMALL, &dir).await;
     for number in 0..20 {
-        house.put(id(number)).await;
+        cache.put(id(number)).await;
     }
     let used: u64 = files(&dir).values().map(|bytes| bytes.len() as u64).sum();
     dir.set_capacity(used + 1000);
-    house.put(id(50)).await;
-    assert!(!house.has(id(50)).await);
-    assert_eq!(house.metric(r#"failures_total{operation="write"}"#), 1);
+    cache.put(id(50)).await;
+    assert!(!cache.has(id(50)).await);
+    assert_eq!(cache.metric(r#"failures_total{operation="write"}"#), 1);
     let after: u64 = files(&dir).values().map(|bytes| bytes.len() as u64).sum();
     assert!(after < used, "the oldest made room for others");
-    assert!(house.has(id(19)).await, "what is there is read");
-    house.put(id(51)).await;
-    assert!(!house.has(id(51)).await, "nothing is tried for a while");
-    assert_eq!(house.metric(r#"writes_total{result="dropped"}"#), 1);
+    assert!(cache.has(id(19)).await, "what is there is read");
+    cache.put(id(51)).await;
+    assert!(!cache.has(id(51)).await, "nothing is tried for a while");
+    assert_eq!(cache.metric(r#"writes_total{result="dropped"}"#), 1);
     tokio::time::sleep(PAUSE).await;
-    house.put(id(52)).await;
-    assert!(house.has(id(52)).await, "there is room now");
-    assert_eq!(house.metric(r#"failures_total{operation="write"}"#), 1);
-    house.stop().await;
-    let house = TestCache::open(SMALL, &dir).await;
-    assert!(house.has(id(19)).await && house.has(id(52)).await);
+    cache.put(id(52)).await;
+    assert!(cache.has(id(52)).await, "there is room now");
+    assert_eq!(cache.metric(r#"failures_total{operation="write"}"#), 1);
+    cache.stop().await;
+    let cache = TestCache::open(SMALL, &dir).await;
+    assert!(cache.has(id(19)).await && cache.has(id(52)).await);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_disk_that_cannot_be_written_is_read() {
     let dir = SimDir::new(1);
-    let house = TestCache::open(SMALL, &dir).await;
-    house.put(id(1)).await;
+    let cache = TestCache::open(SMALL, &dir).await;
+    cache.put(id(1)).await;
     dir.set_read_only(true);
     for _ in 0..5 {
-        house.put(id(2)).await;
+        cache.put(id(2)).await;
         tokio::time::sleep(PAUSE).await;
     }
-    assert_eq!(house.metric(r#"failures_total{operation="write"}"#), 5);
-    assert!(house.has(id(1)).await && !house.has(id(2)).await);
+    assert_eq!(cache.metric(r#"failures_total{operation="write"}"#), 5);
+    assert!(cache.has(id(1)).await && !cache.has(id(2)).await);
     dir.set_read_only(false);
-    house.put(id(2)).await;
-    assert!(house.has(id(2)).await);
+    cache.put(id(2)).await;
+    assert!(cache.has(id(2)).await);
 }
 
 #[tokio::test(start_paused = true)]
@@ -70,60 +70,60 @@ async fn a_directory_that_takes_no_lock_is_refused() {
 async fn what_does_not_fit_into_the_queue_is_dropped() {
     let dir = SimDir::new(1);
     let bounds = Bounds { waiting_bytes: 10_000, ..SMALL };
-    let house = TestCache::open(bounds, &dir).await;
+    let cache = TestCache::open(bounds, &dir).await;
     for number in 0..20 {
-        house.offer(id(number), Admission::AtOnce);
+        cache.offer(id(number), Admission::AtOnce);
     }
-    house.idle().await;
-    assert_eq!(house.metric(r#"writes_total{result="written"}"#), 4);
-    assert_eq!(house.metric(r#"writes_total{result="dropped"}"#), 16);
-    house.put(id(19)).await;
-    assert!(house.has(id(19)).await, "there is room again");
+    cache.drain().await;
+    assert_eq!(cache.metric(r#"writes_total{result="written"}"#), 4);
+    assert_eq!(cache.metric(r#"writes_total{result="dropped"}"#), 16);
+    cache.put(id(19)).await;
+    assert!(cache.has(id(19)).await, "there is room again");
 }
 
 #[tokio::test(start_paused = true)]
 async fn what_waits_at_the_end_is_written() {
     let dir = SimDir::new(1);
-    let house = TestCache::open(SMALL, &dir).await;
+    let cache = TestCache::open(SMALL, &dir).await;
     for number in 0..10 {
-        house.offer(id(number), Admission::AtOnce);
+        cache.offer(id(number), Admission::AtOnce);
     }
-    house.stop().await;
-    let house = TestCache::open(SMALL, &dir).await;
+    cache.stop().await;
+    let cache = TestCache::open(SMALL, &dir).await;
     for number in 0..10 {
-        assert!(house.has(id(number)).await);
+        assert!(cache.has(id(number)).await);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn reads_that_fail_are_misses_and_the_disk_is_left_alone() {
     let dir = FailingDir::default();
-    let house = TestCache::try_open(SMALL, env(), Arc::new(dir.clone())).await.unwrap();
+    let cache = TestCache::try_open(SMALL, env(), Arc::new(dir.clone())).await.unwrap();
     for number in 0..4 {
-        house.put(id(number)).await;
+        cache.put(id(number)).await;
     }
     dir.fails.store(true, Ordering::Relaxed);
-    assert!(!house.has(id(0)).await);
+    assert!(!cache.has(id(0)).await);
     dir.fails.store(false, Ordering::Relaxed);
-    assert!(!house.has(id(1)).await, "nothing is tried for a while");
-    assert_eq!(house.metric(r#"failures_total{operation="read"}"#), 1);
+    assert!(!cache.has(id(1)).await, "nothing is tried for a while");
+    assert_eq!(cache.metric(r#"failures_total{operation="read"}"#), 1);
     tokio::time::sleep(PAUSE).await;
-    assert!(house.has(id(1)).await && !house.has(id(0)).await);
-    assert_eq!(house.metric("damaged_total"), 0);
+    assert!(cache.has(id(1)).await && !cache.has(id(0)).await);
+    assert_eq!(cache.metric("damaged_total"), 0);
 }
 
 #[tokio::test(start_paused = true)]
 async fn files_that_cannot_be_read_keep_nobody_from_starting() {
     let dir = FailingDir::default();
-    let house = TestCache::try_open(SMALL, env(), Arc::new(dir.clone())).await.unwrap();
-    house.put(id(1)).await;
-    house.stop().await;
+    let cache = TestCache::try_open(SMALL, env(), Arc::new(dir.clone())).await.unwrap();
+    cache.put(id(1)).await;
+    cache.stop().await;
     dir.fails.store(true, Ordering::Relaxed);
-    let house = TestCache::try_open(SMALL, env(), Arc::new(dir.clone())).await.unwrap();
+    let cache = TestCache::try_open(SMALL, env(), Arc::new(dir.clone())).await.unwrap();
     dir.fails.store(false, Ordering::Relaxed);
-    assert_eq!((house.metric("entries"), house.metric("damaged_total")), (0, 1));
-    house.put(id(1)).await;
-    assert!(house.has(id(1)).await);
+    assert_eq!((cache.metric("entries"), cache.metric("damaged_total")), (0, 1));
+    cache.put(id(1)).await;
+    assert!(cache.has(id(1)).await);
 }
 
 /// The disk runs in a real thread while the test clock stands still, so only the timeout ends the wait.
@@ -134,16 +134,16 @@ fn a_disk_that_hangs_is_waited_for_no_longer_than_the_deadline() {
     let (dir, hold) = (FailingDir::default(), Arc::new(parking_lot::Mutex::new(())));
     let dir = FailingDir { hold: Arc::clone(&hold), ..dir };
     let env = larch_runtime::Env { compute: larch_runtime::Compute::Threads, ..env() };
-    let house = runtime.block_on(async {
-        let house = TestCache::try_open(SMALL, env, Arc::new(dir.clone())).await.unwrap();
-        house.put(id(1)).await;
-        house
+    let cache = runtime.block_on(async {
+        let cache = TestCache::try_open(SMALL, env, Arc::new(dir.clone())).await.unwrap();
+        cache.put(id(1)).await;
+        cache
     });
     let held = hold.lock();
     runtime.block_on(async {
         let (asked, ranges) = (id(1), [id(1).range()]);
         let (tenant, segment) = (asked.tenant(), asked.segment());
-        let mut read = std::pin::pin!(house.cache.read(&tenant, segment, &ranges));
+        let mut read = std::pin::pin!(cache.disk.read(&tenant, segment, &ranges));
         // The read has started, but its caller is gone.
         assert!(futures_util::poll!(read.as_mut()).is_pending());
         tokio::time::pause();
@@ -151,7 +151,7 @@ fn a_disk_that_hangs_is_waited_for_no_longer_than_the_deadline() {
         assert_eq!(read.await, [None]);
         tokio::time::resume();
     });
-    assert_eq!(house.metric(r#"failures_total{operation="read"}"#), 1);
+    assert_eq!(cache.metric(r#"failures_total{operation="read"}"#), 1);
     drop(held);
 }
 

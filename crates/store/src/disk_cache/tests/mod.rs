@@ -30,7 +30,7 @@ struct Id {
 }
 
 struct TestCache {
-    cache: DiskCache,
+    disk: DiskCache,
     registry: Registry,
     scope: Scope,
 }
@@ -90,10 +90,10 @@ impl Id {
 impl TestCache {
     async fn try_open(bounds: Bounds, env: Env, dir: Arc<dyn Dir>) -> Result<Self, super::OpenCacheError> {
         let (registry, scope) = (Registry::default(), Scope::default());
-        let cache = DiskCache::new(env, &DiskCacheSettings::default(), &registry);
-        let cache = DiskCache { bounds, ..cache };
-        cache.open(dir, &scope).await?;
-        Ok(Self { cache, registry, scope })
+        let disk = DiskCache::new(env, &DiskCacheSettings::default(), &registry);
+        let disk = DiskCache { bounds, ..disk };
+        disk.open(dir, &scope).await?;
+        Ok(Self { disk, registry, scope })
     }
 
     async fn open(bounds: Bounds, dir: &SimDir) -> Self {
@@ -102,29 +102,29 @@ impl TestCache {
 
     fn offer(&self, id: Id, admission: Admission) {
         let (range, content) = (id.range(), id.content());
-        self.cache.offer(&id.tenant(), id.segment(), admission, std::iter::once((&range, &content)));
+        self.disk.offer(&id.tenant(), id.segment(), admission, std::iter::once((&range, &content)));
     }
 
     fn forget(&self, id: Id) {
-        self.cache.forget(&id.tenant(), id.segment(), std::slice::from_ref(&id.range()));
+        self.disk.forget(&id.tenant(), id.segment(), std::slice::from_ref(&id.range()));
     }
 
     /// Waits until the queue is empty.
-    async fn idle(&self) {
-        while !self.cache.opened.get().unwrap().state.lock().is_idle() {
+    async fn drain(&self) {
+        while !self.disk.opened.get().unwrap().state.lock().is_drained() {
             tokio::task::yield_now().await;
         }
     }
 
     async fn put(&self, id: Id) {
         self.offer(id, Admission::AtOnce);
-        self.idle().await;
+        self.drain().await;
     }
 
     /// Whether the range is cached. Its data must be correct.
     async fn has(&self, id: Id) -> bool {
         let ranges = [id.range()];
-        let mut found = self.cache.read(&id.tenant(), id.segment(), &ranges).await;
+        let mut found = self.disk.read(&id.tenant(), id.segment(), &ranges).await;
         assert_eq!(found.len(), 1);
         let found = found.remove(0);
         assert!(found.as_ref().is_none_or(|found| *found == id.content()), "{id:?} is something else");
@@ -165,31 +165,31 @@ fn dir_of<'a>(files: impl IntoIterator<Item = (&'a FileName, &'a Vec<u8>)>) -> S
 #[tokio::test(start_paused = true)]
 async fn what_is_kept_is_found_again_also_by_the_next_process() {
     let dir = SimDir::new(1);
-    let house = TestCache::open(SMALL, &dir).await;
+    let cache = TestCache::open(SMALL, &dir).await;
     let (footer, page) = (Id::new(1, 1, 900, 100), Id::new(1, 1, 0, 50));
-    assert!(!house.has(footer).await);
-    house.put(footer).await;
-    assert!(house.has(footer).await);
-    house.offer(page, Admission::SecondTime);
-    house.idle().await;
-    assert!(!house.has(page).await, "once is not enough");
-    house.offer(page, Admission::SecondTime);
-    house.idle().await;
-    assert!(house.has(page).await);
+    assert!(!cache.has(footer).await);
+    cache.put(footer).await;
+    assert!(cache.has(footer).await);
+    cache.offer(page, Admission::SecondTime);
+    cache.drain().await;
+    assert!(!cache.has(page).await, "once is not enough");
+    cache.offer(page, Admission::SecondTime);
+    cache.drain().await;
+    assert!(cache.has(page).await);
     for other in [Id { tenant: 2, ..page }, Id { segment: 2, ..page }, Id { length: 49, ..page }] {
-        assert!(!house.has(other).await);
+        assert!(!cache.has(other).await);
     }
-    assert_eq!(house.metric("entries"), 2);
-    house.stop().await;
-    let house = TestCache::open(SMALL, &dir).await;
-    assert!(house.has(footer).await && house.has(page).await);
-    assert_eq!(house.metric("damaged_total"), 0);
+    assert_eq!(cache.metric("entries"), 2);
+    cache.stop().await;
+    let cache = TestCache::open(SMALL, &dir).await;
+    assert!(cache.has(footer).await && cache.has(page).await);
+    assert_eq!(cache.metric("damaged_total"), 0);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_cache_that_was_never_opened_finds_nothing() {
     let registry = Registry::default();
-    let cache = DiskCache::new(env(), &DiskCacheSettings::default(), &registry);
+    let disk = DiskCache::new(env(), &DiskCacheSettings::default(), &registry);
     let id = Id::new(1, 1, 0, 10);
     cache.offer(&id.tenant(), id.segment(), Admission::AtOnce, std::iter::once((&id.range(), &id.content())));
     cache.forget(&id.tenant(), id.segment(), &[id.range()]);
@@ -199,10 +199,10 @@ async fn a_cache_that_was_never_opened_finds_nothing() {
 #[tokio::test(start_paused = true)]
 async fn a_directory_has_one_owner() {
     let dir = SimDir::new(1);
-    let house = TestCache::open(SMALL, &dir).await;
+    let cache = TestCache::open(SMALL, &dir).await;
     let refused = TestCache::try_open(SMALL, env(), Arc::new(dir.clone())).await;
     assert!(matches!(refused, Err(super::OpenCacheError::Lock(larch_wal::LockError::Held { .. }))));
-    house.stop().await;
+    cache.stop().await;
     TestCache::open(SMALL, &dir).await.stop().await;
 }
 
@@ -211,25 +211,25 @@ async fn what_was_forgotten_stays_so() {
     let (kept, gone) = (Id::new(1, 1, 0, 50), Id::new(1, 1, 100, 50));
     for is_written in [false, true] {
         let dir = SimDir::new(1);
-        let house = TestCache::open(SMALL, &dir).await;
-        house.offer(kept, Admission::AtOnce);
-        house.offer(gone, Admission::AtOnce);
+        let cache = TestCache::open(SMALL, &dir).await;
+        cache.offer(kept, Admission::AtOnce);
+        cache.offer(gone, Admission::AtOnce);
         if is_written {
-            house.idle().await;
+            cache.drain().await;
         }
-        house.forget(gone);
-        assert!(!house.has(gone).await);
-        house.idle().await;
-        assert!(house.has(kept).await && !house.has(gone).await);
+        cache.forget(gone);
+        assert!(!cache.has(gone).await);
+        cache.drain().await;
+        assert!(cache.has(kept).await && !cache.has(gone).await);
         // Also if the process did not finish the file.
         let crashed = TestCache::open(SMALL, &dir_of(&files(&dir))).await;
         assert!(crashed.has(kept).await && !crashed.has(gone).await);
-        house.stop().await;
-        let house = TestCache::open(SMALL, &dir).await;
-        assert!(house.has(kept).await && !house.has(gone).await);
-        house.put(gone).await;
-        assert!(house.has(gone).await, "it may be right now");
-        house.stop().await;
+        cache.stop().await;
+        let cache = TestCache::open(SMALL, &dir).await;
+        assert!(cache.has(kept).await && !cache.has(gone).await);
+        cache.put(gone).await;
+        assert!(cache.has(gone).await, "it may be right now");
+        cache.stop().await;
         assert!(TestCache::open(SMALL, &dir).await.has(gone).await);
     }
 }
@@ -238,20 +238,20 @@ async fn what_was_forgotten_stays_so() {
 async fn the_oldest_that_nobody_asks_for_goes() {
     let dir = SimDir::new(1);
     let bounds = Bounds { entries: 1000, ..SMALL };
-    let house = TestCache::open(bounds, &dir).await;
+    let cache = TestCache::open(bounds, &dir).await;
     let daily = Id::new(1, 1, 0, 1000);
-    house.put(daily).await;
+    cache.put(daily).await;
     // Ten times the size of the cache.
     for number in 0..2560 {
-        house.put(Id::new(1, 2, number * 1000, 1000)).await;
+        cache.put(Id::new(1, 2, number * 1000, 1000)).await;
         if number % 50 == 0 {
-            assert!(house.has(daily).await, "after {number} others");
+            assert!(cache.has(daily).await, "after {number} others");
         }
     }
-    assert!(house.metric("evictions_total") > 2000);
-    assert!(house.metric(r#"writes_total{result="carried"}"#) >= 10);
-    assert!(house.has(Id::new(1, 2, 2559 * 1000, 1000)).await);
-    assert!(!house.has(Id::new(1, 2, 0, 1000)).await);
+    assert!(cache.metric("evictions_total") > 2000);
+    assert!(cache.metric(r#"writes_total{result="copied_forward"}"#) >= 10);
+    assert!(cache.has(Id::new(1, 2, 2559 * 1000, 1000)).await);
+    assert!(!cache.has(Id::new(1, 2, 0, 1000)).await);
 }
 
 #[tokio::test(start_paused = true)]

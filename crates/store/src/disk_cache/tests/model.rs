@@ -13,7 +13,7 @@ use super::{Admission, Id, SMALL, TestCache, files};
 #[derive(Debug, Clone)]
 enum Step {
     Offer(Id, bool),
-    Idle,
+    Drain,
     Read(Id),
     Forget(Id),
     Stop,
@@ -33,7 +33,7 @@ fn id() -> impl Strategy<Value = Id> {
 fn step() -> impl Strategy<Value = Step> {
     prop_oneof![
         12 => (id(), any::<bool>()).prop_map(|(id, at_once)| Step::Offer(id, at_once)),
-        6 => Just(Step::Idle),
+        6 => Just(Step::Drain),
         12 => id().prop_map(Step::Read),
         2 => id().prop_map(Step::Forget),
         1 => Just(Step::Stop),
@@ -44,7 +44,7 @@ fn step() -> impl Strategy<Value = Step> {
 
 struct Model {
     dir: SimDir,
-    house: TestCache,
+    cache: TestCache,
     bounds: Bounds,
     /// Forgotten and not added again.
     forgotten: BTreeSet<Id>,
@@ -57,16 +57,16 @@ struct Model {
 impl Model {
     async fn new() -> Self {
         let dir = SimDir::new(1);
-        let house = TestCache::open(SMALL, &dir).await;
+        let cache = TestCache::open(SMALL, &dir).await;
         let (forgotten, certain, offered_at_once) = Default::default();
-        Self { dir, house, bounds: SMALL, forgotten, certain, offered_at_once, evictions: 0 }
+        Self { dir, cache, bounds: SMALL, forgotten, certain, offered_at_once, evictions: 0 }
     }
 
-    async fn restart(&mut self, house: TestCache) {
-        house.stop().await;
-        self.house = TestCache::open(self.bounds, &self.dir).await;
+    async fn restart(&mut self, cache: TestCache) {
+        cache.stop().await;
+        self.cache = TestCache::open(self.bounds, &self.dir).await;
         self.evictions = 0;
-        if self.house.metric("evictions_total") > 0 {
+        if self.cache.metric("evictions_total") > 0 {
             self.certain.clear();
         }
     }
@@ -75,19 +75,19 @@ impl Model {
         match *step {
             Step::Offer(id, at_once) => {
                 self.forgotten.remove(&id);
-                self.house.offer(id, if at_once { Admission::AtOnce } else { Admission::SecondTime });
+                self.cache.offer(id, if at_once { Admission::AtOnce } else { Admission::SecondTime });
                 if at_once && id.length < 16_000 {
                     self.offered_at_once.insert(id);
                 }
             }
-            Step::Idle => {
-                self.house.idle().await;
+            Step::Drain => {
+                self.cache.drain().await;
                 self.certain.append(&mut self.offered_at_once);
             }
             Step::Read(id) => {
-                let is_there = self.house.has(id).await;
+                let is_there = self.cache.has(id).await;
                 assert!(!(is_there && self.forgotten.contains(&id)), "{id:?} was forgotten");
-                let evicted = self.house.metric("evictions_total");
+                let evicted = self.cache.metric("evictions_total");
                 if evicted > self.evictions {
                     self.evictions = evicted;
                     self.certain.clear();
@@ -96,18 +96,18 @@ impl Model {
                 assert!(is_there || !self.certain.contains(&id), "{id:?} is lost");
             }
             Step::Forget(id) => {
-                self.house.forget(id);
+                self.cache.forget(id);
                 self.forgotten.insert(id);
                 self.certain.remove(&id);
                 self.offered_at_once.remove(&id);
             }
             Step::Stop => {
-                let (house, next) = (self.house, TestCache::open(SMALL, &SimDir::new(2)).await);
-                self.house = next;
-                self.restart(house).await;
+                let (cache, next) = (self.cache, TestCache::open(SMALL, &SimDir::new(2)).await);
+                self.cache = next;
+                self.restart(cache).await;
                 // The queue was written.
                 self.certain.append(&mut self.offered_at_once);
-                let evicted = self.house.metric("evictions_total");
+                let evicted = self.cache.metric("evictions_total");
                 if evicted > 0 {
                     self.certain.clear();
                 }
@@ -116,9 +116,9 @@ impl Model {
                 // Keeps file names but tears files. Without this, the power failure would remove everything.
                 self.dir.sync().unwrap();
                 self.dir.power_cut();
-                let (house, next) = (self.house, TestCache::open(SMALL, &SimDir::new(2)).await);
-                self.house = next;
-                self.restart(house).await;
+                let (cache, next) = (self.cache, TestCache::open(SMALL, &SimDir::new(2)).await);
+                self.cache = next;
+                self.restart(cache).await;
                 self.certain.clear();
                 self.offered_at_once.clear();
                 // Removals that were not synced can be lost.
@@ -134,7 +134,7 @@ impl Model {
     }
 
     fn check_bounds(&self) {
-        let shared = self.house.cache.opened.get().unwrap();
+        let shared = self.cache.disk.opened.get().unwrap();
         let state = shared.state.lock();
         let bounds = &shared.bounds;
         assert!(state.index.entries() <= bounds.entries);

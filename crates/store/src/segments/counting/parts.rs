@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use larch_proto::{HistogramBatch, HistogramCell, HistogramGap, HistogramSource};
 use larch_types::Timestamp;
 
-use super::settle::{SettledCounts, SettledStream};
+use super::resolve::{ResolvedCounts, ResolvedStream};
 
 /// Cells and gaps per batch, of some hundred bytes each.
 const PART_ITEMS: usize = 4096;
@@ -13,9 +13,9 @@ const PART_ITEMS: usize = 4096;
 pub(super) struct Parts {
     levels: Vec<String>,
     sources: Vec<HistogramSource>,
-    settled: SettledCounts,
+    resolved: ResolvedCounts,
     /// The rest of a stream that started in the previous batch.
-    left: Option<SettledStream>,
+    left: Option<ResolvedStream>,
 }
 
 /// A batch under construction.
@@ -30,9 +30,9 @@ impl Parts {
     pub(super) const fn new(
         levels: Vec<String>,
         sources: Vec<HistogramSource>,
-        settled: SettledCounts,
+        resolved: ResolvedCounts,
     ) -> Self {
-        Self { levels, sources, settled, left: None }
+        Self { levels, sources, resolved, left: None }
     }
 }
 
@@ -42,7 +42,7 @@ impl Iterator for Parts {
     fn next(&mut self) -> Option<HistogramBatch> {
         let mut part = Part::default();
         while part.room() > 0 {
-            let Some(stream) = self.left.take().or_else(|| self.settled.next()) else { break };
+            let Some(stream) = self.left.take().or_else(|| self.resolved.next()) else { break };
             self.left = part.add(stream, &self.sources);
         }
         let mut batch = part.batch;
@@ -60,8 +60,8 @@ impl Part {
     }
 
     /// Returns the items that do not fit.
-    fn add(&mut self, stream: SettledStream, sources: &[HistogramSource]) -> Option<SettledStream> {
-        let SettledStream { text, mut cells, mut gaps } = stream;
+    fn add(&mut self, stream: ResolvedStream, sources: &[HistogramSource]) -> Option<ResolvedStream> {
+        let ResolvedStream { text, mut cells, mut gaps } = stream;
         if cells.is_empty() && gaps.is_empty() {
             return None;
         }
@@ -78,7 +78,7 @@ impl Part {
         }
         self.batch.streams.push(text.to_string());
         let is_all = later_cells.is_empty() && later_gaps.is_empty();
-        (!is_all).then_some(SettledStream { text, cells: later_cells, gaps: later_gaps })
+        (!is_all).then_some(ResolvedStream { text, cells: later_cells, gaps: later_gaps })
     }
 
     fn source(&mut self, segment: u32, sources: &[HistogramSource]) -> u32 {

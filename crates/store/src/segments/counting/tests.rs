@@ -74,7 +74,7 @@ proptest! {
         }
         let range = (start * HALF_MINUTE, (start + length) * HALF_MINUTE);
         let bounds = (Timestamp::from_nanos(range.0), Timestamp::from_nanos(range.1));
-        let mut counting = SegmentCounter::new(bounds, NonZeroU32::new(width).unwrap(), matter.clone());
+        let mut counting = SegmentCounter::new(bounds, NonZeroU32::new(width).unwrap(), counted.clone());
         for (number, rows) in sources.iter().enumerate() {
             let (segment, entry) = segment(number as u128 + 1, rows);
             counting.add(&segment, &entry, &OrdinalSet::all(segment.index().streams())).unwrap();
@@ -102,12 +102,12 @@ proptest! {
             }
             for cell in &part.cells {
                 let key = (part.streams[cell.stream as usize].clone(), cell.end.nanos());
-                prop_assert!(matter == CountedLabels::default() || !with_metadata.contains(&key));
+                prop_assert!(counted == CountedLabels::default() || !with_metadata.contains(&key));
                 let (rows, bytes, errors) = want.remove(&key).unwrap();
                 prop_assert_eq!((cell.rows, cell.bytes), (rows, bytes));
                 let error = part.levels.iter().position(|level| level == "error").map(|place| place as u32);
                 let of_errors = cell.levels.iter().find(|count| count.level.is_some() && count.level == error);
-                if matter == CountedLabels::All {
+                if counted == CountedLabels::All {
                     prop_assert_eq!(of_errors.map_or(0, |count| count.rows), errors);
                 }
             }
@@ -126,9 +126,9 @@ fn streams_of_few_rows_are_counted() {
     let rows = |stream: usize, halves: &[i64]| -> BTreeSet<TestRow> {
         halves.iter().map(|half| (stream, *half, 0, false)).collect()
     };
-    let count = |sources: &[BTreeSet<TestRow>], minutes: u32, matter: CountedLabels| {
+    let count = |sources: &[BTreeSet<TestRow>], minutes: u32, counted: CountedLabels| {
         let range = (Timestamp::EPOCH, Timestamp::from_secs(1200));
-        let mut counting = SegmentCounter::new(range, NonZeroU32::new(minutes).unwrap(), matter);
+        let mut counting = SegmentCounter::new(range, NonZeroU32::new(minutes).unwrap(), counted);
         for (number, rows) in sources.iter().enumerate() {
             let (segment, entry) = segment(number as u128 + 1, rows);
             counting.add(&segment, &entry, &OrdinalSet::all(segment.index().streams())).unwrap();

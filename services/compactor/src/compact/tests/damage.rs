@@ -33,7 +33,7 @@ impl Compactor {
     }
 
     async fn first_fact(&self, partition: Partition) -> Key {
-        let listed = survey(&self.context.store, &tenant(), partition).await.unwrap();
+        let listed = list_partition(&self.context.store, &tenant(), partition).await.unwrap();
         let name: FactName = *listed.facts.keys().next().unwrap();
         Key::fact(&tenant(), partition, name)
     }

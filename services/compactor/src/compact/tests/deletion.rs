@@ -211,7 +211,8 @@ fn today(test: &Deletion) -> Partition {
 /// The oldest segment that is not embedded.
 async fn first_object(test: &Deletion) -> (Key, Bytes) {
     let store = &test.one.context.store;
-    let (id, info) = survey(store, &tenant(), today(test)).await.unwrap().segments.pop_first().unwrap();
+    let (id, info) =
+        list_partition(store, &tenant(), today(test)).await.unwrap().segments.pop_first().unwrap();
     let key = Key::segment(&tenant(), today(test), id);
     let bytes = store.get(&key, info.size).await.unwrap();
     (key, bytes)

@@ -134,7 +134,7 @@ fn the_verification_of_a_large_tenant_lets_others_pass() {
                 one.many_days(&large.parse().unwrap(), 15).await;
             }
             one.many_days(&tenant(), 1).await;
-            for (partition, found) in survey_tenant(&one.context.store, &tenant()).await.unwrap().partitions {
+            for (partition, found) in list_tenant(&one.context.store, &tenant()).await.unwrap().partitions {
                 let key = Key::fact(&tenant(), partition, *found.facts.keys().next().unwrap());
                 one.context.store.put(&key, Bytes::from_static(b"damaged")).await.unwrap();
             }

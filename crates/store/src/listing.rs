@@ -21,7 +21,7 @@ pub const CLOCK_PROBE: &str = "clock-";
 
 /// Stored objects cannot be checked or changed.
 #[derive(Debug, thiserror::Error)]
-pub enum CareError {
+pub enum ObjectError {
     #[error(transparent)]
     Store(#[from] StoreError),
     #[error(transparent)]
@@ -34,7 +34,7 @@ pub enum CareError {
     Document { key: String, problem: String },
 }
 
-impl CareError {
+impl ObjectError {
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Store(error) => error.kind(),
@@ -48,15 +48,15 @@ impl CareError {
 
 /// Segments and facts of a partition. Objects with other names are ignored.
 #[derive(Debug, Default)]
-pub struct Survey {
+pub struct PartitionListing {
     pub segments: BTreeMap<SegmentId, ObjectInfo>,
     pub facts: BTreeMap<FactName, ObjectInfo>,
 }
 
 /// Objects of a tenant, except documents.
 #[derive(Debug, Default)]
-pub struct TenantSurvey {
-    pub partitions: BTreeMap<Partition, Survey>,
+pub struct TenantListing {
+    pub partitions: BTreeMap<Partition, PartitionListing>,
     /// Pins by name.
     pub pins: Vec<(String, ObjectInfo)>,
     /// Objects written to read the store's clock. Old ones could not be deleted.
@@ -65,8 +65,8 @@ pub struct TenantSurvey {
 
 /// Lists a whole tenant. This takes one request per thousand objects, instead of several per partition. The caller
 /// reads the facts afterwards, so they name all listed segments.
-pub async fn survey_tenant(store: &Store, tenant: &TenantId) -> Result<TenantSurvey, CareError> {
-    let mut found = TenantSurvey::default();
+pub async fn list_tenant(store: &Store, tenant: &TenantId) -> Result<TenantListing, ObjectError> {
+    let mut found = TenantListing::default();
     for ListedObject { name, info } in list(store, &Folder::tenant(tenant)).await? {
         let mut parts = name.splitn(3, '/');
         let (kind, folder, rest) = (parts.next(), parts.next(), parts.next());
@@ -77,8 +77,8 @@ pub async fn survey_tenant(store: &Store, tenant: &TenantId) -> Result<TenantSur
             }
             (Some("seg"), Some(folder), Some(rest)) => {
                 if let (Ok(partition), Some(id)) = (folder.parse(), parse_segment_name(rest)) {
-                    let survey: &mut Survey = found.partitions.entry(partition).or_default();
-                    survey.segments.insert(id, info);
+                    let listing: &mut PartitionListing = found.partitions.entry(partition).or_default();
+                    listing.segments.insert(id, info);
                 }
             }
             (Some("cat"), Some(folder), Some(rest)) => {
@@ -93,8 +93,12 @@ pub async fn survey_tenant(store: &Store, tenant: &TenantId) -> Result<TenantSur
 }
 
 /// Lists segments before facts, so that the facts include all announced segments.
-pub async fn survey(store: &Store, tenant: &TenantId, partition: Partition) -> Result<Survey, CareError> {
-    let mut found = Survey::default();
+pub async fn list_partition(
+    store: &Store,
+    tenant: &TenantId,
+    partition: Partition,
+) -> Result<PartitionListing, ObjectError> {
+    let mut found = PartitionListing::default();
     for object in list(store, &Folder::segments(tenant, partition)).await? {
         if let Some(id) = parse_segment_name(&object.name) {
             found.segments.insert(id, object.info);
@@ -109,7 +113,7 @@ pub async fn survey(store: &Store, tenant: &TenantId, partition: Partition) -> R
 }
 
 /// Partitions that have segments or facts.
-pub async fn partitions_of(store: &Store, tenant: &TenantId) -> Result<BTreeSet<Partition>, CareError> {
+pub async fn partitions_of(store: &Store, tenant: &TenantId) -> Result<BTreeSet<Partition>, ObjectError> {
     let mut partitions = BTreeSet::new();
     for folder in [Folder::segment_partitions(tenant), Folder::catalogs(tenant)] {
         partitions
@@ -118,7 +122,7 @@ pub async fn partitions_of(store: &Store, tenant: &TenantId) -> Result<BTreeSet<
     Ok(partitions)
 }
 
-pub(crate) async fn list(store: &Store, folder: &Folder) -> Result<Vec<ListedObject>, CareError> {
+pub(crate) async fn list(store: &Store, folder: &Folder) -> Result<Vec<ListedObject>, ObjectError> {
     let mut objects: Vec<ListedObject> = Vec::new();
     loop {
         let after = objects.last().map(|object| object.name.clone());
@@ -126,7 +130,7 @@ pub(crate) async fn list(store: &Store, folder: &Folder) -> Result<Vec<ListedObj
         let is_last = !page.has_more || page.objects.is_empty();
         objects.extend(page.objects);
         if objects.len() > MAX_OBJECTS {
-            return Err(CareError::TooMany { folder: folder.to_string() });
+            return Err(ObjectError::TooMany { folder: folder.to_string() });
         }
         if is_last {
             return Ok(objects);

@@ -1,4 +1,4 @@
-//! Pins protect the objects of a tenant from the sweeper, for example during a backup.
+//! Pins protect the objects of a tenant from the sweeper, for example while an archive is written.
 //!
 //! A pin is an empty object `<tenant>/pins/<unix second at which it expires>-<ulid>`, so a listing shows everything.
 //! Objects that were removed before the pin may still be deleted. Later ones stay for a day anyway, which is longer
@@ -10,8 +10,8 @@ use bytes::Bytes;
 use larch_types::{FactId, Span, TenantId, Timestamp};
 
 use crate::key::{DocumentKind, Folder, Key};
+use crate::listing::{ObjectError, list};
 use crate::store::{ObjectInfo, Store};
-use crate::survey::{CareError, list};
 
 /// Maximum lifetime of a pin after it was written. A pin with a wrong expiry must not keep objects forever.
 const MAX_PIN: Duration = Duration::from_secs(31 * 86_400);
@@ -22,18 +22,18 @@ pub async fn pin(
     tenant: &TenantId,
     until: Timestamp,
     id: FactId,
-) -> Result<String, CareError> {
+) -> Result<String, ObjectError> {
     let name = format!("{}-{id}", until.nanos().div_euclid(1_000_000_000));
     store.put(&key(tenant, &name)?, Bytes::new()).await?;
     Ok(name)
 }
 
-pub async fn unpin(store: &Store, tenant: &TenantId, name: &str) -> Result<(), CareError> {
+pub async fn unpin(store: &Store, tenant: &TenantId, name: &str) -> Result<(), ObjectError> {
     Ok(store.delete(&key(tenant, name)?).await?)
 }
 
 /// The pins of a tenant.
-pub async fn list_pins(store: &Store, tenant: &TenantId) -> Result<Vec<(String, ObjectInfo)>, CareError> {
+pub async fn list_pins(store: &Store, tenant: &TenantId) -> Result<Vec<(String, ObjectInfo)>, ObjectError> {
     let listed = list(store, &Folder::documents(tenant, DocumentKind::Pins)).await?;
     Ok(listed.into_iter().map(|object| (object.name, object.info)).collect())
 }
@@ -53,8 +53,8 @@ pub fn pin_expiry(name: &str, info: &ObjectInfo) -> Option<Timestamp> {
     Some(Timestamp::from_secs(end_of(name)?).min(info.modified.plus(Span::from(MAX_PIN))))
 }
 
-fn key(tenant: &TenantId, name: &str) -> Result<Key, CareError> {
-    Key::document(tenant, DocumentKind::Pins, &[name]).map_err(CareError::Name)
+fn key(tenant: &TenantId, name: &str) -> Result<Key, ObjectError> {
+    Key::document(tenant, DocumentKind::Pins, &[name]).map_err(ObjectError::Name)
 }
 
 /// Expiry in unix seconds. `None` if this is not the name of a pin.

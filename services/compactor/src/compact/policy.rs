@@ -1,4 +1,4 @@
-//! The rules that decide which rows of a tenant are removed.
+//! The retention and the delete requests of a tenant, which decide which rows are removed.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use super::{CompactContext, CompactError};
 const CLOCK_MARGIN: Span = Span::from_mins(5);
 
 #[derive(Debug, Default)]
-pub(crate) struct Rules {
+pub(crate) struct RemovalPolicy {
     pub(crate) retention: Option<Arc<Retention>>,
     /// Expired rows, and rows of `deletes`.
     pub(crate) hidden: HiddenRows,
@@ -26,13 +26,13 @@ pub(crate) struct Rules {
     pub(crate) deletes: Vec<DeleteRequest>,
     /// Due requests that cannot be applied now. They are not in `deletes`.
     pub(crate) set_aside: Vec<(TombstoneId, String)>,
-    /// Changes when the rules change.
+    /// Changes when the policy changes.
     pub(crate) digest: u64,
     /// Rows that expired before this time are removed.
     pub(crate) now: Timestamp,
 }
 
-impl Rules {
+impl RemovalPolicy {
     /// Takes all [`requests_in_force`]. Invalid retention settings expire nothing. With `only`, which is sorted,
     /// other delete requests are left for later. So are those whose group does not have its turn.
     pub(crate) async fn load(

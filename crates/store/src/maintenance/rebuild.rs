@@ -3,7 +3,7 @@
 //! Announces every intact segment that no fact names. A merged segment replaces its inputs only if all outputs of that
 //! merge exist and are intact; otherwise the inputs are announced too, and readers remove duplicate rows. Embedded
 //! segments need no rebuild, because they are part of their fact. Removed segments stay removed. Damaged facts hide
-//! their partition, so `mend` renames them.
+//! their partition, so `repair_fact` renames them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,12 +14,12 @@ use larch_types::{FactId, SegmentId, TenantId};
 
 use super::check::{Facts, check_segment, read_facts};
 use super::content::{Depth, Finding, Problem};
-use super::mend::{mend, mendable};
+use super::repair_fact::{read_repairable, repair_fact};
 use crate::catalog::{Catalog, CatalogSets, Input, LATEST_FACT, NewSegment, embedding_add};
 use crate::key::{FactKind, FactName, Key};
+use crate::listing::{ObjectError, PartitionListing, list_partition, partitions_of};
 use crate::segments::entry_of;
 use crate::store::Store;
-use crate::survey::{CareError, Survey, partitions_of, survey};
 
 /// Entries per add, of some hundred bytes each.
 const ENTRIES_OF_ADD: usize = 1_000;
@@ -69,15 +69,15 @@ pub async fn rebuild_tenant(
     env: &Env,
     tenant: &TenantId,
     writes: bool,
-    tell: &mut (dyn FnMut(Finding) + Send),
-) -> Result<RebuildTotals, CareError> {
+    notify: &mut (dyn FnMut(Finding) + Send),
+) -> Result<RebuildTotals, ObjectError> {
     let mode = if writes { RebuildMode::Lossless } else { RebuildMode::DryRun };
     let rebuild = Rebuild { store, catalog, env, tenant, mode };
     let mut totals = RebuildTotals::default();
     for partition in partitions_of(store, tenant).await? {
-        for entry in rebuild.partition(partition, &mut totals, tell).await? {
+        for entry in rebuild.partition(partition, &mut totals, notify).await? {
             if let Some(finding) = check_segment(store, catalog, tenant, &entry, Depth::Checksums).await? {
-                tell(finding);
+                notify(finding);
             }
         }
     }
@@ -90,10 +90,10 @@ impl Rebuild<'_> {
         &self,
         partition: Partition,
         totals: &mut RebuildTotals,
-        tell: &mut (dyn FnMut(Finding) + Send),
-    ) -> Result<Vec<SegmentEntry>, CareError> {
+        notify: &mut (dyn FnMut(Finding) + Send),
+    ) -> Result<Vec<SegmentEntry>, ObjectError> {
         let Self { store, catalog, tenant, mode, .. } = *self;
-        let found = survey(store, tenant, partition).await?;
+        let found = list_partition(store, tenant, partition).await?;
         let facts = read_facts(catalog, tenant, partition, &found).await?;
         let mut corrupt = Vec::new();
         let unnamed = self.read_unnamed(partition, &found, &facts.sets, &mut corrupt).await?;
@@ -115,11 +115,11 @@ impl Rebuild<'_> {
                 self.give_up(partition, *id).await?;
                 problem = Problem::GivenUp("it is missing".to_owned());
             }
-            tell(Finding { object, problem });
+            notify(Finding { object, problem });
         }
         // A damaged fact may be the only trace of a damaged segment.
-        self.set_aside(partition, &facts, &announced, corrupt.is_empty(), totals, tell).await?;
-        corrupt.into_iter().for_each(tell);
+        self.set_aside(partition, &facts, &announced, corrupt.is_empty(), totals, notify).await?;
+        corrupt.into_iter().for_each(notify);
         Ok(facts.sets.live().filter(|entry| !replaced.contains(&entry.id)).cloned().collect())
     }
 
@@ -131,42 +131,42 @@ impl Rebuild<'_> {
         announced: &BTreeSet<SegmentId>,
         are_segments_intact: bool,
         totals: &mut RebuildTotals,
-        tell: &mut (dyn FnMut(Finding) + Send),
-    ) -> Result<(), CareError> {
+        notify: &mut (dyn FnMut(Finding) + Send),
+    ) -> Result<(), ObjectError> {
         let Self { store, catalog, env, tenant, mode } = *self;
-        for (name, wrong) in &facts.bad {
-            let (object, text) = (Key::fact(tenant, partition, *name).to_string(), wrong.to_string());
+        for (name, damage) in &facts.bad {
+            let (object, text) = (Key::fact(tenant, partition, *name).to_string(), damage.to_string());
             let own = segment_of(name.id);
             let live = facts.sets.live_entry(own);
             let is_superfluous = announced.contains(&own)
                 || facts.sets.is_removed(own)
                 || live.is_some_and(|entry| entry.embedded.is_none());
-            let found = mendable(store, tenant, partition, *name, wrong, &facts.sets).await?;
+            let found = read_repairable(store, tenant, partition, *name, damage, &facts.sets).await?;
             let is_lossless = found
                 .as_ref()
                 .is_some_and(|fact| is_superfluous || (fact.is_complete && are_segments_intact));
             let Some(fact) = found.filter(|_| is_lossless || mode == RebuildMode::AcceptLoss) else {
-                tell(Finding { object, problem: Problem::Corrupt(text) });
+                notify(Finding { object, problem: Problem::Corrupt(text) });
                 continue;
             };
             totals.set_aside += 1;
-            totals.added += fact.carried.len() as u64;
-            totals.rows += fact.carried.iter().map(|(entry, _)| entry.rows).sum::<u64>();
+            totals.added += fact.embedded.len() as u64;
+            totals.rows += fact.embedded.iter().map(|(entry, _)| entry.rows).sum::<u64>();
             if mode == RebuildMode::DryRun {
-                tell(Finding { object, problem: Problem::Corrupt(text) });
+                notify(Finding { object, problem: Problem::Corrupt(text) });
                 continue;
             }
-            let has_own = fact.carried.iter().any(|(entry, _)| entry.id == own);
-            mend(store, catalog, env, tenant, partition, fact).await?;
+            let has_own = fact.embedded.iter().any(|(entry, _)| entry.id == own);
+            repair_fact(store, catalog, env, tenant, partition, fact).await?;
             if is_lossless || has_own {
-                tell(Finding { object, problem: Problem::SetAside(text) });
+                notify(Finding { object, problem: Problem::SetAside(text) });
                 continue;
             }
             // If a snapshot names the segment, it is missing now, and a repair of segments reports its streams.
             if name.kind == FactKind::Add && live.is_none() {
                 self.give_up(partition, name.id).await?;
             }
-            tell(Finding { object, problem: Problem::GivenUp(text) });
+            notify(Finding { object, problem: Problem::GivenUp(text) });
         }
         Ok(())
     }
@@ -175,10 +175,10 @@ impl Rebuild<'_> {
     async fn read_unnamed(
         &self,
         partition: Partition,
-        found: &Survey,
+        found: &PartitionListing,
         sets: &CatalogSets,
         corrupt: &mut Vec<Finding>,
-    ) -> Result<BTreeMap<SegmentId, UnnamedSegment>, CareError> {
+    ) -> Result<BTreeMap<SegmentId, UnnamedSegment>, ObjectError> {
         let Self { store, tenant, .. } = *self;
         let mut unnamed = BTreeMap::new();
         for (id, info) in &found.segments {
@@ -221,7 +221,7 @@ impl Rebuild<'_> {
         &self,
         unnamed: &BTreeMap<SegmentId, UnnamedSegment>,
         sets: &CatalogSets,
-    ) -> Result<BTreeSet<SegmentId>, CareError> {
+    ) -> Result<BTreeSet<SegmentId>, ObjectError> {
         let Self { store, catalog, tenant, .. } = *self;
         let merged = unnamed.values().filter(|one| !one.provenance.inputs.is_empty());
         let siblings: BTreeSet<SegmentId> =
@@ -236,14 +236,14 @@ impl Rebuild<'_> {
     }
 
     /// Marks an add and its embedded segment as removed, so that queries no longer warn about them.
-    async fn give_up(&self, partition: Partition, id: FactId) -> Result<(), CareError> {
+    async fn give_up(&self, partition: Partition, id: FactId) -> Result<(), ObjectError> {
         let Self { catalog, env, tenant, .. } = *self;
-        let input = Input { id: segment_of(id), carried_by: Some(id) };
+        let input = Input { id: segment_of(id), embedded_in: Some(id) };
         let last = env.clock.monotonic().plus(LATEST_FACT);
         Ok(catalog.swap(tenant, partition, catalog.new_fact_id(), Vec::new(), vec![input], last).await?)
     }
 
-    async fn write(&self, partition: Partition, plan: Plan) -> Result<(), CareError> {
+    async fn write(&self, partition: Partition, plan: Plan) -> Result<(), ObjectError> {
         let Self { catalog, env, tenant, .. } = *self;
         let last = env.clock.monotonic().plus(LATEST_FACT);
         for (outputs, inputs) in plan.swaps {
@@ -251,7 +251,7 @@ impl Rebuild<'_> {
             catalog.swap(tenant, partition, id, outputs, inputs, last).await?;
         }
         for entries in plan.adds.chunks(ENTRIES_OF_ADD) {
-            let new = |entry: &SegmentEntry| NewSegment { entry: entry.clone(), carried: None };
+            let new = |entry: &SegmentEntry| NewSegment { entry: entry.clone(), embedded_bytes: None };
             let segments = entries.iter().map(new).collect();
             catalog.add(tenant, partition, catalog.new_fact_id(), segments, last).await?;
         }
@@ -300,7 +300,7 @@ fn arrange(
             outputs.push(sibling.entry.clone());
             inputs.extend(sibling.provenance.inputs.iter().copied());
         }
-        let input = |id: SegmentId| Input { id, carried_by: sets.live_entry(id).and_then(embedding_add) };
+        let input = |id: SegmentId| Input { id, embedded_in: sets.live_entry(id).and_then(embedding_add) };
         plan.swaps.push((outputs, inputs.into_iter().map(input).collect()));
         done.extend(group);
     }

@@ -7,11 +7,11 @@ use larch_types::Monotonic;
 use tokio::sync::Semaphore;
 use tracing::debug;
 
-use super::{Inner, Patience};
+use super::{RetryPolicy, StoreClient};
 use crate::error::{Failure, Operation, StoreError};
 use crate::http::SLOWEST_BYTES_PER_SECOND;
 
-/// Timeout of one attempt that transfers little data. Stores respond within a second, so a longer wait means a broken
+/// Timeout of one try that transfers little data. Stores respond within a second, so a longer wait means a broken
 /// connection.
 const TRY_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -22,7 +22,7 @@ pub(super) struct Request<'a> {
     pub(super) key: &'a str,
     /// Maximum number of transferred bytes.
     pub(super) bytes: u64,
-    /// No attempt starts after this time.
+    /// No try starts after this time.
     pub(super) not_after: Option<Monotonic>,
 }
 
@@ -40,9 +40,9 @@ impl<'a> Request<'a> {
     }
 }
 
-impl Inner {
+impl StoreClient {
     /// Runs a request until it succeeds, fails permanently or exceeds its budget.
-    pub(super) async fn attempt<T, F>(
+    pub(super) async fn with_retries<T, F>(
         &self,
         request: Request<'_>,
         mut run: impl FnMut() -> F,
@@ -50,13 +50,13 @@ impl Inner {
     where
         F: Future<Output = object_store::Result<T>>,
     {
-        let patience = &self.options.patience;
+        let retries = &self.options.retries;
         let start = self.env.clock.monotonic();
         let mut tries = 0;
         loop {
             let permit = self.acquire_permit(request).await?;
             let now = self.env.clock.monotonic();
-            // Checked before every attempt, because the sweeper may delete objects that are written late.
+            // Checked before every try, because the sweeper may delete objects that are written late.
             if request.not_after.is_some_and(|last| now > last) {
                 return Err(request.fails(Failure::Expired).after(tries.max(1)));
             }
@@ -69,7 +69,7 @@ impl Inner {
             };
             let wait = self.wait_after(tries);
             let spent = self.env.clock.monotonic().since(start);
-            let goes_on = tries < patience.tries && spent + wait <= patience.budget;
+            let goes_on = tries < retries.tries && spent + wait <= retries.budget;
             if !error.failure().is_transient() || !goes_on {
                 return Err(error);
             }
@@ -96,7 +96,7 @@ impl Inner {
     where
         F: Future<Output = object_store::Result<T>>,
     {
-        let limit = try_limit(&self.options.patience, request.bytes);
+        let limit = try_limit(&self.options.retries, request.bytes);
         let start = self.env.clock.monotonic();
         let result = match tokio::time::timeout(limit, run()).await {
             Ok(Ok(value)) => Ok(value),
@@ -110,12 +110,12 @@ impl Inner {
 
     /// Exponential backoff with jitter between 50 and 100 %.
     fn wait_after(&self, tries: u32) -> Duration {
-        let Patience { first_wait, longest_wait, .. } = self.options.patience;
+        let RetryPolicy { first_wait, longest_wait, .. } = self.options.retries;
         let doubled = first_wait.saturating_mul(1 << tries.saturating_sub(1).min(20));
         self.env.random.jitter(doubled.min(longest_wait) / 2, 1.0)
     }
 }
 
-fn try_limit(patience: &Patience, bytes: u64) -> Duration {
-    patience.try_timeout.unwrap_or(TRY_TIMEOUT + Duration::from_secs(bytes / SLOWEST_BYTES_PER_SECOND))
+fn try_limit(retries: &RetryPolicy, bytes: u64) -> Duration {
+    retries.try_timeout.unwrap_or(TRY_TIMEOUT + Duration::from_secs(bytes / SLOWEST_BYTES_PER_SECOND))
 }

@@ -7,7 +7,7 @@ use larch_types::Timestamp;
 use super::{CellGrid, Count, Gap};
 
 /// Iterates over streams.
-pub(super) struct SettledCounts {
+pub(super) struct ResolvedCounts {
     cells: CellGrid,
     streams: Vec<Box<str>>,
     next: usize,
@@ -20,7 +20,7 @@ pub(super) struct SettledCounts {
 }
 
 /// One stream.
-pub(super) struct SettledStream {
+pub(super) struct ResolvedStream {
     pub(super) text: Box<str>,
     /// Sorted by time, each with the index of the segment that contains its first row. Streams and segments get their
     /// index in the response when a cell is added.
@@ -28,16 +28,16 @@ pub(super) struct SettledStream {
     pub(super) gaps: Vec<Gap>,
 }
 
-impl SettledCounts {
+impl ResolvedCounts {
     pub(super) fn new(cells: CellGrid, streams: Vec<Box<str>>, counts: Vec<Count>, gaps: Vec<Gap>) -> Self {
         Self { cells, streams, next: 0, counts, next_count: 0, gaps, next_gap: 0 }
     }
 }
 
-impl Iterator for SettledCounts {
-    type Item = SettledStream;
+impl Iterator for ResolvedCounts {
+    type Item = ResolvedStream;
 
-    fn next(&mut self) -> Option<SettledStream> {
+    fn next(&mut self) -> Option<ResolvedStream> {
         let stream = self.next as u32;
         let text = std::mem::take(self.streams.get_mut(self.next)?);
         self.next += 1;
@@ -47,15 +47,15 @@ impl Iterator for SettledCounts {
         let gaps = &gaps[..gaps.iter().take_while(|gap| gap.stream == stream).count()];
         self.next_count += counts.len();
         self.next_gap += gaps.len();
-        let (cells, gaps) = settle(stream, self.cells, counts, gaps.to_vec());
-        Some(SettledStream { text, cells, gaps })
+        let (cells, gaps) = resolve(stream, self.cells, counts, gaps.to_vec());
+        Some(ResolvedStream { text, cells, gaps })
     }
 }
 
 type Cells = Vec<(HistogramCell, u32)>;
 
 /// Counted cells, and gaps.
-fn settle(stream: u32, grid: CellGrid, counts: &[Count], mut gaps: Vec<Gap>) -> (Cells, Vec<Gap>) {
+fn resolve(stream: u32, grid: CellGrid, counts: &[Count], mut gaps: Vec<Gap>) -> (Cells, Vec<Gap>) {
     let mut cells: Cells = Vec::new();
     for of_cell in counts.chunk_by(|one, other| grid.cell_end(one.end) == grid.cell_end(other.end)) {
         let end = grid.cell_end(of_cell[0].end);

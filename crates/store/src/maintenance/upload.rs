@@ -11,19 +11,19 @@ use super::marks::Mark;
 use crate::catalog::{Catalog, MAX_FACT_BYTES};
 use crate::deletes::{DELETES_LEASE, Deletes};
 use crate::key::{DocumentKind, Folder, Key, parse_document_name};
+use crate::listing::{ObjectError, list};
 use crate::store::Store;
-use crate::survey::{CareError, list};
 
 /// Adds the tenant's objects to those that `to` has, and can be interrupted and repeated. Returns the damaged objects of
-/// `from`; the copy is complete only if there are none. `tell` is called after each object with rows.
+/// `from`; the copy is complete only if there are none. `notify` is called after each object with rows.
 ///
 /// Once `from` has [`Mark::Uploaded`], the rules and alerts of `to` are in use, so only rows and delete requests are added.
 pub async fn upload_tenant(
     env: &Env,
     (from, to): (&Store, &Store),
     tenant: &TenantId,
-    tell: &mut (dyn FnMut(CopyTotals) + Send),
-) -> Result<Vec<Finding>, CareError> {
+    notify: &mut (dyn FnMut(CopyTotals) + Send),
+) -> Result<Vec<Finding>, ObjectError> {
     let catalog = |store: &Store| Catalog::new(store.clone(), env.clone(), &Registry::default());
     let (from_catalog, to_catalog) = (catalog(from), catalog(to));
     let route = |direction, part| CopyRoute {
@@ -35,8 +35,8 @@ pub async fn upload_tenant(
     let may_have_readers = !to.folders(&Folder::tenant(tenant)).await?.is_empty();
     let is_repeated = Mark::Uploaded.is_in(from).await?;
 
-    // As in a backup, the rules of the source win: the target may have an older copy of them.
-    let documents = route(CopyDirection::Backup, CopyPart::Documents);
+    // As for an archive, the rules of the source win: the target may have an older copy of them.
+    let documents = route(CopyDirection::Archive, CopyPart::Documents);
     let presence = if is_repeated { Presence::UnlessNewDelete } else { Presence::Listed };
     let documents = copy_once(documents, presence, &mut |_| {}).await?;
     if !documents.findings.is_empty() {
@@ -52,17 +52,17 @@ pub async fn upload_tenant(
     }
 
     // As in a restore, segments that the target has removed stay removed.
-    let mut rows = copy_once(route(CopyDirection::Restore, CopyPart::Rows), Presence::Listed, tell).await?;
+    let mut rows = copy_once(route(CopyDirection::Restore, CopyPart::Rows), Presence::Listed, notify).await?;
     rows.findings.retain(|finding| finding.problem.is_damage());
     Ok(rows.findings)
 }
 
-/// Backups leave out the states of alerts, which are of use only for an hour.
-async fn copy_alerts(from: &Store, to: &Store, tenant: &TenantId) -> Result<(), CareError> {
+/// Archives leave out the states of alerts, which are of use only for an hour.
+async fn copy_alerts(from: &Store, to: &Store, tenant: &TenantId) -> Result<(), ObjectError> {
     for object in list(from, &Folder::documents(tenant, DocumentKind::Alerts)).await? {
         let Some(parts) = parse_document_name(&object.name) else { continue };
         let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
-        let key = Key::document(tenant, DocumentKind::Alerts, &parts).map_err(CareError::Name)?;
+        let key = Key::document(tenant, DocumentKind::Alerts, &parts).map_err(ObjectError::Name)?;
         to.put(&key, from.get(&key, MAX_FACT_BYTES).await?).await?;
     }
     Ok(())
@@ -108,7 +108,7 @@ mod tests {
         if !is_embedded {
             store.put(&Key::segment(tenant, partition, entry.id), bytes.clone()).await.unwrap();
         }
-        let new = vec![NewSegment { entry, carried: is_embedded.then_some(bytes) }];
+        let new = vec![NewSegment { entry, embedded: is_embedded.then_some(bytes) }];
         let last = env.clock.monotonic().plus(Duration::from_secs(60));
         catalog(env, store).add(tenant, partition, FactId::from_u128(id), new, last).await.unwrap();
     }

@@ -7,9 +7,9 @@ mod copies;
 mod copy;
 mod copy_plan;
 mod marks;
-mod mend;
 mod pins;
 mod rebuild;
+mod repair_fact;
 mod repeated;
 mod upload;
 

@@ -6,8 +6,8 @@ use larch_types::{SegmentId, TenantId};
 
 use crate::catalog::CatalogSets;
 use crate::key::Key;
+use crate::listing::{ObjectError, PartitionListing};
 use crate::store::Store;
-use crate::survey::{CareError, Survey};
 
 /// Two kinds of segments are duplicates. If an upload was repeated under another id, a live segment has the same
 /// uploader, rows and times. If a merge was not announced, all inputs of its outputs exist or were removed by another
@@ -19,8 +19,8 @@ pub async fn is_repeated(
     tenant: &TenantId,
     partition: Partition,
     id: SegmentId,
-    (sets, survey): (&CatalogSets, &Survey),
-) -> Result<bool, CareError> {
+    (sets, listing): (&CatalogSets, &PartitionListing),
+) -> Result<bool, ObjectError> {
     let key = Key::segment(tenant, partition, id);
     let tail = match store.get_tail(&key, TAIL_GUESS_BYTES).await {
         Ok(tail) => tail,
@@ -41,7 +41,7 @@ pub async fn is_repeated(
     }
     let live = |id: &SegmentId| {
         let entry = sets.live_entry(*id);
-        entry.is_some_and(|entry| entry.embedded.is_some() || survey.segments.contains_key(id))
+        entry.is_some_and(|entry| entry.embedded.is_some() || listing.segments.contains_key(id))
     };
     Ok(inputs.iter().all(|id| sets.is_removed(*id) || live(id)))
 }

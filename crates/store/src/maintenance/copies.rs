@@ -1,4 +1,4 @@
-//! Finds an intact copy of a damaged object: a version that the bucket keeps, or the object in a backup.
+//! Finds an intact copy of a damaged object: a version that the bucket keeps, or the object in an archive.
 
 use bytes::Bytes;
 
@@ -11,7 +11,7 @@ use crate::store::Store;
 #[derive(Debug)]
 pub struct Copies {
     store: Store,
-    backups: Vec<Store>,
+    archives: Vec<Store>,
     refusal: Option<StoreError>,
 }
 
@@ -24,8 +24,8 @@ pub struct IntactCopy<T> {
 }
 
 impl Copies {
-    pub fn new(store: Store, backups: Vec<Store>) -> Self {
-        Self { store, backups, refusal: None }
+    pub fn new(store: Store, archives: Vec<Store>) -> Self {
+        Self { store, archives, refusal: None }
     }
 
     /// The last refusal to list or read versions. Some stores have none, and others need more permissions for them.
@@ -47,9 +47,9 @@ impl Copies {
                 return Ok(Some(IntactCopy { value, origin: format!("version {version} in the bucket") }));
             }
         }
-        for backup in &self.backups {
-            if let Some(value) = unless_damaged(backup.get(key, max_bytes).await)?.and_then(&accept) {
-                return Ok(Some(IntactCopy { value, origin: format!("the backup ({})", backup.name()) }));
+        for archive in &self.archives {
+            if let Some(value) = unless_damaged(archive.get(key, max_bytes).await)?.and_then(&accept) {
+                return Ok(Some(IntactCopy { value, origin: format!("the archive ({})", archive.name()) }));
             }
         }
         Ok(None)

@@ -12,16 +12,16 @@ use crate::catalog::{
     Catalog, CatalogSets, DecodeError, LATEST_FACT, MAX_FACT_BYTES, NewSegment, fact_length,
 };
 use crate::key::{FactKind, FactName, Key};
+use crate::listing::ObjectError;
 use crate::segments::entry_of;
 use crate::store::Store;
-use crate::survey::CareError;
 
 /// First and last bytes of every segment (docs/formats/segment.md).
 const FIRST: &[u8] = b"LARCHSEG";
 const LAST: &[u8] = b"GESHCRAL";
 
 /// Maximum number of embedded segments in an add. Writers embed one.
-const MOST_CARRIED: usize = 64;
+const MAX_EMBEDDED: usize = 64;
 
 /// A damaged fact that can be renamed.
 pub(super) struct RepairableFact {
@@ -29,21 +29,21 @@ pub(super) struct RepairableFact {
     /// The fact without its embedded segments. Retention and delete requests would never remove their rows.
     bytes: Bytes,
     /// Intact embedded segments that no fact removes.
-    pub(super) carried: Vec<(SegmentEntry, Bytes)>,
+    pub(super) embedded: Vec<(SegmentEntry, Bytes)>,
     /// Whether renaming it loses no rows.
     pub(super) is_complete: bool,
 }
 
 /// `None` if the fact must stay, because a newer program may have written it.
-pub(super) async fn mendable(
+pub(super) async fn read_repairable(
     store: &Store,
     tenant: &TenantId,
     partition: Partition,
     name: FactName,
-    wrong: &DecodeError,
+    damage: &DecodeError,
     sets: &CatalogSets,
-) -> Result<Option<RepairableFact>, CareError> {
-    if matches!(wrong, DecodeError::Version(_)) {
+) -> Result<Option<RepairableFact>, ObjectError> {
+    if matches!(damage, DecodeError::Version(_)) {
         return Ok(None);
     }
     let mut bytes = match store.get(&Key::fact(tenant, partition, name), MAX_FACT_BYTES).await {
@@ -53,43 +53,43 @@ pub(super) async fn mendable(
         Err(error) => return Err(error.into()),
     };
     let all = match name.kind {
-        FactKind::Add => carried(&bytes, partition),
+        FactKind::Add => embedded_segments(&bytes, partition),
         FactKind::Swap | FactKind::Snap => Some(Vec::new()),
     };
     // Otherwise the bytes are intact, but their content is invalid.
-    let is_damaged = matches!(wrong, DecodeError::Short | DecodeError::Magic | DecodeError::Checksum);
+    let is_damaged = matches!(damage, DecodeError::Short | DecodeError::Magic | DecodeError::Checksum);
     let is_complete = is_damaged && all.is_some();
     let rest = bytes.split_off(memmem::find(&bytes, FIRST).unwrap_or(bytes.len()));
-    let mut carried = all.unwrap_or_else(|| intact_segments(&rest, partition));
-    carried.retain(|(entry, _)| !sets.is_removed(entry.id));
-    Ok(Some(RepairableFact { name, bytes, carried, is_complete }))
+    let mut embedded = all.unwrap_or_else(|| intact_segments(&rest, partition));
+    embedded.retain(|(entry, _)| !sets.is_removed(entry.id));
+    Ok(Some(RepairableFact { name, bytes, embedded, is_complete }))
 }
 
 /// Uploads embedded segments as separate objects. Their new entries win over the old ones, which refer to the add.
 /// Every step can be repeated.
-pub(super) async fn mend(
+pub(super) async fn repair_fact(
     store: &Store,
     catalog: &Catalog,
     env: &Env,
     tenant: &TenantId,
     partition: Partition,
-    mendable: RepairableFact,
-) -> Result<(), CareError> {
+    fact: RepairableFact,
+) -> Result<(), ObjectError> {
     let last = env.clock.monotonic().plus(LATEST_FACT);
     let mut new = Vec::new();
-    for (entry, bytes) in mendable.carried {
+    for (entry, bytes) in fact.embedded {
         store.put(&Key::segment(tenant, partition, entry.id), bytes).await?;
-        new.push(NewSegment { entry, carried: None });
+        new.push(NewSegment { entry, embedded_bytes: None });
     }
     if !new.is_empty() {
         catalog.add(tenant, partition, catalog.new_fact_id(), new, last).await?;
     }
-    store.put(&Key::set_aside(tenant, partition, mendable.name), mendable.bytes).await?;
-    Ok(store.delete(&Key::fact(tenant, partition, mendable.name)).await?)
+    store.put(&Key::set_aside(tenant, partition, fact.name), fact.bytes).await?;
+    Ok(store.delete(&Key::fact(tenant, partition, fact.name)).await?)
 }
 
 /// The segments after the fact, or `None` if some may be missing.
-fn carried(object: &Bytes, partition: Partition) -> Option<Vec<(SegmentEntry, Bytes)>> {
+fn embedded_segments(object: &Bytes, partition: Partition) -> Option<Vec<(SegmentEntry, Bytes)>> {
     let from = fact_length(object).filter(|from| *from <= object.len())?;
     let mut rest = object.slice(from..);
     if rest.is_empty() {
@@ -100,7 +100,7 @@ fn carried(object: &Bytes, partition: Partition) -> Option<Vec<(SegmentEntry, By
     while !rest.is_empty() {
         let (entry, length) = first_of(&rest, partition)?;
         found.push((entry, rest.split_to(length)));
-        if found.len() > MOST_CARRIED {
+        if found.len() > MAX_EMBEDDED {
             return None;
         }
     }
@@ -110,7 +110,7 @@ fn carried(object: &Bytes, partition: Partition) -> Option<Vec<(SegmentEntry, By
 /// Searches bytes of an unknown layout for segments.
 fn intact_segments(bytes: &Bytes, partition: Partition) -> Vec<(SegmentEntry, Bytes)> {
     let mut found = Vec::new();
-    for start in memmem::find_iter(bytes, FIRST).take(MOST_CARRIED) {
+    for start in memmem::find_iter(bytes, FIRST).take(MAX_EMBEDDED) {
         if let Some((entry, length)) = first_of(&bytes.slice(start..), partition) {
             found.push((entry, bytes.slice(start..start + length)));
         }

@@ -1,4 +1,4 @@
-//! Copies a tenant to another store, for backups, and back.
+//! Copies a tenant to another store, for archives, and back.
 //!
 //! Objects that the other store has are skipped, so a copy can be interrupted and repeated. Every object is verified on
 //! its way. A damaged one is reported and left out, and the copy continues.
@@ -13,13 +13,13 @@ use super::copy_plan::{CopyDirection, CopyPart, CopyPlan, CopyRoute, Object, pla
 use crate::deletes::DeleteDocument;
 use crate::error::StoreError;
 use crate::key::Folder;
+use crate::listing::{ObjectError, list};
 use crate::store::ListedObject;
-use crate::survey::{CareError, list};
 
 /// Each object is in memory while it is verified. Merged segments have up to 64 MiB.
 const PARALLEL_COPIES: usize = 4;
 
-/// Objects may be folded or swept right before a backup pins them. Then the copy starts again.
+/// Objects may be folded or swept right before they are pinned. Then the copy starts again.
 const MAX_PASSES: u32 = 3;
 
 /// The objects of one copy.
@@ -62,22 +62,22 @@ enum Outcome {
     Damaged(Finding),
 }
 
-/// Copies one part of a tenant. `tell` is called after each object. The caller pins the source of a backup.
+/// Copies one part of a tenant. `notify` is called after each object. The caller pins the source of an archive.
 pub async fn copy_tenant(
     route: CopyRoute<'_>,
-    tell: &mut (dyn FnMut(CopyTotals) + Send),
-) -> Result<CopyReport, CareError> {
+    notify: &mut (dyn FnMut(CopyTotals) + Send),
+) -> Result<CopyReport, ObjectError> {
     let presence = match route.direction {
-        CopyDirection::Backup => Presence::Listed,
+        CopyDirection::Archive => Presence::Listed,
         CopyDirection::Restore => Presence::Verified,
     };
-    let mut report = copy_once(route, presence, tell).await?;
+    let mut report = copy_once(route, presence, notify).await?;
     for _ in 1..MAX_PASSES {
         let has_missing = report.findings.iter().any(|finding| finding.problem == Problem::Missing);
         if !has_missing || route.direction == CopyDirection::Restore {
             break;
         }
-        let CopyReport { totals, findings, .. } = copy_once(route, presence, tell).await?;
+        let CopyReport { totals, findings, .. } = copy_once(route, presence, notify).await?;
         report.totals.copied += totals.copied;
         report.totals.copied_bytes += totals.copied_bytes;
         if std::mem::replace(&mut report.findings, findings) == report.findings {
@@ -90,8 +90,8 @@ pub async fn copy_tenant(
 pub(super) async fn copy_once(
     route: CopyRoute<'_>,
     presence: Presence,
-    tell: &mut (dyn FnMut(CopyTotals) + Send),
-) -> Result<CopyReport, CareError> {
+    notify: &mut (dyn FnMut(CopyTotals) + Send),
+) -> Result<CopyReport, ObjectError> {
     let (to, _, target) = route.to;
     let CopyPlan { batches, obsolete, mut findings } = plan_copy(route).await?;
     let mut sizes: HashMap<String, u64> = HashMap::new();
@@ -115,7 +115,7 @@ pub(super) async fn copy_once(
                 Outcome::Damaged(finding) => findings.push(finding),
             }
             totals.remaining -= 1;
-            tell(totals);
+            notify(totals);
         }
     }
     for key in obsolete {

@@ -9,8 +9,8 @@ use super::content::{Content, Depth, Finding, Problem, check_bytes, problem_of};
 use crate::catalog::{Catalog, CatalogError, CatalogSets, DecodeError, Fact, NamedAdds, SegmentPlace};
 use crate::deletes::{DeleteDocument, unlisted_requests};
 use crate::key::{DocumentKind, FactKind, FactName, Folder, Key};
+use crate::listing::{ObjectError, PartitionListing, list, list_partition, partitions_of};
 use crate::store::Store;
-use crate::survey::{CareError, Survey, list, partitions_of, survey};
 
 /// Totals of a check.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -40,7 +40,7 @@ impl Facts {
     pub fn problems(&self) -> Vec<(FactName, Problem)> {
         let missing =
             self.missing.iter().map(|id| (FactName { kind: FactKind::Add, id: *id }, Problem::Missing));
-        let bad = self.bad.iter().map(|(name, wrong)| (*name, Problem::Corrupt(wrong.to_string())));
+        let bad = self.bad.iter().map(|(name, damage)| (*name, Problem::Corrupt(damage.to_string())));
         missing.chain(bad).collect()
     }
 
@@ -56,20 +56,20 @@ pub async fn check_tenant(
     store: &Store,
     catalog: &Catalog,
     tenant: &TenantId,
-    tell: &mut (dyn FnMut(Finding) + Send),
-) -> Result<CheckTotals, CareError> {
+    notify: &mut (dyn FnMut(Finding) + Send),
+) -> Result<CheckTotals, ObjectError> {
     let mut checked = CheckTotals::default();
     for (key, _, problem) in check_documents(store, tenant).await? {
-        tell(Finding { object: key.to_string(), problem });
+        notify(Finding { object: key.to_string(), problem });
     }
     for partition in partitions_of(store, tenant).await? {
-        let found = survey(store, tenant, partition).await?;
+        let found = list_partition(store, tenant, partition).await?;
         let facts = read_facts(catalog, tenant, partition, &found).await?;
         checked.facts += facts.readable.len() as u64;
-        facts.findings(tenant, partition).into_iter().for_each(&mut *tell);
+        facts.findings(tenant, partition).into_iter().for_each(&mut *notify);
         for entry in facts.sets.live() {
             if let Some(finding) = check_segment(store, catalog, tenant, entry, Depth::Rows).await? {
-                tell(finding);
+                notify(finding);
                 continue;
             }
             checked.segments += 1;
@@ -79,7 +79,7 @@ pub async fn check_tenant(
         let is_named = |id| facts.sets.live_entry(id).is_some() || facts.sets.is_removed(id);
         for id in found.segments.into_keys().filter(|id| !is_named(*id)) {
             let object = Key::segment(tenant, partition, id).as_str().to_owned();
-            tell(Finding { object, problem: Problem::Orphan });
+            notify(Finding { object, problem: Problem::Orphan });
         }
     }
     Ok(checked)
@@ -90,8 +90,8 @@ pub async fn read_facts(
     catalog: &Catalog,
     tenant: &TenantId,
     partition: Partition,
-    found: &Survey,
-) -> Result<Facts, CareError> {
+    found: &PartitionListing,
+) -> Result<Facts, ObjectError> {
     let (mut facts, mut adds) = (Facts::default(), NamedAdds::default());
     for name in found.facts.keys() {
         match catalog.fact(tenant, partition, *name).await {
@@ -124,7 +124,7 @@ pub async fn check_segment(
     tenant: &TenantId,
     entry: &SegmentEntry,
     depth: Depth,
-) -> Result<Option<Finding>, CareError> {
+) -> Result<Option<Finding>, ObjectError> {
     let place = SegmentPlace::of(tenant, entry);
     let problem =
         match store.get_range(&place.key, place.offset..place.offset.saturating_add(place.bytes)).await {
@@ -150,7 +150,7 @@ pub async fn check_segment(
 pub async fn check_documents(
     store: &Store,
     tenant: &TenantId,
-) -> Result<Vec<(Key, DeleteDocument, Problem)>, CareError> {
+) -> Result<Vec<(Key, DeleteDocument, Problem)>, ObjectError> {
     let listed = list(store, &Folder::documents(tenant, DocumentKind::Deletes)).await?;
     let mut documents = unlisted_requests(store, tenant, &listed).await?;
     documents.extend(listed.iter().filter_map(|object| DeleteDocument::of_name(&object.name)));

@@ -8,8 +8,8 @@ use larch_types::FactId;
 
 use crate::error::StoreError;
 use crate::key::{Folder, Key};
+use crate::listing::{ObjectError, list};
 use crate::store::Store;
-use crate::survey::{CareError, list};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mark {
@@ -44,7 +44,7 @@ impl Mark {
 }
 
 /// Declares that `to` has the data of `from`. Call it after all tenants are copied.
-pub async fn copy_marks(from: &Store, to: &Store) -> Result<(), CareError> {
+pub async fn copy_marks(from: &Store, to: &Store) -> Result<(), ObjectError> {
     for object in list(from, &Folder::marks()).await? {
         if let Ok(id) = object.name.parse() {
             Mark::Data(id).put(to).await?;

@@ -1,4 +1,4 @@
-//! Chooses the objects of a backup or restore, and their order.
+//! Chooses the objects to archive or restore, and their order.
 //!
 //! Each object is copied after those that it names: an incomplete copy lacks rows, but is consistent. A restore skips
 //! everything that either catalog has removed, because those objects may contain deleted rows.
@@ -14,8 +14,8 @@ use super::content::{Content, Finding};
 use crate::catalog::{Catalog, CatalogSets, Fact, FactBody, NamedAdds};
 use crate::deletes::unlisted_requests;
 use crate::key::{DocumentKind, FactKind, FactName, Folder, Key, parse_document_name};
+use crate::listing::{CLOCK_PROBE, ObjectError, list, list_partition, list_tenant};
 use crate::store::{ListedObject, Store};
-use crate::survey::{CLOCK_PROBE, CareError, list, survey, survey_tenant};
 
 /// The objects to copy. Copy documents first, so that rows never appear without their delete requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,7 +29,7 @@ pub enum CopyPart {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CopyDirection {
     /// Servers use the source. Its rules replace those of the target.
-    Backup,
+    Archive,
     /// Servers use the target. Its intact objects are newer, and stay.
     Restore,
 }
@@ -67,7 +67,7 @@ pub fn is_obsolete(fact: &Fact, sets: &CatalogSets) -> bool {
         && entries.iter().all(|entry| sets.is_removed(entry.id))
 }
 
-pub(super) async fn plan_copy(route: CopyRoute<'_>) -> Result<CopyPlan, CareError> {
+pub(super) async fn plan_copy(route: CopyRoute<'_>) -> Result<CopyPlan, ObjectError> {
     match route.part {
         CopyPart::Documents => documents(route).await,
         CopyPart::Rows => rows(route).await,
@@ -76,16 +76,16 @@ pub(super) async fn plan_copy(route: CopyRoute<'_>) -> Result<CopyPlan, CareErro
 
 /// Live segments, then swaps and snapshots from new to old, then adds. Removed segments are not copied, so their removal
 /// must arrive before the fact that added them.
-async fn rows(route: CopyRoute<'_>) -> Result<CopyPlan, CareError> {
+async fn rows(route: CopyRoute<'_>) -> Result<CopyPlan, ObjectError> {
     let ((from, catalog, tenant), (_, _, target)) = (route.from, route.to);
     let (mut plan, mut data, mut removals, mut adds) =
         (CopyPlan::default(), Vec::new(), Vec::new(), Vec::new());
-    for (partition, day) in survey_tenant(from, tenant).await?.partitions {
+    for (partition, day) in list_tenant(from, tenant).await?.partitions {
         // The copy gets exactly these facts, so they decide which segments it needs.
         let source = read_facts(catalog, tenant, partition, &day).await?;
         plan.findings.extend(source.findings(tenant, partition));
         let (sets, chosen) = match route.direction {
-            CopyDirection::Backup => (source.sets.clone(), source.readable.iter().map(Fact::name).collect()),
+            CopyDirection::Archive => (source.sets.clone(), source.readable.iter().map(Fact::name).collect()),
             CopyDirection::Restore => choose_facts(route, partition, &source, &mut plan.obsolete).await?,
         };
         let is_wanted = |entry: &&SegmentEntry| entry.embedded.is_none() && !sets.is_removed(entry.id);
@@ -115,20 +115,20 @@ async fn rows(route: CopyRoute<'_>) -> Result<CopyPlan, CareError> {
     Ok(plan)
 }
 
-/// Chooses the facts of a backup that the store needs or has. Also returns the catalog after the restore.
+/// Chooses the facts of an archive that the store needs or has. Also returns the catalog after the restore.
 async fn choose_facts(
     route: CopyRoute<'_>,
     partition: Partition,
-    backup: &Facts,
+    archive: &Facts,
     obsolete: &mut Vec<Key>,
-) -> Result<(CatalogSets, BTreeSet<FactName>), CareError> {
+) -> Result<(CatalogSets, BTreeSet<FactName>), ObjectError> {
     let (store, catalog, tenant) = route.to;
-    let listed = survey(store, tenant, partition).await?;
+    let listed = list_partition(store, tenant, partition).await?;
     let Facts { mut sets, readable, bad, .. } = read_facts(catalog, tenant, partition, &listed).await?;
     let (mut chosen, mut adds) = (BTreeSet::new(), NamedAdds::default());
     readable.iter().for_each(|fact| adds.apply(fact));
     // Snapshots and swaps come first, because they make older facts unnecessary.
-    for fact in backup.readable.iter().rev() {
+    for fact in archive.readable.iter().rev() {
         let name = fact.name();
         if is_obsolete(fact, &sets) {
             if bad.iter().any(|(bad, _)| *bad == name) {
@@ -144,7 +144,7 @@ async fn choose_facts(
     loop {
         let named = adds.unfound(&sets);
         let is_wanted = |fact: &&Fact| named.contains(&fact.id) && !chosen.contains(&fact.name());
-        let Some(fact) = backup.readable.iter().find(is_wanted) else { return Ok((sets, chosen)) };
+        let Some(fact) = archive.readable.iter().find(is_wanted) else { return Ok((sets, chosen)) };
         chosen.insert(fact.name());
         adds.apply(fact);
     }
@@ -168,7 +168,7 @@ fn changes(fact: &Fact, sets: &CatalogSets) -> bool {
 
 /// A delete request comes after its marks, because without them a cancelled one would remove rows. The log that names
 /// the requests comes last. Another tenant keeps its own log.
-async fn documents(route: CopyRoute<'_>) -> Result<CopyPlan, CareError> {
+async fn documents(route: CopyRoute<'_>) -> Result<CopyPlan, ObjectError> {
     let ((from, _, tenant), (_, _, target)) = (route.from, route.to);
     let (mut others, mut requests, mut log) = (Vec::new(), Vec::new(), Vec::new());
     for kind in [DocumentKind::Rules, DocumentKind::Deletes, DocumentKind::Usage] {
@@ -194,7 +194,7 @@ async fn documents(route: CopyRoute<'_>) -> Result<CopyPlan, CareError> {
                 (DocumentKind::Deletes, [_, "request"]) => &mut requests,
                 _ => &mut others,
             };
-            let key = |tenant| Key::document(tenant, kind, &parts).map_err(CareError::Name);
+            let key = |tenant| Key::document(tenant, kind, &parts).map_err(ObjectError::Name);
             let (from, to) = (key(tenant)?, key(target)?);
             batch.push(Object { content: Content::of_document(&from), from, to, size: info.size });
         }
