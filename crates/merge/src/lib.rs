@@ -5,6 +5,28 @@
 //! does not depend on the number of rows.
 //!
 //! This crate does no I/O. It must never return a segment that lacks a row which the caller did not ask to leave out.
+//!
+//! ```
+//! use larch_merge::{MergeInput, merge};
+//! use larch_segment::{Effort, Provenance, Row, SegmentWriter};
+//! use larch_types::{NodeId, SegmentId, Timestamp};
+//!
+//! let provenance = |id| Provenance::fresh(SegmentId::from_u128(id), NodeId::from_u128(1));
+//! // Two replicas have stored the same row.
+//! let mut inputs = Vec::new();
+//! for id in [1, 2] {
+//!     let mut writer = SegmentWriter::new(provenance(id), Effort::Fresh);
+//!     writer.start_stream(&r#"{app="shop"}"#.parse()?)?;
+//!     writer.push(&Row { timestamp: Timestamp::EPOCH, line: b"paid", metadata: &[], level: None }, None)?;
+//!     let (id, bytes) = (SegmentId::from_u128(id), writer.finish().bytes.into());
+//!     inputs.push(MergeInput { id, bytes, applied: Vec::new(), skipped_chunks: Default::default() });
+//! }
+//!
+//! let hidden = std::sync::Arc::new(larch_engine::HiddenRows::default());
+//! let output = merge(&inputs, &hidden, provenance(3), &larch_logql::StopFlag::default())?;
+//! assert_eq!((output.counts.written, output.counts.duplicates), (1, 1));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod cursor;
 mod proof;

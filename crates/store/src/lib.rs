@@ -2,6 +2,25 @@
 //!
 //! This crate defines object keys and the order of uploads. It selects streams and searches lines, but does
 //! not evaluate queries.
+//!
+//! ```
+//! use larch_runtime::Env;
+//! use larch_store::{Backing, DocumentKind, Folder, Key, Store, StoreOptions};
+//! use larch_telemetry::Registry;
+//!
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let store = Store::new(Backing::memory(), StoreOptions::default(), Env::system(), &Registry::default());
+//! let tenant = "team".parse()?;
+//! let key = Key::document(&tenant, DocumentKind::Rules, &["shop", "errors"])?;
+//! store.put(&key, "rules: []".into()).await?;
+//!
+//! assert_eq!(key.as_str(), "team/rules/shop/errors");
+//! assert_eq!(store.get(&key, 1024).await?, "rules: []");
+//! assert_eq!(store.folders(&Folder::tenants()).await?, ["team"]);
+//! # Ok(())
+//! # }
+//! ```
 
 mod backend;
 mod backing;
