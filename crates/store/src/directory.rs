@@ -227,7 +227,7 @@ impl Directory {
     }
 }
 
-/// Deletes an unfinished file.
+/// Creates and syncs a file. Deletes it if that fails.
 fn write_synced(path: &std::path::Path, write: impl FnOnce(&mut File) -> io::Result<()>) -> io::Result<()> {
     let mut file = File::create_new(path)?;
     let written = write(&mut file).and_then(|()| file.sync_all());

@@ -215,19 +215,7 @@ const OLDEST_DELETE: Spec<0> = Spec {
     labels: [],
 };
 
-/// Metrics of the delete API.
-#[derive(Clone)]
-pub(crate) struct DeleteMetrics {
-    pub(crate) received: Family<Counter, 1>,
-}
-
-impl DeleteMetrics {
-    pub(crate) fn new(registry: &Registry) -> Self {
-        Self { received: registry.counter(RECEIVED_DELETES) }
-    }
-}
-
-const RECEIVED_DELETES: Spec<1> = Spec {
+pub(crate) const RECEIVED_DELETES: Spec<1> = Spec {
     name: "loki_compactor_delete_requests_received_total",
     help: "Accepted delete requests.",
     labels: ["user"],

@@ -9,7 +9,7 @@ use larch_types::ByteSize;
 
 use crate::compact::{CompactContext, Lane, SlowTenants};
 use crate::deletes::{self, DeleteApi, Turns};
-use crate::metrics::{CompactMetrics, DeleteMetrics, SweepMetrics, VerifyMetrics};
+use crate::metrics::{CompactMetrics, RECEIVED_DELETES, SweepMetrics, VerifyMetrics};
 use crate::module::CompactorModule;
 use crate::settings::{CompactorSettings, IDLE};
 use crate::status::{self, Status};
@@ -88,14 +88,14 @@ impl Role for Compactor {
                 metrics: VerifyMetrics::new(&frame.metrics),
             },
         };
-        let deletes = DeleteMetrics::new(&frame.metrics);
+        let received = frame.metrics.counter(RECEIVED_DELETES);
         // As in Loki, the API only exists with retention.
         if frame.limits.is_retention_enabled() {
             http = http.merge(deletes::routes(Arc::new(DeleteApi {
                 frame: frame.clone(),
                 cancel_period: settings.delete_request_cancel_period,
                 max_interval: settings.delete_max_interval,
-                metrics: deletes,
+                received,
                 slow_tenants: module.compact.slow_tenants.clone(),
                 turns: Turns::default(),
             })));

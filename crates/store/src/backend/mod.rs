@@ -102,7 +102,7 @@ impl Backend {
         !matches!(self.place, Place::Directory { .. } | Place::Memory)
     }
 
-    /// Opens the store and creates a missing directory. `requests` counts requests to remote stores.
+    /// Opens the store and creates a missing directory.
     pub fn open(
         &self,
         variables: Variables<'_>,

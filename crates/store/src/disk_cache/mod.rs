@@ -130,7 +130,7 @@ impl DiskCache {
         }
     }
 
-    /// Reports damaged ranges that are the same in the store.
+    /// Removes ranges that the caller found damaged. The store may have intact ones.
     pub(crate) fn forget(&self, tenant: &TenantId, segment: SegmentId, ranges: &[Range<u64>]) {
         let Some(shared) = self.opened.get() else { return };
         let mut state = shared.state.lock();

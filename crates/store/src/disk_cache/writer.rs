@@ -246,7 +246,8 @@ impl Writer {
         }
         active.file.append(&active.buffer)?;
         active.buffer.clear();
-        let (mut state, mut written, mut copied) = (self.shared.state.lock(), 0, 0);
+        let mut state = self.shared.state.lock();
+        let (mut written, mut copied) = (0, 0);
         for (row, origin) in active.unpublished.drain(..) {
             let is_readable = match origin {
                 Origin::Offered { ticket } | Origin::CopiedForward { ticket } => {

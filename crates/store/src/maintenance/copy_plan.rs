@@ -78,8 +78,8 @@ pub(super) async fn plan_copy(route: CopyRoute<'_>) -> Result<CopyPlan, ObjectEr
 /// must arrive before the fact that added them.
 async fn rows(route: CopyRoute<'_>) -> Result<CopyPlan, ObjectError> {
     let ((from, catalog, tenant), (_, _, target)) = (route.from, route.to);
-    let (mut plan, mut data, mut removals, mut adds) =
-        (CopyPlan::default(), Vec::new(), Vec::new(), Vec::new());
+    let mut plan = CopyPlan::default();
+    let (mut data, mut removals, mut adds) = (Vec::new(), Vec::new(), Vec::new());
     for (partition, day) in list_tenant(from, tenant).await?.partitions {
         // The copy gets exactly these facts, so they decide which segments it needs.
         let source = read_facts(catalog, tenant, partition, &day).await?;

@@ -99,7 +99,7 @@ impl Rebuild<'_> {
         let unnamed = self.read_unnamed(partition, &found, &facts.sets, &mut corrupt).await?;
         let announced: BTreeSet<SegmentId> = unnamed.keys().copied().collect();
         let intact = self.intact_siblings(&unnamed, &facts.sets).await?;
-        let plan = arrange(unnamed, &facts.sets, &intact);
+        let plan = plan_facts(unnamed, &facts.sets, &intact);
         let inputs = plan.swaps.iter().flat_map(|(_, inputs)| inputs);
         let replaced: BTreeSet<SegmentId> = inputs.map(|input| input.id).collect();
         totals.added += plan.segments().count() as u64;
@@ -278,7 +278,7 @@ impl Plan {
 }
 
 /// Creates a swap for each merge whose outputs are all intact.
-fn arrange(
+fn plan_facts(
     unnamed: BTreeMap<SegmentId, UnnamedSegment>,
     sets: &CatalogSets,
     intact: &BTreeSet<SegmentId>,

@@ -19,7 +19,8 @@ pub async fn is_repeated(
     tenant: &TenantId,
     partition: Partition,
     id: SegmentId,
-    (sets, listing): (&CatalogSets, &PartitionListing),
+    sets: &CatalogSets,
+    listing: &PartitionListing,
 ) -> Result<bool, ObjectError> {
     let key = Key::segment(tenant, partition, id);
     let tail = match store.get_tail(&key, TAIL_GUESS_BYTES).await {

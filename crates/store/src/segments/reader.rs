@@ -246,7 +246,7 @@ impl SegmentCaches {
         }
     }
 
-    /// Pages that no cache has, with their index in the response.
+    /// Fetches the pages that no cache has, with their index in the response.
     async fn fetch(
         &self,
         tenant: &TenantId,

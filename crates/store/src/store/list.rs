@@ -4,7 +4,7 @@ use futures_util::StreamExt;
 use object_store::ObjectMeta;
 use object_store::path::Path;
 
-use super::long_names::{goes_on, rejoin, split};
+use super::long_names::{is_continued, rejoin, split};
 use super::read::info;
 use super::retry::Request;
 use super::{ObjectInfo, Store, StoreClient};
@@ -49,7 +49,7 @@ impl Store {
         let name = self.name();
         let request = Request::new(Operation::List, &name, 0);
         let root = self.folder(&Folder::tenants());
-        let mut list = || self.0.backing.objects().list_with_delimiter(some(&root));
+        let mut list = || self.0.backing.objects().list_with_delimiter(prefix_of(&root));
         self.0.measured(request, self.0.try_once(request, &mut list)).await?;
         Ok(())
     }
@@ -62,9 +62,9 @@ impl Store {
         let listed = async {
             let (mut names, mut to_read) = (Vec::new(), vec![root.clone()]);
             while let Some(folder) = to_read.pop() {
-                let list = || self.0.backing.objects().list_with_delimiter(some(&folder));
+                let list = || self.0.backing.objects().list_with_delimiter(prefix_of(&folder));
                 for inner in self.0.with_retries(request, list).await?.common_prefixes {
-                    if goes_on(&inner) {
+                    if is_continued(&inner) {
                         to_read.push(inner);
                     } else {
                         names.extend(below(&root, &inner).map(rejoin));
@@ -89,8 +89,8 @@ impl StoreClient {
     ) -> object_store::Result<ListPage> {
         let objects = self.backing.objects();
         let mut found = match offset {
-            Some(offset) => objects.list_with_offset(some(root), offset),
-            None => objects.list(some(root)),
+            Some(offset) => objects.list_with_offset(prefix_of(root), offset),
+            None => objects.list(prefix_of(root)),
         };
         let mut metas: Vec<ObjectMeta> = Vec::new();
         let sorts = self.backing.lists_in_order();
@@ -128,7 +128,7 @@ fn joined(root: &Path, name: &str) -> Path {
     Path::parse(format!("{root}/{}", split(name))).unwrap_or_else(|_| root.clone())
 }
 
-fn some(root: &Path) -> Option<&Path> {
+fn prefix_of(root: &Path) -> Option<&Path> {
     (!root.as_ref().is_empty()).then_some(root)
 }
 

@@ -36,7 +36,7 @@ pub(super) fn rejoin(name: &str) -> String {
 }
 
 /// Whether a folder is the first piece of a longer name.
-pub(super) fn goes_on(folder: &Path) -> bool {
+pub(super) fn is_continued(folder: &Path) -> bool {
     folder.as_ref().ends_with(CONTINUED)
 }
 

@@ -199,8 +199,8 @@ impl StoreClient {
 }
 
 pub(super) fn info(meta: &ObjectMeta) -> ObjectInfo {
-    let told = meta.last_modified.timestamp_nanos_opt().map(Timestamp::from_nanos);
-    let known = told.filter(|told| *told >= EARLIEST);
+    let reported = meta.last_modified.timestamp_nanos_opt().map(Timestamp::from_nanos);
+    let known = reported.filter(|reported| *reported >= EARLIEST);
     ObjectInfo { size: meta.size, modified: known.unwrap_or(Timestamp::MAX) }
 }
 
@@ -210,7 +210,7 @@ mod tests {
 
     #[test]
     fn what_has_no_time_is_not_old() {
-        for (told, want) in [
+        for (reported, want) in [
             ("0001-01-01T00:00:00Z", None),
             ("1970-01-01T00:00:00Z", None),
             ("2000-12-31T23:59:59Z", None),
@@ -218,11 +218,11 @@ mod tests {
             ("2026-01-01T00:00:00Z", Some(1_767_225_600)),
             ("2500-01-01T00:00:00Z", None),
         ] {
-            let last_modified = told.parse().unwrap();
+            let last_modified = reported.parse().unwrap();
             let meta =
                 ObjectMeta { location: "a".into(), last_modified, size: 1, e_tag: None, version: None };
             let want = want.map_or(Timestamp::MAX, Timestamp::from_secs);
-            assert_eq!(info(&meta), ObjectInfo { size: 1, modified: want }, "{told}");
+            assert_eq!(info(&meta), ObjectInfo { size: 1, modified: want }, "{reported}");
         }
     }
 }

@@ -69,8 +69,8 @@ impl StoreClient {
             };
             let wait = self.wait_after(tries);
             let spent = self.env.clock.monotonic().since(start);
-            let goes_on = tries < retries.tries && spent + wait <= retries.budget;
-            if !error.failure().is_transient() || !goes_on {
+            let may_retry = tries < retries.tries && spent + wait <= retries.budget;
+            if !error.failure().is_transient() || !may_retry {
                 return Err(error);
             }
             debug!(operation = request.operation.as_str(), key = request.key, %error, "try the store again");

@@ -175,7 +175,7 @@ impl TenantWork {
             self.days.remove(&partition);
             return Ok(true);
         }
-        Ok(self.step_in_day(context, examined, &policy, (partition, digest), now).await)
+        Ok(self.step_in_day(context, examined, &policy, partition, digest, now).await)
     }
 
     /// Like `step`, for a day that may have work.
@@ -184,10 +184,11 @@ impl TenantWork {
         context: &CompactContext,
         examined: &mut ExaminedDays,
         policy: &RemovalPolicy,
-        (partition, digest): (Partition, u64),
+        partition: Partition,
+        digest: u64,
         now: Timestamp,
     ) -> bool {
-        let (key, begun) = ((self.tenant.clone(), partition), context.env.clock.monotonic());
+        let begun = context.env.clock.monotonic();
         let remaining = self.work_on(context, partition, policy, &mut examined.clean).await;
         self.spent += context.env.clock.monotonic().since(begun);
         match remaining {
@@ -207,6 +208,7 @@ impl TenantWork {
             // Every round must fail on a broken segment, or a delete request would count as finished.
             Ok(RemainingWork::Nothing { .. }) if !self.broken.is_empty() => {}
             Ok(RemainingWork::Nothing { until }) => {
+                let key = (self.tenant.clone(), partition);
                 if examined.compacted.len() < MAX_EXAMINED || examined.compacted.contains_key(&key) {
                     examined.compacted.insert(key, CompactedDay { digest, until });
                 }

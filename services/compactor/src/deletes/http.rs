@@ -17,6 +17,7 @@ use larch_limits::DeletionMode;
 use larch_logql::RowFilter;
 use larch_runtime::plain;
 use larch_store::{DeleteReport, DeleteRequest, DeleteState, FilterPanic, NewDelete, ObjectError};
+use larch_telemetry::{Counter, Family};
 use larch_types::{Span, TenantId, Timestamp, TombstoneId};
 use serde::Serialize;
 use tracing::{error, info};
@@ -26,13 +27,13 @@ use super::limits::{MAX_COMPILED_BYTES, Refusal, Turns, check_counts, turn};
 use super::parameters::{parse, time};
 use super::progress::Progress;
 use crate::compact::SlowTenants;
-use crate::metrics::DeleteMetrics;
 
 pub(crate) struct DeleteApi {
     pub(crate) frame: Frame,
     pub(crate) cancel_period: Span,
     pub(crate) max_interval: Span,
-    pub(crate) metrics: DeleteMetrics,
+    /// Accepted requests by tenant.
+    pub(crate) received: Family<Counter, 1>,
     pub(crate) slow_tenants: SlowTenants,
     pub(crate) turns: Turns,
 }
@@ -89,7 +90,7 @@ async fn create(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Re
         Ok(id) => id,
         Err(failure) => return failure.response(),
     };
-    api.metrics.received.with([tenant.as_str()]).inc();
+    api.received.with([tenant.as_str()]).inc();
     info!(user = %tenant, delete_request_id = request_id(id), query = new.query, "delete request for user added");
     let missing = confirm(&api.frame, &tenant, id).await;
     let mut response = if missing.is_empty() {

@@ -56,7 +56,7 @@ pub(super) async fn find_orphans(
     let orphans: BTreeSet<SegmentId> = old.into_iter().filter(|id| !is_named(*id)).collect();
     if orphans.len() > MAX_UNPROVEN && orphans.len() > segments / 2 {
         for id in &orphans {
-            if !is_repeated(&context.store, tenant, partition, *id, (sets, listing)).await? {
+            if !is_repeated(&context.store, tenant, partition, *id, sets, listing).await? {
                 return Err(unannounced(orphans.len()));
             }
         }
