@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::State;
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use http::header::CONTENT_TYPE;
 use http::{HeaderName, HeaderValue, Request, StatusCode};
@@ -16,7 +16,7 @@ use larch_launch::Frame;
 use larch_limits::DeletionMode;
 use larch_logql::RowFilter;
 use larch_runtime::plain;
-use larch_store::{DeleteReport, DeleteRequest, DeleteState, FilterPanic, NewDelete, ObjectError};
+use larch_store::{DeleteReport, DeleteRequest, DeleteState, NewDelete, ObjectError};
 use larch_telemetry::{Counter, Family};
 use larch_types::{Span, TenantId, Timestamp, TombstoneId};
 use serde::Serialize;
@@ -38,18 +38,10 @@ pub(crate) struct DeleteApi {
     pub(crate) turns: Turns,
 }
 
-#[derive(Debug, thiserror::Error)]
-enum Failure {
-    #[error(transparent)]
-    Refused(#[from] Refusal),
-    #[error(transparent)]
-    Store(#[from] ObjectError),
-}
-
-impl From<FilterPanic> for Failure {
-    fn from(panic: FilterPanic) -> Self {
-        Self::Refused(panic.into())
-    }
+/// A response that is not a success.
+struct Failure {
+    status: StatusCode,
+    text: String,
 }
 
 pub(crate) fn routes(api: Arc<DeleteApi>) -> Router {
@@ -77,24 +69,16 @@ struct ListedRequest {
     problem: Option<String>,
 }
 
-async fn create(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Response {
-    let (tenant, form) = match api.open(&request) {
-        Ok(opened) => opened,
-        Err(response) => return *response,
-    };
-    let new = match parse(&form, api.frame.env.clock.now(), api.max_interval) {
-        Ok(new) => new,
-        Err(error) => return refuse(StatusCode::BAD_REQUEST, error),
-    };
-    let id = match api.store(&tenant, &new).await {
-        Ok(id) => id,
-        Err(failure) => return failure.response(),
-    };
+async fn create(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Result<Response, Failure> {
+    let (tenant, form) = api.open(&request)?;
+    let new = parse(&form, api.frame.env.clock.now(), api.max_interval);
+    let new = new.map_err(|error| refuse(StatusCode::BAD_REQUEST, error))?;
+    let id = api.store(&tenant, &new).await?;
     api.received.with([tenant.as_str()]).inc();
     info!(user = %tenant, delete_request_id = request_id(id), query = new.query, "delete request for user added");
     let missing = confirm(&api.frame, &tenant, id).await;
     let mut response = if missing.is_empty() {
-        empty()
+        StatusCode::NO_CONTENT.into_response()
     } else {
         let names: Vec<String> = missing.iter().map(ToString::to_string).collect();
         let text = format!(
@@ -102,50 +86,36 @@ async fn create(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Re
              do not send it again",
             names.join(", ")
         );
-        refuse(StatusCode::SERVICE_UNAVAILABLE, text)
+        refuse(StatusCode::SERVICE_UNAVAILABLE, text).into_response()
     };
     if let Ok(value) = HeaderValue::from_str(&request_id(id)) {
         response.headers_mut().insert(REQUEST_ID, value);
     }
-    response
+    Ok(response)
 }
 
-async fn list(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Response {
-    let (tenant, form) = match api.open(&request) {
-        Ok(opened) => opened,
-        Err(response) => return *response,
-    };
+async fn list(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Result<Response, Failure> {
+    let (tenant, form) = api.open(&request)?;
     let range = time(form.get("start")).zip(time(form.get("end")));
-    let body = match api.listed(&tenant, range).await {
-        Ok(listed) => serde_json::to_vec(&listed),
-        Err(failure) => return failure.response(),
-    };
-    let Ok(body) = body else {
-        return refuse(StatusCode::INTERNAL_SERVER_ERROR, "cannot encode the requests");
-    };
+    let body = serde_json::to_vec(&api.listed(&tenant, range).await?);
+    let body = body.map_err(|_| refuse(StatusCode::INTERNAL_SERVER_ERROR, "cannot encode the requests"))?;
     let mut response = Response::new(Body::from(body));
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
-    response
+    Ok(response)
 }
 
-async fn cancel(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Response {
-    let (tenant, form) = match api.open(&request) {
-        Ok(opened) => opened,
-        Err(response) => return *response,
-    };
-    let known = match api.frame.deletes.of(&tenant, Duration::ZERO).await {
-        Ok(known) => known,
-        Err(error) => return failed(&error),
-    };
+async fn cancel(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Result<Response, Failure> {
+    let (tenant, form) = api.open(&request)?;
+    let known = api.frame.deletes.of(&tenant, Duration::ZERO).await?;
     let wanted = |request: &&DeleteRequest| {
         request.state != DeleteState::Cancelled && request_id(request.id) == form.get("request_id")
     };
     let Some(found) = known.iter().find(wanted) else {
-        return refuse(StatusCode::NOT_FOUND, "could not find delete request with given id");
+        return Err(refuse(StatusCode::NOT_FOUND, "could not find delete request with given id"));
     };
     if found.state == DeleteState::Finished && form.get("force") != "processed" {
         let text = "deletion of request which is in process or already processed is not allowed";
-        return refuse(StatusCode::BAD_REQUEST, text);
+        return Err(refuse(StatusCode::BAD_REQUEST, text));
     }
     let age = api.frame.env.clock.now().since(found.created);
     let is_late = !api.cancel_period.is_zero() && age > api.cancel_period;
@@ -156,25 +126,22 @@ async fn cancel(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Re
              creation is not allowed. To force, use the ?force query parameter",
             api.cancel_period.to_go()
         );
-        return refuse(StatusCode::BAD_REQUEST, text);
+        return Err(refuse(StatusCode::BAD_REQUEST, text));
     }
-    match api.frame.deletes.cancel(&tenant, found.id).await {
-        Ok(()) => empty(),
-        Err(error) => failed(&error),
-    }
+    api.frame.deletes.cancel(&tenant, found.id).await?;
+    Ok(StatusCode::NO_CONTENT.into_response())
 }
 
 impl DeleteApi {
     /// The tenant and the parameters in the URL. Bodies are ignored.
-    fn open(&self, request: &Request<Body>) -> Result<(TenantId, Form), Box<Response>> {
+    fn open(&self, request: &Request<Body>) -> Result<(TenantId, Form), Failure> {
         let tenant = self.frame.tenancy.tenant(request.headers());
-        let tenant = tenant.map_err(|error| Box::new(refuse(StatusCode::UNAUTHORIZED, error)))?;
+        let tenant = tenant.map_err(|error| refuse(StatusCode::UNAUTHORIZED, error))?;
         if self.frame.limits.limits(&tenant).deletion_mode == DeletionMode::Disabled {
-            let refusal = refuse(StatusCode::FORBIDDEN, "deletion is not available for this tenant");
-            return Err(Box::new(refusal));
+            return Err(refuse(StatusCode::FORBIDDEN, "deletion is not available for this tenant"));
         }
         let form = Form::parse(&[], request.uri().query().unwrap_or_default());
-        Ok((tenant, form.map_err(|error| Box::new(refuse(StatusCode::BAD_REQUEST, error)))?))
+        Ok((tenant, form.map_err(|error| refuse(StatusCode::BAD_REQUEST, error))?))
     }
 
     /// Checks the limits, and stores a new request.
@@ -183,10 +150,14 @@ impl DeleteApi {
         let _turn = turn(&self.turns.create, tenant).await?;
         let known = deletes.of(tenant, Duration::ZERO).await?;
         check_counts(&known, new, limits.limits(tenant).deletion_mode)?;
-        let in_force = deletes.in_force(tenant, &known).await?;
+        let in_force = deletes.in_force(tenant, &known).await.map_err(Refusal::from)?;
         let used: u64 = in_force.iter().map(|(_, filter)| filter.bytes()).sum();
         let (query, room) = (new.query.clone(), MAX_COMPILED_BYTES.saturating_sub(used));
-        let filter = deletes.threads().run(tenant, move |_| RowFilter::new(&query, room)).await?;
+        let filter = deletes
+            .threads()
+            .run(tenant, move |_| RowFilter::new(&query, room))
+            .await
+            .map_err(Refusal::from)?;
         if let Some(problem) = filter.problem() {
             let refusal =
                 if filter.is_too_large() { Refusal::Memory } else { Refusal::Query(problem.to_owned()) };
@@ -210,7 +181,7 @@ impl DeleteApi {
         let _turn = turn(&self.turns.list, tenant).await?;
         let known = self.frame.deletes.of(tenant, Duration::ZERO).await?;
         let (mut listed, mut progress) = (Vec::new(), Progress::new(&self.frame.catalog, tenant));
-        for (request, filter) in self.frame.deletes.in_force(tenant, &known).await? {
+        for (request, filter) in self.frame.deletes.in_force(tenant, &known).await.map_err(Refusal::from)? {
             if range.is_none_or(|(start, end)| request.start <= end && request.end > start) {
                 listed.push(self.show(tenant, request, &filter, &mut progress).await?);
             }
@@ -251,30 +222,28 @@ impl DeleteApi {
     }
 }
 
-impl Failure {
-    fn response(&self) -> Response {
-        match self {
-            Self::Store(error) => failed(error),
-            Self::Refused(refusal) => refuse(
-                StatusCode::from_u16(refusal.kind().http()).unwrap_or(StatusCode::BAD_REQUEST),
-                refusal,
-            ),
-        }
+fn refuse(status: StatusCode, text: impl std::fmt::Display) -> Failure {
+    Failure { status, text: format!("{text}\n") }
+}
+
+impl IntoResponse for Failure {
+    fn into_response(self) -> Response {
+        plain(self.status, self.text)
     }
 }
 
-fn empty() -> Response {
-    let mut response = Response::new(Body::empty());
-    *response.status_mut() = StatusCode::NO_CONTENT;
-    response
+impl From<Refusal> for Failure {
+    fn from(refusal: Refusal) -> Self {
+        refuse(StatusCode::from_u16(refusal.kind().http()).unwrap_or(StatusCode::BAD_REQUEST), refusal)
+    }
 }
 
-fn refuse(status: StatusCode, text: impl std::fmt::Display) -> Response {
-    plain(status, format!("{text}\n"))
-}
-
-fn failed(problem: &ObjectError) -> Response {
-    error!(error = %problem, "a request about deletes failed");
-    let status = StatusCode::from_u16(problem.kind().http()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    refuse(status, problem)
+impl From<ObjectError> for Failure {
+    fn from(problem: ObjectError) -> Self {
+        error!(error = %problem, "a request about deletes failed");
+        refuse(
+            StatusCode::from_u16(problem.kind().http()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR),
+            problem,
+        )
+    }
 }
