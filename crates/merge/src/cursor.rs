@@ -1,6 +1,5 @@
 //! Reads the rows of a segment in order, one chunk at a time.
 
-use std::cmp::Ordering;
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::rc::Rc;
@@ -29,7 +28,6 @@ pub(super) struct Cursor<'s> {
 }
 
 /// A row in a decoded chunk.
-#[derive(Clone)]
 pub(super) struct RowRef {
     pub(super) time: i64,
     pub(super) stamp: Option<RowStamp>,
@@ -153,10 +151,6 @@ impl<'s> Cursor<'s> {
 }
 
 impl RowRef {
-    pub(super) fn order(&self) -> (i64, Option<RowStamp>) {
-        (self.time, self.stamp)
-    }
-
     pub(super) fn line(&self, decoder: &mut Decoder) -> Result<&[u8], MergeError> {
         Ok(self.read(self.chunk.lines(decoder))?.get(self.row))
     }
@@ -173,24 +167,3 @@ impl RowRef {
         read.map_err(|error| MergeError::Read(self.segment, error))
     }
 }
-
-/// The heap compares the keys in front of the row, which are unique.
-impl Ord for RowRef {
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.order().cmp(&other.order())
-    }
-}
-
-impl PartialOrd for RowRef {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl PartialEq for RowRef {
-    fn eq(&self, other: &Self) -> bool {
-        self.cmp(other) == Ordering::Equal
-    }
-}
-
-impl Eq for RowRef {}

@@ -195,18 +195,21 @@ impl Merge {
         let labels = first.labels()?;
         let id = StreamId::of(&labels);
         let rules = self.hider.stream(id, || Ok::<_, MergeError>(labels.clone()))?;
-        // The next row of each cursor. The smallest stamp comes first.
-        let mut heads = BinaryHeap::with_capacity(cursors.len());
+        // The next row of each cursor, and their order: by time, then by stamp, then by cursor.
+        let mut heads = Vec::with_capacity(cursors.len());
+        let mut order = BinaryHeap::with_capacity(cursors.len());
         for (index, cursor) in cursors.iter_mut().enumerate() {
             cursor.start_rows(&rules);
-            heads.extend(self.next_row(cursor)?.map(|row| Reverse((row.order(), index, row))));
+            let head = self.next_row(cursor)?;
+            order.extend(head.as_ref().map(|row| Reverse((row.time, row.stamp, index))));
+            heads.push(head);
         }
         let (mut is_started, mut tied) = (false, Vec::new());
-        while let Some(Reverse((_, index, row))) = heads.pop() {
-            heads.extend(self.next_row(cursors[index])?.map(|row| Reverse((row.order(), index, row))));
-            let time = row.time;
-            tied.push(row);
-            if heads.peek().is_some_and(|Reverse((_, _, next))| next.time == time) {
+        while let Some(Reverse((time, _, index))) = order.pop() {
+            let next = self.next_row(cursors[index])?;
+            order.extend(next.as_ref().map(|row| Reverse((row.time, row.stamp, index))));
+            tied.extend(std::mem::replace(&mut heads[index], next));
+            if order.peek().is_some_and(|Reverse((next, _, _))| *next == time) {
                 continue;
             }
             if !is_started {

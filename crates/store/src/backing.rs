@@ -43,7 +43,9 @@ struct Clients {
     kind: Kind,
     bucket: String,
     objects: Arc<dyn ObjectStore>,
-    writers: Writers,
+    writer: Writer,
+    /// `None` if tenants cannot have their own encryption.
+    by_sse: Option<WritersBySse>,
     /// `None` if this type of store keeps no versions.
     versions: Option<VersionLister>,
 }
@@ -59,14 +61,8 @@ pub(crate) struct Writer {
     pub(crate) attributes: Attributes,
 }
 
-enum Writers {
-    One(Writer),
-    BySse(WritersBySse),
-}
-
 /// Encryption is a setting of the client, so each kind needs its own client.
 struct WritersBySse {
-    default: Writer,
     make: MakeWriter,
     made: Mutex<HashMap<Sse, Writer>>,
 }
@@ -90,7 +86,7 @@ impl Backing {
     }
 
     pub(crate) fn directory(directory: Arc<Directory>) -> Self {
-        let name = directory.to_string();
+        let bucket = directory.to_string();
         let objects: Arc<dyn ObjectStore> = Arc::new(SharedDirectory(directory.clone()));
         let writer = Writer {
             objects: objects.clone(),
@@ -98,7 +94,14 @@ impl Backing {
             directory: Some(directory),
             attributes: Attributes::new(),
         };
-        Self::new(Kind::Directory, &name, objects, Writers::One(writer), None)
+        Self(Arc::new(Clients {
+            kind: Kind::Directory,
+            bucket,
+            objects,
+            writer,
+            by_sse: None,
+            versions: None,
+        }))
     }
 
     pub(crate) fn build(
@@ -110,29 +113,20 @@ impl Backing {
     ) -> Self {
         let writer =
             Writer { objects: objects.clone(), parts, directory: None, attributes: Attributes::new() };
-        Self::new(kind, bucket, objects, Writers::One(writer), versions)
+        Self(Arc::new(Clients { kind, bucket: bucket.to_owned(), objects, writer, by_sse: None, versions }))
     }
 
     /// A store with encryption settings per tenant.
     pub(crate) fn by_sse(
         bucket: &str,
         objects: Arc<dyn ObjectStore>,
-        default: Writer,
+        writer: Writer,
         make: MakeWriter,
         versions: VersionLister,
     ) -> Self {
-        let writers = Writers::BySse(WritersBySse { default, make, made: Mutex::default() });
-        Self::new(Kind::S3, bucket, objects, writers, Some(versions))
-    }
-
-    fn new(
-        kind: Kind,
-        bucket: &str,
-        objects: Arc<dyn ObjectStore>,
-        writers: Writers,
-        versions: Option<VersionLister>,
-    ) -> Self {
-        Self(Arc::new(Clients { kind, bucket: bucket.to_owned(), objects, writers, versions }))
+        let by_sse = Some(WritersBySse { make, made: Mutex::default() });
+        let (bucket, versions) = (bucket.to_owned(), Some(versions));
+        Self(Arc::new(Clients { kind: Kind::S3, bucket, objects, writer, by_sse, versions }))
     }
 
     pub fn kind(&self) -> Kind {
@@ -163,10 +157,9 @@ impl Backing {
     }
 
     pub(crate) fn writer(&self, sse: Option<&Sse>) -> object_store::Result<Writer> {
-        match (&self.0.writers, sse) {
-            (Writers::One(writer), _) => Ok(writer.clone()),
-            (Writers::BySse(writers), None) => Ok(writers.default.clone()),
-            (Writers::BySse(writers), Some(sse)) => writers.of(sse),
+        match (&self.0.by_sse, sse) {
+            (Some(writers), Some(sse)) => writers.of(sse),
+            _ => Ok(self.0.writer.clone()),
         }
     }
 }

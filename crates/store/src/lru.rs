@@ -85,7 +85,7 @@ mod tests {
         (format!("t{number}").parse().unwrap(), Partition::Wide)
     }
 
-    fn peek(days: &Days<u8>, numbers: std::ops::Range<usize>) -> Vec<usize> {
+    fn kept(days: &Days<u8>, numbers: std::ops::Range<usize>) -> Vec<usize> {
         numbers.filter(|number| days.peek(&key(*number)).is_some()).collect()
     }
 

@@ -235,6 +235,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::page::plain::SEPARATOR;
 
     fn check(lines: &[Vec<u8>], needle: &[u8]) {
         let mut bytes = Vec::new();

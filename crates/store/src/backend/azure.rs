@@ -6,15 +6,15 @@ use larch_types::Secret;
 use object_store::ClientOptions;
 use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
 
-use super::open::{Environment, HttpPlace, client_error, endpoint_url, no_retries, set};
-use super::{OpenError, Place};
+use super::open::{Environment, HttpConfig, client_error, endpoint_url, no_retries, set};
+use super::{OpenError, StoreConfig};
 use crate::backing::{Backing, Kind};
 use crate::settings::{AzureBucketSettings, AzureEnvironment, AzureSettings};
 use crate::store::RetryPolicy;
 use crate::versions::{Protocol, VersionLister};
 
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct AzurePlace {
+pub(super) struct AzureConfig {
     /// Path of the settings block, with a dot at the end.
     at: String,
     cloud: AzureEnvironment,
@@ -50,12 +50,12 @@ enum Identity {
 }
 
 /// `None` if the block is not set.
-pub(super) fn newer(at: &str, block: &AzureBucketSettings) -> Option<Place> {
+pub(super) fn newer(at: &str, block: &AzureBucketSettings) -> Option<StoreConfig> {
     if *block == AzureBucketSettings::default() {
         return None;
     }
     let block = block.clone();
-    Some(Place::Azure(Box::new(AzurePlace {
+    Some(StoreConfig::Azure(Box::new(AzureConfig {
         at: at.to_owned(),
         cloud: AzureEnvironment::AzureGlobal,
         account: block.account_name,
@@ -70,7 +70,7 @@ pub(super) fn newer(at: &str, block: &AzureBucketSettings) -> Option<Place> {
 }
 
 /// `None` if the block is not set.
-pub(super) fn older(at: &str, block: &AzureSettings) -> Option<Place> {
+pub(super) fn older(at: &str, block: &AzureSettings) -> Option<StoreConfig> {
     if *block == AzureSettings::default() {
         return None;
     }
@@ -89,7 +89,7 @@ pub(super) fn older(at: &str, block: &AzureSettings) -> Option<Place> {
         Identity::Any { id: block.user_assigned_id }
     };
     let usual = RetryPolicy::default();
-    Some(Place::Azure(Box::new(AzurePlace {
+    Some(StoreConfig::Azure(Box::new(AzureConfig {
         at: at.to_owned(),
         cloud: block.environment,
         account: block.account_name,
@@ -118,7 +118,7 @@ struct Connection {
     endpoint: String,
 }
 
-impl AzurePlace {
+impl AzureConfig {
     /// Short description for tests.
     #[cfg(test)]
     pub(super) fn shown(&self) -> String {
@@ -129,7 +129,7 @@ impl AzurePlace {
         Ok(super::open::location("azure", &self.connection()?.endpoint, &self.container))
     }
 
-    pub(super) fn open(&self, outside: &Environment<'_>) -> Result<Backing, OpenError> {
+    pub(super) fn open(&self, environment: &Environment<'_>) -> Result<Backing, OpenError> {
         if self.container.is_empty() {
             return Err(OpenError::setting(format!("{}container_name", self.at), "is missing"));
         }
@@ -138,7 +138,7 @@ impl AzurePlace {
             return Err(OpenError::setting(format!("{}account_name", self.at), "is missing"));
         }
         let mut url = endpoint_url(&format!("{}endpoint_suffix", self.at), &connection.endpoint, false)?;
-        let connections = HttpPlace::new(&self.at).connections(true, outside)?;
+        let connections = HttpConfig::new(&self.at).connections(true, environment)?;
         let builder = MicrosoftAzureBuilder::new()
             .with_account(&connection.account)
             .with_container_name(&self.container)
@@ -146,7 +146,7 @@ impl AzurePlace {
             .with_client_options(ClientOptions::new().with_allow_http(url.scheme() == "http"))
             .with_http_connector(connections.clone())
             .with_retry(no_retries());
-        let builder = self.with_credentials(builder, &connection, outside);
+        let builder = self.with_credentials(builder, &connection, environment);
         let client = Arc::new(builder.build().map_err(client_error(&self.at))?);
         url.set_path(&format!("{}/{}", url.path().trim_end_matches('/'), self.container));
         let protocol =
@@ -177,7 +177,7 @@ impl AzurePlace {
         &self,
         builder: MicrosoftAzureBuilder,
         connection: &Connection,
-        outside: &Environment<'_>,
+        environment: &Environment<'_>,
     ) -> MicrosoftAzureBuilder {
         if !connection.key.is_empty() {
             return builder.with_access_key(&connection.key).with_credential_type("access_key");
@@ -188,7 +188,9 @@ impl AzurePlace {
                 .with_credential_type("sas_token");
         }
         let authority = match self.authority.as_str() {
-            "" => outside.variable("AZURE_AUTHORITY_HOST").unwrap_or_else(|| cloud(self.cloud).1.to_owned()),
+            "" => {
+                environment.variable("AZURE_AUTHORITY_HOST").unwrap_or_else(|| cloud(self.cloud).1.to_owned())
+            }
             set => set.to_owned(),
         };
         let builder = builder.with_authority_host(authority.trim_end_matches('/'));
@@ -202,7 +204,7 @@ impl AzurePlace {
                 ("AZURE_TENANT_ID", AzureConfigKey::AuthorityId),
                 ("AZURE_FEDERATED_TOKEN_FILE", AzureConfigKey::FederatedTokenFile),
             ] {
-                if let Some(value) = outside.variable(name) {
+                if let Some(value) = environment.variable(name) {
                     builder = builder.with_config(key, value);
                 }
             }
@@ -213,7 +215,7 @@ impl AzurePlace {
                 .with_client_secret_authorization(client_id, client_secret.reveal(), tenant_id)
                 .with_credential_type("client_secret"),
             Identity::Federated => federated(builder),
-            Identity::Any { .. } if outside.variable("AZURE_FEDERATED_TOKEN_FILE").is_some() => {
+            Identity::Any { .. } if environment.variable("AZURE_FEDERATED_TOKEN_FILE").is_some() => {
                 federated(builder)
             }
             Identity::Any { id } | Identity::Managed { id } => managed(builder, id),

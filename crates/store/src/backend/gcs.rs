@@ -6,8 +6,8 @@ use larch_types::Secret;
 use object_store::ClientOptions;
 use object_store::gcp::GoogleCloudStorageBuilder;
 
-use super::open::{Environment, HttpPlace, client_error, endpoint_url, no_retries, set};
-use super::{OpenError, Place};
+use super::open::{Environment, HttpConfig, client_error, endpoint_url, no_retries, set};
+use super::{OpenError, StoreConfig};
 use crate::backing::{Backing, Kind};
 use crate::settings::{GcsBucketSettings, GcsSettings};
 use crate::store::RetryPolicy;
@@ -16,7 +16,7 @@ use crate::versions::{Protocol, VersionLister};
 const DEFAULT_ENDPOINT: &str = "https://storage.googleapis.com";
 
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct GcsPlace {
+pub(super) struct GcsConfig {
     /// Path of the settings block, with a dot at the end.
     at: String,
     bucket: String,
@@ -26,12 +26,12 @@ pub(super) struct GcsPlace {
 }
 
 /// `None` if the block is not set.
-pub(super) fn newer(at: &str, block: &GcsBucketSettings) -> Option<Place> {
+pub(super) fn newer(at: &str, block: &GcsBucketSettings) -> Option<StoreConfig> {
     if *block == GcsBucketSettings::default() {
         return None;
     }
     let GcsBucketSettings { bucket_name, service_account, max_retries } = block.clone();
-    Some(Place::Gcs(GcsPlace {
+    Some(StoreConfig::Gcs(GcsConfig {
         at: at.to_owned(),
         bucket: bucket_name,
         endpoint: String::new(),
@@ -41,14 +41,14 @@ pub(super) fn newer(at: &str, block: &GcsBucketSettings) -> Option<Place> {
 }
 
 /// `None` if the block is not set.
-pub(super) fn older(at: &str, block: &GcsSettings) -> Option<Place> {
+pub(super) fn older(at: &str, block: &GcsSettings) -> Option<StoreConfig> {
     if *block == GcsSettings::default() {
         return None;
     }
     let GcsSettings { bucket_name, endpoint, service_account, request_timeout, enable_retries } =
         block.clone();
     let usual = RetryPolicy::default();
-    Some(Place::Gcs(GcsPlace {
+    Some(StoreConfig::Gcs(GcsConfig {
         at: at.to_owned(),
         bucket: bucket_name,
         endpoint,
@@ -61,7 +61,7 @@ pub(super) fn older(at: &str, block: &GcsSettings) -> Option<Place> {
     }))
 }
 
-impl GcsPlace {
+impl GcsConfig {
     /// Short description for tests.
     #[cfg(test)]
     pub(super) fn shown(&self) -> String {
@@ -72,11 +72,11 @@ impl GcsPlace {
         super::open::location("gs", &self.endpoint, &self.bucket)
     }
 
-    pub(super) fn open(&self, outside: &Environment<'_>) -> Result<Backing, OpenError> {
+    pub(super) fn open(&self, environment: &Environment<'_>) -> Result<Backing, OpenError> {
         if self.bucket.is_empty() {
             return Err(OpenError::setting(format!("{}bucket_name", self.at), "is missing"));
         }
-        let connections = HttpPlace::new(&self.at).connections(true, outside)?;
+        let connections = HttpConfig::new(&self.at).connections(true, environment)?;
         let mut builder = GoogleCloudStorageBuilder::new()
             .with_bucket_name(&self.bucket)
             .with_http_connector(connections.clone())
@@ -90,7 +90,7 @@ impl GcsPlace {
         }
         if !self.service_account.is_empty() {
             builder = builder.with_service_account_key(self.service_account.reveal());
-        } else if let Some(file) = outside.variable("GOOGLE_APPLICATION_CREDENTIALS") {
+        } else if let Some(file) = environment.variable("GOOGLE_APPLICATION_CREDENTIALS") {
             builder = builder.with_application_credentials(file);
         }
         let client = Arc::new(builder.build().map_err(client_error(&self.at))?);

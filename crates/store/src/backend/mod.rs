@@ -18,10 +18,10 @@ use crate::backing::{Backing, Sse};
 use crate::directory::{Directory, UNFINISHED};
 use crate::settings::{CommonStorage, ObjectStoreSettings, SchemaSettings, StorageSettings};
 use crate::store::{RetryPolicy, StoreOptions};
-use azure::AzurePlace;
-use gcs::GcsPlace;
+use azure::AzureConfig;
+use gcs::GcsConfig;
 use open::Environment;
-use s3::S3Place;
+use s3::S3Config;
 
 pub use open::Variables;
 pub use s3::S3Access;
@@ -29,13 +29,13 @@ pub use s3::S3Access;
 /// The configured object store.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Backend {
-    place: Place,
+    config: StoreConfig,
     /// Prefix of all keys.
     prefix: String,
 }
 
 #[derive(Debug, Clone, PartialEq)]
-enum Place {
+enum StoreConfig {
     /// A local directory, and the settings key that names it.
     Directory {
         path: PathBuf,
@@ -43,9 +43,9 @@ enum Place {
     },
     /// A store in memory, for tests and trials.
     Memory,
-    S3(Box<S3Place>),
-    Gcs(GcsPlace),
-    Azure(Box<AzurePlace>),
+    S3(Box<S3Config>),
+    Gcs(GcsConfig),
+    Azure(Box<AzureConfig>),
 }
 
 /// The store cannot be opened.
@@ -90,16 +90,16 @@ impl Backend {
         schema: &SchemaSettings,
     ) -> Result<Self, OpenError> {
         let blocks = Blocks { common, storage };
-        let place = match schema.configs.last() {
+        let config = match schema.configs.last() {
             Some(period) => blocks.named(&period.object_store)?,
             None => blocks.configured(),
         };
-        Ok(Self { place: place.place, prefix: prefix(storage, place.block)? })
+        Ok(Self { config: config.config, prefix: prefix(storage, config.block)? })
     }
 
     /// Whether processes on other machines can use the store too.
     pub fn is_bucket(&self) -> bool {
-        !matches!(self.place, Place::Directory { .. } | Place::Memory)
+        !matches!(self.config, StoreConfig::Directory { .. } | StoreConfig::Memory)
     }
 
     /// Opens the store and creates a missing directory.
@@ -108,22 +108,22 @@ impl Backend {
         variables: Variables<'_>,
         registry: &larch_telemetry::Registry,
     ) -> Result<Backing, OpenError> {
-        let outside = Environment { variables, registry };
-        match &self.place {
-            Place::Memory => Ok(Backing::memory()),
-            Place::Directory { path, key } => {
+        let environment = Environment { variables, registry };
+        match &self.config {
+            StoreConfig::Memory => Ok(Backing::memory()),
+            StoreConfig::Directory { path, key } => {
                 let failed = |source| OpenError::Directory { key: key.clone(), path: path.clone(), source };
                 Ok(Backing::directory(Arc::new(Directory::open(path).map_err(failed)?)))
             }
-            Place::S3(place) => place.open(&outside),
-            Place::Gcs(place) => place.open(&outside),
-            Place::Azure(place) => place.open(&outside),
+            StoreConfig::S3(config) => config.open(&environment),
+            StoreConfig::Gcs(config) => config.open(&environment),
+            StoreConfig::Azure(config) => config.open(&environment),
         }
     }
 
     /// `None` if the store is not a local directory.
     pub fn directory(&self) -> Option<&std::path::Path> {
-        if let Place::Directory { path, .. } = &self.place { Some(path) } else { None }
+        if let StoreConfig::Directory { path, .. } = &self.config { Some(path) } else { None }
     }
 
     /// `None` if the store is not S3.
@@ -132,14 +132,14 @@ impl Backend {
         variables: Variables<'_>,
         registry: &larch_telemetry::Registry,
     ) -> Result<Option<S3Access>, OpenError> {
-        let Place::S3(place) = &self.place else { return Ok(None) };
-        place.access(&self.prefix, &Environment { variables, registry }).map(Some)
+        let StoreConfig::S3(config) = &self.config else { return Ok(None) };
+        config.access(&self.prefix, &Environment { variables, registry }).map(Some)
     }
 
     /// The store in this directory.
     pub fn of_directory(path: &str) -> Self {
-        let place = Place::Directory { path: path.into(), key: "the previous store".to_owned() };
-        Self { place, prefix: String::new() }
+        let config = StoreConfig::Directory { path: path.into(), key: "the previous store".to_owned() };
+        Self { config, prefix: String::new() }
     }
 
     /// Whether the directory is a store of Larch, or a prefix in one. Loki uses the same default directory.
@@ -150,40 +150,40 @@ impl Backend {
     /// Names the place of the objects, without credentials: `s3://minio:9000/logs/prefix`, or an absolute path for a
     /// directory. `None` for a store in memory.
     pub fn location(&self) -> Result<Option<String>, OpenError> {
-        let root = match &self.place {
-            Place::Memory => return Ok(None),
-            Place::Directory { path, key } => {
+        let root = match &self.config {
+            StoreConfig::Memory => return Ok(None),
+            StoreConfig::Directory { path, key } => {
                 let absolute = path.canonicalize().or_else(|_| std::path::absolute(path));
                 let failed = |source| OpenError::Directory { key: key.clone(), path: path.clone(), source };
                 absolute.map_err(failed)?.display().to_string()
             }
-            Place::S3(place) => place.location()?,
-            Place::Gcs(place) => place.location(),
-            Place::Azure(place) => place.location()?,
+            StoreConfig::S3(config) => config.location()?,
+            StoreConfig::Gcs(config) => config.location(),
+            StoreConfig::Azure(config) => config.location()?,
         };
         Ok(Some(if self.prefix.is_empty() { root } else { format!("{root}/{}", self.prefix) }))
     }
 
     /// The directory that the settings would select if they named no bucket.
     pub fn without_bucket(common: &CommonStorage, storage: &StorageSettings) -> Result<Self, OpenError> {
-        let SelectedStore { place, block } = Blocks { common, storage }.directory();
-        Ok(Self { place, prefix: prefix(storage, block)? })
+        let SelectedStore { config, block } = Blocks { common, storage }.directory();
+        Ok(Self { config, prefix: prefix(storage, block)? })
     }
 
     /// Options from the settings of this store and of all stores.
     pub fn options(&self, storage: &StorageSettings) -> StoreOptions {
-        let retries = match &self.place {
-            Place::S3(place) => place.retries,
-            Place::Gcs(place) => place.retries,
-            Place::Azure(place) => place.retries,
-            Place::Directory { .. } | Place::Memory => RetryPolicy::default(),
+        let retries = match &self.config {
+            StoreConfig::S3(config) => config.retries,
+            StoreConfig::Gcs(config) => config.retries,
+            StoreConfig::Azure(config) => config.retries,
+            StoreConfig::Directory { .. } | StoreConfig::Memory => RetryPolicy::default(),
         };
         StoreOptions {
             prefix: self.prefix.clone(),
             retries,
             max_reads: usize::try_from(storage.max_parallel_get_chunk).unwrap_or(usize::MAX),
             hedging: storage.hedging.clone(),
-            part_bytes: if let Place::S3(place) = &self.place { place.part_bytes } else { 0 },
+            part_bytes: if let StoreConfig::S3(config) = &self.config { config.part_bytes } else { 0 },
             ..StoreOptions::default()
         }
     }
@@ -207,7 +207,7 @@ struct Blocks<'a> {
 
 /// A store, and the block of the newer form that contains it.
 struct SelectedStore<'a> {
-    place: Place,
+    config: StoreConfig,
     block: Option<&'a ObjectStoreSettings>,
 }
 
@@ -219,7 +219,7 @@ impl<'a> Blocks<'a> {
     fn named(&self, name: &str) -> Result<SelectedStore<'a>, OpenError> {
         let found = match name {
             "filesystem" | "local" | "" => Some(self.directory()),
-            "inmemory" => Some(SelectedStore { place: Place::Memory, block: None }),
+            "inmemory" => Some(SelectedStore { config: StoreConfig::Memory, block: None }),
             "s3" | "aws" | "aws-dynamo" => self.s3(),
             "gcs" | "gcp" | "gcp-columnkey" => self.gcs(),
             "azure" => self.azure(),
@@ -245,10 +245,10 @@ impl<'a> Blocks<'a> {
     /// All blocks in order of priority, with their paths and the stores that are set.
     fn first(
         &self,
-        newer: Option<Place>,
-        older: Option<Place>,
-        newer_common: Option<Place>,
-        older_common: Option<Place>,
+        newer: Option<StoreConfig>,
+        older: Option<StoreConfig>,
+        newer_common: Option<StoreConfig>,
+        older_common: Option<StoreConfig>,
     ) -> Option<SelectedStore<'a>> {
         let own = (newer, Some(&self.storage.object_store));
         let common = (newer_common, Some(&self.common.object_store));
@@ -256,7 +256,7 @@ impl<'a> Blocks<'a> {
         if !self.storage.use_thanos_objstore {
             blocks.swap(0, 1);
         }
-        blocks.into_iter().find_map(|(place, block)| place.map(|place| SelectedStore { place, block }))
+        blocks.into_iter().find_map(|(config, block)| config.map(|config| SelectedStore { config, block }))
     }
 
     fn s3(&self) -> Option<SelectedStore<'a>> {
@@ -297,11 +297,11 @@ impl<'a> Blocks<'a> {
             directory(&format!("{NEWER_COMMON}.filesystem.dir"), &common.object_store.filesystem.dir),
             directory("common.storage.filesystem.chunks_directory", &common.filesystem.chunks_directory),
         );
-        let default = || Place::Directory {
+        let default = || StoreConfig::Directory {
             path: "chunks".into(),
             key: "common.storage.filesystem.chunks_directory".into(),
         };
-        found.unwrap_or_else(|| SelectedStore { place: default(), block: None })
+        found.unwrap_or_else(|| SelectedStore { config: default(), block: None })
     }
 
     /// A store in `named_stores`, in either form.
@@ -309,7 +309,7 @@ impl<'a> Blocks<'a> {
         let newer = &self.storage.object_store;
         let at = |kind: &str| format!("{NEWER}.named_stores.{kind}.{name}.");
         let named = &newer.named_stores;
-        let place = get(&named.s3, name, |block| s3::newer(&at("s3"), block))
+        let config = get(&named.s3, name, |block| s3::newer(&at("s3"), block))
             .or_else(|| get(&named.gcs, name, |block| gcs::newer(&at("gcs"), block)))
             .or_else(|| get(&named.azure, name, |block| azure::newer(&at("azure"), block)))
             .or_else(|| {
@@ -317,19 +317,19 @@ impl<'a> Blocks<'a> {
                     directory(&format!("{}dir", at("filesystem")), &block.dir)
                 })
             });
-        if let Some(place) = place {
-            return Ok(SelectedStore { place, block: Some(newer) });
+        if let Some(config) = config {
+            return Ok(SelectedStore { config, block: Some(newer) });
         }
         let at = |kind: &str| format!("storage_config.named_stores.{kind}.{name}.");
         let named = &self.storage.named_stores;
-        let place = get(&named.aws, name, |block| s3::older(&at("aws"), block))
+        let config = get(&named.aws, name, |block| s3::older(&at("aws"), block))
             .or_else(|| get(&named.gcs, name, |block| gcs::older(&at("gcs"), block)))
             .or_else(|| get(&named.azure, name, |block| azure::older(&at("azure"), block)))
             .or_else(|| {
                 let key = format!("{}directory", at("filesystem"));
                 get(&named.filesystem, name, |block| directory(&key, &block.directory))
             });
-        place.map(|place| SelectedStore { place, block: None }).ok_or_else(|| {
+        config.map(|config| SelectedStore { config, block: None }).ok_or_else(|| {
             let known = "s3, gcs, azure, filesystem, inmemory and the names of storage_config.named_stores";
             OpenError::setting(
                 "schema_config.configs",
@@ -339,12 +339,16 @@ impl<'a> Blocks<'a> {
     }
 }
 
-fn get<T>(blocks: &BTreeMap<String, T>, name: &str, place: impl Fn(&T) -> Option<Place>) -> Option<Place> {
-    blocks.get(name).and_then(place)
+fn get<T>(
+    blocks: &BTreeMap<String, T>,
+    name: &str,
+    config: impl Fn(&T) -> Option<StoreConfig>,
+) -> Option<StoreConfig> {
+    blocks.get(name).and_then(config)
 }
 
-fn directory(key: &str, path: &str) -> Option<Place> {
-    (!path.is_empty()).then(|| Place::Directory { path: path.into(), key: key.to_owned() })
+fn directory(key: &str, path: &str) -> Option<StoreConfig> {
+    (!path.is_empty()).then(|| StoreConfig::Directory { path: path.into(), key: key.to_owned() })
 }
 
 /// The prefix of all keys: the general one, followed by that of the block in use.

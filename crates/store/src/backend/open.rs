@@ -28,7 +28,7 @@ impl Environment<'_> {
 
 /// HTTP settings of a store.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct HttpPlace {
+pub(super) struct HttpConfig {
     /// Path of the settings keys, with a dot at the end.
     pub(super) at: String,
     pub(super) cert_path: String,
@@ -52,7 +52,7 @@ const REQUESTS: Spec<2> = Spec {
     labels: ["status_code", "method"],
 };
 
-impl HttpPlace {
+impl HttpConfig {
     pub(super) fn new(at: &str) -> Self {
         Self {
             at: at.to_owned(),
@@ -70,12 +70,12 @@ impl HttpPlace {
     pub(super) fn connections(
         &self,
         speaks_tls: bool,
-        outside: &Environment<'_>,
+        environment: &Environment<'_>,
     ) -> Result<Connections, OpenError> {
         Ok(Connections::new(
             &self.options(speaks_tls)?,
             self.head_timeout,
-            outside.registry.counter(REQUESTS),
+            environment.registry.counter(REQUESTS),
         ))
     }
 

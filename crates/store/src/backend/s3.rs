@@ -13,8 +13,8 @@ use object_store::multipart::MultipartStore;
 use object_store::{Attribute, Attributes, ClientOptions, HeaderMap, HeaderValue, ObjectStore};
 use url::Url;
 
-use super::open::{Environment, HttpPlace, client_error, endpoint_url, location, no_retries, set};
-use super::{OpenError, Place};
+use super::open::{Environment, HttpConfig, client_error, endpoint_url, location, no_retries, set};
+use super::{OpenError, StoreConfig};
 use crate::backing::{Backing, Sse, Writer};
 use crate::http::Connections;
 use crate::key::percent_decoded;
@@ -23,7 +23,7 @@ use crate::store::RetryPolicy;
 use crate::versions::{Protocol, VersionLister};
 
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct S3Place {
+pub(super) struct S3Config {
     /// Path of the settings block, with a dot at the end.
     at: String,
     /// Settings key of the bucket name.
@@ -41,7 +41,7 @@ pub(super) struct S3Place {
     storage_class: String,
     sts_endpoint: String,
     sse: Sse,
-    http: HttpPlace,
+    http: HttpConfig,
     pub(super) retries: RetryPolicy,
     pub(super) part_bytes: u64,
 }
@@ -61,26 +61,26 @@ pub struct S3Access {
 }
 
 /// `None` if the block is not set.
-pub(super) fn newer(at: &str, block: &S3BucketSettings) -> Option<Place> {
+pub(super) fn newer(at: &str, block: &S3BucketSettings) -> Option<StoreConfig> {
     if *block == S3BucketSettings::default() {
         return None;
     }
     let block = block.clone();
-    let http = HttpPlace {
+    let http = HttpConfig {
         cert_path: block.http.tls_cert_path,
         key_path: block.http.tls_key_path,
         ca_path: block.http.tls_ca_path,
         insecure_skip_verify: block.http.insecure_skip_verify,
         max_idle_per_host: usize::try_from(block.http.max_idle_connections_per_host).unwrap_or(usize::MAX),
-        ..HttpPlace::new(&format!("{at}http."))
+        ..HttpConfig::new(&format!("{at}http."))
     };
-    let http = HttpPlace {
+    let http = HttpConfig {
         handshake_timeout: set(block.http.tls_handshake_timeout).unwrap_or(http.handshake_timeout),
         head_timeout: set(block.http.response_header_timeout).unwrap_or(http.head_timeout),
         idle_timeout: set(block.http.idle_conn_timeout).unwrap_or(http.idle_timeout),
         ..http
     };
-    Some(Place::S3(Box::new(S3Place {
+    Some(StoreConfig::S3(Box::new(S3Config {
         at: at.to_owned(),
         bucket_key: "bucket_name",
         url: Secret::default(),
@@ -102,13 +102,13 @@ pub(super) fn newer(at: &str, block: &S3BucketSettings) -> Option<Place> {
 }
 
 /// `None` if the block is not set.
-pub(super) fn older(at: &str, block: &S3Settings) -> Option<Place> {
+pub(super) fn older(at: &str, block: &S3Settings) -> Option<StoreConfig> {
     if *block == S3Settings::default() {
         return None;
     }
     let block = block.clone();
-    let http = HttpPlace::new(&format!("{at}http_config."));
-    let http = HttpPlace {
+    let http = HttpConfig::new(&format!("{at}http_config."));
+    let http = HttpConfig {
         ca_path: block.http_config.ca_file,
         insecure_skip_verify: block.http_config.insecure_skip_verify,
         head_timeout: set(block.http_config.response_header_timeout).unwrap_or(http.head_timeout),
@@ -123,7 +123,7 @@ pub(super) fn older(at: &str, block: &S3Settings) -> Option<Place> {
         try_timeout: set(block.http_config.timeout),
         ..RetryPolicy::default()
     };
-    Some(Place::S3(Box::new(S3Place {
+    Some(StoreConfig::S3(Box::new(S3Config {
         at: at.to_owned(),
         bucket_key: "bucketnames",
         url: block.s3,
@@ -153,71 +153,71 @@ fn sse(block: &SseSettings) -> Sse {
     }
 }
 
-impl S3Place {
+impl S3Config {
     /// Short description for tests.
     #[cfg(test)]
     pub(super) fn shown(&self) -> String {
         format!("s3 {} of {}", self.bucket, self.at)
     }
 
-    pub(super) fn open(&self, outside: &Environment<'_>) -> Result<Backing, OpenError> {
-        let place = self.with_url_parts()?;
-        let (base, connections) = place.client(outside)?;
+    pub(super) fn open(&self, environment: &Environment<'_>) -> Result<Backing, OpenError> {
+        let config = self.with_url_parts()?;
+        let (base, connections) = config.client(environment)?;
         let failed = client_error(&self.at);
         let reader = base.clone().build().map_err(&failed)?;
         // All clients share credentials that expire.
         let base = base.with_credentials(reader.credentials().clone());
-        let storage_class = place.storage_class.clone();
+        let storage_class = config.storage_class.clone();
         let make = move |sse: &Sse| writer(&base, sse, &storage_class);
-        let default = make(&place.sse).map_err(&failed)?;
-        let region = place.region(outside);
-        let url = place.bucket_endpoint(&region)?;
+        let default = make(&config.sse).map_err(&failed)?;
+        let region = config.region(environment);
+        let url = config.bucket_endpoint(&region)?;
         let protocol = Protocol::S3 { credentials: reader.credentials().clone(), region };
         let versions = VersionLister::new(&connections, url, protocol).map_err(&failed)?;
-        Ok(Backing::by_sse(&place.bucket, Arc::new(reader), default, Box::new(make), versions))
+        Ok(Backing::by_sse(&config.bucket, Arc::new(reader), default, Box::new(make), versions))
     }
 
     pub(super) fn location(&self) -> Result<String, OpenError> {
-        let place = self.with_url_parts()?;
-        Ok(location("s3", &place.endpoint, &place.bucket))
+        let config = self.with_url_parts()?;
+        Ok(location("s3", &config.endpoint, &config.bucket))
     }
 
-    pub(super) fn access(&self, prefix: &str, outside: &Environment<'_>) -> Result<S3Access, OpenError> {
-        let place = self.with_url_parts()?;
-        let (builder, _) = place.client(outside)?;
+    pub(super) fn access(&self, prefix: &str, environment: &Environment<'_>) -> Result<S3Access, OpenError> {
+        let config = self.with_url_parts()?;
+        let (builder, _) = config.client(environment)?;
         let client = builder.build().map_err(client_error(&self.at))?;
-        let region = place.region(outside);
-        let endpoint = place.service_endpoint(&region)?;
+        let region = config.region(environment);
+        let endpoint = config.service_endpoint(&region)?;
         Ok(S3Access {
             prefix: prefix.to_owned(),
             region,
             endpoint: endpoint.as_str().trim_end_matches('/').to_owned(),
-            is_path_style: place.in_path(&endpoint),
-            http: place.http.options(endpoint.scheme() == "https")?,
+            is_path_style: config.in_path(&endpoint),
+            http: config.http.options(endpoint.scheme() == "https")?,
             credentials: client.credentials().clone(),
-            bucket: place.bucket,
-            sse: place.sse,
+            bucket: config.bucket,
+            sse: config.sse,
         })
     }
 
-    fn client(&self, outside: &Environment<'_>) -> Result<(AmazonS3Builder, Connections), OpenError> {
+    fn client(&self, environment: &Environment<'_>) -> Result<(AmazonS3Builder, Connections), OpenError> {
         if self.bucket.is_empty() {
             return Err(OpenError::setting(format!("{}{}", self.at, self.bucket_key), "is missing"));
         }
-        let region = self.region(outside);
+        let region = self.region(environment);
         let endpoint = self.bucket_endpoint(&region)?;
         // Temporary credentials require TLS, except those from the machine itself.
         let speaks_tls = endpoint.scheme() == "https" || self.access_key_id.is_empty();
-        let connections = self.http.connections(speaks_tls, outside)?;
-        Ok((self.builder(&region, &endpoint, &connections, outside)?, connections))
+        let connections = self.http.connections(speaks_tls, environment)?;
+        Ok((self.builder(&region, &endpoint, &connections, environment)?, connections))
     }
 
     /// The older form's URL: `s3://key:secret@region/bucket`, `s3://key:secret@host:port/bucket`, or the latter with
     /// `http` or `https`.
     fn with_url_parts(&self) -> Result<Self, OpenError> {
-        let mut place = self.clone();
+        let mut config = self.clone();
         if self.url.is_empty() {
-            return Ok(place);
+            return Ok(config);
         }
         let invalid =
             || OpenError::setting(format!("{}s3", self.at), "must be s3://key:secret@region/bucket");
@@ -227,31 +227,32 @@ impl S3Place {
         let is_known = names_protocol || scheme == "s3";
         let host = url.host_str().filter(|_| is_known).ok_or_else(invalid)?.to_owned();
         let decoded = |text: &str| percent_decoded(text).ok_or_else(invalid);
-        if place.access_key_id.is_empty() && !url.username().is_empty() {
-            place.access_key_id = decoded(url.username())?;
-            place.secret_access_key = Secret::new(decoded(url.password().ok_or_else(invalid)?)?);
+        if config.access_key_id.is_empty() && !url.username().is_empty() {
+            config.access_key_id = decoded(url.username())?;
+            config.secret_access_key = Secret::new(decoded(url.password().ok_or_else(invalid)?)?);
         }
-        if place.bucket.is_empty() {
-            place.bucket = decoded(url.path().trim_matches('/'))?;
+        if config.bucket.is_empty() {
+            config.bucket = decoded(url.path().trim_matches('/'))?;
         }
         // Region names contain neither dots nor ports.
         if !names_protocol && !host.contains('.') && url.port().is_none() {
-            place.region = if place.region.is_empty() { host } else { place.region };
-        } else if place.endpoint.is_empty() {
+            config.region = if config.region.is_empty() { host } else { config.region };
+        } else if config.endpoint.is_empty() {
             let default = if host.contains("amazonaws.") { "https" } else { "http" };
             let protocol = if names_protocol { scheme } else { default };
             let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
-            place.endpoint = format!("{protocol}://{host}{port}");
+            config.endpoint = format!("{protocol}://{host}{port}");
         }
-        Ok(place)
+        Ok(config)
     }
 
-    fn region(&self, outside: &Environment<'_>) -> String {
+    fn region(&self, environment: &Environment<'_>) -> String {
         if !self.region.is_empty() {
             return self.region.clone();
         }
         let of_endpoint = region_of_host(&self.endpoint);
-        let of_machine = || outside.variable("AWS_REGION").or_else(|| outside.variable("AWS_DEFAULT_REGION"));
+        let of_machine =
+            || environment.variable("AWS_REGION").or_else(|| environment.variable("AWS_DEFAULT_REGION"));
         of_endpoint.or_else(of_machine).unwrap_or_else(|| "us-east-1".to_owned())
     }
 
@@ -296,7 +297,7 @@ impl S3Place {
         region: &str,
         endpoint: &Url,
         connections: &Connections,
-        outside: &Environment<'_>,
+        environment: &Environment<'_>,
     ) -> Result<AmazonS3Builder, OpenError> {
         let builder = AmazonS3Builder::new()
             .with_bucket_name(&self.bucket)
@@ -309,7 +310,7 @@ impl S3Place {
             .with_retry(no_retries())
             // Some stores do not support bulk deletion, and some policies forbid it.
             .with_disable_bulk_delete(true);
-        Ok(self.with_credentials(builder, region, outside))
+        Ok(self.with_credentials(builder, region, environment))
     }
 
     /// Credentials from the settings, or otherwise from the environment, a web identity, the container or the machine.
@@ -317,7 +318,7 @@ impl S3Place {
         &self,
         mut builder: AmazonS3Builder,
         region: &str,
-        outside: &Environment<'_>,
+        environment: &Environment<'_>,
     ) -> AmazonS3Builder {
         if !self.access_key_id.is_empty() {
             builder = builder
@@ -337,7 +338,7 @@ impl S3Place {
             ("AWS_CONTAINER_CREDENTIALS_FULL_URI", AmazonS3ConfigKey::ContainerCredentialsFullUri),
             ("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", AmazonS3ConfigKey::ContainerAuthorizationTokenFile),
         ] {
-            if let Some(value) = outside.variable(name) {
+            if let Some(value) = environment.variable(name) {
                 builder = builder.with_config(key, value);
             }
         }

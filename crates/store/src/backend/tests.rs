@@ -19,14 +19,14 @@ fn schema(kind: &str) -> Value {
 
 /// Short description of a store.
 fn shown(backend: &Backend) -> String {
-    let place = match &backend.place {
-        Place::Directory { path, key } => format!("{} of {key}", path.display()),
-        Place::Memory => "memory".to_owned(),
-        Place::S3(place) => place.shown(),
-        Place::Gcs(place) => place.shown(),
-        Place::Azure(place) => place.shown(),
+    let config = match &backend.config {
+        StoreConfig::Directory { path, key } => format!("{} of {key}", path.display()),
+        StoreConfig::Memory => "memory".to_owned(),
+        StoreConfig::S3(config) => config.shown(),
+        StoreConfig::Gcs(config) => config.shown(),
+        StoreConfig::Azure(config) => config.shown(),
     };
-    if backend.prefix.is_empty() { place } else { format!("{place} below {}", backend.prefix) }
+    if backend.prefix.is_empty() { config } else { format!("{config} below {}", backend.prefix) }
 }
 
 #[test]

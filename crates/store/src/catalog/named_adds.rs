@@ -107,7 +107,7 @@ const fn unix_millis(id: FactId) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::catalog::format::Input;
+    use crate::catalog::Input;
     use crate::catalog::testing::{entry, fact};
     use crate::key::FactName;
 

@@ -108,7 +108,7 @@ mod tests {
         if !is_embedded {
             store.put(&Key::segment(tenant, partition, entry.id), bytes.clone()).await.unwrap();
         }
-        let new = vec![NewSegment { entry, embedded: is_embedded.then_some(bytes) }];
+        let new = vec![NewSegment { entry, embedded_bytes: is_embedded.then_some(bytes) }];
         let last = env.clock.monotonic().plus(Duration::from_secs(60));
         catalog(env, store).add(tenant, partition, FactId::from_u128(id), new, last).await.unwrap();
     }

@@ -116,7 +116,7 @@ fn relative(root: &Path, meta: &ObjectMeta) -> Option<ListedObject> {
 }
 
 /// Name below a folder.
-fn below<'a>(root: &Path, client: &'a Path) -> Option<&'a str> {
+fn below<'a>(root: &Path, inner: &'a Path) -> Option<&'a str> {
     if root.as_ref().is_empty() {
         return Some(inner.as_ref());
     }

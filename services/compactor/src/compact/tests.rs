@@ -23,7 +23,7 @@ use larch_testkit::sim::{World, run};
 use larch_types::{ByteSize, Monotonic, Span, TenantId, Timestamp};
 
 use super::*;
-use crate::metrics::Metrics;
+use crate::metrics::SweepMetrics;
 use crate::sweep::{SweepContext, SweepJob};
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -99,7 +99,7 @@ fn compactor(world: &World, keeps_all: bool, members: &Members) -> Compactor {
         catalog: catalog.clone(),
     };
     let sweep = SweepContext { store, catalog, parallel: 4 };
-    let sweeper = SweepJob::new(sweep.clone(), env, Metrics::new(&registry));
+    let sweeper = SweepJob::new(sweep.clone(), env, SweepMetrics::new(&registry));
     Compactor { compact: CompactJob::new(context.clone()), context, sweep, sweeper, registry }
 }
 

@@ -9,7 +9,7 @@ use super::*;
 use crate::memory::budget::ROW_OVERHEAD;
 use crate::testing::{OwnedRow, build, labels, model, provenance, read, read_chunk};
 use crate::writer::BuiltSegment;
-use crate::{Decoder, Effort, LabelTest, RowParts, RowStamp, Selector, WriteError, verify};
+use crate::{Decoder, Effort, LabelTest, RowError, RowParts, RowStamp, Selector, WriteError, verify};
 
 const ROOMY: ArenaLimits = ArenaLimits { row_bytes: 64 << 20, stream_bytes: 16 << 20 };
 

@@ -189,7 +189,7 @@ async fn what_is_kept_is_found_again_also_by_the_next_process() {
 #[tokio::test(start_paused = true)]
 async fn a_cache_that_was_never_opened_finds_nothing() {
     let registry = Registry::default();
-    let disk = DiskCache::new(env(), &DiskCacheSettings::default(), &registry);
+    let cache = DiskCache::new(env(), &DiskCacheSettings::default(), &registry);
     let id = Id::new(1, 1, 0, 10);
     cache.offer(&id.tenant(), id.segment(), Admission::AtOnce, std::iter::once((&id.range(), &id.content())));
     cache.forget(&id.tenant(), id.segment(), &[id.range()]);

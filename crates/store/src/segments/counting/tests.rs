@@ -66,7 +66,7 @@ proptest! {
         sources in prop::collection::vec(rows(), 1..4),
         copied in any::<bool>(),
         (start, length, width) in (-4_i64..10, 0_i64..20, 1_u32..4),
-        matter in prop_oneof![Just(CountedLabels::default()), Just(CountedLabels::All)],
+        counted in prop_oneof![Just(CountedLabels::default()), Just(CountedLabels::All)],
     ) {
         let mut sources = sources;
         if copied {

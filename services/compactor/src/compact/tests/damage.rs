@@ -72,17 +72,8 @@ fn verification_reports_damage_until_it_is_repaired() {
             world.store.refuse(0);
             one.flip(&embedded.key, embedded.offset + 20).await;
             one.flip(&fact, 20).await;
-            let (dropped, last) = (std::slice::from_ref(missing), one.in_an_hour());
-            crate::compact::run::remove(
-                &one.context,
-                &tenant(),
-                missing.partition,
-                dropped,
-                Vec::new(),
-                last,
-            )
-            .await
-            .unwrap();
+            let dropped = std::slice::from_ref(missing);
+            crate::compact::run::remove(&one.context, &tenant(), missing.partition, dropped).await.unwrap();
             world.env.sleep(HOUR / 4).await;
             assert_eq!(one.metric(DAMAGED), 0);
         };
