@@ -77,7 +77,7 @@ pub use maintenance::{
     check_tenant, copy_marks, copy_tenant, is_obsolete, is_repeated, list_pins, pin, pin_expiry, read_facts,
     rebuild_tenant, sort_pins, unpin, upload_tenant,
 };
-pub use nodes::{NodeFact, NodeRegistry, RegistryError, RegistryView};
+pub use nodes::{NodeRecord, NodeRegistry, RegistryError, RegistryView};
 pub use notes::Note;
 pub use segments::{
     CacheBound, CompileError, FetchedPages, Needles, Overlap, SegmentCounter, SegmentError, Segments,

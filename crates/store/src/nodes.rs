@@ -43,7 +43,7 @@ pub enum RegistryError {
 
 /// Name of an object in the registry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum NodeFact {
+pub enum NodeRecord {
     Born(NodeId),
     Progress(NodeId),
     Stopped { node: NodeId, at: Timestamp },
@@ -126,16 +126,16 @@ impl NodeRegistry {
             return Ok(());
         }
         let (mut roster, mut stops) = (self.view().roster.clone(), BTreeSet::new());
-        for fact in self.list().await? {
-            if let NodeFact::Stopped { node, at } = fact {
+        for record in self.list().await? {
+            if let NodeRecord::Stopped { node, at } = record {
                 stops.insert((node, at));
             }
-            if fact.state() == NodeState::Joining || roster.has_reached(fact.node(), fact.state()) {
+            if record.state() == NodeState::Joining || roster.has_reached(record.node(), record.state()) {
                 continue;
             }
-            if let NodeFact::Ended(node) = fact {
+            if let NodeRecord::Ended(node) = record {
                 roster.add(node, NodeState::Ended, &NodeInfo::default());
-            } else if let Some(report) = self.read(fact).await? {
+            } else if let Some(report) = self.read(record).await? {
                 roster.merge(&report.roster);
             }
         }
@@ -148,9 +148,9 @@ impl NodeRegistry {
     /// Checks whether nodes are gone or have ended. Unlike a listing, this never lags.
     pub async fn look_up(&self, nodes: &BTreeSet<NodeId>) -> Result<(), RegistryError> {
         for node in nodes {
-            if let Some(report) = self.read(NodeFact::Gone(*node)).await? {
+            if let Some(report) = self.read(NodeRecord::Gone(*node)).await? {
                 self.learn(report.roster).await?;
-            } else if self.read(NodeFact::Ended(*node)).await?.is_some() {
+            } else if self.read(NodeRecord::Ended(*node)).await?.is_some() {
                 let mut roster = Roster::default();
                 roster.add(*node, NodeState::Ended, &NodeInfo::default());
                 self.learn(roster).await?;
@@ -168,7 +168,7 @@ impl NodeRegistry {
                 !known.roster.has_reached(*node, NodeState::Gone) && !reports.contains_key(node)
             };
             let Some(node) = roster.in_state(NodeState::Gone).find(is_new) else { break };
-            match self.read(NodeFact::Gone(node)).await? {
+            match self.read(NodeRecord::Gone(node)).await? {
                 Some(report) => {
                     roster.merge(&report.roster);
                     reports.insert(node, Arc::new(report));
@@ -186,8 +186,8 @@ impl NodeRegistry {
     }
 
     /// Returns `None` if the object does not exist.
-    pub async fn read(&self, fact: NodeFact) -> Result<Option<NodeReport>, RegistryError> {
-        let key = fact.key();
+    pub async fn read(&self, record: NodeRecord) -> Result<Option<NodeReport>, RegistryError> {
+        let key = record.key();
         let bytes = match self.store.get(&key, MAX_REPORT_BYTES).await {
             Err(error) if error.is_missing() => return Ok(None),
             bytes => bytes?,
@@ -196,39 +196,39 @@ impl NodeRegistry {
         NodeReport::decode(&bytes).map(Some).map_err(corrupt)
     }
 
-    /// Stores a fact. Returns the roster of the report, with the node in its new state.
-    pub async fn write(&self, fact: NodeFact, mut report: NodeReport) -> Result<Roster, RegistryError> {
-        report.roster.advance(fact.node(), fact.state());
+    /// Stores a record. Returns the roster of the report, with the node in its new state.
+    pub async fn write(&self, record: NodeRecord, mut report: NodeReport) -> Result<Roster, RegistryError> {
+        report.roster.advance(record.node(), record.state());
         // Delete requests do not reach these objects, so they must have no labels. Plans only open some more footers.
         report.uploads.values_mut().flatten().for_each(|entry| entry.label_summaries.clear());
         let roster = report.roster.clone();
-        self.store.put(&fact.key(), report.encode()).await?;
+        self.store.put(&record.key(), report.encode()).await?;
         Ok(roster)
     }
 
-    pub async fn delete(&self, fact: NodeFact) -> Result<(), RegistryError> {
-        Ok(self.store.delete(&fact.key()).await?)
+    pub async fn delete(&self, record: NodeRecord) -> Result<(), RegistryError> {
+        Ok(self.store.delete(&record.key()).await?)
     }
 
     /// Replaces all objects about a node with an empty one.
     pub async fn end(&self, node: NodeId) -> Result<(), RegistryError> {
-        let ended = NodeFact::Ended(node);
+        let ended = NodeRecord::Ended(node);
         self.write(ended, NodeReport::default()).await?;
-        for fact in self.list().await? {
-            if fact.node() == node && fact != ended {
-                self.delete(fact).await?;
+        for record in self.list().await? {
+            if record.node() == node && record != ended {
+                self.delete(record).await?;
             }
         }
         Ok(())
     }
 
-    async fn list(&self) -> Result<Vec<NodeFact>, RegistryError> {
+    async fn list(&self) -> Result<Vec<NodeRecord>, RegistryError> {
         let objects = list(&self.store, &Folder::nodes()).await?;
-        Ok(objects.iter().filter_map(|object| NodeFact::parse(&object.name)).collect())
+        Ok(objects.iter().filter_map(|object| NodeRecord::parse(&object.name)).collect())
     }
 }
 
-impl NodeFact {
+impl NodeRecord {
     fn parse(name: &str) -> Option<Self> {
         let words: Vec<&str> = name.split('-').collect();
         let node = words.get(1)?.parse().ok()?;

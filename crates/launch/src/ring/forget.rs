@@ -12,7 +12,7 @@ use larch_proto::NodeReport;
 use larch_ring::NodeState;
 use larch_rpc::CallError;
 use larch_runtime::plain;
-use larch_store::{NodeFact, RegistryError};
+use larch_store::{NodeRecord, RegistryError};
 use larch_types::{ErrorKind, NodeId};
 use tracing::warn;
 
@@ -77,7 +77,7 @@ async fn forget_ingester(pages: &RingPages, node: NodeId, accepts_loss: bool) ->
         );
     }
     let report = NodeReport { roster, ..NodeReport::default() };
-    tell_ingesters(pages, &pages.registry.write(NodeFact::Gone(node), report).await.map_err(failed)?).await;
+    tell_ingesters(pages, &pages.registry.write(NodeRecord::Gone(node), report).await.map_err(failed)?).await;
     warn!(%node, "an operator has accepted the loss of an ingester: queries go on without the rows on its disk");
     Ok(())
 }

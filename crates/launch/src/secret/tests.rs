@@ -1,7 +1,7 @@
 use larch_membership::{Member, MemberState, ProcessInfo};
 use larch_proto::NodeReport;
 use larch_ring::NodeInfo;
-use larch_store::{Backing, NodeFact, StoreOptions};
+use larch_store::{Backing, NodeRecord, StoreOptions};
 use larch_testkit::sim::{World, run};
 use larch_types::NodeId;
 
@@ -44,7 +44,7 @@ async fn add_ingester(world: &World) {
     let mut report = NodeReport::default();
     report.roster.add(INGESTER, NodeState::Born, &NodeInfo::default());
     let registry = NodeRegistry::new(store(world), world.env.clone());
-    registry.write(NodeFact::Born(INGESTER), report).await.unwrap();
+    registry.write(NodeRecord::Born(INGESTER), report).await.unwrap();
 }
 
 fn ingester(is_keyless: bool) -> Member {

@@ -20,7 +20,7 @@ use larch_proto::{
 };
 use larch_ring::NodeState;
 use larch_rpc::CallError;
-use larch_store::NodeFact;
+use larch_store::NodeRecord;
 use larch_types::{ErrorKind, Monotonic, NodeId};
 use tracing::{error, warn};
 
@@ -194,7 +194,7 @@ async fn has_lost_stored_progress(cluster: &Cluster, node: NodeId) -> bool {
     if comparisons.resumed != Some(node) || comparisons.state().stored.is_some() {
         return false;
     }
-    let read = tokio::time::timeout(CALL_TIMEOUT, cluster.registry.read(NodeFact::Progress(node)));
+    let read = tokio::time::timeout(CALL_TIMEOUT, cluster.registry.read(NodeRecord::Progress(node)));
     let Ok(Ok(report)) = read.await else { return false };
     let stored = report.and_then(|report| report.progress).unwrap_or_default();
     let has_lost = stored.furthest(comparisons.at_start) != comparisons.at_start;
@@ -214,7 +214,7 @@ pub(super) async fn store_progress(cluster: &Cluster, answers: &BTreeMap<NodeId,
         return;
     }
     let report = NodeReport { roster: own.roster.clone(), progress: Some(progress), ..NodeReport::default() };
-    let write = cluster.registry.write(NodeFact::Progress(own.node), report);
+    let write = cluster.registry.write(NodeRecord::Progress(own.node), report);
     if let Ok(Ok(_)) = tokio::time::timeout(CALL_TIMEOUT, write).await {
         cluster.comparisons.state().stored = Some(progress);
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use larch_proto::{FlushRequest, NodeReport};
 use larch_ring::{NodeState, Roster};
-use larch_store::{MAX_VIEW_AGE, NodeFact, RegistryError};
+use larch_store::{MAX_VIEW_AGE, NodeRecord, RegistryError};
 use larch_types::{Monotonic, NodeId};
 use tracing::{info, warn};
 
@@ -96,23 +96,23 @@ async fn leave_once(cluster: &Cluster) -> Result<(), StepError> {
     cluster.identity.advance(own.node, NodeState::Fenced).await?;
     let report = drain(cluster).await?;
     cluster.comparisons.check_readable(own.node)?;
-    cluster.identity.merge(cluster.registry.write(NodeFact::Gone(own.node), report).await?).await?;
+    cluster.identity.merge(cluster.registry.write(NodeRecord::Gone(own.node), report).await?).await?;
     info!(node = %own.node, "left the ring");
     Ok(())
 }
 
 async fn take_over(cluster: &Cluster, lost: NodeId, own: NodeId) -> Result<(), StepError> {
     let registry = &cluster.registry;
-    if let Some(gone) = registry.read(NodeFact::Gone(lost)).await? {
+    if let Some(gone) = registry.read(NodeRecord::Gone(lost)).await? {
         return Ok(cluster.identity.merge(gone.roster).await?);
     }
-    let fact = NodeFact::Fenced { node: lost, by: own };
+    let fact = NodeRecord::Fenced { node: lost, by: own };
     if registry.read(fact).await?.is_none() {
         stops::check_readable(cluster).await?;
         registry.write(fact, drain(cluster).await?).await?;
     }
     if let Some(report) = join_reports(cluster, lost).await? {
-        cluster.identity.merge(registry.write(NodeFact::Gone(lost), report).await?).await?;
+        cluster.identity.merge(registry.write(NodeRecord::Gone(lost), report).await?).await?;
         cluster.parts.metrics.forgotten.inc();
         info!(node = %lost, "all rows of a lost ingester are in the object store");
     }
@@ -128,7 +128,7 @@ async fn join_reports(cluster: &Cluster, lost: NodeId) -> Result<Option<NodeRepo
         |roster: &Roster, checked: &BTreeSet<NodeId>| roster.members().find(|node| !checked.contains(node));
     while let Some(by) = next(&joined.roster, &checked) {
         checked.insert(by);
-        let Some(report) = cluster.registry.read(NodeFact::Fenced { node: lost, by }).await? else {
+        let Some(report) = cluster.registry.read(NodeRecord::Fenced { node: lost, by }).await? else {
             without_report.insert(by);
             continue;
         };

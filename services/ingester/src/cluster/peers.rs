@@ -10,7 +10,7 @@ use futures_util::future::{join_all, select};
 use larch_membership::{MemberState, ServiceKind};
 use larch_proto::{LogProgress, MemberFile, NodeReport, NodeStatus};
 use larch_ring::{NodeState, Roster, quorum};
-use larch_store::{MAX_VIEW_AGE, NodeFact, Note, RegistryError};
+use larch_store::{MAX_VIEW_AGE, NodeRecord, Note, RegistryError};
 use larch_types::{Address, NodeId};
 use tracing::{error, info, warn};
 
@@ -149,7 +149,10 @@ async fn join(cluster: &Cluster, node: NodeId, answers: &Answers) -> Result<(), 
         if roster.in_state(NodeState::Born).next().is_none() {
             cluster.frame.store.write_note(Note::Closed, "closed").await.map_err(RegistryError::Store)?;
         }
-        cluster.registry.write(NodeFact::Born(node), NodeReport { roster, ..NodeReport::default() }).await?;
+        cluster
+            .registry
+            .write(NodeRecord::Born(node), NodeReport { roster, ..NodeReport::default() })
+            .await?;
         cluster.identity.advance(node, NodeState::Born).await?;
     }
     Ok(())
@@ -160,7 +163,7 @@ pub(super) async fn stay_registered(cluster: Arc<Cluster>) {
     loop {
         cluster.frame.env.sleep(MAX_VIEW_AGE).await;
         let own = cluster.identity.get();
-        let (born, state) = (NodeFact::Born(own.node), own.roster.get(own.node).map(|entry| entry.state));
+        let (born, state) = (NodeRecord::Born(own.node), own.roster.get(own.node).map(|entry| entry.state));
         if state == Some(NodeState::Born)
             && cluster.registry.read(born).await.is_ok_and(|report| report.is_none())
         {
@@ -227,7 +230,7 @@ async fn handle_sole_copy(
         }
     }
     let report = stops::final_report(cluster, node).await?;
-    cluster.identity.merge(cluster.registry.write(NodeFact::Gone(node), report).await?).await?;
+    cluster.identity.merge(cluster.registry.write(NodeRecord::Gone(node), report).await?).await?;
     if has_stopped {
         info!(%node, name, "an ingester has uploaded its rows and stopped: the cluster goes on without it");
     } else {

@@ -20,7 +20,7 @@ use std::time::Duration;
 use futures_util::future::join;
 use larch_proto::NodeReport;
 use larch_ring::NodeState;
-use larch_store::NodeFact;
+use larch_store::NodeRecord;
 use larch_types::{NodeId, Timestamp};
 use tracing::{info, warn};
 
@@ -76,7 +76,7 @@ impl Cluster {
         }
         let at = self.frame.env.clock.now();
         self.identity.update(move |file| file.stopped_at = Some(at)).await?;
-        self.registry.write(NodeFact::Stopped { node: own.node, at }, self.report()).await?;
+        self.registry.write(NodeRecord::Stopped { node: own.node, at }, self.report()).await?;
         Ok(())
     }
 }
@@ -100,7 +100,7 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
     }
     while !cluster.frame.settings.has_seeds() {
         cluster.frame.env.sleep(OBJECT_EVERY).await;
-        let claim = NodeFact::Claimed(cluster.identity.get().node);
+        let claim = NodeRecord::Claimed(cluster.identity.get().node);
         // The next period repeats what fails.
         if cluster.registry.read(claim).await.is_ok_and(|claim| claim.is_some()) {
             warn!(
@@ -117,10 +117,11 @@ async fn resume(cluster: &Cluster, node: NodeId, at: Timestamp) -> Result<(), St
     let is_on_disk = cluster.identity.get().stopped_at == Some(at);
     if !is_resumed(cluster, node, at).await? {
         cluster.has_latest_disk.store(is_on_disk, Ordering::Relaxed);
-        registry.write(NodeFact::Resumed { node, at }, NodeReport::default()).await?;
+        registry.write(NodeRecord::Resumed { node, at }, NodeReport::default()).await?;
     }
     let (claim, deleted) =
-        join(registry.read(NodeFact::Claimed(node)), registry.delete(NodeFact::Stopped { node, at })).await;
+        join(registry.read(NodeRecord::Claimed(node)), registry.delete(NodeRecord::Stopped { node, at }))
+            .await;
     if claim?.is_some() {
         cluster.identity.advance(node, NodeState::Fenced).await?;
     }
@@ -165,7 +166,7 @@ pub(super) async fn claim_stopped(cluster: &Cluster, nodes: &BTreeSet<NodeId>) -
         }
     }
     for (node, at) in stops {
-        cluster.registry.write(NodeFact::Claimed(node), NodeReport::default()).await?;
+        cluster.registry.write(NodeRecord::Claimed(node), NodeReport::default()).await?;
         if is_resumed(cluster, node, at).await? {
             return Ok(false);
         }
@@ -178,9 +179,9 @@ pub(super) async fn claim_stopped(cluster: &Cluster, nodes: &BTreeSet<NodeId>) -
 pub(super) async fn claim_silent(cluster: &Cluster, node: NodeId, wait: Duration) -> Result<bool, StepError> {
     let mut claim = NodeReport::default();
     claim.roster.add(cluster.identity.get().node, NodeState::Joining, &cluster.identity.info);
-    let written = cluster.registry.write(NodeFact::Claimed(node), claim).await?;
+    let written = cluster.registry.write(NodeRecord::Claimed(node), claim).await?;
     cluster.frame.env.sleep(wait).await;
-    Ok(cluster.registry.read(NodeFact::Claimed(node)).await?.is_some_and(|found| found.roster == written))
+    Ok(cluster.registry.read(NodeRecord::Claimed(node)).await?.is_some_and(|found| found.roster == written))
 }
 
 /// The roster of this node, and the uploads before a stop of the other one that plans may not show yet.
@@ -188,7 +189,7 @@ pub(super) async fn final_report(cluster: &Cluster, node: NodeId) -> Result<Node
     let (view, now) = (cluster.registry.view(), cluster.frame.env.clock.now());
     let mut report = NodeReport::default();
     if let Some(at) = view.stops(node).last() {
-        report = cluster.registry.read(NodeFact::Stopped { node, at }).await?.unwrap_or_default();
+        report = cluster.registry.read(NodeRecord::Stopped { node, at }).await?.unwrap_or_default();
         // Old segments may be deleted by now. Twice the time allows for the clock of the other machine.
         if now.since(at).to_std() >= cluster.settings.keep_handed_over.to_std() * 2 {
             report.uploads.clear();
@@ -199,5 +200,5 @@ pub(super) async fn final_report(cluster: &Cluster, node: NodeId) -> Result<Node
 }
 
 async fn is_resumed(cluster: &Cluster, node: NodeId, at: Timestamp) -> Result<bool, StepError> {
-    Ok(cluster.registry.read(NodeFact::Resumed { node, at }).await?.is_some())
+    Ok(cluster.registry.read(NodeRecord::Resumed { node, at }).await?.is_some())
 }

@@ -2,7 +2,7 @@
 
 use larch_proto::NodeReport;
 use larch_ring::{NodeInfo, NodeState};
-use larch_store::{DeleteReport, FactKind, FactName, NewDelete, NodeFact, NodeRegistry};
+use larch_store::{DeleteReport, FactKind, FactName, NewDelete, NodeRecord, NodeRegistry};
 use larch_types::TombstoneId;
 
 use super::*;
@@ -184,7 +184,7 @@ fn the_report_waits_for_an_ingester_that_does_not_answer() {
         let registry = NodeRegistry::new(context.store.clone(), world.env.clone());
         let mut born = NodeReport::default();
         born.roster.add(node, NodeState::Born, &NodeInfo::default());
-        registry.write(NodeFact::Born(node), born).await.unwrap();
+        registry.write(NodeRecord::Born(node), born).await.unwrap();
         assert_eq!(test.report().await, None);
         registry.end(node).await.unwrap();
         assert!(test.report().await.is_some());
