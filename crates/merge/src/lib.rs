@@ -5,6 +5,28 @@
 //! does not depend on the number of rows.
 //!
 //! This crate does no I/O. It must never return a segment that lacks a row which the caller did not ask to leave out.
+//!
+//! ```
+//! use larch_merge::{MergeInput, merge};
+//! use larch_segment::{Effort, Provenance, Row, SegmentWriter};
+//! use larch_types::{NodeId, SegmentId, Timestamp};
+//!
+//! let provenance = |id| Provenance::fresh(SegmentId::from_u128(id), NodeId::from_u128(1));
+//! // Two replicas have stored the same row.
+//! let mut inputs = Vec::new();
+//! for id in [1, 2] {
+//!     let mut writer = SegmentWriter::new(provenance(id), Effort::Fresh);
+//!     writer.start_stream(&r#"{app="shop"}"#.parse()?)?;
+//!     writer.push(&Row { timestamp: Timestamp::EPOCH, line: b"paid", metadata: &[], level: None }, None)?;
+//!     let (id, bytes) = (SegmentId::from_u128(id), writer.finish().bytes.into());
+//!     inputs.push(MergeInput { id, bytes, applied: Vec::new(), skipped_chunks: Default::default() });
+//! }
+//!
+//! let hidden = std::sync::Arc::new(larch_engine::HiddenRows::default());
+//! let output = merge(&inputs, &hidden, provenance(3), &larch_logql::StopFlag::default())?;
+//! assert_eq!((output.counts.written, output.counts.duplicates), (1, 1));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod cursor;
 mod proof;
@@ -173,18 +195,21 @@ impl Merge {
         let labels = first.labels()?;
         let id = StreamId::of(&labels);
         let rules = self.hider.stream(id, || Ok::<_, MergeError>(labels.clone()))?;
-        // The next row of each cursor. The smallest stamp comes first.
-        let mut heads = BinaryHeap::with_capacity(cursors.len());
+        // The next row of each cursor, and their order: by time, then by stamp, then by cursor.
+        let mut heads = Vec::with_capacity(cursors.len());
+        let mut order = BinaryHeap::with_capacity(cursors.len());
         for (index, cursor) in cursors.iter_mut().enumerate() {
             cursor.start_rows(&rules);
-            heads.extend(self.next_row(cursor)?.map(|row| Reverse((row.order(), index, row))));
+            let head = self.next_row(cursor)?;
+            order.extend(head.as_ref().map(|row| Reverse((row.time, row.stamp, index))));
+            heads.push(head);
         }
         let (mut is_started, mut tied) = (false, Vec::new());
-        while let Some(Reverse((_, index, row))) = heads.pop() {
-            heads.extend(self.next_row(cursors[index])?.map(|row| Reverse((row.order(), index, row))));
-            let time = row.time;
-            tied.push(row);
-            if heads.peek().is_some_and(|Reverse((_, _, next))| next.time == time) {
+        while let Some(Reverse((time, _, index))) = order.pop() {
+            let next = self.next_row(cursors[index])?;
+            order.extend(next.as_ref().map(|row| Reverse((row.time, row.stamp, index))));
+            tied.extend(std::mem::replace(&mut heads[index], next));
+            if order.peek().is_some_and(|Reverse((next, _, _))| *next == time) {
                 continue;
             }
             if !is_started {

@@ -10,10 +10,9 @@ use crate::format::{MAX_READ_ROWS, read_directory};
 use crate::histogram::Histograms;
 use crate::index::{Index, IndexBytes, LabelTest, Selector};
 use crate::metadata_names::MetadataNames;
-use crate::page::{lines, optional, runs, shapes, stamps, times};
+use crate::page::{lines, optional, runs, shapes, stamps, text, times};
 use crate::reader::directory::ChunkDirectory;
 use crate::reader::verify::verify;
-use crate::text;
 
 /// Decodes the bytes as a whole segment. Checksums reject nearly all random input, so it also decodes them
 /// as each kind of page and section. Must never panic, nor use more memory than the format allows for input
@@ -66,7 +65,8 @@ fn read_as_page(page: &[u8], rows: usize) -> Result<(), Corrupt> {
         }
     }
     let lines = lines::decode(&Bytes::copy_from_slice(page), rows, &mut decoder)?;
-    if let Some(found) = lines.outline().and_then(|outline| outline.rows_with_any_case(b"s")) {
+    if let Some(found) = lines.templates().and_then(|page_templates| page_templates.rows_with_any_case(b"s"))
+    {
         assert!(found.len() <= rows);
     }
     let lines = lines.view(&mut decoder)?;

@@ -2,12 +2,30 @@
 //!
 //! This crate defines object keys and the order of uploads. It selects streams and searches lines, but does
 //! not evaluate queries.
+//!
+//! ```
+//! use larch_runtime::Env;
+//! use larch_store::{Backing, DocumentKind, Folder, Key, Store, StoreOptions};
+//! use larch_telemetry::Registry;
+//!
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let store = Store::new(Backing::memory(), StoreOptions::default(), Env::system(), &Registry::default());
+//! let tenant = "team".parse()?;
+//! let key = Key::document(&tenant, DocumentKind::Rules, &["shop", "errors"])?;
+//! store.put(&key, "rules: []".into()).await?;
+//!
+//! assert_eq!(key.as_str(), "team/rules/shop/errors");
+//! assert_eq!(store.get(&key, 1024).await?, "rules: []");
+//! assert_eq!(store.folders(&Folder::tenants()).await?, ["team"]);
+//! # Ok(())
+//! # }
+//! ```
 
 mod backend;
 mod backing;
 mod cache_call;
 mod cache_watch;
-mod care;
 mod catalog;
 mod deletes;
 mod directory;
@@ -18,25 +36,20 @@ mod filter_threads;
 mod http;
 mod index_requests;
 mod key;
+mod listing;
 mod lru;
+mod maintenance;
 mod nodes;
 mod notes;
 mod segments;
 mod settings;
 mod store;
-mod survey;
 mod versions;
 
 pub use backend::{Backend, OpenError, S3Access, Variables};
 pub use backing::{Backing, Kind, Sse};
 pub use cache_call::cache_call;
 pub use cache_watch::CacheWatch;
-pub use care::{
-    CheckTotals, Content, Copies, CopyDirection, CopyPart, CopyReport, CopyRoute, CopyTotals, Depth, Facts,
-    Finding, IntactCopy, MAX_PIN, Mark, Problem, Rebuild, RebuildMode, RebuildTotals, check_documents,
-    check_segment, check_tenant, copy_marks, copy_tenant, is_obsolete, is_repeated, list_pins, pin,
-    pin_expiry, read_facts, rebuild_tenant, sort_pins, unpin, upload_tenant,
-};
 pub use catalog::{
     Catalog, CatalogError, CatalogSets, DayView, DecodeError, EMBED_BELOW_BYTES, Fact, FactBody, Input,
     LATEST_FACT, MAX_FACT_BYTES, MAX_UNFOLDED, MAX_VIEW_AGE, NewSegment, REFRESH_VIEW_AFTER, Removal,
@@ -47,7 +60,7 @@ pub use deletes::{
     MAX_FILTER_BYTES, NewDelete, RemovedRows,
 };
 pub use disk_cache::{MAX_UNUSED_CACHE_AGE, OpenCacheError, fuzz_slab, slab_examples};
-pub use error::{Failure, Operation, StoreError};
+pub use error::{Failure, StoreError};
 pub use filter_threads::{FilterPanic, FilterThreads};
 pub use http::fuzz_answer;
 pub use index_requests::index_requests;
@@ -55,7 +68,16 @@ pub use key::{
     DocumentKind, FactKind, FactName, Folder, InvalidKey, InvalidName, Key, MAX_DOCUMENT_NAME_BYTES,
     fuzz_names, parse_document_name, parse_segment_name,
 };
-pub use nodes::{NodeFact, NodeRegistry, RegistryError, RegistryView};
+pub use listing::{
+    CLOCK_PROBE, ObjectError, PartitionListing, TenantListing, list_partition, list_tenant, partitions_of,
+};
+pub use maintenance::{
+    CheckTotals, Content, Copies, CopyDirection, CopyPart, CopyReport, CopyRoute, CopyTotals, Depth, Facts,
+    Finding, IntactCopy, Mark, Problem, Rebuild, RebuildMode, RebuildTotals, check_documents, check_segment,
+    check_tenant, copy_marks, copy_tenant, is_obsolete, is_repeated, list_pins, pin, pin_expiry, read_facts,
+    rebuild_tenant, sort_pins, unpin, upload_tenant,
+};
+pub use nodes::{NodeRecord, NodeRegistry, RegistryError, RegistryView};
 pub use notes::Note;
 pub use segments::{
     CacheBound, CompileError, FetchedPages, Needles, Overlap, SegmentCounter, SegmentError, Segments,
@@ -72,6 +94,5 @@ pub use settings::{
     StorageSettings, TablePeriodSettings,
 };
 pub use store::{
-    FileSource, ListedObject, Listing, ObjectInfo, Patience, Source, Store, StoreOptions, Tail, TenantSse,
+    ListPage, ListedObject, ObjectInfo, RetryPolicy, Source, Store, StoreOptions, Tail, TenantSse,
 };
-pub use survey::{CLOCK_PROBE, CareError, Survey, TenantSurvey, partitions_of, survey, survey_tenant};

@@ -12,20 +12,21 @@
 //! | `ended-<id>` | all views of the catalog show these uploads | nothing; the other objects are deleted |
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use larch_proto::{InvalidMessage, NodeReport, SegmentEntry};
 use larch_ring::{NodeInfo, Roster, RosterState};
 use larch_runtime::Env;
 use larch_types::{Monotonic, NodeId, TenantId, Timestamp};
+use parking_lot::Mutex;
 
 use crate::catalog::{MAX_VIEW_AGE, REFRESH_VIEW_AFTER};
 use crate::early_refresh::EarlyRefresh;
 use crate::error::StoreError;
 use crate::key::{Folder, Key};
+use crate::listing::{ObjectError, list};
 use crate::store::Store;
-use crate::survey::{CareError, list};
 
 /// Half an hour of uploads takes some megabytes with 10,000 tenants.
 const MAX_REPORT_BYTES: u64 = 256 << 20;
@@ -35,14 +36,14 @@ pub enum RegistryError {
     #[error("node registry: {0}")]
     Store(#[from] StoreError),
     #[error("node registry: {0}")]
-    List(#[from] CareError),
+    List(#[from] ObjectError),
     #[error("node registry: {key} is damaged: {problem}")]
     Corrupt { key: String, problem: InvalidMessage },
 }
 
 /// Name of an object in the registry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum NodeFact {
+pub enum NodeRecord {
     Registered(NodeId),
     Progress(NodeId),
     Stopped { node: NodeId, at: Timestamp },
@@ -88,19 +89,25 @@ impl RegistryView {
 
 impl NodeRegistry {
     pub fn new(store: Store, env: Env) -> Self {
-        let (view, listed, listing, early) = Default::default();
-        Self { store, env, view, listed, listing, early }
+        Self {
+            store,
+            env,
+            view: Mutex::default(),
+            listed: Mutex::default(),
+            listing: tokio::sync::Mutex::default(),
+            early: EarlyRefresh::default(),
+        }
     }
 
     pub fn view(&self) -> Arc<RegistryView> {
-        Arc::clone(&lock(&self.view))
+        Arc::clone(&self.view.lock())
     }
 
     /// Makes sure that the last listing is recent enough for a query. Lists long before that is necessary, so that
     /// queries go on while the store does not answer.
     pub async fn refresh_for_query(&self) -> Result<(), RegistryError> {
         let now = self.env.clock.monotonic();
-        let is_usable = lock(&self.listed).is_some_and(|listed| now.since(listed) < MAX_VIEW_AGE);
+        let is_usable = self.listed.lock().is_some_and(|listed| now.since(listed) < MAX_VIEW_AGE);
         if is_usable && self.listing.try_lock().is_ok() {
             self.early.run(&self.env, self.refresh(REFRESH_VIEW_AFTER)).await;
         }
@@ -110,7 +117,7 @@ impl NodeRegistry {
     /// Lists the registry, unless the last listing is younger than `max_age`.
     pub async fn refresh(&self, max_age: Duration) -> Result<(), RegistryError> {
         let now = self.env.clock.monotonic();
-        let is_fresh = || lock(&self.listed).is_some_and(|listed| now.since(listed) < max_age);
+        let is_fresh = || self.listed.lock().is_some_and(|listed| now.since(listed) < max_age);
         if is_fresh() {
             return Ok(());
         }
@@ -119,31 +126,31 @@ impl NodeRegistry {
             return Ok(());
         }
         let (mut roster, mut stops) = (self.view().roster.clone(), BTreeSet::new());
-        for fact in self.list().await? {
-            if let NodeFact::Stopped { node, at } = fact {
+        for record in self.list().await? {
+            if let NodeRecord::Stopped { node, at } = record {
                 stops.insert((node, at));
             }
-            if fact.state() == RosterState::Introduced || roster.has_reached(fact.node(), fact.state()) {
+            if record.state() == RosterState::Introduced || roster.has_reached(record.node(), record.state()) {
                 continue;
             }
-            if let NodeFact::Purged(node) = fact {
+            if let NodeRecord::Purged(node) = record {
                 roster.add(node, RosterState::Purged, &NodeInfo::default());
-            } else if let Some(report) = self.read(fact).await? {
+            } else if let Some(report) = self.read(record).await? {
                 roster.merge(&report.roster);
             }
         }
         self.learn(roster).await?;
-        Arc::make_mut(&mut lock(&self.view)).stops = stops;
-        *lock(&self.listed) = Some(now);
+        Arc::make_mut(&mut self.view.lock()).stops = stops;
+        *self.listed.lock() = Some(now);
         Ok(())
     }
 
     /// Checks whether nodes are gone or have ended. Unlike a listing, this never lags.
     pub async fn look_up(&self, nodes: &BTreeSet<NodeId>) -> Result<(), RegistryError> {
         for node in nodes {
-            if let Some(report) = self.read(NodeFact::Removed(*node)).await? {
+            if let Some(report) = self.read(NodeRecord::Removed(*node)).await? {
                 self.learn(report.roster).await?;
-            } else if self.read(NodeFact::Purged(*node)).await?.is_some() {
+            } else if self.read(NodeRecord::Purged(*node)).await?.is_some() {
                 let mut roster = Roster::default();
                 roster.add(*node, RosterState::Purged, &NodeInfo::default());
                 self.learn(roster).await?;
@@ -161,7 +168,7 @@ impl NodeRegistry {
                 !known.roster.has_reached(*node, RosterState::Removed) && !reports.contains_key(node)
             };
             let Some(node) = roster.in_state(RosterState::Removed).find(is_new) else { break };
-            match self.read(NodeFact::Removed(node)).await? {
+            match self.read(NodeRecord::Removed(node)).await? {
                 Some(report) => {
                     roster.merge(&report.roster);
                     reports.insert(node, Arc::new(report));
@@ -170,7 +177,7 @@ impl NodeRegistry {
                 None => roster.advance(node, RosterState::Purged),
             }
         }
-        let mut view = lock(&self.view);
+        let mut view = self.view.lock();
         let view = Arc::make_mut(&mut view);
         view.roster.merge(&roster);
         view.reports.append(&mut reports);
@@ -179,8 +186,8 @@ impl NodeRegistry {
     }
 
     /// Returns `None` if the object does not exist.
-    pub async fn read(&self, fact: NodeFact) -> Result<Option<NodeReport>, RegistryError> {
-        let key = fact.key();
+    pub async fn read(&self, record: NodeRecord) -> Result<Option<NodeReport>, RegistryError> {
+        let key = record.key();
         let bytes = match self.store.get(&key, MAX_REPORT_BYTES).await {
             Err(error) if error.is_missing() => return Ok(None),
             bytes => bytes?,
@@ -189,39 +196,39 @@ impl NodeRegistry {
         NodeReport::decode(&bytes).map(Some).map_err(corrupt)
     }
 
-    /// Stores a fact. Returns the roster of the report, with the node in its new state.
-    pub async fn write(&self, fact: NodeFact, mut report: NodeReport) -> Result<Roster, RegistryError> {
-        report.roster.advance(fact.node(), fact.state());
+    /// Stores a record. Returns the roster of the report, with the node in its new state.
+    pub async fn write(&self, record: NodeRecord, mut report: NodeReport) -> Result<Roster, RegistryError> {
+        report.roster.advance(record.node(), record.state());
         // Delete requests do not reach these objects, so they must have no labels. Plans only open some more footers.
         report.uploads.values_mut().flatten().for_each(|entry| entry.label_summaries.clear());
         let roster = report.roster.clone();
-        self.store.put(&fact.key(), report.encode()).await?;
+        self.store.put(&record.key(), report.encode()).await?;
         Ok(roster)
     }
 
-    pub async fn delete(&self, fact: NodeFact) -> Result<(), RegistryError> {
-        Ok(self.store.delete(&fact.key()).await?)
+    pub async fn delete(&self, record: NodeRecord) -> Result<(), RegistryError> {
+        Ok(self.store.delete(&record.key()).await?)
     }
 
     /// Replaces all objects about a node with an empty one.
     pub async fn end(&self, node: NodeId) -> Result<(), RegistryError> {
-        let ended = NodeFact::Purged(node);
+        let ended = NodeRecord::Purged(node);
         self.write(ended, NodeReport::default()).await?;
-        for fact in self.list().await? {
-            if fact.node() == node && fact != ended {
-                self.delete(fact).await?;
+        for record in self.list().await? {
+            if record.node() == node && record != ended {
+                self.delete(record).await?;
             }
         }
         Ok(())
     }
 
-    async fn list(&self) -> Result<Vec<NodeFact>, RegistryError> {
+    async fn list(&self) -> Result<Vec<NodeRecord>, RegistryError> {
         let objects = list(&self.store, &Folder::nodes()).await?;
-        Ok(objects.iter().filter_map(|object| NodeFact::parse(&object.name)).collect())
+        Ok(objects.iter().filter_map(|object| NodeRecord::parse(&object.name)).collect())
     }
 }
 
-impl NodeFact {
+impl NodeRecord {
     fn parse(name: &str) -> Option<Self> {
         let words: Vec<&str> = name.split('-').collect();
         let node = words.get(1)?.parse().ok()?;
@@ -243,7 +250,7 @@ impl NodeFact {
     }
 
     fn key(self) -> Key {
-        Key::node_fact(&match self {
+        Key::in_registry(&match self {
             Self::Registered(node) => format!("born-{node}"),
             Self::Progress(node) => format!("progress-{node}"),
             Self::Stopped { node, at } => format!("stopped-{node}-at-{}", at.nanos()),
@@ -278,8 +285,4 @@ impl NodeFact {
             Self::Purged(_) => RosterState::Purged,
         }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -8,7 +8,7 @@ use larch_telemetry::{Counter, Family, FloatCounter, Gauge, Registry, Spec};
 use larch_types::{Span, Timestamp};
 
 #[derive(Clone)]
-pub(crate) struct Metrics {
+pub(crate) struct SweepMetrics {
     pub(crate) swept: Family<Counter, 1>,
     pub(crate) failures: Family<Counter, 1>,
     pub(crate) last_success: Gauge,
@@ -17,7 +17,7 @@ pub(crate) struct Metrics {
     pub(crate) partitions: Counter,
 }
 
-impl Metrics {
+impl SweepMetrics {
     pub(crate) fn new(registry: &Registry) -> Self {
         Self {
             swept: registry.counter(SWEPT),
@@ -215,19 +215,7 @@ const OLDEST_DELETE: Spec<0> = Spec {
     labels: [],
 };
 
-/// Metrics of the delete API.
-#[derive(Clone)]
-pub(crate) struct DeleteMetrics {
-    pub(crate) received: Family<Counter, 1>,
-}
-
-impl DeleteMetrics {
-    pub(crate) fn new(registry: &Registry) -> Self {
-        Self { received: registry.counter(RECEIVED_DELETES) }
-    }
-}
-
-const RECEIVED_DELETES: Spec<1> = Spec {
+pub(crate) const RECEIVED_DELETES: Spec<1> = Spec {
     name: "loki_compactor_delete_requests_received_total",
     help: "Accepted delete requests.",
     labels: ["user"],

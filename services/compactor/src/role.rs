@@ -9,7 +9,7 @@ use larch_types::ByteSize;
 
 use crate::compact::{CompactContext, Lane, SlowTenants};
 use crate::deletes::{self, DeleteApi, Turns};
-use crate::metrics::{CompactMetrics, DeleteMetrics, Metrics, VerifyMetrics};
+use crate::metrics::{CompactMetrics, RECEIVED_DELETES, SweepMetrics, VerifyMetrics};
 use crate::module::CompactorModule;
 use crate::settings::{CompactorSettings, IDLE};
 use crate::status::{self, Status};
@@ -21,9 +21,6 @@ use crate::verify::VerifyOptions;
 pub struct Config {
     pub compactor: CompactorSettings,
 }
-
-/// Name in `-target` and `/services`.
-pub(crate) const NAME: &str = "compactor";
 
 /// Creates the role without a configuration.
 pub fn role() -> Box<dyn Role> {
@@ -37,7 +34,7 @@ struct Compactor {
 
 impl Role for Compactor {
     fn name(&self) -> &'static str {
-        NAME
+        crate::NAME
     }
 
     fn configure(&mut self, blocks: &mut Blocks<'_, '_>) {
@@ -82,7 +79,7 @@ impl Role for Compactor {
                 catalog: frame.catalog.clone(),
                 parallel: settings.retention_delete_worker_count as usize,
             },
-            metrics: Metrics::new(&frame.metrics),
+            metrics: SweepMetrics::new(&frame.metrics),
             compaction_interval: settings.compaction_interval.to_std(),
             sweep_interval: settings.sweep_interval.to_std(),
             verify: VerifyOptions {
@@ -91,14 +88,14 @@ impl Role for Compactor {
                 metrics: VerifyMetrics::new(&frame.metrics),
             },
         };
-        let deletes = DeleteMetrics::new(&frame.metrics);
+        let received = frame.metrics.counter(RECEIVED_DELETES);
         // As in Loki, the API only exists with retention.
         if frame.limits.is_retention_enabled() {
             http = http.merge(deletes::routes(Arc::new(DeleteApi {
                 frame: frame.clone(),
                 cancel_period: settings.delete_request_cancel_period,
                 max_interval: settings.delete_max_interval,
-                metrics: deletes,
+                received,
                 slow_tenants: module.compact.slow_tenants.clone(),
                 turns: Turns::default(),
             })));

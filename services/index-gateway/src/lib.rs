@@ -9,9 +9,10 @@ mod failure;
 mod live;
 mod metrics;
 mod module;
-mod needles;
+mod partition_queue;
 mod planner;
 mod read;
+mod reader;
 mod refresh;
 mod role;
 mod selection;
@@ -23,3 +24,6 @@ mod tests;
 
 pub use role::{Config, role};
 pub use settings::{IndexGatewayMode, IndexGatewaySettings};
+
+/// Name of the role in `-target` and `/services`.
+const NAME: &str = "index-gateway";

@@ -4,17 +4,15 @@
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use memchr::{memchr, memchr_iter, memmem};
+use memchr::memmem;
 
 use crate::compress::{Decoder, Encoder};
 use crate::error::{Corrupt, Section};
-use crate::page::templates::{self, Outline, Split, TemplateLines, Templates};
+use crate::page::plain::{PlainLines, PlainLinesBuf};
+use crate::page::templates::{self, PageTemplates, SlotColumns, Split, TemplateLines};
 use crate::page::{codec, once, separated, sized};
 
-/// Byte that follows each line in memory and in most pages. Lines that contain it need another page format.
-pub(crate) const SEPARATOR: u8 = 0;
-
-/// Lines of a chunk in either form.
+/// Lines of a chunk, as plain text or as templates.
 #[derive(Debug, Clone, Copy)]
 pub struct Lines<'a>(Source<'a>);
 
@@ -45,15 +43,9 @@ impl<'a> Lines<'a> {
         self.plain().iter()
     }
 
-    /// All lines in one buffer, for searches that check their hits with [`Lines::row_at`]. Bytes between two
-    /// lines belong to neither.
+    /// All lines in one buffer. Bytes between two lines belong to neither.
     pub fn buffer(&self) -> &'a [u8] {
         self.plain().buffer()
-    }
-
-    /// Row whose line contains this range of the buffer. `None` if the range crosses the end of a line.
-    pub fn row_at(&self, hit: std::ops::Range<usize>) -> Option<usize> {
-        self.plain().row_at(hit)
     }
 
     /// Rows whose line contains the needle, in ascending order.
@@ -93,10 +85,10 @@ impl<'a> Lines<'a> {
         }
     }
 
-    /// The lines as templates. `None` if they are stored as plain text or were rebuilt already.
-    pub fn templates(&self) -> Option<Templates<'a>> {
+    /// The values in the slots of the templates. `None` if the lines are stored as plain text or were rebuilt already.
+    pub fn slot_columns(&self) -> Option<SlotColumns<'a>> {
         match self.0 {
-            Source::Templates(lines) if !lines.is_joined() => Some(Templates(lines)),
+            Source::Templates(lines) if !lines.is_joined() => Some(SlotColumns(lines)),
             _ => None,
         }
     }
@@ -108,10 +100,9 @@ impl<'a> Lines<'a> {
         }
     }
 
-    /// Lines that are each followed by a separator. `starts` has one entry per line, and one for the end.
+    /// See [`PlainLines::joined`].
     pub(crate) const fn joined(bytes: &'a [u8], starts: &'a [u32], is_separated: bool) -> Self {
-        let rows = starts.len().saturating_sub(1);
-        Self(Source::Plain(PlainLines { bytes, starts: Starts::Known(starts), gap: 1, rows, is_separated }))
+        Self(Source::Plain(PlainLines::joined(bytes, starts, is_separated)))
     }
 }
 
@@ -138,121 +129,12 @@ impl PickedLines<'_> {
     }
 }
 
-/// Lines in one buffer, borrowed.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct PlainLines<'a> {
-    bytes: &'a [u8],
-    starts: Starts<'a>,
-    /// Number of bytes between two lines: 1 if they are separated, else 0.
-    gap: u32,
-    rows: usize,
-    /// Every line ends with a separator and contains none.
-    is_separated: bool,
-}
-
-/// Start of each line, and the end of the last.
-#[derive(Debug, Clone, Copy)]
-enum Starts<'a> {
-    Known(&'a [u32]),
-    /// Computed from the separators on first use.
-    Lazy(&'a OnceLock<Vec<u32>>),
-}
-
-impl<'a> PlainLines<'a> {
-    pub(crate) const fn len(&self) -> usize {
-        self.rows
-    }
-
-    pub(crate) fn get(&self, row: usize) -> &'a [u8] {
-        let starts = self.starts();
-        &self.bytes[starts[row] as usize..(starts[row + 1] - self.gap) as usize]
-    }
-
-    pub(crate) fn iter(self) -> impl Iterator<Item = &'a [u8]> {
-        (0..self.rows).map(move |row| self.get(row))
-    }
-
-    pub(crate) const fn buffer(&self) -> &'a [u8] {
-        self.bytes
-    }
-
-    fn row_at(&self, hit: std::ops::Range<usize>) -> Option<usize> {
-        let starts = self.starts();
-        let row = starts.partition_point(|start| *start as usize <= hit.start).checked_sub(1)?;
-        let end = starts.get(row + 1)? - self.gap;
-        (hit.end <= end as usize).then_some(row)
-    }
-
-    pub(crate) fn rows_with(&self, needle: &memmem::Finder<'_>) -> Vec<u32> {
-        if self.is_separated && matches!(self.starts, Starts::Lazy(starts) if starts.get().is_none()) {
-            self.rows_between_separators(needle)
-        } else {
-            self.rows_between_starts(needle)
-        }
-    }
-
-    /// Searches a lower-case copy of the buffer. Making it costs less than a case-insensitive search.
-    pub(crate) fn rows_with_any_case(&self, needle: &[u8]) -> Vec<u32> {
-        let lower = self.bytes.to_ascii_lowercase();
-        PlainLines { bytes: &lower, ..*self }.rows_with(&memmem::Finder::new(needle))
-    }
-
-    /// Counts separators only up to each hit, so that a search with few hits need not locate all lines.
-    fn rows_between_separators(&self, needle: &memmem::Finder<'_>) -> Vec<u32> {
-        let mut rows = Vec::new();
-        if memchr(SEPARATOR, needle.needle()).is_some() {
-            return rows;
-        }
-        let (mut at, mut row) = (0, 0);
-        while let Some(hit) = needle.find(&self.bytes[at..]) {
-            row += memchr_iter(SEPARATOR, &self.bytes[at..at + hit]).count() as u32;
-            rows.push(row);
-            at += hit;
-            match memchr(SEPARATOR, &self.bytes[at..]) {
-                Some(end) => at += end + 1,
-                None => break,
-            }
-            row += 1;
-        }
-        rows
-    }
-
-    fn rows_between_starts(&self, needle: &memmem::Finder<'_>) -> Vec<u32> {
-        let mut rows = Vec::new();
-        let starts = self.starts();
-        let mut at = 0;
-        while let Some(hit) = needle.find(&self.bytes[at..]) {
-            let hit = at + hit;
-            match self.row_at(hit..hit + needle.needle().len()) {
-                Some(row) => {
-                    rows.push(row as u32);
-                    at = starts[row + 1] as usize;
-                }
-                None => at = hit + 1,
-            }
-        }
-        rows
-    }
-
-    fn starts(&self) -> &'a [u32] {
-        match self.starts {
-            Starts::Known(starts) => starts,
-            Starts::Lazy(starts) => starts.get_or_init(|| {
-                let mut starts = Vec::with_capacity(self.rows + 1);
-                starts.push(0);
-                starts.extend(memchr_iter(SEPARATOR, self.bytes).map(|end| end as u32 + 1));
-                starts
-            }),
-        }
-    }
-}
-
 /// Decoded page of lines.
 #[derive(Debug)]
 pub(crate) enum DecodedLines {
     Plain(PlainLinesBuf),
     /// The columns are decoded on first use.
-    Templates(Arc<Outline>, OnceLock<TemplateLines>),
+    Templates(Arc<PageTemplates>, OnceLock<TemplateLines>),
 }
 
 impl DecodedLines {
@@ -260,65 +142,27 @@ impl DecodedLines {
     pub(crate) fn into_buffer(self) -> Option<Vec<u8>> {
         match self {
             Self::Plain(lines) => Some(lines.bytes),
-            Self::Templates(outline, lines) => {
+            Self::Templates(page_templates, lines) => {
                 match lines.into_inner().and_then(TemplateLines::into_joined) {
                     Some(lines) => Some(lines.bytes),
-                    None => Arc::into_inner(outline).map(Outline::into_buffer),
+                    None => Arc::into_inner(page_templates).map(PageTemplates::into_buffer),
                 }
             }
         }
     }
 
-    pub(crate) fn outline(&self) -> Option<&Outline> {
-        let Self::Templates(outline, _) = self else { return None };
-        Some(outline)
+    pub(crate) fn templates(&self) -> Option<&PageTemplates> {
+        let Self::Templates(page_templates, _) = self else { return None };
+        Some(page_templates)
     }
 
     pub(crate) fn view(&self, decoder: &mut Decoder) -> Result<Lines<'_>, Corrupt> {
         Ok(Lines(match self {
             Self::Plain(lines) => Source::Plain(lines.view()),
-            Self::Templates(outline, lines) => {
-                Source::Templates(once(lines, || templates::decode(outline, decoder))?)
+            Self::Templates(page_templates, lines) => {
+                Source::Templates(once(lines, || templates::decode(page_templates, decoder))?)
             }
         }))
-    }
-}
-
-/// Lines in one buffer, owned.
-#[derive(Debug)]
-pub(crate) struct PlainLinesBuf {
-    bytes: Vec<u8>,
-    starts: OnceLock<Vec<u32>>,
-    gap: u32,
-    rows: usize,
-}
-
-impl PlainLinesBuf {
-    /// Lines without separators. `starts` must ascend, stay within `bytes`, and have one entry more than
-    /// there are lines.
-    pub(crate) fn with_starts(bytes: Vec<u8>, starts: Vec<u32>) -> Self {
-        let rows = starts.len().saturating_sub(1);
-        Self { bytes, starts: OnceLock::from(starts), gap: 0, rows }
-    }
-
-    /// Lines that are each followed by a separator and contain none. The caller guarantees this.
-    pub(crate) fn joined(bytes: Vec<u8>, starts: Vec<u32>) -> Self {
-        let rows = starts.len().saturating_sub(1);
-        Self { bytes, starts: OnceLock::from(starts), gap: 1, rows }
-    }
-
-    /// Like [`PlainLinesBuf::joined`], for untrusted bytes. There must be `rows` lines.
-    pub(crate) fn separated(bytes: Vec<u8>, rows: usize, section: Section) -> Result<Self, Corrupt> {
-        let ends = memchr_iter(SEPARATOR, &bytes).count();
-        if ends != rows || bytes.last().is_some_and(|last| *last != SEPARATOR) {
-            return Err(Corrupt::new(section, "number of lines does not match the number of rows"));
-        }
-        Ok(Self { bytes, starts: OnceLock::new(), gap: 1, rows })
-    }
-
-    pub(crate) fn view(&self) -> PlainLines<'_> {
-        let starts = Starts::Lazy(&self.starts);
-        PlainLines { bytes: &self.bytes, starts, gap: self.gap, rows: self.rows, is_separated: self.gap == 1 }
     }
 }
 
@@ -350,10 +194,10 @@ pub(crate) fn encode(
         return EncodedLines { page: sized::encode(lines.iter(), encoder), is_reported: false };
     }
     let Some(split) = templates::encode(lines, encoder, on_split) else {
-        return EncodedLines { page: separated::encode(lines.bytes, encoder), is_reported: false };
+        return EncodedLines { page: separated::encode(lines.buffer(), encoder), is_reported: false };
     };
-    if page_effort == PageEffort::Thorough && split.len() * 10 > encoder.quick_len(lines.bytes) * 8 {
-        let plain = separated::encode(lines.bytes, encoder);
+    if page_effort == PageEffort::Thorough && split.len() * 10 > encoder.quick_len(lines.buffer()) * 8 {
+        let plain = separated::encode(lines.buffer(), encoder);
         if plain.len() <= split.len() {
             return EncodedLines { page: plain, is_reported: true };
         }
@@ -365,7 +209,7 @@ pub(crate) fn encode(
 pub(crate) fn decode(page: &Bytes, rows: usize, decoder: &mut Decoder) -> Result<DecodedLines, Corrupt> {
     match page.first() {
         Some(&codec::LINES_TEMPLATES) => Ok(DecodedLines::Templates(
-            Arc::new(Outline::decode(&page.slice(1..), rows, decoder)?),
+            Arc::new(PageTemplates::decode(&page.slice(1..), rows, decoder)?),
             OnceLock::new(),
         )),
         _ => decode_plain(page, rows, Section::Lines, decoder).map(DecodedLines::Plain),
@@ -391,6 +235,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::page::plain::SEPARATOR;
 
     fn check(lines: &[Vec<u8>], needle: &[u8]) {
         let mut bytes = Vec::new();

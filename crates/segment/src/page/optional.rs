@@ -6,7 +6,7 @@
 use crate::compress::{Decoder, Encoder};
 use crate::error::{Corrupt, Section};
 use crate::page::codec;
-use crate::text::{self, Texts};
+use crate::page::text::{self, Texts};
 use crate::wire::{Cursor, put_bytes, put_varint};
 
 /// An optional text for each row.
@@ -26,19 +26,6 @@ impl OptionalTexts {
             NONE => None,
             place => Some(self.texts.get(place as usize)),
         }
-    }
-
-    pub fn len(&self) -> usize {
-        self.places.len()
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.places.is_empty()
-    }
-
-    /// The existing texts, in row order.
-    pub fn texts(&self) -> &Texts {
-        &self.texts
     }
 
     pub(crate) fn new(places: Vec<u32>, texts: Texts) -> Self {

@@ -7,19 +7,18 @@ use bytes::Bytes;
 use larch_types::{StreamId, Timestamp};
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::batch::{Batch, read_extras};
 use crate::compress::Decoder;
 use crate::error::{Corrupt, ReadError};
 use crate::format::{ChunkEntry, Column, PageEntry, PageRef};
-use crate::memory::batch::{Batch, read_extras};
 use crate::page::lines::{self, DecodedLines, Lines};
 use crate::page::optional::{self, OptionalTexts};
 use crate::page::runs::{self, StreamRun};
 use crate::page::shapes::{self, Place, Shapes, ShapesBuilder};
 use crate::page::stamps::{self, Stamps};
-use crate::page::templates::Outline;
-use crate::page::{once, times};
+use crate::page::templates::PageTemplates;
+use crate::page::{once, text, times};
 use crate::row::RowIdentity;
-use crate::text;
 
 /// Size and ranges of a chunk, known without reading it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,17 +71,6 @@ struct Rest {
     texts: text::Texts,
     /// Index of each row's first value.
     starts: Vec<u32>,
-}
-
-/// Values of one metadata name in a chunk.
-#[derive(Debug)]
-pub enum NamedColumn<'a> {
-    /// No row has the name.
-    Absent,
-    /// Each row has it at most once.
-    One(&'a OptionalTexts),
-    /// Some row has it twice, or it has no column of its own. Use [`Chunk::row_metadata`] instead.
-    Several,
 }
 
 impl Chunk {
@@ -176,31 +164,16 @@ impl Chunk {
     }
 
     /// The templates of the lines, which cost less to decode than [`Chunk::lines`]. `None` if the lines are plain text.
-    pub fn outline(&self, decoder: &mut Decoder) -> Result<Option<&Outline>, ReadError> {
+    pub fn templates(&self, decoder: &mut Decoder) -> Result<Option<&PageTemplates>, ReadError> {
         match &self.source {
             Source::Memory(_) => Ok(None),
-            Source::Pages { .. } => Ok(self.page_of_lines(decoder)?.outline()),
+            Source::Pages { .. } => Ok(self.page_of_lines(decoder)?.templates()),
         }
     }
 
     /// Metadata names of all rows, without derived levels.
     pub fn metadata_names(&self, decoder: &mut Decoder) -> Result<&[Box<str>], ReadError> {
         Ok(&self.shapes(decoder)?.names)
-    }
-
-    /// All values of a metadata name.
-    pub fn metadata_column(&self, name: &str, decoder: &mut Decoder) -> Result<NamedColumn<'_>, ReadError> {
-        let shapes = self.shapes(decoder)?;
-        let Some(number) = shapes.names.iter().position(|known| **known == *name) else {
-            return Ok(NamedColumn::Absent);
-        };
-        let mut places = shapes.shapes.iter().flatten().filter(|pair| pair.name as usize == number);
-        let Some(first) = places.next() else { return Ok(NamedColumn::Absent) };
-        let Place::Column(column) = first.place else { return Ok(NamedColumn::Several) };
-        if places.any(|pair| pair.place != first.place) {
-            return Ok(NamedColumn::Several);
-        }
-        self.column(column, decoder).map(NamedColumn::One)
     }
 
     /// Metadata of a row as it was pushed. Panics if the row does not exist.

@@ -7,64 +7,13 @@ use larch_proto::{EmbeddedLocation, LabelSummary, Partition, SegmentEntry};
 use larch_types::{DeleteRequestId, FactId, NodeId, SegmentId, Timestamp};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::cursor::Cursor;
-use super::sets::{CatalogSets, Removal};
+use super::entry_format::encode_entry;
+use super::fact::{Fact, FactBody};
+use super::sets::{CatalogSets, Input, Removal};
+use super::wire::{Cursor, DecodeError, VERSION, put_count, put_text};
 use crate::key::{FactKind, FactName};
 
-/// One object of the catalog.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Fact {
-    pub id: FactId,
-    pub partition: Partition,
-    pub body: FactBody,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum FactBody {
-    /// Announces segments.
-    Add {
-        entries: Vec<SegmentEntry>,
-        /// Adds that the same process wrote before and that no other add names yet.
-        earlier: Vec<FactId>,
-    },
-    /// Replaces segments by others.
-    Swap { outputs: Vec<SegmentEntry>, inputs: Vec<Input> },
-    /// Summarizes other facts.
-    Snap {
-        sets: CatalogSets,
-        folds: BTreeSet<FactName>,
-        /// Adds that somebody deleted.
-        missing: BTreeSet<FactId>,
-    },
-}
-
-/// A removed segment.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct Input {
-    pub id: SegmentId,
-    /// The add that embeds the segment. It is deleted instead of a segment object.
-    pub carried_by: Option<FactId>,
-}
-
-/// The bytes are not a valid fact.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum DecodeError {
-    #[error("it is truncated")]
-    Short,
-    #[error("it is not a catalog object")]
-    Magic,
-    #[error("it has version {0}, but this program only reads version {VERSION}")]
-    Version(u16),
-    #[error("its checksum is wrong")]
-    Checksum,
-    #[error("its content belongs to {0}")]
-    Name(String),
-    #[error("{0}")]
-    Invalid(&'static str),
-}
-
 const MAGIC: [u8; 8] = *b"LARCHCAT";
-const VERSION: u16 = 1;
 /// Magic, version, kind, zero and length of the body.
 const HEADER_BYTES: usize = 16;
 const CHECKSUM_BYTES: usize = 8;
@@ -82,15 +31,6 @@ const NAME_BYTES: usize = 17;
 const REMOVAL_BYTES: usize = 24;
 
 impl Fact {
-    pub fn name(&self) -> FactName {
-        let kind = match self.body {
-            FactBody::Add { .. } => FactKind::Add,
-            FactBody::Swap { .. } => FactKind::Swap,
-            FactBody::Snap { .. } => FactKind::Snap,
-        };
-        FactName { kind, id: self.id }
-    }
-
     /// Encodes the fact without embedded segments, which follow it in the object.
     pub fn encode(&self) -> Vec<u8> {
         let mut body = Vec::new();
@@ -174,20 +114,20 @@ pub(super) fn encode_add(
         Fact { id, partition, body }.encode()
     };
     let mut entries: Vec<SegmentEntry> = segments.iter().map(|(entry, _)| entry.clone()).collect();
-    for ((_, carried), entry) in segments.iter().zip(&mut entries) {
-        entry.embedded = carried.is_some().then_some(EmbeddedLocation { add_id: id.as_u128(), offset: 0 });
+    for ((_, embedded), entry) in segments.iter().zip(&mut entries) {
+        entry.embedded = embedded.is_some().then_some(EmbeddedLocation { add_id: id.as_u128(), offset: 0 });
     }
     // Offsets have a fixed width, so zeros give the right length.
     let mut offset = encode(&entries).len() as u64;
-    for ((_, carried), entry) in segments.iter().zip(&mut entries) {
-        if let (Some(bytes), Some(place)) = (carried, &mut entry.embedded) {
+    for ((_, embedded), entry) in segments.iter().zip(&mut entries) {
+        if let (Some(bytes), Some(place)) = (embedded, &mut entry.embedded) {
             place.offset = offset;
             offset += bytes.len() as u64;
         }
     }
     let mut out = encode(&entries);
-    for (_, carried) in segments {
-        out.extend_from_slice(carried.as_deref().unwrap_or_default());
+    for (_, embedded) in segments {
+        out.extend_from_slice(embedded.as_deref().unwrap_or_default());
     }
     (out, entries)
 }
@@ -200,13 +140,6 @@ pub(crate) fn fact_length(object: &[u8]) -> Option<usize> {
         return None;
     }
     Some(HEADER_BYTES + header.u32().ok()? as usize + CHECKSUM_BYTES)
-}
-
-/// Defines which of two entries with the same id all readers keep.
-pub(super) fn encode_entry(entry: &SegmentEntry) -> Vec<u8> {
-    let mut out = Vec::new();
-    put_entry(&mut out, entry);
-    out
 }
 
 /// Fuzz target: valid facts must decode to the same fact after encoding. Corrects the checksum first, because a wrong
@@ -244,16 +177,6 @@ fn kind_of(number: u8) -> Result<FactKind, DecodeError> {
     known.ok_or(DecodeError::Invalid("its kind is unknown"))
 }
 
-fn put_count(out: &mut Vec<u8>, count: usize) {
-    // Objects are below MAX_FACT_BYTES, which the writer checks.
-    out.extend_from_slice(&(count as u32).to_le_bytes());
-}
-
-fn put_text(out: &mut Vec<u8>, text: &str) {
-    put_count(out, text.len());
-    out.extend_from_slice(text.as_bytes());
-}
-
 /// A list that earlier versions did not write. An empty one is omitted.
 fn put_more_ids<'a>(out: &mut Vec<u8>, ids: impl ExactSizeIterator<Item = &'a FactId>) {
     if ids.len() == 0 {
@@ -268,42 +191,9 @@ fn put_more_ids<'a>(out: &mut Vec<u8>, ids: impl ExactSizeIterator<Item = &'a Fa
 fn put_entries<'a>(out: &mut Vec<u8>, entries: impl ExactSizeIterator<Item = &'a SegmentEntry>) {
     put_count(out, entries.len());
     for entry in entries {
-        let mut bytes = Vec::new();
-        put_entry(&mut bytes, entry);
+        let bytes = encode_entry(entry);
         put_count(out, bytes.len());
         out.extend_from_slice(&bytes);
-    }
-}
-
-fn put_entry(out: &mut Vec<u8>, entry: &SegmentEntry) {
-    out.extend_from_slice(&entry.id.as_u128().to_le_bytes());
-    out.extend_from_slice(&entry.first.nanos().to_le_bytes());
-    out.extend_from_slice(&entry.last.nanos().to_le_bytes());
-    out.extend_from_slice(&entry.rows.to_le_bytes());
-    out.extend_from_slice(&entry.raw_bytes.to_le_bytes());
-    out.extend_from_slice(&entry.uploader.as_u128().to_le_bytes());
-    out.extend_from_slice(&entry.object_bytes.to_le_bytes());
-    out.extend_from_slice(&entry.footer_offset.to_le_bytes());
-    out.extend_from_slice(&entry.footer_bytes.to_le_bytes());
-    match entry.embedded {
-        None => out.push(0),
-        Some(EmbeddedLocation { add_id, offset }) => {
-            out.push(1);
-            out.extend_from_slice(&add_id.to_le_bytes());
-            out.extend_from_slice(&offset.to_le_bytes());
-        }
-    }
-    put_count(out, entry.deletes_applied.len());
-    for tombstone in &entry.deletes_applied {
-        out.extend_from_slice(&tombstone.as_u128().to_le_bytes());
-    }
-    put_count(out, entry.label_summaries.len());
-    for summary in &entry.label_summaries {
-        put_text(out, &summary.name);
-        put_count(out, summary.values.len());
-        for value in &summary.values {
-            put_text(out, value);
-        }
     }
 }
 
@@ -311,8 +201,8 @@ fn put_inputs<'a>(out: &mut Vec<u8>, inputs: impl ExactSizeIterator<Item = &'a I
     put_count(out, inputs.len());
     for input in inputs {
         out.extend_from_slice(&input.id.as_u128().to_le_bytes());
-        out.push(u8::from(input.carried_by.is_some()));
-        if let Some(add) = input.carried_by {
+        out.push(u8::from(input.embedded_in.is_some()));
+        if let Some(add) = input.embedded_in {
             out.extend_from_slice(&add.as_u128().to_le_bytes());
         }
     }
@@ -378,7 +268,7 @@ impl EntryContext {
             footer_offset: cursor.u64()?,
             footer_bytes: cursor.u32()?,
             embedded: embedded(cursor)?,
-            deletes_applied: tombstones(cursor)?,
+            deletes_applied: delete_ids(cursor)?,
             label_summaries: summaries(cursor)?,
         };
         let invalid = |what| Err(DecodeError::Invalid(what));
@@ -398,7 +288,7 @@ impl EntryContext {
             let end = place.offset.checked_add(entry.object_bytes);
             let is_here = place.add_id == self.id.as_u128();
             if end.is_none() || (is_here && end.is_some_and(|end| end > self.bytes)) {
-                return invalid("a segment is not inside the fact that carries it");
+                return invalid("a segment is not inside the fact that embeds it");
             }
         }
         Ok(entry)
@@ -413,7 +303,7 @@ fn embedded(cursor: &mut Cursor<'_>) -> Result<Option<EmbeddedLocation>, DecodeE
     }
 }
 
-fn tombstones(cursor: &mut Cursor<'_>) -> Result<Vec<DeleteRequestId>, DecodeError> {
+fn delete_ids(cursor: &mut Cursor<'_>) -> Result<Vec<DeleteRequestId>, DecodeError> {
     let count = cursor.count(ID_BYTES)?;
     let mut ids = Vec::with_capacity(count);
     for _ in 0..count {
@@ -446,12 +336,12 @@ fn inputs(cursor: &mut Cursor<'_>) -> Result<Vec<Input>, DecodeError> {
     let mut inputs = Vec::with_capacity(count);
     for _ in 0..count {
         let id = SegmentId::from_u128(cursor.u128()?);
-        let carried_by = match cursor.u8()? {
+        let embedded_in = match cursor.u8()? {
             0 => None,
             1 => Some(FactId::from_u128(cursor.u128()?)),
             _ => return Err(DecodeError::Invalid("the location of an input is invalid")),
         };
-        inputs.push(Input { id, carried_by });
+        inputs.push(Input { id, embedded_in });
     }
     Ok(inputs)
 }

@@ -4,7 +4,7 @@
 //! that lags adds its objects later. The age of a view counts from the start of its last listing.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -12,13 +12,16 @@ use larch_proto::{Partition, SegmentEntry};
 use larch_runtime::Env;
 use larch_telemetry::{Counter, DURATION_BUCKETS, Family, Histogram, Registry, Spec};
 use larch_types::{ErrorKind, FactId, Monotonic, SegmentId, TenantId};
+use parking_lot::{Mutex, MutexGuard};
 use tracing::debug;
 
-use super::format::{DecodeError, Fact, FactBody, MAX_FACT_BYTES, fact_length};
+use super::fact::{Fact, FactBody};
+use super::format::{MAX_FACT_BYTES, fact_length};
 use super::last_adds::LastAdds;
 use super::moment::Moment;
 use super::named_adds::NamedAdds;
 use super::sets::CatalogSets;
+use super::wire::DecodeError;
 use crate::error::{StoreError, repair_advice};
 use crate::key::{FactKind, FactName, Folder, Key};
 use crate::lru::Lru;
@@ -74,9 +77,9 @@ const FIRST_READ: u64 = 16 << 10;
 
 /// The catalogs of all tenants. Clones share their cache.
 #[derive(Clone)]
-pub struct Catalog(Arc<Inner>);
+pub struct Catalog(Arc<CatalogCache>);
 
-struct Inner {
+struct CatalogCache {
     store: Store,
     env: Env,
     days: Mutex<Lru<(TenantId, Partition), Slot>>,
@@ -174,8 +177,13 @@ impl Catalog {
             refresh: registry.histogram(REFRESH, &DURATION_BUCKETS).with([]),
             missing: registry.counter(MISSING).with([]),
         };
-        let (days, last_adds) = (Mutex::default(), Mutex::default());
-        Self(Arc::new(Inner { store, env, days, last_adds, metrics }))
+        Self(Arc::new(CatalogCache {
+            store,
+            env,
+            days: Mutex::default(),
+            last_adds: Mutex::default(),
+            metrics,
+        }))
     }
 
     pub(crate) fn env(&self) -> &Env {
@@ -190,10 +198,10 @@ impl Catalog {
         max_age: Duration,
     ) -> Result<DayView, CatalogError> {
         let key = (tenant.clone(), partition);
-        let slot = self.days().used(&key);
+        let slot = self.0.days.lock().get_or_create(&key);
         // Taken before the lock: a refresh that another task starts meanwhile is recent enough.
         let asked = Moment::now(&self.0.env);
-        let recent = || slot.latest().clone().filter(|view| asked.since(view.as_of) <= max_age);
+        let recent = || slot.latest.lock().clone().filter(|view| asked.since(view.as_of) <= max_age);
         if let Some(view) = recent() {
             return Ok(view);
         }
@@ -205,8 +213,8 @@ impl Catalog {
         self.refresh(tenant, partition, &mut day).await?;
         day.as_of = Some(begun);
         self.0.metrics.refresh.observe_duration(self.0.env.clock.monotonic().since(begun.monotonic));
-        self.days().weigh(&key, &slot, day.held_bytes());
-        Ok(slot.latest().insert(day.view(begun)).clone())
+        self.0.days.lock().weigh(&key, &slot, day.held_bytes());
+        Ok(slot.latest.lock().insert(day.view(begun)).clone())
     }
 
     /// Writes a snapshot and returns its name, if more than [`MAX_UNFOLDED`] objects are not folded. Views stay
@@ -226,7 +234,7 @@ impl Catalog {
         partition: Partition,
         max_unfolded: usize,
     ) -> Result<Option<FactName>, CatalogError> {
-        let slot = self.days().used(&(tenant.clone(), partition));
+        let slot = self.0.days.lock().get_or_create(&(tenant.clone(), partition));
         let (sets, folds, missing) = {
             let day = slot.state.lock().await;
             if day.read.difference(&day.folded).count() <= max_unfolded {
@@ -241,7 +249,7 @@ impl Catalog {
         let mut day = slot.state.lock().await;
         day.folded.extend(folds);
         day.read.insert(name);
-        *slot.latest() = day.as_of.map(|as_of| day.view(as_of));
+        *slot.latest.lock() = day.as_of.map(|as_of| day.view(as_of));
         Ok(Some(name))
     }
 
@@ -264,28 +272,23 @@ impl Catalog {
     /// Adds a fact of this process to the cached view, if there is one.
     pub(super) async fn learn(&self, tenant: &TenantId, fact: &Fact) {
         let key = (tenant.clone(), fact.partition);
-        let kept = self.days().kept(&key);
+        let kept = self.0.days.lock().peek(&key);
         let Some(slot) = kept else { return };
         let mut day = slot.state.lock().await;
-        let mut latest = slot.latest();
+        let mut latest = slot.latest.lock();
         // Without this reference, the sets change in place.
         *latest = None;
         day.take(fact);
         *latest = day.as_of.map(|as_of| day.view(as_of));
-        self.days().weigh(&key, &slot, day.held_bytes());
+        self.0.days.lock().weigh(&key, &slot, day.held_bytes());
     }
 
     pub(super) fn last_adds(&self) -> MutexGuard<'_, LastAdds> {
-        self.0.last_adds.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.last_adds.lock()
     }
 
     pub(super) fn count_missing(&self, objects: u64) {
         self.0.metrics.missing.add(objects);
-    }
-
-    /// The holder must not await.
-    fn days(&self) -> MutexGuard<'_, Lru<(TenantId, Partition), Slot>> {
-        self.0.days.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// # Cancel safety
@@ -368,17 +371,20 @@ impl Catalog {
         Ok(())
     }
 
-    /// Reads one object without adding it to the view.
+    /// Reads one object without adding it to the view. `None` if it does not exist: it may have been folded and deleted.
     pub async fn fact(
         &self,
         tenant: &TenantId,
         partition: Partition,
         name: FactName,
-    ) -> Result<Fact, CatalogError> {
-        self.read(tenant, partition, name).await
+    ) -> Result<Option<Fact>, CatalogError> {
+        match self.read(tenant, partition, name).await {
+            Err(CatalogError::Store(error)) if error.is_missing() => Ok(None),
+            read => read.map(Some),
+        }
     }
 
-    pub(super) async fn read(
+    async fn read(
         &self,
         tenant: &TenantId,
         partition: Partition,
@@ -448,13 +454,6 @@ impl Catalog {
     /// A new unique name for a fact.
     pub fn new_fact_id(&self) -> FactId {
         self.0.env.new_fact_id()
-    }
-}
-
-impl Slot {
-    /// The holder must not await.
-    fn latest(&self) -> MutexGuard<'_, Option<DayView>> {
-        self.latest.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,10 +1,6 @@
 //! Metrics of the cache on disk.
 
-use std::sync::{Arc, OnceLock};
-
 use larch_telemetry::{Counter, Family, Registry, Spec};
-
-use super::state::Shared;
 
 #[derive(Clone)]
 pub(super) struct CacheMetrics {
@@ -15,16 +11,13 @@ pub(super) struct CacheMetrics {
 }
 
 impl CacheMetrics {
-    pub(super) fn new(registry: &Registry, opened: Arc<OnceLock<Arc<Shared>>>) -> Self {
-        let shown = Arc::clone(&opened);
-        registry.gauge_fn(BYTES, move || {
-            let bytes = shown.get().map_or(0, |shared| shared.state().index.bytes());
-            vec![([], bytes as f64)]
-        });
-        registry.gauge_fn(ENTRIES, move || {
-            let entries = opened.get().map_or(0, |shared| shared.state().index.entries());
-            vec![([], entries as f64)]
-        });
+    pub(super) fn new(
+        registry: &Registry,
+        bytes: impl Fn() -> u64 + Send + Sync + 'static,
+        entries: impl Fn() -> u64 + Send + Sync + 'static,
+    ) -> Self {
+        registry.gauge_fn(BYTES, move || vec![([], bytes() as f64)]);
+        registry.gauge_fn(ENTRIES, move || vec![([], entries() as f64)]);
         Self {
             evicted: registry.counter(EVICTED).with([]),
             damaged: registry.counter(DAMAGED).with([]),
@@ -37,9 +30,9 @@ impl CacheMetrics {
         self.writes.with(["written"]).add(entries);
     }
 
-    /// Rewritten, because they were in use when their file was evicted.
-    pub(super) fn carried(&self, entries: u64) {
-        self.writes.with(["carried"]).add(entries);
+    /// Copied forward, because they were in use when their file was evicted.
+    pub(super) fn copied_forward(&self, entries: u64) {
+        self.writes.with(["copied_forward"]).add(entries);
     }
 
     /// Dropped, because the queue or the disk was full, or the disk failed.
@@ -78,7 +71,7 @@ const DAMAGED: Spec<0> = Spec {
 };
 const WRITES: Spec<1> = Spec {
     name: "larch_segment_disk_cache_writes_total",
-    help: "Footers and pages for the on-disk segment cache: written, kept during an eviction (carried), or dropped.",
+    help: "Footers and pages for the on-disk segment cache: written, kept during an eviction (copied_forward), or dropped.",
     labels: ["result"],
 };
 const FAILURES: Spec<1> = Spec {

@@ -4,10 +4,10 @@ use futures_util::StreamExt;
 use object_store::ObjectMeta;
 use object_store::path::Path;
 
-use super::attempt::Request;
-use super::long_names::{goes_on, rejoin, split};
+use super::long_names::{is_continued, rejoin, split};
 use super::read::info;
-use super::{Inner, ObjectInfo, Store};
+use super::retry::Request;
+use super::{ObjectInfo, Store, StoreClient};
 use crate::error::{Operation, StoreError};
 use crate::key::Folder;
 
@@ -21,7 +21,7 @@ pub struct ListedObject {
 
 /// A page of objects, sorted by name.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Listing {
+pub struct ListPage {
     pub objects: Vec<ListedObject>,
     /// More objects follow.
     pub has_more: bool,
@@ -35,12 +35,12 @@ impl Store {
         folder: &Folder,
         after: Option<&str>,
         limit: usize,
-    ) -> Result<Listing, StoreError> {
+    ) -> Result<ListPage, StoreError> {
         let shown = folder.to_string();
         let request = Request::new(Operation::List, &shown, 0);
         let root = self.folder(folder);
         let offset = after.map(|name| joined(&root, name));
-        let listed = self.0.attempt(request, || self.0.list_once(&root, offset.as_ref(), limit));
+        let listed = self.0.with_retries(request, || self.0.list_once(&root, offset.as_ref(), limit));
         self.0.measured(request, listed).await
     }
 
@@ -49,7 +49,7 @@ impl Store {
         let name = self.name();
         let request = Request::new(Operation::List, &name, 0);
         let root = self.folder(&Folder::tenants());
-        let mut list = || self.0.backing.objects().list_with_delimiter(some(&root));
+        let mut list = || self.0.backing.objects().list_with_delimiter(prefix_of(&root));
         self.0.measured(request, self.0.try_once(request, &mut list)).await?;
         Ok(())
     }
@@ -62,9 +62,9 @@ impl Store {
         let listed = async {
             let (mut names, mut to_read) = (Vec::new(), vec![root.clone()]);
             while let Some(folder) = to_read.pop() {
-                let list = || self.0.backing.objects().list_with_delimiter(some(&folder));
-                for inner in self.0.attempt(request, list).await?.common_prefixes {
-                    if goes_on(&inner) {
+                let list = || self.0.backing.objects().list_with_delimiter(prefix_of(&folder));
+                for inner in self.0.with_retries(request, list).await?.common_prefixes {
+                    if is_continued(&inner) {
                         to_read.push(inner);
                     } else {
                         names.extend(below(&root, &inner).map(rejoin));
@@ -79,18 +79,18 @@ impl Store {
     }
 }
 
-impl Inner {
+impl StoreClient {
     /// A failed page starts again from its beginning.
     async fn list_once(
         &self,
         root: &Path,
         offset: Option<&Path>,
         limit: usize,
-    ) -> object_store::Result<Listing> {
+    ) -> object_store::Result<ListPage> {
         let objects = self.backing.objects();
         let mut found = match offset {
-            Some(offset) => objects.list_with_offset(some(root), offset),
-            None => objects.list(some(root)),
+            Some(offset) => objects.list_with_offset(prefix_of(root), offset),
+            None => objects.list(prefix_of(root)),
         };
         let mut metas: Vec<ObjectMeta> = Vec::new();
         let sorts = self.backing.lists_in_order();
@@ -106,7 +106,7 @@ impl Inner {
         if has_more {
             metas.truncate(limit);
         }
-        Ok(Listing { objects: metas.iter().filter_map(|meta| relative(root, meta)).collect(), has_more })
+        Ok(ListPage { objects: metas.iter().filter_map(|meta| relative(root, meta)).collect(), has_more })
     }
 }
 
@@ -128,7 +128,7 @@ fn joined(root: &Path, name: &str) -> Path {
     Path::parse(format!("{root}/{}", split(name))).unwrap_or_else(|_| root.clone())
 }
 
-fn some(root: &Path) -> Option<&Path> {
+fn prefix_of(root: &Path) -> Option<&Path> {
     (!root.as_ref().is_empty()).then_some(root)
 }
 

@@ -35,9 +35,8 @@ fn segment(id: u128) -> (Bytes, SegmentEntry) {
         let row = Row { timestamp, line: line.as_bytes(), metadata: &[], level: None };
         builder.push(stream, &row, None).unwrap();
     }
-    let (inputs, siblings, tombstones) = (Vec::new(), Vec::new(), Vec::new());
     let (id, uploader) = (SegmentId::from_u128(id), NodeId::from_u128(1));
-    let provenance = Provenance { id, uploader, inputs, siblings, tombstones };
+    let provenance = Provenance::fresh(id, uploader);
     let bytes: Bytes = builder.finish(provenance, Effort::Fresh).unwrap().bytes.into();
     let opened = Segment::open(&bytes, bytes.len() as u64).unwrap();
     let entry = entry_of(&opened, bytes.len() as u64).unwrap();
@@ -144,10 +143,10 @@ async fn a_warm_directory_spares_the_store() {
     // Footers are cached again, and pages on their second use.
     assert_eq!(damaged.read(&entries).await, wanted);
     damaged.stop().await;
-    let mended = Process::start(&backing, &directory).await;
-    assert_eq!(mended.read(&entries).await, wanted);
-    assert_eq!(mended.bytes_from_store(), 0);
-    mended.stop().await;
+    let repaired = Process::start(&backing, &directory).await;
+    assert_eq!(repaired.read(&entries).await, wanted);
+    assert_eq!(repaired.bytes_from_store(), 0);
+    repaired.stop().await;
 }
 
 /// Flips one bit in each 16 bytes of all entries, but not in the tables.

@@ -2,8 +2,8 @@
 
 use std::net::SocketAddr;
 use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 
 use futures_util::FutureExt;
 use hyper::body::Incoming;
@@ -11,9 +11,10 @@ use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto;
 use larch_runtime::{Clock, Env, Random, Scope};
-use larch_store::{Backend, Backing, OpenError, Patience, Store, StoreOptions};
+use larch_store::{Backend, Backing, OpenError, RetryPolicy, Store, StoreOptions};
 use larch_telemetry::{Format, Registry};
 use larch_types::{Monotonic, Timestamp};
+use parking_lot::Mutex;
 use rustls::ServerConfig;
 use rustls::pki_types::PrivatePkcs8KeyDer;
 use s3s::auth::SimpleAuth;
@@ -50,9 +51,9 @@ impl Clock for TimerClock {
 }
 
 /// Few retries, for tests that expect a failure.
-pub(crate) fn impatient() -> Patience {
+pub(crate) fn quick_retries() -> RetryPolicy {
     let millis = std::time::Duration::from_millis;
-    Patience { tries: 3, first_wait: millis(1), longest_wait: millis(2), ..Patience::default() }
+    RetryPolicy { tries: 3, first_wait: millis(1), longest_wait: millis(2), ..RetryPolicy::default() }
 }
 
 pub(crate) fn store(backing: Backing, options: StoreOptions) -> Store {
@@ -76,7 +77,7 @@ pub(crate) fn open(storage: &Value, kind: &str) -> Store {
     let options = backend.options(&serde_json::from_value(storage.clone()).unwrap());
     Store::new(
         backing,
-        StoreOptions { patience: Patience { tries: 8, ..impatient() }, ..options },
+        StoreOptions { retries: RetryPolicy { tries: 8, ..quick_retries() }, ..options },
         env(),
         &registry,
     )
@@ -168,7 +169,7 @@ impl Server {
     }
 
     pub(crate) fn requests(&self) -> Vec<RecordedRequest> {
-        self.seen.lock().unwrap().clone()
+        self.seen.lock().clone()
     }
 }
 
@@ -202,7 +203,7 @@ impl Shared {
         request: http::Request<Incoming>,
     ) -> Result<http::Response<s3s::Body>, std::io::Error> {
         let headers = request.headers().iter();
-        self.seen.lock().unwrap().push(RecordedRequest {
+        self.seen.lock().push(RecordedRequest {
             method: request.method().to_string(),
             uri: request.uri().to_string(),
             headers: headers

@@ -15,10 +15,12 @@ use larch_store::{
 use larch_types::{DeleteRequestId, SegmentId, TenantId};
 use tracing::info;
 
-use super::rules::Rules;
+use super::policy::RemovalPolicy;
 use super::{CompactContext, CompactError};
 
 const PARALLEL_DOWNLOADS: usize = 8;
+/// A swap that only removes segments is sent at most this long after the decision.
+const LATEST_REMOVAL: Duration = Duration::from_secs(600);
 
 /// The outcome of a merge.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,7 +30,7 @@ pub(crate) enum Outcome {
     Unchanged,
     /// Another compactor has removed some of the inputs.
     Outrun,
-    /// A delete request was cancelled, so the rules are out of date.
+    /// A delete request was cancelled, so the policy is out of date.
     Cancelled,
 }
 
@@ -38,7 +40,7 @@ pub(crate) async fn replace(
     tenant: &TenantId,
     partition: Partition,
     entries: &[SegmentEntry],
-    rules: &Rules,
+    policy: &RemovalPolicy,
 ) -> Result<Outcome, CompactError> {
     let begun = context.env.clock.monotonic();
     let id = context.env.new_segment_id();
@@ -47,10 +49,10 @@ pub(crate) async fn replace(
         uploader: context.node,
         inputs: entries.iter().map(|entry| entry.id).collect(),
         siblings: Vec::new(),
-        tombstones: applied_deletes(entries, &rules.hidden),
+        applied_deletes: applied_deletes(entries, &policy.hidden),
     };
     let MergeOutput { segment, counts, deleted } =
-        merge_entries(context, tenant, entries, rules, provenance).await?;
+        merge_entries(context, tenant, entries, policy, provenance).await?;
     if entries.len() == 1 && counts.hidden == 0 {
         return Ok(Outcome::Unchanged);
     }
@@ -73,7 +75,7 @@ pub(crate) async fn replace(
     record_deleted(context, tenant, id, entries, &deleted).await?;
     let written: u64 = outputs.iter().map(|output| output.object_bytes).sum();
     let last = upload_started.plus(LATEST_FACT);
-    remove(context, tenant, partition, entries, outputs, last).await?;
+    swap(context, tenant, partition, entries, outputs, last).await?;
     let read: u64 = entries.iter().map(|entry| entry.object_bytes).sum();
     let took = context.env.clock.monotonic().since(begun);
     context.metrics.count_merge(entries, written, counts, took);
@@ -101,8 +103,19 @@ async fn record_deleted(
     Ok(())
 }
 
-/// Removes segments from the catalog, and adds their replacements.
+/// Removes segments from the catalog without reading them.
 pub(crate) async fn remove(
+    context: &CompactContext,
+    tenant: &TenantId,
+    partition: Partition,
+    entries: &[SegmentEntry],
+) -> Result<(), CompactError> {
+    let last = context.env.clock.monotonic().plus(LATEST_REMOVAL);
+    swap(context, tenant, partition, entries, Vec::new(), last).await
+}
+
+/// Removes segments from the catalog, and adds their replacements.
+async fn swap(
     context: &CompactContext,
     tenant: &TenantId,
     partition: Partition,
@@ -110,7 +123,7 @@ pub(crate) async fn remove(
     outputs: Vec<SegmentEntry>,
     last: larch_types::Monotonic,
 ) -> Result<(), CompactError> {
-    let input = |entry: &SegmentEntry| Input { id: entry.id, carried_by: embedding_add(entry) };
+    let input = |entry: &SegmentEntry| Input { id: entry.id, embedded_in: embedding_add(entry) };
     let (id, inputs) = (context.catalog.new_fact_id(), entries.iter().map(input).collect());
     Ok(context.catalog.swap(tenant, partition, id, outputs, inputs, last).await?)
 }
@@ -133,14 +146,14 @@ async fn merge_entries(
     context: &CompactContext,
     tenant: &TenantId,
     entries: &[SegmentEntry],
-    rules: &Rules,
+    policy: &RemovalPolicy,
     provenance: Provenance,
 ) -> Result<MergeOutput, CompactError> {
     let calls: Vec<_> = entries.iter().map(|entry| download(context, tenant, entry)).collect();
     let inputs: Vec<MergeInput> = stream::iter(calls).buffered(PARALLEL_DOWNLOADS).try_collect().await?;
     // The others match no row of the inputs, so the output counts them as applied. Their selectors could be slow.
-    let open = rules.open_deletes(entries);
-    let hidden = Arc::new(rules.hidden.only(&open));
+    let open = policy.open_deletes(entries);
+    let hidden = Arc::new(policy.hidden.only(&open));
     let raw_bytes = entries.iter().map(|entry| entry.raw_bytes).sum();
     let merged = context
         .lane

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use larch_proto::Partition;
-use larch_store::{CatalogSets, FactKind, FactName, Key, Store, Survey};
+use larch_store::{CatalogSets, FactKind, FactName, Key, PartitionListing, Store};
 use larch_types::{FactId, SegmentId, Span, TenantId, Timestamp};
 
 use super::SweepError;
@@ -21,7 +21,7 @@ pub(super) struct Removals<'a> {
     tenant: &'a TenantId,
     partition: Partition,
     sets: &'a CatalogSets,
-    survey: &'a Survey,
+    listing: &'a PartitionListing,
     now: Timestamp,
     /// The swaps that removed each segment.
     swaps: BTreeMap<SegmentId, Vec<FactId>>,
@@ -35,7 +35,7 @@ impl<'a> Removals<'a> {
         tenant: &'a TenantId,
         partition: Partition,
         sets: &'a CatalogSets,
-        survey: &'a Survey,
+        listing: &'a PartitionListing,
         now: Timestamp,
     ) -> Self {
         let mut swaps: BTreeMap<SegmentId, Vec<FactId>> = BTreeMap::new();
@@ -44,8 +44,17 @@ impl<'a> Removals<'a> {
                 swaps.entry(input.id).or_default().push(*swap);
             }
         }
-        let (is_old, exists) = (BTreeMap::new(), BTreeMap::new());
-        Self { store, tenant, partition, sets, survey, now, swaps, is_old, exists }
+        Self {
+            store,
+            tenant,
+            partition,
+            sets,
+            listing,
+            now,
+            swaps,
+            is_old: BTreeMap::new(),
+            exists: BTreeMap::new(),
+        }
     }
 
     /// If several swaps removed the segment, one whose outputs all exist is enough.
@@ -65,15 +74,11 @@ impl<'a> Removals<'a> {
             return Ok(*known);
         }
         let name = FactName { kind: FactKind::Swap, id: swap };
-        let written = match self.survey.facts.get(&name) {
-            Some(info) => Some(info.modified),
-            None => match self.store.head(&Key::fact(self.tenant, self.partition, name)).await {
-                Ok(info) => Some(info.modified),
-                Err(error) if error.is_missing() => None,
-                Err(error) => return Err(error.into()),
-            },
+        let info = match self.listing.facts.get(&name) {
+            Some(info) => Some(*info),
+            None => self.store.find(&Key::fact(self.tenant, self.partition, name)).await?,
         };
-        let is_old = written.is_none_or(|written| self.now.since(written) >= Span::from(REMOVED_AGE));
+        let is_old = info.is_none_or(|info| self.now.since(info.modified) >= Span::from(REMOVED_AGE));
         self.is_old.insert(swap, is_old);
         Ok(is_old)
     }
@@ -95,11 +100,7 @@ impl<'a> Removals<'a> {
             return Ok(*known);
         }
         let key = Key::segment(self.tenant, self.partition, output);
-        let mut exists = match self.store.head(&key).await {
-            Ok(_) => true,
-            Err(error) if error.is_missing() => false,
-            Err(error) => return Err(error.into()),
-        };
+        let mut exists = self.store.find(&key).await?.is_some();
         if !exists && steps > 0 {
             for swap in self.swaps.get(&output).cloned().unwrap_or_default() {
                 if self.has_outputs(swap, steps - 1).await? {

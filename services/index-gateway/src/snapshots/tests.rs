@@ -38,7 +38,7 @@ fn failed_snapshots_are_retried_after_a_delay() {
         let (queue, metrics) = (SnapshotQueue::default(), Metrics::new(&registry));
         let tenant: TenantId = "t".parse().unwrap();
         for id in 0..=MAX_UNFOLDED as u128 {
-            let new = vec![NewSegment { entry: entry(id), carried: None }];
+            let new = vec![NewSegment { entry: entry(id), embedded_bytes: None }];
             let last = env.clock.monotonic().plus(RETRY_DELAY);
             catalog.add(&tenant, Partition::Wide, catalog.new_fact_id(), new, last).await.unwrap();
         }
@@ -58,14 +58,4 @@ fn failed_snapshots_are_retried_after_a_delay() {
         env.sleep(RETRY_DELAY).await;
         assert_eq!(snapshots("written").await, Some(1.0));
     });
-}
-
-#[test]
-fn a_tenant_cannot_fill_the_queue() {
-    let (queue, now) = (SnapshotQueue::default(), Env::system().clock.monotonic());
-    for day in 0..1000 {
-        queue.request(&"a".parse().unwrap(), Partition::Day(Timestamp::from_secs(day * 86_400).day()), now);
-    }
-    queue.request(&"b".parse().unwrap(), Partition::Wide, now);
-    assert!(queue.lock().waiting.iter().any(|target| target.tenant.as_str() == "b"));
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use larch_proto::{FlushRequest, NodeReport};
 use larch_ring::{Roster, RosterState};
-use larch_store::{MAX_VIEW_AGE, NodeFact, RegistryError};
+use larch_store::{MAX_VIEW_AGE, NodeRecord, RegistryError};
 use larch_types::{Monotonic, NodeId};
 use tracing::{info, warn};
 
@@ -98,17 +98,17 @@ async fn leave_once(cluster: &Cluster) -> Result<(), StepError> {
     cluster.identity.advance(own.node, RosterState::Fenced).await?;
     let report = drain(cluster).await?;
     cluster.comparisons.check_readable(own.node)?;
-    cluster.identity.merge(cluster.registry.write(NodeFact::Removed(own.node), report).await?).await?;
+    cluster.identity.merge(cluster.registry.write(NodeRecord::Removed(own.node), report).await?).await?;
     info!(node = %own.node, "left the ring");
     Ok(())
 }
 
 async fn take_over(cluster: &Cluster, lost: NodeId, own: NodeId) -> Result<(), StepError> {
     let registry = &cluster.registry;
-    if let Some(removal) = registry.read(NodeFact::Removed(lost)).await? {
+    if let Some(removal) = registry.read(NodeRecord::Removed(lost)).await? {
         return Ok(cluster.identity.merge(removal.roster).await?);
     }
-    let own_report = NodeFact::Fenced { node: lost, by: own };
+    let own_report = NodeRecord::Fenced { node: lost, by: own };
     if registry.read(own_report).await?.is_none() {
         stops::check_readable(cluster).await?;
         // The fence is on this node's disk already, so the drain covers every copy that can have been acknowledged. The
@@ -116,7 +116,7 @@ async fn take_over(cluster: &Cluster, lost: NodeId, own: NodeId) -> Result<(), S
         registry.write(own_report, drain(cluster).await?).await?;
     }
     if let Some(report) = join_reports(cluster, lost).await? {
-        cluster.identity.merge(registry.write(NodeFact::Removed(lost), report).await?).await?;
+        cluster.identity.merge(registry.write(NodeRecord::Removed(lost), report).await?).await?;
         cluster.parts.metrics.forgotten.inc();
         info!(node = %lost, "all rows of a lost ingester are in the object store");
     }
@@ -132,7 +132,7 @@ async fn join_reports(cluster: &Cluster, lost: NodeId) -> Result<Option<NodeRepo
         |roster: &Roster, checked: &BTreeSet<NodeId>| roster.members().find(|node| !checked.contains(node));
     while let Some(by) = next(&joined.roster, &checked) {
         checked.insert(by);
-        let Some(report) = cluster.registry.read(NodeFact::Fenced { node: lost, by }).await? else {
+        let Some(report) = cluster.registry.read(NodeRecord::Fenced { node: lost, by }).await? else {
             without_report.insert(by);
             continue;
         };

@@ -10,7 +10,7 @@ use futures_util::future::{join_all, select};
 use larch_membership::{MemberState, ServiceKind};
 use larch_proto::{LogProgress, MemberFile, NodeReport, NodeStatus};
 use larch_ring::{Roster, RosterState, quorum};
-use larch_store::{MAX_VIEW_AGE, NodeFact, Note, RegistryError};
+use larch_store::{MAX_VIEW_AGE, NodeRecord, Note, RegistryError};
 use larch_types::{Address, NodeId};
 use tracing::{error, info, warn};
 
@@ -155,7 +155,7 @@ async fn join(cluster: &Cluster, node: NodeId, answers: &Answers) -> Result<(), 
         }
         cluster
             .registry
-            .write(NodeFact::Registered(node), NodeReport { roster, ..NodeReport::default() })
+            .write(NodeRecord::Registered(node), NodeReport { roster, ..NodeReport::default() })
             .await?;
         cluster.identity.advance(node, RosterState::Registered).await?;
     }
@@ -168,7 +168,7 @@ pub(super) async fn stay_registered(cluster: Arc<Cluster>) {
         cluster.frame.env.sleep(MAX_VIEW_AGE).await;
         let own = cluster.identity.get();
         let (registration, state) =
-            (NodeFact::Registered(own.node), own.roster.get(own.node).map(|entry| entry.state));
+            (NodeRecord::Registered(own.node), own.roster.get(own.node).map(|entry| entry.state));
         if state == Some(RosterState::Registered)
             && cluster.registry.read(registration).await.is_ok_and(|report| report.is_none())
         {
@@ -235,7 +235,7 @@ async fn handle_sole_copy(
         }
     }
     let report = stops::final_report(cluster, node).await?;
-    cluster.identity.merge(cluster.registry.write(NodeFact::Removed(node), report).await?).await?;
+    cluster.identity.merge(cluster.registry.write(NodeRecord::Removed(node), report).await?).await?;
     if has_stopped {
         info!(%node, name, "an ingester has uploaded its rows and stopped: the cluster goes on without it");
     } else {

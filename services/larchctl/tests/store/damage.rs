@@ -76,7 +76,7 @@ impl Installation {
             let view = tool.catalog.view(&tenant, partition, Duration::ZERO).await.unwrap();
             let input = |old: &SegmentEntry| Input {
                 id: old.id,
-                carried_by: old.embedded.map(|place| FactId::from_u128(place.add_id)),
+                embedded_in: old.embedded.map(|place| FactId::from_u128(place.add_id)),
             };
             let inputs =
                 view.segments().filter(|old| inputs.contains(&old.id.as_u128())).map(input).collect();
@@ -137,7 +137,7 @@ impl Installation {
             };
             deletes.finish(&tenant(), DELETE, &report).await.map_err(|error| error.to_string())
         });
-        let provenance = Provenance { tombstones: vec![DELETE], ..fresh(3) };
+        let provenance = Provenance { applied_deletes: vec![DELETE], ..fresh(3) };
         self.swap(&[1, 2], build(provenance, &[("a", (0..5).chain(15..20).collect())], 0));
         fs::remove_file(self.segment_file(1)).unwrap();
         fs::remove_file(self.add_file(2)).unwrap();

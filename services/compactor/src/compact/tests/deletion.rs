@@ -2,8 +2,8 @@
 
 use larch_proto::NodeReport;
 use larch_ring::{NodeInfo, RosterState};
-use larch_store::{DeleteReport, FactKind, FactName, NewDelete, NodeFact, NodeRegistry};
-use larch_types::DeleteRequestId;
+use larch_store::{DeleteReport, FactKind, FactName, NewDelete, NodeRecord, NodeRegistry};
+use larch_types::{DeleteRequestId};
 
 use super::*;
 
@@ -184,7 +184,7 @@ fn the_report_waits_for_an_ingester_that_does_not_answer() {
         let registry = NodeRegistry::new(context.store.clone(), world.env.clone());
         let mut born = NodeReport::default();
         born.roster.add(node, RosterState::Registered, &NodeInfo::default());
-        registry.write(NodeFact::Registered(node), born).await.unwrap();
+        registry.write(NodeRecord::Registered(node), born).await.unwrap();
         assert_eq!(test.report().await, None);
         registry.end(node).await.unwrap();
         assert!(test.report().await.is_some());
@@ -211,7 +211,8 @@ fn today(test: &Deletion) -> Partition {
 /// The oldest segment that is not embedded.
 async fn first_object(test: &Deletion) -> (Key, Bytes) {
     let store = &test.one.context.store;
-    let (id, info) = survey(store, &tenant(), today(test)).await.unwrap().segments.pop_first().unwrap();
+    let (id, info) =
+        list_partition(store, &tenant(), today(test)).await.unwrap().segments.pop_first().unwrap();
     let key = Key::segment(&tenant(), today(test), id);
     let bytes = store.get(&key, info.size).await.unwrap();
     (key, bytes)
