@@ -1,0 +1,69 @@
+//! Errors of the client. Each text includes its causes, so it can be shown as it is.
+
+use std::error::Error;
+use std::io;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use http::StatusCode;
+
+/// The address or the options of a client are invalid.
+#[derive(Debug, thiserror::Error)]
+pub enum SetupError {
+    #[error("{address}: {problem}")]
+    Address { address: String, problem: String },
+    #[error("the address contains `@`: pass credentials separately, because addresses are printed")]
+    CredentialsInAddress,
+    #[error("the bearer token contains a line break or another control character")]
+    Token,
+    #[error("{}: {problem}", path.display())]
+    File { path: PathBuf, problem: String },
+    #[error("the system has no CA certificates: install them, or name a file with a CA certificate")]
+    NoSystemAuthorities,
+    #[error("set up TLS: {0}")]
+    Tls(rustls::Error),
+    #[error("start a runtime: {0}")]
+    Runtime(io::Error),
+}
+
+/// A request failed.
+#[derive(Debug, thiserror::Error)]
+pub enum ClientError {
+    /// HTTP cannot carry the request, so nothing was sent.
+    #[error("invalid request: {0}")]
+    InvalidRequest(#[from] http::Error),
+    /// Nothing was sent.
+    #[error("{server}: cannot connect: {cause}")]
+    Connect { server: String, cause: io::Error },
+    /// Nothing was sent, and another try would get the same certificate.
+    #[error("{server}: TLS handshake failed: {cause}")]
+    Tls { server: String, cause: io::Error },
+    /// The server may have handled the request or not.
+    #[error("{server}: request failed: {cause}")]
+    Broken { server: String, cause: String },
+    /// The server may have handled the request or not.
+    #[error("{server}: no response within {limit:?}")]
+    Timeout { server: String, limit: Duration },
+    #[error("{server}: the response exceeds {limit} bytes")]
+    TooLarge { server: String, limit: usize },
+    #[error("the server returned {status}: {text}")]
+    Status { status: StatusCode, text: String },
+    #[error("the server did not return the expected JSON: {0}")]
+    Decode(#[from] serde_json::Error),
+}
+
+impl ClientError {
+    pub(crate) fn broken(server: &impl ToString, error: &dyn Error) -> Self {
+        let mut cause = error.to_string();
+        let mut next = error.source();
+        while let Some(source) = next {
+            cause.push_str(&format!(": {source}"));
+            next = source.source();
+        }
+        Self::Broken { server: server.to_string(), cause }
+    }
+
+    pub(crate) fn status(status: StatusCode, body: &[u8]) -> Self {
+        Self::Status { status, text: String::from_utf8_lossy(body).trim_end().to_owned() }
+    }
+}
