@@ -24,9 +24,10 @@ pub use encode::{
     deflate, expand, from_hex, gunzip, gzip, protobuf_field, push_request, snappy_literals, varint,
 };
 pub use grpc::{call_grpc, stall_grpc};
+pub use larch_client::TailEvent;
 pub use push::{PUSH, push_json, push_protobuf};
 pub use pushes::{RECORDED_PUSHES, RECORDED_PUSHES_NOT_YET, replay_pushes};
 pub use queries::{RecordedQueries, push_batches, recorded_rows};
 pub use receiver::{ReceivedRequest, Receiver};
-pub use socket::{Socket, SocketEvent};
+pub use socket::Socket;
 pub use store::{StoreMode, StoreServer};

@@ -1,28 +1,18 @@
-//! A websocket client for live tails.
+//! A live tail that blocks, and fails the test on errors.
 
-use std::net::{SocketAddr, TcpStream};
+use std::io;
+use std::net::SocketAddr;
 use std::time::Duration;
 
-use larch_testkit::http::{DEADLINE, open};
+use larch_client::{BlockingClient, Tail, TailEvent};
+use larch_testkit::http::{DEADLINE, build_request, client_without_retries, to_io_error};
 use serde_json::Value;
-use tungstenite::http::Uri;
-use tungstenite::protocol::frame::coding::CloseCode;
-use tungstenite::{ClientRequestBuilder, Message, WebSocket};
 
 #[derive(Debug)]
-pub struct Socket(WebSocket<TcpStream>);
-
-/// A received message.
-#[derive(Debug, Clone, PartialEq)]
-pub enum SocketEvent {
-    Frame(Value),
-    Ping,
-    Closed {
-        code: u16,
-        reason: String,
-    },
-    /// The connection closed without a close frame.
-    Gone,
+pub struct Socket {
+    tail: Tail,
+    client: BlockingClient,
+    patience: Duration,
 }
 
 impl Socket {
@@ -37,52 +27,34 @@ impl Socket {
         headers: &[(&str, &str)],
         patience: Duration,
     ) -> Result<Self, String> {
-        let uri: Uri = format!("ws://{address}{target}").parse().expect(target);
-        let mut request = ClientRequestBuilder::new(uri);
-        for (name, value) in headers {
-            request = request.with_header(*name, *value);
-        }
-        let stream = open(address, patience).map_err(|error| error.to_string())?;
-        let (socket, _) = tungstenite::client(request, stream).map_err(|error| error.to_string())?;
-        Ok(Self(socket))
+        let client = client_without_retries(address);
+        let request = build_request("GET", target, headers, b"");
+        let tail =
+            client.wait(client.with_timeout(patience).tail(request)).map_err(|error| error.to_string())?;
+        Ok(Self { tail, client, patience })
     }
 
     /// Sets how long to wait for a message before the test fails.
     pub fn set_patience(&mut self, patience: Duration) {
-        self.0.get_ref().set_read_timeout(Some(patience)).expect("a time");
+        self.patience = patience;
     }
 
     /// Returns the next message and answers pings.
-    pub fn receive(&mut self) -> SocketEvent {
+    pub fn receive(&mut self) -> TailEvent {
         self.try_receive().expect("the server says nothing any more")
     }
 
     /// Like [`Socket::receive`], but returns an error if the server stays silent or the connection breaks.
-    pub fn try_receive(&mut self) -> std::io::Result<SocketEvent> {
-        loop {
-            match self.0.read() {
-                Ok(Message::Text(text)) => {
-                    return Ok(SocketEvent::Frame(serde_json::from_str(&text).expect("JSON")));
-                }
-                Ok(Message::Ping(_)) => return Ok(SocketEvent::Ping),
-                Ok(Message::Close(frame)) => {
-                    let (code, reason) =
-                        frame.map_or((CloseCode::Status, String::new()), |f| (f.code, f.reason.to_string()));
-                    return Ok(SocketEvent::Closed { code: code.into(), reason });
-                }
-                Ok(_) => {}
-                Err(tungstenite::Error::Io(error)) => return Err(error),
-                Err(_) => return Ok(SocketEvent::Gone),
-            }
-        }
+    pub fn try_receive(&mut self) -> io::Result<TailEvent> {
+        self.client.wait(self.tail.next(self.patience)).map_err(to_io_error)
     }
 
     /// Returns the next frame. Any other message except a ping fails the test.
     pub fn next_frame(&mut self) -> Value {
         loop {
             match self.receive() {
-                SocketEvent::Frame(frame) => return frame,
-                SocketEvent::Ping => {}
+                TailEvent::Frame(frame) => return frame,
+                TailEvent::Ping => {}
                 end => panic!("{end:?} where a frame was expected"),
             }
         }
@@ -98,13 +70,8 @@ impl Socket {
         rows
     }
 
-    pub fn send(&mut self, message: Message) {
-        self.0.send(message).expect("send");
-    }
-
     /// Closes the websocket and waits for the server to close it too.
-    pub fn close(mut self) {
-        self.0.close(None).expect("say goodbye");
-        while !matches!(self.receive(), SocketEvent::Closed { .. } | SocketEvent::Gone) {}
+    pub fn close(self) {
+        self.client.wait(self.tail.close(self.patience)).expect("close the tail");
     }
 }

@@ -23,7 +23,12 @@ pub struct Body {
 }
 
 impl Body {
-    pub(crate) fn new(incoming: Incoming, connection: Connection, pool: Arc<Pool>, timeout: Duration) -> Self {
+    pub(crate) fn new(
+        incoming: Incoming,
+        connection: Connection,
+        pool: Arc<Pool>,
+        timeout: Duration,
+    ) -> Self {
         Self { incoming, connection: Some(connection), pool, timeout }
     }
 
@@ -35,8 +40,8 @@ impl Body {
         let server = &self.pool.endpoint;
         while let Some(connection) = &mut self.connection {
             let frame = timeout(self.timeout, connection.drive(self.incoming.frame())).await;
-            let frame =
-                frame.map_err(|_| ClientError::Timeout { server: server.to_string(), limit: self.timeout })?;
+            let frame = frame
+                .map_err(|_| ClientError::Timeout { server: server.to_string(), limit: self.timeout })?;
             let Some(frame) = frame else { break };
             // Trailers are skipped.
             if let Ok(data) = frame.map_err(|error| ClientError::broken(server, &error))?.into_data() {
@@ -54,7 +59,10 @@ impl Body {
         let mut all = BytesMut::new();
         while let Some(chunk) = self.chunk().await? {
             if all.len() + chunk.len() > max_bytes {
-                return Err(ClientError::TooLarge { server: self.pool.endpoint.to_string(), limit: max_bytes });
+                return Err(ClientError::TooLarge {
+                    server: self.pool.endpoint.to_string(),
+                    limit: max_bytes,
+                });
             }
             all.extend_from_slice(&chunk);
         }

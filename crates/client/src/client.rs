@@ -89,10 +89,14 @@ impl Client {
         .await
     }
 
-    async fn within_timeout<T>(&self, call: impl Future<Output = Result<T, ClientError>>) -> Result<T, ClientError> {
+    async fn within_timeout<T>(
+        &self,
+        call: impl Future<Output = Result<T, ClientError>>,
+    ) -> Result<T, ClientError> {
         // The box keeps the futures of all callers small.
         let outcome = timeout(self.timeout, Box::pin(call)).await;
-        outcome.map_err(|_| ClientError::Timeout { server: self.endpoint().to_string(), limit: self.timeout })?
+        outcome
+            .map_err(|_| ClientError::Timeout { server: self.endpoint().to_string(), limit: self.timeout })?
     }
 
     async fn send_with_retries(
@@ -146,7 +150,10 @@ impl Client {
 
 impl fmt::Debug for Client {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Client").field("endpoint", self.endpoint()).field("tenant", &self.tenant).finish_non_exhaustive()
+        f.debug_struct("Client")
+            .field("endpoint", self.endpoint())
+            .field("tenant", &self.tenant)
+            .finish_non_exhaustive()
     }
 }
 

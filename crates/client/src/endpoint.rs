@@ -57,7 +57,8 @@ impl FromStr for Endpoint {
         if text.contains('@') {
             return Err(SetupError::CredentialsInAddress);
         }
-        let invalid = |problem: &str| SetupError::Address { address: text.to_owned(), problem: problem.to_owned() };
+        let invalid =
+            |problem: &str| SetupError::Address { address: text.to_owned(), problem: problem.to_owned() };
         let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
         let scheme = Scheme::ALL.into_iter().find(|known| known.name().eq_ignore_ascii_case(scheme));
         let scheme = scheme.ok_or_else(|| invalid("the scheme must be http, https or https+insecure"))?;
@@ -103,7 +104,8 @@ mod tests {
             let Endpoint { scheme, host, port, prefix, .. } = text.parse().unwrap();
             assert_eq!((scheme, host.as_str(), port, prefix.as_str()), want);
         }
-        for text in ["ftp://host", "http://", "a b", ":1", "host:99999", "host:x", "https://me:hunter2@host"] {
+        for text in ["ftp://host", "http://", "a b", ":1", "host:99999", "host:x", "https://me:hunter2@host"]
+        {
             let refusal = text.parse::<Endpoint>().expect_err(text).to_string();
             assert!(!refusal.contains("hunter2"), "{refusal}");
         }

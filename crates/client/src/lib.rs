@@ -41,8 +41,8 @@ mod tls;
 mod transport;
 
 pub use api::{
-    Direction, Json, LabelSet, List, Point, PushFormat, Query, QueryResponse, QueryResult, Ring, Sample, Series,
-    Stream, TimeRange,
+    Direction, Json, LabelSet, List, Point, PushFormat, Query, QueryResponse, QueryResult, Ring, Sample,
+    Series, Stream, TimeRange,
 };
 pub use blocking::BlockingClient;
 pub use body::Body;

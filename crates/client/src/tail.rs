@@ -33,7 +33,10 @@ pub enum TailEvent {
     Frame(Value),
     /// The server is alive. The tail answers by itself.
     Ping,
-    Closed { code: u16, reason: String },
+    Closed {
+        code: u16,
+        reason: String,
+    },
     /// The connection has ended without a close frame, or after one.
     Disconnected,
 }
@@ -49,7 +52,10 @@ impl Client {
         let mut response = self.stream(request).await?;
         let status = response.status();
         if status != StatusCode::SWITCHING_PROTOCOLS {
-            return Err(ClientError::status(status, &response.into_body().collect(self.max_response_bytes).await?));
+            return Err(ClientError::status(
+                status,
+                &response.into_body().collect(self.max_response_bytes).await?,
+            ));
         }
         let server = self.endpoint().to_string();
         let upgrade = hyper::upgrade::on(&mut response);
@@ -57,7 +63,8 @@ impl Client {
         let upgraded = upgraded.map_err(|error| ClientError::broken(&server, &error))?;
         let limit = Some(self.max_response_bytes);
         let config = WebSocketConfig::default().max_message_size(limit).max_frame_size(limit);
-        let socket = WebSocketStream::from_raw_socket(TokioIo::new(upgraded), Role::Client, Some(config)).await;
+        let socket =
+            WebSocketStream::from_raw_socket(TokioIo::new(upgraded), Role::Client, Some(config)).await;
         Ok(Tail { socket, server })
     }
 }
@@ -89,7 +96,10 @@ impl Tail {
                 Ok(Message::Text(text)) => return Ok(TailEvent::Frame(serde_json::from_str(&text)?)),
                 Ok(Message::Ping(_)) => return Ok(TailEvent::Ping),
                 Ok(Message::Close(Some(frame))) => {
-                    return Ok(TailEvent::Closed { code: frame.code.into(), reason: frame.reason.to_string() });
+                    return Ok(TailEvent::Closed {
+                        code: frame.code.into(),
+                        reason: frame.reason.to_string(),
+                    });
                 }
                 Ok(Message::Close(None)) => {
                     return Ok(TailEvent::Closed { code: CloseCode::Status.into(), reason: String::new() });

@@ -30,7 +30,10 @@ impl<T: AsyncRead + AsyncWrite + Send> Socket for T {}
 pub(crate) struct Transport(Pin<Box<dyn Socket>>);
 
 impl Transport {
-    pub(crate) async fn connect(endpoint: &Endpoint, tls: Option<&Arc<ClientConfig>>) -> Result<Self, ClientError> {
+    pub(crate) async fn connect(
+        endpoint: &Endpoint,
+        tls: Option<&Arc<ClientConfig>>,
+    ) -> Result<Self, ClientError> {
         let not_connected = |cause| ClientError::Connect { server: endpoint.to_string(), cause };
         let stream = connect_tcp(endpoint).await.map_err(not_connected)?;
         let Some(tls) = tls else { return Ok(Self(Box::pin(stream))) };
@@ -46,20 +49,28 @@ impl Transport {
 }
 
 async fn connect_tcp(endpoint: &Endpoint) -> io::Result<TcpStream> {
-    let stream = timeout(CONNECT_TIMEOUT, TcpStream::connect((endpoint.host.as_str(), endpoint.port))).await??;
+    let stream =
+        timeout(CONNECT_TIMEOUT, TcpStream::connect((endpoint.host.as_str(), endpoint.port))).await??;
     stream.set_nodelay(true)?;
     Ok(stream)
 }
 
-async fn start_tls(stream: TcpStream, tls: &Arc<ClientConfig>, host: &str) -> io::Result<impl Socket + use<>> {
-    let name = ServerName::try_from(host.to_owned()).map_err(|error| io::Error::new(ErrorKind::InvalidData, error))?;
+async fn start_tls(
+    stream: TcpStream,
+    tls: &Arc<ClientConfig>,
+    host: &str,
+) -> io::Result<impl Socket + use<>> {
+    let name = ServerName::try_from(host.to_owned())
+        .map_err(|error| io::Error::new(ErrorKind::InvalidData, error))?;
     timeout(CONNECT_TIMEOUT, TlsConnector::from(Arc::clone(tls)).connect(name, stream)).await?
 }
 
 /// Replaces the error of a write to a closed connection by `success`.
 fn ignore_closed<T>(poll: Poll<io::Result<T>>, success: T) -> Poll<io::Result<T>> {
     match poll {
-        Poll::Ready(Err(error)) if matches!(error.kind(), ErrorKind::BrokenPipe | ErrorKind::ConnectionReset) => {
+        Poll::Ready(Err(error))
+            if matches!(error.kind(), ErrorKind::BrokenPipe | ErrorKind::ConnectionReset) =>
+        {
             Poll::Ready(Ok(success))
         }
         other => other,
@@ -67,7 +78,11 @@ fn ignore_closed<T>(poll: Poll<io::Result<T>>, success: T) -> Poll<io::Result<T>
 }
 
 impl AsyncRead for Transport {
-    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
         self.0.as_mut().poll_read(cx, buffer)
     }
 }

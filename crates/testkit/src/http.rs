@@ -1,9 +1,15 @@
-//! Minimal HTTP client for tests. It keeps connections open and returns responses unchanged.
+//! HTTP for tests: a blocking adapter of `larch-client` that returns responses unchanged, and plain sockets for requests
+//! that a correct client cannot send.
 
 use std::fmt;
-use std::io::{self, BufRead, BufReader, ErrorKind, Read, Write};
+use std::io::{self, BufRead, ErrorKind, Read};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
+
+use bytes::Bytes;
+use larch_client::{BlockingClient, ClientError, ClientOptions, Retries};
+
+pub use larch_client::{percent_encode, with_query};
 
 /// Default timeout, longer than any request takes on a slow machine.
 pub const DEADLINE: Duration = Duration::from_secs(60);
@@ -13,7 +19,7 @@ const MAX_BODY: u64 = 256 * 1024 * 1024;
 const MAX_HEAD: u64 = 1024 * 1024;
 
 /// HTTP response.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub struct HttpResponse {
     pub status: u16,
     /// Status line and headers.
@@ -42,22 +48,26 @@ impl HttpResponse {
             key.eq_ignore_ascii_case(name).then(|| value.trim())
         })
     }
+
+    fn set_body(&mut self, bytes: Vec<u8>) {
+        self.body = String::from_utf8_lossy(&bytes).into_owned();
+        self.bytes = bytes;
+    }
 }
 
 /// Client with one connection, which is opened on demand and kept alive if the server allows it.
 #[derive(Debug)]
 pub struct Client {
-    address: SocketAddr,
+    client: BlockingClient,
     timeout: Duration,
-    connection: Option<BufReader<TcpStream>>,
 }
 
 impl Client {
     pub fn new(address: SocketAddr) -> Self {
-        Self { address, timeout: DEADLINE, connection: None }
+        Self { client: client_without_retries(address), timeout: DEADLINE }
     }
 
-    /// Sets how long the server may be silent before a request fails.
+    /// Sets how long the server may be silent before a request fails with [`ErrorKind::TimedOut`].
     #[must_use]
     pub fn with_timeout(self, timeout: Duration) -> Self {
         Self { timeout, ..self }
@@ -80,25 +90,48 @@ impl Client {
         headers: &[(&str, &str)],
         body: &[u8],
     ) -> io::Result<HttpResponse> {
-        let mut head = format!("{method} {path} HTTP/1.1\r\nhost: {}\r\n", self.address);
-        for (name, value) in headers {
-            head.push_str(&format!("{name}: {value}\r\n"));
-        }
-        head.push_str(&format!("content-length: {}\r\n\r\n", body.len()));
-        let mut connection = match self.connection.take() {
-            Some(connection) => connection,
-            None => BufReader::new(open(self.address, self.timeout)?),
-        };
-        let sent = send(connection.get_mut(), head.as_bytes(), body);
-        // The server may respond before it has read the whole body. That response counts.
-        match (sent, read_response(&mut connection)) {
-            (Ok(()), Ok((response, is_kept))) => {
-                self.connection = is_kept.then_some(connection);
-                Ok(response)
+        let client = self.client.with_timeout(self.timeout);
+        let exchange = async {
+            let (parts, body) = client.stream(build_request(method, path, headers, body)).await?.into_parts();
+            let mut head = format!("{:?} {}\r\n", parts.version, parts.status);
+            for (name, value) in &parts.headers {
+                head.push_str(&format!("{name}: {}\r\n", String::from_utf8_lossy(value.as_bytes())));
             }
-            (Err(_), Ok((response, _))) => Ok(response),
-            (Ok(()), Err(error)) | (Err(error), Err(_)) => Err(error),
-        }
+            let mut response =
+                HttpResponse { status: parts.status.as_u16(), head, ..HttpResponse::default() };
+            response.set_body(body.collect(MAX_BODY as usize).await?.into());
+            Ok(response)
+        };
+        self.client.wait(exchange).map_err(to_io_error)
+    }
+}
+
+/// A client that hides no failure of the server.
+pub fn client_without_retries(address: SocketAddr) -> BlockingClient {
+    let options = ClientOptions { retries: Retries::NONE, timeout: DEADLINE, ..ClientOptions::default() };
+    BlockingClient::new(address.to_string().parse().expect("an address"), &options).expect("a client")
+}
+
+/// Panics if HTTP does not allow the request. An error could pass for a refusal by the server.
+pub fn build_request(
+    method: &str,
+    path: &str,
+    headers: &[(&str, &str)],
+    body: &[u8],
+) -> http::Request<Bytes> {
+    let mut request = http::Request::builder().method(method).uri(path);
+    for (name, value) in headers {
+        request = request.header(*name, *value);
+    }
+    request.body(Bytes::copy_from_slice(body)).expect("a valid request; send others over a plain socket")
+}
+
+/// Gives a timeout the kind [`ErrorKind::TimedOut`].
+pub fn to_io_error(error: ClientError) -> io::Error {
+    match &error {
+        ClientError::Timeout { .. } => io::Error::new(ErrorKind::TimedOut, error),
+        ClientError::Connect { cause, .. } => io::Error::new(cause.kind(), error),
+        _ => io::Error::other(error),
     }
 }
 
@@ -113,19 +146,13 @@ pub fn open(address: SocketAddr, timeout: Duration) -> io::Result<TcpStream> {
     Ok(stream)
 }
 
-fn send(stream: &mut TcpStream, head: &[u8], body: &[u8]) -> io::Result<()> {
-    stream.write_all(head)?;
-    stream.write_all(body)
-}
-
-/// Reads the next response. The boolean tells whether the connection can be used for another request.
-pub fn read_response(connection: &mut impl BufRead) -> io::Result<(HttpResponse, bool)> {
+/// Reads the next response from a plain connection.
+pub fn read_response(connection: &mut impl BufRead) -> io::Result<HttpResponse> {
     let mut head = read_head(connection)?;
     while status(&head)? == 100 {
         head = read_head(connection)?;
     }
-    let mut response = HttpResponse { status: status(&head)?, head, body: String::new(), bytes: Vec::new() };
-    let mut is_kept = !response.header("connection").is_some_and(|value| value.eq_ignore_ascii_case("close"));
+    let mut response = HttpResponse { status: status(&head)?, head, ..HttpResponse::default() };
     let bytes = if matches!(response.status, 101 | 204 | 304) {
         Vec::new()
     } else if response.header("transfer-encoding").is_some_and(|value| value.eq_ignore_ascii_case("chunked"))
@@ -134,14 +161,12 @@ pub fn read_response(connection: &mut impl BufRead) -> io::Result<(HttpResponse,
     } else if let Some(length) = response.header("content-length") {
         read_exactly(connection, length.parse().map_err(|_| malformed("invalid content-length"))?)?
     } else {
-        is_kept = false;
         let mut bytes = Vec::new();
         connection.take(MAX_BODY).read_to_end(&mut bytes)?;
         bytes
     };
-    response.body = String::from_utf8_lossy(&bytes).into_owned();
-    response.bytes = bytes;
-    Ok((response, is_kept))
+    response.set_body(bytes);
+    Ok(response)
 }
 
 fn read_head(connection: &mut impl BufRead) -> io::Result<String> {
@@ -206,52 +231,24 @@ fn malformed(what: &str) -> io::Error {
     io::Error::new(ErrorKind::InvalidData, what)
 }
 
-/// Percent-encodes a text for a query string.
-pub fn percent_encode(text: &str) -> String {
-    let mut encoded = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            encoded.push(char::from(byte));
-        } else {
-            encoded.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    encoded
-}
-
-/// Appends parameters to a path: `/p?query=%7Ba%3D%22b%22%7D`.
-pub fn with_query<'a>(path: &str, parameters: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
-    let mut target = path.to_owned();
-    for (name, value) in parameters {
-        target.push(if target.len() == path.len() { '?' } else { '&' });
-        target.push_str(&format!("{}={}", percent_encode(name), percent_encode(value)));
-    }
-    target
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[track_caller]
-    fn check(text: &str, status: u16, body: &str, is_kept: bool) {
-        let (response, kept) = read_response(&mut BufReader::new(text.as_bytes())).expect(text);
-        assert_eq!((response.status, response.body.as_str(), kept), (status, body, is_kept), "{text:?}");
+    fn check(text: &str, status: u16, body: &str) {
+        let response = read_response(&mut text.as_bytes()).expect(text);
+        assert_eq!((response.status, response.body.as_str()), (status, body), "{text:?}");
     }
 
     #[test]
     fn bodies_end_where_the_head_says() {
-        check("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhello", 200, "he", true);
-        check("HTTP/1.1 204 No Content\r\n\r\nnext", 204, "", true);
-        check(
-            "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 413 Large\r\nconnection: close\r\n\r\nx",
-            413,
-            "x",
-            false,
-        );
-        check("HTTP/1.1 200 OK\r\n\r\nto the end", 200, "to the end", false);
+        check("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhello", 200, "he");
+        check("HTTP/1.1 204 No Content\r\n\r\nnext", 204, "");
+        check("HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 413 Large\r\nconnection: close\r\n\r\nx", 413, "x");
+        check("HTTP/1.1 200 OK\r\n\r\nto the end", 200, "to the end");
         let chunked = "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n3\r\nabc\r\nA;x=y\r\n0123456789\r\n0\r\n\r\n";
-        check(chunked, 200, "abc0123456789", true);
+        check(chunked, 200, "abc0123456789");
     }
 
     #[test]
@@ -266,16 +263,7 @@ mod tests {
             "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n3\r\nabcd\r\n0\r\n\r\n",
             "SSH-2.0-OpenSSH 200\r\n\r\n",
         ] {
-            assert!(read_response(&mut BufReader::new(text.as_bytes())).is_err(), "{text:?}");
+            assert!(read_response(&mut text.as_bytes()).is_err(), "{text:?}");
         }
-    }
-
-    #[test]
-    fn parameters_are_encoded() {
-        assert_eq!(with_query("/p", []), "/p");
-        assert_eq!(
-            with_query("/p", [("query", "{a=\"b c\"}"), ("é", "&")]),
-            "/p?query=%7Ba%3D%22b%20c%22%7D&%C3%A9=%26"
-        );
     }
 }

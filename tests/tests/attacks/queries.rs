@@ -5,7 +5,7 @@ use std::net::TcpStream;
 
 use larch_testkit::http::{Client, DEADLINE, HttpResponse, open, with_query};
 use larch_testkit::process::ServerProcess;
-use larch_tests::{Socket, SocketEvent, now, push_json};
+use larch_tests::{Socket, TailEvent, now, push_json};
 use larch_types::Span;
 use serde_json::{Value, json};
 
@@ -151,10 +151,7 @@ fn slow_tails() {
         let mut quiet = tail("quiet", r#"{app="a"}"#);
         // The server sends a ping every second.
         let mut events = (0..=scale.max_latency().as_secs()).map(|_| quiet.receive());
-        assert!(
-            events.any(|event| matches!(event, SocketEvent::Frame(_))),
-            "another tenant's tail is silent"
-        );
+        assert!(events.any(|event| matches!(event, TailEvent::Frame(_))), "another tenant's tail is silent");
         drop(slow);
     });
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use larch_testkit::http::with_query;
-use larch_tests::{Socket, SocketEvent, now, push_protobuf};
+use larch_tests::{Socket, TailEvent, now, push_protobuf};
 use serde_json::json;
 
 use super::{House, SETTINGS};
@@ -53,11 +53,11 @@ fn ten_seconds_without_a_missing_line() {
         }
         loop {
             match socket.receive() {
-                SocketEvent::Ping => {
+                TailEvent::Ping => {
                     pings += 1;
                     break;
                 }
-                SocketEvent::Frame(frame) => {
+                TailEvent::Frame(frame) => {
                     assert!(frame.get("dropped_entries").is_none(), "{frame}");
                     let rows = frame["streams"].as_array().expect("streams");
                     let lines: Vec<&str> =

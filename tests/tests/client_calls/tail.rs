@@ -1,7 +1,7 @@
 //! Live tail: order of lines, reasons for closing, and errors.
 
 use larch_testkit::http::with_query;
-use larch_tests::{Socket, SocketEvent, now};
+use larch_tests::{Socket, TailEvent, now};
 use larch_types::Timestamp;
 use rustix::process::Signal;
 use serde_json::{Value, json};
@@ -24,17 +24,17 @@ fn lines(rows: &[Value]) -> Vec<&str> {
 }
 
 /// Returns the close frame and ignores pings.
-fn end_of(socket: &mut Socket) -> SocketEvent {
+fn end_of(socket: &mut Socket) -> TailEvent {
     loop {
         match socket.receive() {
-            SocketEvent::Ping => {}
+            TailEvent::Ping => {}
             said => return said,
         }
     }
 }
 
-fn closed(reason: &str) -> SocketEvent {
-    SocketEvent::Closed { code: 1011, reason: reason.to_owned() }
+fn closed(reason: &str) -> TailEvent {
+    TailEvent::Closed { code: 1011, reason: reason.to_owned() }
 }
 
 #[test]
@@ -100,13 +100,13 @@ fn close_frames_have_reasons() {
     let house = House::start(&settings, &[]);
     let mut first = open(&house, &[("query", APP)]);
     // The first ping shows that the tail is open.
-    assert_eq!(first.receive(), SocketEvent::Ping);
+    assert_eq!(first.receive(), TailEvent::Ping);
     let mut second = open(&house, &[("query", APP)]);
     let reason = "max concurrent tail requests limit exceeded, count > limit (2 > 1)";
     assert_eq!(end_of(&mut second), closed(reason));
     assert_eq!(end_of(&mut first), closed("reached tail max duration limit"));
     let mut third = open(&house, &[("query", APP), ("start", "1")]);
-    let SocketEvent::Closed { code: 1011, reason } = end_of(&mut third) else { panic!("not closed") };
+    let TailEvent::Closed { code: 1011, reason } = end_of(&mut third) else { panic!("not closed") };
     assert!(reason.starts_with("the query time range exceeds the limit (query length: "), "{reason}");
     house.stop();
 }
@@ -120,7 +120,7 @@ fn stopping_the_server_closes_tails() {
     assert_eq!(lines(&socket.rows(1)), ["a"]);
     house.larch.signal(Signal::TERM);
     let end = end_of(&mut socket);
-    let is_goodbye = matches!(&end, SocketEvent::Closed { code: 1001, .. } | SocketEvent::Gone);
+    let is_goodbye = matches!(&end, TailEvent::Closed { code: 1001, .. } | TailEvent::Disconnected);
     assert!(is_goodbye, "{end:?}");
     let (status, log) = house.larch.wait();
     assert!(status.success(), "{log:#?}");

@@ -158,7 +158,7 @@ fn misuse(larch: &ServerProcess, upgrade: &[u8], frames: &[u8]) -> Result<(), St
     let mut stream = open(larch.address(), PATIENCE).map_err(|error| error.to_string())?;
     stream.write_all(upgrade).map_err(|error| error.to_string())?;
     let mut connection = BufReader::new(stream);
-    let (answer, _) = read_response(&mut connection).map_err(|error| error.to_string())?;
+    let answer = read_response(&mut connection).map_err(|error| error.to_string())?;
     if answer.status != 101 {
         return Err(format!("a websocket in order was refused: {answer:?}"));
     }
@@ -183,7 +183,7 @@ fn exchange(trial: &mut Trial, what: &str, bytes: &[u8], verdict: Verdict) {
     let answer = open(trial.larch.address(), PATIENCE).and_then(|mut stream| {
         let sent = stream.write_all(bytes);
         let answer = read_response(&mut BufReader::new(stream));
-        sent.and_then(|()| answer.map(|(answer, _)| answer))
+        sent.and(answer)
     });
     if let Err(problem) = judge(&answer, verdict) {
         trial.report(&format!("{what}: {problem}"));

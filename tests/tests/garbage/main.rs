@@ -7,10 +7,11 @@ mod bodies;
 mod connections;
 mod reads;
 
-use std::io;
+use std::io::{self, BufReader, Write};
+use std::net::SocketAddr;
 use std::time::Duration;
 
-use larch_testkit::http::{Client, HttpResponse, with_query};
+use larch_testkit::http::{HttpResponse, open, read_response, with_query};
 use larch_testkit::process::{ServerProcess, binary, with_config};
 use larch_tests::{now, push_json};
 use serde_json::{Value, json};
@@ -100,8 +101,7 @@ impl Trial {
         if !headers.iter().any(|(name, _)| *name == "x-scope-orgid") {
             all.push(("x-scope-orgid", &tenant));
         }
-        let mut client = Client::new(self.larch.address()).with_timeout(PATIENCE);
-        let answer = client.send(method, path, &all, body);
+        let answer = send_unchecked(self.larch.address(), (method, path), &all, body);
         if let Err(problem) = judge(&answer, verdict) {
             self.report(&format!("{what}: {method} {} {headers:?}: {problem}", beginning(path)));
         }
@@ -126,6 +126,24 @@ impl Trial {
         let raised = self.raised.join("\n");
         assert!(peak < MOST_MEMORY, "{when} it has held {} MiB:\n{raised}", peak / 1024 / 1024);
     }
+}
+
+/// Writes a request to a plain socket, because the client refuses some of them, such as a path of a megabyte.
+fn send_unchecked(
+    address: SocketAddr,
+    (method, path): (&str, &str),
+    headers: &[(&str, &str)],
+    body: &[u8],
+) -> io::Result<HttpResponse> {
+    let mut head = format!("{method} {path} HTTP/1.1\r\nhost: {address}\r\n");
+    for (name, value) in headers {
+        head.push_str(&format!("{name}: {value}\r\n"));
+    }
+    head.push_str(&format!("content-length: {}\r\n\r\n", body.len()));
+    let mut stream = open(address, PATIENCE)?;
+    let sent = stream.write_all(head.as_bytes()).and_then(|()| stream.write_all(body));
+    // The server may respond before it has read the whole body. That response counts.
+    read_response(&mut BufReader::new(stream)).map_err(|error| sent.err().unwrap_or(error))
 }
 
 fn judge(answer: &io::Result<HttpResponse>, verdict: Verdict) -> Result<(), String> {

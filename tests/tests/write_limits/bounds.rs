@@ -47,7 +47,7 @@ fn one_push_at_a_time(larch: &ServerProcess, client: &mut Client) {
     let refused = client.post("/otlp/v1/logs", &HEADERS, b"{}").expect("an answer");
     assert_eq!((refused.status, refused.body), (503, json!({"message": busy}).to_string()));
     first.write_all(end.as_bytes()).expect("send the rest");
-    let (answer, _) = read_response(&mut BufReader::new(first)).expect("an answer");
+    let answer = read_response(&mut BufReader::new(first)).expect("an answer");
     assert_eq!(answer.status, 204, "{}", answer.body);
     wait_for_pushes(larch, 0);
     let taken = client.post(PUSH, &HEADERS, body.as_bytes()).expect("an answer");
@@ -69,7 +69,7 @@ fn larger_than_elsewhere(larch: &ServerProcess, client: &mut Client) {
     {
         let mut stream = open(larch.address(), DEADLINE).expect("connect");
         stream.write_all(head_of(path, MAX + 1).as_bytes()).expect("send a head");
-        let (answer, _) = read_response(&mut BufReader::new(stream)).expect("an answer");
+        let answer = read_response(&mut BufReader::new(stream)).expect("an answer");
         assert_eq!((answer.status, &answer.body), (413, &body), "{path}");
         assert_eq!(answer.header("connection"), Some("close"), "what follows is not read");
     }

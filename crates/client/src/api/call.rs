@@ -39,7 +39,12 @@ impl Client {
     }
 
     /// Only for requests that may arrive twice.
-    pub(super) async fn post(&self, target: &str, content_type: &str, body: Bytes) -> Result<(), ClientError> {
+    pub(super) async fn post(
+        &self,
+        target: &str,
+        content_type: &str,
+        body: Bytes,
+    ) -> Result<(), ClientError> {
         self.call(Request::post(target).header(CONTENT_TYPE, content_type).body(body)?).await.map(drop)
     }
 

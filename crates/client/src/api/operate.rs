@@ -57,7 +57,8 @@ impl Client {
     /// Declares an ingester lost. Without `accepts_loss`, the server refuses if rows may exist only there.
     pub async fn forget_ingester(&self, id: &str, accepts_loss: bool) -> Result<(), ClientError> {
         let target = with_query("/ring", [("forget", id), ("accept_loss", &accepts_loss.to_string())]);
-        let response = self.send(Request::post(target).header(CONTENT_TYPE, JSON).body(Bytes::new())?).await?;
+        let response =
+            self.send(Request::post(target).header(CONTENT_TYPE, JSON).body(Bytes::new())?).await?;
         let status = response.status();
         // The ring page confirms a change with a redirect to itself.
         if status.is_success() || status == StatusCode::FOUND {

@@ -45,12 +45,20 @@ pub enum Direction {
 type Parameter<'a> = (&'a str, Option<&'a str>);
 
 impl Client {
-    pub async fn query_range(&self, query: &Query, range: &TimeRange) -> Result<Json<QueryResponse>, ClientError> {
+    pub async fn query_range(
+        &self,
+        query: &Query,
+        range: &TimeRange,
+    ) -> Result<Json<QueryResponse>, ClientError> {
         self.get_json(query.request("query_range", &range.parameters())).await
     }
 
     /// Evaluates a query at one time, or now.
-    pub async fn query_instant(&self, query: &Query, time: Option<&str>) -> Result<Json<QueryResponse>, ClientError> {
+    pub async fn query_instant(
+        &self,
+        query: &Query,
+        time: Option<&str>,
+    ) -> Result<Json<QueryResponse>, ClientError> {
         self.get_json(query.request("query", &[("time", time)])).await
     }
 
@@ -58,18 +66,30 @@ impl Client {
         self.get_json(request("labels", &range.parameters(), &[])).await
     }
 
-    pub async fn label_values(&self, name: &str, range: &TimeRange) -> Result<Json<List<String>>, ClientError> {
+    pub async fn label_values(
+        &self,
+        name: &str,
+        range: &TimeRange,
+    ) -> Result<Json<List<String>>, ClientError> {
         let path = format!("label/{}/values", percent_encode(name));
         self.get_json(request(&path, &range.parameters(), &[])).await
     }
 
     /// Labels of the streams that match a selector.
-    pub async fn series(&self, selector: &str, range: &TimeRange) -> Result<Json<List<LabelSet>>, ClientError> {
+    pub async fn series(
+        &self,
+        selector: &str,
+        range: &TimeRange,
+    ) -> Result<Json<List<LabelSet>>, ClientError> {
         self.get_json(request("series", &range.parameters(), &[("match[]", Some(selector))])).await
     }
 
     /// Bytes of the streams that match a selector, as a vector.
-    pub async fn volume(&self, selector: &str, range: &TimeRange) -> Result<Json<QueryResponse>, ClientError> {
+    pub async fn volume(
+        &self,
+        selector: &str,
+        range: &TimeRange,
+    ) -> Result<Json<QueryResponse>, ClientError> {
         self.get_json(request("index/volume", &range.parameters(), &[("query", Some(selector))])).await
     }
 

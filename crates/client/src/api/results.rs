@@ -95,7 +95,9 @@ impl From<Envelope> for QueryResponse {
 }
 
 /// Reads `[["1790812800000000000", "a line"]]`.
-fn deserialize_lines<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<(Timestamp, String)>, D::Error> {
+fn deserialize_lines<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Vec<(Timestamp, String)>, D::Error> {
     let mut lines = Vec::new();
     for (nanos, line) in Vec::<(String, String)>::deserialize(deserializer)? {
         lines.push((Timestamp::from_nanos(nanos.parse().map_err(serde::de::Error::custom)?), line));

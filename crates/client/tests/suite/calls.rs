@@ -5,8 +5,8 @@ use std::net::TcpListener;
 use std::thread::{scope, spawn};
 
 use larch_client::{
-    Client, ClientError, ClientOptions, Credentials, Direction, LabelSet, Point, PushFormat, Query, QueryResult,
-    Sample, Series, Stream, TimeRange,
+    Client, ClientError, ClientOptions, Credentials, Direction, LabelSet, Point, PushFormat, Query,
+    QueryResult, Sample, Series, Stream, TimeRange,
 };
 use larch_types::{Secret, Timestamp};
 
@@ -67,7 +67,9 @@ fn calls_reach_their_routes_over_one_connection() {
     assert_eq!(lines, want);
     assert!(requests.iter().all(|(connection, _)| *connection == 0), "{requests:?}");
     assert!(requests[1].1.contains("cache-control: no-cache\r\n"));
-    assert!(requests[7].1.contains("content-type: application/x-protobuf\r\n") && requests[7].1.ends_with("rows"));
+    assert!(
+        requests[7].1.contains("content-type: application/x-protobuf\r\n") && requests[7].1.ends_with("rows")
+    );
     assert!(requests[10].1.contains("content-length: 0\r\n"));
 }
 
@@ -101,7 +103,10 @@ fn results_are_decoded() {
         let json = client.wait(client.query_instant(&Query::new("q"), None)).unwrap();
         assert_eq!(json.text(), body);
         let decoded = json.decode().unwrap();
-        assert_eq!((decoded.result, decoded.warnings, decoded.explain), (want, vec!["lost".to_owned()], 1.into()));
+        assert_eq!(
+            (decoded.result, decoded.warnings, decoded.explain),
+            (want, vec!["lost".to_owned()], 1.into())
+        );
     }
 }
 
@@ -124,21 +129,29 @@ fn only_typed_calls_judge_the_status() {
 fn credentials_are_sent_and_never_printed() {
     let secret = Secret::new("hunter2");
     for (credentials, header) in [
-        (Credentials::Basic { username: "me".to_owned(), password: secret.clone() }, "Basic bWU6aHVudGVyMg=="),
+        (
+            Credentials::Basic { username: "me".to_owned(), password: secret.clone() },
+            "Basic bWU6aHVudGVyMg==",
+        ),
         (Credentials::Bearer(secret), "Bearer hunter2"),
     ] {
         let server = ScriptedServer::start(&[&response(200, ""), &response(401, "")]);
-        let options = ClientOptions { tenant: Some("a".to_owned()), credentials: Some(credentials), ..options() };
+        let options =
+            ClientOptions { tenant: Some("a".to_owned()), credentials: Some(credentials), ..options() };
         let client = connect(server.address, &options);
         client.wait(client.metrics()).unwrap();
         let error = client.wait(client.with_tenant("b|c").metrics()).unwrap_err();
         for ((_, request), tenant) in server.requests().iter().zip(["a", "b|c"]) {
-            assert!(request.contains(&format!("x-scope-orgid: {tenant}\r\nauthorization: {header}\r\n")), "{request}");
+            assert!(
+                request.contains(&format!("x-scope-orgid: {tenant}\r\nauthorization: {header}\r\n")),
+                "{request}"
+            );
         }
         let printed = format!("{options:?} {client:?} {error:?}");
         assert!(!printed.contains("hunter2") && !printed.contains("bWU6"), "{printed}");
     }
-    let options = ClientOptions { credentials: Some(Credentials::Bearer(Secret::new("hunter2\n"))), ..options() };
+    let options =
+        ClientOptions { credentials: Some(Credentials::Bearer(Secret::new("hunter2\n"))), ..options() };
     let refusal = Client::new("host:1".parse().unwrap(), &options).unwrap_err();
     assert!(!format!("{refusal} {refusal:?}").contains("hunter2"));
 }

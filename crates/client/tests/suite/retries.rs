@@ -63,7 +63,8 @@ fn every_request_is_retried_if_the_connection_is_refused() {
 
 #[test]
 fn retry_after_lengthens_the_pause_but_not_the_timeout() {
-    let busy = |seconds: u64| format!("HTTP/1.1 429 Busy\r\nretry-after: {seconds}\r\ncontent-length: 0\r\n\r\n");
+    let busy =
+        |seconds: u64| format!("HTTP/1.1 429 Busy\r\nretry-after: {seconds}\r\ncontent-length: 0\r\n\r\n");
     let server = ScriptedServer::start(&[&busy(1), &busy(u64::MAX), &response(200, "")]);
     let client = connect(server.address, &with_retries(9, Duration::ZERO));
     let start = Instant::now();

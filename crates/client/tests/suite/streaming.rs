@@ -132,6 +132,7 @@ fn tails_that_fail() {
     let (vanishing, _) = serve_once(|stream| drop(accept(stream).unwrap()));
     assert_eq!(first_event(vanishing).unwrap(), TailEvent::Disconnected);
 
-    let (verbose, _) = serve_once(|stream| accept(stream).unwrap().send(Message::text("12345678901")).unwrap());
+    let (verbose, _) =
+        serve_once(|stream| accept(stream).unwrap().send(Message::text("12345678901")).unwrap());
     assert!(matches!(first_event(verbose), Err(ClientError::Broken { .. })));
 }

@@ -68,7 +68,12 @@ impl Authority {
 }
 
 /// The server accepts one connection, so a retry would change the error.
-fn call(server: ServerConfig, scheme: &str, tls: TlsOptions, retries: Retries) -> Result<String, ClientError> {
+fn call(
+    server: ServerConfig,
+    scheme: &str,
+    tls: TlsOptions,
+    retries: Retries,
+) -> Result<String, ClientError> {
     let (address, _) = serve_once(|stream| {
         let mut stream = StreamOwned::new(ServerConnection::new(Arc::new(server)).unwrap(), stream);
         if read_head(&mut stream).is_some() {
@@ -143,7 +148,8 @@ fn errors_name_the_file() {
     ] {
         let certificate = ClientCertificate { cert_file: cert_file.clone(), key_file: key_file.clone() };
         let tls = TlsOptions { ca_file: Some(ca_file.clone()), client_certificate: Some(certificate) };
-        let refusal = Client::new("https://host".parse().unwrap(), &ClientOptions { tls, ..options() }).unwrap_err();
+        let refusal =
+            Client::new("https://host".parse().unwrap(), &ClientOptions { tls, ..options() }).unwrap_err();
         assert!(refusal.to_string().contains(want), "{refusal}");
     }
 }

@@ -8,7 +8,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use larch_testkit::http::{Client, HttpResponse, with_query};
-use larch_tests::{Node, PUSH, Socket, SocketEvent, now};
+use larch_tests::{Node, PUSH, Socket, TailEvent, now};
 use larch_types::{Span, Timestamp};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -180,7 +180,7 @@ impl<'a> Clients<'a> {
         let (mut seen, mut owed_from, mut checked, mut ended) = (BTreeSet::new(), None, opened, None);
         while is_connected() {
             match socket.try_receive() {
-                Ok(SocketEvent::Frame(frame)) => {
+                Ok(TailEvent::Frame(frame)) => {
                     let lines = lines_of(&frame["streams"]);
                     self.report.count("lines in tails", lines.len());
                     seen.extend(lines);
@@ -190,9 +190,9 @@ impl<'a> Clients<'a> {
                         owed_from = Some(now());
                     }
                 }
-                Ok(SocketEvent::Ping) => {}
-                Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => {}
-                Ok(SocketEvent::Closed { .. } | SocketEvent::Gone) | Err(_) => break,
+                Ok(TailEvent::Ping) => {}
+                Err(error) if error.kind() == ErrorKind::TimedOut => {}
+                Ok(TailEvent::Closed { .. } | TailEvent::Disconnected) | Err(_) => break,
             }
             if now().since(checked) < CHECK_TAIL_EVERY {
                 continue;
@@ -239,7 +239,7 @@ impl<'a> Clients<'a> {
         let result = match request(&mut Client::new(self.machines.address(entry)).with_timeout(timeout)) {
             Ok(answer) if answer.status < 300 => Ok(answer),
             Ok(answer) => Err(format!("{} {}", answer.status, answer.body)),
-            Err(error) if error.kind() == ErrorKind::WouldBlock => Err("no response".to_owned()),
+            Err(error) if error.kind() == ErrorKind::TimedOut => Err("no response".to_owned()),
             Err(error) => Err(error.to_string()),
         };
         self.report.request(kind, entry, begun, result.as_ref().err().map(String::as_str));
