@@ -1,83 +1,53 @@
-//! gRPC calls in plain text, as collectors and strangers make them.
+//! gRPC calls without TLS, as collectors and strangers make them. The caller encodes the messages.
 
 use std::net::SocketAddr;
 
-use bytes::{Buf, BufMut, Bytes};
+use bytes::Bytes;
+use http_body_util::{BodyExt, Full, StreamBody};
+use hyper::body::Frame;
 use larch_testkit::http::DEADLINE;
-use tonic::client::Grpc;
-use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
+use tonic::body::Body;
 use tonic::codegen::tokio_stream::pending;
 use tonic::transport::Channel;
-use tonic::{Request, Response, Status};
+use tonic::{Code, Status};
+use tower::ServiceExt;
 
-/// Sends one encoded message on a new connection, and returns the first one of the answer.
+/// Each message follows a byte that says whether it is compressed, and its length in four bytes.
+const PREFIX_BYTES: usize = 5;
+
+/// Sends one message on a new connection, and returns the message of the response.
 pub fn call_grpc(
     address: SocketAddr,
     method: &str,
     tenant: Option<&str>,
     message: &[u8],
 ) -> Result<Bytes, Status> {
-    let mut request = Request::new(Bytes::copy_from_slice(message));
-    request.set_timeout(DEADLINE);
-    if let Some(tenant) = tenant {
-        request.metadata_mut().insert("x-scope-orgid", tenant.parse().expect("a tenant"));
-    }
+    let framed = [&[0], &(message.len() as u32).to_be_bytes()[..], message].concat();
+    let call = call(address, method, tenant, Body::new(Full::new(Bytes::from(framed))));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
-    runtime.block_on(async {
-        let answer =
-            connect(address).await?.server_streaming(request, method.parse().expect(method), Raw).await?;
-        Ok(answer.into_inner().message().await?.unwrap_or_default())
-    })
+    runtime.block_on(async { tokio::time::timeout(DEADLINE, call).await }).expect("a response in time")
 }
 
 /// Starts a call on a new connection and never sends its message. Resolves when the server ends it.
-pub async fn stall_grpc(address: SocketAddr, method: &str, tenant: &str) -> Result<Response<Bytes>, Status> {
-    let mut request = Request::new(pending());
-    request.metadata_mut().insert("x-scope-orgid", tenant.parse().expect("a tenant"));
-    connect(address).await?.client_streaming(request, method.parse().expect(method), Raw).await
+pub async fn stall_grpc(address: SocketAddr, method: &str, tenant: &str) -> Result<Bytes, Status> {
+    let silence = StreamBody::new(pending::<Result<Frame<Bytes>, Status>>());
+    call(address, method, Some(tenant), Body::new(silence)).await
 }
 
-async fn connect(address: SocketAddr) -> Result<Grpc<Channel>, Status> {
+async fn call(address: SocketAddr, method: &str, tenant: Option<&str>, body: Body) -> Result<Bytes, Status> {
+    let mut request =
+        http::Request::post(method).header("content-type", "application/grpc").header("te", "trailers");
+    if let Some(tenant) = tenant {
+        request = request.header("x-scope-orgid", tenant);
+    }
     let channel = Channel::from_shared(format!("http://{address}")).expect("an address").connect_lazy();
-    let mut client = Grpc::new(channel);
-    client.ready().await.map_err(|error| Status::from_error(error.into()))?;
-    Ok(client)
-}
-
-/// Codec for encoded messages.
-#[derive(Clone, Copy)]
-struct Raw;
-
-impl Codec for Raw {
-    type Encode = Bytes;
-    type Decode = Bytes;
-    type Encoder = Self;
-    type Decoder = Self;
-
-    fn encoder(&mut self) -> Self {
-        Self
-    }
-
-    fn decoder(&mut self) -> Self {
-        Self
-    }
-}
-
-impl Encoder for Raw {
-    type Item = Bytes;
-    type Error = Status;
-
-    fn encode(&mut self, item: Bytes, into: &mut EncodeBuf<'_>) -> Result<(), Status> {
-        into.put(item);
-        Ok(())
-    }
-}
-
-impl Decoder for Raw {
-    type Item = Bytes;
-    type Error = Status;
-
-    fn decode(&mut self, from: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
-        Ok(Some(from.copy_to_bytes(from.remaining())))
+    let response = channel.oneshot(request.body(body).expect(method)).await;
+    let (head, body) = response.map_err(|error| Status::from_error(error.into()))?.into_parts();
+    let body = body.collect().await?;
+    // A response without a message has its status in the headers.
+    match Status::from_header_map(body.trailers().unwrap_or(&head.headers)) {
+        Some(status) if status.code() == Code::Ok => Ok(body.to_bytes().slice(PREFIX_BYTES..)),
+        Some(status) => Err(status),
+        None => Err(Status::unknown(format!("HTTP status {} without a gRPC status", head.status))),
     }
 }
