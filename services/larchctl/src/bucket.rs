@@ -1,6 +1,6 @@
 //! `bucket`: runs the program `larch-bucket`.
 //!
-//! It is a separate program because `larch` links this crate, and the AWS SDK would slow down every build of the server.
+//! It is a separate program because the AWS SDK would slow down every build of `larchctl`.
 
 use std::os::unix::process::CommandExt;
 use std::process::Command;

@@ -2,10 +2,13 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use serde_json::{Value, json};
+use larch_client::{
+    BlockingClient, Client, ClientOptions, Direction, PushFormat, Query, QueryResult, TimeRange,
+};
+use serde_json::json;
 
 use crate::Failure;
-use crate::http::{Server, get, post_json};
+use crate::connect::{connect, take_options};
 
 const STREAM: &str = r#"{job="larchctl-check"}"#;
 
@@ -13,11 +16,9 @@ const STREAM: &str = r#"{job="larchctl-check"}"#;
 const OLD_DAYS: u128 = 30;
 const DAY_NANOS: u128 = 24 * 3600 * 1_000_000_000;
 
-/// Sends a GET request with a path and parameters, and returns the JSON of its response.
-type Ask<'a> = &'a dyn Fn(&str, &[(&str, &str)]) -> Result<Value, Failure>;
-
 pub(crate) fn run(arguments: &[&str]) -> Result<String, Failure> {
-    let (address, tenant, rest) = match arguments {
+    let (options, arguments) = take_options(arguments)?;
+    let (address, tenant, rest) = match arguments.as_slice() {
         [address, "--tenant", tenant, rest @ ..] | ["--tenant", tenant, address, rest @ ..] => {
             (address, Some(*tenant), rest)
         }
@@ -32,31 +33,29 @@ pub(crate) fn run(arguments: &[&str]) -> Result<String, Failure> {
         _ => return Err(Failure::Usage),
     };
     let time = now()?;
-    let mut report = vec![push_and_find(&Server { address, tenant }, time)?];
+    let connect_as = |tenant: Option<&str>| {
+        connect(address, &ClientOptions { tenant: tenant.map(str::to_owned), ..options.clone() })
+    };
+    let mut report = vec![push_and_find(&connect_as(tenant)?, time)?];
     for tenant in old_tenants {
-        let server = Server { address, tenant };
+        let client = connect_as(tenant)?;
         let whose = tenant.map(|tenant| format!(" of {tenant}")).unwrap_or_default();
-        let days = count_old_days(&|path, parameters| get_json(&server, path, parameters), time);
-        let days = days.map_err(|failure| match failure {
-            Failure::Command(text) => Failure::Command(format!("read old lines{whose}: {text}")),
-            other => other,
-        })?;
+        let days = client.wait(count_old_days(&client, time));
+        let days = days.map_err(|failure| Failure::Command(format!("read old lines{whose}: {failure}")))?;
         report.push(format!("it returned old lines{whose} from {days} of the last {OLD_DAYS} days"));
     }
     Ok(report.join("\n"))
 }
 
-fn push_and_find(server: &Server<'_>, time: u128) -> Result<String, Failure> {
+fn push_and_find(client: &BlockingClient, time: u128) -> Result<String, Failure> {
     let line = format!("pushed by larchctl at {time}");
     let push =
         json!({"streams": [{"stream": {"job": "larchctl-check"}, "values": [[time.to_string(), line]]}]});
-    post_json(server, "/loki/api/v1/push", push.to_string())?;
+    client.wait(client.push(PushFormat::Json, push.to_string()))?;
 
-    let (start, end) = (time.to_string(), (time + 1).to_string());
-    let parameters = [("query", STREAM), ("start", start.as_str()), ("end", end.as_str())];
-    let response = get_json(server, "/loki/api/v1/query_range", &parameters)?;
-    let address = server.address;
-    if response["data"]["result"][0]["values"][0][1] == line.as_str() {
+    let response = client.wait(client.query_range(&Query::new(STREAM), &TimeRange::new(time, time + 1)))?;
+    let address = client.endpoint();
+    if first_line(&response.decode()?.result) == Some(&line) {
         Ok(format!("{address} accepted a line and returned it"))
     } else {
         Err(Failure::Command(format!("{address} accepted a line but did not return it")))
@@ -64,32 +63,31 @@ fn push_and_find(server: &Server<'_>, time: u128) -> Result<String, Failure> {
 }
 
 /// Reads the oldest line of one label value for each day before `time`. Returns the number of days with a line.
-fn count_old_days(ask: Ask<'_>, time: u128) -> Result<u32, Failure> {
+async fn count_old_days(client: &Client, time: u128) -> Result<u32, Failure> {
     let mut days = 0;
     for day in 0..OLD_DAYS {
         let end = time.saturating_sub(day * DAY_NANOS);
-        let (start, end) = (end.saturating_sub(DAY_NANOS).to_string(), end.to_string());
-        let range = [("start", start.as_str()), ("end", end.as_str())];
-        let labels = ask("/loki/api/v1/labels", &range)?;
-        let mut names = labels["data"].as_array().into_iter().flatten().filter_map(Value::as_str);
-        let Some(name) = names.find(|name| !name.starts_with("__")) else { continue };
-        let values = ask(&format!("/loki/api/v1/label/{name}/values"), &range)?;
-        let Some(value) = values["data"].get(0) else { continue };
-        let query = format!("{{{name}={value}}}");
-        let oldest = [range[0], range[1], ("query", &query), ("direction", "forward"), ("limit", "1")];
-        let lines = ask("/loki/api/v1/query_range", &oldest)?;
+        let range = TimeRange::new(end.saturating_sub(DAY_NANOS), end);
+        let names = client.labels(&range).await?.decode()?.items;
+        let Some(name) = names.iter().find(|name| !name.starts_with("__")) else { continue };
+        let values = client.label_values(name, &range).await?.decode()?.items;
+        let Some(value) = values.first() else { continue };
+        let selector = format!("{{{name}={}}}", json!(value));
+        let oldest = Query { direction: Some(Direction::Forward), limit: Some(1), ..Query::new(selector) };
+        let response = client.query_range(&oldest, &range).await?.decode()?;
         // The server reports lost data in warnings.
-        if let Some(warning) = lines["warnings"][0].as_str() {
+        if let Some(warning) = response.warnings.first() {
             return Err(Failure::Command(format!("the server warns: {warning}")));
         }
-        days += u32::from(lines["data"]["result"].get(0).is_some());
+        days += u32::from(first_line(&response.result).is_some());
     }
     Ok(days)
 }
 
-fn get_json(server: &Server<'_>, path: &str, parameters: &[(&str, &str)]) -> Result<Value, Failure> {
-    serde_json::from_str(&get(server, path, parameters)?)
-        .map_err(|error| Failure::Command(format!("the server did not return JSON: {error}")))
+fn first_line(result: &QueryResult) -> Option<&str> {
+    let QueryResult::Streams(streams) = result else { return None };
+    let (_, line) = streams.first()?.lines.first()?;
+    Some(line)
 }
 
 /// Nanoseconds since 1970.
@@ -101,31 +99,51 @@ fn now() -> Result<u128, Failure> {
 
 #[cfg(test)]
 mod tests {
+    use std::io::{BufRead, BufReader, Write};
+    use std::net::TcpListener;
+
+    use larch_client::{Retries, percent_encode};
+    use serde_json::Value;
+
     use super::*;
 
-    /// Only one day has a stream, and its query gets this answer.
-    fn check(lines: &Result<Value, String>) -> Result<u32, String> {
-        let start = (71 * DAY_NANOS).to_string();
-        let ask = |path: &str, parameters: &[(&str, &str)]| match path {
-            _ if !parameters.contains(&("start", &start)) => Ok(json!({"status": "success"})),
-            "/loki/api/v1/labels" => Ok(json!({"data": ["__stream_shard__", "app"]})),
-            "/loki/api/v1/label/app/values" => Ok(json!({"data": ["a\"b"]})),
-            _ => {
-                assert!(parameters.contains(&("query", r#"{app="a\"b"}"#)), "{parameters:?}");
-                lines.clone().map_err(Failure::Command)
+    /// Only one day has a stream, and its query gets this response.
+    #[expect(clippy::disallowed_methods, reason = "the server's thread ends with the test")]
+    fn check(status: u16, lines: Value) -> Result<u32, String> {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let options = ClientOptions { retries: Retries::NONE, ..ClientOptions::default() };
+        let client = connect(&listener.local_addr().unwrap().to_string(), &options).unwrap();
+        std::thread::spawn(move || {
+            for mut stream in listener.incoming().flatten() {
+                let head = BufReader::new(&stream).lines().map_while(Result::ok);
+                let head: String = head.take_while(|line| !line.is_empty()).collect();
+                let (status, body) = respond(&head).map_or((status, lines.clone()), |body| (200, body));
+                write!(stream, "HTTP/1.1 {status} Status\r\nconnection: close\r\n\r\n{body}").unwrap();
             }
-        };
-        count_old_days(&ask, 100 * DAY_NANOS).map_err(|failure| match failure {
-            Failure::Command(text) => text,
-            _ => String::new(),
-        })
+        });
+        client.wait(count_old_days(&client, 100 * DAY_NANOS)).map_err(|failure| failure.to_string())
+    }
+
+    /// `None` for the query.
+    fn respond(head: &str) -> Option<Value> {
+        if !head.contains(&format!("start={}&", 71 * DAY_NANOS)) {
+            Some(json!({"status": "success"}))
+        } else if head.contains("/labels?") {
+            Some(json!({"data": ["__stream_shard__", "app"]}))
+        } else if head.contains("/label/app/values?") {
+            Some(json!({"data": ["a\"b"]}))
+        } else {
+            assert!(head.contains(&percent_encode(r#"{app="a\"b"}"#)), "{head}");
+            None
+        }
     }
 
     #[test]
     fn old_lines_must_be_readable() {
-        assert_eq!(check(&Ok(json!({"data": {"result": [{}]}}))), Ok(1));
-        assert_eq!(check(&Ok(json!({"data": {"result": []}}))), Ok(0));
-        assert_eq!(check(&Err("503".to_owned())), Err("503".to_owned()));
-        assert_eq!(check(&Ok(json!({"warnings": ["lost"]}))), Err("the server warns: lost".to_owned()));
+        let lines = |result: Value, warnings: &[&str]| json!({"data": {"resultType": "streams", "result": result}, "warnings": warnings});
+        assert_eq!(check(200, lines(json!([{"stream": {}, "values": [["1", "old"]]}]), &[])), Ok(1));
+        assert_eq!(check(200, lines(json!([]), &[])), Ok(0));
+        assert!(check(503, Value::Null).unwrap_err().starts_with("the server returned 503"));
+        assert_eq!(check(200, lines(json!([]), &["lost"])), Err("the server warns: lost".to_owned()));
     }
 }

@@ -2,10 +2,10 @@
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool prints")]
 
-mod backup;
+mod archive;
 mod bucket;
 mod check;
-mod http;
+mod connect;
 mod pins;
 mod query;
 mod repair;
@@ -20,6 +20,7 @@ mod zone;
 
 use std::process::ExitCode;
 
+use larch_client::{ClientError, SetupError};
 use larch_store::CopyDirection;
 use store::Command;
 
@@ -48,18 +49,26 @@ usage: larchctl query|explain ADDRESS QUERY [--from TIME] [--to TIME] [--limit N
        larchctl prepare-scale STATEFULSET REPLICAS ADDRESS... [--allow-down]
 
 ADDRESS is host:port or http://host:port/prefix of a server. https:// trusts the authorities of the system or of SSL_CERT_FILE,
-and https+insecure:// accepts any certificate. Commands with an ADDRESS also accept --tenant ID and --json.
+and https+insecure:// accepts any certificate. Commands with an ADDRESS also accept --tenant ID and --json, and these flags and
+variables of logcli:
+  --ca-cert FILE            LOKI_CA_CERT_PATH         trusts only this authority
+  --cert FILE, --key FILE   LOKI_CLIENT_CERT_PATH, LOKI_CLIENT_KEY_PATH
+  --username NAME           LOKI_USERNAME             with LOKI_PASSWORD
+  --bearer-token-file FILE  LOKI_BEARER_TOKEN_FILE    or LOKI_BEARER_TOKEN
+  --retries N               LOKI_CLIENT_RETRIES       0 by default
+
 `check` pushes a line to the server and finds it again. With --old, it also reads a line of each of the last 30 days.
 `ring status` lists the ingesters and exits with 1 unless all are active. With --wait, it succeeds as soon as another zone may be stopped.
 `prepare-scale` tells the ingesters that a StatefulSet with REPLICAS pods lacks to leave the ring at their next stop. It exits
 with 1 if no ADDRESS answers, except with --allow-down.
 `ring watch` prints each change of the ingesters. `ring forget` declares one lost. `verify` reads all stored data and exits with 1 if something is
-damaged. `catalog rebuild` restores segments that are missing from the catalog. TARGET is a directory, or the configuration
-file of another store. Commands without an ADDRESS read the same configuration file, flags and environment as a server.
-`repair` rebuilds damaged objects from the inputs of their merge, the bucket's versions or a backup, and gives up lines only with
+damaged. `catalog rebuild` restores segments that are missing from the catalog. TARGET is the archive that `backup` writes: a
+directory, or the configuration file of another store. Commands without an ADDRESS read the same configuration file, flags and
+environment as a server.
+`repair` rebuilds damaged objects from the inputs of their merge, the bucket's versions or an archive, and gives up lines only with
 --accept-loss. A pin keeps the compactor from deleting objects while `backup`, `repair` or `catalog rebuild` runs.";
 
-/// The whole of `main`. A link to `larch` runs it too.
+/// The `main` function of the `larchctl` binary.
 pub fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
@@ -82,8 +91,8 @@ pub fn main() -> ExitCode {
         ["pins", "list", rest @ ..] => store::run(Command::ListPins, rest),
         ["pins", "remove", rest @ ..] => store::run(Command::RemovePins, rest),
         ["retention", "plan", rest @ ..] => store::run(Command::Retention, rest),
-        ["backup", rest @ ..] => backup::run(CopyDirection::Backup, rest),
-        ["restore", rest @ ..] => backup::run(CopyDirection::Restore, rest),
+        ["backup", rest @ ..] => archive::run(CopyDirection::Backup, rest),
+        ["restore", rest @ ..] => archive::run(CopyDirection::Restore, rest),
         ["bucket", rest @ ..] => Err(bucket::exec(rest)),
         ["zone", node, template, file] => zone::run(node, template, file),
         ["prepare-scale", set, replicas, rest @ ..] => scale::run(set, replicas, rest),
@@ -111,11 +120,27 @@ pub fn main() -> ExitCode {
 }
 
 /// Reason for a nonzero exit code.
+#[derive(Debug, thiserror::Error)]
 enum Failure {
     /// Invalid command line; prints the usage.
+    #[error("{USAGE}")]
     Usage,
     /// The command failed.
+    #[error("{0}")]
     Command(String),
     /// The command ran and found problems in the data; this is its report.
+    #[error("{0}")]
     Problems(String),
+}
+
+impl From<ClientError> for Failure {
+    fn from(error: ClientError) -> Self {
+        Self::Command(error.to_string())
+    }
+}
+
+impl From<SetupError> for Failure {
+    fn from(error: SetupError) -> Self {
+        Self::Command(error.to_string())
+    }
 }

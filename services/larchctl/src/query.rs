@@ -2,10 +2,12 @@
 
 use std::fmt::Write;
 
-use serde_json::Value;
+use larch_client::{Direction, Json, LabelSet, Point, Query, QueryResponse, QueryResult, TimeRange};
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
 
 use crate::Failure;
-use crate::http::{Server, get};
+use crate::connect::{connect, take_options};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Command {
@@ -16,96 +18,72 @@ pub(crate) enum Command {
     Explain,
 }
 
-/// An option with a value, which becomes a URL parameter. The server validates the value.
-struct ParameterOption {
-    flag: &'static str,
-    parameter: &'static str,
-    commands: &'static [Command],
-}
-
-const OPTIONS: [ParameterOption; 6] = [
-    ParameterOption {
-        flag: "--from",
-        parameter: "start",
-        commands: &[Command::Query, Command::Labels, Command::Series, Command::Explain],
-    },
-    ParameterOption {
-        flag: "--to",
-        parameter: "end",
-        commands: &[Command::Query, Command::Labels, Command::Series, Command::Explain],
-    },
-    ParameterOption { flag: "--time", parameter: "time", commands: &[Command::Instant] },
-    ParameterOption {
-        flag: "--limit",
-        parameter: "limit",
-        commands: &[Command::Query, Command::Instant, Command::Explain],
-    },
-    ParameterOption { flag: "--step", parameter: "step", commands: &[Command::Query, Command::Explain] },
-    ParameterOption {
-        flag: "--direction",
-        parameter: "direction",
-        commands: &[Command::Query, Command::Explain],
-    },
-];
-
-/// Parsed arguments.
+/// Parsed arguments. The server validates times and steps.
 #[derive(Debug, Default)]
 struct Arguments<'a> {
     is_json: bool,
-    tenant: Option<&'a str>,
-    parameters: Vec<(&'a str, &'a str)>,
+    tenant: Option<String>,
+    /// Only the options. The text is among the words.
+    query: Query,
+    range: TimeRange,
+    time: Option<String>,
     /// Address of the server, followed by the query, selector or label name.
     words: Vec<&'a str>,
 }
 
 pub(crate) fn run(command: Command, arguments: &[&str]) -> Result<String, Failure> {
-    let mut parsed = parse(command, arguments)?;
-    let (address, words) = parsed.words.split_first().ok_or(Failure::Usage)?;
-    let path = match (command, words) {
-        (Command::Query | Command::Explain, [query]) => {
-            parsed.parameters.push(("query", query));
-            "/loki/api/v1/query_range".to_owned()
+    let (mut options, arguments) = take_options(arguments)?;
+    let Arguments { is_json, tenant, query, range, time, words } = parse(command, &arguments)?;
+    let (address, words) = words.split_first().ok_or(Failure::Usage)?;
+    options.tenant = tenant;
+    let client = connect(address, &options)?;
+    let with_text =
+        |text: &str| Query { text: text.to_owned(), explains: command == Command::Explain, ..query };
+    match (command, words) {
+        (Command::Query, [text]) => {
+            show(&client.wait(client.query_range(&with_text(text), &range))?, is_json, format_response)
         }
-        (Command::Instant, [query]) => {
-            parsed.parameters.push(("query", query));
-            "/loki/api/v1/query".to_owned()
+        (Command::Instant, [text]) => show(
+            &client.wait(client.query_instant(&with_text(text), time.as_deref()))?,
+            is_json,
+            format_response,
+        ),
+        (Command::Explain, [text]) => {
+            let explain = client.wait(client.query_range(&with_text(text), &range))?.decode()?.explain;
+            Ok(if is_json { explain.to_string() } else { format_explain(&explain) })
         }
         (Command::Series, [selector]) => {
-            parsed.parameters.push(("match[]", selector));
-            "/loki/api/v1/series".to_owned()
+            show(&client.wait(client.series(selector, &range))?, is_json, |list| format_series(&list.items))
         }
-        (Command::Labels, []) => "/loki/api/v1/labels".to_owned(),
-        (Command::Labels, [name]) => format!("/loki/api/v1/label/{name}/values"),
-        _ => return Err(Failure::Usage),
-    };
-    if command == Command::Explain {
-        parsed.parameters.push(("explain", "true"));
+        (Command::Labels, []) => {
+            show(&client.wait(client.labels(&range))?, is_json, |list| list.items.join("\n"))
+        }
+        (Command::Labels, [name]) => {
+            show(&client.wait(client.label_values(name, &range))?, is_json, |list| list.items.join("\n"))
+        }
+        _ => Err(Failure::Usage),
     }
-    let response = get(&Server { address, tenant: parsed.tenant }, &path, &parsed.parameters)?;
-    if parsed.is_json && command != Command::Explain {
-        return Ok(response.trim_end().to_owned());
-    }
-    let response: Value = serde_json::from_str(&response)
-        .map_err(|error| Failure::Command(format!("the server did not return JSON: {error}")))?;
-    Ok(match command {
-        Command::Explain if parsed.is_json => response["data"]["explain"].to_string(),
-        Command::Explain => format_explain(&response["data"]["explain"]),
-        Command::Labels | Command::Series => format_list(&response["data"]),
-        Command::Query | Command::Instant => format_result(&response["data"]),
-    })
 }
 
 fn parse<'a>(command: Command, arguments: &[&'a str]) -> Result<Arguments<'a>, Failure> {
+    use Command::{Explain, Instant, Labels, Query, Series};
     let mut parsed = Arguments::default();
     let mut rest = arguments.iter();
     while let Some(argument) = rest.next() {
-        let option = OPTIONS.iter().find(|option| option.flag == *argument);
-        match (*argument, option) {
+        let mut value = || rest.next().map(|value| (*value).to_owned()).ok_or(Failure::Usage);
+        match (*argument, command) {
             ("--json", _) => parsed.is_json = true,
-            ("--tenant", _) => parsed.tenant = Some(rest.next().ok_or(Failure::Usage)?),
-            (_, Some(option)) if option.commands.contains(&command) => {
-                parsed.parameters.push((option.parameter, rest.next().ok_or(Failure::Usage)?));
+            ("--tenant", _) => parsed.tenant = Some(value()?),
+            ("--from", Query | Explain | Labels | Series) => parsed.range.start = Some(value()?),
+            ("--to", Query | Explain | Labels | Series) => parsed.range.end = Some(value()?),
+            ("--time", Instant) => parsed.time = Some(value()?),
+            ("--limit", Query | Explain | Instant) => {
+                let limit =
+                    value()?.parse().map_err(|error| Failure::Command(format!("--limit: {error}")))?;
+                parsed.query.limit = Some(limit);
             }
+            ("--step", Query | Explain) => parsed.query.step = Some(value()?),
+            ("--direction", Query | Explain) => parsed.query.direction = Some(parse_direction(&value()?)?),
             (word, _) if word.starts_with("--") => return Err(Failure::Usage),
             (word, _) => parsed.words.push(word),
         }
@@ -113,44 +91,68 @@ fn parse<'a>(command: Command, arguments: &[&'a str]) -> Result<Arguments<'a>, F
     Ok(parsed)
 }
 
-/// Prints one item per line.
-fn format_list(data: &Value) -> String {
-    let lines: Vec<String> = items(data).map(to_text).collect();
+fn parse_direction(text: &str) -> Result<Direction, Failure> {
+    match text.to_ascii_lowercase().as_str() {
+        "forward" => Ok(Direction::Forward),
+        "backward" => Ok(Direction::Backward),
+        _ => Err(Failure::Command(format!("--direction: {text} is neither forward nor backward"))),
+    }
+}
+
+/// The server's JSON, or its content as text.
+fn show<T: DeserializeOwned>(
+    json: &Json<T>,
+    is_json: bool,
+    format: fn(&T) -> String,
+) -> Result<String, Failure> {
+    Ok(if is_json { json.text().trim_end().to_owned() } else { format(&json.decode()?) })
+}
+
+/// Prints one JSON object per line.
+fn format_series(streams: &[LabelSet]) -> String {
+    let lines: Vec<String> = streams.iter().map(|labels| json!(labels).to_string()).collect();
     lines.join("\n")
 }
 
 /// Prints log lines as `time {labels} line`, sorted by time, and metrics as series followed by their points.
-fn format_result(data: &Value) -> String {
-    let result = &data["result"];
+fn format_response(response: &QueryResponse) -> String {
     let mut lines: Vec<String> = Vec::new();
-    match data["resultType"].as_str().unwrap_or_default() {
-        "streams" => {
-            let mut rows: Vec<(i128, String)> = Vec::new();
-            for stream in items(result) {
-                for row in items(&stream["values"]) {
-                    let time = to_text(&row[0]);
-                    let text = format!("{time} {} {}", labels(&stream["stream"]), to_text(&row[1]));
-                    rows.push((time.parse().unwrap_or_default(), text));
+    match &response.result {
+        QueryResult::Streams(streams) => {
+            let mut rows = Vec::new();
+            for stream in streams {
+                let labels = format_labels(&stream.labels);
+                for (time, line) in &stream.lines {
+                    rows.push((time, format!("{} {labels} {line}", time.nanos())));
                 }
             }
             // A stable sort keeps the server's order for equal times.
             rows.sort_by_key(|(time, _)| *time);
             lines.extend(rows.into_iter().map(|(_, text)| text));
         }
-        "matrix" => {
-            for series in items(result) {
-                lines.push(labels(&series["metric"]));
-                lines.extend(items(&series["values"]).map(point));
+        QueryResult::Matrix(matrix) => {
+            for series in matrix {
+                lines.push(format_labels(&series.labels));
+                lines.extend(series.points.iter().map(|point| format!("  {}", format_point(point))));
             }
         }
-        "vector" => {
-            for sample in items(result) {
-                lines.push(format!("{} {}", labels(&sample["metric"]), point(&sample["value"]).trim_start()));
+        QueryResult::Vector(samples) => {
+            for sample in samples {
+                lines.push(format!("{} {}", format_labels(&sample.labels), format_point(&sample.point)));
             }
         }
-        _ => lines.push(point(result).trim_start().to_owned()),
+        QueryResult::Scalar(point) => lines.push(format_point(point)),
     }
     lines.join("\n")
+}
+
+fn format_labels(labels: &LabelSet) -> String {
+    let pairs: Vec<String> = labels.iter().map(|(name, value)| format!("{name}={}", json!(value))).collect();
+    format!("{{{}}}", pairs.join(", "))
+}
+
+fn format_point(point: &Point) -> String {
+    format!("{} {}", point.seconds, point.value)
 }
 
 fn items(value: &Value) -> impl Iterator<Item = &Value> {
@@ -160,16 +162,6 @@ fn items(value: &Value) -> impl Iterator<Item = &Value> {
 /// Converts a value to text, without quotes around strings.
 fn to_text(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
-}
-
-fn labels(value: &Value) -> String {
-    let pairs: Vec<String> =
-        value.as_object().into_iter().flatten().map(|(name, value)| format!("{name}={value}")).collect();
-    format!("{{{}}}", pairs.join(", "))
-}
-
-fn point(value: &Value) -> String {
-    format!("  {} {}", to_text(&value[0]), to_text(&value[1]))
 }
 
 /// Prints one paragraph per piece.
@@ -206,22 +198,26 @@ fn format_explain(explain: &Value) -> String {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
+
+    fn format_result(data: &Value) -> String {
+        format_response(&serde_json::from_value(json!({"data": data})).unwrap())
+    }
 
     #[test]
     fn accepts_only_options_of_the_command() {
         let parsed =
             parse(Command::Query, &["host:1", "--from", "5", "{a=\"1\"}", "--json", "--tenant", "t"]);
-        let parsed = parsed.ok().unwrap();
-        assert_eq!((parsed.words, parsed.parameters), (vec!["host:1", "{a=\"1\"}"], vec![("start", "5")]));
-        assert_eq!((parsed.is_json, parsed.tenant), (true, Some("t")));
+        let parsed = parsed.unwrap();
+        assert_eq!((parsed.words, parsed.range.start.as_deref()), (vec!["host:1", "{a=\"1\"}"], Some("5")));
+        assert_eq!((parsed.is_json, parsed.tenant.as_deref()), (true, Some("t")));
         for (command, arguments) in [
             (Command::Query, vec!["--time", "5"]),
             (Command::Instant, vec!["--from", "5"]),
             (Command::Labels, vec!["--from"]),
             (Command::Series, vec!["--nothing"]),
+            (Command::Query, vec!["--limit", "many"]),
+            (Command::Query, vec!["--direction", "up"]),
         ] {
             assert!(parse(command, &arguments).is_err(), "{arguments:?}");
         }
@@ -242,6 +238,7 @@ mod tests {
         let vector = json!({"resultType": "vector", "result": [{"metric": {}, "value": [5, "7"]}]});
         assert_eq!(format_result(&vector), "{} 5 7");
         assert_eq!(format_result(&json!({"resultType": "scalar", "result": [5, "7"]})), "5 7");
-        assert_eq!(format_list(&json!(["a", {"b": "c"}])), "a\n{\"b\":\"c\"}");
+        let labels = LabelSet::from([("b".to_owned(), "c".to_owned())]);
+        assert_eq!(format_series(&[LabelSet::new(), labels]), "{}\n{\"b\":\"c\"}");
     }
 }

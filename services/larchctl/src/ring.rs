@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use larch_client::{BlockingClient, Client, ClientError, Ring};
 use larch_types::Span;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 use crate::Failure;
-use crate::http::{Server, block_on, get_within, post_form};
+use crate::connect::{connect, take_options};
 
 const COLUMNS: [&str; 6] = ["id", "name", "zone", "state", "address", "version"];
 
@@ -17,20 +18,13 @@ const DEFAULT_TIMEOUT: &str = "15m";
 /// The server itself waits up to 4 s for ingesters and the store.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_EVERY: Duration = Duration::from_secs(1);
 
-/// Each look makes the server call all ingesters, and `watch` never ends.
+/// Each request makes the server call all ingesters, and `watch` never ends.
 const WATCH_EVERY: Duration = Duration::from_secs(10);
 
-/// The response of `/ring`.
-pub(crate) struct Ring {
-    pub(crate) ingesters: Vec<Value>,
-    /// The reasons why no zone may be stopped. `None` if the server is not part of a cluster.
-    pub(crate) blockers: Option<Vec<String>>,
-    pub(crate) replication_factor: u64,
-}
-
 pub(crate) fn run(arguments: &[&str]) -> Result<String, Failure> {
+    let (options, arguments) = take_options(arguments)?;
     let (mut flags, mut words, mut timeout) = (Vec::new(), Vec::new(), None);
     let mut rest = arguments.iter().copied();
     while let Some(word) = rest.next() {
@@ -42,22 +36,23 @@ pub(crate) fn run(arguments: &[&str]) -> Result<String, Failure> {
         }
     }
     flags.sort_unstable();
-    let server = Server { address: words.get(1).ok_or(Failure::Usage)?, tenant: None };
+    let client = connect(words.get(1).ok_or(Failure::Usage)?, &options)?;
     let is_json = flags.contains(&"--json");
     match (&words[..], &flags[..], timeout) {
-        (["status", _], [] | ["--json"], None) => status(&server, is_json),
+        (["status", _], [] | ["--json"], None) => status(&client, is_json),
         (["status", _], ["--wait"] | ["--json", "--wait"], _) => {
-            let ring = block_on(wait(&server, timeout.unwrap_or(DEFAULT_TIMEOUT)))?;
+            let ring =
+                client.wait(wait(&client, timeout.unwrap_or(DEFAULT_TIMEOUT))).map_err(Failure::Command)?;
             Ok(show(&ring.ingesters, is_json))
         }
-        (["watch", _], [], None) => block_on(watch(&server)),
-        (["forget", _, node], [] | ["--accept-loss"], None) => forget(&server, node, !flags.is_empty()),
+        (["watch", _], [], None) => client.wait(watch(&client)),
+        (["forget", _, node], [] | ["--accept-loss"], None) => forget(&client, node, !flags.is_empty()),
         _ => Err(Failure::Usage),
     }
 }
 
-fn status(server: &Server<'_>, is_json: bool) -> Result<String, Failure> {
-    let Ring { ingesters, blockers, replication_factor } = block_on(read_ring(server))?;
+fn status(client: &BlockingClient, is_json: bool) -> Result<String, Failure> {
+    let Ring { ingesters, blockers, replication_factor } = client.wait(read_ring(client))?;
     let has_replicas = replication_factor > 1;
     let is_healthy = !ingesters.is_empty() && ingesters.iter().all(|ingester| ingester["state"] == "ACTIVE");
     let mut text = show(&ingesters, is_json);
@@ -68,11 +63,11 @@ fn status(server: &Server<'_>, is_json: bool) -> Result<String, Failure> {
 }
 
 /// Waits until the cluster can spare any one zone. The server may restart meanwhile.
-async fn wait(server: &Server<'_>, timeout: &str) -> Result<Ring, String> {
+async fn wait(client: &Client, timeout: &str) -> Result<Ring, String> {
     let limit = Span::parse_go(timeout).map_err(|error| format!("--timeout: {error}"))?.to_std();
     let (begun, mut shown) = (Instant::now(), Vec::new());
     loop {
-        let blockers = match read_ring(server).await {
+        let blockers = match read_ring(client).await {
             Ok(Ring { blockers: None, .. }) => {
                 return Err("the server is not part of a cluster, or too old for --wait".to_owned());
             }
@@ -81,7 +76,7 @@ async fn wait(server: &Server<'_>, timeout: &str) -> Result<Ring, String> {
             }
             Ok(ring) if ring.blockers.as_ref().is_some_and(Vec::is_empty) => return Ok(ring),
             Ok(ring) => ring.blockers.unwrap_or_default(),
-            Err(error) => vec![error],
+            Err(error) => vec![error.to_string()],
         };
         if begun.elapsed() >= limit {
             return Err(format!("after {timeout}, no other zone may be stopped yet:{}", list(&blockers)));
@@ -90,15 +85,16 @@ async fn wait(server: &Server<'_>, timeout: &str) -> Result<Ring, String> {
             eprintln!("Waiting until another zone may be stopped:{}", list(&blockers));
             shown = blockers;
         }
-        sleep(LOOK_EVERY).await;
+        sleep(POLL_EVERY).await;
     }
 }
 
 /// Prints the ingesters whenever they change, until the process is stopped.
-async fn watch(server: &Server<'_>) -> Result<String, String> {
+async fn watch(client: &Client) -> Result<String, Failure> {
     let mut shown = String::new();
     loop {
-        let text = read_ring(server).await.map_or_else(|error| error, |ring| table(&ring.ingesters));
+        let text =
+            read_ring(client).await.map_or_else(|error| error.to_string(), |ring| table(&ring.ingesters));
         if text != shown {
             println!("{text}\n");
             shown = text;
@@ -129,22 +125,19 @@ fn table(ingesters: &[Value]) -> String {
     lines.iter().map(|line| line.trim_end()).collect::<Vec<_>>().join("\n")
 }
 
-fn forget(server: &Server<'_>, node: &str, accepts_loss: bool) -> Result<String, Failure> {
-    if block_on(read_ring(server))?.ingesters.iter().all(|ingester| ingester["id"] != node) {
+fn forget(client: &BlockingClient, node: &str, accepts_loss: bool) -> Result<String, Failure> {
+    if client.wait(read_ring(client))?.ingesters.iter().all(|ingester| ingester["id"] != node) {
         return Err(Failure::Command(format!("no ingester has the id {node}; see larchctl ring status")));
     }
-    post_form(server, "/ring", &[("forget", node), ("accept_loss", &accepts_loss.to_string())])?;
+    client.wait(client.forget_ingester(node, accepts_loss))?;
     Ok(format!(
         "{node} leaves the ring as soon as the other ingesters have uploaded their copies of its rows"
     ))
 }
 
-pub(crate) async fn read_ring(server: &Server<'_>) -> Result<Ring, String> {
-    let page: Value =
-        serde_json::from_str(&get_within(server, "/ring", REQUEST_TIMEOUT).await?).unwrap_or_default();
-    Ok(Ring {
-        ingesters: page["shards"].as_array().cloned().ok_or("the server did not return a ring")?,
-        blockers: serde_json::from_value(page["stop_blockers"].clone()).ok(),
-        replication_factor: page["replication_factor"].as_u64().unwrap_or(1),
+pub(crate) async fn read_ring(client: &Client) -> Result<Ring, Failure> {
+    client.with_timeout(REQUEST_TIMEOUT).ring().await.map_err(|error| match error {
+        ClientError::Decode(_) => Failure::Command("the server did not return a ring".to_owned()),
+        other => other.into(),
     })
 }

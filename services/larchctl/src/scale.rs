@@ -2,38 +2,46 @@
 //!
 //! The Helm chart runs it before each upgrade and rollback. An ingester that only stops would count as missing.
 
+use larch_client::{BlockingClient, ClientOptions, Endpoint, Ring};
 use serde_json::Value;
 
 use crate::Failure;
-use crate::http::{Server, block_on, post, with_host_of};
-use crate::ring::{Ring, read_ring};
+use crate::connect::{connect, take_options};
+use crate::ring::read_ring;
 
 /// Uses the first of the addresses that answers, because an upgrade may turn TLS on or off.
 pub(crate) fn run(set: &str, replicas: &str, rest: &[&str]) -> Result<String, Failure> {
-    let (addresses, may_be_down) = match rest {
+    let (options, rest) = take_options(rest)?;
+    let (addresses, may_be_down) = match rest.as_slice() {
         [addresses @ .., "--allow-down"] => (addresses, true),
         addresses => (addresses, false),
     };
     let (Ok(replicas), [_, ..]) = (replicas.parse(), addresses) else { return Err(Failure::Usage) };
-    block_on(async {
-        let mut errors = Vec::new();
-        for address in addresses {
-            match read_ring(&Server { address, tenant: None }).await {
-                Ok(ring) => return prepare(address, &surplus(&ring, set, replicas)?).await,
-                Err(error) => errors.push(error),
+    let mut errors = Vec::new();
+    for address in addresses {
+        match connect(address, &options).and_then(|client| client.wait(read_ring(&client))) {
+            Ok(ring) => {
+                let surplus = surplus(&ring, set, replicas).map_err(Failure::Command)?;
+                return prepare(&address.parse()?, &options, &surplus);
             }
+            Err(error) => errors.push(error.to_string()),
         }
-        let report = format!("no ingester answers, so none is told to leave:\n  {}", errors.join("\n  "));
-        // An upgrade must be able to repair a cluster that is down.
-        if may_be_down { Ok(report) } else { Err(report) }
-    })
+    }
+    let report = format!("no ingester answers, so none is told to leave:\n  {}", errors.join("\n  "));
+    // An upgrade must be able to repair a cluster that is down.
+    if may_be_down { Ok(report) } else { Err(Failure::Command(report)) }
 }
 
-async fn prepare(address: &str, surplus: &[&Value]) -> Result<String, String> {
+/// Calls each ingester with the scheme and port of `entry`, because the ring has only its gRPC address.
+fn prepare(entry: &Endpoint, options: &ClientOptions, surplus: &[&Value]) -> Result<String, Failure> {
     let mut names = Vec::new();
     for ingester in surplus {
-        let address = with_host_of(address, text(ingester, "address"))?;
-        post(&Server { address: &address, tenant: None }, "/ingester/prepare_shutdown").await?;
+        let address = text(ingester, "address");
+        let (host, _) = address
+            .rsplit_once(':')
+            .ok_or_else(|| Failure::Command(format!("{address:?} is not host:port")))?;
+        let client = BlockingClient::new(entry.with_host(host)?, options)?;
+        client.wait(client.prepare_shutdown())?;
         names.push(text(ingester, "name"));
     }
     if names.is_empty() {

@@ -89,7 +89,7 @@ fn parse(command: Command, arguments: &[&str]) -> Result<(Options, Vec<String>),
             "--dry-run" if command == Command::Rebuild => options.writes = false,
             "--accept-loss" if command == Command::Repair => options.repair.accepts_loss = true,
             "--backup" if command == Command::Repair => {
-                options.repair.backups.push((*rest.next().ok_or(Failure::Usage)?).to_owned());
+                options.repair.archives.push((*rest.next().ok_or(Failure::Usage)?).to_owned());
             }
             "--tenant" => {
                 let tenant = rest.next().ok_or(Failure::Usage)?;

@@ -4,14 +4,15 @@
 
 use std::error::Error;
 use std::fs;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use larch_runtime::{ClientTls, HttpClient, HttpOptions};
+use larch_client::{ClientOptions, Credentials, Retries, TlsOptions};
+use larch_types::Secret;
 use serde_json::Value;
 
 use crate::Failure;
+use crate::connect::connect;
 
 const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 const LABEL: &str = "topology.kubernetes.io/zone";
@@ -42,14 +43,17 @@ fn quoted_zone(node: &Value) -> String {
 fn get_node(node: &str) -> Result<Value, Box<dyn Error>> {
     let token = fs::read_to_string(format!("{ACCOUNT}/token"))
         .map_err(|error| format!("{ACCOUNT}/token: {error}"))?;
-    let tls = ClientTls { ca_path: &format!("{ACCOUNT}/ca.crt"), ..ClientTls::default() }.config()?;
-    let client = HttpClient::new(&HttpOptions { tls: Some(Arc::new(tls)), ..HttpOptions::default() });
-    let request = http::Request::get(format!("https://kubernetes.default.svc/api/v1/nodes/{node}"))
-        .header(http::header::AUTHORIZATION, format!("Bearer {}", token.trim()))
-        .body(Bytes::new())?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let response =
-        runtime.block_on(client.send(request, TIMEOUT, MAX_BYTES)).map_err(|error| error.with_causes())?;
+    let options = ClientOptions {
+        tenant: None,
+        credentials: Some(Credentials::Bearer(Secret::new(token.trim()))),
+        tls: TlsOptions { ca_file: Some(format!("{ACCOUNT}/ca.crt").into()), client_certificate: None },
+        retries: Retries::NONE,
+        timeout: TIMEOUT,
+        max_response_bytes: MAX_BYTES,
+    };
+    let client = connect("https://kubernetes.default.svc", &options)?;
+    let request = http::Request::get(format!("/api/v1/nodes/{node}")).body(Bytes::new())?;
+    let response = client.wait(client.send(request))?;
     if !response.status().is_success() {
         return Err(format!("{}: {}", response.status(), String::from_utf8_lossy(response.body())).into());
     }

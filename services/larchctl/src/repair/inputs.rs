@@ -21,7 +21,7 @@ const MAX_INPUT_BYTES: u64 = 1 << 30;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reach {
     Store,
-    /// Also the versions of the bucket, and backups.
+    /// Also the versions of the bucket, and archives.
     Copies,
 }
 

@@ -22,7 +22,7 @@ use larch_proto::Partition;
 use larch_store::{CareError, Copies, Depth, Facts, Key, SegmentPlace, check_segment, partitions_of};
 use larch_types::{Span, TenantId};
 
-use crate::backup::open_backup;
+use crate::archive::open_archive;
 use crate::pins::{INTERRUPTED, Pins};
 use crate::report::{Report, is_outage, with_causes};
 use outcome::{Outcome, Outcomes};
@@ -33,7 +33,7 @@ const PIN: Span = Span::from_days(7);
 #[derive(Debug, Default)]
 pub(crate) struct RepairOptions {
     /// Directories or configuration files.
-    pub(crate) backups: Vec<String>,
+    pub(crate) archives: Vec<String>,
     pub(crate) accepts_loss: bool,
 }
 
@@ -63,11 +63,11 @@ pub(crate) async fn run(
     if work.is_empty() {
         work = tenants.iter().map(|tenant| (tenant.clone(), BTreeMap::new())).collect();
     }
-    let mut backups = Vec::new();
-    for place in &options.backups {
-        backups.push(open_backup(tool, place).await?.store);
+    let mut archives = Vec::new();
+    for place in &options.archives {
+        archives.push(open_archive(tool, place).await?.store);
     }
-    let (mut copies, mut outcomes) = (Copies::new(tool.store.clone(), backups), Outcomes::default());
+    let (mut copies, mut outcomes) = (Copies::new(tool.store.clone(), archives), Outcomes::default());
     let (mut pins, accepts_loss) = (Pins::new(tool)?, options.accepts_loss);
     for (tenant, objects) in &work {
         let mut repair = Repair { tool, tenant, accepts_loss, copies: &mut copies, outcomes: &mut outcomes };

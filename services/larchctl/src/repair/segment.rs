@@ -1,7 +1,7 @@
 //! Repairs one segment. The first source that has all its rows wins:
 //!
 //! 1. the inputs of its merge in the store,
-//! 2. a version of the object in the bucket, or the object in a backup,
+//! 2. a version of the object in the bucket, or the object in an archive,
 //! 3. the inputs of its merge in any of these places.
 //!
 //! Otherwise the intact chunks and the remaining inputs make a smaller segment, if the operator accepts the loss.

@@ -1,9 +1,10 @@
-//! The commands `backup` and `restore`.
+//! The commands `backup` and `restore`: copy the store to an archive, and back.
 
 use std::io::{IsTerminal, Write};
 use std::path::Path;
 use std::time::Duration;
 
+use larch_client::{Client, ClientOptions};
 use larch_launch::{Tool, with_existing_store, with_store};
 use larch_store::{
     CareError, CopyDirection, CopyPart, CopyRoute, CopyTotals, DELETES_LEASE, DeleteDocument, DeleteState,
@@ -14,12 +15,12 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::Failure;
-use crate::http::{Server, post};
+use crate::connect::take_options;
 use crate::pins::{INTERRUPTED, Pins};
 use crate::report::{Report, as_lines, finding_as_json, is_outage, with_causes};
 use crate::tenants::choose_tenants;
 
-/// Lifetime of the pin of a backup. The first copy of a large tenant can take days.
+/// Lifetime of the pin of `backup`. The first copy of a large tenant can take days.
 const PIN: Span = Span::from_days(7);
 
 #[derive(Debug, Default)]
@@ -28,15 +29,17 @@ struct Options {
     tenant: Option<TenantId>,
     /// Name of the tenant after a restore.
     new_name: Option<TenantId>,
-    /// Servers to flush before a backup.
+    /// Servers to flush before the archive is written.
     flush: Vec<String>,
+    /// How to reach those servers.
+    client: ClientOptions,
     /// Delete requests to apply after a restore, as the API lists them.
     deletes: Option<String>,
-    /// Whether a restore does without the delete requests that are damaged in the backup.
+    /// Whether a restore does without the delete requests that are damaged in the archive.
     accepts_loss: bool,
 }
 
-/// A running backup or restore.
+/// A running copy to or from an archive.
 struct Transfer<'a> {
     direction: CopyDirection,
     from: &'a Tool,
@@ -52,11 +55,11 @@ pub(crate) fn run(direction: CopyDirection, arguments: &[&str]) -> Result<String
     let (options, settings) = parse(direction, arguments)?;
     let command = |tool: Tool| async move {
         let [place] = tool.words.as_slice() else {
-            return Err("name one directory or configuration file for the backup".to_owned());
+            return Err("name one directory or configuration file for the archive".to_owned());
         };
         let other = match direction {
             CopyDirection::Backup => open_target(&tool, place).await?,
-            CopyDirection::Restore => open_backup(&tool, place).await?,
+            CopyDirection::Restore => open_archive(&tool, place).await?,
         };
         copy_all(direction, &tool, &other, &options).await
     };
@@ -70,9 +73,9 @@ pub(crate) fn run(direction: CopyDirection, arguments: &[&str]) -> Result<String
     }
 }
 
-/// Opens an existing backup. A mistyped directory must not look like an empty one.
-pub(crate) async fn open_backup(tool: &Tool, place: &str) -> Result<Tool, String> {
-    Path::new(place).metadata().map_err(|error| format!("open the backup {place}: {error}"))?;
+/// Opens an existing archive. A mistyped directory must not look like an empty one.
+pub(crate) async fn open_archive(tool: &Tool, place: &str) -> Result<Tool, String> {
+    Path::new(place).metadata().map_err(|error| format!("open the archive {place}: {error}"))?;
     open_target(tool, place).await
 }
 
@@ -85,7 +88,9 @@ async fn open_target(tool: &Tool, place: &str) -> Result<Tool, String> {
 }
 
 fn parse(direction: CopyDirection, arguments: &[&str]) -> Result<(Options, Vec<String>), Failure> {
-    let (mut options, mut settings) = (Options::default(), Vec::new());
+    let (client, arguments) = take_options(arguments)?;
+    let mut options = Options { client, ..Options::default() };
+    let mut settings = Vec::new();
     let tenant = |text: Option<&&str>| -> Result<Option<TenantId>, Failure> {
         let tenant = text.ok_or(Failure::Usage)?.parse();
         Ok(Some(tenant.map_err(|error| Failure::Command(format!("{error}")))?))
@@ -124,9 +129,7 @@ async fn copy_all(
     };
     // Before the listing, because all rows of a new tenant may be in memory.
     for address in &options.flush {
-        let tenant = options.tenant.as_ref().map(TenantId::as_str);
-        post(&Server { address, tenant }, if tenant.is_some() { "/flush/tenant" } else { "/flush/all" })
-            .await?;
+        flush(address, options).await.map_err(|failure| failure.to_string())?;
     }
     let tenants = choose_tenants(&from.catalog, options.tenant.as_ref()).await?;
     if options.deletes.is_some() && tenants.len() > 1 {
@@ -143,6 +146,15 @@ async fn copy_all(
         copy_marks(&from.store, &to.store).await.map_err(|error| with_causes(&error))?;
     }
     Ok(report)
+}
+
+async fn flush(address: &str, options: &Options) -> Result<(), Failure> {
+    let client = Client::new(address.parse()?, &options.client)?;
+    match &options.tenant {
+        Some(tenant) => client.with_tenant(tenant.as_str()).flush_tenant().await?,
+        None => client.flush_all().await?,
+    }
+    Ok(())
 }
 
 impl Transfer<'_> {
@@ -171,7 +183,7 @@ impl Transfer<'_> {
             match self.restore_documents(tenant, target, &listed, options.accepts_loss).await {
                 Ok(None) => self.failures.push(format!(
                     "{tenant}: no rows were restored, because its delete requests may be incomplete; \
-                     use another backup, or add --accept-loss and name the requests with --deletes"
+                     use another archive, or add --accept-loss and name the requests with --deletes"
                 )),
                 Ok(Some(count)) => {
                     created += count;
@@ -192,7 +204,7 @@ impl Transfer<'_> {
         Ok(())
     }
 
-    /// Returns the number of new entries in the log of delete requests. `None` if a document of the backup is damaged.
+    /// Returns the number of new entries in the log of delete requests. `None` if a document of the archive is damaged.
     async fn restore_documents(
         &mut self,
         tenant: &TenantId,
@@ -209,7 +221,7 @@ impl Transfer<'_> {
                 continue;
             };
             deletes.give_up(target, document).await?;
-            eprintln!("gave up {}, which is damaged in the backup", finding.object);
+            eprintln!("gave up {}, which is damaged in the archive", finding.object);
         }
         if self.findings.len() > known {
             return Ok(None);
@@ -269,10 +281,10 @@ impl Transfer<'_> {
         if !self.findings.is_empty() {
             text += match self.direction {
                 CopyDirection::Backup => {
-                    "\nThe backup lacks the damaged objects. Run `larchctl repair`, then back up again."
+                    "\nThe archive lacks the damaged objects. Run `larchctl repair`, then back up again."
                 }
                 CopyDirection::Restore => {
-                    "\nThese objects of the backup are damaged. Run `larchctl repair --backup TARGET`."
+                    "\nThese objects of the archive are damaged. Run `larchctl repair --backup TARGET`."
                 }
             };
         }
@@ -324,7 +336,7 @@ fn read_deletes(file: &str) -> Result<Vec<NewDelete>, String> {
     Ok(requests)
 }
 
-/// Gives `target` the wanted requests, and those that `tenant` got after the backup. Returns the number of new ones.
+/// Gives `target` the wanted requests, and those that `tenant` got after the archive was written. Returns the number of new ones.
 async fn create_deletes(
     to: &Tool,
     tenant: &TenantId,
