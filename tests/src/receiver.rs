@@ -2,10 +2,11 @@
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
-use std::sync::{Arc, Condvar, Mutex};
 
 use larch_testkit::http::DEADLINE;
+use parking_lot::{Condvar, Mutex};
 
 #[derive(Debug, Clone)]
 pub struct ReceivedRequest {
@@ -62,15 +63,14 @@ impl Receiver {
     }
 
     pub fn requests(&self) -> Vec<ReceivedRequest> {
-        self.requests.0.lock().expect("no thread panicked").clone()
+        self.requests.0.lock().clone()
     }
 
     /// Waits until the requests are as wanted, and returns them.
     pub fn wait_until(&self, wanted: impl Fn(&[ReceivedRequest]) -> bool) -> Vec<ReceivedRequest> {
         let (requests, changed) = &*self.requests;
-        let requests = requests.lock().expect("no thread panicked");
-        let waited = changed.wait_timeout_while(requests, DEADLINE, |requests| !wanted(requests));
-        let (requests, timeout) = waited.expect("no thread panicked");
+        let mut requests = requests.lock();
+        let timeout = changed.wait_while_for(&mut requests, |requests| !wanted(requests), DEADLINE);
         assert!(!timeout.timed_out(), "{} requests came, the last: {:?}", requests.len(), requests.last());
         requests.clone()
     }
@@ -81,7 +81,7 @@ impl Receiver {
         let mut reader = BufReader::new(copy);
         while let Some((head, body)) = read_request(&mut reader) {
             let status = self.status.load(Ordering::Relaxed);
-            self.requests.0.lock().expect("no thread panicked").push(ReceivedRequest { head, body, status });
+            self.requests.0.lock().push(ReceivedRequest { head, body, status });
             self.requests.1.notify_all();
             let location = self.location.as_ref().map(|to| format!("location: {to}\r\n")).unwrap_or_default();
             let response = format!("HTTP/1.1 {status} \r\n{location}content-length: 0\r\n\r\n");

@@ -3,9 +3,10 @@
 #![expect(clippy::unwrap_used, reason = "helpers of tests")]
 
 use std::process::Command;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use axum::http::{Method, Response, Uri};
+use parking_lot::Mutex;
 
 /// Method, a part of the URI, status, body. The first match answers. For an error, the body is its code.
 type Answer<'a> = (&'a str, &'a str, u16, &'a str);
@@ -48,7 +49,7 @@ fn run(arguments: &[&str], answers: &[Answer<'_>]) -> Outcome {
     let requests = Arc::new(Mutex::new(String::new()));
     let log = Arc::clone(&requests);
     let handler = move |method: Method, uri: Uri, body: String| async move {
-        log.lock().unwrap().push_str(&format!("{method} {uri} {body}\n"));
+        log.lock().push_str(&format!("{method} {uri} {body}\n"));
         let found = answers
             .into_iter()
             .find(|answer| answer.0 == method.as_str() && uri.to_string().contains(&answer.1));
@@ -73,7 +74,7 @@ fn run(arguments: &[&str], answers: &[Answer<'_>]) -> Outcome {
         .output()
         .unwrap();
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    Outcome { code: output.status.code().unwrap(), text, requests: requests.lock().unwrap().clone() }
+    Outcome { code: output.status.code().unwrap(), text, requests: requests.lock().clone() }
 }
 
 #[track_caller]
