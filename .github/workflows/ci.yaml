@@ -49,7 +49,7 @@ jobs:
       # Binaries need the glibc that they were built with, or a later one. That of the runner is too new for many servers.
       - name: Compile on Debian 12
         run: |
-          for package in larch larch-bucket; do
+          for package in larch larchctl larch-bucket; do
             docker run --rm --volume "$PWD:/source" --workdir /source \
               --env CARGO_TARGET_DIR=/source/compiled --env "LARCH_BUILD_REVISION=$GITHUB_SHA" \
               rust:1-bookworm cargo build --locked --profile dist --package "$package"

@@ -41,7 +41,7 @@ cargo xtask COMMAND
             --for SECONDS    stop after this time, not on Ctrl-C
   image   compile Larch and build the container image
             --profile NAME   use this cargo profile, not dist
-            --binaries DIR   use larch and larch-bucket of this directory, and compile nothing
+            --binaries DIR   use larch, larchctl and larch-bucket of this directory, and compile nothing
             --tag NAME:TAG   name of the image, not larch:latest
   release build the archive for Linux on this processor, its SBOM, the image, the chart and their checksums
           in target/artifacts; takes the options of image

@@ -9,9 +9,9 @@ use larch_launch::Program;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Other binaries of Larch. A link with one of these names to `larch` does the same, so that an image needs only one
-/// binary.
-const BINARIES: [&str; 8] = [
+/// Binaries of the roles. A link with one of these names to `larch` does the same, so that an image needs only one
+/// server binary.
+const BINARIES: [&str; 7] = [
     "larch-compactor",
     "larch-distributor",
     "larch-index-gateway",
@@ -19,14 +19,9 @@ const BINARIES: [&str; 8] = [
     "larch-querier",
     "larch-query-frontend",
     "larch-ruler",
-    "larchctl",
 ];
 
 fn main() -> ExitCode {
-    let link = link_name();
-    if link == Some("larchctl") {
-        return larchctl::main();
-    }
     // In the order of their start. A role starts after those that it calls.
     let roles = vec![
         larch_ingester::role(),
@@ -38,7 +33,7 @@ fn main() -> ExitCode {
         larch_ruler::role(),
     ];
     let mut program = Program { name: "larch", roles };
-    if let Some(name) = link {
+    if let Some(name) = link_name() {
         program.name = name;
         program.roles.retain(|role| name.strip_prefix("larch-") == Some(role.name()));
     }

@@ -423,14 +423,10 @@ fn questions_that_need_no_running_process() {
 #[test]
 fn a_link_does_what_the_binary_of_its_name_does() {
     let folder = tempfile::tempdir().unwrap();
-    for (name, argument, want) in
-        [("larch-querier", "-list-targets", "querier\n"), ("larchctl", "--help", "usage: larchctl query")]
-    {
-        let link = folder.path().join(name);
-        std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_larch"), &link).unwrap();
-        let output = Command::new(&link).env_clear().arg(argument).output().unwrap();
-        assert!(stdout(&output).starts_with(want), "{output:?}");
-    }
+    let link = folder.path().join("larch-querier");
+    std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_larch"), &link).unwrap();
+    let output = Command::new(&link).env_clear().arg("-list-targets").output().unwrap();
+    assert!(stdout(&output).starts_with("querier\n"), "{output:?}");
 }
 
 #[test]

@@ -16,11 +16,11 @@ use super::tool::output;
 use crate::failure::Failure;
 use crate::repository::{cargo, workspace};
 
-/// The server, and the program behind `larchctl bucket`. Each is a package of the same name.
-pub(super) const BINARIES: [&str; 2] = ["larch", "larch-bucket"];
+/// The server, the command line tool, and the program behind `larchctl bucket`. Each is a package of the same name.
+pub(super) const BINARIES: [&str; 3] = ["larch", "larchctl", "larch-bucket"];
 
 /// Links to `larch`, which looks at the name under which it is started.
-const LINKS: [&str; 8] = [
+const LINKS: [&str; 7] = [
     "larch-compactor",
     "larch-distributor",
     "larch-index-gateway",
@@ -28,7 +28,6 @@ const LINKS: [&str; 8] = [
     "larch-querier",
     "larch-query-frontend",
     "larch-ruler",
-    "larchctl",
 ];
 
 const CERTIFICATES: &str = "/etc/ssl/certs/ca-certificates.crt";
@@ -137,7 +136,8 @@ fn fill(root: &Path, binaries: &Path, context: &Path) -> Result<BTreeSet<PathBuf
         libraries.extend(libraries_of(&binaries.join(name))?);
     }
     for name in LINKS {
-        link_to_larch(&programs.join(name))?;
+        symlink("larch", programs.join(name))
+            .map_err(|error| Failure::because(format!("link {name}"), error))?;
     }
     for library in &libraries {
         copy(library, &below(&system, library))?;
@@ -145,10 +145,6 @@ fn fill(root: &Path, binaries: &Path, context: &Path) -> Result<BTreeSet<PathBuf
     copy(Path::new(CERTIFICATES), &below(&system, Path::new(CERTIFICATES)))?;
     copy(&root.join("docker/config.yaml"), &system.join("etc/larch/config.yaml"))?;
     Ok(libraries)
-}
-
-pub(super) fn link_to_larch(link: &Path) -> Result<(), Failure> {
-    symlink("larch", link).map_err(|error| Failure::because(format!("link {}", link.display()), error))
 }
 
 /// The shared libraries and the loader of a binary, as `ldd` finds them.

@@ -9,7 +9,7 @@ use std::process::Command;
 use super::Outcome;
 use super::chart::{CHART, write};
 use super::flags::Flags;
-use super::image::{self, BINARIES, Image, copy, link_to_larch, recreate};
+use super::image::{self, BINARIES, Image, copy, recreate};
 use super::tool::{output, require};
 use crate::failure::{Failure, read};
 use crate::repository::workspace;
@@ -80,7 +80,6 @@ fn fill_archive(root: &Path, image: &Image, folder: &Path) -> Result<(), Failure
     for name in BINARIES {
         copy(&image.binaries.join(name), &folder.join(name))?;
     }
-    link_to_larch(&folder.join("larchctl"))?;
     for name in DOCUMENTS {
         copy(&root.join(name), &folder.join(name))?;
     }
