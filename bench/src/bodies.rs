@@ -2,7 +2,9 @@
 
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
+use prost::bytes::Bytes;
 use prost::encoding::{bytes, uint64};
 
 use crate::Result;
@@ -27,7 +29,7 @@ struct Program {
     lines: Vec<Vec<u8>>,
 }
 
-pub(crate) fn read(file: &str) -> Result<Vec<Vec<u8>>> {
+pub(crate) fn read(file: &str) -> Result<Vec<Bytes>> {
     let data = fs::read(file).map_err(|error| format!("read {file}: {error}"))?;
     let (mut rest, mut bodies) = (data.as_slice(), Vec::new());
     while let Some((len, behind)) = rest.split_first_chunk() {
@@ -35,7 +37,7 @@ pub(crate) fn read(file: &str) -> Result<Vec<Vec<u8>>> {
         (body, rest) = behind
             .split_at_checked(u32::from_le_bytes(*len) as usize)
             .ok_or("the last push is incomplete")?;
-        bodies.push(body.to_vec());
+        bodies.push(Bytes::copy_from_slice(body));
     }
     Ok(bodies)
 }
@@ -54,7 +56,7 @@ pub(crate) fn pack(dir: &Path, file: &str, max_mib: f64) -> Result<()> {
             let name = label.split('"').nth(1).unwrap_or_default();
             let labels = format!(r#"{{{label}, pod="{name}-{host}", env="{env}"}}"#);
             let lines = &lines[lines.len() * push / pushes..lines.len() * (push + 1) / pushes];
-            bytes::encode(1, &encode_stream(labels, start, lines), &mut request);
+            put_stream(&mut request, labels, times_from(start).zip(lines));
         }
         let body = snap::raw::Encoder::new().compress_vec(&request)?;
         out.extend(u32::try_from(body.len())?.to_le_bytes());
@@ -77,18 +79,30 @@ fn read_programs(dir: &Path) -> Result<Vec<Program>> {
     Ok(programs)
 }
 
-fn encode_stream(labels: String, start_seconds: u64, lines: &[Vec<u8>]) -> Vec<u8> {
-    let (mut stream, mut nanos) = (Vec::new(), start_seconds * NANOS_PER_SECOND);
-    bytes::encode(1, &labels.into_bytes(), &mut stream);
-    for line in lines {
-        // Irregular gaps of up to half a millisecond. Even ones would take no space.
+/// Times since 1970 with irregular gaps of up to half a millisecond. Even ones would take no space.
+fn times_from(start_seconds: u64) -> impl Iterator<Item = Duration> {
+    let mut nanos = start_seconds * NANOS_PER_SECOND;
+    std::iter::repeat_with(move || {
         nanos += 1 + (nanos.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 45);
+        Duration::from_nanos(nanos)
+    })
+}
+
+/// Appends a stream to a push in protobuf. Each row is a time since 1970 and a line.
+pub(crate) fn put_stream<'a>(
+    push: &mut Vec<u8>,
+    labels: String,
+    rows: impl Iterator<Item = (Duration, &'a Vec<u8>)>,
+) {
+    let mut stream = Vec::new();
+    bytes::encode(1, &labels.into_bytes(), &mut stream);
+    for (since_1970, line) in rows {
         let (mut time, mut entry) = (Vec::new(), Vec::new());
-        uint64::encode(1, &(nanos / NANOS_PER_SECOND), &mut time);
-        uint64::encode(2, &(nanos % NANOS_PER_SECOND), &mut time);
+        uint64::encode(1, &since_1970.as_secs(), &mut time);
+        uint64::encode(2, &since_1970.subsec_nanos().into(), &mut time);
         bytes::encode(1, &time, &mut entry);
         bytes::encode(2, line, &mut entry);
         bytes::encode(2, &entry, &mut stream);
     }
-    stream
+    bytes::encode(1, &stream, push);
 }

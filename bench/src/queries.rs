@@ -3,21 +3,20 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use larch_testkit::http::{Client, with_query};
-use serde_json::Value;
+use larch_client::{BlockingClient, Direction, Json, Query, QueryResponse, QueryResult, TimeRange};
 
 use crate::Result;
 use crate::bodies::{DAY_SECONDS, START_SECONDS};
-use crate::server::body_of;
+use crate::server::connect;
 
-pub(crate) struct Query {
+pub(crate) struct NamedQuery {
     pub(crate) name: &'static str,
     step: &'static str,
     /// `TRACE` stands for one of the oldest trace ids.
     text: &'static str,
 }
 
-pub(crate) const QUERIES: [Query; 12] = [
+pub(crate) const QUERIES: [NamedQuery; 12] = [
     query("one trace id", "1h", r#"{env=~".+"} |= "TRACE""#),
     query("text that no line contains", "1h", r#"{env=~".+"} |= "zzqqxx-not-there""#),
     query("newest 100 rows of a stream", "1h", r#"{app="checkout", pod="checkout-3"}"#),
@@ -52,31 +51,30 @@ pub(crate) const QUERIES: [Query; 12] = [
     ),
 ];
 
-const fn query(name: &'static str, step: &'static str, text: &'static str) -> Query {
-    Query { name, step, text }
+const fn query(name: &'static str, step: &'static str, text: &'static str) -> NamedQuery {
+    NamedQuery { name, step, text }
 }
 
 /// Times and last results, in the order of [`QUERIES`].
 #[derive(Default)]
 pub(crate) struct Timings {
     times: [Vec<Duration>; QUERIES.len()],
-    pub(crate) results: [Value; QUERIES.len()],
+    pub(crate) results: [Option<QueryResult>; QUERIES.len()],
 }
 
 impl Timings {
     /// Runs all queries in turns. `goes_on` gets the number of finished rounds.
     pub(crate) fn measure(address: SocketAddr, goes_on: impl Fn(usize) -> bool) -> Result<Self> {
-        let (mut client, mut timings) = (Client::new(address), Self::default());
-        let oldest =
-            ask(&mut client, r#"{app="checkout"} | json | line_format "{{.trace_id}}""#, "1h", "forward")?;
-        let oldest = result_of(&oldest)?;
-        let trace = oldest[0]["values"][0][1].as_str().ok_or("the lines have no trace id")?;
+        let client = connect(address)?;
+        let trace = oldest_trace(&client)?;
+        let mut timings = Self::default();
         while goes_on(timings.times[0].len()) {
             for (number, query) in QUERIES.iter().enumerate() {
                 let start = Instant::now();
-                let body = ask(&mut client, &query.text.replace("TRACE", trace), query.step, "backward")?;
+                let body =
+                    ask(&client, &query.text.replace("TRACE", &trace), query.step, Direction::Backward)?;
                 timings.times[number].push(start.elapsed());
-                timings.results[number] = result_of(&body)?;
+                timings.results[number] = Some(body.decode()?.result);
             }
         }
         timings.times.iter_mut().for_each(|times| times.sort_unstable());
@@ -89,15 +87,23 @@ impl Timings {
     }
 }
 
-fn ask(client: &mut Client, query: &str, step: &str, direction: &str) -> Result<String> {
-    let (start, end) = (START_SECONDS.to_string(), (START_SECONDS + DAY_SECONDS).to_string());
-    let parameters =
-        [("query", query), ("start", &start), ("end", &end), ("step", step), ("direction", direction)];
-    body_of(
-        client.get(&with_query("/loki/api/v1/query_range", parameters), &[("cache-control", "no-cache")])?,
-    )
+fn oldest_trace(client: &BlockingClient) -> Result<String> {
+    let text = r#"{app="checkout"} | json | line_format "{{.trace_id}}""#;
+    if let QueryResult::Streams(streams) = ask(client, text, "1h", Direction::Forward)?.decode()?.result
+        && let Some((_, trace)) = streams.first().and_then(|stream| stream.lines.first())
+    {
+        return Ok(trace.clone());
+    }
+    Err("the lines have no trace id".into())
 }
 
-fn result_of(body: &str) -> Result<Value> {
-    Ok(serde_json::from_str::<Value>(body)?["data"]["result"].take())
+fn ask(client: &BlockingClient, text: &str, step: &str, direction: Direction) -> Result<Json<QueryResponse>> {
+    let query = Query {
+        step: Some(step.to_owned()),
+        direction: Some(direction),
+        skips_cache: true,
+        ..Query::new(text)
+    };
+    Ok(client
+        .wait(client.query_range(&query, &TimeRange::new(START_SECONDS, START_SECONDS + DAY_SECONDS)))?)
 }

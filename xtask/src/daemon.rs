@@ -8,7 +8,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use serde_json::Value;
 
 use crate::failure::Failure;
-use crate::tenants::http::Connection;
+use crate::http::call;
 
 const PAUSE: Duration = Duration::from_millis(500);
 
@@ -46,16 +46,6 @@ pub(crate) fn until<T>(patience: Duration, check: impl Fn() -> Result<T, Failure
 #[expect(clippy::disallowed_methods, reason = "other processes use the real clock")]
 pub(crate) fn now() -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
-}
-
-/// Sends one request and returns the body of a successful response.
-pub(crate) fn call(address: SocketAddr, method: &str, path: &str, body: &str) -> Result<String, Failure> {
-    let answer = Connection::open(address)?.request(method, path, "", body)?;
-    if (200..300).contains(&answer.status) {
-        return Ok(answer.body);
-    }
-    let page = path.split('?').next().unwrap_or(path);
-    Err(Failure::new(format!("{method} {page}: {} {}", answer.status, answer.body.trim())))
 }
 
 /// Runs LogQL or PromQL and returns the series or streams. `path` ends with `?` or `&`.

@@ -4,7 +4,6 @@
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool")]
 
-mod background;
 mod ci;
 mod daemon;
 mod deploy;
@@ -12,7 +11,7 @@ mod dev;
 mod dev_cluster;
 mod failure;
 mod fuzz;
-mod load_push;
+mod http;
 mod panels;
 mod peers;
 mod repository;
@@ -20,7 +19,6 @@ mod rust_text;
 #[cfg(test)]
 mod scratch;
 mod soak;
-mod tenants;
 mod tidy;
 mod tree;
 
@@ -67,17 +65,6 @@ cargo xtask COMMAND
   panels [LARCH]
           let Prometheus scrape a cluster under load, and run the query of every panel;
           LARCH is a binary to use instead of a debug build
-  tenants load a running server with many tenants or streams and show its resource usage
-            --address HOST:PORT --pid PID --data DIR    the server and its object directory
-            --tenants N --lines N --rounds N            number of tenants, rows per tenant and hour, hours
-            --streams N                                 instead, one tenant with this many streams
-  load-push
-          push from many clients to a running server and show latencies
-            --address HOST:PORT --clients N --streams N --pushes N --bytes N --tenant NAME
-  bench-merge LARCH BODIES DIR
-          store the push bodies of a file as 300 segments in DIR/before, and measure their merge in DIR/after
-  bench-rules LARCH
-          measure 10,000 rules in 100 tenants; LARCH is the path of a release binary
   help    print this page
 ";
 
@@ -123,10 +110,6 @@ fn run(args: &[String]) -> Result<bool, Failure> {
             reject_arguments(command, rest)?;
             Ok(peers::run(&find_root()?)? && panels::run(&find_root()?, rest)?)
         }
-        "bench-merge" => background::merge::run(rest),
-        "bench-rules" => background::rules::run(rest),
-        "tenants" => tenants::run(&tenants::parse(rest)?),
-        "load-push" => load_push::run(&load_push::parse(rest)?),
         "dev" => {
             let options = dev::parse(rest)?;
             match options.cluster {

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::dev::{TemporaryFolder, build, free_port, stop};
 use crate::failure::Failure;
-use crate::tenants::http::Connection;
+use crate::http::call;
 
 /// An evaluation takes a second, and a peer some to start.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -129,11 +129,7 @@ fn start_peer(
     command.args(arguments(port)).current_dir(folder).stdout(Stdio::null()).stderr(Stdio::null());
     let process = command.spawn().map_err(|e| Failure::because(format!("start {}", program.display()), e))?;
     let peer = Peer { process, address: SocketAddr::from((Ipv4Addr::LOCALHOST, port)) };
-    wait_for(names[0], || {
-        let answer =
-            Connection::open(peer.address).and_then(|mut peer| peer.request("GET", "/-/ready", "", ""));
-        Ok(answer.is_ok_and(|answer| answer.status == 200).then_some(()))
-    })?;
+    wait_for(names[0], || Ok(call(peer.address, "GET", "/-/ready", "").ok()))?;
     Ok(Some(peer))
 }
 
@@ -169,7 +165,7 @@ fn configure(folder: &Path, prometheus: Option<&Peer>, alertmanager: Option<&Pee
 }
 
 /// Starts a server with the file `larch.yaml` in the folder, and waits until it is ready.
-pub(crate) fn start_larch(binary: &Path, folder: &Path, port: u16) -> Result<Child, Failure> {
+fn start_larch(binary: &Path, folder: &Path, port: u16) -> Result<Child, Failure> {
     let log =
         fs::File::create(folder.join("larch.log")).map_err(|e| Failure::because("make larch.log", e))?;
     let server = Command::new(binary)
@@ -180,10 +176,7 @@ pub(crate) fn start_larch(binary: &Path, folder: &Path, port: u16) -> Result<Chi
         .spawn()
         .map_err(|e| Failure::because("start larch", e))?;
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-    wait_for("larch", || {
-        let answer = Connection::open(address).and_then(|mut larch| larch.request("GET", "/ready", "", ""));
-        Ok(answer.is_ok_and(|answer| answer.status == 200).then_some(()))
-    })?;
+    wait_for("larch", || Ok(call(address, "GET", "/ready", "").ok()))?;
     Ok(server)
 }
 
@@ -194,8 +187,7 @@ fn push(larch: SocketAddr) -> Result<(), Failure> {
     let values: Vec<Value> =
         (0..3).map(|line| json!([(now.as_nanos() + line).to_string(), format!("error {line}")])).collect();
     let body = json!({"streams": [{"stream": {"app": "checkout"}, "values": values}]}).to_string();
-    let answer = Connection::open(larch)?.request("POST", "/loki/api/v1/push", "", &body)?;
-    if answer.status == 204 { Ok(()) } else { Err(Failure::new(format!("push failed: {}", answer.body))) }
+    call(larch, "POST", "/loki/api/v1/push", &body).map(drop)
 }
 
 /// Repeats a question until it has an answer.
@@ -224,6 +216,6 @@ fn alert(alertmanager: &Peer) -> Result<Option<Value>, Failure> {
 }
 
 fn get(peer: &Peer, path: &str) -> Result<Value, Failure> {
-    let answer = Connection::open(peer.address)?.request("GET", path, "", "")?;
-    serde_json::from_str(&answer.body).map_err(|e| Failure::because(format!("read the answer to {path}"), e))
+    let body = call(peer.address, "GET", path, "")?;
+    serde_json::from_str(&body).map_err(|e| Failure::because(format!("read the answer to {path}"), e))
 }

@@ -48,6 +48,10 @@ impl ServerProcess {
         self.address
     }
 
+    pub fn pid(&self) -> u32 {
+        self.child.id()
+    }
+
     /// Waits for a log line that contains the text, and returns it.
     pub fn wait_for_line(&mut self, text: &str) -> String {
         loop {
@@ -116,7 +120,7 @@ impl ServerProcess {
         headers: &[(&str, &str)],
         wanted: impl Fn(&HttpResponse) -> bool,
     ) -> HttpResponse {
-        // Number of attempts. The pauses between them add up to the deadline.
+        // Number of requests. The pauses between them add up to the deadline.
         const ROUNDS: u32 = 1200;
         let mut response = self.request("GET", path, headers, "");
         for _ in 0..ROUNDS {
@@ -136,11 +140,7 @@ impl ServerProcess {
 
     /// CPU time of the process so far.
     pub fn cpu_time(&self) -> Duration {
-        let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.child.id()))
-            .expect("read the state of the process");
-        // Time in user mode and in the kernel, in hundredths of a second.
-        let ticks = stat.rsplit(')').next().unwrap_or_default().split_whitespace().skip(11).take(2);
-        Duration::from_millis(10 * ticks.map(|ticks| ticks.parse::<u64>().expect("a number")).sum::<u64>())
+        cpu_time(self.pid())
     }
 
     /// Waits for a moment in which no thread runs or waits for a core. That does not depend on the load of the machine.
@@ -164,12 +164,7 @@ impl ServerProcess {
 
     /// Peak memory usage in bytes.
     pub fn peak_memory(&self) -> u64 {
-        let path = format!("/proc/{}/status", self.child.id());
-        let status = std::fs::read_to_string(path).expect("read the state of the process");
-        let line =
-            status.lines().find_map(|line| line.strip_prefix("VmHWM:")).expect("a line with the peak memory");
-        let kib: u64 = line.trim().trim_end_matches(" kB").parse().expect("a number");
-        kib * 1024
+        memory(self.pid(), "VmHWM")
     }
 
     /// Kills the process immediately and waits until it is gone. Unlike a power cut, this loses no written
@@ -210,6 +205,23 @@ impl Drop for ServerProcess {
         drop(self.child.kill());
         drop(self.child.wait());
     }
+}
+
+/// CPU time of any process so far.
+pub fn cpu_time(pid: u32) -> Duration {
+    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).expect("read the state of the process");
+    // Time in user mode and in the kernel, in hundredths of a second.
+    let ticks = stat.rsplit(')').next().unwrap_or_default().split_whitespace().skip(11).take(2);
+    Duration::from_millis(10 * ticks.map(|ticks| ticks.parse::<u64>().expect("a number")).sum::<u64>())
+}
+
+/// Memory of any process in bytes. The field `VmRSS` has the current amount, and `VmHWM` its peak.
+pub fn memory(pid: u32, field: &str) -> u64 {
+    let status =
+        std::fs::read_to_string(format!("/proc/{pid}/status")).expect("read the state of the process");
+    let value = status.lines().find_map(|line| line.strip_prefix(field)?.strip_prefix(':')).expect(field);
+    let kib: u64 = value.trim().trim_end_matches(" kB").parse().expect("a number");
+    kib * 1024
 }
 
 #[expect(clippy::disallowed_methods, reason = "the thread reads a pipe and ends with it")]

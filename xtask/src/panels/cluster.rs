@@ -8,9 +8,10 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::daemon::{Daemon, call, now, query, until};
+use crate::daemon::{Daemon, now, query, until};
 use crate::dev::{TemporaryFolder, free_port};
 use crate::failure::Failure;
+use crate::http::call;
 
 const ROLES: [&str; 9] = [
     "distributor",

@@ -10,9 +10,10 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::daemon::{Daemon, call, now, query};
+use crate::daemon::{Daemon, now, query};
 use crate::dev::free_port;
 use crate::failure::Failure;
+use crate::http::call;
 
 /// Streams of each push, with one line each.
 const STREAMS: u64 = 20;

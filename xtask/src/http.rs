@@ -1,4 +1,4 @@
-//! A minimal HTTP client with one connection.
+//! A minimal HTTP client. `larch-client` is not available here, because this package uses no Larch crate.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -12,60 +12,30 @@ const DEADLINE: Duration = Duration::from_secs(120);
 /// Longer than any expected response.
 const MOST_BYTES: u64 = 256 << 20;
 
-pub(crate) struct Connection {
-    address: SocketAddr,
-    stream: BufReader<TcpStream>,
-}
-
-pub(crate) struct Answer {
-    pub(crate) status: u16,
-    pub(crate) body: String,
-}
-
-impl Connection {
-    pub(crate) fn open(address: SocketAddr) -> Result<Self, Failure> {
-        let failed = |error| Failure::because(format!("connect to {address}"), error);
-        let stream = TcpStream::connect(address).map_err(failed)?;
-        stream.set_read_timeout(Some(DEADLINE)).map_err(failed)?;
-        stream.set_nodelay(true).map_err(failed)?;
-        Ok(Self { address, stream: BufReader::new(stream) })
-    }
-
-    pub(crate) fn request(
-        &mut self,
-        method: &str,
-        path: &str,
-        tenant: &str,
-        body: &str,
-    ) -> Result<Answer, Failure> {
-        self.send(method, path, tenant, "application/json", body.as_bytes())
-    }
-
-    pub(crate) fn send(
-        &mut self,
-        method: &str,
-        path: &str,
-        tenant: &str,
-        content_type: &str,
-        body: &[u8],
-    ) -> Result<Answer, Failure> {
-        let tenant = if tenant.is_empty() { String::new() } else { format!("X-Scope-OrgID: {tenant}\r\n") };
-        let request = format!(
-            "{method} {path} HTTP/1.1\r\nHost: {}\r\n{tenant}Content-Type: {content_type}\r\n\
-             Content-Length: {}\r\n\r\n",
-            self.address,
-            body.len()
-        );
-        let answered = self
-            .stream
-            .get_mut()
-            .write_all(&[request.as_bytes(), body].concat())
-            .and_then(|()| read(&mut self.stream));
-        answered.map_err(|error| Failure::because(format!("{method} {path}"), error))
+/// Sends one request with a JSON body, and returns the body of a successful response.
+pub(crate) fn call(address: SocketAddr, method: &str, path: &str, body: &str) -> Result<String, Failure> {
+    let request = format!(
+        "{method} {path} HTTP/1.1\r\nHost: {address}\r\nContent-Type: application/json\r\n\
+         Content-Length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    let page = path.split('?').next().unwrap_or(path);
+    match exchange(address, &request) {
+        Ok((200..300, body)) => Ok(body),
+        Ok((status, body)) => Err(Failure::new(format!("{method} {page}: {status} {}", body.trim()))),
+        Err(error) => Err(Failure::because(format!("{method} {page} at {address}"), error)),
     }
 }
 
-fn read(stream: &mut BufReader<TcpStream>) -> std::io::Result<Answer> {
+fn exchange(address: SocketAddr, request: &str) -> std::io::Result<(u16, String)> {
+    let mut stream = TcpStream::connect(address)?;
+    stream.set_read_timeout(Some(DEADLINE))?;
+    stream.write_all(request.as_bytes())?;
+    read(&mut BufReader::new(stream))
+}
+
+/// Returns the status and the body.
+fn read(stream: &mut BufReader<TcpStream>) -> std::io::Result<(u16, String)> {
     let invalid = |text: &str| std::io::Error::new(std::io::ErrorKind::InvalidData, text.to_owned());
     let (mut status, mut length, mut is_chunked) = (None, 0, false);
     loop {
@@ -91,7 +61,7 @@ fn read(stream: &mut BufReader<TcpStream>) -> std::io::Result<Answer> {
         stream.by_ref().take(u64::min(length, MOST_BYTES)).read_to_end(&mut body)?;
     }
     let status = status.ok_or_else(|| invalid("the answer has no status"))?;
-    Ok(Answer { status, body: String::from_utf8_lossy(&body).into_owned() })
+    Ok((status, String::from_utf8_lossy(&body).into_owned()))
 }
 
 fn read_chunks(stream: &mut BufReader<TcpStream>, body: &mut Vec<u8>) -> std::io::Result<()> {

@@ -1,16 +1,19 @@
-//! `cargo xtask bench-rules`: measures 10,000 rules at intervals of one minute.
+//! `rules`: measures 10,000 rules at intervals of one minute.
 //!
 //! Each of 100 tenants has ten apps, and each app a group of ten rules with five different range selectors.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use larch_client::{Client, PushFormat};
 use serde_json::{Value, json};
 
-use super::process::Larch;
-use crate::dev::TemporaryFolder;
-use crate::failure::Failure;
-use crate::tenants::measure;
-use crate::tenants::server::{Usage, sum};
+use crate::Result;
+use crate::server::{connect, start};
+use crate::usage::{UsageTable, sum};
+
+const SETTINGS: &str = "
+auth_enabled: true
+common: {path_prefix: ./data, replication_factor: 1}";
 
 const TENANTS: u32 = 100;
 const APPS: u32 = 10;
@@ -29,35 +32,51 @@ const COUNTERS: [&str; 4] = [
 ];
 const FAILURES: &str = "loki_prometheus_rule_evaluation_failures_total";
 
-pub(crate) fn run(arguments: &[String]) -> Result<bool, Failure> {
-    let [binary] = arguments else { return Err(Failure::new("usage: cargo xtask bench-rules LARCH")) };
-    let folder = TemporaryFolder::new()?;
-    let larch = Larch::start(binary, &folder.path, json!({}))?;
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
-    let post_all = |path: &str, body: &dyn Fn(u32) -> Value| {
-        for app in 0..APPS {
-            let body = body(app).to_string();
-            for tenant in 0..TENANTS {
-                larch.post(path, &format!("tenant-{tenant}"), "application/json", body.as_bytes())?;
-            }
-        }
-        Ok(())
-    };
-    println!("{:24} {}", "step", Usage::HEAD);
-    measure(&larch.server, "push lines", || post_all("/loki/api/v1/push", &|app| lines(app, now)))?;
-    measure(&larch.server, "store rules", || post_all("/loki/api/v1/rules/bench", &group))?;
+pub(crate) fn run(binary: &str) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let server = start(binary, folder.path(), SETTINGS, &[])?;
+    let client = connect(server.address())?;
+    let tenants: Vec<Client> =
+        (0..TENANTS).map(|tenant| client.with_tenant(&format!("tenant-{tenant}"))).collect();
+    let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
+    let table = UsageTable::start(server.address(), server.pid())?;
+    table.measure("push lines", || client.wait(push_lines(&tenants, now)))?;
+    table.measure("store rules", || client.wait(store_rules(&tenants)))?;
     for minute in ["first minute", "second minute"] {
-        let before = larch.server.metrics()?;
-        measure(&larch.server, minute, || {
+        let before = table.metrics()?;
+        table.measure(minute, || {
             std::thread::sleep(Duration::from_secs(60));
             Ok(())
         })?;
-        let after = larch.server.metrics()?;
+        let after = table.metrics()?;
         for name in COUNTERS {
             println!("  {name} {}", sum(&after, name) - sum(&before, name));
         }
     }
-    Ok(larch.metric(FAILURES)? == 0.0)
+    if sum(&table.metrics()?, FAILURES) > 0.0 {
+        return Err("some evaluations have failed".into());
+    }
+    Ok(())
+}
+
+async fn push_lines(tenants: &[Client], now: u64) -> Result<()> {
+    for app in 0..APPS {
+        let body = lines(app, now).to_string();
+        for tenant in tenants {
+            tenant.push(PushFormat::Json, body.clone()).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn store_rules(tenants: &[Client]) -> Result<()> {
+    for app in 0..APPS {
+        let body = group(app).to_string();
+        for tenant in tenants {
+            tenant.set_rule_group("bench", body.clone()).await?;
+        }
+    }
+    Ok(())
 }
 
 fn lines(app: u32, now: u64) -> Value {
