@@ -669,3 +669,40 @@ fn a_hundred_crashes_in_a_row_store_each_row_once() {
         assert!(outcome.is_ok(), "seed {seed}");
     }
 }
+
+/// Cuts the power after `calls` calls of a flush and its upload, and then queries. Returns whether the upload had ended.
+async fn crash_during_upload(world: World, calls: u64, counts_first: bool) -> bool {
+    let mut history = History::begin(world, false).await;
+    let (ingester, fuse) = (history.ingester(), history.world.fuse.clone());
+    let rows: Vec<Row> =
+        (0..2).map(|day| (0, BASE.nanos() + day * NANOS_PER_DAY, format!("line {day}"))).collect();
+    ingester.append(context(&tenant(0)), request(1, &rows)).await.expect("nothing is in the way");
+    history.models[0].acknowledge(rows);
+    fuse.blow_after(calls);
+    let request = FlushRequest { tenant: None, any_of: Vec::new(), wait_for_upload: true };
+    let upload = ingester.flush(context(&tenant(0)).call, request);
+    drop(futures_util::future::select(upload, Box::pin(fuse.blown())).await);
+    let has_ended = fuse.calls() <= calls;
+    history.leave().await;
+    fuse.reset();
+    history.start().await;
+    // Only the first query comes before the new ingester has finished the upload.
+    if counts_first {
+        history.count(0).await.expect("nothing is in the way");
+    }
+    history.query_all().await;
+    history.sleep(10).await;
+    history.query_all().await;
+    has_ended
+}
+
+/// After a crash between an upload and its record in the log, the ingester and the store both have the rows. Queries must
+/// return and count them once.
+#[test]
+fn a_crash_at_any_step_of_an_upload_duplicates_nothing_in_queries() {
+    for counts_first in [false, true] {
+        let last =
+            (0..1000).find(|&calls| run(calls, |world| crash_during_upload(world, calls, counts_first)).0);
+        assert!(last.is_some_and(|calls| calls > 10), "the upload takes {last:?} calls");
+    }
+}

@@ -346,7 +346,8 @@ async fn script(world: &World, node: &TestNode, acknowledged: &std::sync::Mutex<
 }
 
 /// The power fails at each call to the disk or the store in turn. The next process finds every acknowledged line, and
-/// uploads all of them in the end.
+/// stores each once. Until it has logged a handover, it also serves the rows of that segment; the history tests of `larch`
+/// check that queries return them once.
 #[test]
 fn a_crash_at_any_step_loses_and_duplicates_nothing() {
     let crash_at = |calls: u64| {
@@ -371,16 +372,14 @@ fn a_crash_at_any_step_loses_and_duplicates_nothing() {
             let node = begin(&world);
             for wait in [Duration::ZERO, Duration::from_secs(10), HOUR * 3] {
                 world.env.sleep(wait).await;
-                let found: BTreeSet<String> = everywhere(&world, &node).await.into_keys().collect();
+                let found = lines_without_duplicates(&world, &node, calls).await;
                 assert!(found.is_superset(&acknowledged), "{calls}: {found:?} after {wait:?}");
             }
             assert!(head(&node).await.handed_over.is_empty(), "{calls}");
             assert_eq!(node.service.state(context().call).await.unwrap().uploads_waiting, 0, "{calls}");
             assert_eq!(file_names(&world).len(), 0, "{calls}");
-            if calls > 0 {
-                let twice = everywhere(&world, &node).await.into_values().filter(|count| *count > 2).count();
-                assert_eq!(twice, 0, "{calls}: one crash causes at most one duplicate");
-            }
+            let stored = everywhere(&world, &node).await;
+            assert!(stored.values().all(|count| *count == 1), "{calls}: {stored:?}");
             finished
         })
         .0
@@ -391,6 +390,20 @@ fn a_crash_at_any_step_loses_and_duplicates_nothing() {
         assert!(calls < 1000, "the script ends");
     }
     assert!(calls > 40, "{calls} calls");
+}
+
+/// All lines. Fails if the ingester has a line twice, or the store.
+async fn lines_without_duplicates(world: &World, node: &TestNode, calls: u64) -> BTreeSet<String> {
+    let (head, served) = read(node).await;
+    assert!(served.values().all(|count| *count == 1), "{calls}: the ingester serves {served:?}");
+    let mut lines = BTreeSet::new();
+    for entry in segments(world, node, head.handed_over).await {
+        for line in lines_of(world, node, &entry).await {
+            assert!(lines.insert(line.clone()), "{calls}: {line:?} is stored twice");
+        }
+    }
+    lines.extend(served.into_keys());
+    lines
 }
 
 fn try_begin(world: &World) -> Option<TestNode> {
