@@ -15,7 +15,7 @@ pub fn text<'a>(value: &'a Value, key: &str) -> &'a str {
 }
 
 /// Returns the ids in the first column of a Markdown table.
-pub fn ids_in_table(markdown: &str) -> BTreeSet<String> {
+pub(crate) fn ids_in_table(markdown: &str) -> BTreeSet<String> {
     let id = |line: &str| Some(line.strip_prefix("| `")?.split_once('`')?.0.to_owned());
     markdown.lines().filter_map(id).collect()
 }

@@ -96,7 +96,7 @@ fn push_entry(entry: &Value) -> Vec<u8> {
 }
 
 /// Decodes two hexadecimal digits per byte.
-pub fn from_hex(text: &str) -> Vec<u8> {
+pub(crate) fn from_hex(text: &str) -> Vec<u8> {
     let digits: Vec<u8> = text.chars().map(|c| c.to_digit(16).expect("a hexadecimal digit") as u8).collect();
     digits.chunks(2).map(|pair| pair[0] << 4 | pair[1]).collect()
 }

@@ -17,12 +17,10 @@ mod receiver;
 mod socket;
 mod store;
 
-pub use cases::{check_against_list, ids_in_table, ids_listed, read_cases, text};
+pub use cases::{check_against_list, ids_listed, read_cases, text};
 pub use clock::{now, time_marks_resolved};
 pub use cluster::{Cluster, Node, REPLICATED, node};
-pub use encode::{
-    deflate, expand, from_hex, gunzip, gzip, protobuf_field, push_request, snappy_literals, varint,
-};
+pub use encode::{deflate, expand, gunzip, gzip, protobuf_field, push_request, snappy_literals, varint};
 pub use grpc::{call_grpc, stall_grpc};
 pub use larch_client::TailEvent;
 pub use push::{PUSH, push_json, push_protobuf};

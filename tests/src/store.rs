@@ -67,7 +67,7 @@ impl StoreServer {
         Self { address, switch, _runtime: runtime, _files: files }
     }
 
-    pub fn become_one_that(&self, mode: StoreMode) {
+    pub fn set_mode(&self, mode: StoreMode) {
         self.switch.0.store(mode as u8, Ordering::Relaxed);
     }
 

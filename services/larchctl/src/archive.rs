@@ -135,8 +135,14 @@ async fn copy_all(
     if options.deletes.is_some() && tenants.len() > 1 {
         return Err("the file of --deletes has the requests of one tenant: name it with --tenant".to_owned());
     }
-    let (totals, findings, failures) = Default::default();
-    let mut transfer = Transfer { direction, from, to, totals, findings, failures };
+    let mut transfer = Transfer {
+        direction,
+        from,
+        to,
+        totals: CopyTotals::default(),
+        findings: Vec::new(),
+        failures: Vec::new(),
+    };
     match direction {
         CopyDirection::Backup => transfer.back_up(&tenants).await?,
         CopyDirection::Restore => transfer.restore(&tenants, options).await?,

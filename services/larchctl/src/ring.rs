@@ -25,7 +25,9 @@ const WATCH_EVERY: Duration = Duration::from_secs(10);
 
 pub(crate) fn run(arguments: &[&str]) -> Result<String, Failure> {
     let (options, arguments) = take_options(arguments)?;
-    let (mut flags, mut words, mut timeout) = (Vec::new(), Vec::new(), None);
+    let mut flags = Vec::new();
+    let mut words = Vec::new();
+    let mut timeout = None;
     let mut rest = arguments.iter().copied();
     while let Some(word) = rest.next() {
         match word.split_once('=') {

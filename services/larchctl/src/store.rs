@@ -222,7 +222,9 @@ async fn verify(tool: &Tool, tenants: &[TenantId], is_json: bool) -> Result<Repo
 }
 
 async fn rebuild(tool: &Tool, tenants: &[TenantId], options: &Options) -> Result<Report, String> {
-    let (mut findings, mut sum, mut pins) = (Vec::new(), RebuildTotals::default(), Pins::new(tool)?);
+    let mut pins = Pins::new(tool)?;
+    let mut findings = Vec::new();
+    let mut sum = RebuildTotals::default();
     for tenant in tenants {
         let mut report = |finding: Finding| findings.push(finding);
         let work = rebuild_tenant(&tool.store, &tool.catalog, &tool.env, tenant, options.writes, &mut report);

@@ -103,7 +103,7 @@ fn an_operator_forgets_an_ingester_without_replicas() {
     let form = [("content-type", "application/x-www-form-urlencoded")];
     assert_eq!(cluster.node("a").request("POST", "/ring", &form, &format!("forget={lost}")).status, 302);
     assert_eq!(labels().status, 200);
-    cluster.store.become_one_that(StoreMode::Refuses);
+    cluster.store.set_mode(StoreMode::Refuses);
     let status = larchctl(&["ring", "status", &address]).expect("the other ingester knows that it is gone");
     assert!(!status.contains(&lost), "{status}");
     let refused = larchctl(&["ring", "status", &address, "--wait"]).expect_err("there are no copies");

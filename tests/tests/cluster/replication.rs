@@ -101,7 +101,7 @@ fn an_ingester_crashes_while_the_store_is_away() {
     let (mut cluster, load) = start("10m");
     load.during(|| {
         load.wait_for_queries(10);
-        cluster.store.become_one_that(StoreMode::Refuses);
+        cluster.store.set_mode(StoreMode::Refuses);
         cluster.node("a").get("/flush");
         let mut crashing = cluster.take("a");
         crashing.wait_for_line("segment upload failed");
@@ -109,7 +109,7 @@ fn an_ingester_crashes_while_the_store_is_away() {
         load.wait_for_queries(20);
         cluster.launch("a");
         load.wait_for_queries(20);
-        cluster.store.become_one_that(StoreMode::Answers);
+        cluster.store.set_mode(StoreMode::Answers);
         cluster.wait_until_complete();
     });
 }
@@ -144,7 +144,7 @@ fn a_zone_without_contact_to_others_is_not_ready() {
         assert!(answer.body.contains("no process outside zone a"), "{answer:?}");
     }
     // Two zones are enough, even without the store.
-    cluster.store.become_one_that(StoreMode::Refuses);
+    cluster.store.set_mode(StoreMode::Refuses);
     cluster.node("b").signal(Signal::CONT);
     for name in ["gateway", "a", "b"] {
         cluster.node(name).get_until("/ready", |answer| answer.status == 200);

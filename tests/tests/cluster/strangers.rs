@@ -96,7 +96,7 @@ fn the_secret_changes_under_load() {
 #[test]
 fn processes_restart_while_the_bucket_with_the_secret_is_down() {
     let mut cluster = Cluster::start(&[GATEWAY, INGESTERS[0]], "");
-    cluster.store.become_one_that(StoreMode::Refuses);
+    cluster.store.set_mode(StoreMode::Refuses);
     for name in ["gateway", "a"] {
         cluster.kill(name);
         cluster.launch(name);
@@ -107,7 +107,7 @@ fn processes_restart_while_the_bucket_with_the_secret_is_down() {
     cluster.add(node("new", "larch-querier", "a"));
     cluster.launch("new");
     cluster.node("new").get_until("/ready", |answer| answer.body.contains("Waiting for the secret"));
-    cluster.store.become_one_that(StoreMode::Answers);
+    cluster.store.set_mode(StoreMode::Answers);
     cluster.wait_until_complete();
 }
 

@@ -206,7 +206,7 @@ fn nothing_is_lost_while_the_store_is_away() {
     assert!(house.query(), "nothing is in the way");
 
     let begun = now();
-    server.become_one_that(StoreMode::Refuses);
+    server.set_mode(StoreMode::Refuses);
     assert!(house.query(), "what was read once needs no store");
     let full = Regex::new(
         r"the disk budget of the write-ahead log is used up \(\d+ of 4194304 bytes\): \d+ bytes wait for their upload, and uploads fail: ",
@@ -223,7 +223,7 @@ fn nothing_is_lost_while_the_store_is_away() {
     let taken = house.acknowledged.len() - before;
     assert!(taken > ROWS, "{taken} rows were taken while the store was away");
 
-    server.become_one_that(StoreMode::Closes);
+    server.set_mode(StoreMode::Closes);
     house.kill();
     house.start();
     house.query();
@@ -236,7 +236,7 @@ fn nothing_is_lost_while_the_store_is_away() {
         std::thread::park_timeout(REST);
     }
 
-    server.become_one_that(StoreMode::Answers);
+    server.set_mode(StoreMode::Answers);
     house.push_until_taken();
     house.wait_until_all_is_stored();
     assert!(house.query(), "the store is back");

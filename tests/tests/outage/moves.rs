@@ -81,14 +81,14 @@ fn a_disk_takes_its_data_to_a_bucket() {
     // As on the disk of a version without the record.
     std::fs::remove_dir_all(folder.join("data/wal")).expect("the log");
 
-    server.become_one_that(StoreMode::Refuses);
+    server.set_mode(StoreMode::Refuses);
     let larch = ServerProcess::start(command(folder, &in_bucket));
     larch.get_until("/ready", |answer| {
         answer.status == 503 && answer.body.contains("its data is not found yet")
     });
     larch.kill();
 
-    server.become_one_that(StoreMode::Answers);
+    server.set_mode(StoreMode::Answers);
     let mut larch = ServerProcess::start(command(folder, &in_bucket));
     larch.wait_for_line("its directory may be deleted");
     larch.get_until("/ready", |answer| answer.status == 200);

@@ -230,7 +230,7 @@ fn a_lost_catalog_is_made_again() {
 
 /// A day is readable again once what cannot be read of its catalog is set aside, with all rows that it carried.
 #[test]
-fn a_damaged_catalog_is_mended() {
+fn a_damaged_catalog_is_rebuilt() {
     let (day, names) = (86_400, |files: &[PathBuf]| files.len());
     let installation = Installation::new();
     installation.with(async |tool: Tool| {
