@@ -89,7 +89,7 @@ fn parse(command: Command, arguments: &[&str]) -> Result<(Options, Vec<String>),
             "--dry-run" if command == Command::Rebuild => options.writes = false,
             "--accept-loss" if command == Command::Repair => options.repair.accepts_loss = true,
             "--backup" if command == Command::Repair => {
-                options.repair.backups.push((*rest.next().ok_or(Failure::Usage)?).to_owned());
+                options.repair.archives.push((*rest.next().ok_or(Failure::Usage)?).to_owned());
             }
             "--tenant" => {
                 let tenant = rest.next().ok_or(Failure::Usage)?;
@@ -222,7 +222,9 @@ async fn verify(tool: &Tool, tenants: &[TenantId], is_json: bool) -> Result<Repo
 }
 
 async fn rebuild(tool: &Tool, tenants: &[TenantId], options: &Options) -> Result<Report, String> {
-    let (mut findings, mut sum, mut pins) = (Vec::new(), RebuildTotals::default(), Pins::new(tool)?);
+    let mut pins = Pins::new(tool)?;
+    let mut findings = Vec::new();
+    let mut sum = RebuildTotals::default();
     for tenant in tenants {
         let mut report = |finding: Finding| findings.push(finding);
         let work = rebuild_tenant(&tool.store, &tool.catalog, &tool.env, tenant, options.writes, &mut report);

@@ -7,9 +7,10 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::daemon::{Daemon, call, free_address, now, query, until};
+use crate::daemon::{Daemon, free_address, now, query, until};
 use crate::dev::{TemporaryFolder, free_port};
 use crate::failure::{Failure, write};
+use crate::http::{call};
 
 const ROLES: [&str; 9] = [
     "distributor",

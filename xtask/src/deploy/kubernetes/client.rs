@@ -10,8 +10,9 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::daemon::{Daemon, call, free_address, now, query};
+use crate::daemon::{Daemon, free_address, now, query};
 use crate::failure::Failure;
+use crate::http::call;
 
 /// Streams of each push, with one line each.
 const STREAMS: u64 = 20;
