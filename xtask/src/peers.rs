@@ -9,9 +9,10 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::daemon::{Daemon, call, free_address, now, query, until};
+use crate::daemon::{Daemon, free_address, now, query, until};
 use crate::dev::{TemporaryFolder, build, free_port, stop};
 use crate::failure::{Failure, write};
+use crate::http::call;
 
 /// An evaluation takes a second, and a peer some to start.
 const PATIENCE: Duration = Duration::from_secs(60);

@@ -66,7 +66,7 @@ impl Env {
         FactId::new(self.unix_millis(), self.random.next_u128())
     }
 
-    pub fn new_tombstone_id(&self) -> DeleteRequestId {
+    pub fn new_delete_request_id(&self) -> DeleteRequestId {
         DeleteRequestId::new(self.unix_millis(), self.random.next_u128())
     }
 

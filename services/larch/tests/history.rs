@@ -260,7 +260,7 @@ impl History {
     /// Deletes some lines as the API does. The request is accepted when the ingester knows it, too.
     async fn delete(&mut self) {
         let (of, text) = (self.any_tenant(), format!("line {}", self.below(12)));
-        let (id, deletes) = (self.world.env.new_tombstone_id(), &self.house.frame.deletes);
+        let (id, deletes) = (self.world.env.new_delete_request_id(), &self.house.frame.deletes);
         let (start, end) = (Timestamp::MIN, Timestamp::MAX);
         let query = format!(r#"{{app!=""}} |= "{text}""#);
         let new = NewDelete { query, start, end, created: self.world.env.clock.now() };

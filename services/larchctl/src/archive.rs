@@ -369,7 +369,7 @@ async fn create_deletes(
             .iter()
             .any(|other| other.query == new.query && (other.start, other.end) == (new.start, new.end))
         {
-            deletes.create(target, to.env.new_tombstone_id(), new.clone()).await?;
+            deletes.create(target, to.env.new_delete_request_id(), new.clone()).await?;
             known.push(new);
             created += 1;
         }

@@ -58,7 +58,7 @@ impl Site {
         }
         let (query, time) = (r#"{app="a"}"#.to_owned(), Timestamp::from_secs(1));
         let request = NewDelete { query, start: Timestamp::EPOCH, end: time, created: time };
-        self.deletes(location).create(&tenant(), self.world.env.new_tombstone_id(), request).await.unwrap();
+        self.deletes(location).create(&tenant(), self.world.env.new_delete_request_id(), request).await.unwrap();
     }
 
     async fn start(&self, location: &str, abandoned: &str) -> Started {

@@ -24,8 +24,8 @@ pub(super) fn encode_entry(entry: &SegmentEntry) -> Vec<u8> {
             out.extend_from_slice(&offset.to_le_bytes());
         }
     }
-    put_count(&mut out, entry.tombstones_applied.len());
-    for id in &entry.tombstones_applied {
+    put_count(&mut out, entry.deletes_applied.len());
+    for id in &entry.deletes_applied {
         out.extend_from_slice(&id.as_u128().to_le_bytes());
     }
     put_count(&mut out, entry.label_summaries.len());

@@ -164,7 +164,7 @@ impl DeleteApi {
             return Err(refusal.into());
         }
         let id = loop {
-            let id = env.new_tombstone_id();
+            let id = env.new_delete_request_id();
             if !known.iter().any(|other| request_id(other.id) == request_id(id)) {
                 break id;
             }

@@ -214,7 +214,7 @@ impl<'a> ClusterRead<'a> {
     /// has lost in a restart.
     fn find_outdated(&mut self, heads: &BTreeMap<NodeId, &ReadHead>) -> Vec<NodeId> {
         let elapsed = self.cluster.env.clock.monotonic().since(self.began);
-        let applied = heads.iter().map(|(node, head)| (*node, &*head.tombstones_applied));
+        let applied = heads.iter().map(|(node, head)| (*node, &*head.deletes_applied));
         let mut outdated = self.missed.find(&applied.collect());
         for (primary, head) in heads {
             for Comparison { backup, age } in &head.comparisons {

@@ -28,7 +28,7 @@ impl Deletion {
             one.announce(&rows).await.unwrap();
             all.extend(rows);
         }
-        let (id, end) = (world.env.new_tombstone_id(), start.plus(Span::from_millis(200)));
+        let (id, end) = (world.env.new_delete_request_id(), start.plus(Span::from_millis(200)));
         let query = r#"{pod="0"} |= "user-42""#.to_owned();
         one.context
             .deletes
@@ -102,7 +102,7 @@ fn the_report_comes_if_an_orphan_becomes_live() {
         let orphan = Key::segment(&tenant(), Partition::Day(start.day()), id);
         store.put(&orphan, built.bytes.into()).await.unwrap();
         let (query, end) = (r#"{pod="2"}"#.to_owned(), start.plus(Span::from_millis(1)));
-        test.id = env.new_tombstone_id();
+        test.id = env.new_delete_request_id();
         deletes.create(&tenant(), test.id, NewDelete { query, start, end, created: start }).await.unwrap();
         assert_eq!(test.report().await, None);
         larch_store::rebuild_tenant(&store, &catalog, &env, &tenant(), true, &mut |_| {}).await.unwrap();

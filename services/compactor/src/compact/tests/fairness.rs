@@ -9,7 +9,7 @@ use crate::verify::{Verifier, VerifyOptions};
 
 impl Compactor {
     async fn delete(&self, tenant: &TenantId, query: &str) -> DeleteRequestId {
-        let (id, end) = (self.context.env.new_tombstone_id(), self.context.env.clock.now());
+        let (id, end) = (self.context.env.new_delete_request_id(), self.context.env.clock.now());
         let new =
             NewDelete { query: query.to_owned(), start: end.minus(Span::from_hours(1)), end, created: end };
         self.context.deletes.create(tenant, id, new).await.unwrap();
