@@ -25,3 +25,6 @@ pub use tail::{
     DroppedEntry, InvalidTail, MAX_TAIL_FRAME_ENTRIES, TailRequest, TailShape, fuzz_tail_request,
 };
 pub use tenancy::{InvalidTenancy, ORG_ID, Tenancy, TenantError};
+
+/// The version of Loki's API that Larch serves. Grafana enables features by it.
+pub const INTERFACE_VERSION: &str = "3.7.0";

@@ -1,8 +1,7 @@
 //! Command line flags that are no settings, and the parser for all arguments.
 
 use larch_config::{Arguments, FlagSpec, Schema, parse_arguments};
-
-use crate::loki_flags::LOKI_FLAGS;
+use larch_settings::LOKI_FLAGS;
 
 const FLAGS: [FlagSpec; 14] = [
     flag("config.file"),

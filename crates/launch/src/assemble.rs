@@ -4,28 +4,27 @@ use std::path::Path;
 use std::sync::Arc;
 
 use axum::Router;
+use larch_admin::{ConfigPages, RingPages, home_page};
 use larch_api::Tenancy;
 use larch_config::Effective;
+use larch_proxy::Forwarder;
+use larch_role::{Frame, OpenDir, Service, TenantLimits};
 use larch_rpc::LocalTransport;
 use larch_runtime::{AdminPages, Env, MemberTrust, Process, Routes, Server, StartError};
+use larch_settings::SharedSettings;
 use larch_store::{Backend, Backing, Catalog, Deletes, OpenError, Segments, Store, StoreOptions};
 use larch_telemetry::{LevelHandle, Registry};
 use larch_wal::{Dir, OsDir};
 
-use crate::build_facts;
 use crate::cluster::{Announcement, find_place};
-use crate::forward::Forwarder;
 use crate::grpc_health;
-use crate::home;
-use crate::overrides::{OverridesModule, TenantLimits};
-use crate::pages::ConfigPages;
+use crate::loaded::LoadedSettings;
+use crate::overrides::OverridesModule;
 use crate::program::Program;
-use crate::ring::RingPages;
-use crate::role::{Frame, OpenDir, Service};
 use crate::secret::Secrets;
 use crate::segment_cache::SegmentCache;
-use crate::settings::{LoadedSettings, SharedSettings};
 use crate::store_change::StoreCheck;
+use crate::version;
 
 /// The kind of object store in the settings.
 pub(crate) fn choose_store(settings: &SharedSettings) -> Result<Backend, OpenError> {
@@ -49,7 +48,7 @@ pub(crate) fn assemble(
     level: Option<LevelHandle>,
     backing: Backing,
 ) -> Result<Process, StartError> {
-    let limits = TenantLimits::of(&loaded);
+    let limits = loaded.tenant_limits();
     let overrides = OverridesModule::new(&loaded, limits.clone(), env.clone(), metrics);
     let options = store_options(&loaded.shared, &limits)?;
     let store = Store::new(backing, options, env.clone(), metrics);
@@ -153,7 +152,7 @@ fn operational_pages(
         process: process.clone(),
         metrics: frame.metrics.clone(),
         level,
-        build: build_facts::facts(),
+        build: version::for_api(),
         show_metrics: settings.server.register_instrumentation,
     };
     let config = ConfigPages {
@@ -164,7 +163,7 @@ fn operational_pages(
     };
     Secrets::declare(&frame.metrics);
     let rings = RingPages::new(frame);
-    admin.routes().merge(home::routes(&settings.server)).merge(config.routes()).merge(rings.routes())
+    admin.routes().merge(home_page(&settings.server)).merge(config.routes()).merge(rings.routes())
 }
 
 /// Options of the store. It reads a tenant's encryption settings on each use, so changed overrides apply at

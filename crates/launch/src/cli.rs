@@ -4,21 +4,20 @@ use std::process::ExitCode;
 
 use larch_config::{Arguments, Environment, Schema, to_yaml};
 use larch_limits::LimitsSettings;
+use larch_settings::{SharedSettings, shared_idle_settings};
 
 use crate::allocator::release_memory_sooner;
 use crate::arguments;
-use crate::build_facts::version_text;
 use crate::cluster::missing_roles;
 use crate::console::{print, print_error};
 use crate::health;
-use crate::idle::shared_idle_settings;
 use crate::load::{load, schema};
 use crate::metrics_list;
 use crate::program::Program;
 use crate::run::run;
-use crate::settings::SharedSettings;
 use crate::targets;
 use crate::verify::verify;
+use crate::version::version_text;
 
 /// The exit code of Go programs for invalid arguments.
 const USAGE_ERROR: u8 = 2;

@@ -8,16 +8,16 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use if_addrs::Interface;
 use larch_membership::{Gossip, GossipOptions, MemberState, Members, ProcessInfo, ServiceKind};
+use larch_role::Frame;
 use larch_rpc::{ClusterTransport, LocalTransport, Transport};
 use larch_runtime::{Env, Module, Scope, StartError};
+use larch_settings::SharedSettings;
 use larch_store::Note;
 use larch_types::{Address, NodeId};
 
 use crate::allocator::anonymous_memory;
-use crate::build_facts;
 use crate::isolation::Isolation;
-use crate::role::Frame;
-use crate::settings::SharedSettings;
+use crate::version;
 
 /// Roles that announce themselves under their own node id.
 const ANNOUNCED_BY_ROLE: [ServiceKind; 6] = [
@@ -41,24 +41,6 @@ pub(crate) struct Place {
     pub(crate) grpc_socket: Option<TcpListener>,
 }
 
-impl SharedSettings {
-    /// Whether this process is part of a cluster. A single process with a bucket is a cluster of one: others may use
-    /// the same bucket, and must then know that it holds rows.
-    pub fn has_cluster(&self) -> bool {
-        self.has_seeds() || self.has_bucket
-    }
-
-    /// Whether this process expects others. Without seeds, it never waits for them unless the bucket names some.
-    pub fn has_seeds(&self) -> bool {
-        !self.memberlist.join_members.is_empty()
-    }
-
-    /// The zone of a process as far as replicas are concerned. Empty if zones are not used.
-    pub fn zone_of<'a>(&self, process: &'a ProcessInfo) -> &'a str {
-        if self.common.ring.zone_awareness_enabled { &process.zone } else { "" }
-    }
-}
-
 pub(crate) fn find_place(
     settings: &SharedSettings,
     env: &Env,
@@ -69,7 +51,7 @@ pub(crate) fn find_place(
         name: if ring.instance_id.is_empty() { host_name() } else { ring.instance_id.clone() },
         http: None,
         zone: ring.instance_availability_zone.clone(),
-        version: build_facts::VERSION.to_owned(),
+        version: version::VERSION.to_owned(),
         started: env.clock.now(),
         is_keyless: false,
     };

@@ -45,10 +45,10 @@ impl Health for Readiness {
 mod tests {
     use std::sync::Arc;
 
+    use larch_role::Service;
     use larch_runtime::Env;
 
     use super::*;
-    use crate::role::Service;
 
     #[tokio::test]
     async fn reports_the_same_as_ready() {

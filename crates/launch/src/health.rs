@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use larch_types::with_causes;
+
 use crate::fetch;
 
 /// The default of `-health.url`.
@@ -23,17 +25,6 @@ pub(crate) fn check(url: &str) -> Result<(), String> {
         Ok((status, body)) => {
             Err(format!("not ready: {status}: {}", String::from_utf8_lossy(&body).trim_end()))
         }
-        Err(error) => Err(format!("health check: {}", chain(&error))),
+        Err(error) => Err(format!("health check: {}", with_causes(&error))),
     }
-}
-
-/// Joins an error and its causes: `read config: open larch.yaml: permission denied`.
-pub(crate) fn chain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        text.push_str(&format!(": {error}"));
-        cause = error.source();
-    }
-    text
 }

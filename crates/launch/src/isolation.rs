@@ -10,9 +10,8 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use larch_membership::{Member, ServiceKind};
 use larch_ring::Roster;
+use larch_role::Frame;
 use larch_rpc::CallContext;
-
-use crate::role::Frame;
 
 /// Silence after which the process is cut off: ten heartbeats by default.
 const MAX_SILENCE: Duration = Duration::from_secs(10);

@@ -7,15 +7,14 @@ use larch_config::{
     Arguments, Environment, Input, Node, Origin, Problem, Problems, Reader, Schema, Tree, expand_environment,
     parse_yaml, switch,
 };
+use larch_role::Role;
+use larch_settings::{
+    Blocks, LOKI_FLAGS, SharedSettings, derive, derive_for_all, derive_for_cluster, derive_from_lifecycler,
+    derive_without_file, map_old_settings, shared_idle_settings, warn_of_idle, warn_of_retention,
+};
 
-use crate::blocks::Blocks;
-use crate::common::{derive, derive_from_lifecycler};
-use crate::idle::{shared_idle_settings, warn_of_idle, warn_of_retention};
-use crate::legacy::{derive_for_all, derive_for_cluster, derive_without_file, map_old_settings};
-use crate::loki_flags::LOKI_FLAGS;
+use crate::loaded::LoadedSettings;
 use crate::program::Program;
-use crate::role::Role;
-use crate::settings::{LoadedSettings, SharedSettings};
 use crate::targets;
 
 /// Blocks that belong to one role each. Processes of different roles may share a configuration file, so every

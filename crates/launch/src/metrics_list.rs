@@ -8,9 +8,9 @@ use larch_telemetry::{MetricInfo, inventory_json, inventory_table, subscriber_ov
 
 use crate::assemble::assemble;
 use crate::console::{print, print_error};
+use crate::loaded::LoadedSettings;
 use crate::program::Program;
 use crate::run::{log_options, registry};
-use crate::settings::LoadedSettings;
 
 pub(crate) fn show(program: &Program, loaded: LoadedSettings, as_json: bool) -> ExitCode {
     match inventory(program, loaded) {

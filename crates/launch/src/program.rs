@@ -1,6 +1,6 @@
 //! A binary: its name and the roles that it can run.
 
-use crate::role::Role;
+use larch_role::Role;
 
 pub struct Program {
     pub name: &'static str,

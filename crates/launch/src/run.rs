@@ -7,19 +7,20 @@ use std::time::Duration;
 
 use futures_util::future::{Either, select};
 use larch_runtime::{Budgets, Env, Process, Scope, Signals, raise_descriptor_limit};
+use larch_settings::SharedSettings;
 use larch_telemetry::{
     LevelHandle, LogOptions, Options, Registry, Telemetry, TraceOptions, TracingSettings, install,
     register_build_info, register_go_aliases, register_process_metrics,
 };
+use larch_types::with_causes;
 use tracing::{error, info, warn};
 
 use crate::allocator::anonymous_memory;
 use crate::assemble::{assemble, open_store};
-use crate::build_facts;
 use crate::console::print_error;
-use crate::health::chain;
+use crate::loaded::LoadedSettings;
 use crate::program::Program;
-use crate::settings::{LoadedSettings, SharedSettings};
+use crate::version;
 
 /// Time to flush and upload all rows. If an orchestrator kills the process earlier, no rows are lost: they
 /// are still in the write-ahead log.
@@ -83,7 +84,7 @@ pub(crate) fn run(
 /// Writes the first log lines.
 fn log_start(program: &Program, loaded: &LoadedSettings, warnings: &[String], log_config: bool) {
     let roles: Vec<&str> = program.roles.iter().map(|role| role.name()).collect();
-    info!(version = build_facts::VERSION, roles = %roles.join(","), "starting {}", program.name);
+    info!(version = version::VERSION, roles = %roles.join(","), "starting {}", program.name);
     for warning in warnings {
         warn!("{warning}");
     }
@@ -107,7 +108,7 @@ fn install_telemetry(program: &Program, settings: &SharedSettings) -> Result<Fou
     let metrics = registry(settings)?;
     let log = log_options(settings, &env, &metrics);
     let trace = trace_options(program, &settings.tracing, &env, &metrics)?;
-    let telemetry = install(Options { log, trace }).map_err(|error| chain(&error))?;
+    let telemetry = install(Options { log, trace }).map_err(|error| with_causes(&error))?;
     Ok(Foundation { env, metrics, telemetry })
 }
 
@@ -149,7 +150,7 @@ pub(crate) fn registry(settings: &SharedSettings) -> Result<Registry, String> {
     let namespace =
         settings.top.metrics_namespace.parse().map_err(|error| format!("metrics_namespace: {error}"))?;
     let metrics = Registry::new(namespace);
-    register_build_info(&metrics, build_facts::info());
+    register_build_info(&metrics, version::info());
     register_process_metrics(&metrics);
     register_go_aliases(&metrics, alive_tasks, anonymous_memory);
     Ok(metrics)
@@ -188,7 +189,7 @@ async fn serve(
     let process = match process {
         Ok(process) => process,
         Err(error) => {
-            error!(error = %chain(&error), "cannot start");
+            error!(error = %with_causes(&error), "cannot start");
             return ExitCode::FAILURE;
         }
     };

@@ -14,15 +14,13 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use larch_membership::{BUCKET_SECRET, Members, NO_SECRET, ServiceKind};
 use larch_ring::NodeState;
+use larch_role::Frame;
 use larch_runtime::{ClusterKey, Env, Keys, Module, Scope, StartError, TlsError};
+use larch_settings::SharedSettings;
 use larch_store::{NodeRegistry, Note, RegistryError, Store, StoreError};
 use larch_telemetry::{Gauge, Registry, Spec};
-use larch_types::{Monotonic, Secret};
+use larch_types::{Monotonic, Secret, with_causes};
 use tracing::{info, warn};
-
-use crate::health::chain;
-use crate::role::Frame;
-use crate::settings::SharedSettings;
 
 /// Longest interval between reads of the secret. A peer with an unknown key causes a read sooner.
 const READ_EVERY: Duration = Duration::from_mins(1);
@@ -225,9 +223,9 @@ impl BucketSecret {
             let read = self.read().await;
             if let Err(error) = &read {
                 if !has_failed && self.is_used() {
-                    warn!(error = %chain(error), "cannot read the secret of the cluster from the bucket");
+                    warn!(error = %with_causes(error), "cannot read the secret of the cluster from the bucket");
                 }
-                *self.module.problem.lock().unwrap_or_else(PoisonError::into_inner) = chain(error);
+                *self.module.problem.lock().unwrap_or_else(PoisonError::into_inner) = with_causes(error);
                 self.publish();
             }
             has_failed = read.is_err();

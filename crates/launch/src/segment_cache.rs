@@ -4,10 +4,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
+use larch_role::{Frame, OpenDir, Role};
 use larch_runtime::{Module, Scope, StartError};
 use larch_store::Segments;
-
-use crate::role::{Frame, OpenDir, Role};
 
 pub(crate) struct SegmentCache {
     directory: String,

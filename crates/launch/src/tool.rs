@@ -6,18 +6,19 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use larch_config::{Environment, without_value};
+use larch_role::TenantLimits;
 use larch_runtime::Env;
+use larch_settings::DEFAULT_PATH_PREFIX;
 use larch_store::{Catalog, S3Access, Store};
+use larch_types::with_causes;
 
 use crate::arguments;
 use crate::assemble::{choose_store, open_store, store_options};
-use crate::health::chain;
-use crate::legacy::DEFAULT_PATH_PREFIX;
 use crate::load::{load, schema};
-use crate::overrides::{OverridesModule, TenantLimits};
+use crate::loaded::LoadedSettings;
+use crate::overrides::OverridesModule;
 use crate::program::Program;
 use crate::run::registry;
-use crate::settings::LoadedSettings;
 use crate::store_change::is_directory;
 
 /// The environment of a command.
@@ -71,7 +72,7 @@ fn require_store(loaded: &LoadedSettings) -> Result<(), String> {
 }
 
 fn locate(loaded: &LoadedSettings) -> Result<Option<String>, String> {
-    choose_store(&loaded.shared).and_then(|backend| backend.location()).map_err(|error| chain(&error))
+    choose_store(&loaded.shared).and_then(|backend| backend.location()).map_err(|error| with_causes(&error))
 }
 
 fn run<T, F>(
@@ -97,7 +98,7 @@ pub fn configured_bucket(arguments: &[String]) -> Result<Option<S3Access>, Strin
     let variable = |name: &str| loaded.environment.get(name).map(str::to_owned);
     choose_store(&loaded.shared)
         .and_then(|backend| backend.s3_access(&variable, &metrics))
-        .map_err(|error| chain(&error))
+        .map_err(|error| with_causes(&error))
 }
 
 impl Tool {
@@ -126,13 +127,13 @@ fn settings(
 
 async fn open(loaded: &LoadedSettings, words: Vec<String>) -> Result<Tool, String> {
     let (metrics, env) = (registry(&loaded.shared)?, Env::system());
-    if let Some(root) = choose_store(&loaded.shared).map_err(|error| chain(&error))?.directory() {
+    if let Some(root) = choose_store(&loaded.shared).map_err(|error| with_causes(&error))?.directory() {
         refuse_links(root)?;
     }
-    let backing = open_store(loaded, &metrics).map_err(|error| chain(&error))?;
-    let limits = TenantLimits::of(loaded);
+    let backing = open_store(loaded, &metrics).map_err(|error| with_causes(&error))?;
+    let limits = loaded.tenant_limits();
     OverridesModule::new(loaded, limits.clone(), env.clone(), &metrics).load().await?;
-    let options = store_options(&loaded.shared, &limits).map_err(|error| chain(&error))?;
+    let options = store_options(&loaded.shared, &limits).map_err(|error| with_causes(&error))?;
     let store = Store::new(backing, options, env.clone(), &metrics);
     let catalog = Catalog::new(store.clone(), env.clone(), &metrics);
     Ok(Tool { env, store, location: locate(loaded)?, catalog, limits, words })

@@ -5,14 +5,14 @@ use std::process::ExitCode;
 use larch_runtime::Env;
 use larch_store::Backing;
 use larch_telemetry::{LogLevel, LogOptions, subscriber_over};
+use larch_types::with_causes;
 
 use crate::assemble::{assemble, choose_store, open_store};
 use crate::console::print_error;
-use crate::health::chain;
+use crate::loaded::LoadedSettings;
 use crate::overrides::check_files;
 use crate::program::Program;
 use crate::run::{log_options, registry};
-use crate::settings::LoadedSettings;
 use crate::store_change::is_directory;
 
 /// Prints the warnings and the verdict. `program` has only the roles that would run.
@@ -40,10 +40,10 @@ async fn check(program: &Program, mut loaded: LoadedSettings) -> Result<(), Stri
     }
     let metrics = registry(&loaded.shared)?;
     let location = choose_store(&loaded.shared).and_then(|backend| backend.location());
-    let backing = match location.map_err(|error| chain(&error))? {
+    let backing = match location.map_err(|error| with_causes(&error))? {
         // Opening would create the directory. The client of a bucket sends no request.
         Some(location) if is_directory(&location) => Backing::memory(),
-        _ => open_store(&loaded, &metrics).map_err(|error| chain(&error))?,
+        _ => open_store(&loaded, &metrics).map_err(|error| with_causes(&error))?,
     };
     // The process may run on a machine with other network interfaces.
     let address = &mut loaded.shared.common.ring.instance_addr;
@@ -59,5 +59,5 @@ async fn check(program: &Program, mut loaded: LoadedSettings) -> Result<(), Stri
     let env = Env::system();
     let options = LogOptions { level: LogLevel::Warn, ..log_options(&loaded.shared, &env, &metrics) };
     let _log = tracing::subscriber::set_default(subscriber_over(options, std::io::stderr()).0);
-    assemble(program, loaded, &env, &metrics, None, backing).map(drop).map_err(|error| chain(&error))
+    assemble(program, loaded, &env, &metrics, None, backing).map(drop).map_err(|error| with_causes(&error))
 }

@@ -56,6 +56,17 @@ const TABLE: [KindRow; 13] = [
     row(ErrorKind::Timeout, "timeout", 504, 4, true),
 ];
 
+/// Joins an error and its causes: `read config: open larch.yaml: permission denied`.
+pub fn with_causes(error: &dyn std::error::Error) -> String {
+    let mut text = error.to_string();
+    let mut cause = error.source();
+    while let Some(error) = cause {
+        text.push_str(&format!(": {error}"));
+        cause = error.source();
+    }
+    text
+}
+
 impl ErrorKind {
     pub const fn row(self) -> KindRow {
         TABLE[self as usize]

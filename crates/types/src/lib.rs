@@ -27,7 +27,7 @@ mod time;
 pub use address::{Address, InvalidAddress};
 pub use caps::{MAX_TENANT_ID_BYTES, MAX_TENANTS_PER_REQUEST};
 pub use entry::{Entry, Metadata, RowOrder};
-pub use error::{ErrorKind, KindRow};
+pub use error::{ErrorKind, KindRow, with_causes};
 pub use ids::{FactId, InvalidId, NodeId, PushStamp, SegmentId, TombstoneId};
 pub use labels::{InvalidLabels, Label, Labels, write_canonical};
 pub use labels_text::canonical_pairs;

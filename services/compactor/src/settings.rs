@@ -1,8 +1,8 @@
 //! Settings of the compactor.
 
-use larch_launch::ONE_RING;
 use larch_ring::RingSettings;
 use larch_rpc::BackoffSettings;
+use larch_settings::ONE_RING;
 use larch_types::{ByteSize, InvalidSetting, OldKey, Section, Span, ensure};
 use serde::{Deserialize, Serialize};
 

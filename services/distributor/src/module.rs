@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use larch_launch::Frame;
 use larch_membership::ServiceKind;
+use larch_role::Frame;
 use larch_runtime::{Module, Scope, StartError, StopPhase};
 use larch_types::NodeId;
 

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use larch_launch::ONE_RING;
 use larch_limits::{IdleKey, PriorityStream};
 use larch_ring::{KvStoreSettings, check_heartbeats};
+use larch_settings::ONE_RING;
 use larch_types::{ByteSize, InvalidSetting, OldKey, Section, Span, ensure};
 use serde::{Deserialize, Serialize};
 

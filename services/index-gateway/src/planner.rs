@@ -5,11 +5,11 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use futures_util::stream::{StreamExt, iter};
 use larch_engine::HiddenRows;
-use larch_launch::TenantLimits;
 use larch_proto::{
     Estimate, HistogramBatch, PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest,
     PlanRequest, PlanScope, PlanTarget, PlannedSegment, TextBatch,
 };
+use larch_role::TenantLimits;
 use larch_rpc::{CallError, Planner, StreamResponse, TenantContext};
 use larch_runtime::Env;
 use larch_store::{Deletes, Segments};

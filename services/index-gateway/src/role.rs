@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use larch_launch::{Blocks, Frame, IdleSetting, Role, Service, idle_in};
+use larch_role::{Frame, Role, Service};
 use larch_runtime::StartError;
+use larch_settings::{Blocks, IdleSetting, idle_in};
 
 use crate::metrics::Metrics;
 use crate::module::GatewayModule;

@@ -1,7 +1,7 @@
 //! Settings of the index gateway.
 
-use larch_launch::ONE_RING;
 use larch_ring::RingSettings;
+use larch_settings::ONE_RING;
 use larch_types::{InvalidSetting, OldKey, Section};
 use serde::{Deserialize, Serialize};
 

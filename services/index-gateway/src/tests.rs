@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::TryStreamExt;
-use larch_launch::TenantLimits;
 use larch_limits::{LimitsSettings, StreamRetention};
 use larch_proto::{
     Direction, LabelSummary, LabelsQuery, Needle, NeedleGroup, Partition, PlanEstimateRequest,
     PlanLabelsRequest, PlanRequest, PlanScope, PlanTarget, PlannedSegment, SegmentEntry, Selection, Selector,
 };
+use larch_role::TenantLimits;
 use larch_rpc::{CallContext, CallError, Deadline, Planner, TenantContext};
 use larch_runtime::Env;
 use larch_segment::{Columns, Effort, Provenance, Row, Segment, SegmentBuilder};

@@ -1,7 +1,7 @@
 //! The rows of a tenant that queries must not return: expired and deleted ones.
 
 use larch_engine::{DeletedRows, HiddenRows};
-use larch_launch::TenantLimits;
+use larch_role::TenantLimits;
 use larch_rpc::CallError;
 use larch_runtime::Env;
 use larch_store::{DeleteState, Deletes};

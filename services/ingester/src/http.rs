@@ -9,9 +9,9 @@ use axum::response::Response;
 use axum::routing::{any, get, post};
 use http::{Request, StatusCode};
 use larch_api::{Form, Tenancy};
-use larch_launch::Frame;
 use larch_logql::parse_selector;
 use larch_proto::{FlushRequest, Selector};
+use larch_role::Frame;
 use larch_rpc::CallError;
 use larch_runtime::plain;
 

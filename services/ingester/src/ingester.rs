@@ -9,8 +9,8 @@
 
 use std::sync::{Arc, OnceLock};
 
-use larch_launch::{Frame, TenantLimits};
 use larch_membership::Members;
+use larch_role::{Frame, TenantLimits};
 use larch_runtime::{Env, Scope, StartError};
 use larch_store::{Catalog, Deletes, Store};
 use larch_types::Address;

@@ -5,8 +5,8 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use larch_launch::Frame;
 use larch_membership::ServiceKind;
+use larch_role::Frame;
 use larch_runtime::{Job, Module, Next, Rhythm, Scope, StartError, StopPhase, spawn_job};
 use larch_types::{Monotonic, Timestamp};
 use larch_wal::{AppendError, Dir, LogMetrics, LogSettings, SyncMode, forget_node};

@@ -3,8 +3,9 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use larch_launch::{Blocks, Frame, IdleSetting, Role, Service, idle_in};
+use larch_role::{Frame, Role, Service};
 use larch_runtime::StartError;
+use larch_settings::{Blocks, IdleSetting, idle_in};
 use larch_store::MAX_VIEW_AGE;
 use larch_wal::LogMetrics;
 

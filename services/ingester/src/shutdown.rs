@@ -3,8 +3,8 @@
 use std::io;
 use std::path::Path;
 
-use larch_launch::{Frame, OpenDir};
 use larch_membership::ServiceKind;
+use larch_role::{Frame, OpenDir};
 use larch_rpc::CallError;
 use larch_types::ErrorKind;
 use larch_wal::{Dir, FileName};

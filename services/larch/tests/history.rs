@@ -19,11 +19,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use larch_launch::{Frame, Service};
 use larch_proto::{
     AppendEntry, AppendRequest, AppendStream, CountedLabels, FlushRequest, HistogramRequest, ReplicaSet,
     Selection,
 };
+use larch_role::{Frame, Service};
 use larch_rpc::{CallContext, CallError, Deadline, Ingester, TenantContext};
 use larch_runtime::Scope;
 use larch_store::NewDelete;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use larch_launch::{Frame, TenantLimits};
 use larch_logql::MemoryPool;
 use larch_membership::Members;
+use larch_role::{Frame, TenantLimits};
 use larch_rpc::Transport;
 use larch_runtime::{Env, StartError};
 use larch_store::{Deletes, Segments};

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use larch_launch::{Blocks, Frame, IDLE_OF_GRPC, IdleSetting, Role, Service, idle_in};
+use larch_role::{Frame, Role, Service};
 use larch_runtime::{Module, Scope, StartError, StopPhase};
+use larch_settings::{Blocks, IDLE_OF_GRPC, IdleSetting, idle_in};
 
 use crate::deps::Deps;
 use crate::settings::{Config, IDLE, IDLE_OF_WORKER};

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use larch_api::Tenancy;
-use larch_launch::{Frame, TenantLimits};
 use larch_logql::{MemoryPool, QueryBudget, StopFlag};
+use larch_role::{Frame, TenantLimits};
 use larch_runtime::{Env, ReadThreads};
 use larch_types::{ByteSize, Span, TenantId, TenantSet};
 

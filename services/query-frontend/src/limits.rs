@@ -4,8 +4,8 @@ mod request;
 
 use std::sync::Arc;
 
-use larch_launch::TenantLimits;
 use larch_limits::LimitsSettings;
+use larch_role::TenantLimits;
 use larch_types::{ByteSize, ErrorKind, Span, TenantSet};
 
 pub(crate) use request::RequestLimits;

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use larch_launch::{Blocks, Frame, IdleSetting, Role, Service};
 use larch_membership::ServiceKind;
+use larch_role::{Frame, Role, Service};
 use larch_runtime::{Module, Rhythm, Scope, StartError, StopPhase, spawn_job};
+use larch_settings::{Blocks, IdleSetting};
 use larch_types::NodeId;
 
 use crate::frontend::Frontend;

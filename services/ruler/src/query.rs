@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use larch_launch::TenantLimits;
 use larch_limits::LimitsSettings;
 use larch_logql::{LabelSet, Sample};
 use larch_membership::ServiceKind;
 use larch_proto::{InstantRequest, InstantResponse, InstantSample};
+use larch_role::TenantLimits;
 use larch_rpc::{CallError, Deadline};
 use larch_types::{Address, ErrorKind, TenantId, Timestamp};
 

@@ -6,12 +6,13 @@ use async_trait::async_trait;
 use axum::Router;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use larch_launch::{Blocks, Frame, IDLE_OF_GRPC, IdleSetting, Role, Service, idle_in};
 use larch_limits::IDLE_REMOTE_WRITE;
 use larch_membership::ServiceKind;
 use larch_proto::GroupsResponse;
+use larch_role::{Frame, Role, Service};
 use larch_rpc::{CallError, Rules, TenantContext};
 use larch_runtime::{Module, Scope, StartError, StopPhase};
+use larch_settings::{Blocks, IDLE_OF_GRPC, IdleSetting, idle_in};
 use larch_types::ErrorKind;
 
 use crate::http::{routes, shown_groups};

@@ -5,11 +5,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use larch_api::Tenancy;
-use larch_launch::{Frame, TenantLimits};
 use larch_logql::MemoryPool;
 use larch_membership::ServiceKind;
 use larch_proto::GroupsResponse;
 use larch_ring::Ring;
+use larch_role::{Frame, TenantLimits};
 use larch_rpc::{CallError, Deadline, GrpcClientSettings, Transport};
 use larch_rules::{RuleGroup, RuleNamespaces};
 use larch_runtime::{Env, StartError};

@@ -9,11 +9,10 @@
 
 use larch_config::{Node, Problem, Problems, overlay_levels, parse_yaml, read_over, without_value};
 use larch_limits::{IDLE_SWITCHES, LimitsSettings, OperationalSettings, Overrides};
+use larch_settings::{given_limits_without_effect, given_without_effect, warn_of_retention};
 use larch_types::{Section, TenantId};
 use serde::Serialize;
 use serde_json::Value as Json;
-
-use crate::idle::{given_limits_without_effect, given_without_effect, warn_of_retention};
 
 /// The settings of all tenants, which overrides change.
 #[derive(Debug, Clone)]

@@ -5,107 +5,19 @@
 mod document;
 
 use std::collections::HashSet;
-use std::sync::Arc;
 use std::time::Duration;
 
-use arc_swap::ArcSwap;
 use futures_util::future::BoxFuture;
 use larch_config::{Problem, without_credentials};
-use larch_limits::{InvalidRetention, LimitsSettings, OperationalSettings, Overrides, Retention};
+use larch_role::TenantLimits;
 use larch_runtime::{Env, Job, Module, Next, Rhythm, Scope, StartError, spawn_job};
 use larch_telemetry::{Family, Gauge, Registry, Spec};
-use larch_types::{TenantId, Timestamp};
+use larch_types::{Timestamp, with_causes};
 use tracing::{info, warn};
 
 use crate::fetch;
-use crate::health::chain;
-use crate::settings::LoadedSettings;
+use crate::loaded::LoadedSettings;
 use document::{Base, Document, NamedText, read_documents};
-
-/// The current limits of all tenants. All clones share them and see changes at once.
-#[derive(Debug, Clone)]
-pub struct TenantLimits {
-    overrides: Arc<ArcSwap<Overrides>>,
-    /// `compactor.retention_enabled`. Without it, rows never expire.
-    retention_enabled: bool,
-}
-
-impl TenantLimits {
-    pub(crate) fn of(loaded: &LoadedSettings) -> Self {
-        let (limits, operational) = (loaded.shared.limits.clone(), loaded.shared.operational.clone());
-        Self::new(limits, operational).with_retention(loaded.retention_enabled)
-    }
-
-    /// Starts without overrides.
-    pub fn new(limits: LimitsSettings, operational: OperationalSettings) -> Self {
-        let overrides = Arc::new(ArcSwap::from_pointee(Overrides::none(limits, operational)));
-        Self { overrides, retention_enabled: false }
-    }
-
-    #[must_use]
-    pub fn with_retention(self, retention_enabled: bool) -> Self {
-        Self { retention_enabled, ..self }
-    }
-
-    pub fn is_retention_enabled(&self) -> bool {
-        self.retention_enabled
-    }
-
-    /// The retention of a tenant's streams. `None` if its rows never expire. Invalid settings expire nothing.
-    pub fn retention(&self, tenant: &TenantId) -> Result<Option<Retention>, InvalidRetention> {
-        if !self.retention_enabled {
-            return Ok(None);
-        }
-        Ok(Some(Retention::new(&self.limits(tenant))?).filter(Retention::expires))
-    }
-
-    pub fn limits(&self, tenant: &TenantId) -> Arc<LimitsSettings> {
-        Arc::clone(self.overrides.load().limits(tenant))
-    }
-
-    pub fn operational(&self, tenant: &TenantId) -> Arc<OperationalSettings> {
-        Arc::clone(self.overrides.load().operational(tenant))
-    }
-
-    /// The limits of tenants without overrides.
-    pub fn default_limits(&self) -> Arc<LimitsSettings> {
-        Arc::clone(self.overrides.load().default_limits())
-    }
-
-    fn set(&self, overrides: Overrides) {
-        self.overrides.store(Arc::new(overrides));
-    }
-
-    /// Registers metrics for the default limits and for the limits of tenants that differ.
-    fn register(&self, metrics: &Registry) {
-        let all = self.clone();
-        metrics.gauge_fn(DEFAULTS, move || {
-            let limits = all.default_limits();
-            limits.numbers().into_iter().map(|(name, value)| ([name], value)).collect()
-        });
-        let single = self.clone();
-        metrics.gauge_fn(OVERRIDES, move || {
-            let mut samples = Vec::new();
-            for (tenant, numbers) in single.overrides.load().differing_numbers() {
-                for (name, value) in numbers {
-                    samples.push(([name, tenant.to_string()], value));
-                }
-            }
-            samples
-        });
-    }
-}
-
-const DEFAULTS: Spec<1> = Spec {
-    name: "loki_overrides_defaults",
-    help: "Limits of tenants without overrides. Durations are in nanoseconds.",
-    labels: ["limit_name"],
-};
-const OVERRIDES: Spec<2> = Spec {
-    name: "loki_overrides",
-    help: "Limits of tenants that differ from the defaults. Durations are in nanoseconds.",
-    labels: ["limit_name", "user"],
-};
 
 /// The overrides files and the defaults that they change.
 #[derive(Debug, Clone)]
@@ -150,7 +62,8 @@ async fn fetch_one(file: &str) -> Result<String, String> {
     if !file.starts_with("http://") && !file.starts_with("https://") {
         return tokio::fs::read_to_string(file).await.map_err(|error| format!("cannot read: {error}"));
     }
-    let (status, body) = fetch::get(file, MAX_BYTES, FETCH_TIMEOUT).await.map_err(|error| chain(&error))?;
+    let (status, body) =
+        fetch::get(file, MAX_BYTES, FETCH_TIMEOUT).await.map_err(|error| with_causes(&error))?;
     if !status.is_success() {
         return Err(status.to_string());
     }

@@ -1,8 +1,9 @@
 //! Tests for parsing and reloading overrides files.
 
 use larch_config::{Node, Origin, Problems, parse_yaml};
+use larch_limits::{LimitsSettings, OperationalSettings, Overrides};
 use larch_telemetry::Format;
-use larch_types::{ByteSize, Span};
+use larch_types::{ByteSize, Span, TenantId};
 use serde_json::Value;
 
 use super::*;

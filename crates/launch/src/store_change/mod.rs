@@ -19,16 +19,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use larch_role::{Frame, OpenDir};
 use larch_runtime::{Env, Module, Scope, StartError};
+use larch_settings::SharedSettings;
 use larch_store::{Backend, Mark, OpenError, Store, StoreOptions};
 use larch_telemetry::{Registry, Throttle};
+use larch_types::with_causes;
 use larch_wal::Dir;
 use tracing::{error, warn};
 
-use crate::health::chain;
 use crate::program::Program;
-use crate::role::{Frame, OpenDir};
-use crate::settings::SharedSettings;
 pub(crate) use change::is_directory;
 use change::{Previous, Target, Verdict};
 use record::Record;
@@ -248,7 +248,7 @@ fn open_local(env: &Env, directory: &str) -> Result<Option<Store>, String> {
     }
     let metrics = Registry::default();
     let backing =
-        Backend::of_directory(directory).open(&|_| None, &metrics).map_err(|error| chain(&error))?;
+        Backend::of_directory(directory).open(&|_| None, &metrics).map_err(|error| with_causes(&error))?;
     Ok(Some(Store::new(backing, StoreOptions::default(), env.clone(), &metrics)))
 }
 

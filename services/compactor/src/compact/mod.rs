@@ -39,9 +39,9 @@ pub(crate) use lane::{Lane, SlowTenants};
 
 use std::sync::Arc;
 
-use larch_launch::TenantLimits;
 use larch_membership::{Members, ServiceKind};
 use larch_ring::Ring;
+use larch_role::TenantLimits;
 use larch_rpc::Transport;
 use larch_runtime::Env;
 use larch_store::{Catalog, Deletes, Segments, Store};

@@ -4,9 +4,9 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use larch_launch::Frame;
 use larch_membership::{Member, ServiceKind};
 use larch_proto::{CountedLabels, HistogramRequest, PlanEstimateRequest, PlanScope, Selection};
+use larch_role::Frame;
 use larch_rpc::{CallContext, CallError, Deadline, TenantContext};
 use larch_types::{Address, RequestId, TenantId, Timestamp, TombstoneId, TraceContext};
 

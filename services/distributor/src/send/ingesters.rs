@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
-use larch_launch::Frame;
 use larch_membership::{Member, MemberState, ServiceKind};
 use larch_proto::{
     AppendRequest, AppendResponse, Attempt, ReplicateResponse, SettleRequest, Settlement, StreamOutcome,
 };
 use larch_ring::Roster;
+use larch_role::Frame;
 use larch_rpc::{CallContext, CallError, TenantContext};
 use larch_runtime::Scope;
 use larch_types::{ErrorKind, NodeId};

@@ -12,10 +12,10 @@ mod tenants;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use larch_launch::Frame;
 use larch_membership::{Member, MemberState, ServiceKind, View};
 use larch_proto::{AppendRequest, AppendStream, Attempt, RefusalReason, ReplicaSet, pack_rows};
 use larch_ring::{Candidate, quorum, shuffle_shard};
+use larch_role::Frame;
 use larch_rpc::{CallContext, CallError, Deadline, TenantContext};
 use larch_runtime::{FairQueue, Scope};
 use larch_types::{ErrorKind, NodeId, RequestId, TenantId, TraceContext};

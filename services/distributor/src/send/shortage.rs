@@ -7,9 +7,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use larch_launch::Frame;
 use larch_membership::ServiceKind;
 use larch_ring::quorum;
+use larch_role::Frame;
 use larch_rpc::CallError;
 use larch_types::{ErrorKind, NodeId};
 

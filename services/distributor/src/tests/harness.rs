@@ -9,7 +9,6 @@ use axum::body::Body;
 use http::Request;
 use http_body_util::BodyExt;
 use larch_api::Tenancy;
-use larch_launch::{Frame, SharedSettings, TenantLimits};
 use larch_limits::LimitsSettings;
 use larch_membership::{Members, ServiceKind};
 use larch_proto::{
@@ -17,7 +16,9 @@ use larch_proto::{
     HistogramBatch, HistogramRequest, LabelsRequest, PatternBatch, PatternsRequest, ReadBatch, ReadHead,
     ReadRequest, RefusalReason, RingDigest, StateResponse, StreamOutcome, TextBatch, WalPosition,
 };
+use larch_role::{Frame, TenantLimits};
 use larch_rpc::{CallContext, CallError, Ingester, LocalTransport, StreamResponse, TenantContext};
+use larch_settings::SharedSettings;
 use larch_store::{Backing, Catalog, Deletes, Segments, Store, StoreOptions};
 use larch_telemetry::{Format, Registry};
 use larch_testkit::sim;

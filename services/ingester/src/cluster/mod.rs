@@ -25,10 +25,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::select;
-use larch_launch::Frame;
 use larch_membership::{MemberState, ServiceKind};
 use larch_proto::{Attempt, LogProgress, NodeStatus};
 use larch_ring::{NodeInfo, NodeState, Roster, quorum};
+use larch_role::Frame;
 use larch_rpc::{CallContext, CallError};
 use larch_runtime::{Scope, StartError};
 use larch_store::{NodeRegistry, RegistryError};

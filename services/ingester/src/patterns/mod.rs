@@ -18,9 +18,9 @@ use std::sync::atomic::{AtomicIsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
-use larch_launch::{Frame, TenantLimits};
 use larch_limits::LimitsSettings;
 use larch_proto::AppendResponse;
+use larch_role::{Frame, TenantLimits};
 use larch_runtime::{Env, Job, Next, Rhythm, Scope, spawn_job};
 use larch_telemetry::Registry;
 use larch_types::{Span, TenantId, Timestamp};

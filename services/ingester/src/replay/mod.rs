@@ -14,8 +14,8 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use larch_launch::TenantLimits;
 use larch_proto::{AppendRequest, WalPosition};
+use larch_role::TenantLimits;
 use larch_runtime::{Env, StartError};
 use larch_types::{StreamId, TenantId, Timestamp};
 use larch_wal::{Dir, LogMetrics, LogSettings, Position, Recovery};

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use futures_util::StreamExt;
 use futures_util::future::join_all;
-use larch_launch::TenantLimits;
 use larch_limits::{LimitsSettings, OperationalSettings};
 use larch_membership::Members;
 use larch_proto::Direction;
+use larch_role::TenantLimits;
 use larch_rpc::Deadline;
 use larch_runtime::Scope;
 use larch_store::{Backing, Catalog, Deletes, Store, StoreOptions};

@@ -14,10 +14,10 @@ mod refusal;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use larch_launch::TenantLimits;
 use larch_proto::{
     AppendRequest, AppendResponse, AppendStream, Attempt, StreamOutcome, WalPosition, pack_rows,
 };
+use larch_role::TenantLimits;
 use larch_rpc::CallError;
 use larch_types::{ErrorKind, TenantId};
 use larch_wal::AppendError;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use larch_launch::Frame;
+use larch_role::Frame;
 use larch_runtime::{Env, Scope};
 use larch_store::{FactKind, survey};
 use larch_testkit::sim::{SimClock, World};

@@ -7,14 +7,15 @@ use async_trait::async_trait;
 use futures_util::StreamExt;
 use futures_util::stream::unfold;
 use larch_api::Tenancy;
-use larch_launch::{Frame, SharedSettings, TenantLimits};
 use larch_membership::{Members, ServiceKind};
 use larch_proto::{
     Assignment, Direction, Piece, PieceId, PieceTenant, PullRequest, Question, ReportHead, ReportResponse,
     ResultPart,
 };
+use larch_role::{Frame, TenantLimits};
 use larch_rpc::{CallContext, CallError, CallStream, LocalTransport, WorkQueue};
 use larch_runtime::{Env, Scope};
+use larch_settings::SharedSettings;
 use larch_store::{Backing, Catalog, Deletes, Segments, Store, StoreOptions};
 use larch_telemetry::Registry;
 use larch_testkit::sim::{SimDir, World};

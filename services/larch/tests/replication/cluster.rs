@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::select;
-use larch_launch::Role;
 use larch_membership::{Member, MemberState, Members, ServiceKind};
 use larch_ring::Roster;
+use larch_role::Role;
 use larch_runtime::{OrderedWatch, Scope};
 use larch_store::{Catalog, NodeRegistry};
 use larch_telemetry::Registry;

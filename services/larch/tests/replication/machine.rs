@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use axum::Router;
 use larch_api::Tenancy;
-use larch_launch::{Frame, Role, SharedSettings, TenantLimits};
 use larch_limits::LimitsSettings;
 use larch_membership::{Members, ProcessInfo, ServiceKind};
+use larch_role::{Frame, Role, TenantLimits};
 use larch_runtime::{Env, Module, Pause, Scope, StopPhase};
+use larch_settings::SharedSettings;
 use larch_store::{Backing, Catalog, Deletes, Segments, Store, StoreOptions};
 use larch_telemetry::{Format, Registry};
 use larch_testkit::sim::{SimClock, SimDir, SimNet, World};

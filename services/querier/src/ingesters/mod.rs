@@ -12,12 +12,13 @@ use std::time::Duration;
 
 use futures_util::TryFutureExt;
 use futures_util::future::join_all;
-use larch_launch::{Frame, SharedSettings};
 use larch_membership::{Member, MemberState, Members, ServiceKind, View};
 use larch_proto::{AdoptRequest, Comparison, Estimate, ReadHead};
 use larch_ring::{NodeInfo, NodeState, Roster};
+use larch_role::Frame;
 use larch_rpc::{CallError, Ingester, StreamResponse, TenantContext, Transport, name_wait};
 use larch_runtime::Env;
+use larch_settings::SharedSettings;
 use larch_store::{NodeRegistry, RegistryError};
 use larch_types::{ErrorKind, Monotonic, NodeId};
 

@@ -3,10 +3,10 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use larch_launch::TenantLimits;
 use larch_limits::{LimitsSettings, OperationalSettings};
 use larch_membership::{Members, ServiceKind};
 use larch_proto::{Assignment, Piece, PieceId, PieceTenant, Question, Selector};
+use larch_role::TenantLimits;
 use larch_rpc::LocalTransport;
 use larch_runtime::{Env, Scope};
 use larch_store::{Backing, Catalog, ChunkStoreSettings, Segments, Store, StoreOptions};

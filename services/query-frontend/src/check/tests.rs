@@ -1,9 +1,9 @@
 use std::sync::Arc;
 
 use http::HeaderMap;
-use larch_launch::TenantLimits;
 use larch_limits::{LimitsSettings, OperationalSettings};
 use larch_logql::parse;
+use larch_role::TenantLimits;
 
 use super::*;
 

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use axum::extract::{Request, State};
 use axum::response::Response;
+use larch_api::INTERFACE_VERSION;
 use larch_api::{
     Aggregation, Bounds, PatternsRequest, Pieces, SelectorRequest, ShardsRequest, VolumeRequest,
     drilldown_limits as limits_answer, index_statistics, patterns as pattern_answer, shards as shard_answer,
     volumes,
 };
-use larch_launch::INTERFACE_VERSION;
 use larch_logql::{ParseError, parse_any_selector, parse_selector};
 use larch_proto::{Estimate, Question};
 use larch_types::{Matcher, Span};

@@ -61,8 +61,8 @@ fn tighter<T: Copy + Ord + Default>(known: T, own: T) -> T {
 
 #[cfg(test)]
 mod tests {
-    use larch_launch::TenantLimits;
     use larch_limits::{LimitsSettings, OperationalSettings};
+    use larch_role::TenantLimits;
 
     use super::*;
 

@@ -1,7 +1,7 @@
 //! Settings that are accepted but have no effect. The process logs a warning at startup for each that is set.
 
-use larch_launch::{IdleSetting, idle_in};
 use larch_limits::IdleKey;
+use larch_settings::{IdleSetting, idle_in};
 
 const BY_MEMBERSHIP: &str = "queriers and frontends find each other through membership";
 const NOT_CACHED: &str = "lists of labels and series are not cached";

@@ -10,15 +10,16 @@ use futures_util::{StreamExt, stream};
 use http::{HeaderMap, Request, Response};
 use http_body_util::BodyExt;
 use larch_api::Tenancy;
-use larch_launch::{Frame, SharedSettings, TenantLimits};
 use larch_limits::LimitsSettings;
 use larch_membership::{Members, ServiceKind};
 use larch_proto::{
     Assignment, Estimate, Piece, PieceId, PullRequest, QueryStatistics, Question, ReportHead, ResultPart,
     ResultSummary,
 };
+use larch_role::{Frame, TenantLimits};
 use larch_rpc::{CallContext, CallError, Deadline, LocalTransport, WorkQueue};
 use larch_runtime::{Module, Scope};
+use larch_settings::SharedSettings;
 use larch_store::{Backing, Catalog, Deletes, Segments, Store, StoreOptions};
 use larch_telemetry::{Format, Registry};
 use larch_testkit::sim;

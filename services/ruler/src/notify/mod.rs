@@ -12,8 +12,8 @@ mod resolver;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use larch_launch::{Frame, TenantLimits};
 use larch_limits::{AlertmanagerSettings, shown_url};
+use larch_role::{Frame, TenantLimits};
 use larch_runtime::{Env, Scope};
 use larch_telemetry::{Counter, DURATION_BUCKETS, Family, Gauge, Histogram, Registry, Spec};
 use larch_types::{TenantId, Timestamp};

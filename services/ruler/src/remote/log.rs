@@ -13,7 +13,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::{BufMut, Bytes, BytesMut};
-use larch_launch::OpenDir;
+use larch_role::OpenDir;
 use larch_runtime::{Env, Scope, StartError};
 use larch_types::{Monotonic, TenantId, Timestamp};
 use larch_wal::{AppendError, Log, LogMetrics, LogSettings, Outcomes, Position, Recovery, SyncMode};

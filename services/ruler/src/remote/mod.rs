@@ -16,9 +16,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use bytes::Bytes;
-use larch_launch::{Frame, TenantLimits};
 use larch_limits::RemoteWriteSettings;
 use larch_proto::{RemoteSample, encode_remote_write};
+use larch_role::{Frame, TenantLimits};
 use larch_runtime::{Env, Scope, StartError};
 use larch_types::{Labels, TenantId, Timestamp};
 use larch_wal::LogMetrics;
@@ -40,7 +40,7 @@ pub(crate) struct RemoteWrite {
     limits: TenantLimits,
     clients: RemoteWriteClients,
     wal: WalSettings,
-    open_dir: larch_launch::OpenDir,
+    open_dir: larch_role::OpenDir,
     metrics: RemoteMetrics,
     log_metrics: LogMetrics,
     /// Set when the ruler starts, if remote write is enabled.

@@ -1,7 +1,7 @@
 //! Settings that Larch accepts for compatibility but that have no effect.
 
-use larch_launch::ONE_RING;
 use larch_limits::IdleKey;
+use larch_settings::ONE_RING;
 
 const RETRIES: &str = "the ruler decides itself when to try again";
 const SAME_STORE: &str = "rules are in the object store of the logs";

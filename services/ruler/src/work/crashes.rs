@@ -14,7 +14,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use larch_launch::OpenDir;
+use larch_role::OpenDir;
 use larch_runtime::Env;
 use larch_types::{Span, Timestamp};
 use larch_wal::{Dir, DirLock, FileName};

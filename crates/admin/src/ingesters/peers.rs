@@ -1,0 +1,50 @@
+//! Exchanges rosters with all ingesters.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use larch_membership::ServiceKind;
+use larch_proto::NodeStatus;
+use larch_ring::{NodeState, Roster};
+use larch_role::Frame;
+use larch_rpc::CallContext;
+use larch_store::NodeRegistry;
+use parking_lot::Mutex;
+
+/// An ingester that needs longer counts as missing.
+const CALL_TIMEOUT: Duration = Duration::from_secs(3);
+
+pub(crate) struct Ingesters {
+    pub(super) frame: Frame,
+    pub(super) registry: NodeRegistry,
+    /// Union of all rosters seen.
+    roster: Mutex<Roster>,
+}
+
+impl Ingesters {
+    pub(crate) fn new(frame: &Frame) -> Self {
+        let registry = NodeRegistry::new(frame.store.clone(), frame.env.clone());
+        Self { frame: frame.clone(), registry, roster: Mutex::default() }
+    }
+
+    /// Sends a roster to all ingesters that are not known to be gone. Returns the status of each one that answers.
+    pub(super) async fn exchange(&self, roster: &Roster) -> Vec<NodeStatus> {
+        let known = self.roster.lock().clone();
+        let mut calls = Vec::new();
+        for member in self.frame.members.view().of(ServiceKind::Ingester) {
+            if !known.has_reached(member.node, NodeState::Gone) {
+                let replica = self.frame.transport.replica(&member.address);
+                let context = CallContext::background(self.frame.env.random.next_u128(), CALL_TIMEOUT);
+                calls.push(async move { replica.exchange(context, roster.clone()).await });
+            }
+        }
+        join_all(calls).await.into_iter().flatten().collect()
+    }
+
+    /// Adds a roster to all that were seen, and returns the result.
+    pub(super) fn remember(&self, roster: &Roster) -> Roster {
+        let mut known = self.roster.lock();
+        known.merge(roster);
+        known.clone()
+    }
+}

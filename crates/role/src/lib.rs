@@ -1,0 +1,38 @@
+//! The interface between a role, such as the ingester, and the process that runs it.
+//!
+//! A role implements [`Role`]. The process hands it a [`Frame`] with the store, the cluster and the limits, and gets
+//! back a [`Service`]: modules to start, and routes to serve.
+//!
+//! ```
+//! use axum::{Router, routing::get};
+//! use larch_role::{Frame, Role, Service};
+//! use larch_runtime::StartError;
+//! use larch_settings::Blocks;
+//!
+//! struct Greeter;
+//!
+//! impl Role for Greeter {
+//!     fn name(&self) -> &'static str {
+//!         "greeter"
+//!     }
+//!
+//!     fn configure(&mut self, _: &mut Blocks<'_, '_>) {}
+//!
+//!     fn build(&self, frame: &Frame) -> Result<Service, StartError> {
+//!         let text = format!("hello from {}", frame.here);
+//!         Ok(Service { http: Router::new().route("/hello", get(text)), ..Service::listed(self.name()) })
+//!     }
+//! }
+//!
+//! assert!(!Greeter.reads_segments());
+//! ```
+//!
+//! Every service waits for this crate to compile, so it stays small. It never starts anything and knows no role.
+
+mod host;
+mod role;
+mod tenant_limits;
+
+pub use host::{Frame, OpenDir};
+pub use role::{Role, Service};
+pub use tenant_limits::TenantLimits;
