@@ -1,10 +1,10 @@
 //! Helpers for end-to-end tests: clusters, recorded cases, pushes in every encoding, and websockets.
 //!
-//! The tests talk to the built binaries over HTTP and link no service. Run them with `cargo test --workspace`, which
-//! builds the binaries first.
+//! The tests talk to binaries over HTTP and call no code of a service.
 
 #![expect(clippy::expect_used, reason = "a test that cannot go on says so by panicking")]
 
+mod binaries;
 mod cases;
 mod clock;
 mod cluster;
@@ -17,6 +17,7 @@ mod receiver;
 mod socket;
 mod store;
 
+pub use binaries::binary;
 pub use cases::{check_against_list, ids_in_table, ids_listed, read_cases, text};
 pub use clock::{now, time_marks_resolved};
 pub use cluster::{Cluster, Node, REPLICATED, node};

@@ -13,7 +13,7 @@ use crate::repository::{cargo, workspace};
 /// Replaces this process, so that signals reach the cluster. Returns only if that fails.
 pub(crate) fn run(root: &Path, options: &Options) -> Result<(), Failure> {
     let mut build = cargo(root);
-    build.args(["build", "--locked", "--package", "larch", "--package", "larch-tests", "--bins"]);
+    build.args(["build", "--locked", "--package", "larch-tests", "--bins"]);
     if !options.debug {
         build.arg("--release");
     }

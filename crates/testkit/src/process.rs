@@ -4,7 +4,6 @@
 
 use std::io::{BufRead, BufReader, Read};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::path::PathBuf;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::time::Duration;
@@ -224,18 +223,6 @@ fn read_lines(pipe: impl Read + Send + 'static) -> Receiver<String> {
         }
     });
     receiver
-}
-
-/// Command for a workspace binary, found next to the test executable.
-pub fn binary(name: &str) -> Command {
-    let test = std::env::current_exe().expect("path of the test executable");
-    let mut folder = PathBuf::from(test.parent().expect("folder of the test executable"));
-    if folder.ends_with("deps") {
-        folder.pop();
-    }
-    let path = folder.join(name);
-    assert!(path.is_file(), "{} is not built: run `cargo build --workspace`", path.display());
-    Command::new(path)
 }
 
 /// Makes a command use this configuration, write only below `folder`, and listen on free loopback ports.

@@ -4,10 +4,6 @@ use std::process::ExitCode;
 
 use larch_launch::Program;
 
-/// Fragments less than the system allocator with many threads, and returns memory to the system sooner.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
 fn main() -> ExitCode {
     larch_launch::main(Program { name: "larch-index-gateway", roles: vec![larch_index_gateway::role()] })
 }

@@ -1,0 +1,9 @@
+//! The `larch-ingester` binary.
+
+use std::process::ExitCode;
+
+use larch_launch::Program;
+
+fn main() -> ExitCode {
+    larch_launch::main(Program { name: "larch-ingester", roles: vec![larch_ingester::role()] })
+}

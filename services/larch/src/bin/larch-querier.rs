@@ -1,0 +1,9 @@
+//! The `larch-querier` binary.
+
+use std::process::ExitCode;
+
+use larch_launch::Program;
+
+fn main() -> ExitCode {
+    larch_launch::main(Program { name: "larch-querier", roles: vec![larch_querier::role()] })
+}

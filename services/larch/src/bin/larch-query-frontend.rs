@@ -1,0 +1,9 @@
+//! The `larch-query-frontend` binary.
+
+use std::process::ExitCode;
+
+use larch_launch::Program;
+
+fn main() -> ExitCode {
+    larch_launch::main(Program { name: "larch-query-frontend", roles: vec![larch_query_frontend::role()] })
+}

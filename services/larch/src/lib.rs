@@ -1,0 +1,50 @@
+//! All roles in one process. This crate only lists them, and never contains logic.
+
+use std::path::Path;
+use std::process::ExitCode;
+
+use larch_launch::Program;
+
+/// Other binaries of Larch. A link with one of these names to `larch` does the same, so that an image needs only one
+/// binary.
+const BINARIES: [&str; 8] = [
+    "larch-compactor",
+    "larch-distributor",
+    "larch-index-gateway",
+    "larch-ingester",
+    "larch-querier",
+    "larch-query-frontend",
+    "larch-ruler",
+    "larchctl",
+];
+
+/// The `main` function of the `larch` binary.
+pub fn main() -> ExitCode {
+    let link = link_name();
+    if link == Some("larchctl") {
+        return larchctl::main();
+    }
+    // In the order of their start. A role starts after those that it calls.
+    let roles = vec![
+        larch_ingester::role(),
+        larch_index_gateway::role(),
+        larch_distributor::role(),
+        larch_querier::role(),
+        larch_query_frontend::role(),
+        larch_compactor::role(),
+        larch_ruler::role(),
+    ];
+    let mut program = Program { name: "larch", roles };
+    if let Some(name) = link {
+        program.name = name;
+        program.roles.retain(|role| name.strip_prefix("larch-") == Some(role.name()));
+    }
+    larch_launch::main(program)
+}
+
+/// The name of the link through which this process was started.
+fn link_name() -> Option<&'static str> {
+    let started_as = std::env::args_os().next()?;
+    let file_name = Path::new(&started_as).file_name()?;
+    BINARIES.into_iter().find(|name| file_name == *name)
+}
