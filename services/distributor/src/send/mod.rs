@@ -12,9 +12,9 @@ mod tenants;
 
 use std::sync::Arc;
 
-use larch_launch::Frame;
 use larch_membership::{ServiceKind};
 use larch_proto::{AppendRequest, RefusalReason};
+use larch_role::{Frame};
 use larch_rpc::{CallError};
 use larch_runtime::{FairQueue, Scope};
 use larch_types::{RequestId, TenantId, TraceContext};

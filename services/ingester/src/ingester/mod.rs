@@ -12,7 +12,7 @@ pub(crate) mod metrics;
 
 use std::sync::{Arc, OnceLock};
 
-use larch_launch::{Frame, TenantLimits};
+use larch_role::{Frame, TenantLimits};
 use larch_runtime::{Env, Scope, StartError};
 use larch_store::{Catalog, Deletes, Store};
 use larch_wal::{Dir, LogMetrics, LogSettings, Recovery};

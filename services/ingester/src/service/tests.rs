@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::future::join_all;
-use larch_launch::TenantLimits;
 use larch_limits::{LimitsSettings, OperationalSettings};
 use larch_proto::Direction;
+use larch_role::TenantLimits;
 use larch_rpc::Deadline;
 use larch_runtime::Scope;
 use larch_store::{Backing, Catalog, Deletes, Store, StoreOptions};

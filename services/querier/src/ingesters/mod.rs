@@ -8,10 +8,11 @@ mod watchdog;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use larch_launch::{Frame};
 use larch_membership::{Members, ServiceKind};
 use larch_ring::{RosterState};
+use larch_role::{Frame};
 use larch_rpc::{CallError, Ingester, TenantContext, Transport, name_wait};
+use larch_settings::{SharedSettings};
 use larch_types::{ErrorKind, NodeId};
 
 use cluster::{Cluster, ClusterRead};

@@ -1,0 +1,9 @@
+//! The `larch-compactor` binary.
+
+use std::process::ExitCode;
+
+use larch_launch::Program;
+
+fn main() -> ExitCode {
+    larch_launch::main(Program { name: "larch-compactor", roles: vec![larch_compactor::role()] })
+}

@@ -1,0 +1,9 @@
+//! The `larch-distributor` binary.
+
+use std::process::ExitCode;
+
+use larch_launch::Program;
+
+fn main() -> ExitCode {
+    larch_launch::main(Program { name: "larch-distributor", roles: vec![larch_distributor::role()] })
+}

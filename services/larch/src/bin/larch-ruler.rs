@@ -1,0 +1,9 @@
+//! The `larch-ruler` binary.
+
+use std::process::ExitCode;
+
+use larch_launch::Program;
+
+fn main() -> ExitCode {
+    larch_launch::main(Program { name: "larch-ruler", roles: vec![larch_ruler::role()] })
+}
