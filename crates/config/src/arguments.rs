@@ -12,6 +12,19 @@ pub struct FlagSpec {
     pub switch: bool,
 }
 
+/// Whether the flag of a setting takes the next argument as its value, if it has no `=`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FlagKind {
+    /// It does not.
+    Switch,
+    /// It does.
+    Value,
+    /// An ignored setting has no type. It does, unless that argument is a known flag.
+    Untyped,
+    /// There is no such setting. It does, so that the value is not shown in an error.
+    Unknown,
+}
+
 /// The parsed command line.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct Arguments {
@@ -33,17 +46,22 @@ impl Arguments {
     }
 }
 
-pub(crate) fn is_true(text: &str) -> bool {
+fn is_true(text: &str) -> bool {
     matches!(text, "true" | "t" | "T" | "TRUE" | "True" | "1")
 }
 
-/// Splits arguments into the program's `own` flags and settings. `is_switch` returns whether the flag of a setting
-/// can have no value. The error is a message for the user.
+/// Splits arguments into the program's `own` flags and settings. `kind_of` looks up the flag of a setting. The
+/// error is a message for the user.
 pub fn parse_arguments(
     arguments: &[String],
     own: &[FlagSpec],
-    is_switch: impl Fn(&str) -> bool,
+    kind_of: impl Fn(&str) -> FlagKind,
 ) -> Result<Arguments, String> {
+    let is_known_flag = |argument: &String| {
+        let name = argument.trim_start_matches('-').split('=').next().unwrap_or_default();
+        argument.starts_with('-')
+            && (own.iter().any(|spec| spec.name == name) || kind_of(name) != FlagKind::Unknown)
+    };
     let mut parsed = Arguments::default();
     let mut rest = arguments.iter();
     while let Some(argument) = rest.next() {
@@ -63,7 +81,14 @@ pub fn parse_arguments(
             return Err(format!("bad flag syntax: {}", without_value(argument)));
         }
         let program = own.iter().find(|spec| spec.name == name);
-        let switch = program.map_or_else(|| is_switch(name), |spec| spec.switch);
+        let switch = match program {
+            Some(spec) => spec.switch,
+            None => match kind_of(name) {
+                FlagKind::Switch => true,
+                FlagKind::Untyped => rest.as_slice().first().is_none_or(is_known_flag),
+                FlagKind::Value | FlagKind::Unknown => false,
+            },
+        };
         let value = match given {
             Some(value) => value,
             None if switch => "true".to_owned(),
@@ -89,7 +114,12 @@ mod tests {
 
     fn parse(arguments: &[&str]) -> Result<Arguments, String> {
         let arguments: Vec<String> = arguments.iter().map(|a| (*a).to_owned()).collect();
-        parse_arguments(&arguments, OWN, |name| name == "auth.enabled")
+        parse_arguments(&arguments, OWN, |name| match name {
+            "auth.enabled" => FlagKind::Switch,
+            "server.http-listen-port" => FlagKind::Value,
+            "redis" => FlagKind::Untyped,
+            _ => FlagKind::Unknown,
+        })
     }
 
     #[test]
@@ -112,6 +142,23 @@ mod tests {
             [("server.http-listen-port".into(), "-1".into()), ("auth.enabled".into(), "true".into())]
         );
         assert_eq!(parsed.words, ["metrics", "-list"]);
+    }
+
+    #[test]
+    fn an_untyped_flag_takes_a_value_unless_a_flag_follows() {
+        for (arguments, value) in [
+            (&["-redis"][..], "true"),
+            (&["-redis", "-version"], "true"),
+            (&["-redis", "--auth.enabled=false"], "true"),
+            (&["-redis", "version"], "version"),
+            (&["-redis", "-secret"], "-secret"),
+        ] {
+            assert_eq!(
+                parse(arguments).unwrap().settings[0],
+                ("redis".into(), value.into()),
+                "{arguments:?}"
+            );
+        }
     }
 
     #[test]

@@ -211,3 +211,12 @@ impl Entry {
         Self { key, origin: Origin::Default, node: Node::from_typed(value) }
     }
 }
+
+/// Reads a boolean in any of the accepted forms.
+pub fn switch(text: &str) -> Option<bool> {
+    match text.to_ascii_lowercase().as_str() {
+        "true" | "yes" | "on" | "t" | "y" | "1" => Some(true),
+        "false" | "no" | "off" | "f" | "n" | "0" => Some(false),
+        _ => None,
+    }
+}

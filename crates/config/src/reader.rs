@@ -4,15 +4,15 @@ use std::fs::File;
 
 use figment::value::{Dict, Value as Typed};
 use larch_types::Section;
-use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 
 use crate::mask::{mask_urls, may_be_secret, without_value};
 use crate::nearest::nearest;
 use crate::overlay::remove_replaced;
 use crate::schema::KeyLookup;
+use crate::section::AnySection;
 use crate::typed::{Refusal, UnknownKey, merge, read};
-use crate::{Node, Origin, Problem, Problems, Schema, Tree};
+use crate::{IgnoredKeys, Node, Origin, Problem, Problems, Schema, Tree};
 
 /// Reads one block after another and collects their problems.
 #[derive(Debug)]
@@ -20,6 +20,8 @@ pub struct Reader<'s> {
     schema: &'s Schema,
     tree: &'s Tree,
     settings: Dict,
+    /// Names of the blocks that the process uses.
+    used: Vec<String>,
     problems: Vec<Problem>,
     effective: Effective,
 }
@@ -38,52 +40,90 @@ impl<'s> Reader<'s> {
             let near = nearest(key, schema.top_names());
             problems.push(Problem::new(origin.clone(), without_value(key), unknown_key(key, near, schema)));
         }
-        Self { schema, tree, settings: tree.merged(), problems, effective: Effective::default() }
+        Self {
+            schema,
+            tree,
+            settings: tree.merged(),
+            used: Vec::new(),
+            problems,
+            effective: Effective::default(),
+        }
     }
 
     /// Returns the block with this name. If the block is invalid, returns its default, and [`Reader::finish`]
     /// returns the problem. The empty name means the settings at the top of the file.
     pub fn section<S: Section>(&mut self, name: &str) -> S {
-        let section = self.unchecked_section::<S>(name);
-        if let Err(invalid) = section.check() {
-            self.refuse(name, &invalid.key, invalid.reason);
-        }
-        for file in section.files() {
-            if let Err(error) = File::open(&file.path) {
-                let is_hidden = may_be_secret(&file.key, &file.path);
-                let path = if is_hidden { "the file".into() } else { file.path.to_string_lossy() };
-                self.refuse(name, &file.key, format!("cannot read {path}: {error}"));
-            }
-        }
+        let mut section = S::default();
+        self.read(name, &mut section);
+        self.check(name, &section);
         section
     }
 
     /// Checks the block of a role that does not run in this process: only its keys and types. The process that
     /// uses the block checks its values and files.
     pub fn unchecked_section<S: Section>(&mut self, name: &str) -> S {
-        let section = match self.read::<S>(name) {
-            Ok(section) => section,
-            Err(problem) => {
-                self.problems.push(problem);
-                S::default()
-            }
-        };
-        self.remember(name, &section);
+        let mut section = S::default();
+        self.read(name, &mut section);
         section
     }
 
-    fn read<S: Section>(&mut self, name: &str) -> Result<S, Problem> {
+    /// Whether [`Reader::section`] has read this block.
+    pub fn uses(&self, block: &str) -> bool {
+        self.used.iter().any(|name| name == block)
+    }
+
+    /// Reports an invalid value. `key` is its dotted path below the block.
+    pub fn refuse(&mut self, block: &str, key: &str, text: String) {
+        let path = if block.is_empty() { key.to_owned() } else { format!("{block}.{key}") };
+        let keys: Vec<&str> = path.split('.').collect();
+        self.problems.push(Problem::new(self.origin(&keys), path, text));
+    }
+
+    /// Warnings about the keys without effect in the blocks that the process uses.
+    pub fn warnings(&self) -> Vec<Problem> {
+        let mut warnings = Vec::new();
+        for name in &self.used {
+            warnings.extend(self.schema.ignored().in_block(name).warnings(name, &self.tree.sources(name)));
+        }
+        warnings
+    }
+
+    /// The settings for display, or all problems in the order of the sections. A mistake that other settings were
+    /// derived from is reported only once.
+    pub fn finish(mut self) -> Result<Effective, Problems> {
+        let is_own = |problem: &Problem| !matches!(problem.origin, Origin::Derived(_));
+        if self.problems.iter().any(is_own) {
+            self.problems.retain(is_own);
+        }
+        if self.problems.is_empty() { Ok(self.effective) } else { Err(Problems(self.problems)) }
+    }
+
+    /// Replaces the defaults in `section` by the block.
+    fn read(&mut self, name: &str, section: &mut dyn AnySection) {
+        let defaults = section.to_json();
+        if let Err(problem) = self.deserialize(name, section, &defaults) {
+            self.problems.push(problem);
+        }
+        self.remember(name, section.to_json(), defaults);
+    }
+
+    fn deserialize(
+        &mut self,
+        name: &str,
+        section: &mut dyn AnySection,
+        defaults: &Json,
+    ) -> Result<(), Problem> {
         let (tree, schema) = (self.tree, self.schema);
         let full = |path: &[String]| -> Vec<String> {
             let block = (!name.is_empty()).then(|| name.to_owned());
             block.into_iter().chain(path.iter().cloned()).collect()
         };
         let settings = match (name, self.settings.get(name)) {
-            ("", _) => self.top_level::<S>(),
+            ("", _) => self.top_level(defaults),
             (_, Some(Typed::Dict(_, settings))) => settings.clone(),
+            (_, None) => return Ok(()),
             // A variable can contain an empty text.
-            (_, None) => return Ok(S::default()),
-            (_, Some(Typed::String(_, text))) if text.is_empty() => return Ok(S::default()),
+            (_, Some(Typed::String(_, text))) if text.is_empty() => return Ok(()),
             (_, Some(_)) => {
                 let found = tree.get(name).map(Node::kind).unwrap_or_default();
                 let text = format!("expected a mapping of keys, found {found}");
@@ -91,8 +131,7 @@ impl<'s> Reader<'s> {
             }
         };
         let mut unknown = Vec::new();
-        let original = |path: &[String]| tree.origins(&full(path)).map(|(_, node)| node);
-        let result = read::<S>(settings, original, &mut unknown);
+        let result = read(section, settings, &schema.ignored().in_block(name), &mut unknown);
         for key in unknown {
             let path = full(&key.path);
             let origin = tree.origins(&path).map_or(Origin::Default, |(origin, _)| origin.clone());
@@ -113,18 +152,25 @@ impl<'s> Reader<'s> {
         })
     }
 
-    /// Selects the top-level keys that belong to this section. The others are blocks.
-    fn top_level<S: Section>(&self) -> Dict {
-        let own = serde_json::to_value(S::default()).unwrap_or_default();
+    /// Selects the top-level keys that belong to the section with these defaults. The others are blocks.
+    fn top_level(&self, defaults: &Json) -> Dict {
         let mut settings = self.settings.clone();
-        settings.retain(|key, _| own.get(key).is_some());
+        settings.retain(|key, _| defaults.get(key).is_some());
         settings
     }
 
-    fn refuse(&mut self, block: &str, key: &str, text: String) {
-        let path = if block.is_empty() { key.to_owned() } else { format!("{block}.{key}") };
-        let keys: Vec<&str> = path.split('.').collect();
-        self.problems.push(Problem::new(self.origin(&keys), path, text));
+    fn check(&mut self, name: &str, section: &dyn AnySection) {
+        self.used.push(name.to_owned());
+        if let Some(invalid) = section.invalid_setting() {
+            self.refuse(name, &invalid.key, invalid.reason);
+        }
+        for file in section.named_files() {
+            if let Err(error) = File::open(&file.path) {
+                let is_hidden = may_be_secret(&file.key, &file.path);
+                let path = if is_hidden { "the file".into() } else { file.path.to_string_lossy() };
+                self.refuse(name, &file.key, format!("cannot read {path}: {error}"));
+            }
+        }
     }
 
     /// The origin of a value, or of the nearest block around it that a source has set.
@@ -137,10 +183,8 @@ impl<'s> Reader<'s> {
         Origin::Default
     }
 
-    fn remember<S: Section>(&mut self, name: &str, section: &S) {
-        let mut settings = serde_json::to_value(section).unwrap_or_default();
+    fn remember(&mut self, name: &str, mut settings: Json, defaults: Json) {
         mask_urls(&mut settings);
-        let defaults = serde_json::to_value(S::default()).unwrap_or_default();
         match (name, settings, defaults) {
             ("", Json::Object(settings), Json::Object(defaults)) => {
                 self.effective.settings.extend(settings);
@@ -151,16 +195,6 @@ impl<'s> Reader<'s> {
                 self.effective.defaults.insert(name.to_owned(), defaults);
             }
         }
-    }
-
-    /// The settings for display, or all problems in the order of the sections. A mistake that other settings were
-    /// derived from is reported only once.
-    pub fn finish(mut self) -> Result<Effective, Problems> {
-        let is_own = |problem: &Problem| !matches!(problem.origin, Origin::Derived(_));
-        if self.problems.iter().any(is_own) {
-            self.problems.retain(is_own);
-        }
-        if self.problems.is_empty() { Ok(self.effective) } else { Err(Problems(self.problems)) }
     }
 }
 
@@ -186,32 +220,44 @@ fn unknown_key(key: &str, near: Option<&str>, schema: &Schema) -> String {
     }
 }
 
-/// Merges `given` into `base`, such as the limits of one tenant into the default limits. Unknown keys are ignored
-/// and returned as problems. `path` is the name of the settings in messages.
-pub fn read_over<T: DeserializeOwned>(
+/// Merges `given` into `base`, such as the limits of one tenant into the default limits. Unknown keys are skipped
+/// and returned as problems. `ignored` has the keys of this block, and `path` is the name of the settings in messages.
+pub fn read_over<S: Section>(
     base: &Node,
     given: &Node,
-    defaults: &Json,
+    ignored: &IgnoredKeys,
     path: &str,
-) -> Result<(T, Vec<Problem>), Problem> {
+) -> Result<(S, Vec<Problem>), Problem> {
+    let mut section = S::default();
+    let unknown = read_any_over(&mut section, base, given, ignored, path)?;
+    Ok((section, unknown))
+}
+
+fn read_any_over(
+    section: &mut dyn AnySection,
+    base: &Node,
+    given: &Node,
+    ignored: &IgnoredKeys,
+    path: &str,
+) -> Result<Vec<Problem>, Problem> {
     if !given.is_mapping() && !given.is_null() {
         let text = format!("expected a mapping of keys, found {}", given.kind());
         return Err(Problem::new(given.origin().clone(), path, text));
     }
     let mut below = base.to_dict();
-    remove_replaced(&mut below, given, defaults);
+    remove_replaced(&mut below, given, &section.to_json());
     let settings = merge([given.to_dict(), below]);
     let find = |keys: &[String]| given.find(keys).or_else(|| base.find(keys));
     let full = |keys: &[String]| -> Vec<String> { [path.to_owned()].iter().chain(keys).cloned().collect() };
     let mut unknown = Vec::new();
-    let value = read(settings, |keys| find(keys).map(|(_, node)| node), &mut unknown);
+    let result = read(section, settings, ignored, &mut unknown);
     let mut problems = Vec::new();
     for key in unknown {
         let origin = find(&key.path).map_or(given.origin(), |(origin, _)| origin);
         problems.push(key.problem(origin.clone(), &full(&key.path), None));
     }
-    match value {
-        Ok(value) => Ok((value, problems)),
+    match result {
+        Ok(()) => Ok(problems),
         Err(Refusal { path, text }) => {
             let origin = find(&path).map_or(given.origin(), |(_, node)| node.origin());
             Err(Problem::new(origin.clone(), full(&path).join("."), text))

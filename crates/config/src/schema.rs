@@ -1,17 +1,20 @@
-//! The known configuration keys, derived from the serialized defaults of all sections.
+//! The known configuration keys, derived from the serialized defaults of all sections and from the ignored keys.
 
 use std::collections::BTreeMap;
 
-use larch_types::{OldKey, Section};
+use larch_types::Section;
 use serde_json::Value as Json;
 
+use crate::ignored::IgnoredKey;
 use crate::nearest::nearest;
+use crate::section::AnySection;
+use crate::{FlagKind, IgnoredKeys};
 
 /// All blocks that a program reads or ignores.
 #[derive(Debug, Default)]
 pub struct Schema {
     root: BTreeMap<String, KeyKind>,
-    old: Vec<(String, OldKey)>,
+    ignored: IgnoredKeys,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,6 +24,8 @@ pub(crate) enum KeyKind {
     Free,
     /// A setting that another program reads from the same file.
     Foreign,
+    /// An ignored key, or a key below one.
+    Ignored,
     Switch,
     List,
     Value,
@@ -30,24 +35,21 @@ pub(crate) enum KeyKind {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum KeyLookup {
     Known { path: String, known: KeyKind },
-    Old { path: String },
     Unknown { nearest: Option<String> },
 }
 
 impl Schema {
     /// Declares a block and its type. The empty name means the settings at the top of the file.
     pub fn block<S: Section>(&mut self, name: &str) {
-        let defaults = serde_json::to_value(S::default()).unwrap_or_default();
-        let known = known_from(&defaults);
-        match (name, known) {
-            ("", KeyKind::Section(fields)) => self.root.extend(fields),
-            (name, known) => {
-                self.root.insert(name.to_owned(), known);
-            }
-        }
-        for old in S::OLD_KEYS {
-            let path = if name.is_empty() { old.path.to_owned() } else { format!("{name}.{}", old.path) };
-            self.old.push((path, *old));
+        self.add_block(name, &S::default().to_json());
+    }
+
+    fn add_block(&mut self, name: &str, defaults: &Json) {
+        let fields = fields_from(defaults);
+        if name.is_empty() {
+            self.root.extend(fields);
+        } else {
+            self.root.insert(name.to_owned(), KeyKind::Section(fields));
         }
     }
 
@@ -56,8 +58,18 @@ impl Schema {
         self.root.entry(name.to_owned()).or_insert(KeyKind::Foreign);
     }
 
-    pub(crate) fn old_keys(&self) -> &[(String, OldKey)] {
-        &self.old
+    /// Declares the ignored keys, after all blocks. Keys in the blocks of other programs are left out.
+    pub fn ignore(&mut self, mut keys: IgnoredKeys) {
+        keys.0.retain(|key| self.root.get(key.block) != Some(&KeyKind::Foreign));
+        // Old keys stay out of `root`, so that no message suggests them.
+        for key in keys.0.iter().filter(|key| !key.is_old()) {
+            add_ignored(&mut self.root, &key.full_path());
+        }
+        self.ignored = keys;
+    }
+
+    pub fn ignored(&self) -> &IgnoredKeys {
+        &self.ignored
     }
 
     pub(crate) fn top_names(&self) -> impl Iterator<Item = &str> {
@@ -68,16 +80,22 @@ impl Schema {
         self.root.contains_key(name)
     }
 
-    /// Whether the flag of the setting can have no value.
-    pub fn is_switch(&self, path: &str) -> bool {
-        matches!(self.resolve(path), KeyLookup::Known { known: KeyKind::Switch, .. })
+    /// Whether the flag of the setting needs a value.
+    pub fn flag_kind(&self, path: &str) -> FlagKind {
+        match self.resolve(path) {
+            KeyLookup::Known { known: KeyKind::Switch, .. } => FlagKind::Switch,
+            KeyLookup::Known { known: KeyKind::Ignored, .. } => FlagKind::Untyped,
+            KeyLookup::Known { .. } => FlagKind::Value,
+            KeyLookup::Unknown { .. } => FlagKind::Unknown,
+        }
     }
 
     /// Resolves a dotted path; `-` equals `_`.
     pub(crate) fn resolve(&self, path: &str) -> KeyLookup {
         let path = path.replace('-', "_");
-        if self.old.iter().any(|(old, _)| path == *old || path.starts_with(&format!("{old}."))) {
-            return KeyLookup::Old { path };
+        let mut old_paths = self.ignored.0.iter().filter(|key| key.is_old()).map(IgnoredKey::full_path);
+        if old_paths.any(|old| path == old || path.starts_with(&format!("{old}."))) {
+            return KeyLookup::Known { path, known: KeyKind::Ignored };
         }
         let mut names = path.split('.');
         let mut found = names.next().and_then(|first| self.root.get(first));
@@ -85,6 +103,7 @@ impl Schema {
             found = match found {
                 Some(KeyKind::Section(fields)) => fields.get(name),
                 Some(KeyKind::Free | KeyKind::Foreign) => Some(&KeyKind::Foreign),
+                Some(KeyKind::Ignored) => found,
                 _ => None,
             };
         }
@@ -110,19 +129,31 @@ impl Schema {
     }
 }
 
-fn known_from(defaults: &Json) -> KeyKind {
-    match defaults {
-        Json::Object(fields) if fields.is_empty() => KeyKind::Free,
-        Json::Object(fields) => {
-            let mut known = BTreeMap::new();
-            for (name, value) in fields {
-                known.insert(name.clone(), known_from(value));
-            }
-            KeyKind::Section(known)
-        }
-        Json::Array(_) => KeyKind::List,
-        Json::Bool(_) => KeyKind::Switch,
-        _ => KeyKind::Value,
+fn fields_from(defaults: &Json) -> BTreeMap<String, KeyKind> {
+    let mut fields = BTreeMap::new();
+    for (name, value) in defaults.as_object().into_iter().flatten() {
+        let kind = match value {
+            Json::Object(below) if below.is_empty() => KeyKind::Free,
+            Json::Object(_) => KeyKind::Section(fields_from(value)),
+            Json::Array(_) => KeyKind::List,
+            Json::Bool(_) => KeyKind::Switch,
+            _ => KeyKind::Value,
+        };
+        fields.insert(name.clone(), kind);
+    }
+    fields
+}
+
+/// Adds an ignored key and the blocks around it. The keys in lists and user-defined mappings are not part of a schema.
+fn add_ignored(fields: &mut BTreeMap<String, KeyKind>, path: &str) {
+    let Some((block, rest)) = path.split_once('.') else {
+        fields.entry(path.to_owned()).or_insert(KeyKind::Ignored);
+        return;
+    };
+    if let KeyKind::Section(below) =
+        fields.entry(block.to_owned()).or_insert(KeyKind::Section(BTreeMap::new()))
+    {
+        add_ignored(below, rest);
     }
 }
 

@@ -81,6 +81,11 @@ impl Tree {
         self.merged().remove(name).map_or_else(|| Node::empty_map(Origin::Default), Node::from_typed)
     }
 
+    /// A block as each source has it, in the order of precedence.
+    pub(crate) fn sources(&self, block: &str) -> Vec<&Node> {
+        self.layers.iter().filter_map(|layer| layer.child(block)).collect()
+    }
+
     /// The origins of a key and of its value, from the first source that has the key.
     pub(crate) fn origins<K: AsRef<str>>(&self, path: &[K]) -> Option<(&Origin, &Node)> {
         self.layers.iter().find_map(|layer| layer.find(path))
@@ -89,10 +94,8 @@ impl Tree {
     /// Keys without a value, as dotted paths with their origin.
     pub(crate) fn empty_keys(&self, block: &str) -> Vec<(String, &Origin)> {
         let mut keys = Vec::new();
-        for layer in &self.layers {
-            if let Some(node) = layer.child(block) {
-                collect_empty(node, block, &mut keys);
-            }
+        for node in self.sources(block) {
+            collect_empty(node, block, &mut keys);
         }
         keys
     }
@@ -176,7 +179,6 @@ fn set(
 ) -> Result<(), Problem> {
     let (path, known) = match schema.resolve(path) {
         KeyLookup::Known { path, known } => (path, known),
-        KeyLookup::Old { path } => (path, KeyKind::Value),
         KeyLookup::Unknown { nearest } => {
             let hint = nearest.map(|path| format!("; the nearest valid one is {path}")).unwrap_or_default();
             return Err(Problem::new(origin, "", format!("unknown {what}{hint}")));

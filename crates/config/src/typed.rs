@@ -1,21 +1,22 @@
 //! Deserializes settings with figment.
 //!
-//! figment converts text to integers and booleans. It refuses some forms that Loki accepts, such as `a, b` for a
-//! list and `1.5e+06` for an integer. These values are converted here from their original text. Then the block is
-//! deserialized again.
+//! All sources give text, and figment needs typed values. So text that looks like a number or a boolean becomes one.
+//! Where that guess is wrong, or Loki accepts another form such as `a, b` for a list and `1.5e+06` for an integer,
+//! figment's error names the expected type. The value is converted from its text, and the block is deserialized again.
 
 use figment::error::{Actual, Kind};
-use figment::value::{Dict, Map, Value};
+use figment::value::{Dict, Map, Tag, Value};
 use figment::{Error, Figment, Metadata, Profile, Provider};
-use serde::de::DeserializeOwned;
 
-use crate::{Node, without_credentials};
+use crate::node::switch;
+use crate::section::AnySection;
+use crate::{IgnoredKeys, Node, without_credentials};
 
 /// Maximum number of such values per block. Real blocks have a handful. Each one deserializes the block again.
 const MAX_CONVERSIONS: usize = 1000;
 
 /// Settings of one source, as a figment provider.
-pub(crate) struct Layer(pub(crate) Dict);
+struct Layer(Dict);
 
 impl Provider for Layer {
     fn metadata(&self) -> Metadata {
@@ -44,40 +45,46 @@ pub(crate) struct Refusal {
     pub(crate) text: String,
 }
 
-/// A key that is not a field of the type.
+/// A key that is neither a field of the type nor ignored.
 #[derive(Debug)]
 pub(crate) struct UnknownKey {
     pub(crate) path: Vec<String>,
-    pub(crate) valid: &'static [&'static str],
+    /// The keys that are accepted in its place.
+    pub(crate) valid: Vec<&'static str>,
 }
 
-/// Deserializes a mapping. Unknown keys are removed and reported, so that one run shows all of them. `original`
-/// returns the unparsed value at a path.
-pub(crate) fn read<'n, T: DeserializeOwned>(
-    mut settings: Dict,
-    original: impl Fn(&[String]) -> Option<&'n Node>,
+/// Deserializes a mapping into the section. Unknown keys are removed and reported, so that one run shows all of them.
+pub(crate) fn read(
+    section: &mut dyn AnySection,
+    settings: Dict,
+    ignored: &IgnoredKeys,
     unknown: &mut Vec<UnknownKey>,
-) -> Result<T, Refusal> {
-    settings.values_mut().for_each(read_fractions);
+) -> Result<(), Refusal> {
+    let mut settings = Value::Dict(Tag::Default, settings);
+    let written = Node::from_typed(settings.clone());
+    guess_types(&mut settings);
     for _ in 0..MAX_CONVERSIONS {
-        let error = match Figment::from(Layer(settings.clone())).extract_lossy::<T>() {
-            Ok(value) => return Ok(value),
-            Err(error) => error,
-        };
-        let path = error.path;
-        match error.kind {
-            Kind::UnknownField(_, valid) => remove_unknown(&mut settings, &path, valid, unknown),
-            kind => match (converted(&kind, original(&path)), find(&mut settings, &path)) {
-                (Ok(value), Some(place)) => *place = value,
-                (Ok(_), None) => return Err(Refusal { path, text: kind.to_string() }),
-                (Err(_), _) if original(&path).is_some_and(has_credentials) => {
-                    return Err(Refusal {
-                        path,
-                        text: "a URL with credentials is not valid here".to_owned(),
-                    });
-                }
-                (Err(text), _) => return Err(Refusal { path, text }),
-            },
+        let Err(error) = section.set(&settings) else { return Ok(()) };
+        let Error { path, kind, .. } = *error;
+        if let Kind::UnknownField(_, fields) = kind {
+            let above = &path[..path.len().saturating_sub(1)];
+            if let Some(Value::Dict(_, mapping)) = find(&mut settings, above) {
+                // Removes all other keys at once, because each round deserializes the whole block.
+                mapping.retain(|key, _| fields.contains(&key.as_str()));
+            }
+            if let Some((_, mapping)) = written.find(above) {
+                collect_unknown(mapping, above, fields, ignored, unknown)?;
+            }
+            continue;
+        }
+        let node = written.find(&path).map(|(_, node)| node);
+        match (converted(&kind, node), find(&mut settings, &path)) {
+            (Ok(value), Some(place)) => *place = value,
+            (Ok(_), None) => return Err(Refusal { path, text: kind.to_string() }),
+            (Err(_), _) if node.is_some_and(has_credentials) => {
+                return Err(Refusal { path, text: "a URL with credentials is not valid here".to_owned() });
+            }
+            (Err(text), _) => return Err(Refusal { path, text }),
         }
     }
     let text = format!("more than {MAX_CONVERSIONS} values need a conversion");
@@ -90,51 +97,62 @@ fn has_credentials(node: &Node) -> bool {
     in_text(node) || node.elements().iter().any(in_text)
 }
 
-/// figment would parse short fractions as 32-bit floats, and `0.1` would become `0.10000000149`.
-fn read_fractions(value: &mut Value) {
+/// Converts the values of keys that look like numbers or booleans. Lists hold text or mappings.
+fn guess_types(value: &mut Value) {
     match value {
-        Value::String(_, text) if text.contains('.') => {
-            let is_number = text.bytes().any(|byte| byte.is_ascii_digit());
-            if let Some(number) = text.parse().ok().filter(|number: &f64| is_number && number.is_finite()) {
-                *value = Value::from(number);
+        Value::Dict(_, mapping) => {
+            for value in mapping.values_mut() {
+                match value.as_str().and_then(guess_type) {
+                    Some(typed) => *value = typed,
+                    None => guess_types(value),
+                }
             }
         }
-        Value::Dict(_, mapping) => mapping.values_mut().for_each(read_fractions),
-        Value::Array(_, elements) => elements.iter_mut().for_each(read_fractions),
+        Value::Array(_, elements) => elements.iter_mut().for_each(guess_types),
         _ => {}
     }
 }
 
-/// Removes all unknown keys of the mapping at once, because each attempt deserializes the whole block.
-fn remove_unknown(
-    settings: &mut Dict,
-    path: &[String],
-    valid: &'static [&'static str],
-    unknown: &mut Vec<UnknownKey>,
-) {
-    let above = &path[..path.len().saturating_sub(1)];
-    let mapping = match above {
-        [] => Some(settings),
-        _ => find(settings, above).and_then(|value| match value {
-            Value::Dict(_, mapping) => Some(mapping),
-            _ => None,
-        }),
-    };
-    let Some(mapping) = mapping else { return };
-    mapping.retain(|key, _| {
-        let is_valid = valid.contains(&key.as_str());
-        if !is_valid {
-            let path = above.iter().chain([key]).cloned().collect();
-            unknown.push(UnknownKey { path, valid });
-        }
-        is_valid
-    });
+/// Numbers have 64 bits. figment would take a shorter integer for the index of an enum's variant, and a shorter `0.1`
+/// would become `0.10000000149`.
+fn guess_type(text: &str) -> Option<Value> {
+    if let Ok(truth) = text.parse::<bool>() {
+        return Some(truth.into());
+    }
+    if let Ok(number) = text.parse::<i64>() {
+        return Some(number.into());
+    }
+    text.parse::<f64>().ok().filter(|number| number.is_finite()).map(Value::from)
 }
 
-fn find<'s>(settings: &'s mut Dict, path: &[String]) -> Option<&'s mut Value> {
-    let (first, rest) = path.split_first()?;
-    let mut found = settings.get_mut(first)?;
-    for key in rest {
+/// Adds the keys of the mapping that are neither `fields` nor ignored.
+fn collect_unknown(
+    mapping: &Node,
+    above: &[String],
+    fields: &[&'static str],
+    ignored: &IgnoredKeys,
+    unknown: &mut Vec<UnknownKey>,
+) -> Result<(), Refusal> {
+    for (key, node) in mapping.entries().filter(|(key, _)| !fields.contains(key)) {
+        let path = [above, &[key.to_owned()]].concat();
+        if ignored.contains(&path) {
+            continue;
+        }
+        if ignored.names_below(&path).is_empty() {
+            unknown.push(UnknownKey { path, valid: [fields, &ignored.names_below(above)].concat() });
+        } else if node.is_mapping() || node.text() == Some("") {
+            // A block that has only ignored keys has no field either.
+            collect_unknown(node, &path, &[], ignored, unknown)?;
+        } else {
+            return Err(Refusal { path, text: format!("expected a mapping of keys, found {}", node.kind()) });
+        }
+    }
+    Ok(())
+}
+
+fn find<'s>(settings: &'s mut Value, path: &[String]) -> Option<&'s mut Value> {
+    let mut found = settings;
+    for key in path {
         found = match found {
             Value::Dict(_, mapping) => mapping.get_mut(key)?,
             Value::Array(_, elements) => elements.get_mut(key.parse::<usize>().ok()?)?,
@@ -228,7 +246,7 @@ impl<'e> ExpectedType<'e> {
     /// Returns `None` if the text has another type.
     fn read(&self, text: &str) -> Result<Option<Value>, String> {
         Ok(match self {
-            Self::WholeNumber { min, max } => match whole_number(text) {
+            Self::WholeNumber { min, max } => match whole_number(text.trim()) {
                 Some(number) if number < *min || number > *max => {
                     return Err(format!("{text} is not between {min} and {max}"));
                 }
@@ -236,13 +254,15 @@ impl<'e> ExpectedType<'e> {
                 Some(number) => u64::try_from(number).ok().map(Value::from),
                 None => None,
             },
-            Self::Number => text.parse::<f64>().ok().filter(|number| !number.is_nan()).map(Value::from),
+            Self::Number => {
+                text.trim().parse::<f64>().ok().filter(|number| !number.is_nan()).map(Value::from)
+            }
             Self::Switch => switch(text).map(Value::from),
-            Self::Text => Some(Value::from(text)),
+            Self::Text | Self::Other(_) => Some(Value::from(text)),
             Self::List if text.is_empty() => Some(Value::from(Vec::<Value>::new())),
             Self::List => Some(Value::from(text.split(',').map(str::trim).collect::<Vec<_>>())),
             Self::Mapping if text.is_empty() => Some(Value::from(Dict::new())),
-            Self::Mapping | Self::Other(_) => None,
+            Self::Mapping => None,
         })
     }
 }
@@ -256,13 +276,4 @@ fn whole_number(text: &str) -> Option<i128> {
     // Above 2^53, floats cannot represent every integer.
     let is_whole = number.fract() == 0.0 && number.abs() < 9_007_199_254_740_992.0;
     (is_whole && text.contains(['e', 'E'])).then_some(number as i128)
-}
-
-/// Reads a boolean in any of the accepted forms.
-pub fn switch(text: &str) -> Option<bool> {
-    match text.to_ascii_lowercase().as_str() {
-        "true" | "yes" | "on" | "t" | "y" | "1" => Some(true),
-        "false" | "no" | "off" | "f" | "n" | "0" => Some(false),
-        _ => None,
-    }
 }

@@ -14,9 +14,9 @@ use crate::{Origin, Problem};
 /// Enough for the overrides of ten thousand tenants.
 pub const MAX_DOCUMENT_BYTES: usize = 16 << 20;
 /// The configuration has at most nine levels.
-pub const MAX_DEPTH: usize = 64;
+const MAX_DEPTH: usize = 64;
 /// Maximum number of nodes after aliases are expanded.
-pub const MAX_NODES: usize = 1 << 20;
+const MAX_NODES: usize = 1 << 20;
 /// Maximum size of all keys and values, with the copies that anchors and aliases make.
 const MAX_EXPANDED_BYTES: usize = 3 * MAX_DOCUMENT_BYTES;
 

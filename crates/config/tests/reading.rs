@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use larch_config::{Environment, Input, Problems, Reader, Schema, Tree, difference, parse_yaml, to_yaml};
-use larch_types::{ByteSize, InvalidSetting, NamedFile, OldKey, OldKeyAction, Secret, Section, Span, ensure};
+use larch_config::{
+    Environment, IgnoredKeys, Input, Problems, Reader, Schema, Tree, difference, parse_yaml, to_yaml,
+};
+use larch_types::{ByteSize, InvalidSetting, NamedFile, Secret, Section, Span, ensure};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -77,11 +79,6 @@ impl Default for Server {
 }
 
 impl Section for Server {
-    const OLD_KEYS: &'static [OldKey] = &[
-        OldKey { path: "listen", action: OldKeyAction::MovedTo("server.port") },
-        OldKey { path: "pings", action: OldKeyAction::Ignored("there are no pings") },
-    ];
-
     fn check(&self) -> Result<(), InvalidSetting> {
         ensure(!self.timeout.is_zero(), "timeout", "must be above 0")
     }
@@ -93,6 +90,26 @@ impl Section for Server {
         vec![NamedFile { key: "cert_file".to_owned(), path: self.cert_file.clone().into() }]
     }
 }
+
+const IGNORED: &str = "
+[server]
+read as: server.port
+    listen
+ignored: there are no pings
+    pings
+has no effect: it is fixed
+    pause = 1m
+    wal.compress = true
+    pool.size = 4
+    redis = {tls: {enabled: false}}
+    rules.*.weight = 1
+accepted: there is one format
+    version
+
+[ruler]
+ignored: it belongs to another program
+    whatever
+";
 
 struct Outcome {
     top: Top,
@@ -106,6 +123,7 @@ fn read(file: &str, environment: &[(&str, &str)], flags: &[(&str, &str)]) -> Res
     schema.block::<Top>("");
     schema.block::<Server>("server");
     schema.foreign("ruler");
+    schema.ignore(IgnoredKeys::parse(IGNORED));
     let environment = Environment::from_pairs(environment.iter().copied());
     let flags: Vec<(String, String)> =
         flags.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
@@ -121,8 +139,8 @@ fn read(file: &str, environment: &[(&str, &str)], flags: &[(&str, &str)]) -> Res
     let mut reader = Reader::new(&schema, &tree);
     let top = reader.section("");
     let server = reader.section("server");
+    let warnings = tree.warnings().iter().chain(&reader.warnings()).map(ToString::to_string).collect();
     let effective = reader.finish()?;
-    let warnings = tree.warnings().iter().map(ToString::to_string).collect();
     Ok(Outcome { top, server, warnings, effective })
 }
 
@@ -195,6 +213,17 @@ fn refusals_name_place_key_and_remedy() {
         ("server:\n  timeout: soon", "c.yaml:2: server.timeout: not a valid duration string: \"soon\""),
         ("server: {timeout: 0}", "c.yaml:1: server.timeout: must be above 0"),
         ("server: {mode: slow}", "c.yaml:1: server.mode: \"slow\" is not one of fast, exact"),
+        ("server: {mode: 1}", "c.yaml:1: server.mode: \"1\" is not one of fast, exact"),
+        ("server: {puase: 1s}", "c.yaml:1: server.puase: unknown key; the nearest valid key is pause"),
+        (
+            "server: {pool: {sise: 1}}",
+            "c.yaml:1: server.pool.sise: unknown key; the nearest valid key is size",
+        ),
+        (
+            "server: {pool: {sise: }}",
+            "c.yaml:1: server.pool.sise: unknown key; the nearest valid key is size",
+        ),
+        ("server: {pool: secret}", "c.yaml:1: server.pool: expected a mapping of keys, found text"),
         ("server: {tags: {a: 1}}", "c.yaml:1: server.tags: expected a list, found a mapping"),
         ("server: {wal: on}", "c.yaml:1: server.wal: expected a mapping of keys, found text"),
         (
@@ -271,6 +300,39 @@ fn old_keys_move_or_vanish_with_one_warning() {
         "c.yaml:1: server.port: expected a whole number, found \"x\""
     );
     assert_eq!(read("", &[], &[("server.listen", "9")]).unwrap().server.port, 9);
+}
+
+#[test]
+fn ignored_keys_warn_unless_they_have_their_default() {
+    for (block, want) in [
+        ("{pause: 60s, wal: {compress: yes}, pool: {size: 4.0}, version: 7}", None),
+        ("{pause: , pool: , redis: {host: '', hosts: [], tls: {enabled: no}}, rules: [{weight: 1}]}", None),
+        ("{pause: soon}", Some("pause")),
+        ("{wal: {compress: false}}", Some("wal.compress")),
+        ("{pool: {size: [4]}}", Some("pool.size")),
+        ("{redis: {any: {thing: 1}}}", Some("redis")),
+        ("{rules: [{selector: a}, {weight: 2}]}", Some("rules.1.weight")),
+    ] {
+        let outcome = read(&format!("{{server: {block}, ruler: {{whatever: 1}}}}"), &[], &[]).unwrap();
+        let want = want.map(|key| format!("c.yaml:1: server.{key}: has no effect: it is fixed"));
+        assert_eq!(outcome.warnings, Vec::from_iter(want), "{block}");
+    }
+    let environment = [("LARCH__SERVER__REDIS__PASSWORD", "hunter2")];
+    let outcome = read("server: {pause: 1s}", &environment, &[("server.pause", "1m")]).unwrap();
+    assert_eq!(
+        outcome.warnings,
+        ["environment variable LARCH__SERVER__REDIS__PASSWORD: server.redis: has no effect: it is fixed"]
+    );
+    assert!(!to_yaml(&outcome.effective.settings).contains("hunter2"));
+}
+
+#[test]
+fn text_that_looks_like_another_type_stays_as_written() {
+    let file = "server: {password: 007, wal: {dir: 1.10}, tags: true, rules: [{selector: false, period: 0}]}";
+    let server = read(file, &[("LARCH__SERVER__PORT", "80\n")], &[]).unwrap().server;
+    assert_eq!((server.password.reveal(), server.wal.dir.as_str(), server.port), ("007", "1.10", 80));
+    assert_eq!(server.tags, ["true"]);
+    assert_eq!(server.rules, [Rule { selector: "false".to_owned(), period: Span::ZERO }]);
 }
 
 #[test]

@@ -32,6 +32,6 @@ const fn switch(name: &'static str) -> FlagSpec {
 /// The schema tells which settings are switches, whose flags need no value. The error is the text to show.
 pub(crate) fn parse(arguments: &[String], schema: &Schema) -> Result<Arguments, String> {
     let irregular = |name: &str| LOKI_FLAGS.iter().find(|(flag, _)| *flag == name).map(|(_, path)| *path);
-    let is_switch = |name: &str| schema.is_switch(irregular(name).unwrap_or(name));
-    parse_arguments(arguments, &FLAGS, is_switch)
+    let kind_of = |name: &str| schema.flag_kind(irregular(name).unwrap_or(name));
+    parse_arguments(arguments, &FLAGS, kind_of)
 }

@@ -2,6 +2,7 @@
 
 use larch_config::{Reader, Schema};
 use larch_types::Section;
+use serde::{Deserialize, Serialize};
 
 /// Either collects the names of blocks or reads them. A role uses the same function for both, so it cannot
 /// read a block that it has not declared.
@@ -39,4 +40,15 @@ impl<'a, 's> Blocks<'a, 's> {
             Mode::ReadUnchecked(reader) => reader.unchecked_section(name),
         }
     }
+
+    /// Requests a block that has no effective setting.
+    pub fn only_ignored_keys(&mut self, name: &str) {
+        self.section::<NoSettings>(name);
+    }
 }
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct NoSettings {}
+
+impl Section for NoSettings {}

@@ -3,7 +3,6 @@
 use std::process::ExitCode;
 
 use larch_config::{Arguments, Environment, Schema, to_yaml};
-use larch_limits::LimitsSettings;
 
 use crate::allocator::release_memory_sooner;
 use crate::arguments;
@@ -11,7 +10,6 @@ use crate::build_facts::version_text;
 use crate::cluster::missing_roles;
 use crate::console::{print, print_error};
 use crate::health;
-use crate::idle::shared_idle_settings;
 use crate::load::{load, schema};
 use crate::metrics_list;
 use crate::program::Program;
@@ -36,14 +34,14 @@ pub fn main(mut program: Program) -> ExitCode {
             return ExitCode::from(USAGE_ERROR);
         }
     };
-    match run_without_settings(&program, &arguments) {
+    match run_without_settings(&program, &schema, &arguments) {
         Some(code) => code,
         None => start(&mut program, &schema, &arguments),
     }
 }
 
 /// Runs the flags that need no settings, such as `-version`. Returns `None` if the process should start.
-fn run_without_settings(program: &Program, arguments: &Arguments) -> Option<ExitCode> {
+fn run_without_settings(program: &Program, schema: &Schema, arguments: &Arguments) -> Option<ExitCode> {
     if arguments.switch("help") || arguments.switch("h") {
         print(&help(program));
         return Some(ExitCode::SUCCESS);
@@ -67,8 +65,7 @@ fn run_without_settings(program: &Program, arguments: &Arguments) -> Option<Exit
         return Some(ExitCode::SUCCESS);
     }
     if arguments.switch("list-ignored-settings") {
-        let of_roles = program.roles.iter().flat_map(|role| role.idle_settings());
-        for (path, why) in shared_idle_settings(&LimitsSettings::default()).into_iter().chain(of_roles) {
+        for (path, why) in schema.ignored().without_effect() {
             print(&format!("{path}: {why}\n"));
         }
         return Some(ExitCode::SUCCESS);
@@ -138,7 +135,8 @@ fn help(program: &Program) -> String {
          Every setting of the configuration file is also a flag:\n\
          \u{20}  -server.http-listen-port=3100\n\
          and an environment variable:\n\
-         \u{20}  LARCH__SERVER__HTTP_LISTEN_PORT=3100\n\n\
+         \u{20}  LARCH__SERVER__HTTP_LISTEN_PORT=3100\n\
+         docs/configuration.md lists all settings with their defaults.\n\n\
          \u{20}  -config.file FILE[,FILE]      read the first of these files that exists\n\
          \u{20}  -config.expand-env            replace ${{VAR}} and ${{VAR:-default}} in it\n\
          \u{20}  -target ROLE[,ROLE]           roles to run (see -list-targets)\n\

@@ -2,8 +2,8 @@
 
 use larch_config::{Node, Origin, Tree};
 use larch_ring::RingSettings;
-use larch_store::{CommonStorage, OTHER_CLOUDS};
-use larch_types::{InvalidSetting, NamedFile, OldKey, Section, ensure};
+use larch_store::CommonStorage;
+use larch_types::{InvalidSetting, NamedFile, Section, ensure};
 use serde::{Deserialize, Serialize};
 
 /// Defaults for settings that several blocks have.
@@ -14,20 +14,14 @@ pub struct CommonSettings {
     pub path_prefix: String,
     /// Object storage for segments and rules.
     pub storage: CommonStorage,
-    /// Whether ring tokens are written to disk, so that they survive a restart.
-    pub persist_tokens: bool,
-    /// Number of ingesters that store each line.
+    /// Number of ingesters that store each line; the default is 3, unless `-target=all` runs without a cluster.
     pub replication_factor: u32,
-    /// The rings of all roles.
+    /// The ring that all roles share.
     pub ring: RingSettings,
     /// Network interfaces to take the advertised address from.
     pub instance_interface_names: Vec<String>,
     /// Advertised address of this process. Empty means the first address of the interfaces.
     pub instance_addr: String,
-    /// HTTP address of the compactor.
-    pub compactor_address: String,
-    /// gRPC address of the compactor.
-    pub compactor_grpc_address: String,
 }
 
 impl Default for CommonSettings {
@@ -35,59 +29,19 @@ impl Default for CommonSettings {
         Self {
             path_prefix: String::new(),
             storage: CommonStorage::default(),
-            persist_tokens: false,
             replication_factor: 3,
             ring: RingSettings::default(),
             instance_interface_names: Vec::new(),
             instance_addr: String::new(),
-            compactor_address: String::new(),
-            compactor_grpc_address: String::new(),
         }
     }
 }
 
-const RINGS_BY_GOSSIP: &str = "rings are shared through memberlist";
-const OWN_CLIENT: &str = "the store's client decides this itself";
-
 impl Section for CommonSettings {
-    const OLD_KEYS: &'static [OldKey] = &[
-        OldKey::moved("ring.replication_factor", "common.replication_factor"),
-        OldKey::meaningless("ring.kvstore.prefix", RINGS_BY_GOSSIP),
-        OldKey::meaningless("ring.kvstore.consul", RINGS_BY_GOSSIP),
-        OldKey::meaningless("ring.kvstore.etcd", RINGS_BY_GOSSIP),
-        OldKey::meaningless("ring.kvstore.multi", RINGS_BY_GOSSIP),
-        OldKey::meaningless("instance_enable_ipv6", "the address decides whether IPv6 is used"),
-        OldKey::moved("instance_availability_zone", "common.ring.instance_availability_zone"),
-        OldKey::moved("zone_awareness_enabled", "common.ring.zone_awareness_enabled"),
-        OldKey::meaningless("storage.alibabacloud", OTHER_CLOUDS),
-        OldKey::meaningless("storage.bos", OTHER_CLOUDS),
-        OldKey::meaningless("storage.cos", OTHER_CLOUDS),
-        OldKey::meaningless("storage.swift", OTHER_CLOUDS),
-        OldKey::meaningless("storage.congestion_control", OWN_CLIENT),
-        OldKey::meaningless("storage.s3.dynamodb", "there is no index in DynamoDB"),
-        OldKey::meaningless("storage.s3.chunk_delimiter", "Larch uses its own object names"),
-        OldKey::meaningless("storage.s3.disable_dualstack", OWN_CLIENT),
-        OldKey::meaningless("storage.gcs.chunk_buffer_size", OWN_CLIENT),
-        OldKey::meaningless("storage.gcs.enable_opencensus", "Larch has its own metrics and traces"),
-        OldKey::meaningless("storage.gcs.enable_http2", OWN_CLIENT),
-        OldKey::meaningless("storage.azure.chunk_delimiter", "Larch uses its own object names"),
-        OldKey::meaningless("storage.azure.download_buffer_size", OWN_CLIENT),
-        OldKey::meaningless("storage.azure.upload_buffer_size", OWN_CLIENT),
-        OldKey::meaningless("storage.azure.upload_buffer_count", OWN_CLIENT),
-        OldKey::meaningless("storage.object_store.s3.list_objects_version", OWN_CLIENT),
-        OldKey::meaningless("storage.object_store.s3.dualstack_enabled", OWN_CLIENT),
-        OldKey::meaningless("storage.object_store.s3.native_aws_auth_enabled", OWN_CLIENT),
-        OldKey::meaningless("storage.object_store.s3.send_content_md5", OWN_CLIENT),
-        OldKey::meaningless("storage.object_store.s3.trace", OWN_CLIENT),
-        OldKey::meaningless("storage.object_store.gcs.chunk_buffer_size", OWN_CLIENT),
-        OldKey::meaningless("storage.object_store.azure.chunk_delimiter", "Larch uses its own object names"),
-    ];
-
     fn check(&self) -> Result<(), InvalidSetting> {
         ensure(self.replication_factor > 0, "replication_factor", "must be above 0")?;
         // More than 9 copies cost more than they are worth.
         ensure(self.replication_factor <= 9, "replication_factor", "must be at most 9")?;
-        ensure(!self.persist_tokens || !self.path_prefix.is_empty(), "persist_tokens", "needs path_prefix")?;
         self.storage.check_at("storage.")?;
         self.ring.check_at("ring.")
     }
@@ -98,13 +52,11 @@ impl Section for CommonSettings {
 }
 
 /// Directories below `path_prefix`.
-const DIRECTORIES: [(&str, &str); 7] = [
+const DIRECTORIES: [(&str, &str); 5] = [
     ("ingester.wal.dir", "wal"),
     ("ingester.shutdown_marker_path", ""),
     ("ruler.rule_path", "rules-temp"),
     ("ruler.wal.dir", "ruler-wal"),
-    ("compactor.working_directory", "compactor"),
-    ("storage_config.tsdb_shipper.cache_location", "tsdb-shipper-cache"),
     ("common.storage.filesystem.chunks_directory", "chunks"),
 ];
 
@@ -118,35 +70,9 @@ const STORES: [&str; 6] = [
     "storage_config.azure",
 ];
 
-/// The rings of the roles. All have a store and a heartbeat timeout.
-const RINGS: [&str; 5] = [
-    "ingester.lifecycler.ring",
-    "distributor.ring",
-    "ruler.ring",
-    "compactor.compactor_ring",
-    "index_gateway.ring",
-];
-
 /// Settings that default to another one, as `(source, target)`.
-///
-/// `heartbeat_timeout` appears in both directions, because Loki has two keys for it.
-const SAME: [(&str, &str); 22] = [
-    ("common.ring.zone_awareness_enabled", "ingester.lifecycler.ring.zone_awareness_enabled"),
-    ("common.ring.zone_awareness_enabled", "compactor.compactor_ring.zone_awareness_enabled"),
-    ("common.ring.zone_awareness_enabled", "index_gateway.ring.zone_awareness_enabled"),
-    ("common.ring.heartbeat_period", "ingester.lifecycler.heartbeat_period"),
-    ("common.ring.heartbeat_period", "distributor.ring.heartbeat_period"),
-    ("common.ring.heartbeat_period", "ruler.ring.heartbeat_period"),
-    ("common.ring.heartbeat_period", "compactor.compactor_ring.heartbeat_period"),
-    ("common.ring.heartbeat_period", "index_gateway.ring.heartbeat_period"),
-    ("ingester.lifecycler.ring.heartbeat_timeout", "ingester.lifecycler.heartbeat_timeout"),
-    ("ingester.lifecycler.heartbeat_timeout", "ingester.lifecycler.ring.heartbeat_timeout"),
-    ("common.ring.num_tokens", "ingester.lifecycler.num_tokens"),
-    ("common.ring.instance_availability_zone", "ingester.lifecycler.availability_zone"),
-    ("common.ring.instance_availability_zone", "index_gateway.ring.instance_availability_zone"),
-    ("common.instance_addr", "ingester.lifecycler.address"),
+const SAME: [(&str, &str); 7] = [
     ("common.instance_addr", "common.ring.instance_addr"),
-    ("common.instance_addr", "frontend.instance_addr"),
     ("common.instance_interface_names", "common.ring.instance_interface_names"),
     ("common.storage.filesystem.rules_directory", "ruler.storage.local.directory"),
     ("common.storage.filesystem.rules_directory", "ruler_storage.local.directory"),
@@ -163,13 +89,12 @@ const ACROSS_ROLES: [(&str, &str); 3] = [
 ];
 
 /// Settings of the ingesters' ring that all roles read from `common`, as `(source, target)`.
-const FROM_LIFECYCLER: [(&str, &str); 11] = [
+const FROM_LIFECYCLER: [(&str, &str); 10] = [
     ("ring.replication_factor", "replication_factor"),
     ("ring.zone_awareness_enabled", "ring.zone_awareness_enabled"),
     ("ring.heartbeat_timeout", "ring.heartbeat_timeout"),
     ("heartbeat_timeout", "ring.heartbeat_timeout"),
     ("enable_inet6", "ring.instance_enable_ipv6"),
-    ("heartbeat_period", "ring.heartbeat_period"),
     ("availability_zone", "ring.instance_availability_zone"),
     ("address", "ring.instance_addr"),
     ("port", "ring.instance_port"),
@@ -182,27 +107,12 @@ pub(crate) fn derive_from_lifecycler(tree: &mut Tree) {
     for (from, to) in FROM_LIFECYCLER {
         derive_from(tree, &format!("ingester.lifecycler.{from}"), &format!("common.{to}"));
     }
-    // The lifecycler's default period is shorter than that of `common`, so it allows shorter timeouts.
-    for timeout in ["ingester.lifecycler.ring.heartbeat_timeout", "ingester.lifecycler.heartbeat_timeout"] {
-        if tree.is_set(timeout) {
-            tree.derive("common.ring.heartbeat_period", "5s", timeout);
-        }
-    }
 }
 
 /// Fills in settings that were not set, from `common` and from other roles.
 pub(crate) fn derive(tree: &mut Tree) {
     if let Some(prefix) = text(tree, "common.path_prefix") {
         derive_directories(tree, prefix.trim_end_matches('/'));
-    }
-    if let Some(factor) = text(tree, "common.replication_factor") {
-        let from = "common.replication_factor";
-        tree.derive("ingester.lifecycler.ring.replication_factor", &factor, from);
-    }
-    for ring in RINGS {
-        for key in ["kvstore.store", "heartbeat_timeout"] {
-            derive_from(tree, &format!("common.ring.{key}"), &format!("{ring}.{key}"));
-        }
     }
     for (from, to) in SAME.into_iter().chain(ACROSS_ROLES) {
         derive_from(tree, from, to);
@@ -217,10 +127,6 @@ fn derive_directories(tree: &mut Tree, prefix: &str) {
         }
         let directory = if name.is_empty() { prefix.to_owned() } else { format!("{prefix}/{name}") };
         tree.derive(path, &directory, "common.path_prefix");
-    }
-    if text(tree, "common.persist_tokens").as_deref() == Some("true") {
-        let tokens = format!("{prefix}/tokens");
-        tree.derive("ingester.lifecycler.tokens_file_path", &tokens, "common.persist_tokens");
     }
 }
 
@@ -244,7 +150,7 @@ mod tests {
     #[test]
     fn defaults_are_those_of_loki() {
         let text = defaults::<CommonSettings>();
-        for line in ["path_prefix: \"\"", "persist_tokens: false", "replication_factor: 3"] {
+        for line in ["path_prefix: \"\"", "replication_factor: 3"] {
             assert!(text.lines().any(|found| found == line), "{line} is not in\n{text}");
         }
     }
@@ -292,7 +198,6 @@ mod tests {
         for (given, text) in [
             (r#"{"replication_factor": 0}"#, "replication_factor: must be above 0"),
             (r#"{"replication_factor": 10}"#, "replication_factor: must be at most 9"),
-            (r#"{"persist_tokens": true}"#, "persist_tokens: needs path_prefix"),
         ] {
             assert_eq!(refusal::<CommonSettings>(given), text, "{given}");
         }

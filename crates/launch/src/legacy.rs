@@ -1,8 +1,8 @@
 //! Maps settings of older Loki versions, and defaults that depend on how the process runs.
 //!
-//! Sections declare keys that only moved in `OLD_KEYS`. This module handles the other cases.
+//! `ignored_keys.txt` lists the keys that were only renamed. This module handles the other cases.
 
-use larch_config::{Node, Problem, Schema, Tree};
+use larch_config::{Node, Problem, Reader, Schema, Tree};
 
 /// Maps all old settings, with a warning for each.
 pub(crate) fn map_old_settings(tree: &mut Tree, schema: &Schema) {
@@ -83,23 +83,11 @@ fn map_fifocache(tree: &mut Tree, cache: &str) {
         ("fifocache.validity", "ttl"),
     ];
     for (old, new) in moves {
-        let old = format!("{cache}.{old}");
-        let Some(node) = tree.take(&old) else { continue };
-        let origin = node.origin().clone();
-        let target = format!("{cache}.embedded_cache.{new}");
-        let text = if tree.put_if_absent(&target, node) {
-            format!("deprecated config key, read as {target}")
-        } else {
-            format!("deprecated config key, ignored because {target} is set")
-        };
-        tree.warn(Problem::new(origin, old, text));
+        tree.rename(&format!("{cache}.{old}"), &format!("{cache}.embedded_cache.{new}"));
     }
     map_cache_bytes(tree, cache);
-    let rest = format!("{cache}.fifocache");
-    if let Some(node) = tree.take(&rest) {
-        let text = "deprecated config key, ignored: embedded_cache has no such setting";
-        tree.warn(Problem::new(node.origin().clone(), rest, text));
-    }
+    let text = "deprecated config key, ignored: embedded_cache has no such setting";
+    tree.discard(&format!("{cache}.fifocache"), text);
 }
 
 /// The old setting has a unit, such as `1GB`. The new one is in megabytes.
@@ -133,6 +121,29 @@ fn warn_of_old_index(tree: &mut Tree) {
     }
     for warning in warnings {
         tree.warn(warning);
+    }
+}
+
+/// Loki's rings, as block and key.
+const RINGS: [(&str, &str); 6] = [
+    ("common", "ring"),
+    ("ingester", "lifecycler.ring"),
+    ("index_gateway", "ring"),
+    ("distributor", "ring"),
+    ("compactor", "compactor_ring"),
+    ("ruler", "ring"),
+];
+
+/// The store of a ring is ignored. But processes that rely on Consul or etcd would each run alone, so these are refused.
+pub(crate) fn refuse_ring_stores(tree: &Tree, reader: &mut Reader<'_>) {
+    for (block, ring) in RINGS {
+        let key = format!("{ring}.kvstore.store");
+        let store = tree.get(&format!("{block}.{key}")).and_then(Node::text);
+        if reader.uses(block) && matches!(store, Some("consul" | "etcd" | "multi")) {
+            let text = "consul, etcd and multi are not supported; set memberlist, and list the first members in \
+                        memberlist.join_members";
+            reader.refuse(block, &key, text.to_owned());
+        }
     }
 }
 

@@ -10,8 +10,10 @@ use larch_config::{
 
 use crate::blocks::Blocks;
 use crate::common::{derive, derive_from_lifecycler};
-use crate::idle::{shared_idle_settings, warn_of_idle, warn_of_retention};
-use crate::legacy::{derive_for_all, derive_for_cluster, derive_without_file, map_old_settings};
+use crate::ignored::{ignored_keys, warn_of_retention};
+use crate::legacy::{
+    derive_for_all, derive_for_cluster, derive_without_file, map_old_settings, refuse_ring_stores,
+};
 use crate::loki_flags::LOKI_FLAGS;
 use crate::program::Program;
 use crate::role::Role;
@@ -46,6 +48,7 @@ pub(crate) fn schema(roles: &mut [Box<dyn Role>]) -> Schema {
     for block in ROLE_BLOCKS {
         schema.foreign(block);
     }
+    schema.ignore(ignored_keys());
     schema
 }
 
@@ -85,19 +88,15 @@ pub(crate) fn load(
     shared.has_bucket = store.is_ok_and(|store| store.is_bucket());
     // The caller reports an unknown target, after all invalid values.
     let roles = targets::select_roles(&shared.top.target, program.name, &program.role_names());
-    let mut idle = shared_idle_settings(&shared.limits);
     for role in &mut program.roles {
         let runs = roles.as_ref().is_ok_and(|selection| selection.roles.contains(&role.name()));
         let mut blocks =
             if runs { Blocks::reading(&mut reader) } else { Blocks::reading_unchecked(&mut reader) };
         role.configure(&mut blocks);
-        if runs {
-            idle.extend(role.idle_settings());
-        }
     }
+    refuse_ring_stores(&tree, &mut reader);
+    let mut warnings = [tree.warnings(), &reader.warnings()].concat();
     let effective = reader.finish()?;
-    let (environment, mut warnings) = (environment.clone(), tree.warnings().to_vec());
-    warnings.extend(warn_of_idle(&idle, &tree, &effective));
     if !retention_enabled {
         let given = |key: &str| tree.get(&format!("limits_config.{key}"));
         warnings.extend(warn_of_retention("limits_config", given, &shared.limits));
@@ -108,7 +107,7 @@ pub(crate) fn load(
         effective,
         limits_node,
         operational_node,
-        environment,
+        environment: environment.clone(),
         warnings,
         retention_enabled,
         config_file: arguments.value("config.file").filter(|_| has_file).map(str::to_owned),

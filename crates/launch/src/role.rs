@@ -18,7 +18,6 @@ use larch_types::Address;
 use larch_wal::Dir;
 
 use crate::blocks::Blocks;
-use crate::idle::IdleSetting;
 use crate::overrides::TenantLimits;
 use crate::settings::SharedSettings;
 
@@ -31,12 +30,7 @@ pub trait Role {
     /// blocks, then to read them.
     fn configure(&mut self, blocks: &mut Blocks<'_, '_>);
 
-    /// The role's settings that have no effect. The process warns of those that are set.
-    fn idle_settings(&self) -> Vec<IdleSetting> {
-        Vec::new()
-    }
-
-    /// Other warnings about the role's settings. They are not logged in `build`, so that `-verify-config` shows them too.
+    /// Warnings about the role's settings. They are not logged in `build`, so that `-verify-config` shows them too.
     fn warnings(&self) -> Vec<String> {
         Vec::new()
     }

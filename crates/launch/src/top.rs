@@ -2,7 +2,7 @@
 
 use larch_limits::PUBLISHED_LIMITS;
 use larch_telemetry::Namespace;
-use larch_types::{InvalidSetting, OldKey, Section, Span, TenantId, ensure};
+use larch_types::{InvalidSetting, Section, Span, TenantId, ensure};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -36,38 +36,7 @@ impl Default for TopSettings {
     }
 }
 
-const BLOOMS: &str = "segments contain their own filters";
-const KAFKA: &str = "pushes are replicated between ingesters, never through Kafka";
-const GO: &str = "there is no garbage collector to tune";
-
 impl Section for TopSettings {
-    const OLD_KEYS: &'static [OldKey] = &[
-        OldKey::moved("http_prefix", "server.http_path_prefix"),
-        OldKey::moved("tenant_federation.enabled", "querier.multi_tenant_queries_enabled"),
-        OldKey::meaningless("tenant_federation", "only its key enabled has a counterpart"),
-        OldKey::meaningless("legacy_read_target", "name the roles in target"),
-        OldKey::meaningless("ballast_bytes", GO),
-        OldKey::meaningless("lbac", "label policies are not read"),
-        OldKey::meaningless("analytics", "Larch never reports usage"),
-        OldKey::meaningless("bloom_build", BLOOMS),
-        OldKey::meaningless("bloom_compactor", BLOOMS),
-        OldKey::meaningless("bloom_gateway", BLOOMS),
-        OldKey::meaningless("bloom_shipper", BLOOMS),
-        OldKey::meaningless("kafka_config", KAFKA),
-        OldKey::meaningless("block_builder", KAFKA),
-        OldKey::meaningless("block_scheduler", KAFKA),
-        OldKey::meaningless("dataobj", KAFKA),
-        OldKey::meaningless("dataobj_explorer", KAFKA),
-        OldKey::meaningless("ingest_limits", KAFKA),
-        OldKey::meaningless("ingest_limits_frontend", KAFKA),
-        OldKey::meaningless("ingest_limits_frontend_client", KAFKA),
-        OldKey::meaningless("table_manager", "there are no tables to manage"),
-        OldKey::meaningless("internal_server", "operational pages are served by the HTTP port"),
-        OldKey::meaningless("ui", "Larch has no user interface"),
-        OldKey::meaningless("profiling", GO),
-        OldKey::meaningless("shutdown_marker_path", "see ingester.shutdown_marker_path"),
-    ];
-
     fn check(&self) -> Result<(), InvalidSetting> {
         if let Err(invalid) = self.no_auth_tenant.parse::<TenantId>() {
             return ensure(false, "no_auth_tenant", invalid.to_string());

@@ -28,11 +28,10 @@ pub const PUBLISHED_LIMITS: [&str; 18] = [
 ];
 
 /// Limits that are text. Durations and sizes are numbers, although they print as text.
-const TEXTS: [&str; 8] = [
+const TEXTS: [&str; 7] = [
     "ingestion_rate_strategy",
     "max_line_size_truncate_identifier",
     "block_ingestion_until",
-    "tsdb_sharding_strategy",
     "deletion_mode",
     "s3_sse_type",
     "s3_sse_kms_key_id",

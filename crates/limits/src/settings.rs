@@ -3,10 +3,8 @@
 mod alertmanager;
 mod check;
 mod discovery;
-mod idle;
 mod labels;
 mod limits;
-mod old_keys;
 mod operational;
 mod otlp;
 mod policies;
@@ -18,9 +16,8 @@ mod sharding;
 
 pub use alertmanager::{AlertmanagerClientSettings, AlertmanagerSettings, RelabelAction, RelabelSettings};
 pub use discovery::GenericFields;
-pub use idle::{IDLE_LIMITS, IDLE_REMOTE_WRITE, IDLE_SWITCHES, IdleKey};
 pub use labels::{DeniedAction, LabelRules};
-pub use limits::{LimitsSettings, RateStrategy, ShardingStrategy, SseType};
+pub use limits::{LimitsSettings, RateStrategy, SseType};
 pub use operational::OperationalSettings;
 pub use otlp::{AttributeAction, AttributesSettings, OtlpLimits, ResourceAttributes};
 pub use policies::{BlockedUntil, PolicyLimits, PriorityStream};

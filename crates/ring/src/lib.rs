@@ -9,5 +9,5 @@ mod shard;
 
 pub use ring::{MemberShare, Ring};
 pub use roster::{NodeInfo, NodeState, Roster, RosterEntry, quorum};
-pub use settings::{KvStore, KvStoreSettings, RingSettings, check_heartbeats, check_tokens};
+pub use settings::RingSettings;
 pub use shard::{Candidate, shuffle_shard};

@@ -38,10 +38,7 @@ pub use planner::Planner;
 pub use replica::Replica;
 pub use routed::ClusterTransport;
 pub use rules::{Pushes, Queries, Rules};
-pub use settings::{
-    BackoffSettings, GrpcClientSettings, GrpcCompression, IngesterClientSettings, PoolSettings,
-    TlsClientSettings,
-};
+pub use settings::{BackoffSettings, GrpcClientSettings, GrpcCompression, IngesterClientSettings};
 pub use streams::{CallStream, StreamResponse};
 pub use tail::Tail;
 pub use transport::Transport;

@@ -1,11 +1,10 @@
-//! Client settings: gRPC between services, and TLS for clients without other settings.
+//! Settings of gRPC clients.
 
 use larch_runtime::{TlsVersion, client_tls_files};
-use larch_types::{ByteSize, InvalidSetting, NamedFile, OldKey, Section, Span, ensure};
+use larch_types::{ByteSize, InvalidSetting, NamedFile, Section, Span, ensure};
 use serde::{Deserialize, Serialize};
 
-/// Settings of a gRPC client. Most blocks contain them as `grpc_client_config`; the block
-/// `compactor_grpc_client` consists of them.
+/// Settings of a gRPC client. Most blocks contain them as `grpc_client_config`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct GrpcClientSettings {
@@ -15,12 +14,8 @@ pub struct GrpcClientSettings {
     pub max_send_msg_size: ByteSize,
     /// Compresses messages with `gzip`. `snappy` is not supported and leaves them as they are.
     pub grpc_compression: GrpcCompression,
-    /// Delays between retries of a call.
+    /// Delays before a querier connects to a frontend again.
     pub backoff_config: BackoffSettings,
-    /// Ignored: the window has a fixed size.
-    pub initial_stream_window_size: ByteSize,
-    /// Ignored: the window has a fixed size.
-    pub initial_connection_window_size: ByteSize,
     /// Enables TLS.
     pub tls_enabled: bool,
     /// File with the client certificate.
@@ -66,51 +61,18 @@ pub struct BackoffSettings {
     pub min_period: Span,
     /// Longest delay.
     pub max_period: Span,
-    /// Number of attempts.
+    /// Number of tries.
     pub max_retries: u32,
-}
-
-/// TLS settings of a client without other settings.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct TlsClientSettings {
-    /// File with the client certificate.
-    pub tls_cert_path: String,
-    /// File with the private key of the client certificate.
-    pub tls_key_path: String,
-    /// File with trusted CA certificates. Empty: the system's.
-    pub tls_ca_path: String,
-    /// Name that the server certificate must contain. Empty: the host name.
-    pub tls_server_name: String,
-    /// Accepts any server certificate.
-    pub tls_insecure_skip_verify: bool,
-    /// Lowest allowed TLS version.
-    pub tls_min_version: TlsVersion,
 }
 
 /// Settings block `ingester_client`: how distributors and queriers call ingesters.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct IngesterClientSettings {
-    /// Connection pool.
-    pub pool_config: PoolSettings,
     /// Timeout of a call.
     pub remote_timeout: Span,
     /// gRPC settings. They also apply to calls to index gateways.
     pub grpc_client_config: GrpcClientSettings,
-}
-
-/// Settings of a connection pool.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct PoolSettings {
-    /// Interval at which connections to departed members are closed.
-    pub client_cleanup_period: Span,
-    /// Checks the health of ingesters every `client_cleanup_period`, and closes connections to unhealthy
-    /// ones.
-    pub health_check_ingesters: bool,
-    /// Timeout of a health check.
-    pub remote_timeout: Span,
 }
 
 impl Default for GrpcClientSettings {
@@ -120,9 +82,6 @@ impl Default for GrpcClientSettings {
             max_send_msg_size: ByteSize::mib(100),
             grpc_compression: GrpcCompression::default(),
             backoff_config: BackoffSettings::default(),
-            // Initial window size of HTTP/2.
-            initial_stream_window_size: ByteSize::bytes(65_535),
-            initial_connection_window_size: ByteSize::bytes(65_535),
             tls_enabled: false,
             tls_cert_path: String::new(),
             tls_key_path: String::new(),
@@ -148,63 +107,13 @@ impl Default for BackoffSettings {
 
 impl Default for IngesterClientSettings {
     fn default() -> Self {
-        Self {
-            pool_config: PoolSettings::default(),
-            remote_timeout: Span::from_secs(5),
-            grpc_client_config: GrpcClientSettings::default(),
-        }
-    }
-}
-
-impl Default for PoolSettings {
-    fn default() -> Self {
-        Self {
-            client_cleanup_period: Span::from_secs(15),
-            health_check_ingesters: true,
-            remote_timeout: Span::from_secs(1),
-        }
-    }
-}
-
-const CLUSTER: &str = "memberlist.cluster_label separates clusters";
-const RATE: &str = "the server limits the request rate";
-const SUITES: &str = "all offered cipher suites are secure";
-
-impl Section for GrpcClientSettings {
-    const OLD_KEYS: &'static [OldKey] = &[
-        OldKey::meaningless("rate_limit", RATE),
-        OldKey::meaningless("rate_limit_burst", RATE),
-        OldKey::meaningless("backoff_on_ratelimits", RATE),
-        OldKey::meaningless("tls_cipher_suites", SUITES),
-        OldKey::meaningless("cluster_validation", CLUSTER),
-    ];
-
-    fn check(&self) -> Result<(), InvalidSetting> {
-        self.check_at("")
-    }
-
-    fn files(&self) -> Vec<NamedFile> {
-        self.files_at("")
+        Self { remote_timeout: Span::from_secs(5), grpc_client_config: GrpcClientSettings::default() }
     }
 }
 
 impl Section for IngesterClientSettings {
-    const OLD_KEYS: &'static [OldKey] = &[
-        OldKey::meaningless("grpc_client_config.rate_limit", RATE),
-        OldKey::meaningless("grpc_client_config.rate_limit_burst", RATE),
-        OldKey::meaningless("grpc_client_config.backoff_on_ratelimits", RATE),
-        OldKey::meaningless("grpc_client_config.tls_cipher_suites", SUITES),
-        OldKey::meaningless("grpc_client_config.cluster_validation", CLUSTER),
-    ];
-
     fn check(&self) -> Result<(), InvalidSetting> {
-        for (key, span) in [
-            ("remote_timeout", self.remote_timeout),
-            ("pool_config.client_cleanup_period", self.pool_config.client_cleanup_period),
-            ("pool_config.remote_timeout", self.pool_config.remote_timeout),
-        ] {
-            ensure(span > Span::ZERO, key, "must be above 0")?;
-        }
+        ensure(self.remote_timeout > Span::ZERO, "remote_timeout", "must be above 0")?;
         self.grpc_client_config.check_at("grpc_client_config.")
     }
 
@@ -236,7 +145,11 @@ impl GrpcClientSettings {
             "must not be below connect_backoff_base_delay",
         )?;
         self.backoff_config.check_at(&format!("{at}backoff_config."))?;
-        check_pair(at, &self.tls_cert_path, &self.tls_key_path)
+        ensure(
+            self.tls_cert_path.is_empty() == self.tls_key_path.is_empty(),
+            &format!("{at}tls_key_path"),
+            "must be set exactly if tls_cert_path is",
+        )
     }
 
     pub fn files_at(&self, at: &str) -> Vec<NamedFile> {
@@ -245,30 +158,10 @@ impl GrpcClientSettings {
 }
 
 impl BackoffSettings {
-    /// Like [`GrpcClientSettings::check_at`].
-    pub fn check_at(&self, at: &str) -> Result<(), InvalidSetting> {
+    fn check_at(&self, at: &str) -> Result<(), InvalidSetting> {
         ensure(self.min_period > Span::ZERO, &format!("{at}min_period"), "must be above 0")?;
         ensure(self.max_period >= self.min_period, &format!("{at}max_period"), "must not be below min_period")
     }
-}
-
-impl TlsClientSettings {
-    /// Like [`GrpcClientSettings::check_at`].
-    pub fn check_at(&self, at: &str) -> Result<(), InvalidSetting> {
-        check_pair(at, &self.tls_cert_path, &self.tls_key_path)
-    }
-
-    pub fn files_at(&self, at: &str) -> Vec<NamedFile> {
-        client_tls_files(at, &self.tls_cert_path, &self.tls_key_path, &self.tls_ca_path)
-    }
-}
-
-fn check_pair(at: &str, cert: &str, key: &str) -> Result<(), InvalidSetting> {
-    ensure(
-        cert.is_empty() == key.is_empty(),
-        &format!("{at}tls_key_path"),
-        "must be set exactly if tls_cert_path is",
-    )
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 mod tls;
 
 use larch_telemetry::{LogFormat, LogLevel};
-use larch_types::{ByteSize, InvalidSetting, NamedFile, OldKey, Section, Span, ensure};
+use larch_types::{ByteSize, InvalidSetting, NamedFile, Section, Span, ensure};
 use serde::{Deserialize, Serialize};
 
 pub use tls::{ClientAuthType, ServerTlsSettings, TlsVersion, client_tls_files};
@@ -128,36 +128,7 @@ impl Default for ServerSettings {
     }
 }
 
-const BUFFERS: &str = "buffers and workers need no settings";
-const NETWORK: &str = "TCP over IPv4 or IPv6 follows from the address";
-const HEADERLESS: &str = "spans have no headers";
-const PINGS: &str = "keepalive pings are always answered";
-
 impl Section for ServerSettings {
-    const OLD_KEYS: &'static [OldKey] = &[
-        OldKey::meaningless("http_listen_network", NETWORK),
-        OldKey::meaningless("grpc_listen_network", NETWORK),
-        OldKey::meaningless("tls_cipher_suites", "all offered cipher suites are secure"),
-        OldKey::meaningless("grpc_server_min_time_between_pings", PINGS),
-        OldKey::meaningless("grpc_server_ping_without_stream_allowed", PINGS),
-        OldKey::meaningless("grpc_server_num_workers", BUFFERS),
-        OldKey::meaningless("grpc_server_recv_buffer_pools_enabled", BUFFERS),
-        OldKey::meaningless("grpc_server_read_buffer_size", BUFFERS),
-        OldKey::meaningless("grpc_server_write_buffer_size", BUFFERS),
-        OldKey::meaningless("grpc_server_stats_tracking_enabled", "the metrics are always kept"),
-        OldKey::meaningless("grpc_collect_max_streams_by_conn", "there is no such metric"),
-        OldKey::meaningless(
-            "report_grpc_codes_in_instrumentation_label_enabled",
-            "codes are always reported",
-        ),
-        OldKey::meaningless("http_log_closed_connections_without_response_enabled", "they are counted only"),
-        OldKey::meaningless("log_source_ips_regex", "the first address in the header is taken"),
-        OldKey::meaningless("trace_request_headers", HEADERLESS),
-        OldKey::meaningless("trace_request_exclude_headers_list", HEADERLESS),
-        OldKey::meaningless("cluster_validation", "memberlist.cluster_label keeps clusters apart"),
-        OldKey::meaningless("create_new_traces", "a request continues its caller's trace"),
-    ];
-
     fn check(&self) -> Result<(), InvalidSetting> {
         self.check_ports()?;
         self.check_spans()?;

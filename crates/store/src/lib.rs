@@ -63,13 +63,11 @@ pub use segments::{
     needle_groups, partition_of, plain_entry_of, possible_chunks,
 };
 pub use settings::{
-    AzureBucketSettings, AzureEnvironment, AzureSettings, BackgroundSettings, BucketLookup, CacheSettings,
-    ChunkStoreSettings, CommonDirectories, CommonStorage, DirectorySettings, DiskCacheSettings,
-    EmbeddedCacheSettings, GcsBucketSettings, GcsSettings, HedgingSettings, IDLE_CHUNK_STORE, IDLE_STORAGE,
-    IndexPeriodSettings, LocalSettings, MemcachedClientSettings, MemcachedSettings, NamedBuckets,
-    NamedStores, OTHER_CLOUDS, ObjectStoreSettings, PeriodSettings, RedisSettings, S3Backoff, S3BucketHttp,
-    S3BucketSettings, S3Http, S3Settings, SchemaSettings, ShipperSettings, SignatureVersion, SseSettings,
-    StorageSettings, TablePeriodSettings,
+    AzureBucketSettings, AzureEnvironment, AzureSettings, BucketLookup, CacheSettings, ChunkStoreSettings,
+    CommonDirectories, CommonStorage, DirectorySettings, DiskCacheSettings, EmbeddedCacheSettings,
+    GcsBucketSettings, GcsSettings, HedgingSettings, LocalSettings, NamedBuckets, NamedStores,
+    ObjectStoreSettings, PeriodSettings, S3Backoff, S3BucketHttp, S3BucketSettings, S3Http, S3Settings,
+    SchemaSettings, SignatureVersion, SseSettings, StorageSettings,
 };
 pub use store::{
     FileSource, ListedObject, Listing, ObjectInfo, Patience, Source, Store, StoreOptions, Tail, TenantSse,

@@ -2,35 +2,19 @@
 
 use std::fmt::Debug;
 
-use larch_types::{OldKeyAction, Section};
+use larch_types::Section;
 use serde::Serialize;
 use serde_json::Value as Json;
 
 /// Lists all keys of a section with their defaults, as `path: value` lines in the order of the fields.
 ///
-/// Also checks that the defaults are valid, and that no old key hides an existing one.
+/// Also checks that the defaults are valid.
 #[track_caller]
 pub fn defaults<S: Section>() -> String {
     let default = S::default();
     assert_eq!(default.check(), Ok(()), "the default must be valid");
-    let lines = flat(&default);
-    for (index, old) in S::OLD_KEYS.iter().enumerate() {
-        assert!(well_formed(old.path), "old key {} is not a dotted path", old.path);
-        let below = format!("{}.", old.path);
-        for (path, _) in &lines {
-            assert!(path != old.path && !path.starts_with(&below), "old key {} hides {path}", old.path);
-        }
-        for other in &S::OLD_KEYS[..index] {
-            let covered = old.path == other.path || old.path.starts_with(&format!("{}.", other.path));
-            assert!(!covered, "old key {} is listed after {}, which covers it", old.path, other.path);
-        }
-        match old.action {
-            OldKeyAction::MovedTo(target) => assert!(well_formed(target), "{target} is not a dotted path"),
-            OldKeyAction::Ignored(why) => assert!(!why.is_empty(), "{} needs a reason", old.path),
-        }
-    }
     let mut text = String::new();
-    for (path, value) in lines {
+    for (path, value) in flat(&default) {
         text.push_str(&format!("{path}: {value}\n"));
     }
     text
@@ -100,11 +84,4 @@ fn collect(prefix: &str, tree: &Json, out: &mut Vec<(String, String)>) {
         }
         leaf => out.push((prefix.to_owned(), leaf.to_string())),
     }
-}
-
-fn well_formed(path: &str) -> bool {
-    let name = |name: &str| {
-        !name.is_empty() && name.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'_')
-    };
-    path.split('.').all(name)
 }

@@ -35,7 +35,7 @@ pub use matcher::{MatchOp, Matcher};
 pub use quote::{quote_into, quoted};
 pub use request::{InvalidRequestId, InvalidTraceContext, RequestId, TraceContext, fuzz_trace_context};
 pub use secret::Secret;
-pub use setting::{InvalidSetting, NamedFile, OldKey, OldKeyAction, Section, ensure};
+pub use setting::{InvalidSetting, NamedFile, Section, ensure};
 pub use size::{ByteSize, InvalidByteSize};
 pub use span::{InvalidSpan, Span};
 pub use stream::{RingKey, StreamId, StreamOrder, StreamShard, WriteShard};

@@ -9,9 +9,6 @@ use serde::de::DeserializeOwned;
 /// A block of the configuration. Its fields have the names of Loki's keys and a default each. Structs must
 /// refuse unknown fields.
 pub trait Section: Serialize + DeserializeOwned + Default {
-    /// Deprecated keys, as paths below this block.
-    const OLD_KEYS: &'static [OldKey] = &[];
-
     /// Refuses values that parse but make no sense.
     fn check(&self) -> Result<(), InvalidSetting> {
         Ok(())
@@ -21,33 +18,6 @@ pub trait Section: Serialize + DeserializeOwned + Default {
     fn files(&self) -> Vec<NamedFile> {
         Vec::new()
     }
-}
-
-/// Key that is accepted although no field has its name.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct OldKey {
-    /// Dotted path below the block. It also covers all keys below it.
-    pub path: &'static str,
-    pub action: OldKeyAction,
-}
-
-impl OldKey {
-    pub const fn moved(path: &'static str, target: &'static str) -> Self {
-        Self { path, action: OldKeyAction::MovedTo(target) }
-    }
-
-    pub const fn meaningless(path: &'static str, why: &'static str) -> Self {
-        Self { path, action: OldKeyAction::Ignored(why) }
-    }
-}
-
-/// Handling of an old key's value.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum OldKeyAction {
-    /// Sets another key, unless that one is set too. The target is a dotted path from the top of the file.
-    MovedTo(&'static str),
-    /// Ignores the value. The text is the reason shown in the warning.
-    Ignored(&'static str),
 }
 
 /// Invalid value and its dotted path below the block.

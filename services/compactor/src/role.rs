@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use larch_launch::{Blocks, Frame, IdleSetting, Role, Service, idle_in};
+use larch_launch::{Blocks, Frame, Role, Service};
 use larch_runtime::StartError;
 use larch_store::Kind;
 use larch_types::ByteSize;
@@ -11,7 +11,7 @@ use crate::compact::{CompactContext, Lane, SlowTenants};
 use crate::deletes::{self, DeleteApi, Turns};
 use crate::metrics::{CompactMetrics, DeleteMetrics, Metrics, VerifyMetrics};
 use crate::module::CompactorModule;
-use crate::settings::{CompactorSettings, IDLE};
+use crate::settings::CompactorSettings;
 use crate::status::{self, Status};
 use crate::sweep::SweepContext;
 use crate::verify::VerifyOptions;
@@ -42,10 +42,6 @@ impl Role for Compactor {
 
     fn configure(&mut self, blocks: &mut Blocks<'_, '_>) {
         self.config = Config { compactor: blocks.section("compactor") };
-    }
-
-    fn idle_settings(&self) -> Vec<IdleSetting> {
-        idle_in("compactor", &IDLE)
     }
 
     fn build(&self, frame: &Frame) -> Result<Service, StartError> {

@@ -46,6 +46,4 @@ pub use fuzz::{
     fuzz_protobuf,
 };
 pub use role::{Config, role};
-pub use settings::{
-    DistributorRingSettings, DistributorSettings, OtlpSettings, RateStoreSettings, WriteFailureSettings,
-};
+pub use settings::{DistributorSettings, OtlpSettings, RateStoreSettings, WriteFailureSettings};

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use larch_launch::{Blocks, Frame, IdleSetting, Role, Service, idle_in};
+use larch_launch::{Blocks, Frame, Role, Service};
 use larch_runtime::StartError;
 
 use crate::distributor::Distributor;
 use crate::grpc::{self, OwnPushes};
 use crate::http::routes;
 use crate::module::{DistributorModule, NAME};
-use crate::settings::{DistributorSettings, IDLE};
+use crate::settings::DistributorSettings;
 
 /// Configuration blocks of this role.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -34,10 +34,6 @@ impl Role for DistributorRole {
 
     fn configure(&mut self, blocks: &mut Blocks<'_, '_>) {
         self.config = Config { distributor: blocks.section("distributor") };
-    }
-
-    fn idle_settings(&self) -> Vec<IdleSetting> {
-        idle_in("distributor", &IDLE)
     }
 
     fn build(&self, frame: &Frame) -> Result<Service, StartError> {

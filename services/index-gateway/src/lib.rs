@@ -15,11 +15,9 @@ mod read;
 mod refresh;
 mod role;
 mod selection;
-mod settings;
 mod snapshots;
 
 #[cfg(test)]
 mod tests;
 
-pub use role::{Config, role};
-pub use settings::{IndexGatewayMode, IndexGatewaySettings};
+pub use role::role;

@@ -2,32 +2,23 @@
 
 use std::sync::Arc;
 
-use larch_launch::{Blocks, Frame, IdleSetting, Role, Service, idle_in};
+use larch_launch::{Blocks, Frame, Role, Service};
 use larch_runtime::StartError;
 
 use crate::metrics::Metrics;
 use crate::module::GatewayModule;
 use crate::planner::GatewayPlanner;
-use crate::settings::{IDLE, IndexGatewaySettings};
-
-/// Configuration blocks of this role.
-#[derive(Debug, Clone, Default, PartialEq)]
-pub struct Config {
-    pub index_gateway: IndexGatewaySettings,
-}
 
 /// Name in `-target` and `/services`.
 pub(crate) const NAME: &str = "index-gateway";
 
-/// Creates the role without a configuration.
+/// Creates the role.
 pub fn role() -> Box<dyn Role> {
-    Box::new(IndexGateway::default())
+    Box::new(IndexGateway)
 }
 
-#[derive(Debug, Default)]
-struct IndexGateway {
-    config: Config,
-}
+#[derive(Debug)]
+struct IndexGateway;
 
 impl Role for IndexGateway {
     fn name(&self) -> &'static str {
@@ -35,15 +26,11 @@ impl Role for IndexGateway {
     }
 
     fn configure(&mut self, blocks: &mut Blocks<'_, '_>) {
-        self.config = Config { index_gateway: blocks.section("index_gateway") };
+        blocks.only_ignored_keys("index_gateway");
     }
 
     fn reads_segments(&self) -> bool {
         true
-    }
-
-    fn idle_settings(&self) -> Vec<IdleSetting> {
-        idle_in("index_gateway", &IDLE)
     }
 
     fn build(&self, frame: &Frame) -> Result<Service, StartError> {

@@ -44,7 +44,6 @@ mod write;
 
 pub use role::{Config, role, with_config};
 pub use settings::{
-    AggregationSettings, FlushBackoffSettings, IngesterSettings, LifecyclerRingSettings, LifecyclerSettings,
-    PatternIngesterSettings, PatternPersistenceSettings, PushAuthSettings, SealingSettings, TeeSettings,
-    WalSettings, WalSync,
+    FlushBackoffSettings, IngesterSettings, LifecyclerSettings, PatternIngesterSettings, SealingSettings,
+    TeeSettings, WalSettings, WalSync,
 };

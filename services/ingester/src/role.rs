@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use larch_launch::{Blocks, Frame, IdleSetting, Role, Service, idle_in};
+use larch_launch::{Blocks, Frame, Role, Service};
 use larch_runtime::StartError;
 use larch_store::MAX_VIEW_AGE;
 use larch_wal::LogMetrics;
@@ -14,7 +14,7 @@ use crate::metrics::Metrics;
 use crate::module::{IngesterModule, NAME};
 use crate::patterns::Patterns;
 use crate::service::IngesterService;
-use crate::settings::{IDLE, IDLE_OF_PATTERNS, IngesterSettings, PatternIngesterSettings};
+use crate::settings::{IngesterSettings, PatternIngesterSettings};
 use crate::shutdown::ShutdownMarker;
 
 /// The configuration blocks of this role.
@@ -65,10 +65,6 @@ impl Role for IngesterRole {
             ingester: blocks.section("ingester"),
             pattern_ingester: blocks.section("pattern_ingester"),
         };
-    }
-
-    fn idle_settings(&self) -> Vec<IdleSetting> {
-        [idle_in("ingester", &IDLE), idle_in("pattern_ingester", &IDLE_OF_PATTERNS)].concat()
     }
 
     fn warnings(&self) -> Vec<String> {

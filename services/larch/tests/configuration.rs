@@ -95,6 +95,37 @@ fn what_has_no_effect_is_said_where_it_is_asked_for() {
 }
 
 #[test]
+fn every_ignored_setting_is_a_flag_whose_value_is_never_shown() {
+    let folder = tempfile::tempdir().unwrap();
+    let listed = larch(folder.path()).arg("-list-ignored-settings").output().unwrap().stdout;
+    let listed = String::from_utf8(listed).unwrap();
+    // A few have a type, and `*` stands for names.
+    let others = ["aggregation_enabled", "persistence_enabled", ".backoff_config", "*"];
+    let is_plain = |path: &str| !others.iter().any(|part| path.contains(part));
+    let settings = listed.lines().filter_map(|line| line.split_once(": ")).filter(|(path, _)| is_plain(path));
+    let settings: Vec<(&str, &str)> = settings.collect();
+    assert!(settings.len() > 100, "{listed}");
+    let flags = settings.iter().map(|(path, _)| format!("-{path}=hunter2"));
+    let output = larch(folder.path()).args(flags).args(["-verify-config", "-print-config-stderr"]).output();
+    let (success, text) = said(&output.unwrap());
+    assert!(success && !text.contains("hunter2"), "{text}");
+    for (path, reason) in settings {
+        assert!(text.contains(&format!("flag -{path}: {path}: has no effect: {reason}\n")), "{path}: {text}");
+    }
+}
+
+/// Fails if an ignored key hides a setting.
+#[test]
+fn the_printed_configuration_is_valid_without_warnings() {
+    let folder = tempfile::tempdir().unwrap();
+    let output = larch(folder.path()).args(["-verify-config", "-print-config-stderr"]).output().unwrap();
+    let printed = said(&output).1;
+    std::fs::write(folder.path().join("all.yaml"), printed.trim_end_matches("config is valid\n")).unwrap();
+    let output = larch(folder.path()).args(["-config.file=all.yaml", "-verify-config"]).output().unwrap();
+    assert_eq!(said(&output).1, "config is valid\n");
+}
+
+#[test]
 fn old_settings_take_effect() {
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/configs");
     let shown = |name: &str| {
@@ -119,21 +150,9 @@ fn old_settings_take_effect() {
             vec!["        enabled: true", "        max_size_items: 1024", "        ttl: 1d"],
         ),
         ("microservices-memberlist.yaml", "common", vec!["  replication_factor: 3"]),
-        (
-            "everything-in-common.yaml",
-            "ingester",
-            vec![
-                "      replication_factor: 2",
-                "    num_tokens: 64",
-                "    heartbeat_period: 7s",
-                "    availability_zone: a",
-                "    address: \"10.0.0.1\"",
-                "    tokens_file_path: /loki/tokens",
-                "    dir: /loki/wal",
-            ],
-        ),
-        ("everything-in-common.yaml", "ruler", vec!["      store: inmemory", "    heartbeat_timeout: 2m"]),
-        ("everything-in-common.yaml", "compactor", vec!["  working_directory: /loki/compactor"]),
+        ("everything-in-common.yaml", "ingester", vec!["    dir: /loki/wal"]),
+        ("everything-in-common.yaml", "ruler", vec!["  rule_path: /loki/rules-temp"]),
+        ("everything-in-common.yaml", "common", vec!["    instance_addr: \"10.0.0.1\""]),
     ] {
         let text = shown(name);
         let begin = text.find(&format!("\n{block}:\n")).unwrap_or_else(|| panic!("{block} is not in {text}"));

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use larch_launch::{Blocks, Frame, IDLE_OF_GRPC, IdleSetting, Role, Service, idle_in};
+use larch_launch::{Blocks, Frame, Role, Service};
 use larch_runtime::{Module, Scope, StartError, StopPhase};
 
 use crate::deps::Deps;
-use crate::settings::{Config, IDLE, IDLE_OF_WORKER};
+use crate::settings::Config;
 use crate::tail::Tails;
 use crate::worker::Worker;
 
@@ -36,15 +36,6 @@ impl Role for Querier {
 
     fn reads_segments(&self) -> bool {
         true
-    }
-
-    fn idle_settings(&self) -> Vec<IdleSetting> {
-        [
-            idle_in("querier", &IDLE),
-            idle_in("frontend_worker", &IDLE_OF_WORKER),
-            idle_in("frontend_worker.grpc_client_config", &IDLE_OF_GRPC),
-        ]
-        .concat()
     }
 
     fn build(&self, frame: &Frame) -> Result<Service, StartError> {

@@ -27,6 +27,5 @@ mod tests;
 
 pub use role::{role, with_config};
 pub use settings::{
-    CacheCompression, Config, FrontendSettings, QueryRangeSettings, QuerySchedulerSettings,
-    ResultsCacheSettings,
+    Config, FrontendSettings, QueryRangeSettings, QuerySchedulerSettings, ResultsCacheSettings,
 };

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use larch_launch::{Blocks, Frame, IdleSetting, Role, Service};
+use larch_launch::{Blocks, Frame, Role, Service};
 use larch_membership::ServiceKind;
 use larch_runtime::{Module, Rhythm, Scope, StartError, StopPhase, spawn_job};
 use larch_types::NodeId;
@@ -11,7 +11,7 @@ use larch_types::NodeId;
 use crate::frontend::Frontend;
 use crate::http::{RuleQueries, routes};
 use crate::queue::{AbsenceSweep, Queue, SWEEP_INTERVAL, WorkQueueService};
-use crate::settings::{Config, list_idle_settings};
+use crate::settings::Config;
 
 /// Name in `-target` and `/services`.
 const NAME: &str = "query-frontend";
@@ -42,10 +42,6 @@ impl Role for QueryFrontend {
             query_range: blocks.section("query_range"),
             scheduler: blocks.section("query_scheduler"),
         };
-    }
-
-    fn idle_settings(&self) -> Vec<IdleSetting> {
-        list_idle_settings()
     }
 
     fn build(&self, frame: &Frame) -> Result<Service, StartError> {

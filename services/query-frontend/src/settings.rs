@@ -2,13 +2,11 @@
 //! frontend, so there is no separate scheduler.
 
 mod frontend;
-mod idle;
 mod query_range;
 mod scheduler;
 
 pub use frontend::FrontendSettings;
-pub(crate) use idle::list_idle_settings;
-pub use query_range::{CacheCompression, QueryRangeSettings, ResultsCacheSettings};
+pub use query_range::{QueryRangeSettings, ResultsCacheSettings};
 pub use scheduler::QuerySchedulerSettings;
 
 /// Configuration blocks of this role.

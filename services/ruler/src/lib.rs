@@ -38,6 +38,5 @@ mod tests;
 pub use role::{Config, role};
 pub use settings::{
     EvaluationMode, EvaluationSettings, QueryFrontendSettings, RemoteWriteClients, RuleStoreKind,
-    RuleStoreSettings, RulerBackend, RulerRingSettings, RulerSettings, RulerStorageSettings,
-    ShardingAlgorithm, ShardingStrategy, WalCleanerSettings, WalSettings,
+    RuleStoreSettings, RulerBackend, RulerSettings, RulerStorageSettings, ShardingStrategy, WalSettings,
 };

@@ -6,8 +6,7 @@ use async_trait::async_trait;
 use axum::Router;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use larch_launch::{Blocks, Frame, IDLE_OF_GRPC, IdleSetting, Role, Service, idle_in};
-use larch_limits::IDLE_REMOTE_WRITE;
+use larch_launch::{Blocks, Frame, Role, Service};
 use larch_membership::ServiceKind;
 use larch_proto::GroupsResponse;
 use larch_rpc::{CallError, Rules, TenantContext};
@@ -17,7 +16,7 @@ use larch_types::ErrorKind;
 use crate::http::{routes, shown_groups};
 use crate::orphans::keep_adopting;
 use crate::ruler::Ruler;
-use crate::settings::{IDLE, IDLE_STORAGE, RulerSettings, RulerStorageSettings};
+use crate::settings::{RulerSettings, RulerStorageSettings};
 use crate::sync::keep_synced;
 use crate::work::IsStopped;
 
@@ -54,20 +53,6 @@ impl Role for RulerRole {
 
     fn configure(&mut self, blocks: &mut Blocks<'_, '_>) {
         self.config = Config { ruler: blocks.section("ruler"), storage: blocks.section("ruler_storage") };
-    }
-
-    fn idle_settings(&self) -> Vec<IdleSetting> {
-        let mut idle = [
-            idle_in("ruler", &IDLE),
-            idle_in("ruler_storage", &IDLE_STORAGE),
-            idle_in("ruler.ruler_client", &IDLE_OF_GRPC),
-            idle_in("ruler.evaluation.query_frontend", &IDLE_OF_GRPC),
-        ]
-        .concat();
-        for name in self.config.ruler.remote_write.clients.keys() {
-            idle.extend(idle_in(&format!("ruler.remote_write.clients.{name}"), &IDLE_REMOTE_WRITE));
-        }
-        idle
     }
 
     fn build(&self, frame: &Frame) -> Result<Service, StartError> {

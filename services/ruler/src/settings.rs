@@ -1,24 +1,18 @@
 //! Settings of the ruler: `ruler` and `ruler_storage`.
 
 mod evaluation;
-mod idle;
-mod old_keys;
 mod remote_write;
-mod ring;
 mod storage;
 
 use std::collections::BTreeMap;
 
 use larch_limits::{AlertmanagerClientSettings, RelabelSettings};
 use larch_rpc::GrpcClientSettings;
-use larch_types::{ByteSize, InvalidSetting, NamedFile, OldKey, Section, Span, ensure};
+use larch_types::{ByteSize, InvalidSetting, NamedFile, Section, Span, ensure};
 use serde::{Deserialize, Serialize};
 
-pub(crate) use idle::{IDLE, IDLE_STORAGE};
-
 pub use evaluation::{EvaluationMode, EvaluationSettings, QueryFrontendSettings};
-pub use remote_write::{RemoteWriteClients, WalCleanerSettings, WalSettings};
-pub use ring::{RulerRingSettings, ShardingAlgorithm, ShardingStrategy};
+pub use remote_write::{RemoteWriteClients, WalSettings};
 pub use storage::{RuleStoreKind, RuleStoreSettings, RulerBackend, RulerStorageSettings};
 
 /// The block `ruler`.
@@ -59,18 +53,12 @@ pub struct RulerSettings {
     pub alertmanager_client: AlertmanagerClientSettings,
     /// Maximum outage after which pending alerts keep their start time.
     pub for_outage_tolerance: Span,
-    /// Alerts with a shorter `for` start again after a restart.
-    pub for_grace_period: Span,
     /// Delay before an alert is sent again.
     pub resend_delay: Span,
     /// Distributes groups among rulers, which is the default in a cluster. Otherwise every ruler evaluates every group.
     pub enable_sharding: bool,
     /// Number of rulers that evaluate a tenant's groups.
     pub sharding_strategy: ShardingStrategy,
-    /// Unit of work that rulers share.
-    pub sharding_algo: ShardingAlgorithm,
-    /// The ring of rulers.
-    pub ring: RulerRingSettings,
     /// Enables the rules API.
     pub enable_api: bool,
     /// Tenants whose rules are evaluated; empty means all.
@@ -83,8 +71,6 @@ pub struct RulerSettings {
     pub disable_rule_group_label: bool,
     /// Write-ahead log of samples for remote write.
     pub wal: WalSettings,
-    /// Cleanup of logs of tenants without rules.
-    pub wal_cleaner: WalCleanerSettings,
     /// For each tenant, other tenants whose logs its rules may read (`source_tenants` of a rule group).
     pub source_tenants: BTreeMap<String, Vec<String>>,
     /// Stores each change of an alert as a log line of its tenant, in streams with
@@ -102,6 +88,17 @@ pub struct RulerSettings {
     pub remote_write: RemoteWriteClients,
     /// Where the queries of rules are evaluated.
     pub evaluation: EvaluationSettings,
+}
+
+/// Number of rulers that evaluate a tenant's groups.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ShardingStrategy {
+    /// All rulers.
+    #[default]
+    Default,
+    /// As many as `ruler_tenant_shard_size` allows for the tenant.
+    ShuffleSharding,
 }
 
 impl Default for RulerSettings {
@@ -124,19 +121,15 @@ impl Default for RulerSettings {
             notification_timeout: Span::from_secs(10),
             alertmanager_client: AlertmanagerClientSettings::default(),
             for_outage_tolerance: Span::from_hours(1),
-            for_grace_period: Span::from_mins(10),
             resend_delay: Span::from_mins(1),
             enable_sharding: false,
             sharding_strategy: ShardingStrategy::default(),
-            sharding_algo: ShardingAlgorithm::default(),
-            ring: RulerRingSettings::default(),
             enable_api: true,
             enabled_tenants: Vec::new(),
             disabled_tenants: Vec::new(),
             query_stats_enabled: false,
             disable_rule_group_label: false,
             wal: WalSettings::default(),
-            wal_cleaner: WalCleanerSettings::default(),
             source_tenants: BTreeMap::new(),
             alert_history: false,
             max_memory: ByteSize::gib(1),
@@ -150,8 +143,6 @@ impl Default for RulerSettings {
 }
 
 impl Section for RulerSettings {
-    const OLD_KEYS: &'static [OldKey] = old_keys::RULER;
-
     fn check(&self) -> Result<(), InvalidSetting> {
         self.check_notifications()?;
         for (key, span) in [
@@ -162,11 +153,7 @@ impl Section for RulerSettings {
         ] {
             ensure(span > Span::ZERO, key, "must be above 0")?;
         }
-        for (key, span) in
-            [("for_outage_tolerance", self.for_outage_tolerance), ("for_grace_period", self.for_grace_period)]
-        {
-            ensure(!span.is_negative(), key, "must not be negative")?;
-        }
+        ensure(!self.for_outage_tolerance.is_negative(), "for_outage_tolerance", "must not be negative")?;
         for (key, size) in [
             ("max_memory", self.max_memory),
             ("max_memory_per_tenant", self.max_memory_per_tenant),
@@ -176,16 +163,13 @@ impl Section for RulerSettings {
         }
         self.ruler_client.check_at("ruler_client.")?;
         self.storage.check_at("storage.")?;
-        self.ring.check_at("ring.")?;
         self.wal.check_at("wal.")?;
-        self.wal_cleaner.check_at("wal_cleaner.")?;
         self.remote_write.check_at("remote_write.")?;
         self.evaluation.check_at("evaluation.")
     }
 
     fn files(&self) -> Vec<NamedFile> {
         let mut files = self.ruler_client.files_at("ruler_client.");
-        files.extend(self.storage.files_at("storage."));
         files.extend(self.alertmanager_client.files_at("alertmanager_client."));
         files.extend(self.remote_write.files_at("remote_write."));
         files.extend(self.evaluation.files_at("evaluation."));

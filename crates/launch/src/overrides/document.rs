@@ -7,13 +7,13 @@
 //!   acme: {log_push_request: true}
 //! ```
 
-use larch_config::{Node, Problem, Problems, overlay_levels, parse_yaml, read_over, without_value};
-use larch_limits::{IDLE_SWITCHES, LimitsSettings, OperationalSettings, Overrides};
+use larch_config::{
+    IgnoredKeys, Node, Problem, Problems, overlay_levels, parse_yaml, read_over, without_value,
+};
+use larch_limits::{LimitsSettings, OperationalSettings, Overrides};
 use larch_types::{Section, TenantId};
-use serde::Serialize;
-use serde_json::Value as Json;
 
-use crate::idle::{given_limits_without_effect, given_without_effect, warn_of_retention};
+use crate::ignored::{ignored_keys, warn_of_retention};
 
 /// The settings of all tenants, which overrides change.
 #[derive(Debug, Clone)]
@@ -40,43 +40,35 @@ pub(crate) struct Document {
     /// Unknown keys and invalid tenants.
     pub(crate) ignored: Vec<Problem>,
     /// Valid settings without effect.
-    pub(crate) idle: Vec<Problem>,
+    pub(crate) without_effect: Vec<Problem>,
 }
 
 /// Parses and merges the files. Later files take precedence. One invalid setting rejects all files, because
 /// applying only a part of them could surprise the user.
 pub(crate) fn read_documents(base: &Base, files: &[NamedText]) -> Result<Document, Problems> {
     let overrides = Overrides::none(base.limits.clone(), base.operational.clone());
-    let mut document = Document { overrides, ignored: Vec::new(), idle: Vec::new() };
-    let limits_shape = shape::<LimitsSettings>();
-    let operational_shape = shape::<OperationalSettings>();
+    let mut document = Document { overrides, ignored: Vec::new(), without_effect: Vec::new() };
+    let ignored = ignored_keys();
+    let limits_block = (&base.limits_node, &ignored.in_block("limits_config"));
+    let operational_block = (&base.operational_node, &ignored.in_block("operational_config"));
     let merged = merge_files(files)?;
     for entry in merged.iter().flat_map(Node::entries) {
         match entry {
             ("overrides", tenants) => {
                 for (tenant, node) in tenants_of("overrides", tenants, &mut document.ignored)? {
-                    let under = (&base.limits_node, &limits_shape);
-                    let limits = read_tenant("overrides", &tenant, node, under, &mut document.ignored)?;
                     let path = format!("overrides.{tenant}");
-                    document.idle.extend(given_limits_without_effect(&path, |key| node.below(key), &limits));
+                    let limits = read_tenant(&path, node, limits_block, &mut document)?;
                     if !base.retention_enabled {
-                        document.idle.extend(warn_of_retention(&path, |key| node.below(key), &limits));
+                        let warnings = warn_of_retention(&path, |key| node.below(key), &limits);
+                        document.without_effect.extend(warnings);
                     }
                     document.overrides.set_limits(tenant, limits);
                 }
             }
             ("configs", tenants) => {
                 for (tenant, node) in tenants_of("configs", tenants, &mut document.ignored)? {
-                    let under = (&base.operational_node, &operational_shape);
-                    let operational: OperationalSettings =
-                        read_tenant("configs", &tenant, node, under, &mut document.ignored)?;
-                    let path = format!("configs.{tenant}");
-                    document.idle.extend(given_without_effect(
-                        &path,
-                        |key| node.below(key),
-                        &operational,
-                        &IDLE_SWITCHES,
-                    ));
+                    let operational =
+                        read_tenant(&format!("configs.{tenant}"), node, operational_block, &mut document)?;
                     document.overrides.set_operational(tenant, operational);
                 }
             }
@@ -110,11 +102,6 @@ fn merge_files(files: &[NamedText]) -> Result<Option<Node>, Problems> {
     Ok(merged)
 }
 
-/// Sections have text keys, so serialization cannot fail.
-fn shape<S: Section + Serialize>() -> Json {
-    serde_json::to_value(S::default()).unwrap_or_default()
-}
-
 /// Returns the tenants of a block. Names that are no valid tenant id are ignored with a warning.
 fn tenants_of<'n>(
     block: &str,
@@ -144,26 +131,26 @@ fn expect_mapping(node: &Node, path: &str, expected: &str) -> Result<(), Problem
     Err(Problem::new(node.origin().clone(), path, text))
 }
 
+/// Reads the settings of one tenant over the block of all tenants, and adds the warnings to the document.
 fn read_tenant<S: Section>(
-    block: &str,
-    tenant: &TenantId,
+    path: &str,
     given: &Node,
-    (base, shape): (&Node, &Json),
-    ignored: &mut Vec<Problem>,
+    (base, ignored): (&Node, &IgnoredKeys),
+    document: &mut Document,
 ) -> Result<S, Problems> {
-    let path = format!("{block}.{tenant}");
     let mut given = given.clone();
-    for old in S::OLD_KEYS {
-        if let Some(node) = given.take_below(old.path) {
+    for old in ignored.old_paths() {
+        if let Some(node) = given.take_below(old) {
             let text = "ignored: has no meaning for a single tenant";
-            ignored.push(Problem::new(node.origin().clone(), format!("{path}.{}", old.path), text));
+            document.ignored.push(Problem::new(node.origin().clone(), format!("{path}.{old}"), text));
         }
     }
-    let (settings, unknown) = read_over::<S>(base, &given, shape, &path)?;
+    let (settings, unknown) = read_over::<S>(base, &given, ignored, path)?;
     for problem in unknown {
         let text = format!("ignored: {}", problem.text);
-        ignored.push(Problem { text, ..problem });
+        document.ignored.push(Problem { text, ..problem });
     }
+    document.without_effect.extend(ignored.warnings(path, &[&given]));
     match settings.check() {
         Ok(()) => Ok(settings),
         Err(invalid) => {

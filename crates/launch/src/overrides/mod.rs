@@ -160,9 +160,9 @@ async fn fetch_one(file: &str) -> Result<String, String> {
 /// Reads the overrides files as the start does, and returns their warnings. The error is the text to show.
 pub(crate) async fn check_files(loaded: &LoadedSettings) -> Result<Vec<Problem>, String> {
     let source = Source::new(loaded);
-    let Document { mut ignored, idle, .. } =
+    let Document { mut ignored, without_effect, .. } =
         read_documents(&source.base, &source.fetch().await?).map_err(|problems| problems.to_string())?;
-    ignored.extend(idle);
+    ignored.extend(without_effect);
     Ok(ignored)
 }
 
@@ -243,7 +243,7 @@ pub(crate) struct Reload {
     metrics: ReloadMetrics,
     /// Hash of the files in use.
     hash: String,
-    /// Paths of the idle settings in these files. Each is logged only once.
+    /// Paths of the settings without effect in these files. Each is logged only once.
     reported: HashSet<String>,
 }
 
@@ -268,12 +268,12 @@ impl Reload {
         if hash == self.hash {
             return Ok(());
         }
-        let Document { overrides, ignored, idle } =
+        let Document { overrides, ignored, without_effect } =
             read_documents(&self.source.base, &texts).map_err(|problems| problems.to_string())?;
         for problem in ignored {
             warn!("{problem}");
         }
-        for problem in self.take_unreported(idle) {
+        for problem in self.take_unreported(without_effect) {
             warn!("{problem}");
         }
         info!(tenants = overrides.tenants().count(), sha256 = %hash, "overrides loaded");
@@ -288,11 +288,11 @@ impl Reload {
 impl Reload {
     /// Returns the settings that the previous files did not have. So a setting that was removed and comes
     /// back is logged again.
-    fn take_unreported(&mut self, mut idle: Vec<Problem>) -> Vec<Problem> {
-        let all = idle.iter().map(|problem| problem.path.clone()).collect();
+    fn take_unreported(&mut self, mut without_effect: Vec<Problem>) -> Vec<Problem> {
+        let all = without_effect.iter().map(|problem| problem.path.clone()).collect();
         let reported = std::mem::replace(&mut self.reported, all);
-        idle.retain(|problem| !reported.contains(&problem.path));
-        idle
+        without_effect.retain(|problem| !reported.contains(&problem.path));
+        without_effect
     }
 }
 

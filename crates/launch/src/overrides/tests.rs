@@ -1,9 +1,8 @@
 //! Tests for parsing and reloading overrides files.
 
-use larch_config::{Node, Origin, Problems, parse_yaml};
+use larch_config::{IgnoredKeys, Node, Origin, Problems, parse_yaml};
 use larch_telemetry::Format;
 use larch_types::{ByteSize, Span};
-use serde_json::Value;
 
 use super::*;
 
@@ -16,7 +15,9 @@ fn base(limits_config: &str) -> Base {
     let (nothing, limits_node) =
         (Node::empty_map(Origin::Default), parse_yaml("larch.yaml", limits_config).unwrap());
     Base {
-        limits: larch_config::read_over(&nothing, &limits_node, &Value::Null, "limits_config").unwrap().0,
+        limits: larch_config::read_over(&nothing, &limits_node, &IgnoredKeys::default(), "limits_config")
+            .unwrap()
+            .0,
         operational: OperationalSettings::default(),
         limits_node,
         operational_node: nothing,
@@ -166,13 +167,13 @@ configs: {a: {log_everything: true}}
 }
 
 #[test]
-fn reports_idle_settings_once_per_tenant() {
-    let idle = |text: &str| {
+fn reports_settings_without_effect_once_per_tenant() {
+    let without_effect = |text: &str| {
         let document = read_over("{cardinality_limit: 7}", &[text]).unwrap();
         assert_eq!(document.ignored, []);
-        document.idle
+        document.without_effect
     };
-    let first = idle(
+    let first = without_effect(
         "overrides:\n  a: {cardinality_limit: 8, max_query_series: 1}\n  b: {max_query_series: 1}\n\
          \x20 c: {cardinality_limit: 100000}\nconfigs: {b: {log_duplicate_metrics: true, log_push_request: true}}",
     );
@@ -192,7 +193,7 @@ fn reports_idle_settings_once_per_tenant() {
         TenantLimits::new(base("{}").limits, OperationalSettings::default()),
     );
     let mut reported = |text| {
-        let paths = reload.take_unreported(idle(text)).into_iter().map(|problem| problem.path);
+        let paths = reload.take_unreported(without_effect(text)).into_iter().map(|problem| problem.path);
         paths.collect::<Vec<_>>()
     };
     let (a, b) = ("overrides.a.cardinality_limit", "overrides.b.cardinality_limit");

@@ -110,7 +110,6 @@ fn numbers_are_nanoseconds_bytes_and_switches() {
         split_recent_metadata_queries_by_interval 3600000000000
         recent_metadata_query_window 0
         split_instant_metric_queries_by_interval 3600000000000
-        split_ingester_queries_by_interval 0
         min_sharding_lookback 0
         max_query_bytes_read 0
         max_querier_bytes_read 161061273600
@@ -118,18 +117,13 @@ fn numbers_are_nanoseconds_bytes_and_switches() {
         max_entries_limit_per_query 5000
         max_streams_matchers_per_query 1000
         max_chunks_per_query 2000000
-        cardinality_limit 100000
         max_concurrent_tail_requests 10
         query_timeout 60000000000
         max_queriers_per_tenant 0
         max_query_capacity 0
         max_cache_freshness_per_query 600000000000
-        max_metadata_cache_freshness 86400000000000
         max_stats_cache_freshness 600000000000
         minimum_labels_number 0
-        query_ready_index_num_days 0
-        index_gateway_shard_size 0
-        index_gateway_max_capacity 1
         volume_enabled 1
         volume_max_series 1000
         retention_period 0
@@ -141,8 +135,6 @@ fn numbers_are_nanoseconds_bytes_and_switches() {
         ruler_remote_evaluation_max_response_size 0
         metric_aggregation_enabled 0
         pattern_persistence_enabled 0
-        pattern_persistence_granularity 0
-        pattern_rate_threshold 1
     "#]]
     .assert_eq(&lines.concat());
 }

@@ -57,12 +57,19 @@ pub struct AlertmanagerClientSettings {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RelabelSettings {
+    /// Labels whose values are joined to the text that `regex` must match.
     pub source_labels: Vec<String>,
+    /// Text between these values.
     pub separator: String,
+    /// Label that receives the result.
     pub target_label: String,
+    /// Regular expression that must match the whole text.
     pub regex: String,
+    /// Divisor of the hash for the action `hashmod`.
     pub modulus: u64,
+    /// The result, in which `$1` stands for the first group of `regex`.
     pub replacement: String,
+    /// Effect of the step.
     pub action: RelabelAction,
 }
 

@@ -1,19 +1,30 @@
 //! Validates limits, in `limits_config` and in tenants' overrides.
 
 use larch_logql::{LabelMatcher, parse_any_selector};
-use larch_types::{InvalidSetting, MatchOp, Matcher, Span, ensure};
+use larch_types::{InvalidSetting, MatchOp, Matcher, NamedFile, Section, Span, ensure};
 
 use super::{AttributeAction, AttributesSettings, LimitsSettings, SseType};
 
-pub(super) fn check(limits: &LimitsSettings) -> Result<(), InvalidSetting> {
-    check_numbers(limits)?;
-    check_spans(limits)?;
-    check_otlp(limits)?;
-    limits.label_rules.check()?;
-    ensure(limits.usage_labels.len() <= MAX_USAGE_LABELS, "usage_labels", "must be at most 10 labels")?;
-    check_selectors(limits)?;
-    check_ruler(limits)?;
-    check_encryption(limits)
+impl Section for LimitsSettings {
+    fn check(&self) -> Result<(), InvalidSetting> {
+        check_numbers(self)?;
+        check_spans(self)?;
+        check_otlp(self)?;
+        self.label_rules.check()?;
+        ensure(self.usage_labels.len() <= MAX_USAGE_LABELS, "usage_labels", "must be at most 10 labels")?;
+        check_selectors(self)?;
+        check_ruler(self)?;
+        check_encryption(self)
+    }
+
+    fn files(&self) -> Vec<NamedFile> {
+        let client = &self.ruler_alertmanager_config.alertmanager_client;
+        let mut files = client.files_at("ruler_alertmanager_config.alertmanager_client.");
+        for (name, target) in &self.ruler_remote_write_config {
+            files.extend(target.files_at(&format!("ruler_remote_write_config.{name}.")));
+        }
+        files
+    }
 }
 
 /// Each value of such a label becomes a series of the usage metrics.
@@ -23,7 +34,6 @@ fn check_numbers(limits: &LimitsSettings) -> Result<(), InvalidSetting> {
     for (key, number) in [
         ("ingestion_rate_mb", limits.ingestion_rate_mb),
         ("ingestion_burst_size_mb", limits.ingestion_burst_size_mb),
-        ("pattern_rate_threshold", limits.pattern_rate_threshold),
     ] {
         ensure(number.is_finite() && number >= 0.0, key, "must be 0 or more")?;
     }
@@ -38,12 +48,11 @@ fn check_numbers(limits: &LimitsSettings) -> Result<(), InvalidSetting> {
         "per_stream_rate_limit_burst",
         "must be above 0, or nothing could be pushed at any rate",
     )?;
-    for (key, share) in [
-        ("max_query_capacity", limits.max_query_capacity),
-        ("index_gateway_max_capacity", limits.index_gateway_max_capacity),
-    ] {
-        ensure((0.0..=1.0).contains(&share), key, "must be between 0 and 1")?;
-    }
+    ensure(
+        (0.0..=1.0).contains(&limits.max_query_capacity),
+        "max_query_capacity",
+        "must be between 0 and 1",
+    )?;
     ensure(
         (200..=599).contains(&limits.block_ingestion_status_code),
         "block_ingestion_status_code",
@@ -63,7 +72,6 @@ fn check_spans(limits: &LimitsSettings) -> Result<(), InvalidSetting> {
     for (key, span) in [
         ("reject_old_samples_max_age", limits.reject_old_samples_max_age),
         ("creation_grace_period", limits.creation_grace_period),
-        ("shard_streams.time_sharding_ignore_recent", limits.shard_streams.time_sharding_ignore_recent),
         ("simulated_push_latency", limits.simulated_push_latency),
         ("max_query_length", limits.max_query_length),
         ("max_query_lookback", limits.max_query_lookback),
@@ -73,14 +81,11 @@ fn check_spans(limits: &LimitsSettings) -> Result<(), InvalidSetting> {
         ("split_recent_metadata_queries_by_interval", limits.split_recent_metadata_queries_by_interval),
         ("recent_metadata_query_window", limits.recent_metadata_query_window),
         ("split_instant_metric_queries_by_interval", limits.split_instant_metric_queries_by_interval),
-        ("split_ingester_queries_by_interval", limits.split_ingester_queries_by_interval),
         ("min_sharding_lookback", limits.min_sharding_lookback),
         ("max_cache_freshness_per_query", limits.max_cache_freshness_per_query),
-        ("max_metadata_cache_freshness", limits.max_metadata_cache_freshness),
         ("max_stats_cache_freshness", limits.max_stats_cache_freshness),
         ("retention_period", limits.retention_period),
         ("ruler_remote_evaluation_timeout", limits.ruler_remote_evaluation_timeout),
-        ("pattern_persistence_granularity", limits.pattern_persistence_granularity),
     ] {
         ensure(!span.is_negative(), key, "must not be negative")?;
     }

@@ -20,7 +20,7 @@ pub struct LabelRules {
     pub denied: Vec<String>,
     /// Maximum number of values per label within `values_window`. A label with more is denied until the window ends.
     pub max_values: u32,
-    /// The same for single labels; 0 means no limit.
+    /// Maximum number of values by label name, in place of `max_values`; 0 means no limit.
     pub max_values_of: BTreeMap<String, u32>,
     /// Period over which values are counted.
     pub values_window: Span,

@@ -2,13 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use larch_types::{ByteSize, InvalidSetting, NamedFile, OldKey, Secret, Section, Span};
+use larch_types::{ByteSize, Secret, Span};
 use serde::{Deserialize, Serialize};
 
 use super::{
     AlertmanagerSettings, BlockedQuery, BlockedUntil, DeletionMode, GenericFields, LabelRules, OtlpLimits,
-    PolicyLimits, PriorityStream, RemoteWriteSettings, ShardStreamsSettings, StreamRetention, check,
-    old_keys,
+    PolicyLimits, PriorityStream, RemoteWriteSettings, ShardStreamsSettings, StreamRetention,
 };
 
 /// The limits of a tenant. `0` means no limit unless a field says otherwise.
@@ -104,20 +103,16 @@ pub struct LimitsSettings {
     pub tsdb_max_query_parallelism: u32,
     /// Target size of one part of a query; must be above 0.
     pub tsdb_max_bytes_per_shard: ByteSize,
-    /// How queries are split by stream.
-    pub tsdb_sharding_strategy: ShardingStrategy,
     /// Interval by which queries are split; 0 disables it.
     pub split_queries_by_interval: Span,
-    /// The same for label and series queries.
+    /// Interval by which label and series queries are split; 0 disables it.
     pub split_metadata_queries_by_interval: Span,
-    /// The same for their part inside `recent_metadata_query_window`.
+    /// Interval by which these queries are split inside `recent_metadata_query_window`.
     pub split_recent_metadata_queries_by_interval: Span,
-    /// Length of that window; 0 disables it.
+    /// Recent time in which label and series queries have their own split interval; 0 disables it.
     pub recent_metadata_query_window: Span,
     /// Interval by which instant metric queries are split.
     pub split_instant_metric_queries_by_interval: Span,
-    /// Interval by which recent data is split; 0 means `split_queries_by_interval`.
-    pub split_ingester_queries_by_interval: Span,
     /// Queries that end within this time are not split by stream.
     pub min_sharding_lookback: Span,
     /// Maximum number of bytes that a query may read.
@@ -132,8 +127,6 @@ pub struct LimitsSettings {
     pub max_streams_matchers_per_query: u32,
     /// Maximum number of chunks that a query may read.
     pub max_chunks_per_query: u32,
-    /// Maximum number of series that a selector may match.
-    pub cardinality_limit: u32,
     /// Maximum number of concurrent live tails.
     pub max_concurrent_tail_requests: u32,
     /// Timeout of a query; must be above 0.
@@ -144,9 +137,7 @@ pub struct LimitsSettings {
     pub max_query_capacity: f64,
     /// Results newer than this are not cached.
     pub max_cache_freshness_per_query: Span,
-    /// The same for labels and series.
-    pub max_metadata_cache_freshness: Span,
-    /// The same for statistics and volumes.
+    /// Statistics and volumes newer than this are not cached.
     pub max_stats_cache_freshness: Span,
     /// Labels that every selector must match.
     pub required_labels: Vec<String>,
@@ -154,12 +145,6 @@ pub struct LimitsSettings {
     pub minimum_labels_number: u32,
     /// Rules that refuse queries.
     pub blocked_queries: Vec<BlockedQuery>,
-    /// Days of data that index gateways load in advance.
-    pub query_ready_index_num_days: u32,
-    /// Number of index gateways for the tenant; 0 means all.
-    pub index_gateway_shard_size: u32,
-    /// Fraction of index gateways for the tenant, from 0 to 1; 0 means all.
-    pub index_gateway_max_capacity: f64,
     /// Enables the volume endpoints.
     pub volume_enabled: bool,
     /// Maximum number of series in a volume response.
@@ -186,22 +171,16 @@ pub struct LimitsSettings {
     pub ruler_remote_evaluation_timeout: Span,
     /// Maximum size of a result of remote rule evaluation.
     pub ruler_remote_evaluation_max_response_size: ByteSize,
-    /// Aggregations that may be split by stream with an approximate result.
-    pub shard_aggregations: Vec<String>,
     /// JSON fields in which patterns are detected.
     pub pattern_ingester_tokenizable_json_fields_default: Vec<String>,
-    /// Additional fields.
+    /// Additional JSON fields in which patterns are detected.
     pub pattern_ingester_tokenizable_json_fields_append: Vec<String>,
-    /// Fields removed from the default list.
+    /// JSON fields that are removed from the default list for patterns.
     pub pattern_ingester_tokenizable_json_fields_delete: Vec<String>,
-    /// Stores counts of lines and bytes per stream as log lines.
+    /// Has no effect, but Grafana's Logs Drilldown reads it.
     pub metric_aggregation_enabled: bool,
-    /// Stores detected patterns as log lines.
+    /// Has no effect, but Grafana's Logs Drilldown reads it.
     pub pattern_persistence_enabled: bool,
-    /// Period that such a line covers; 0 means the pattern ingester's default.
-    pub pattern_persistence_granularity: Span,
-    /// Minimum rate of a pattern, in lines per second.
-    pub pattern_rate_threshold: f64,
     /// Server-side encryption of the tenant's objects; empty means the store's setting.
     pub s3_sse_type: SseType,
     /// Key in the key management service.
@@ -220,14 +199,6 @@ pub enum RateStrategy {
     Local,
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum ShardingStrategy {
-    #[default]
-    PowerOfTwo,
-    Bounded,
-}
-
 /// Server-side encryption by an S3 store.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum SseType {
@@ -238,23 +209,6 @@ pub enum SseType {
     Kms,
     #[serde(rename = "SSE-S3")]
     S3,
-}
-
-impl Section for LimitsSettings {
-    const OLD_KEYS: &'static [OldKey] = old_keys::OLD_KEYS;
-
-    fn check(&self) -> Result<(), InvalidSetting> {
-        check::check(self)
-    }
-
-    fn files(&self) -> Vec<NamedFile> {
-        let client = &self.ruler_alertmanager_config.alertmanager_client;
-        let mut files = client.files_at("ruler_alertmanager_config.alertmanager_client.");
-        for (name, target) in &self.ruler_remote_write_config {
-            files.extend(target.files_at(&format!("ruler_remote_write_config.{name}.")));
-        }
-        files
-    }
 }
 
 fn names(list: &[&str]) -> Vec<String> {
@@ -343,13 +297,11 @@ impl Default for LimitsSettings {
             max_query_parallelism: 32,
             tsdb_max_query_parallelism: 128,
             tsdb_max_bytes_per_shard: ByteSize::mib(600),
-            tsdb_sharding_strategy: ShardingStrategy::default(),
             split_queries_by_interval: Span::from_hours(1),
             split_metadata_queries_by_interval: Span::from_hours(24),
             split_recent_metadata_queries_by_interval: Span::from_hours(1),
             recent_metadata_query_window: Span::ZERO,
             split_instant_metric_queries_by_interval: Span::from_hours(1),
-            split_ingester_queries_by_interval: Span::ZERO,
             min_sharding_lookback: Span::ZERO,
             max_query_bytes_read: ByteSize::default(),
             max_querier_bytes_read: ByteSize::gib(150),
@@ -357,20 +309,15 @@ impl Default for LimitsSettings {
             max_entries_limit_per_query: 5000,
             max_streams_matchers_per_query: 1000,
             max_chunks_per_query: 2_000_000,
-            cardinality_limit: 100_000,
             max_concurrent_tail_requests: 10,
             query_timeout: Span::from_mins(1),
             max_queriers_per_tenant: 0,
             max_query_capacity: 0.0,
             max_cache_freshness_per_query: Span::from_mins(10),
-            max_metadata_cache_freshness: Span::from_hours(24),
             max_stats_cache_freshness: Span::from_mins(10),
             required_labels: Vec::new(),
             minimum_labels_number: 0,
             blocked_queries: Vec::new(),
-            query_ready_index_num_days: 0,
-            index_gateway_shard_size: 0,
-            index_gateway_max_capacity: 1.0,
             volume_enabled: true,
             volume_max_series: 1000,
             retention_period: Span::ZERO,
@@ -384,14 +331,11 @@ impl Default for LimitsSettings {
             ruler_remote_write_config: BTreeMap::new(),
             ruler_remote_evaluation_timeout: Span::ZERO,
             ruler_remote_evaluation_max_response_size: ByteSize::default(),
-            shard_aggregations: Vec::new(),
             pattern_ingester_tokenizable_json_fields_default: names(&PATTERN_FIELDS),
             pattern_ingester_tokenizable_json_fields_append: Vec::new(),
             pattern_ingester_tokenizable_json_fields_delete: Vec::new(),
             metric_aggregation_enabled: false,
             pattern_persistence_enabled: false,
-            pattern_persistence_granularity: Span::ZERO,
-            pattern_rate_threshold: 1.0,
             s3_sse_type: SseType::default(),
             s3_sse_kms_key_id: String::new(),
             s3_sse_kms_encryption_context: Secret::default(),

@@ -18,8 +18,6 @@ pub struct OperationalSettings {
     pub log_hash_of_labels: bool,
     /// Logs which label became `service_name`.
     pub log_service_name_discovery: bool,
-    /// Counts duplicate lines.
-    pub log_duplicate_metrics: bool,
     /// Logs the streams of duplicate lines.
     pub log_duplicate_stream_info: bool,
     /// Logs refused pushes at a limited rate.
@@ -35,7 +33,6 @@ impl Default for OperationalSettings {
             filter_push_request_streams_ips: Vec::new(),
             log_hash_of_labels: false,
             log_service_name_discovery: false,
-            log_duplicate_metrics: false,
             log_duplicate_stream_info: false,
             limited_log_push_errors: true,
         }

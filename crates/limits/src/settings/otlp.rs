@@ -28,8 +28,11 @@ pub struct ResourceAttributes {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct AttributesSettings {
+    /// Where the matching attributes are stored.
     pub action: AttributeAction,
+    /// Names of the attributes, unless `regex` is set.
     pub attributes: Vec<String>,
+    /// Regular expression for the names of the attributes.
     pub regex: String,
 }
 

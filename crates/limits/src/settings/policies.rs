@@ -12,7 +12,9 @@ use super::ShardStreamsSettings;
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct PriorityStream {
+    /// Stream selector, such as `{app="shop"}`.
     pub selector: String,
+    /// The highest priority wins if several policies match.
     pub priority: i64,
 }
 
@@ -20,13 +22,19 @@ pub struct PriorityStream {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct PolicyLimits {
+    /// Ingestion rate of the policy in MB per second; 0 keeps the tenant's limit.
     pub ingestion_rate_mb: f64,
+    /// Burst of the policy in MB; 0 keeps the tenant's limit.
     pub ingestion_burst_size_mb: f64,
+    /// Maximum number of streams of the policy per ingester; 0 keeps the tenant's limit.
     pub max_streams_per_user: u32,
+    /// Maximum number of streams of the policy on all ingesters; 0 keeps the tenant's limit.
     pub max_global_streams_per_user: u32,
+    /// Ingestion rate per stream, in bytes per second; 0 keeps the tenant's limit.
     pub per_stream_rate_limit: ByteSize,
+    /// Burst per stream; 0 keeps the tenant's limit.
     pub per_stream_rate_limit_burst: ByteSize,
-    /// `None` if the policy has no such block.
+    /// Sharding of the policy's streams; without this block, the tenant's applies.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shard_streams: Option<ShardStreamsSettings>,
 }

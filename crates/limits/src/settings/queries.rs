@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 pub struct BlockedQuery {
     /// Text of the query, or a regular expression if `regex` is set; empty matches any.
     pub pattern: String,
+    /// Reads `pattern` as a regular expression.
     pub regex: bool,
     /// FNV-1 hash of the query's text; 0 matches any.
     pub hash: u32,

@@ -38,7 +38,9 @@ pub struct RemoteWriteSettings {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct BasicAuthSettings {
+    /// User name for basic authentication.
     pub username: String,
+    /// Password for basic authentication.
     pub password: Secret,
     /// File with the password. It is read for every request.
     pub password_file: String,
@@ -50,6 +52,7 @@ pub struct AuthorizationSettings {
     /// Scheme of the `Authorization` header.
     #[serde(rename = "type")]
     pub scheme: String,
+    /// Credentials of the `Authorization` header.
     pub credentials: Secret,
     /// File with the credentials. It is read for every request.
     pub credentials_file: String,
@@ -73,16 +76,8 @@ pub struct RemoteWriteTls {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct QueueSettings {
-    /// Maximum number of queued samples per shard.
-    pub capacity: u32,
-    /// Maximum number of shards.
-    pub max_shards: u32,
-    /// Minimum number of shards.
-    pub min_shards: u32,
     /// Maximum number of samples per request.
     pub max_samples_per_send: u32,
-    /// Maximum time that samples wait for a full request.
-    pub batch_send_deadline: Span,
     /// First delay between retries.
     pub min_backoff: Span,
     /// Maximum delay between retries.
@@ -120,11 +115,7 @@ impl Default for AuthorizationSettings {
 impl Default for QueueSettings {
     fn default() -> Self {
         Self {
-            capacity: 10_000,
-            max_shards: 50,
-            min_shards: 1,
             max_samples_per_send: 2000,
-            batch_send_deadline: Span::from_secs(5),
             min_backoff: Span::from_millis(30),
             max_backoff: Span::from_secs(5),
             retry_on_http_429: false,
@@ -169,18 +160,7 @@ impl RemoteWriteSettings {
 
 impl QueueSettings {
     fn check_at(&self, at: &str) -> Result<(), InvalidSetting> {
-        for (key, number) in [
-            ("capacity", self.capacity),
-            ("min_shards", self.min_shards),
-            ("max_samples_per_send", self.max_samples_per_send),
-        ] {
-            ensure(number > 0, &format!("{at}{key}"), "must be above 0")?;
-        }
-        ensure(
-            self.max_shards >= self.min_shards,
-            &format!("{at}max_shards"),
-            "must not be below min_shards",
-        )?;
+        ensure(self.max_samples_per_send > 0, &format!("{at}max_samples_per_send"), "must be above 0")?;
         ensure(self.min_backoff > Span::ZERO, &format!("{at}min_backoff"), "must be above 0")?;
         ensure(
             self.max_backoff >= self.min_backoff,

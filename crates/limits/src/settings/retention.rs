@@ -7,8 +7,11 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct StreamRetention {
+    /// Retention of the matching streams, at least 1h.
     pub period: Span,
+    /// The highest priority wins if several selectors match, and then the shortest period.
     pub priority: i64,
+    /// Stream selector, such as `{app="shop"}`.
     pub selector: String,
 }
 

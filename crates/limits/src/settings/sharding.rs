@@ -1,6 +1,6 @@
 //! Sharding of fast streams.
 
-use larch_types::{ByteSize, Span};
+use larch_types::ByteSize;
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -8,10 +8,6 @@ use serde::{Deserialize, Serialize};
 pub struct ShardStreamsSettings {
     /// Shards streams that exceed `desired_rate`.
     pub enabled: bool,
-    /// Separates old lines of a stream from new ones. Lines in any order are accepted without it.
-    pub time_sharding_enabled: bool,
-    /// Age up to which lines count as new.
-    pub time_sharding_ignore_recent: Span,
     /// Logs every sharded stream.
     pub logging_enabled: bool,
     /// Target rate of one shard, in bytes per second.
@@ -20,12 +16,6 @@ pub struct ShardStreamsSettings {
 
 impl Default for ShardStreamsSettings {
     fn default() -> Self {
-        Self {
-            enabled: true,
-            time_sharding_enabled: false,
-            time_sharding_ignore_recent: Span::from_mins(40),
-            logging_enabled: false,
-            desired_rate: ByteSize::kib(1536),
-        }
+        Self { enabled: true, logging_enabled: false, desired_rate: ByteSize::kib(1536) }
     }
 }

@@ -43,8 +43,6 @@ fn limits_defaults_are_those_of_loki() {
         label_rules.denied_action: "structured_metadata"
         usage_labels: []
         shard_streams.enabled: true
-        shard_streams.time_sharding_enabled: false
-        shard_streams.time_sharding_ignore_recent: "40m"
         shard_streams.logging_enabled: false
         shard_streams.desired_rate: "1536KB"
         enforced_labels: []
@@ -66,13 +64,11 @@ fn limits_defaults_are_those_of_loki() {
         max_query_parallelism: 32
         tsdb_max_query_parallelism: 128
         tsdb_max_bytes_per_shard: "600MB"
-        tsdb_sharding_strategy: "power_of_two"
         split_queries_by_interval: "1h"
         split_metadata_queries_by_interval: "1d"
         split_recent_metadata_queries_by_interval: "1h"
         recent_metadata_query_window: "0s"
         split_instant_metric_queries_by_interval: "1h"
-        split_ingester_queries_by_interval: "0s"
         min_sharding_lookback: "0s"
         max_query_bytes_read: "0B"
         max_querier_bytes_read: "150GB"
@@ -80,20 +76,15 @@ fn limits_defaults_are_those_of_loki() {
         max_entries_limit_per_query: 5000
         max_streams_matchers_per_query: 1000
         max_chunks_per_query: 2000000
-        cardinality_limit: 100000
         max_concurrent_tail_requests: 10
         query_timeout: "1m"
         max_queriers_per_tenant: 0
         max_query_capacity: 0.0
         max_cache_freshness_per_query: "10m"
-        max_metadata_cache_freshness: "1d"
         max_stats_cache_freshness: "10m"
         required_labels: []
         minimum_labels_number: 0
         blocked_queries: []
-        query_ready_index_num_days: 0
-        index_gateway_shard_size: 0
-        index_gateway_max_capacity: 1.0
         volume_enabled: true
         volume_max_series: 1000
         retention_period: "0s"
@@ -123,14 +114,11 @@ fn limits_defaults_are_those_of_loki() {
         ruler_remote_write_config: {}
         ruler_remote_evaluation_timeout: "0s"
         ruler_remote_evaluation_max_response_size: "0B"
-        shard_aggregations: []
         pattern_ingester_tokenizable_json_fields_default: ["log","message","msg","msg_","_msg","content"]
         pattern_ingester_tokenizable_json_fields_append: []
         pattern_ingester_tokenizable_json_fields_delete: []
         metric_aggregation_enabled: false
         pattern_persistence_enabled: false
-        pattern_persistence_granularity: "0s"
-        pattern_rate_threshold: 1.0
         s3_sse_type: ""
         s3_sse_kms_key_id: ""
         s3_sse_kms_encryption_context: ""
@@ -155,7 +143,6 @@ fn operational_defaults_are_those_of_loki() {
         filter_push_request_streams_ips: []
         log_hash_of_labels: false
         log_service_name_discovery: false
-        log_duplicate_metrics: false
         log_duplicate_stream_info: false
         limited_log_push_errors: true
     "#]]
@@ -180,7 +167,7 @@ fn limits_values_come_back() {
             "block_ingestion_policy_until": {"ops": "2026-01-02T03:04:05Z"},
             "policy_stream_mapping": {"ops": [{"selector": "{a=\"b\"}", "priority": 2}]},
             "max_streams_per_user": 10000, "per_stream_rate_limit": "5MB", "max_query_length": "12h",
-            "tsdb_sharding_strategy": "bounded", "split_queries_by_interval": "30m", "query_timeout": "5m",
+            "split_queries_by_interval": "30m", "query_timeout": "5m",
             "max_query_capacity": 0.5, "required_labels": ["app"],
             "blocked_queries": [{"pattern": ".*prod.*", "regex": true, "hash": 2943214005,
                 "types": ["filter", "limited"], "query_tags": {"source": "grafana"}}],
@@ -189,7 +176,7 @@ fn limits_values_come_back() {
             "deletion_mode": "filter-only",
             "ruler_alertmanager_config": {"alertmanager_url": ["http://a:9093"],
                 "alertmanager_client": {"basic_auth_password": "p", "type": "Token"}},
-            "shard_aggregations": ["quantile_over_time"], "metric_aggregation_enabled": true,
+            "metric_aggregation_enabled": true,
             "s3_sse_type": "SSE-KMS", "s3_sse_kms_key_id": "k"}"#,
     );
     assert_eq!(limits.check(), Ok(()));
@@ -202,10 +189,10 @@ fn entries_of_mappings_are_typed() {
                         "shard_streams": {"desired_rate": "1MB"}}},
                     "ruler_remote_write_config": {"mimir": {"url": "http://mimir/push",
                         "headers": {"X-Scope-OrgID": "a"}, "basic_auth": {"username": "u", "password": "p"},
-                        "tls_config": {"ca_file": "ca.pem"}, "queue_config": {"max_shards": 5}}}}"#;
+                        "tls_config": {"ca_file": "ca.pem"}, "queue_config": {"max_samples_per_send": 5}}}}"#;
     let limits: LimitsSettings = serde_json::from_str(given).unwrap();
     assert_eq!(limits.check(), Ok(()));
-    assert_eq!(limits.ruler_remote_write_config["mimir"].queue_config.max_shards, 5);
+    assert_eq!(limits.ruler_remote_write_config["mimir"].queue_config.max_samples_per_send, 5);
     assert!(limits.policy_override_limits["ops"].shard_streams.as_ref().unwrap().enabled);
     assert_eq!(files::<LimitsSettings>(given), ["ruler_remote_write_config.mimir.tls_config.ca_file=ca.pem"]);
     assert!(!serde_json::to_string(&limits).unwrap().contains("\"p\""));
@@ -301,8 +288,8 @@ fn limits_refuse_what_cannot_be_meant() {
             "ruler_alertmanager_config.alertmanager_client.tls_key_path: must be set exactly if tls_cert_path is",
         ),
         (
-            r#"{"ruler_remote_write_config": {"a": {"queue_config": {"min_shards": 99}}}}"#,
-            "ruler_remote_write_config.a.queue_config.max_shards: must not be below min_shards",
+            r#"{"ruler_remote_write_config": {"a": {"queue_config": {"min_backoff": "1m"}}}}"#,
+            "ruler_remote_write_config.a.queue_config.max_backoff: must not be below min_backoff",
         ),
         (r#"{"s3_sse_kms_key_id": "k"}"#, "s3_sse_kms_key_id: means something with s3_sse_type SSE-KMS only"),
         (

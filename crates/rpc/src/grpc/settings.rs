@@ -61,9 +61,6 @@ impl GrpcSettings {
             keepalive_timeout,
             // Callers retry; a transport does not.
             backoff_config: _,
-            // Windows have a fixed size.
-            initial_stream_window_size: _,
-            initial_connection_window_size: _,
             tls_enabled,
             // `certificates` reads these.
             tls_cert_path: _,
@@ -129,7 +126,7 @@ fn bounded(span: Span) -> Duration {
 
 #[cfg(test)]
 mod tests {
-    use larch_types::{ByteSize, Section};
+    use larch_types::ByteSize;
 
     use super::*;
 
@@ -165,7 +162,7 @@ mod tests {
                 keepalive_timeout: Span::MAX,
                 ..GrpcClientSettings::default()
             };
-            assert_eq!(client.check(), Ok(()));
+            assert_eq!(client.check_at(""), Ok(()));
             let settings = GrpcSettings::from_client(&client).unwrap();
             assert_eq!(settings.connect_timeout, wait);
             assert_eq!((settings.keepalive_time, settings.keepalive_timeout), (MAX_WAIT, MAX_WAIT));

@@ -6,9 +6,6 @@ use super::*;
 #[test]
 fn defaults_are_those_of_loki() {
     expect![[r#"
-        pool_config.client_cleanup_period: "15s"
-        pool_config.health_check_ingesters: true
-        pool_config.remote_timeout: "1s"
         remote_timeout: "5s"
         grpc_client_config.max_recv_msg_size: "100MB"
         grpc_client_config.max_send_msg_size: "100MB"
@@ -16,8 +13,6 @@ fn defaults_are_those_of_loki() {
         grpc_client_config.backoff_config.min_period: "100ms"
         grpc_client_config.backoff_config.max_period: "10s"
         grpc_client_config.backoff_config.max_retries: 10
-        grpc_client_config.initial_stream_window_size: "65535B"
-        grpc_client_config.initial_connection_window_size: "65535B"
         grpc_client_config.tls_enabled: false
         grpc_client_config.tls_cert_path: ""
         grpc_client_config.tls_key_path: ""
@@ -32,23 +27,13 @@ fn defaults_are_those_of_loki() {
         grpc_client_config.keepalive_timeout: "3s"
     "#]]
     .assert_eq(&defaults::<IngesterClientSettings>());
-    // The shared block is shown by the first.
-    assert!(
-        defaults::<IngesterClientSettings>().contains(
-            &defaults::<GrpcClientSettings>()
-                .lines()
-                .map(|line| format!("grpc_client_config.{line}\n"))
-                .collect::<String>()
-        )
-    );
 }
 
 #[test]
 fn values_round_trip() {
     let settings: IngesterClientSettings = round_trip(
-        r#"{"pool_config": {"client_cleanup_period": "1m", "health_check_ingesters": false},
-            "remote_timeout": "10s", "grpc_client_config": {"max_recv_msg_size": "64MB",
-                "grpc_compression": "snappy", "backoff_config": {"max_retries": 3}, "tls_enabled": true,
+        r#"{"remote_timeout": "10s", "grpc_client_config": {"max_recv_msg_size": "64MB",
+                "grpc_compression": "snappy", "tls_enabled": true,
                 "tls_cert_path": "c.pem", "tls_key_path": "k.pem", "tls_ca_path": "ca.pem",
                 "tls_server_name": "ingester", "tls_min_version": "VersionTLS13",
                 "connect_timeout": "0s", "keepalive_time": "1m"}}"#,
@@ -73,10 +58,6 @@ fn files_are_those_that_are_set() {
 fn refuses_what_cannot_be_meant() {
     for (given, text) in [
         (r#"{"remote_timeout": "0s"}"#, "remote_timeout: must be above 0"),
-        (
-            r#"{"pool_config": {"client_cleanup_period": "-1s"}}"#,
-            "pool_config.client_cleanup_period: must be above 0",
-        ),
         (
             r#"{"grpc_client_config": {"max_send_msg_size": "0"}}"#,
             "grpc_client_config.max_send_msg_size: must be above 0",

@@ -19,7 +19,7 @@ pub struct ServerTlsSettings {
     pub cert_file: String,
     /// File with the server's private key.
     pub key_file: String,
-    /// Whether clients need a certificate.
+    /// Whether clients need a certificate; the values that request one without verifying it are refused.
     pub client_auth_type: ClientAuthType,
     /// File with the CA certificates that verify client certificates.
     pub client_ca_file: String,

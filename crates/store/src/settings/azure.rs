@@ -3,7 +3,7 @@
 use larch_types::{InvalidSetting, Secret, Span, ensure};
 use serde::{Deserialize, Serialize};
 
-/// The older form, under `storage_config.azure`, `common.storage.azure` and `ruler.storage.azure`.
+/// The older form, under `storage_config.azure` and `common.storage.azure`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct AzureSettings {
@@ -37,15 +37,15 @@ pub struct AzureSettings {
     pub tenant_id: String,
     /// Timeout of a request; 0 means no limit.
     pub request_timeout: Span,
-    /// Maximum number of attempts per request.
+    /// Maximum number of tries per request.
     pub max_retries: u32,
-    /// First delay between attempts.
+    /// First delay between retries.
     pub min_retry_delay: Span,
-    /// Maximum delay between attempts.
+    /// Maximum delay between retries.
     pub max_retry_delay: Span,
 }
 
-/// The newer form, under `object_store.azure` and `ruler_storage.azure`.
+/// The newer form, under `object_store.azure`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct AzureBucketSettings {
@@ -59,7 +59,7 @@ pub struct AzureBucketSettings {
     pub container_name: String,
     /// Host suffix after the account name; empty means that of the public cloud.
     pub endpoint_suffix: String,
-    /// Maximum number of attempts per request.
+    /// Maximum number of tries per request.
     pub max_retries: u32,
     /// Client id of the managed identity.
     pub user_assigned_id: String,

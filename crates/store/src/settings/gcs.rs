@@ -3,7 +3,7 @@
 use larch_types::{InvalidSetting, Secret, Span, ensure};
 use serde::{Deserialize, Serialize};
 
-/// The older form, under `storage_config.gcs`, `common.storage.gcs` and `ruler.storage.gcs`.
+/// The older form, under `storage_config.gcs` and `common.storage.gcs`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct GcsSettings {
@@ -20,7 +20,7 @@ pub struct GcsSettings {
     pub enable_retries: bool,
 }
 
-/// The newer form, under `object_store.gcs` and `ruler_storage.gcs`.
+/// The newer form, under `object_store.gcs`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct GcsBucketSettings {
@@ -29,7 +29,7 @@ pub struct GcsBucketSettings {
     /// Key of a service account, as JSON text. If empty, credentials come from the environment or
     /// the machine.
     pub service_account: Secret,
-    /// Maximum number of attempts per request.
+    /// Maximum number of tries per request.
     pub max_retries: u32,
 }
 

@@ -30,9 +30,13 @@ pub struct ObjectStoreSettings {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct NamedBuckets {
+    /// S3 or compatible stores, by name.
     pub s3: BTreeMap<String, S3BucketSettings>,
+    /// Stores in Google Cloud Storage, by name.
     pub gcs: BTreeMap<String, GcsBucketSettings>,
+    /// Stores in Azure Blob Storage, by name.
     pub azure: BTreeMap<String, AzureBucketSettings>,
+    /// Local directories, by name.
     pub filesystem: BTreeMap<String, DirectorySettings>,
 }
 

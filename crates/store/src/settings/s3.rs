@@ -5,7 +5,7 @@ use larch_runtime::client_tls_files;
 use larch_types::{ByteSize, InvalidSetting, NamedFile, Secret, Span, ensure};
 use serde::{Deserialize, Serialize};
 
-/// The older form, under `storage_config.aws`, `common.storage.s3` and `ruler.storage.s3`.
+/// The older form, under `storage_config.aws` and `common.storage.s3`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct S3Settings {
@@ -33,13 +33,13 @@ pub struct S3Settings {
     pub sse: SseSettings,
     /// HTTP connections.
     pub http_config: S3Http,
-    /// Delays between attempts.
+    /// Delays between retries.
     pub backoff_config: S3Backoff,
     /// Storage class of new objects.
     pub storage_class: String,
 }
 
-/// The newer form, under `object_store.s3` and `ruler_storage.s3`.
+/// The newer form, under `object_store.s3`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct S3BucketSettings {
@@ -65,7 +65,7 @@ pub struct S3BucketSettings {
     pub part_size: ByteSize,
     /// URL that returns temporary credentials for a web identity; empty means AWS.
     pub sts_endpoint: String,
-    /// Maximum number of attempts per request.
+    /// Maximum number of tries per request.
     pub max_retries: u32,
     /// Server-side encryption.
     pub sse: SseSettings,
@@ -143,7 +143,7 @@ pub struct S3BucketHttp {
     pub tls_key_path: String,
 }
 
-/// Delays between attempts.
+/// Delays between retries.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct S3Backoff {
@@ -151,7 +151,7 @@ pub struct S3Backoff {
     pub min_period: Span,
     /// Maximum delay.
     pub max_period: Span,
-    /// Maximum number of attempts per request.
+    /// Maximum number of tries per request.
     pub max_retries: u32,
 }
 

@@ -1,9 +1,7 @@
 //! `schema_config`: the object storage in use, by period. Entries also contain the type and version
 //! of Loki's index. Larch ignores them, because it has a single format with its own version.
 
-use std::collections::BTreeMap;
-
-use larch_types::{InvalidSetting, Section, Span, Timestamp, ensure};
+use larch_types::{InvalidSetting, Section, Timestamp, ensure};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -13,66 +11,14 @@ pub struct SchemaSettings {
     pub configs: Vec<PeriodSettings>,
 }
 
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct PeriodSettings {
     /// First day, as `2024-01-31`.
     pub from: String,
-    /// Type of index. All types are accepted and ignored.
-    pub store: String,
     /// Storage of this period: a type such as `s3` or `filesystem`, or the name of an additional
     /// store.
     pub object_store: String,
-    /// Version of the index. All versions are accepted and ignored.
-    pub schema: String,
-    /// Index tables; ignored.
-    pub index: IndexPeriodSettings,
-    /// Chunk tables; ignored.
-    pub chunks: TablePeriodSettings,
-    /// Index shards; ignored.
-    pub row_shards: u32,
-}
-
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct IndexPeriodSettings {
-    pub path_prefix: String,
-    pub prefix: String,
-    pub period: Span,
-    pub tags: BTreeMap<String, String>,
-}
-
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct TablePeriodSettings {
-    pub prefix: String,
-    pub period: Span,
-    pub tags: BTreeMap<String, String>,
-}
-
-impl Default for PeriodSettings {
-    fn default() -> Self {
-        Self {
-            from: String::new(),
-            store: String::new(),
-            object_store: String::new(),
-            schema: String::new(),
-            index: IndexPeriodSettings::default(),
-            chunks: TablePeriodSettings::default(),
-            row_shards: 16,
-        }
-    }
-}
-
-impl Default for IndexPeriodSettings {
-    fn default() -> Self {
-        Self {
-            path_prefix: "index/".to_owned(),
-            prefix: String::new(),
-            period: Span::ZERO,
-            tags: BTreeMap::new(),
-        }
-    }
 }
 
 impl PeriodSettings {

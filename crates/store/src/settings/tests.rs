@@ -122,10 +122,6 @@ fn storage_defaults_are_those_of_loki() {
         hedging.max_per_second: 5
         max_parallel_get_chunk: 150
         max_chunk_batch_size: 50
-        tsdb_shipper.cache_location: ""
-        tsdb_shipper.cache_ttl: "1d"
-        tsdb_shipper.query_ready_num_days: 0
-        tsdb_shipper.download_timeout: "1m"
     "#]]
     .assert_eq(&defaults::<StorageSettings>());
 }
@@ -134,91 +130,10 @@ fn storage_defaults_are_those_of_loki() {
 fn chunk_store_defaults_are_those_of_loki() {
     expect![[r#"
         chunk_cache_config.default_validity: "1h"
-        chunk_cache_config.background.writeback_goroutines: 1
-        chunk_cache_config.background.writeback_buffer: 500000
-        chunk_cache_config.background.writeback_size_limit: "500MB"
-        chunk_cache_config.memcached.expiration: "0s"
-        chunk_cache_config.memcached.batch_size: 4
-        chunk_cache_config.memcached.parallelism: 5
-        chunk_cache_config.memcached_client.host: ""
-        chunk_cache_config.memcached_client.service: "memcached"
-        chunk_cache_config.memcached_client.addresses: []
-        chunk_cache_config.memcached_client.timeout: "100ms"
-        chunk_cache_config.memcached_client.max_idle_conns: 16
-        chunk_cache_config.memcached_client.max_item_size: "0B"
-        chunk_cache_config.memcached_client.update_interval: "1m"
-        chunk_cache_config.memcached_client.consistent_hash: true
-        chunk_cache_config.memcached_client.circuit_breaker_consecutive_failures: 10
-        chunk_cache_config.memcached_client.circuit_breaker_timeout: "10s"
-        chunk_cache_config.memcached_client.circuit_breaker_interval: "10s"
-        chunk_cache_config.memcached_client.tls_enabled: false
-        chunk_cache_config.memcached_client.tls_cert_path: ""
-        chunk_cache_config.memcached_client.tls_key_path: ""
-        chunk_cache_config.memcached_client.tls_ca_path: ""
-        chunk_cache_config.memcached_client.tls_server_name: ""
-        chunk_cache_config.memcached_client.tls_insecure_skip_verify: false
-        chunk_cache_config.memcached_client.tls_min_version: ""
-        chunk_cache_config.redis.endpoint: []
-        chunk_cache_config.redis.master_name: ""
-        chunk_cache_config.redis.timeout: "500ms"
-        chunk_cache_config.redis.expiration: "0s"
-        chunk_cache_config.redis.db: 0
-        chunk_cache_config.redis.pool_size: 0
-        chunk_cache_config.redis.username: ""
-        chunk_cache_config.redis.password: ""
-        chunk_cache_config.redis.tls_enabled: false
-        chunk_cache_config.redis.tls_insecure_skip_verify: false
-        chunk_cache_config.redis.idle_timeout: "0s"
-        chunk_cache_config.redis.max_connection_age: "0s"
-        chunk_cache_config.redis.route_randomly: false
         chunk_cache_config.embedded_cache.enabled: false
         chunk_cache_config.embedded_cache.max_size_mb: 100.0
         chunk_cache_config.embedded_cache.max_size_items: 0
         chunk_cache_config.embedded_cache.ttl: "1h"
-        chunk_cache_config_l2.default_validity: "1h"
-        chunk_cache_config_l2.background.writeback_goroutines: 1
-        chunk_cache_config_l2.background.writeback_buffer: 500000
-        chunk_cache_config_l2.background.writeback_size_limit: "500MB"
-        chunk_cache_config_l2.memcached.expiration: "0s"
-        chunk_cache_config_l2.memcached.batch_size: 4
-        chunk_cache_config_l2.memcached.parallelism: 5
-        chunk_cache_config_l2.memcached_client.host: ""
-        chunk_cache_config_l2.memcached_client.service: "memcached"
-        chunk_cache_config_l2.memcached_client.addresses: []
-        chunk_cache_config_l2.memcached_client.timeout: "100ms"
-        chunk_cache_config_l2.memcached_client.max_idle_conns: 16
-        chunk_cache_config_l2.memcached_client.max_item_size: "0B"
-        chunk_cache_config_l2.memcached_client.update_interval: "1m"
-        chunk_cache_config_l2.memcached_client.consistent_hash: true
-        chunk_cache_config_l2.memcached_client.circuit_breaker_consecutive_failures: 10
-        chunk_cache_config_l2.memcached_client.circuit_breaker_timeout: "10s"
-        chunk_cache_config_l2.memcached_client.circuit_breaker_interval: "10s"
-        chunk_cache_config_l2.memcached_client.tls_enabled: false
-        chunk_cache_config_l2.memcached_client.tls_cert_path: ""
-        chunk_cache_config_l2.memcached_client.tls_key_path: ""
-        chunk_cache_config_l2.memcached_client.tls_ca_path: ""
-        chunk_cache_config_l2.memcached_client.tls_server_name: ""
-        chunk_cache_config_l2.memcached_client.tls_insecure_skip_verify: false
-        chunk_cache_config_l2.memcached_client.tls_min_version: ""
-        chunk_cache_config_l2.redis.endpoint: []
-        chunk_cache_config_l2.redis.master_name: ""
-        chunk_cache_config_l2.redis.timeout: "500ms"
-        chunk_cache_config_l2.redis.expiration: "0s"
-        chunk_cache_config_l2.redis.db: 0
-        chunk_cache_config_l2.redis.pool_size: 0
-        chunk_cache_config_l2.redis.username: ""
-        chunk_cache_config_l2.redis.password: ""
-        chunk_cache_config_l2.redis.tls_enabled: false
-        chunk_cache_config_l2.redis.tls_insecure_skip_verify: false
-        chunk_cache_config_l2.redis.idle_timeout: "0s"
-        chunk_cache_config_l2.redis.max_connection_age: "0s"
-        chunk_cache_config_l2.redis.route_randomly: false
-        chunk_cache_config_l2.embedded_cache.enabled: false
-        chunk_cache_config_l2.embedded_cache.max_size_mb: 100.0
-        chunk_cache_config_l2.embedded_cache.max_size_items: 0
-        chunk_cache_config_l2.embedded_cache.ttl: "1h"
-        l2_chunk_cache_handoff: "0s"
-        skip_query_writeback_cache_older_than: "0s"
         disk_cache.directory: ""
         disk_cache.max_size: "10GB"
         disk_cache.max_size_items: 500000
@@ -349,8 +264,7 @@ fn storage_values_come_back() {
                                     "part_size": "8MB", "http": {"tls_ca_path": "/ca.pem"}},
                              "storage_prefix": "team-7"},
             "object_prefix": "loki/", "hedging": {"at": "250ms", "up_to": 3, "max_per_second": 20},
-            "max_parallel_get_chunk": 10,
-            "tsdb_shipper": {"cache_location": "/cache", "query_ready_num_days": 7}}"#,
+            "max_parallel_get_chunk": 10}"#,
     );
     assert_eq!(storage.check(), Ok(()));
     assert_eq!(storage.aws.secret_access_key.reveal(), "secret");
@@ -370,26 +284,16 @@ fn named_stores_are_typed() {
 fn other_values_come_back() {
     let caches: ChunkStoreSettings = round_trip(
         r#"{"chunk_cache_config": {"default_validity": "1d",
-                "background": {"writeback_goroutines": 4, "writeback_size_limit": "1GB"},
-                "memcached": {"expiration": "12h", "batch_size": 256, "parallelism": 10},
-                "memcached_client": {"addresses": ["dnssrvnoa+_memcached._tcp.cache"], "timeout": "2s",
-                    "consistent_hash": false, "tls_enabled": true, "tls_min_version": "VersionTLS12"}},
-            "chunk_cache_config_l2": {"embedded_cache": {"enabled": true, "max_size_mb": 0.5, "ttl": "5m"}},
-            "l2_chunk_cache_handoff": "3d",
+                "embedded_cache": {"enabled": true, "max_size_mb": 0.5, "ttl": "5m"}},
             "disk_cache": {"directory": "/cache", "max_size": "100GB", "max_size_items": 5000000,
                 "writeback_size_limit": "1GB"}}"#,
     );
     assert_eq!(caches.check(), Ok(()));
-    assert!(caches.chunk_cache_config.is_configured() && caches.disk_cache.is_configured());
+    assert!(caches.disk_cache.is_configured());
     assert!(!ChunkStoreSettings::default().disk_cache.is_configured());
     let schema: SchemaSettings = round_trip(
         r#"{"configs": [
-            {"from": "2020-10-24", "store": "boltdb-shipper", "object_store": "filesystem", "schema": "v11",
-             "index": {"path_prefix": "index/", "prefix": "index_", "period": "1d", "tags": {}},
-             "chunks": {"prefix": "", "period": "0s", "tags": {}}, "row_shards": 16},
-            {"from": "2024-04-01", "store": "tsdb", "object_store": "s3", "schema": "v13",
-             "index": {"path_prefix": "index/", "prefix": "loki_index_", "period": "1d", "tags": {}},
-             "chunks": {"prefix": "", "period": "0s", "tags": {}}, "row_shards": 16}]}"#,
+            {"from": "2020-10-24", "object_store": "filesystem"}, {"from": "2024-04-01", "object_store": "s3"}]}"#,
     );
     assert_eq!(schema.check(), Ok(()));
     let common: Common = round_trip(
@@ -406,15 +310,6 @@ fn files_are_those_that_are_set() {
     assert_eq!(
         files::<StorageSettings>(given),
         ["aws.http_config.ca_file=a.pem", "object_store.s3.http.tls_ca_path=b.pem"]
-    );
-    let given =
-        r#"{"chunk_cache_config": {"memcached_client": {"tls_cert_path": "c", "tls_key_path": "k"}}}"#;
-    assert_eq!(
-        files::<ChunkStoreSettings>(given),
-        [
-            "chunk_cache_config.memcached_client.tls_cert_path=c",
-            "chunk_cache_config.memcached_client.tls_key_path=k"
-        ]
     );
     let given = r#"{"storage": {"s3": {"http_config": {"ca_file": "a.pem"}}}}"#;
     assert_eq!(files::<Common>(given), ["storage.s3.http_config.ca_file=a.pem"]);
@@ -473,7 +368,6 @@ fn storage_refuses_what_cannot_be_meant() {
         (r#"{"hedging": {"at": "1s", "up_to": 0}}"#, "hedging.at: needs up_to and max_per_second above 0"),
         (r#"{"object_prefix": "/a"}"#, "object_prefix: must not begin with /"),
         (r#"{"max_parallel_get_chunk": 0}"#, "max_parallel_get_chunk: must be above 0"),
-        (r#"{"tsdb_shipper": {"download_timeout": "0s"}}"#, "tsdb_shipper.download_timeout: must be above 0"),
     ] {
         assert_eq!(refusal::<StorageSettings>(given), text, "{given}");
     }
@@ -483,22 +377,13 @@ fn storage_refuses_what_cannot_be_meant() {
 fn others_refuse_what_cannot_be_meant() {
     for (given, text) in [
         (
-            r#"{"chunk_cache_config": {"redis": {"endpoint": ["r:1"]}, "memcached_client": {"host": "m"}}}"#,
-            "chunk_cache_config.redis.endpoint: memcached_client is set too, and there can be one of them only",
-        ),
-        (
-            r#"{"chunk_cache_config_l2": {"embedded_cache": {"max_size_mb": 0}}}"#,
-            "chunk_cache_config_l2.embedded_cache.max_size_mb: must be above 0, or max_size_items must be",
-        ),
-        (
-            r#"{"chunk_cache_config": {"memcached": {"batch_size": 0}}}"#,
-            "chunk_cache_config.memcached.batch_size: must be above 0",
+            r#"{"chunk_cache_config": {"embedded_cache": {"max_size_mb": 0}}}"#,
+            "chunk_cache_config.embedded_cache.max_size_mb: must be above 0, or max_size_items must be",
         ),
         (
             r#"{"chunk_cache_config": {"default_validity": "-1s"}}"#,
             "chunk_cache_config.default_validity: must not be negative",
         ),
-        (r#"{"l2_chunk_cache_handoff": "-1h"}"#, "l2_chunk_cache_handoff: must not be negative"),
         (r#"{"disk_cache": {"max_size": "63MB"}}"#, "disk_cache.max_size: must be at least 64 MiB"),
         (r#"{"disk_cache": {"max_size_items": 0}}"#, "disk_cache.max_size_items: must be above 0"),
         (

@@ -54,7 +54,7 @@ impl Caches {
         let common = make(&settings.results_cache.cache, RESULTS);
         let select = |is_enabled: bool, own: &ResultsCacheSettings, name| match (
             is_enabled,
-            own.cache.is_configured(),
+            own.cache.embedded_cache.enabled,
         ) {
             (false, _) => None,
             (true, false) => Some(Arc::clone(&common)),

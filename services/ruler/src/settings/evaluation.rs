@@ -1,6 +1,6 @@
 //! Settings for evaluating the queries of rules.
 
-use larch_rpc::{BackoffSettings, GrpcClientSettings, GrpcCompression};
+use larch_rpc::{GrpcClientSettings, GrpcCompression};
 use larch_runtime::TlsVersion;
 use larch_types::{ByteSize, InvalidSetting, NamedFile, Span, ensure};
 use serde::{Deserialize, Serialize};
@@ -39,12 +39,6 @@ pub struct QueryFrontendSettings {
     pub max_send_msg_size: ByteSize,
     /// Compression of sent messages.
     pub grpc_compression: GrpcCompression,
-    /// Delays between retries.
-    pub backoff_config: BackoffSettings,
-    /// Initial HTTP/2 window of a stream.
-    pub initial_stream_window_size: ByteSize,
-    /// Initial HTTP/2 window of a connection.
-    pub initial_connection_window_size: ByteSize,
     /// Enables TLS.
     pub tls_enabled: bool,
     /// File with the client certificate.
@@ -61,9 +55,9 @@ pub struct QueryFrontendSettings {
     pub tls_min_version: TlsVersion,
     /// Timeout for connecting; 0 means none.
     pub connect_timeout: Span,
-    /// Initial delay between connection attempts.
+    /// Initial delay between retries to connect.
     pub connect_backoff_base_delay: Span,
-    /// Maximum delay between connection attempts.
+    /// Maximum delay between retries to connect.
     pub connect_backoff_max_delay: Span,
     /// Idle time before a keepalive ping.
     pub keepalive_time: Span,
@@ -79,9 +73,6 @@ impl Default for QueryFrontendSettings {
             max_recv_msg_size: client.max_recv_msg_size,
             max_send_msg_size: client.max_send_msg_size,
             grpc_compression: client.grpc_compression,
-            backoff_config: client.backoff_config,
-            initial_stream_window_size: client.initial_stream_window_size,
-            initial_connection_window_size: client.initial_connection_window_size,
             tls_enabled: client.tls_enabled,
             tls_cert_path: client.tls_cert_path,
             tls_key_path: client.tls_key_path,
@@ -105,9 +96,6 @@ impl QueryFrontendSettings {
             max_recv_msg_size: self.max_recv_msg_size,
             max_send_msg_size: self.max_send_msg_size,
             grpc_compression: self.grpc_compression,
-            backoff_config: self.backoff_config.clone(),
-            initial_stream_window_size: self.initial_stream_window_size,
-            initial_connection_window_size: self.initial_connection_window_size,
             tls_enabled: self.tls_enabled,
             tls_cert_path: self.tls_cert_path.clone(),
             tls_key_path: self.tls_key_path.clone(),
@@ -120,6 +108,7 @@ impl QueryFrontendSettings {
             connect_backoff_max_delay: self.connect_backoff_max_delay,
             keepalive_time: self.keepalive_time,
             keepalive_timeout: self.keepalive_timeout,
+            ..GrpcClientSettings::default()
         }
     }
 }
