@@ -8,11 +8,12 @@ use std::path::Path;
 use std::process::Command;
 
 use larch_testkit::http::Client;
-use larch_testkit::process::{ServerProcess, binary};
+use larch_testkit::process::ServerProcess;
 use rustix::process::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::binaries::binary;
 use crate::store::StoreServer;
 
 /// One process of a cluster.

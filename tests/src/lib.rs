@@ -17,7 +17,7 @@ mod receiver;
 mod socket;
 mod store;
 
-pub use binaries::{binary};
+pub use binaries::binary;
 pub use cases::{check_against_list, ids_listed, read_cases, text};
 pub use clock::{now, time_marks_resolved};
 pub use cluster::{Cluster, Node, REPLICATED, node};

@@ -5,8 +5,8 @@
 
 use std::path::Path;
 
-use larch_testkit::process::{ServerProcess, binary, with_config};
-use larch_tests::{Cluster, ReceivedRequest, Receiver, node, now, push_json};
+use larch_testkit::process::{ServerProcess, with_config};
+use larch_tests::{Cluster, ReceivedRequest, Receiver, binary, node, now, push_json};
 use larch_types::Timestamp;
 use serde_json::Value;
 

@@ -11,8 +11,8 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use larch_testkit::http::{Client, with_query};
-use larch_testkit::process::{ServerProcess, binary, with_config};
-use larch_tests::{now, push_json};
+use larch_testkit::process::{ServerProcess, with_config};
+use larch_tests::{binary, now, push_json};
 use larch_types::{Span, Timestamp};
 use serde_json::{Value, json};
 

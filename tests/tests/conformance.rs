@@ -9,8 +9,8 @@
 use std::path::Path;
 
 use larch_testkit::http::Client;
-use larch_testkit::process::{ServerProcess, binary, with_config};
-use larch_tests::{RecordedQueries, now, push_batches, push_json, recorded_rows};
+use larch_testkit::process::{ServerProcess, with_config};
+use larch_tests::{RecordedQueries, binary, now, push_batches, push_json, recorded_rows};
 use larch_types::Timestamp;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};

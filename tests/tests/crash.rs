@@ -10,8 +10,8 @@ use std::path::Path;
 use std::sync::mpsc::{SyncSender, sync_channel};
 
 use larch_testkit::http::{Client, DEADLINE, with_query};
-use larch_testkit::process::{ServerProcess, binary};
-use larch_tests::{now, push_json};
+use larch_testkit::process::ServerProcess;
+use larch_tests::{binary, now, push_json};
 use larch_types::{Span, Timestamp};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};

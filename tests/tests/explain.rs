@@ -3,8 +3,8 @@
 #![allow(clippy::expect_used, reason = "a test that cannot go on says so by panicking")]
 
 use larch_testkit::http::with_query;
-use larch_testkit::process::{ServerProcess, binary};
-use larch_tests::{now, push_json};
+use larch_testkit::process::ServerProcess;
+use larch_tests::{binary, now, push_json};
 use serde_json::{Value, json};
 
 const LINES: &str = r#"{app="shop"} |= "order""#;

@@ -6,8 +6,8 @@ use std::net::SocketAddr;
 
 use bytes::Bytes;
 use larch_testkit::http::with_query;
-use larch_testkit::process::{ServerProcess, binary, with_config};
-use larch_tests::{call_grpc, now, push_request, time_marks_resolved};
+use larch_testkit::process::{ServerProcess, with_config};
+use larch_tests::{binary, call_grpc, now, push_request, time_marks_resolved};
 use larch_types::Span;
 use serde_json::{Value, json};
 use tonic::{Code, Status};

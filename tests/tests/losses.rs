@@ -6,8 +6,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use larch_testkit::http::{HttpResponse, with_query};
-use larch_testkit::process::{ServerProcess, binary, with_config};
-use larch_tests::{now, push_json};
+use larch_testkit::process::{ServerProcess, with_config};
+use larch_tests::{binary, now, push_json};
 use larch_types::Span;
 use serde_json::{Value, json};
 

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use larch_testkit::http::{Client, with_query};
-use larch_testkit::process::{ServerProcess, binary, with_config};
-use larch_tests::{Cluster, REPLICATED, node, now, push_json};
+use larch_testkit::process::{ServerProcess, with_config};
+use larch_tests::{Cluster, REPLICATED, binary, node, now, push_json};
 use serde_json::{Value, json};
 
 const SETTINGS: &str = "

@@ -5,9 +5,10 @@
 
 #![allow(clippy::expect_used, reason = "a test that cannot go on says so by panicking")]
 
-use larch_testkit::process::{ServerProcess, binary, with_config};
+use larch_testkit::process::{ServerProcess, with_config};
 use larch_tests::{
-    RECORDED_PUSHES, RECORDED_PUSHES_NOT_YET, check_against_list, ids_listed, read_cases, replay_pushes,
+    RECORDED_PUSHES, RECORDED_PUSHES_NOT_YET, binary, check_against_list, ids_listed, read_cases,
+    replay_pushes,
 };
 
 const RULES: &str = include_str!("../conformance/push_rules.jsonl");

@@ -3,8 +3,8 @@
 #![allow(clippy::expect_used, reason = "a test that cannot go on says so by panicking")]
 
 use larch_testkit::http::Client;
-use larch_testkit::process::{ServerProcess, binary, with_config};
-use larch_tests::{PUSH, now};
+use larch_testkit::process::{ServerProcess, with_config};
+use larch_tests::{PUSH, binary, now};
 use serde_json::json;
 
 const SETTINGS: &str = "

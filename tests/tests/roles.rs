@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use larch_testkit::process::{ServerProcess, binary, with_config};
+use larch_testkit::process::{ServerProcess, with_config};
+use larch_tests::binary;
 
 const ROLES: [&str; 7] =
     ["distributor", "ingester", "querier", "query-frontend", "index-gateway", "compactor", "ruler"];

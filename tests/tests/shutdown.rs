@@ -5,8 +5,8 @@
 use std::path::Path;
 
 use larch_testkit::http::with_query;
-use larch_testkit::process::{ServerProcess, binary, with_config};
-use larch_tests::{now, push_json};
+use larch_testkit::process::{ServerProcess, with_config};
+use larch_tests::{binary, now, push_json};
 use serde_json::{Value, json};
 
 const SETTINGS: &str = "

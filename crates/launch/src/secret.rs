@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use larch_membership::{BUCKET_SECRET, Members, NO_SECRET, ServiceKind};
-use larch_ring::{RosterState};
-use larch_role::{Frame};
+use larch_ring::RosterState;
+use larch_role::Frame;
 use larch_runtime::{ClusterKey, Env, Keys, Module, Scope, StartError, TlsError};
 use larch_settings::SharedSettings;
 use larch_store::{NodeRegistry, Note, RegistryError, Store, StoreError};

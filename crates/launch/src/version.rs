@@ -1,7 +1,7 @@
 //! Version and build information. Packagers set the `LARCH_BUILD_*` variables at compile time.
 
-use larch_api::{INTERFACE_VERSION};
-use larch_runtime::{BuildDetails};
+use larch_api::INTERFACE_VERSION;
+use larch_runtime::BuildDetails;
 use larch_telemetry::BuildInfo;
 
 /// Larch's own version.

@@ -229,12 +229,7 @@ impl TryFrom<wire::types::PlannedDelete> for PlannedDelete {
 
     fn try_from(delete: wire::types::PlannedDelete) -> Result<Self, InvalidMessage> {
         let (start, end) = range(delete.start_ns, delete.end_ns)?;
-        Ok(Self {
-            id: DeleteRequestId::from_u128(id("id", &delete.id)?),
-            query: delete.query,
-            start,
-            end,
-        })
+        Ok(Self { id: DeleteRequestId::from_u128(id("id", &delete.id)?), query: delete.query, start, end })
     }
 }
 

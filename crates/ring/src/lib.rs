@@ -30,5 +30,5 @@ mod shard;
 
 pub use ring::{MemberShare, Ring};
 pub use roster::{NodeInfo, Roster, RosterEntry, RosterState, quorum};
-pub use settings::{KvStore, KvStoreSettings, RingSettings, check_heartbeats, check_tokens};
+pub use settings::RingSettings;
 pub use shard::{Candidate, shuffle_shard};

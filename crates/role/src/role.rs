@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Router;
 use futures_util::future::BoxFuture;
 use larch_runtime::{Module, Scope, StartError};
-use larch_settings::{Blocks, IdleSetting};
+use larch_settings::Blocks;
 
 use crate::host::Frame;
 
@@ -18,12 +18,7 @@ pub trait Role {
     /// blocks, then to read them.
     fn configure(&mut self, blocks: &mut Blocks<'_, '_>);
 
-    /// The role's settings that have no effect. The process warns of those that are set.
-    fn idle_settings(&self) -> Vec<IdleSetting> {
-        Vec::new()
-    }
-
-    /// Other warnings about the role's settings. They are not logged in `build`, so that `-verify-config` shows them too.
+    /// Warnings about the role's settings. They are not logged in `build`, so that `-verify-config` shows them too.
     fn warnings(&self) -> Vec<String> {
         Vec::new()
     }

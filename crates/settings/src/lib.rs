@@ -9,7 +9,7 @@
 //!
 //! let mut schema = Schema::default();
 //! let mut settings = SharedSettings::configure(&mut Blocks::declaring(&mut schema));
-//! assert!(schema.is_switch("auth_enabled"));
+//! assert!(settings.top.auth_enabled);
 //! assert_eq!(settings.server.http_listen_port, 3100);
 //!
 //! settings.has_bucket = true;
@@ -20,7 +20,7 @@
 
 mod blocks;
 mod common;
-mod idle;
+mod ignored;
 mod legacy;
 mod loki_flags;
 mod shared;
@@ -28,9 +28,10 @@ mod top;
 
 pub use blocks::Blocks;
 pub use common::{CommonSettings, derive, derive_from_lifecycler};
-pub use idle::*;
+pub use ignored::{ignored_keys, warn_of_retention};
 pub use legacy::{
     DEFAULT_PATH_PREFIX, derive_for_all, derive_for_cluster, derive_without_file, map_old_settings,
+    refuse_ring_stores,
 };
 pub use loki_flags::LOKI_FLAGS;
 pub use shared::SharedSettings;

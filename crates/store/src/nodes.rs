@@ -130,7 +130,8 @@ impl NodeRegistry {
             if let NodeRecord::Stopped { node, at } = record {
                 stops.insert((node, at));
             }
-            if record.state() == RosterState::Introduced || roster.has_reached(record.node(), record.state()) {
+            if record.state() == RosterState::Introduced || roster.has_reached(record.node(), record.state())
+            {
                 continue;
             }
             if let NodeRecord::Purged(node) = record {

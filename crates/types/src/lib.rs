@@ -50,7 +50,7 @@ pub use quote::{quote_into, quoted};
 pub use request::{InvalidRequestId, InvalidTraceContext, RequestId, TraceContext, fuzz_trace_context};
 pub use row_order::RowOrder;
 pub use secret::Secret;
-pub use setting::{InvalidSetting, NamedFile, OldKey, OldKeyAction, Section, ensure};
+pub use setting::{InvalidSetting, NamedFile, Section, ensure};
 pub use size::{ByteSize, InvalidByteSize};
 pub use span::{InvalidSpan, Span};
 pub use stream::{RingKey, StreamId, StreamOrder, StreamShard, WriteShard};

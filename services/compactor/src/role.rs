@@ -12,7 +12,7 @@ use crate::compact::{CompactContext, Lane, SlowTenants};
 use crate::deletes::{self, DeleteApi, Turns};
 use crate::metrics::{CompactMetrics, RECEIVED_DELETES, SweepMetrics, VerifyMetrics};
 use crate::module::CompactorModule;
-use crate::settings::{CompactorSettings, IDLE};
+use crate::settings::CompactorSettings;
 use crate::status::{self, Status};
 use crate::sweep::SweepContext;
 use crate::verify::VerifyOptions;
@@ -40,10 +40,6 @@ impl Role for Compactor {
 
     fn configure(&mut self, blocks: &mut Blocks<'_, '_>) {
         self.config = Config { compactor: blocks.section("compactor") };
-    }
-
-    fn idle_settings(&self) -> Vec<IdleSetting> {
-        idle_in("compactor", &IDLE)
     }
 
     fn build(&self, frame: &Frame) -> Result<Service, StartError> {

@@ -12,7 +12,7 @@ use larch_api::Tenancy;
 use larch_limits::LimitsSettings;
 use larch_proto::{AppendRequest, AppendStream};
 use larch_role::{Frame, TenantLimits};
-use larch_rpc::{CallContext};
+use larch_rpc::CallContext;
 use larch_runtime::{BufferPool, Env};
 use larch_telemetry::{Throttle, outgoing_trace};
 use larch_types::{ErrorKind, RequestId, StreamId, TenantId};

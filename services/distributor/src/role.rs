@@ -10,7 +10,7 @@ use crate::distributor::Distributor;
 use crate::grpc::{self, OwnPushes};
 use crate::http::routes;
 use crate::module::{DistributorModule, NAME};
-use crate::settings::{DistributorSettings, IDLE};
+use crate::settings::DistributorSettings;
 
 /// Configuration blocks of this role.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -35,10 +35,6 @@ impl Role for DistributorRole {
 
     fn configure(&mut self, blocks: &mut Blocks<'_, '_>) {
         self.config = Config { distributor: blocks.section("distributor") };
-    }
-
-    fn idle_settings(&self) -> Vec<IdleSetting> {
-        idle_in("distributor", &IDLE)
     }
 
     fn build(&self, frame: &Frame) -> Result<Service, StartError> {

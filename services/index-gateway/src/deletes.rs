@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_engine::DeletedRows;
-use larch_logql::{QueryBudget};
+use larch_logql::QueryBudget;
 use larch_proto::{PlanScope, PlannedDelete, SegmentEntry};
 use larch_rpc::CallError;
 use larch_segment::Corrupt;

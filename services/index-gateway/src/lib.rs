@@ -16,14 +16,12 @@ mod reader;
 mod refresh;
 mod role;
 mod selection;
-mod settings;
 mod snapshots;
 
 #[cfg(test)]
 mod tests;
 
-pub use role::{Config, role};
-pub use settings::{IndexGatewayMode, IndexGatewaySettings};
+pub use role::role;
 
 /// Name of the role in `-target` and `/services`.
 const NAME: &str = "index-gateway";

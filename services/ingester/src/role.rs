@@ -16,7 +16,7 @@ use crate::lifecycle::{IngesterModule, NAME};
 use crate::patterns::Patterns;
 use crate::service::IngesterService;
 use crate::service::gauges::register_gauges;
-use crate::settings::{IDLE, IDLE_OF_PATTERNS, IngesterSettings, PatternIngesterSettings};
+use crate::settings::{IngesterSettings, PatternIngesterSettings};
 
 /// The configuration blocks of this role.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -66,10 +66,6 @@ impl Role for IngesterRole {
             ingester: blocks.section("ingester"),
             pattern_ingester: blocks.section("pattern_ingester"),
         };
-    }
-
-    fn idle_settings(&self) -> Vec<IdleSetting> {
-        [idle_in("ingester", &IDLE), idle_in("pattern_ingester", &IDLE_OF_PATTERNS)].concat()
     }
 
     fn warnings(&self) -> Vec<String> {

@@ -8,7 +8,7 @@ use larch_runtime::{Module, Scope, StartError, StopPhase};
 use larch_settings::{Blocks, IDLE_OF_GRPC, IdleSetting, idle_in};
 
 use crate::deps::Deps;
-use crate::settings::{Config, IDLE, IDLE_OF_WORKER};
+use crate::settings::Config;
 use crate::tail::Tails;
 use crate::worker::Worker;
 
@@ -37,15 +37,6 @@ impl Role for Querier {
 
     fn reads_segments(&self) -> bool {
         true
-    }
-
-    fn idle_settings(&self) -> Vec<IdleSetting> {
-        [
-            idle_in("querier", &IDLE),
-            idle_in("frontend_worker", &IDLE_OF_WORKER),
-            idle_in("frontend_worker.grpc_client_config", &IDLE_OF_GRPC),
-        ]
-        .concat()
     }
 
     fn build(&self, frame: &Frame) -> Result<Service, StartError> {

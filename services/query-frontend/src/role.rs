@@ -12,7 +12,7 @@ use larch_types::NodeId;
 use crate::frontend::Frontend;
 use crate::http::{RuleQueries, routes};
 use crate::queue::{AbsenceSweep, Queue, SWEEP_INTERVAL, WorkQueueService};
-use crate::settings::{Config, list_idle_settings};
+use crate::settings::Config;
 
 /// Name in `-target` and `/services`.
 const NAME: &str = "query-frontend";
@@ -43,10 +43,6 @@ impl Role for QueryFrontend {
             query_range: blocks.section("query_range"),
             scheduler: blocks.section("query_scheduler"),
         };
-    }
-
-    fn idle_settings(&self) -> Vec<IdleSetting> {
-        list_idle_settings()
     }
 
     fn build(&self, frame: &Frame) -> Result<Service, StartError> {

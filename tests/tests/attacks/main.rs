@@ -20,7 +20,8 @@ mod unread;
 use std::process::Command;
 use std::time::Duration;
 
-use larch_testkit::process::{ServerProcess, binary, with_config};
+use larch_testkit::process::{ServerProcess, with_config};
+use larch_tests::binary;
 use neighbor::Neighbor;
 
 /// Defaults, except for rate limits, which would slow down the test.

@@ -1,7 +1,8 @@
 //! Rule groups that take much memory or time to read, to check or to evaluate.
 
 use larch_testkit::http::HttpResponse;
-use larch_testkit::process::{ServerProcess, binary, with_config};
+use larch_testkit::process::{ServerProcess, with_config};
+use larch_tests::binary;
 use serde_json::Value;
 
 use crate::{SETTINGS, neighbor, withstand};

@@ -1,6 +1,7 @@
 //! Looks for passwords and tokens in pages, logs and messages about the configuration.
 
-use larch_testkit::process::{ServerProcess, binary, with_config};
+use larch_testkit::process::{ServerProcess, with_config};
+use larch_tests::binary;
 
 /// Nothing listens on port 1, so the log gets errors about both.
 const SETTINGS: &str = "

@@ -12,8 +12,8 @@ mod shippers;
 mod tail;
 
 use larch_testkit::http::{HttpResponse, with_query};
-use larch_testkit::process::{ServerProcess, binary, with_config};
-use larch_tests::{gunzip, push_json};
+use larch_testkit::process::{ServerProcess, with_config};
+use larch_tests::{binary, gunzip, push_json};
 use larch_types::Timestamp;
 use serde_json::{Value, json};
 

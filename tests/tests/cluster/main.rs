@@ -11,7 +11,7 @@ mod network;
 mod replication;
 mod strangers;
 
-use larch_testkit::process::binary;
+use larch_tests::binary;
 
 /// Makes every ingester a primary of some streams, however small the tenant is.
 const SPREAD: &str = "limits_config: {ingestion_tenant_shard_size: 9}";

@@ -2,8 +2,8 @@
 
 use std::net::{SocketAddr, UdpSocket};
 
-use larch_testkit::process::{ServerProcess, binary, with_config};
-use larch_tests::{Cluster, Node, REPLICATED, StoreMode, call_grpc, node, stall_grpc};
+use larch_testkit::process::{ServerProcess, with_config};
+use larch_tests::{Cluster, Node, REPLICATED, StoreMode, binary, call_grpc, node, stall_grpc};
 
 use crate::load::Load;
 use crate::membership::{GATEWAY, INGESTERS};

@@ -13,8 +13,8 @@ mod requests;
 mod tenants;
 
 use larch_testkit::http::HttpResponse;
-use larch_testkit::process::{ServerProcess, binary, with_config};
-use larch_tests::{now, push_json, time_marks_resolved};
+use larch_testkit::process::{ServerProcess, with_config};
+use larch_tests::{binary, now, push_json, time_marks_resolved};
 use larch_types::Timestamp;
 use serde_json::{Value, json};
 

@@ -8,8 +8,8 @@ mod settings;
 use std::path::{Path, PathBuf};
 
 use larch_testkit::http::with_query;
-use larch_testkit::process::{ServerProcess, binary};
-use larch_tests::{PUSH, now, push_json};
+use larch_testkit::process::ServerProcess;
+use larch_tests::{PUSH, binary, now, push_json};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 

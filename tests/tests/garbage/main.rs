@@ -12,8 +12,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use larch_testkit::http::{HttpResponse, open, read_response, with_query};
-use larch_testkit::process::{ServerProcess, binary, with_config};
-use larch_tests::{now, push_json};
+use larch_testkit::process::{ServerProcess, with_config};
+use larch_tests::{binary, now, push_json};
 use serde_json::{Value, json};
 
 /// Default limits for tenants. Limits of the process are set as an operator would set them, with short timeouts so that

@@ -13,8 +13,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use larch_testkit::http::{DEADLINE, HttpResponse, with_query};
-use larch_testkit::process::{ServerProcess, binary, with_config};
-use larch_tests::{StoreMode, StoreServer, now, push_json};
+use larch_testkit::process::{ServerProcess, with_config};
+use larch_tests::{StoreMode, StoreServer, binary, now, push_json};
 use larch_types::{Span, Timestamp};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};

@@ -4,8 +4,8 @@
 use std::io::{BufReader, Write};
 
 use larch_testkit::http::{Client, DEADLINE, open, read_response};
-use larch_testkit::process::{ServerProcess, binary, with_config};
-use larch_tests::{PUSH, gzip, now};
+use larch_testkit::process::{ServerProcess, with_config};
+use larch_tests::{PUSH, binary, gzip, now};
 use serde_json::json;
 
 use crate::metric;

@@ -7,8 +7,8 @@ mod bounds;
 mod reload;
 
 use larch_testkit::http::{Client, HttpResponse, with_query};
-use larch_testkit::process::{ServerProcess, binary, with_config};
-use larch_tests::{expand, now, push_request, snappy_literals, time_marks_resolved};
+use larch_testkit::process::{ServerProcess, with_config};
+use larch_tests::{binary, expand, now, push_request, snappy_literals, time_marks_resolved};
 use larch_types::{Span, Timestamp};
 use regex::Regex;
 use serde_json::{Value, json};

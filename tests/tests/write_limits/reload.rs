@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use larch_testkit::http::{Client, with_query};
-use larch_testkit::process::{ServerProcess, binary, with_config};
-use larch_tests::{PUSH, expand, now, time_marks_resolved};
+use larch_testkit::process::{ServerProcess, with_config};
+use larch_tests::{PUSH, binary, expand, now, time_marks_resolved};
 use larch_types::{Span, Timestamp};
 use serde_json::{Value, json};
 

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::daemon::{Daemon, free_address, now, query, until};
 use crate::dev::{TemporaryFolder, free_port};
 use crate::failure::{Failure, write};
-use crate::http::{call};
+use crate::http::call;
 
 const ROLES: [&str; 9] = [
     "distributor",

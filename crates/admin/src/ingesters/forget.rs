@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use larch_proto::NodeReport;
-use larch_ring::{RosterState};
-use larch_role::{Frame};
+use larch_ring::RosterState;
+use larch_role::Frame;
 use larch_rpc::CallError;
 use larch_store::{NodeRecord, RegistryError};
 use larch_types::{ErrorKind, NodeId};
@@ -53,7 +53,8 @@ pub(crate) async fn forget(ingesters: &Ingesters, node: NodeId, accepts_loss: bo
         );
     }
     let report = NodeReport { roster, ..NodeReport::default() };
-    ingesters.exchange(&ingesters.registry.write(NodeRecord::Removed(node), report).await.map_err(failed)?)
+    ingesters
+        .exchange(&ingesters.registry.write(NodeRecord::Removed(node), report).await.map_err(failed)?)
         .await;
     warn!(%node, "an operator has accepted the loss of an ingester: queries go on without the rows on its disk");
     Ok(())

@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use larch_membership::ServiceKind;
 use larch_proto::NodeStatus;
-use larch_ring::{RosterState, Roster};
+use larch_ring::{Roster, RosterState};
 use larch_role::Frame;
 use larch_rpc::CallContext;
 use larch_store::NodeRegistry;

@@ -12,7 +12,8 @@ use larch_proto::{
 };
 use larch_rpc::{CallContext, Deadline, TenantContext};
 use larch_types::{
-    DeleteRequestId, MatchOp, Matcher, NodeId, PushStamp, SegmentId, Span, StreamShard, Timestamp, TraceContext,
+    DeleteRequestId, MatchOp, Matcher, NodeId, PushStamp, SegmentId, Span, StreamShard, Timestamp,
+    TraceContext,
 };
 
 /// Deadline for tests that do not test deadlines: long enough for any machine.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use larch_logql::{QueryBudget, RowFilter};
 use larch_types::{DeleteRequestId, TenantId};
-use parking_lot::{Mutex};
+use parking_lot::Mutex;
 
 use super::{DeleteRequest, DeleteState, Deletes};
 use crate::filter_threads::{FilterPanic, FilterThreads};

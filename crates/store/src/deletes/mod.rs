@@ -27,7 +27,7 @@ use std::time::Duration;
 
 use larch_runtime::Env;
 use larch_types::{DeleteRequestId, Monotonic, SegmentId, TenantId, Timestamp};
-use parking_lot::{Mutex};
+use parking_lot::Mutex;
 
 use crate::early_refresh::EarlyRefresh;
 use crate::error::{Operation, StoreError};

@@ -14,7 +14,7 @@ use larch_logql::{StopFlag, StopOnDrop};
 use larch_merge::MergeError;
 use larch_runtime::Env;
 use larch_types::{DeleteRequestId, Monotonic, TenantId};
-use parking_lot::{Mutex};
+use parking_lot::Mutex;
 
 use super::CompactError;
 

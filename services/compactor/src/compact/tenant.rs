@@ -11,7 +11,9 @@ use std::time::Duration;
 
 use larch_merge::MergeError;
 use larch_proto::{Partition, SegmentEntry};
-use larch_store::{CatalogSets, DeleteState, ObjectError, PartitionListing, list_partition, list_tenant, partitions_of};
+use larch_store::{
+    CatalogSets, DeleteState, ObjectError, PartitionListing, list_partition, list_tenant, partitions_of,
+};
 use larch_types::{DeleteRequestId, SegmentId, TenantId, Timestamp};
 use tracing::{error, info};
 

@@ -19,8 +19,8 @@ use std::time::Duration;
 
 use futures_util::future::join;
 use larch_proto::NodeReport;
-use larch_ring::{RosterState};
-use larch_store::{NodeRecord};
+use larch_ring::RosterState;
+use larch_store::NodeRecord;
 use larch_types::{NodeId, Timestamp};
 use tracing::{info, warn};
 

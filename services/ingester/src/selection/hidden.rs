@@ -4,7 +4,7 @@ use larch_engine::{DeletedRows, HiddenRows};
 use larch_role::TenantLimits;
 use larch_rpc::CallError;
 use larch_runtime::Env;
-use larch_store::{Deletes};
+use larch_store::Deletes;
 use larch_types::{DeleteRequestId, ErrorKind, TenantId};
 
 use super::panicked;

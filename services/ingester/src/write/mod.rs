@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use larch_proto::{AppendRequest, AppendResponse, AppendStream, Attempt, pack_rows};
-use larch_role::{TenantLimits};
+use larch_role::TenantLimits;
 use larch_rpc::CallError;
 use larch_types::{ErrorKind, TenantId};
 use larch_wal::AppendError;

@@ -9,12 +9,13 @@ use std::time::Duration;
 
 use futures_util::TryFutureExt;
 use futures_util::future::join_all;
-use larch_launch::{Frame, SharedSettings};
 use larch_membership::{Member, MemberState, ServiceKind, View};
 use larch_proto::{AdoptRequest, Comparison, ReadHead};
-use larch_ring::{NodeInfo, RosterState, Roster};
+use larch_ring::{NodeInfo, Roster, RosterState};
+use larch_role::Frame;
 use larch_rpc::{CallError, Ingester, TenantContext};
 use larch_runtime::Env;
+use larch_settings::SharedSettings;
 use larch_store::{NodeRegistry, RegistryError};
 use larch_types::{Monotonic, NodeId};
 

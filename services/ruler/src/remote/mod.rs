@@ -19,7 +19,7 @@ use bytes::Bytes;
 use larch_limits::RemoteWriteSettings;
 use larch_proto::{RemoteSample, encode_remote_write};
 use larch_role::{Frame, TenantLimits};
-use larch_rules::{Series};
+use larch_rules::Series;
 use larch_runtime::{Env, Scope, StartError};
 use larch_types::{Labels, TenantId, Timestamp};
 use larch_wal::LogMetrics;

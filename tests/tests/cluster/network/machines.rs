@@ -8,8 +8,7 @@ use std::process::{Child, Command};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use larch_testkit::http::{Client, HttpResponse};
-use larch_testkit::process::binary;
-use larch_tests::{Node, node};
+use larch_tests::{Node, binary, node};
 use larch_types::Span;
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 

@@ -3,7 +3,7 @@
 use larch_proto::NodeReport;
 use larch_ring::{NodeInfo, RosterState};
 use larch_store::{DeleteReport, FactKind, FactName, NewDelete, NodeRecord, NodeRegistry};
-use larch_types::{DeleteRequestId};
+use larch_types::DeleteRequestId;
 
 use super::*;
 
