@@ -8,7 +8,7 @@ use larch_admin::{ConfigPages, RingPages, home_page};
 use larch_api::Tenancy;
 use larch_config::Effective;
 use larch_proxy::Forwarder;
-use larch_role::{Frame, OpenDir, Service, TenantLimits};
+use larch_role::{Host, OpenDir, Service, TenantLimits};
 use larch_rpc::LocalTransport;
 use larch_runtime::{AdminPages, Env, MemberTrust, Process, Routes, Server, StartError};
 use larch_settings::SharedSettings;
@@ -60,7 +60,7 @@ pub(crate) fn assemble(
     let place = find_place(&settings, env, &local)?;
     let tenancy = Tenancy::new(settings.top.auth_enabled, &settings.top.no_auth_tenant)
         .map_err(|error| StartError::caused_by("read no_auth_tenant", error))?;
-    let frame = Frame {
+    let host = Host {
         env: env.clone(),
         metrics: metrics.clone(),
         settings: Arc::clone(&settings),
@@ -76,19 +76,19 @@ pub(crate) fn assemble(
         members: place.members,
         here: place.here,
     };
-    let announcement = Announcement::new(&frame, place.gossip.clone(), &program.role_names());
+    let announcement = Announcement::new(&host, place.gossip.clone(), &program.role_names());
     let process = Process::new(env.clone());
-    let store_check = StoreCheck::new(program, &frame, loaded.config_file)?;
-    let mut roles = build_roles(program, &frame)?;
-    let admin = operational_pages(&frame, &process, loaded.effective, level);
+    let store_check = StoreCheck::new(program, &host, loaded.config_file)?;
+    let mut roles = build_roles(program, &host)?;
+    let admin = operational_pages(&host, &process, loaded.effective, level);
     // Receivers bound the size of forwarded bodies.
-    let forwarder = Forwarder::new(&frame);
+    let forwarder = Forwarder::new(&host);
     roles.http_self_bounded = roles.http_self_bounded.merge(forwarder.routes(&program.role_names()));
     let routes =
         Routes { admin, data: roles.http, self_bounded: roles.http_self_bounded, ..Routes::default() };
     // The HTTP server starts first, so that operators can watch the process while the other parts start.
     let http = Server::http(settings.server.clone(), env.clone(), metrics.clone(), routes);
-    process.add(Arc::new(http.trusting(member_trust(&frame))));
+    process.add(Arc::new(http.trusting(member_trust(&host))));
     // Before all modules that use the store.
     if let Some(check) = store_check {
         process.add(Arc::new(check));
@@ -96,7 +96,7 @@ pub(crate) fn assemble(
     process.add(forwarder);
     // Gossip starts before the roles, so that they know the cluster.
     if let Some(gossip) = place.gossip {
-        process.add(Arc::new(Secrets::new(&frame)));
+        process.add(Arc::new(Secrets::new(&host)));
         process.add(Arc::new(gossip));
     }
     process.add(Arc::new(overrides));
@@ -104,32 +104,32 @@ pub(crate) fn assemble(
         process.add(module);
     }
     if settings.serves_grpc || settings.has_cluster() {
-        let grpc = grpc_server(&frame, &process, roles.grpc_for_clients, roles.grpc);
+        let grpc = grpc_server(&host, &process, roles.grpc_for_clients, roles.grpc);
         process.add(Arc::new(grpc.on(place.grpc_socket)));
     }
     process.add(Arc::new(announcement));
     Ok(process)
 }
 
-fn grpc_server(frame: &Frame, process: &Process, data: Router, internal: Router) -> Server {
+fn grpc_server(host: &Host, process: &Process, data: Router, internal: Router) -> Server {
     let routes = Routes { admin: grpc_health::routes(process.clone()), data, internal, ..Routes::default() };
-    Server::grpc(frame.settings.server.clone(), frame.env.clone(), frame.metrics.clone(), routes)
-        .trusting(member_trust(frame))
+    Server::grpc(host.settings.server.clone(), host.env.clone(), host.metrics.clone(), routes)
+        .trusting(member_trust(host))
 }
 
-fn member_trust(frame: &Frame) -> MemberTrust {
-    let accepts_certificates = frame.settings.members_have_certificates();
-    MemberTrust { keyring: frame.members.keyring().clone(), accepts_certificates }
+fn member_trust(host: &Host) -> MemberTrust {
+    let accepts_certificates = host.settings.members_have_certificates();
+    MemberTrust { keyring: host.members.keyring().clone(), accepts_certificates }
 }
 
 /// Builds all roles and joins their parts.
-fn build_roles(program: &Program, frame: &Frame) -> Result<Service, StartError> {
+fn build_roles(program: &Program, host: &Host) -> Result<Service, StartError> {
     let mut all = Service::default();
-    if let Some(cache) = SegmentCache::new(frame, &program.roles) {
+    if let Some(cache) = SegmentCache::new(host, &program.roles) {
         all.modules.push(Arc::new(cache));
     }
     for role in &program.roles {
-        let service = role.build(frame)?;
+        let service = role.build(host)?;
         all.modules.extend(service.modules);
         all.http = all.http.merge(service.http);
         all.http_self_bounded = all.http_self_bounded.merge(service.http_self_bounded);
@@ -142,27 +142,27 @@ fn build_roles(program: &Program, frame: &Frame) -> Result<Service, StartError> 
 
 /// Pages for operators. Every process serves them.
 fn operational_pages(
-    frame: &Frame,
+    host: &Host,
     process: &Process,
     effective: Effective,
     level: Option<LevelHandle>,
 ) -> Router {
-    let settings = &frame.settings;
+    let settings = &host.settings;
     let admin = AdminPages {
         process: process.clone(),
-        metrics: frame.metrics.clone(),
+        metrics: host.metrics.clone(),
         level,
         build: version::for_api(),
         show_metrics: settings.server.register_instrumentation,
     };
     let config = ConfigPages {
         effective,
-        tenancy: frame.tenancy.clone(),
-        limits: frame.limits.clone(),
+        tenancy: host.tenancy.clone(),
+        limits: host.limits.clone(),
         published: settings.top.tenant_limits_allow_publish.clone(),
     };
-    Secrets::declare(&frame.metrics);
-    let rings = RingPages::new(frame);
+    Secrets::declare(&host.metrics);
+    let rings = RingPages::new(host);
     admin.routes().merge(home_page(&settings.server)).merge(config.routes()).merge(rings.routes())
 }
 

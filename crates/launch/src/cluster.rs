@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use if_addrs::Interface;
 use larch_membership::{Gossip, GossipOptions, MemberState, Members, ProcessInfo, ServiceKind};
-use larch_role::Frame;
+use larch_role::Host;
 use larch_rpc::{ClusterTransport, LocalTransport, Transport};
 use larch_runtime::{Env, Module, Scope, StartError};
 use larch_settings::SharedSettings;
@@ -184,21 +184,21 @@ pub(crate) struct Announcement {
     pub(crate) here: Address,
     /// Roles of this process that do not join the members themselves, each with a new id.
     pub(crate) services: Vec<(ServiceKind, NodeId)>,
-    frame: Frame,
+    host: Host,
     isolation: Arc<Isolation>,
 }
 
 impl Announcement {
-    pub(crate) fn new(frame: &Frame, gossip: Option<Gossip>, roles: &[&str]) -> Self {
+    pub(crate) fn new(host: &Host, gossip: Option<Gossip>, roles: &[&str]) -> Self {
         let is_here = |kind: &ServiceKind| roles.contains(&kind.role()) && !ANNOUNCED_BY_ROLE.contains(kind);
         let services = ServiceKind::ALL.into_iter().filter(is_here);
         Self {
             gossip,
-            members: frame.members.clone(),
-            here: frame.here.clone(),
-            services: services.map(|kind| (kind, frame.env.new_node_id())).collect(),
-            frame: frame.clone(),
-            isolation: Arc::new(Isolation::new(frame)),
+            members: host.members.clone(),
+            here: host.here.clone(),
+            services: services.map(|kind| (kind, host.env.new_node_id())).collect(),
+            host: host.clone(),
+            isolation: Arc::new(Isolation::new(host)),
         }
     }
 }
@@ -215,12 +215,12 @@ impl Module for Announcement {
             }
             if let Some(gossip) = &self.gossip {
                 gossip.announce();
-                let (frame, gossip, stop) = (self.frame.clone(), gossip.clone(), scope.clone());
+                let (host, gossip, stop) = (self.host.clone(), gossip.clone(), scope.clone());
                 scope.spawn("find a single process", async move {
-                    stop.until_cancelled(Box::pin(meet_single_process(&frame, &gossip))).await;
+                    stop.until_cancelled(Box::pin(meet_single_process(&host, &gossip))).await;
                 });
             }
-            if self.frame.settings.has_seeds() {
+            if self.host.settings.has_seeds() {
                 let (isolation, stop) = (Arc::clone(&self.isolation), scope.clone());
                 scope.spawn("isolation", async move {
                     stop.until_cancelled(isolation.watch()).await;
@@ -236,27 +236,27 @@ impl Module for Announcement {
 }
 
 /// A single process leaves its address in the bucket, so that the cluster can grow without a restart of it.
-async fn meet_single_process(frame: &Frame, gossip: &Gossip) {
+async fn meet_single_process(host: &Host, gossip: &Gossip) {
     /// Another process may write its address just after this one has read it.
     const FIRST_READS: usize = 3;
     const READ_EVERY: Duration = Duration::from_secs(30);
     for round in 0.. {
-        let view = frame.members.view();
-        let own = view.of(ServiceKind::Ingester).find(|member| member.address == frame.here);
+        let view = host.members.view();
+        let own = view.of(ServiceKind::Ingester).find(|member| member.address == host.here);
         let is_single =
-            !frame.settings.has_seeds() && own.is_some() && view.of(ServiceKind::Ingester).count() == 1;
+            !host.settings.has_seeds() && own.is_some() && view.of(ServiceKind::Ingester).count() == 1;
         let is_searching = round < FIRST_READS || own.is_some_and(|own| own.state == MemberState::Joining);
         // Other tasks report a store that fails.
         if (is_single || is_searching)
-            && let Ok(note) = frame.store.read_note(Note::Seed).await
+            && let Ok(note) = host.store.read_note(Note::Seed).await
         {
             let seed = note.and_then(|text| text.parse().ok());
             seed.inspect(|seed| gossip.contact(*seed));
             if let Some(address) = gossip.address().filter(|address| is_single && seed != Some(*address)) {
-                drop(frame.store.write_note(Note::Seed, &address.to_string()).await);
+                drop(host.store.write_note(Note::Seed, &address.to_string()).await);
             }
         }
-        let interval = frame.settings.memberlist.gossip_interval.to_std();
-        frame.env.sleep(if round + 1 < FIRST_READS { interval } else { READ_EVERY }).await;
+        let interval = host.settings.memberlist.gossip_interval.to_std();
+        host.env.sleep(if round + 1 < FIRST_READS { interval } else { READ_EVERY }).await;
     }
 }

@@ -10,7 +10,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use larch_membership::{Member, ServiceKind};
 use larch_ring::Roster;
-use larch_role::Frame;
+use larch_role::Host;
 use larch_rpc::CallContext;
 
 /// Silence after which the process is cut off: ten heartbeats by default.
@@ -26,13 +26,13 @@ const CHECK_EVERY: Duration = Duration::from_secs(1);
 const PROBE_TIME: Duration = Duration::from_secs(3);
 
 pub(crate) struct Isolation {
-    frame: Frame,
+    host: Host,
     is_cut_off: AtomicBool,
 }
 
 impl Isolation {
-    pub(crate) fn new(frame: &Frame) -> Self {
-        Self { frame: frame.clone(), is_cut_off: AtomicBool::new(false) }
+    pub(crate) fn new(host: &Host) -> Self {
+        Self { host: host.clone(), is_cut_off: AtomicBool::new(false) }
     }
 
     pub(crate) fn unready(&self) -> Option<String> {
@@ -49,7 +49,7 @@ impl Isolation {
     }
 
     pub(crate) async fn watch(&self) {
-        let env = &self.frame.env;
+        let env = &self.host.env;
         let mut deadline = env.clock.monotonic().plus(FIRST_CONTACT);
         loop {
             env.sleep(CHECK_EVERY).await;
@@ -63,7 +63,7 @@ impl Isolation {
     }
 
     async fn has_contact(&self) -> bool {
-        let Frame { env, members, settings, transport, .. } = &self.frame;
+        let Host { env, members, settings, transport, .. } = &self.host;
         let (view, now) = (members.view(), env.clock.monotonic());
         let max_age = PROBE_TIME.max(settings.memberlist.gossip_interval.to_std() * 3);
         let is_heard = |member: &Member| {
@@ -91,11 +91,11 @@ impl Isolation {
 
     /// Whether a sign of life from this member shows that the process is of use.
     fn counts(&self, member: &Member) -> bool {
-        let settings = &self.frame.settings;
+        let settings = &self.host.settings;
         let takes_pushes_alone =
             settings.common.replication_factor == 1 && member.kind == ServiceKind::Ingester;
         let is_in_own_zone = match self.own_zone() {
-            "" => member.address == self.frame.here,
+            "" => member.address == self.host.here,
             zone => member.process.zone == zone,
         };
         takes_pushes_alone || !is_in_own_zone
@@ -103,9 +103,9 @@ impl Isolation {
 
     /// Empty if pushes need no second zone.
     fn own_zone(&self) -> &str {
-        let settings = &self.frame.settings;
+        let settings = &self.host.settings;
         if settings.common.replication_factor > 1 {
-            settings.zone_of(self.frame.members.own_process())
+            settings.zone_of(self.host.members.own_process())
         } else {
             ""
         }

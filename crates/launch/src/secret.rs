@@ -8,18 +8,19 @@ use std::fs::OpenOptions;
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use larch_membership::{BUCKET_SECRET, Members, NO_SECRET, ServiceKind};
 use larch_ring::RosterState;
-use larch_role::Frame;
+use larch_role::Host;
 use larch_runtime::{ClusterKey, Env, Keys, Module, Scope, StartError, TlsError};
 use larch_settings::SharedSettings;
 use larch_store::{NodeRegistry, Note, RegistryError, Store, StoreError};
 use larch_telemetry::{Gauge, Registry, Spec};
 use larch_types::{Monotonic, Secret, with_causes};
+use parking_lot::Mutex;
 use tracing::{info, warn};
 
 /// Longest interval between reads of the secret. A peer with an unknown key causes a read sooner.
@@ -74,13 +75,13 @@ pub(crate) struct Secrets {
 }
 
 impl Secrets {
-    pub(crate) fn new(frame: &Frame) -> Self {
+    pub(crate) fn new(host: &Host) -> Self {
         Self {
-            env: frame.env.clone(),
-            store: frame.store.clone(),
-            members: frame.members.clone(),
-            settings: Arc::clone(&frame.settings),
-            open: frame.metrics.gauge(OPEN).with([]),
+            env: host.env.clone(),
+            store: host.store.clone(),
+            members: host.members.clone(),
+            settings: Arc::clone(&host.settings),
+            open: host.metrics.gauge(OPEN).with([]),
             problem: Arc::new(Mutex::new("the store has not answered yet".to_owned())),
         }
     }
@@ -159,7 +160,7 @@ impl Module for Secrets {
 
     fn unready(&self) -> Option<String> {
         (self.settings.has_seeds() && self.members.keyring().get().keys.is_empty()).then(|| {
-            let problem = self.problem.lock().unwrap_or_else(PoisonError::into_inner);
+            let problem = self.problem.lock();
             format!(
                 "Waiting for the secret of the cluster in the bucket: {problem}. Give this process access to the \
                  bucket, or set memberlist.cluster_secret on all processes"
@@ -225,7 +226,7 @@ impl BucketSecret {
                 if !has_failed && self.is_used() {
                     warn!(error = %with_causes(error), "cannot read the secret of the cluster from the bucket");
                 }
-                *self.module.problem.lock().unwrap_or_else(PoisonError::into_inner) = with_causes(error);
+                *self.module.problem.lock() = with_causes(error);
                 self.publish();
             }
             has_failed = read.is_err();
@@ -266,14 +267,14 @@ impl BucketSecret {
             return Ok(false);
         }
         self.registry.refresh(READ_EVERY).await?;
-        let born: Vec<_> = self.registry.view().roster.in_state(RosterState::Registered).collect();
+        let registered: Vec<_> = self.registry.view().roster.in_state(RosterState::Registered).collect();
         // An ingester that gossip does not show may be cut off from this process, together with other members.
         let (view, now) = (members.view(), env.clock.monotonic());
         let is_alive = |node: &_| view.alive(ServiceKind::Ingester).any(|member| member.node == *node);
-        let is_upgraded = view.keyless().is_none() && born.iter().all(is_alive);
+        let is_upgraded = view.keyless().is_none() && registered.iter().all(is_alive);
         self.upgraded_since = is_upgraded.then(|| self.upgraded_since.unwrap_or(now));
         let wait = settings.memberlist.gossip_interval.to_std() * ROUNDS_TO_CLOSE;
-        let is_new_cluster = born.is_empty() && self.is_open.is_none();
+        let is_new_cluster = registered.is_empty() && self.is_open.is_none();
         if is_new_cluster || self.upgraded_since.is_some_and(|since| now.since(since) >= wait) {
             store.write_note(Note::Closed, "closed").await?;
             return Ok(false);

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use larch_role::{Frame, OpenDir, Role};
+use larch_role::{Host, OpenDir, Role};
 use larch_runtime::{Module, Scope, StartError};
 use larch_store::Segments;
 
@@ -17,13 +17,13 @@ pub(crate) struct SegmentCache {
 impl SegmentCache {
     /// `None` if no directory is configured, or if no role reads segments. In the latter case, another
     /// process on this machine may use the same configuration and need the directory.
-    pub(crate) fn new(frame: &Frame, roles: &[Box<dyn Role>]) -> Option<Self> {
-        let settings = &frame.settings.chunk_store.disk_cache;
+    pub(crate) fn new(host: &Host, roles: &[Box<dyn Role>]) -> Option<Self> {
+        let settings = &host.settings.chunk_store.disk_cache;
         let reads_segments = roles.iter().any(|role| role.reads_segments());
         (settings.is_configured() && reads_segments).then(|| Self {
             directory: settings.directory.clone(),
-            open_dir: Arc::clone(&frame.open_dir),
-            segments: frame.segments.clone(),
+            open_dir: Arc::clone(&host.open_dir),
+            segments: host.segments.clone(),
         })
     }
 

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::io;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::BoxError;
@@ -15,6 +15,7 @@ use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
 use larch_runtime::{MemberConnector, Scope, ServerSettings};
 use larch_types::Address;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::headers::set_host;
@@ -31,9 +32,9 @@ const MAX_KEPT: usize = 64;
 
 /// Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Connections(Arc<Inner>);
+pub(crate) struct Connections(Arc<Pool>);
 
-struct Inner {
+struct Pool {
     connector: MemberConnector,
     /// Connections are tasks of this scope.
     scope: Scope,
@@ -64,7 +65,7 @@ pub(crate) struct Lease {
 impl Connections {
     pub(crate) fn new(scope: Scope, connector: MemberConnector, server: &ServerSettings) -> Self {
         let probe_path = format!("{}/ready", server.http_path_prefix.trim_end_matches('/'));
-        Self(Arc::new(Inner {
+        Self(Arc::new(Pool {
             connector,
             scope,
             idle: Mutex::default(),
@@ -158,7 +159,7 @@ impl Connections {
 
     /// Returns the connection that was used last, so that surplus ones stay idle and close.
     fn take_idle(&self, address: &Address) -> Option<SendRequest<Body>> {
-        let mut idle = self.lock();
+        let mut idle = self.0.idle.lock();
         let kept = idle.get_mut(address)?;
         kept.retain(|idle| !idle.sender.is_closed() && idle.since.elapsed() < MAX_IDLE);
         let ready = kept.iter().rposition(|idle| idle.sender.is_ready());
@@ -168,17 +169,13 @@ impl Connections {
         }
         sender
     }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<Address, Vec<Idle>>> {
-        self.0.idle.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Lease {
     /// Returns the connection for further requests. Call it when the response was read to its end; otherwise drop the
     /// lease.
     pub(crate) fn give_back(self) {
-        let mut idle = self.connections.lock();
+        let mut idle = self.connections.0.idle.lock();
         // Members that are gone would stay in the map.
         idle.retain(|_, kept| {
             kept.retain(|idle| !idle.sender.is_closed() && idle.since.elapsed() < MAX_IDLE);

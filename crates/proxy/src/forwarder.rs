@@ -15,7 +15,7 @@ use hyper::body::Incoming;
 use hyper::upgrade::OnUpgrade;
 use larch_api::Tenancy;
 use larch_membership::{Members, ServiceKind};
-use larch_role::{Frame, TenantLimits};
+use larch_role::{Host, TenantLimits};
 use larch_rpc::GrpcClientSettings;
 use larch_runtime::{Env, MemberConnector, Module, Scope, ServerSettings, StartError, StopPhase, plain};
 use larch_telemetry::{Counter, Family, Spec};
@@ -66,16 +66,16 @@ const MAX_TRIES: usize = 3;
 const MARGIN: Duration = Duration::from_secs(10);
 
 impl Forwarder {
-    pub fn new(frame: &Frame) -> Arc<Self> {
+    pub fn new(host: &Host) -> Arc<Self> {
         Arc::new(Self {
-            env: frame.env.clone(),
-            server: frame.settings.server.clone(),
-            client: frame.settings.ingester_client.grpc_client_config.clone(),
-            tenancy: frame.tenancy.clone(),
-            limits: frame.limits.clone(),
-            members: frame.members.clone(),
-            forwarded: frame.metrics.counter(FORWARDED),
-            failed: frame.metrics.counter(FAILED),
+            env: host.env.clone(),
+            server: host.settings.server.clone(),
+            client: host.settings.ingester_client.grpc_client_config.clone(),
+            tenancy: host.tenancy.clone(),
+            limits: host.limits.clone(),
+            members: host.members.clone(),
+            forwarded: host.metrics.counter(FORWARDED),
+            failed: host.metrics.counter(FAILED),
             running: OnceLock::new(),
         })
     }

@@ -2,11 +2,11 @@
 //! connection of their own while other connections to it are open.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use larch_runtime::ServerSettings;
 use larch_types::Address;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 /// Failed probes until a process is forgotten. Gossip has reported it by then.
@@ -31,12 +31,12 @@ impl Keepalive {
     }
 
     pub(crate) fn is_silent(&self, address: &Address) -> bool {
-        self.lock().get(address).is_some_and(|is_silent| *is_silent.borrow())
+        self.is_silent.lock().get(address).is_some_and(|is_silent| *is_silent.borrow())
     }
 
     /// Calls `start` if nobody probes the process. It must spawn [`Keepalive::run`].
     pub(crate) fn watch(&self, address: &Address, start: impl FnOnce()) -> Watch {
-        let mut all = self.lock();
+        let mut all = self.is_silent.lock();
         let is_silent = all.entry(address.clone()).or_insert_with(|| {
             start();
             watch::Sender::new(false)
@@ -56,7 +56,7 @@ impl Keepalive {
             let answer = tokio::time::timeout(self.timeout, probe(state)).await;
             failures = if answer.is_ok() { 0 } else { failures + 1 };
             state = answer.unwrap_or_default();
-            let mut all = self.lock();
+            let mut all = self.is_silent.lock();
             let Some(is_silent) = all.get(address) else { return };
             is_silent.send_replace(failures > 0);
             if is_silent.receiver_count() == 0 && !(1..MAX_FAILURES).contains(&failures) {
@@ -64,10 +64,6 @@ impl Keepalive {
                 return;
             }
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<Address, watch::Sender<bool>>> {
-        self.is_silent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

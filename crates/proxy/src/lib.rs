@@ -10,12 +10,12 @@
 //! ```
 //! use axum::Router;
 //! use larch_proxy::Forwarder;
-//! use larch_role::Frame;
+//! use larch_role::Host;
 //! use larch_runtime::Process;
 //!
 //! /// The routes with which a distributor answers queries, rules and delete requests.
-//! fn other_roles(frame: &Frame, process: &Process) -> Router {
-//!     let forwarder = Forwarder::new(frame);
+//! fn other_roles(host: &Host, process: &Process) -> Router {
+//!     let forwarder = Forwarder::new(host);
 //!     process.add(forwarder.clone());
 //!     forwarder.routes(&["distributor"])
 //! }

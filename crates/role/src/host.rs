@@ -20,7 +20,7 @@ use crate::tenant_limits::TenantLimits;
 
 /// Everything that the process provides to its roles.
 #[derive(Clone)]
-pub struct Frame {
+pub struct Host {
     pub env: Env,
     pub metrics: Registry,
     pub settings: Arc<SharedSettings>,
@@ -44,7 +44,7 @@ pub struct Frame {
     pub here: Address,
 }
 
-impl Frame {
+impl Host {
     /// Like `transport`, but connects to other processes with these settings.
     pub fn transport_with(&self, client: &GrpcClientSettings) -> Result<Arc<dyn Transport>, StartError> {
         if !self.settings.has_cluster() || *client == self.settings.ingester_client.grpc_client_config {

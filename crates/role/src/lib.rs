@@ -1,11 +1,11 @@
 //! The interface between a role, such as the ingester, and the process that runs it.
 //!
-//! A role implements [`Role`]. The process hands it a [`Frame`] with the store, the cluster and the limits, and gets
+//! A role implements [`Role`]. The process hands it a [`Host`] with the store, the cluster and the limits, and gets
 //! back a [`Service`]: modules to start, and routes to serve.
 //!
 //! ```
 //! use axum::{Router, routing::get};
-//! use larch_role::{Frame, Role, Service};
+//! use larch_role::{Host, Role, Service};
 //! use larch_runtime::StartError;
 //! use larch_settings::Blocks;
 //!
@@ -18,8 +18,8 @@
 //!
 //!     fn configure(&mut self, _: &mut Blocks<'_, '_>) {}
 //!
-//!     fn build(&self, frame: &Frame) -> Result<Service, StartError> {
-//!         let text = format!("hello from {}", frame.here);
+//!     fn build(&self, host: &Host) -> Result<Service, StartError> {
+//!         let text = format!("hello from {}", host.here);
 //!         Ok(Service { http: Router::new().route("/hello", get(text)), ..Service::listed(self.name()) })
 //!     }
 //! }
@@ -33,6 +33,6 @@ mod host;
 mod role;
 mod tenant_limits;
 
-pub use host::{Frame, OpenDir};
+pub use host::{Host, OpenDir};
 pub use role::{Role, Service};
 pub use tenant_limits::TenantLimits;

@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use larch_runtime::{Module, Scope, StartError};
 use larch_settings::Blocks;
 
-use crate::host::Frame;
+use crate::host::Host;
 
 /// Implemented by the crate of each role.
 pub trait Role {
@@ -34,7 +34,7 @@ pub trait Role {
     }
 
     /// Creates the role. It must not start tasks or open files and sockets, which is the task of its modules.
-    fn build(&self, frame: &Frame) -> Result<Service, StartError>;
+    fn build(&self, host: &Host) -> Result<Service, StartError>;
 }
 
 /// The parts of a role that the process runs.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use larch_role::{Frame, Role, Service};
+use larch_role::{Host, Role, Service};
 use larch_runtime::StartError;
 use larch_settings::{Blocks, IdleSetting, idle_in};
 use larch_store::Kind;
@@ -42,54 +42,54 @@ impl Role for Compactor {
         self.config = Config { compactor: blocks.section("compactor") };
     }
 
-    fn build(&self, frame: &Frame) -> Result<Service, StartError> {
+    fn build(&self, host: &Host) -> Result<Service, StartError> {
         let settings = &self.config.compactor;
         let has_limit = settings.max_stored_bytes > ByteSize::default();
-        if has_limit && !matches!(frame.store.kind(), Kind::Directory | Kind::Memory) {
+        if has_limit && !matches!(host.store.kind(), Kind::Directory | Kind::Memory) {
             let text = "compactor.max_stored_bytes only works with a store in a local directory";
             return Err(StartError::new(text));
         }
         let compact = CompactContext {
-            env: frame.env.clone(),
-            store: frame.store.clone(),
-            catalog: frame.catalog.clone(),
-            segments: frame.segments.clone(),
-            deletes: frame.deletes.clone(),
+            env: host.env.clone(),
+            store: host.store.clone(),
+            catalog: host.catalog.clone(),
+            segments: host.segments.clone(),
+            deletes: host.deletes.clone(),
             cancel_period: settings.delete_request_cancel_period,
-            limits: frame.limits.clone(),
+            limits: host.limits.clone(),
             max_stored_bytes: settings.max_stored_bytes,
-            members: frame.members.clone(),
-            transport: Arc::clone(&frame.transport),
-            has_cluster: frame.settings.has_cluster(),
-            node: frame.env.new_node_id(),
-            metrics: CompactMetrics::new(&frame.metrics),
+            members: host.members.clone(),
+            transport: Arc::clone(&host.transport),
+            has_cluster: host.settings.has_cluster(),
+            node: host.env.new_node_id(),
+            metrics: CompactMetrics::new(&host.metrics),
             status: Status::default(),
             lane: Lane::Main,
             slow_tenants: SlowTenants::default(),
         };
         let mut http = status::routes(compact.status.clone());
         let module = CompactorModule {
-            here: frame.here.clone(),
+            here: host.here.clone(),
             compact,
             sweep: SweepContext {
-                store: frame.store.clone(),
-                catalog: frame.catalog.clone(),
+                store: host.store.clone(),
+                catalog: host.catalog.clone(),
                 parallel: settings.retention_delete_worker_count as usize,
             },
-            metrics: SweepMetrics::new(&frame.metrics),
+            metrics: SweepMetrics::new(&host.metrics),
             compaction_interval: settings.compaction_interval.to_std(),
             sweep_interval: settings.sweep_interval.to_std(),
             verify: VerifyOptions {
                 bytes_per_second: settings.verify_rate.as_u64(),
                 interval: settings.verify_interval.to_std(),
-                metrics: VerifyMetrics::new(&frame.metrics),
+                metrics: VerifyMetrics::new(&host.metrics),
             },
         };
-        let received = frame.metrics.counter(RECEIVED_DELETES);
+        let received = host.metrics.counter(RECEIVED_DELETES);
         // As in Loki, the API only exists with retention.
-        if frame.limits.is_retention_enabled() {
+        if host.limits.is_retention_enabled() {
             http = http.merge(deletes::routes(Arc::new(DeleteApi {
-                frame: frame.clone(),
+                host: host.clone(),
                 cancel_period: settings.delete_request_cancel_period,
                 max_interval: settings.delete_max_interval,
                 received,

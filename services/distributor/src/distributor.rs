@@ -11,7 +11,7 @@ use http::{HeaderMap, Request};
 use larch_api::Tenancy;
 use larch_limits::LimitsSettings;
 use larch_proto::{AppendRequest, AppendStream};
-use larch_role::{Frame, TenantLimits};
+use larch_role::{Host, TenantLimits};
 use larch_rpc::CallContext;
 use larch_runtime::{BufferPool, Env};
 use larch_telemetry::{Throttle, outgoing_trace};
@@ -94,40 +94,40 @@ const IDLE_BUFFER_BYTES: usize = 4 << 20;
 const FAILURES_LOGGED_A_SECOND: u32 = 5;
 
 impl Distributor {
-    pub(crate) fn new(frame: &Frame, settings: DistributorSettings) -> Self {
-        let metrics = Metrics::new(&frame.metrics);
-        let factor = frame.settings.common.replication_factor;
+    pub(crate) fn new(host: &Host, settings: DistributorSettings) -> Self {
+        let metrics = Metrics::new(&host.metrics);
+        let factor = host.settings.common.replication_factor;
         metrics.replication_factor.set(i64::from(factor));
-        show_ingesters(&frame.metrics, frame.members.clone());
-        let has_tenants = frame.settings.top.auth_enabled;
+        show_ingesters(&host.metrics, host.members.clone());
+        let has_tenants = host.settings.top.auth_enabled;
         Self {
-            env: frame.env.clone(),
-            tenancy: frame.tenancy.clone(),
-            limits: frame.limits.clone(),
+            env: host.env.clone(),
+            tenancy: host.tenancy.clone(),
+            limits: host.limits.clone(),
             inflight: Inflight::new(
                 settings.max_inflight_bytes.as_u64(),
                 settings.max_inflight_pushes,
-                &frame.metrics,
+                &host.metrics,
             ),
             has_tenants,
-            workers: Workers::new(&frame.env),
+            workers: Workers::new(&host.env),
             limits_cache: LimitsCache::new(LimitDefaults {
                 policies: settings.default_policy_stream_mappings.clone(),
                 label_attributes: settings.otlp_config.default_resource_attributes_as_index_labels.clone(),
             }),
-            rates: RateLimiter::new(frame.members.clone()),
-            stamps: Stamps::new(&frame.env),
-            sender: Sender::new(frame, metrics.clone(), settings.push_worker_count as usize),
-            read_timeout: frame.settings.server.http_server_read_timeout.to_std(),
-            usage: Arc::new(UsageTracker::new(has_tenants, &frame.metrics)),
+            rates: RateLimiter::new(host.members.clone()),
+            stamps: Stamps::new(&host.env),
+            sender: Sender::new(host, metrics.clone(), settings.push_worker_count as usize),
+            read_timeout: host.settings.server.http_server_read_timeout.to_std(),
+            usage: Arc::new(UsageTracker::new(has_tenants, &host.metrics)),
             label_values: Arc::new(LabelValues::new(metrics.denied_labels.clone())),
             stream_rates: StreamRates::new(
                 settings.rate_store.stream_rate_update_interval.to_std(),
                 has_tenants,
-                Arc::clone(&frame.env.clock),
-                &frame.metrics,
+                Arc::clone(&host.env.clock),
+                &host.metrics,
             ),
-            refusals: FailureLog::new(&settings.write_failures_logging, &frame.metrics),
+            refusals: FailureLog::new(&settings.write_failures_logging, &host.metrics),
             metrics,
             buffers: BufferPool::new(IDLE_BUFFER_BYTES),
             settings,
@@ -136,12 +136,8 @@ impl Distributor {
     }
 
     /// Creates the usage pages.
-    pub(crate) fn pages(&self, frame: &Frame) -> Pages {
-        Pages {
-            tenancy: frame.tenancy.clone(),
-            usage: Arc::clone(&self.usage),
-            started: frame.env.clock.now(),
-        }
+    pub(crate) fn pages(&self, host: &Host) -> Pages {
+        Pages { tenancy: host.tenancy.clone(), usage: Arc::clone(&self.usage), started: host.env.clock.now() }
     }
 
     /// Handles a push over HTTP.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use larch_role::{Frame, Role, Service};
+use larch_role::{Host, Role, Service};
 use larch_runtime::StartError;
 use larch_settings::{Blocks, IdleSetting, idle_in};
 
@@ -37,13 +37,13 @@ impl Role for DistributorRole {
         self.config = Config { distributor: blocks.section("distributor") };
     }
 
-    fn build(&self, frame: &Frame) -> Result<Service, StartError> {
-        let distributor = Arc::new(Distributor::new(frame, self.config.distributor.clone()));
-        let max_message = frame.settings.server.grpc_server_max_recv_msg_size.as_usize();
+    fn build(&self, host: &Host) -> Result<Service, StartError> {
+        let distributor = Arc::new(Distributor::new(host, self.config.distributor.clone()));
+        let max_message = host.settings.server.grpc_server_max_recv_msg_size.as_usize();
         let pushes = Arc::new(OwnPushes(Arc::clone(&distributor)));
-        let own = frame.grpc_services().pushes(Arc::clone(&pushes) as _);
-        let module = DistributorModule { frame: frame.clone(), pushes, node: frame.env.new_node_id() };
-        let pages = distributor.pages(frame);
+        let own = host.grpc_services().pushes(Arc::clone(&pushes) as _);
+        let module = DistributorModule { host: host.clone(), pushes, node: host.env.new_node_id() };
+        let pages = distributor.pages(host);
         Ok(Service {
             http: pages.routes(),
             http_self_bounded: routes(Arc::clone(&distributor)),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use larch_membership::ServiceKind;
-use larch_role::Frame;
+use larch_role::Host;
 use larch_rpc::Planner;
 use larch_runtime::{Module, Scope, StartError, StopPhase};
 use larch_types::NodeId;
@@ -12,7 +12,7 @@ use larch_types::NodeId;
 use crate::planner::GatewayPlanner;
 
 pub(crate) struct GatewayModule {
-    pub(crate) frame: Frame,
+    pub(crate) host: Host,
     pub(crate) node: NodeId,
     pub(crate) planner: Arc<GatewayPlanner>,
 }
@@ -32,16 +32,16 @@ impl Module for GatewayModule {
             scope.spawn("refresh catalog views", async move {
                 inner.until_cancelled(planner.refresh_views()).await;
             });
-            let here = self.frame.here.clone();
-            self.frame.local.add_planner(here.clone(), Arc::clone(&self.planner) as Arc<dyn Planner>);
-            self.frame.members.join(ServiceKind::Planner, self.node, here);
+            let here = self.host.here.clone();
+            self.host.local.add_planner(here.clone(), Arc::clone(&self.planner) as Arc<dyn Planner>);
+            self.host.members.join(ServiceKind::Planner, self.node, here);
             Ok(())
         })
     }
 
     fn stop(&self, phase: StopPhase) -> BoxFuture<'_, ()> {
         if phase == StopPhase::Leave {
-            self.frame.members.leave(ServiceKind::Planner, self.node);
+            self.host.members.leave(ServiceKind::Planner, self.node);
         }
         Box::pin(async {})
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use larch_role::{Frame, Role, Service};
+use larch_role::{Host, Role, Service};
 use larch_runtime::StartError;
 use larch_settings::{Blocks, IdleSetting, idle_in};
 
@@ -31,20 +31,20 @@ impl Role for IndexGateway {
         true
     }
 
-    fn build(&self, frame: &Frame) -> Result<Service, StartError> {
-        let metrics = Metrics::new(&frame.metrics);
+    fn build(&self, host: &Host) -> Result<Service, StartError> {
+        let metrics = Metrics::new(&host.metrics);
         let planner = GatewayPlanner::new(
-            frame.env.clone(),
-            frame.segments.clone(),
-            frame.limits.clone(),
-            frame.deletes.clone(),
+            host.env.clone(),
+            host.segments.clone(),
+            host.limits.clone(),
+            host.deletes.clone(),
             metrics,
         );
         let planner = Arc::new(planner);
-        let grpc = frame.grpc_services().planner(Arc::clone(&planner) as Arc<_>);
-        let node = frame.env.new_node_id();
+        let grpc = host.grpc_services().planner(Arc::clone(&planner) as Arc<_>);
+        let node = host.env.new_node_id();
         Ok(Service {
-            modules: vec![Arc::new(GatewayModule { frame: frame.clone(), node, planner })],
+            modules: vec![Arc::new(GatewayModule { host: host.clone(), node, planner })],
             grpc: grpc.into_routes().into_axum_router(),
             ..Service::default()
         })

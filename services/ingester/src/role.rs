@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use larch_role::{Frame, Role, Service};
+use larch_role::{Host, Role, Service};
 use larch_runtime::StartError;
 use larch_settings::{Blocks, IdleSetting, idle_in};
 use larch_store::MAX_VIEW_AGE;
@@ -81,26 +81,26 @@ impl Role for IngesterRole {
         Some(&self.config.ingester.wal.dir)
     }
 
-    fn build(&self, frame: &Frame) -> Result<Service, StartError> {
+    fn build(&self, host: &Host) -> Result<Service, StartError> {
         let Config { ingester: settings, pattern_ingester } = &self.config;
-        let shared = &frame.settings;
+        let shared = &host.settings;
         let is_alone = shared.runs_all && shared.memberlist.join_members.is_empty();
         check_keep_handed_over(settings.keep_handed_over.to_std(), is_alone)?;
-        let patterns = Patterns::configured(pattern_ingester, frame);
+        let patterns = Patterns::configured(pattern_ingester, host);
         let service = Arc::new(IngesterService::new(patterns.clone()));
-        let metrics = Metrics::new(&frame.metrics);
-        register_gauges(&frame.metrics, &service);
+        let metrics = Metrics::new(&host.metrics);
+        register_gauges(&host.metrics, &service);
         let marker = ShutdownMarker {
-            open_dir: Arc::clone(&frame.open_dir),
+            open_dir: Arc::clone(&host.open_dir),
             dir: settings.shutdown_marker_path.clone(),
             metrics: metrics.lifecycle.clone(),
         };
         let module = IngesterModule {
-            frame: frame.clone(),
+            host: host.clone(),
             settings: settings.clone(),
             metrics,
-            log_metrics: LogMetrics::new(&frame.metrics, &frame.env),
-            backup_log_metrics: LogMetrics::of_backups(&frame.metrics, &frame.env),
+            log_metrics: LogMetrics::new(&host.metrics, &host.env),
+            backup_log_metrics: LogMetrics::of_backups(&host.metrics, &host.env),
             service: Arc::clone(&service),
             marker: marker.clone(),
             store_probe: Arc::default(),
@@ -109,11 +109,11 @@ impl Role for IngesterRole {
         };
         let http = HttpState {
             service: Arc::clone(&service),
-            frame: frame.clone(),
-            tenancy: frame.tenancy.clone(),
+            host: host.clone(),
+            tenancy: host.tenancy.clone(),
             marker,
         };
-        let grpc = frame
+        let grpc = host
             .grpc_services()
             .ingester(Arc::clone(&service) as Arc<_>)
             .replica(Arc::clone(&service) as Arc<_>)

@@ -22,7 +22,7 @@ use bytes::Bytes;
 use larch_proto::{
     AppendEntry, AppendRequest, AppendStream, CountedLabels, FlushRequest, HistogramRequest, Selection,
 };
-use larch_role::{Frame, Service};
+use larch_role::{Host, Service};
 use larch_rpc::{CallContext, CallError, Deadline, Ingester, TenantContext};
 use larch_runtime::Scope;
 use larch_store::NewDelete;
@@ -32,7 +32,7 @@ use larch_wal::Dir;
 
 use keeping::{Census, Keeper};
 use model::{METRICS, Model, Row};
-use querying::{TestReaders, frame};
+use querying::{TestReaders, host};
 
 /// Number of steps per history. This is enough to flush, upload and forget rows between crashes.
 const STEPS: u64 = 25;
@@ -74,7 +74,7 @@ pub(crate) fn context(tenant: &TenantId) -> TenantContext {
 
 /// State of a history.
 struct Life {
-    frame: Frame,
+    host: Host,
     service: Service,
     scope: Scope,
 }
@@ -83,7 +83,7 @@ struct History {
     world: World,
     /// On-disk cache of the readers.
     cache: SimDir,
-    house: TestReaders,
+    readers: TestReaders,
     /// Only in long histories.
     keeper: Option<Keeper>,
     life: Option<Life>,
@@ -98,13 +98,13 @@ struct History {
 impl History {
     async fn begin(world: World, is_long: bool) -> Self {
         let cache = SimDir::new(world.env.random.next_u64());
-        let house = TestReaders::build(&world, &cache).await;
+        let readers = TestReaders::build(&world, &cache).await;
         let keeper = if is_long { Some(Keeper::start(&world).await) } else { None };
         let models = Default::default();
         let mut history = Self {
             world,
             cache,
-            house,
+            readers,
             keeper,
             life: None,
             models,
@@ -127,17 +127,17 @@ impl History {
 
     async fn try_start(&mut self) -> bool {
         // The ingester runs as a separate process and shares no catalog view with the planner.
-        let frame = Frame {
-            local: self.house.frame.local.clone(),
-            members: self.house.frame.members.clone(),
-            transport: Arc::clone(&self.house.frame.transport),
+        let host = Host {
+            local: self.readers.host.local.clone(),
+            members: self.readers.host.members.clone(),
+            transport: Arc::clone(&self.readers.host.transport),
             here: "ingester:1".parse().expect("an address"),
-            ..frame(&self.world)
+            ..host(&self.world)
         };
         // Rows of this size are sealed by the next query, or after a minute.
         let mut config = larch_ingester::Config::default();
         config.ingester.sealing.min_size = ByteSize::bytes(self.below(40));
-        let service = larch_ingester::with_config(config).build(&frame).expect("an ingester");
+        let service = larch_ingester::with_config(config).build(&host).expect("an ingester");
         let scope = Scope::default();
         for module in &service.modules {
             if module.start(&scope).await.is_err() {
@@ -145,7 +145,7 @@ impl History {
                 return false;
             }
         }
-        self.life = Some(Life { frame, service, scope });
+        self.life = Some(Life { host, service, scope });
         true
     }
 
@@ -159,11 +159,11 @@ impl History {
     async fn leave(&mut self) {
         let Some(life) = self.life.take() else { return };
         self.world.wal_dir.power_cut();
-        life.frame.local.remove(&life.frame.here);
+        life.host.local.remove(&life.host.here);
         drop(life.scope.close(Duration::from_secs(1)).await);
         drop(life.service);
-        for member in self.house.frame.members.view().of(larch_membership::ServiceKind::Ingester) {
-            self.house.frame.members.leave(larch_membership::ServiceKind::Ingester, member.node);
+        for member in self.readers.host.members.view().of(larch_membership::ServiceKind::Ingester) {
+            self.readers.host.members.leave(larch_membership::ServiceKind::Ingester, member.node);
         }
     }
 
@@ -181,10 +181,10 @@ impl History {
             self.cache.sync().expect("nothing is in the way");
             self.cache.power_cut();
         }
-        let house = TestReaders::build(&self.world, &SimDir::new(1)).await;
-        std::mem::replace(&mut self.house, house).stop().await;
-        let house = TestReaders::build(&self.world, &self.cache).await;
-        std::mem::replace(&mut self.house, house).stop().await;
+        let readers = TestReaders::build(&self.world, &SimDir::new(1)).await;
+        std::mem::replace(&mut self.readers, readers).stop().await;
+        let readers = TestReaders::build(&self.world, &self.cache).await;
+        std::mem::replace(&mut self.readers, readers).stop().await;
         self.crash().await;
     }
 
@@ -205,7 +205,7 @@ impl History {
     }
 
     fn ingester(&self) -> Arc<dyn Ingester> {
-        self.house.frame.transport.ingester(&"ingester:1".parse().expect("an address"))
+        self.readers.host.transport.ingester(&"ingester:1".parse().expect("an address"))
     }
 
     fn below(&self, bound: u64) -> u64 {
@@ -260,7 +260,7 @@ impl History {
     /// Deletes some lines as the API does. The request is accepted when the ingester knows it, too.
     async fn delete(&mut self) {
         let (of, text) = (self.any_tenant(), format!("line {}", self.below(12)));
-        let (id, deletes) = (self.world.env.new_delete_request_id(), &self.house.frame.deletes);
+        let (id, deletes) = (self.world.env.new_delete_request_id(), &self.readers.host.deletes);
         let (start, end) = (Timestamp::MIN, Timestamp::MAX);
         let query = format!(r#"{{app!=""}} |= "{text}""#);
         let new = NewDelete { query, start, end, created: self.world.env.clock.now() };
@@ -323,7 +323,7 @@ impl History {
 
     async fn query(&mut self, of: usize) -> Result<(), CallError> {
         let begun = self.world.env.clock.now();
-        let found = self.house.rows(&tenant(of)).await;
+        let found = self.readers.rows(&tenant(of)).await;
         self.note_times(of, begun);
         self.judge_rows(of, found)
     }
@@ -331,7 +331,7 @@ impl History {
     async fn count(&mut self, of: usize) -> Result<(), CallError> {
         let metric = METRICS[self.below(METRICS.len() as u64) as usize];
         let begun = self.world.env.clock.now();
-        let found = self.house.samples(&tenant(of), metric).await;
+        let found = self.readers.samples(&tenant(of), metric).await;
         self.note_times(of, begun);
         let samples = self.succeeded(found)?;
         self.models[of].judge_samples(metric, &samples);
@@ -342,7 +342,7 @@ impl History {
     async fn query_during_flush(&mut self) {
         let of = self.any_tenant();
         let (asked, begun) = (tenant(of), self.world.env.clock.now());
-        let (found, ()) = futures_util::future::join(self.house.rows(&asked), self.flush(true)).await;
+        let (found, ()) = futures_util::future::join(self.readers.rows(&asked), self.flush(true)).await;
         self.note_times(of, begun);
         drop(self.judge_rows(of, found));
     }
@@ -459,7 +459,7 @@ impl History {
         self.query_all().await;
         // The handover of uploaded segments has ended.
         self.world.env.sleep(Duration::from_secs(2400)).await;
-        let metrics = &self.life.as_ref().expect("an ingester").frame.metrics;
+        let metrics = &self.life.as_ref().expect("an ingester").host.metrics;
         let metrics = metrics.encode(larch_telemetry::Format::Prometheus);
         for name in ["loki_ingester_flush_queue_length ", "loki_ingester_memory_chunks "] {
             let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.parse::<f64>().ok());
@@ -490,7 +490,7 @@ impl History {
         self.query_all().await;
         let mut found = 0;
         for of in 0..TENANTS.len() {
-            found += self.house.rows(&tenant(of)).await.expect("nothing is in the way").len() as u64;
+            found += self.readers.rows(&tenant(of)).await.expect("nothing is in the way").len() as u64;
         }
         let Some(keeper) = &self.keeper else { return };
         let census = keeper.count(&TENANTS.map(|id| id.parse().expect("a tenant"))).await;

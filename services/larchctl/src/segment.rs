@@ -60,7 +60,7 @@ fn as_text(inspection: &Inspection) -> String {
     line("uploader", provenance.uploader.to_string());
     line("merged from", format!("{} segments", provenance.inputs.len()));
     line("siblings", provenance.siblings.len().to_string());
-    line("tombstones", provenance.applied_deletes.len().to_string());
+    line("deletes", provenance.applied_deletes.len().to_string());
     line("times", format!("{} to {}", totals.first_time, totals.last_time));
     line("rows", totals.rows.to_string());
     line("streams", totals.streams.to_string());
@@ -90,7 +90,7 @@ fn as_json(inspection: &Inspection) -> Value {
         "uploader": provenance.uploader.to_string(),
         "inputs": texts(&mut provenance.inputs.iter().map(ToString::to_string)),
         "siblings": texts(&mut provenance.siblings.iter().map(ToString::to_string)),
-        "tombstones": texts(&mut provenance.applied_deletes.iter().map(ToString::to_string)),
+        "deletes": texts(&mut provenance.applied_deletes.iter().map(ToString::to_string)),
         "first_time": totals.first_time.to_string(),
         "last_time": totals.last_time.to_string(),
         "rows": totals.rows,

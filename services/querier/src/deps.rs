@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use larch_logql::MemoryPool;
 use larch_membership::Members;
-use larch_role::{Frame, TenantLimits};
+use larch_role::{Host, TenantLimits};
 use larch_rpc::Transport;
 use larch_runtime::{Env, StartError};
 use larch_store::{Deletes, Segments};
@@ -43,22 +43,22 @@ pub(crate) struct Deps {
 }
 
 impl Deps {
-    pub(crate) fn new(frame: &Frame, config: Config) -> Result<Self, StartError> {
+    pub(crate) fn new(host: &Host, config: Config) -> Result<Self, StartError> {
         Ok(Self {
-            env: frame.env.clone(),
-            members: frame.members.clone(),
-            ingesters: Ingesters::new(frame),
-            planner_suspects: planner_suspects(&frame.env),
-            transport: Arc::clone(&frame.transport),
-            queues: frame.transport_with(&config.worker.grpc_client_config)?,
-            limits: frame.limits.clone(),
-            segments: frame.segments.clone(),
-            deletes: frame.deletes.clone(),
-            chunks_ahead: frame.settings.storage.max_chunk_batch_size as usize,
+            env: host.env.clone(),
+            members: host.members.clone(),
+            ingesters: Ingesters::new(host),
+            planner_suspects: planner_suspects(&host.env),
+            transport: Arc::clone(&host.transport),
+            queues: host.transport_with(&config.worker.grpc_client_config)?,
+            limits: host.limits.clone(),
+            segments: host.segments.clone(),
+            deletes: host.deletes.clone(),
+            chunks_ahead: host.settings.storage.max_chunk_batch_size as usize,
             shared_threads: shared_threads(),
             low_priority: LowPriority::default(),
             memory: query_memory(&config),
-            metrics: Metrics::new(&frame.metrics),
+            metrics: Metrics::new(&host.metrics),
             config,
         })
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use larch_role::{Frame, Role, Service};
+use larch_role::{Host, Role, Service};
 use larch_runtime::{Module, Scope, StartError, StopPhase};
 use larch_settings::{Blocks, IDLE_OF_GRPC, IdleSetting, idle_in};
 
@@ -39,9 +39,9 @@ impl Role for Querier {
         true
     }
 
-    fn build(&self, frame: &Frame) -> Result<Service, StartError> {
-        let deps = Arc::new(Deps::new(frame, self.config.clone())?);
-        let tails = Tails::new(Arc::clone(&deps), frame.tenancy.clone());
+    fn build(&self, host: &Host) -> Result<Service, StartError> {
+        let deps = Arc::new(Deps::new(host, self.config.clone())?);
+        let tails = Tails::new(Arc::clone(&deps), host.tenancy.clone());
         let http = tails.routes();
         let module = QuerierModule { worker: Worker::new(deps), tails };
         Ok(Service { modules: vec![Arc::new(module)], http, ..Service::default() })

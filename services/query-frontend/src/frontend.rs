@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use larch_api::Tenancy;
 use larch_logql::{MemoryPool, QueryBudget, StopFlag};
-use larch_role::{Frame, TenantLimits};
+use larch_role::{Host, TenantLimits};
 use larch_runtime::{Env, ReadThreads};
 use larch_types::{ByteSize, Span, TenantId, TenantSet};
 
@@ -42,32 +42,28 @@ pub(crate) struct Frontend {
 }
 
 impl Frontend {
-    pub(crate) fn new(frame: &Frame, config: &Config) -> Arc<Self> {
-        let metrics = Metrics::new(&frame.metrics);
+    pub(crate) fn new(host: &Host, config: &Config) -> Arc<Self> {
+        let metrics = Metrics::new(&host.metrics);
         let max_waiting = usize::try_from(config.frontend.max_outstanding_per_tenant).unwrap_or(usize::MAX);
         // The queue runs in the frontend here, but older configurations set the delay on the scheduler.
         let forget = config.frontend.querier_forget_delay.max(config.scheduler.querier_forget_delay);
-        let queue_metrics = QueueMetrics::new(&frame.metrics);
-        let queue = Queue::new(frame.env.clone(), queue_metrics, max_waiting, forget.to_std());
+        let queue_metrics = QueueMetrics::new(&host.metrics);
+        let queue = Queue::new(host.env.clone(), queue_metrics, max_waiting, forget.to_std());
         let slow_threshold: Span = config.frontend.log_queries_longer_than;
         let reports_timing = config.frontend.query_stats_enabled;
-        let observer = QueryObserver {
-            env: frame.env.clone(),
-            metrics: metrics.clone(),
-            slow_threshold,
-            reports_timing,
-        };
+        let observer =
+            QueryObserver { env: host.env.clone(), metrics: metrics.clone(), slow_threshold, reports_timing };
         Arc::new(Self {
-            env: frame.env.clone(),
-            tenancy: frame.tenancy.clone(),
-            limits: frame.limits.clone(),
+            env: host.env.clone(),
+            tenancy: host.tenancy.clone(),
+            limits: host.limits.clone(),
             config: config.clone(),
-            published: frame.settings.top.tenant_limits_allow_publish.clone(),
+            published: host.settings.top.tenant_limits_allow_publish.clone(),
             runner: Runner::new(queue, metrics, config.query_range.max_retries.max(1)),
-            caches: Caches::new(&config.query_range, &frame.env, &frame.metrics),
+            caches: Caches::new(&config.query_range, &host.env, &host.metrics),
             sizes: RecentSizes::default(),
             observer: Arc::new(observer),
-            threads: ReadThreads::new(&frame.env),
+            threads: ReadThreads::new(&host.env),
             merges: MemoryPool::new(ByteSize::bytes(2 * MERGE_MEMORY.as_u64())),
             results: MemoryPool::new(ALL_RESULTS),
         })

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use larch_membership::ServiceKind;
-use larch_role::{Frame, Role, Service};
+use larch_role::{Host, Role, Service};
 use larch_runtime::{Module, Scope, StartError, StopPhase, spawn_job};
 use larch_settings::{Blocks, IdleSetting};
 use larch_types::NodeId;
@@ -45,15 +45,15 @@ impl Role for QueryFrontend {
         };
     }
 
-    fn build(&self, frame: &Frame) -> Result<Service, StartError> {
-        let frontend = Frontend::new(frame, &self.config);
+    fn build(&self, host: &Host) -> Result<Service, StartError> {
+        let frontend = Frontend::new(host, &self.config);
         let queue = Arc::clone(&frontend.runner.queue);
         let rule_queries = Arc::new(RuleQueries(Arc::clone(&frontend)));
-        let grpc = frame
+        let grpc = host
             .grpc_services()
             .work_queue(Arc::new(WorkQueueService(Arc::clone(&queue))))
             .queries(Arc::clone(&rule_queries) as _);
-        let module = QueueModule { queue, rule_queries, node: frame.env.new_node_id(), frame: frame.clone() };
+        let module = QueueModule { queue, rule_queries, node: host.env.new_node_id(), host: host.clone() };
         Ok(Service {
             modules: vec![Arc::new(module)],
             http: routes(frontend),
@@ -70,7 +70,7 @@ struct QueueModule {
     rule_queries: Arc<RuleQueries>,
     /// The queue has no disk, so it gets a new id at each start.
     node: NodeId,
-    frame: Frame,
+    host: Host,
 }
 
 impl Module for QueueModule {
@@ -80,13 +80,11 @@ impl Module for QueueModule {
 
     fn start<'a>(&'a self, scope: &'a Scope) -> BoxFuture<'a, Result<(), StartError>> {
         Box::pin(async move {
-            spawn_job(scope, &self.frame.env, SWEEP_INTERVAL, AbsenceSweep(Arc::downgrade(&self.queue)));
-            let here = self.frame.here.clone();
-            self.frame
-                .local
-                .add_work_queue(here.clone(), Arc::new(WorkQueueService(Arc::clone(&self.queue))));
-            self.frame.local.add_queries(here.clone(), Arc::clone(&self.rule_queries) as _);
-            self.frame.members.join(ServiceKind::WorkQueue, self.node, here);
+            spawn_job(scope, &self.host.env, SWEEP_INTERVAL, AbsenceSweep(Arc::downgrade(&self.queue)));
+            let here = self.host.here.clone();
+            self.host.local.add_work_queue(here.clone(), Arc::new(WorkQueueService(Arc::clone(&self.queue))));
+            self.host.local.add_queries(here.clone(), Arc::clone(&self.rule_queries) as _);
+            self.host.members.join(ServiceKind::WorkQueue, self.node, here);
             Ok(())
         })
     }
@@ -97,10 +95,10 @@ impl Module for QueueModule {
                 // The server first waits until running queries have finished.
                 StopPhase::Withdraw | StopPhase::Refuse | StopPhase::Drain | StopPhase::Flush => {}
                 StopPhase::Leave => {
-                    self.frame.members.leave(ServiceKind::WorkQueue, self.node);
+                    self.host.members.leave(ServiceKind::WorkQueue, self.node);
                     self.queue.close();
                 }
-                StopPhase::Close => self.frame.local.remove(&self.frame.here),
+                StopPhase::Close => self.host.local.remove(&self.host.here),
             }
         })
     }

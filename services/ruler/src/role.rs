@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use larch_membership::ServiceKind;
 use larch_proto::GroupsResponse;
-use larch_role::{Frame, Role, Service};
+use larch_role::{Host, Role, Service};
 use larch_rpc::{CallError, Rules, TenantContext};
 use larch_runtime::{Module, Scope, StartError, StopPhase};
 use larch_settings::{Blocks, IDLE_OF_GRPC, IdleSetting, idle_in};
@@ -56,12 +56,12 @@ impl Role for RulerRole {
         self.config = Config { ruler: blocks.section("ruler"), storage: blocks.section("ruler_storage") };
     }
 
-    fn build(&self, frame: &Frame) -> Result<Service, StartError> {
-        let ruler = Arc::new(Ruler::new(frame, &self.config.ruler, &self.config.storage)?);
+    fn build(&self, host: &Host) -> Result<Service, StartError> {
+        let ruler = Arc::new(Ruler::new(host, &self.config.ruler, &self.config.storage)?);
         let http = if self.config.ruler.enable_api { routes(Arc::clone(&ruler)) } else { Router::new() };
         let states = Arc::new(RuleStates(Arc::clone(&ruler)));
-        let grpc = frame.grpc_services().rules(Arc::clone(&states) as _).into_routes();
-        let module = RulerModule { frame: frame.clone(), ruler, states, scope: OnceLock::new() };
+        let grpc = host.grpc_services().rules(Arc::clone(&states) as _).into_routes();
+        let module = RulerModule { host: host.clone(), ruler, states, scope: OnceLock::new() };
         Ok(Service {
             modules: vec![Arc::new(module)],
             http,
@@ -93,7 +93,7 @@ impl Rules for RuleStates {
 
 /// The ruler as a part of the process.
 struct RulerModule {
-    frame: Frame,
+    host: Host,
     ruler: Arc<Ruler>,
     states: Arc<RuleStates>,
     scope: OnceLock<Scope>,
@@ -101,14 +101,14 @@ struct RulerModule {
 
 impl RulerModule {
     async fn run(&self, scope: &Scope) -> Result<(), StartError> {
-        let (frame, ruler) = (&self.frame, &self.ruler);
+        let (host, ruler) = (&self.host, &self.ruler);
         // A module starts once.
         drop(self.scope.set(scope.clone()));
         ruler.remote.start(scope).await?;
         ruler.notifier.start(scope);
         ruler.history.start(scope);
-        frame.local.add_rules(frame.here.clone(), Arc::clone(&self.states) as _);
-        frame.members.join(ServiceKind::Ruler, ruler.node, frame.here.clone());
+        host.local.add_rules(host.here.clone(), Arc::clone(&self.states) as _);
+        host.members.join(ServiceKind::Ruler, ruler.node, host.here.clone());
         scope.spawn("rule-sync", keep_synced(Arc::clone(ruler), scope.clone()));
         if ruler.settings.enable_sharding && ruler.rules.is_directory() {
             scope.spawn("rule-orphans", keep_adopting(Arc::clone(ruler), scope.clone()));
@@ -134,9 +134,9 @@ impl Module for RulerModule {
                 if let Some(scope) = self.scope.get() {
                     scope.cancel();
                 }
-                self.frame.members.leave(ServiceKind::Ruler, self.ruler.node);
+                self.host.members.leave(ServiceKind::Ruler, self.ruler.node);
             }
-            StopPhase::Close => self.frame.local.remove(&self.frame.here),
+            StopPhase::Close => self.host.local.remove(&self.host.here),
             StopPhase::Refuse | StopPhase::Drain | StopPhase::Flush | StopPhase::Leave => {}
         }
         Box::pin(async {})

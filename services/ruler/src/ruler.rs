@@ -9,7 +9,7 @@ use larch_logql::MemoryPool;
 use larch_membership::ServiceKind;
 use larch_proto::GroupsResponse;
 use larch_ring::Ring;
-use larch_role::{Frame, TenantLimits};
+use larch_role::{Host, TenantLimits};
 use larch_rpc::{CallError, Deadline, GrpcClientSettings, Transport};
 use larch_rules::{RuleGroup, RuleNamespaces};
 use larch_runtime::{Env, StartError};
@@ -88,9 +88,9 @@ pub(crate) struct Requests {
 }
 
 impl Requests {
-    fn new(frame: &Frame, pool: &Arc<MemoryPool>, limit: ByteSize) -> Self {
+    fn new(host: &Host, pool: &Arc<MemoryPool>, limit: ByteSize) -> Self {
         Self {
-            workers: Workers::new(&frame.env),
+            workers: Workers::new(&host.env),
             changes: FairQueue::new(PARALLEL_REQUESTS, 1),
             listings: FairQueue::new(PARALLEL_REQUESTS, LISTINGS_PER_TENANT),
             memory: TenantMemory::new(pool, limit),
@@ -100,70 +100,70 @@ impl Requests {
 
 impl Ruler {
     pub(crate) fn new(
-        frame: &Frame,
+        host: &Host,
         settings: &RulerSettings,
         storage: &RulerStorageSettings,
     ) -> Result<Self, StartError> {
         let settings = settings.clone();
         let services = Services {
-            env: frame.env.clone(),
-            members: frame.members.clone(),
-            transport: Arc::clone(&frame.transport),
-            here: frame.here.clone(),
+            env: host.env.clone(),
+            members: host.members.clone(),
+            transport: Arc::clone(&host.transport),
+            here: host.here.clone(),
         };
-        let metrics = Metrics::new(&frame.metrics);
+        let metrics = Metrics::new(&host.metrics);
         let remote = &settings.evaluation.query_frontend.address;
         let address = remote.strip_prefix("dns:///").unwrap_or(remote);
         let queries = RuleQueries {
             services: Services {
-                transport: transport(frame, &settings.evaluation.query_frontend.grpc_client())?,
+                transport: transport(host, &settings.evaluation.query_frontend.grpc_client())?,
                 ..services.clone()
             },
-            limits: frame.limits.clone(),
+            limits: host.limits.clone(),
             configured: match settings.evaluation.mode {
                 EvaluationMode::Remote => address.parse().ok(),
                 EvaluationMode::Local => None,
             },
             metrics: metrics.clone(),
         };
-        let (pool, evaluators) = (MemoryPool::new(settings.max_memory), Workers::new(&frame.env));
+        let (pool, evaluators) = (MemoryPool::new(settings.max_memory), Workers::new(&host.env));
         Ok(Self {
-            env: frame.env.clone(),
-            tenancy: frame.tenancy.clone(),
-            limits: frame.limits.clone(),
+            env: host.env.clone(),
+            tenancy: host.tenancy.clone(),
+            limits: host.limits.clone(),
             history: Arc::new(History::new(services.clone(), evaluators.clone(), &pool)),
             services,
-            node: frame.env.new_node_id(),
-            rules: rule_store(frame, &settings, storage),
+            node: host.env.new_node_id(),
+            rules: rule_store(host, &settings, storage),
             alerts: AlertStore {
-                store: frame.store.clone(),
+                store: host.store.clone(),
                 outage_tolerance: settings.for_outage_tolerance,
                 workers: evaluators.clone(),
             },
             queries,
-            notifier: Notifier::new(frame, &settings),
-            remote: Arc::new(RemoteWrite::new(frame, &settings)),
+            notifier: Notifier::new(host, &settings),
+            remote: Arc::new(RemoteWrite::new(host, &settings)),
             metrics,
             query_slots: FairQueue::new(PARALLEL_QUERIES, PARALLEL_QUERIES),
             evaluators,
-            loaders: Workers::new(&frame.env),
+            loaders: Workers::new(&host.env),
             memory: TenantMemory::new(&pool, settings.max_memory_per_tenant),
             program_memory: TenantMemory::new(
                 // `pool` counts these bytes already.
                 &MemoryPool::new(ByteSize::bytes(u64::MAX)),
                 ByteSize::bytes(settings.max_memory_per_tenant.as_u64() / 4 * 3),
             ),
-            requests: Requests::new(frame, &pool, settings.max_memory_per_tenant),
-            crashes: CrashGuard::new(&frame.env, &settings.rule_path, &frame.open_dir),
+            requests: Requests::new(host, &pool, settings.max_memory_per_tenant),
+            crashes: CrashGuard::new(&host.env, &settings.rule_path, &host.open_dir),
             changed: Notify::new(),
             groups: Mutex::default(),
             adopted: Mutex::default(),
             touched: Mutex::default(),
             takeover_delay: match settings.enable_sharding {
-                true => frame.settings.common.ring.heartbeat_timeout,
+                true => host.settings.common.ring.heartbeat_timeout,
                 false => Span::ZERO,
             },
-            peers: transport(frame, &settings.ruler_client)?,
+            peers: transport(host, &settings.ruler_client)?,
             settings,
         })
     }
@@ -288,15 +288,15 @@ impl Ruler {
 }
 
 /// A client without settings of its own uses those of the process, which may include TLS.
-fn transport(frame: &Frame, client: &GrpcClientSettings) -> Result<Arc<dyn Transport>, StartError> {
+fn transport(host: &Host, client: &GrpcClientSettings) -> Result<Arc<dyn Transport>, StartError> {
     if *client == GrpcClientSettings::default() {
-        Ok(Arc::clone(&frame.transport))
+        Ok(Arc::clone(&host.transport))
     } else {
-        frame.transport_with(client)
+        host.transport_with(client)
     }
 }
 
-fn rule_store(frame: &Frame, settings: &RulerSettings, new: &RulerStorageSettings) -> RuleStore {
+fn rule_store(host: &Host, settings: &RulerSettings, new: &RulerStorageSettings) -> RuleStore {
     let old = &settings.storage;
     let directory = match (old.kind, new.backend) {
         (RuleStoreKind::Local, _) => Some(&old.local.directory),
@@ -307,7 +307,7 @@ fn rule_store(frame: &Frame, settings: &RulerSettings, new: &RulerStorageSetting
     };
     match directory {
         Some(path) => RuleStore::Directory(RuleDirectory { path: path.into() }),
-        None => RuleStore::Objects(RuleObjects::new(frame.store.clone())),
+        None => RuleStore::Objects(RuleObjects::new(host.store.clone())),
     }
 }
 

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use larch_testkit::http::{Client, HttpResponse, with_query};
 use larch_tests::{PUSH, now};
 use larch_types::{Span, Timestamp};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 pub(crate) const TENANT: (&str, &str) = ("x-scope-orgid", "load");
@@ -90,7 +90,7 @@ impl Load {
     pub(crate) fn push(&self, client: usize) {
         let (number, answer) = self.try_push(client);
         assert_eq!(answer.status, 204, "push {number}: {answer:?}");
-        self.acknowledged().insert(number);
+        self.acknowledged.lock().insert(number);
     }
 
     /// Returns the number of the line, and the response.
@@ -104,7 +104,7 @@ impl Load {
     }
 
     fn query(&self, client: usize) {
-        let before = self.acknowledged().len() as u64;
+        let before = self.acknowledged.lock().len() as u64;
         let may_fail = self.may_queries_fail.load(Ordering::Relaxed);
         let answer = self.count(client);
         if answer.status == 503 && (may_fail || self.may_queries_fail.load(Ordering::Relaxed)) {
@@ -149,7 +149,7 @@ impl Load {
     /// Each row is there once.
     fn check_rows(&self) {
         let answer = self.count(0);
-        let rows = self.acknowledged().len() as u64;
+        let rows = self.acknowledged.lock().len() as u64;
         assert!(rows > 0 && self.queries.load(Ordering::Relaxed) > 0);
         assert_eq!(counted(&answer), rows);
         let mut numbers: Vec<u64> = Vec::new();
@@ -163,11 +163,10 @@ impl Load {
             numbers.extend(values.filter_map(|value| value[1].as_str()?.parse::<u64>().ok()));
         }
         numbers.sort_unstable();
-        assert!(numbers.iter().eq(self.acknowledged().iter()), "the lines differ from the acknowledged ones");
-    }
-
-    fn acknowledged(&self) -> MutexGuard<'_, BTreeSet<u64>> {
-        self.acknowledged.lock().unwrap_or_else(PoisonError::into_inner)
+        assert!(
+            numbers.iter().eq(self.acknowledged.lock().iter()),
+            "the lines differ from the acknowledged ones"
+        );
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use larch_proto::NodeReport;
 use larch_ring::RosterState;
-use larch_role::Frame;
+use larch_role::Host;
 use larch_rpc::CallError;
 use larch_store::{NodeRecord, RegistryError};
 use larch_types::{ErrorKind, NodeId};
@@ -46,7 +46,7 @@ pub(crate) async fn forget(ingesters: &Ingesters, node: NodeId, accepts_loss: bo
              larchctl ring forget --accept-loss",
         );
     }
-    if answers.iter().all(|status| !status.takes_pushes) && hears_another_secret(&ingesters.frame).await {
+    if answers.iter().all(|status| !status.takes_pushes) && hears_another_secret(&ingesters.host).await {
         return conflict(
             "running processes have another secret than this one, and the ingester may be among them: correct \
              memberlist.cluster_secret, or stop them",
@@ -60,13 +60,13 @@ pub(crate) async fn forget(ingesters: &Ingesters, node: NodeId, accepts_loss: bo
     Ok(())
 }
 
-async fn hears_another_secret(frame: &Frame) -> bool {
+async fn hears_another_secret(host: &Host) -> bool {
     /// Each process contacts a seed or a dead member in most rounds.
     const ROUNDS: u32 = 3;
-    let keyring = frame.members.keyring();
+    let keyring = host.members.keyring();
     let before = keyring.unknown_keys();
     if before > 0 {
-        frame.env.sleep(frame.settings.memberlist.gossip_interval.to_std() * ROUNDS).await;
+        host.env.sleep(host.settings.memberlist.gossip_interval.to_std() * ROUNDS).await;
     }
     keyring.unknown_keys() > before
 }

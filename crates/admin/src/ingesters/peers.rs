@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use larch_membership::ServiceKind;
 use larch_proto::NodeStatus;
 use larch_ring::{Roster, RosterState};
-use larch_role::Frame;
+use larch_role::Host;
 use larch_rpc::CallContext;
 use larch_store::NodeRegistry;
 use parking_lot::Mutex;
@@ -15,26 +15,26 @@ use parking_lot::Mutex;
 const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(crate) struct Ingesters {
-    pub(super) frame: Frame,
+    pub(super) host: Host,
     pub(super) registry: NodeRegistry,
     /// Union of all rosters seen.
     roster: Mutex<Roster>,
 }
 
 impl Ingesters {
-    pub(crate) fn new(frame: &Frame) -> Self {
-        let registry = NodeRegistry::new(frame.store.clone(), frame.env.clone());
-        Self { frame: frame.clone(), registry, roster: Mutex::default() }
+    pub(crate) fn new(host: &Host) -> Self {
+        let registry = NodeRegistry::new(host.store.clone(), host.env.clone());
+        Self { host: host.clone(), registry, roster: Mutex::default() }
     }
 
     /// Sends a roster to all ingesters that are not known to be removed. Returns the status of each one that answers.
     pub(super) async fn exchange(&self, roster: &Roster) -> Vec<NodeStatus> {
         let known = self.roster.lock().clone();
         let mut calls = Vec::new();
-        for member in self.frame.members.view().of(ServiceKind::Ingester) {
+        for member in self.host.members.view().of(ServiceKind::Ingester) {
             if !known.has_reached(member.node, RosterState::Removed) {
-                let replica = self.frame.transport.replica(&member.address);
-                let context = CallContext::background(self.frame.env.random.next_u128(), CALL_TIMEOUT);
+                let replica = self.host.transport.replica(&member.address);
+                let context = CallContext::background(self.host.env.random.next_u128(), CALL_TIMEOUT);
                 calls.push(async move { replica.exchange(context, roster.clone()).await });
             }
         }

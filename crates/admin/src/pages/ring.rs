@@ -15,7 +15,7 @@ use larch_api::Form;
 use larch_limits::RateStrategy;
 use larch_membership::{Member, ServiceKind};
 use larch_ring::Ring;
-use larch_role::Frame;
+use larch_role::Host;
 use larch_rpc::CallError;
 use larch_runtime::{json, plain};
 use larch_types::ErrorKind;
@@ -26,7 +26,7 @@ use super::ring_table;
 use crate::ingesters::{Ingesters, RingEntry, RingStatus, forget};
 
 pub struct RingPages {
-    frame: Frame,
+    host: Host,
     ingesters: Ingesters,
 }
 
@@ -46,8 +46,8 @@ const NO_DISTRIBUTORS: &str = "<p>Every distributor grants the whole rate (<code
      local</code>), so that they need not know each other, and there is no ring of them.</p>";
 
 impl RingPages {
-    pub fn new(frame: &Frame) -> Self {
-        Self { frame: frame.clone(), ingesters: Ingesters::new(frame) }
+    pub fn new(host: &Host) -> Self {
+        Self { host: host.clone(), ingesters: Ingesters::new(host) }
     }
 
     pub fn routes(self) -> Router {
@@ -65,16 +65,16 @@ impl RingPages {
     }
 
     async fn page(&self, title: &str, kind: ServiceKind, headers: &HeaderMap) -> Response {
-        let strategy = self.frame.limits.default_limits().ingestion_rate_strategy;
+        let strategy = self.host.limits.default_limits().ingestion_rate_strategy;
         if kind == ServiceKind::Distributor && strategy == RateStrategy::Local {
             return html(as_html(title, NO_DISTRIBUTORS));
         }
         let mut entries = self.entries(kind);
         let mut summary = Value::Null;
         if kind == ServiceKind::Ingester {
-            let factor = self.frame.settings.common.replication_factor;
+            let factor = self.host.settings.common.replication_factor;
             summary["replication_factor"] = factor.into();
-            if self.frame.settings.has_cluster() {
+            if self.host.settings.has_cluster() {
                 let status = RingStatus::ask(&self.ingesters).await;
                 status.correct(&mut entries);
                 summary["stop_blockers"] = status.blockers(&entries, factor).into();
@@ -92,10 +92,10 @@ impl RingPages {
         let form = Form::parse(body, query)
             .map_err(|error| CallError::new(ErrorKind::Invalid, error.to_string()))?;
         let Ok(node) = form.get("forget").parse() else { return Ok(()) };
-        if kind == ServiceKind::Ingester && self.frame.settings.has_cluster() {
+        if kind == ServiceKind::Ingester && self.host.settings.has_cluster() {
             forget(&self.ingesters, node, form.get("accept_loss") == "true").await?;
         }
-        self.frame.members.forget(node);
+        self.host.members.forget(node);
         Ok(())
     }
 
@@ -107,7 +107,7 @@ impl RingPages {
         can_forget: bool,
         headers: &HeaderMap,
     ) -> Response {
-        let now = self.frame.env.clock.now();
+        let now = self.host.env.clock.now();
         let accept = headers.get(ACCEPT).and_then(|accept| accept.to_str().ok()).unwrap_or_default();
         if accept.contains("application/json") {
             return json(StatusCode::OK, &ring_table::to_json(entries, summary, now));
@@ -116,12 +116,12 @@ impl RingPages {
     }
 
     fn entries(&self, kind: ServiceKind) -> Vec<RingEntry> {
-        self.frame.members.view().of(kind).map(|member| self.entry(member)).collect()
+        self.host.members.view().of(kind).map(|member| self.entry(member)).collect()
     }
 
     fn entry(&self, member: &Member) -> RingEntry {
-        let clock = &self.frame.env.clock;
-        let heartbeat = self.frame.members.heartbeat(&member.address);
+        let clock = &self.host.env.clock;
+        let heartbeat = self.host.members.heartbeat(&member.address);
         let silence = heartbeat.map(|heartbeat| clock.monotonic().since(heartbeat.at)).unwrap_or_default();
         RingEntry {
             name: member.process.name.clone(),
@@ -149,7 +149,7 @@ fn forget_response(outcome: Result<(), CallError>) -> Response {
 }
 
 async fn memberlist(State(pages): State<Arc<RingPages>>, headers: HeaderMap) -> Response {
-    if !pages.frame.settings.has_cluster() {
+    if !pages.host.settings.has_cluster() {
         return plain(StatusCode::OK, "This instance doesn't use memberlist.\n");
     }
     let entries: Vec<RingEntry> = ServiceKind::ALL.into_iter().flat_map(|kind| pages.entries(kind)).collect();

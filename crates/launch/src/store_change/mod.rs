@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use larch_role::{Frame, OpenDir};
+use larch_role::{Host, OpenDir};
 use larch_runtime::{Env, Module, Scope, StartError};
 use larch_settings::SharedSettings;
 use larch_store::{Backend, Mark, OpenError, Store, StoreOptions};
@@ -54,22 +54,22 @@ impl StoreCheck {
     /// Holds the store until the module starts. `None` if the process writes no rows, or only to memory.
     pub(crate) fn new(
         program: &Program,
-        frame: &Frame,
+        host: &Host,
         config_file: Option<String>,
     ) -> Result<Option<Self>, StartError> {
         let Some(directory) = program.roles.iter().find_map(|role| role.data_directory()) else {
             return Ok(None);
         };
-        let SharedSettings { common, storage, schema, .. } = &*frame.settings;
+        let SharedSettings { common, storage, schema, .. } = &*host.settings;
         let failed = |error| StartError::caused_by("choose the object store", error);
         let location = Backend::choose(&common.storage, storage, schema).and_then(|store| store.location());
         let Some(location) = location.map_err(failed)? else { return Ok(None) };
-        let env = frame.env.clone();
+        let env = host.env.clone();
         let target = Target {
-            env: frame.env.clone(),
+            env: host.env.clone(),
             location,
-            held: frame.store.clone(),
-            store: frame.store.detached(),
+            held: host.store.clone(),
+            store: host.store.detached(),
             abandoned: storage.abandoned_store.clone(),
             config_file,
             open_local: Arc::new(move |directory: &str| open_local(&env, directory)),
@@ -77,9 +77,9 @@ impl StoreCheck {
         target.held.hold("the process is starting".to_owned());
         Ok(Some(Self {
             target,
-            open_dir: Arc::clone(&frame.open_dir),
+            open_dir: Arc::clone(&host.open_dir),
             data_directory: directory.to_owned(),
-            default_directories: default_directories(&frame.settings).map_err(failed)?,
+            default_directories: default_directories(&host.settings).map_err(failed)?,
         }))
     }
 

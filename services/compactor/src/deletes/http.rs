@@ -14,7 +14,7 @@ use larch_api::Form;
 use larch_engine::request_id;
 use larch_limits::DeletionMode;
 use larch_logql::RowFilter;
-use larch_role::Frame;
+use larch_role::Host;
 use larch_runtime::plain;
 use larch_store::{DeleteReport, DeleteRequest, DeleteState, NewDelete, ObjectError};
 use larch_telemetry::{Counter, Family};
@@ -29,7 +29,7 @@ use super::progress::Progress;
 use crate::compact::SlowTenants;
 
 pub(crate) struct DeleteApi {
-    pub(crate) frame: Frame,
+    pub(crate) host: Host,
     pub(crate) cancel_period: Span,
     pub(crate) max_interval: Span,
     /// Accepted requests by tenant.
@@ -71,12 +71,12 @@ struct ListedRequest {
 
 async fn create(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Result<Response, Failure> {
     let (tenant, form) = api.open(&request)?;
-    let new = parse(&form, api.frame.env.clock.now(), api.max_interval);
+    let new = parse(&form, api.host.env.clock.now(), api.max_interval);
     let new = new.map_err(|error| refuse(StatusCode::BAD_REQUEST, error))?;
     let id = api.store(&tenant, &new).await?;
     api.received.with([tenant.as_str()]).inc();
     info!(user = %tenant, delete_request_id = request_id(id), query = new.query, "delete request for user added");
-    let missing = confirm(&api.frame, &tenant, id).await;
+    let missing = confirm(&api.host, &tenant, id).await;
     let mut response = if missing.is_empty() {
         StatusCode::NO_CONTENT.into_response()
     } else {
@@ -106,7 +106,7 @@ async fn list(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Resu
 
 async fn cancel(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Result<Response, Failure> {
     let (tenant, form) = api.open(&request)?;
-    let known = api.frame.deletes.of(&tenant, Duration::ZERO).await?;
+    let known = api.host.deletes.of(&tenant, Duration::ZERO).await?;
     let wanted = |request: &&DeleteRequest| {
         request.state != DeleteState::Cancelled && request_id(request.id) == form.get("request_id")
     };
@@ -117,7 +117,7 @@ async fn cancel(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Re
         let text = "deletion of request which is in process or already processed is not allowed";
         return Err(refuse(StatusCode::BAD_REQUEST, text));
     }
-    let age = api.frame.env.clock.now().since(found.created);
+    let age = api.host.env.clock.now().since(found.created);
     let is_late = !api.cancel_period.is_zero() && age > api.cancel_period;
     if (found.state == DeleteState::Started || is_late) && !matches!(form.get("force"), "true" | "processed")
     {
@@ -128,16 +128,16 @@ async fn cancel(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Re
         );
         return Err(refuse(StatusCode::BAD_REQUEST, text));
     }
-    api.frame.deletes.cancel(&tenant, found.id).await?;
+    api.host.deletes.cancel(&tenant, found.id).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
 impl DeleteApi {
     /// The tenant and the parameters in the URL. Bodies are ignored.
     fn open(&self, request: &Request<Body>) -> Result<(TenantId, Form), Failure> {
-        let tenant = self.frame.tenancy.tenant(request.headers());
+        let tenant = self.host.tenancy.tenant(request.headers());
         let tenant = tenant.map_err(|error| refuse(StatusCode::UNAUTHORIZED, error))?;
-        if self.frame.limits.limits(&tenant).deletion_mode == DeletionMode::Disabled {
+        if self.host.limits.limits(&tenant).deletion_mode == DeletionMode::Disabled {
             return Err(refuse(StatusCode::FORBIDDEN, "deletion is not available for this tenant"));
         }
         let form = Form::parse(&[], request.uri().query().unwrap_or_default());
@@ -146,7 +146,7 @@ impl DeleteApi {
 
     /// Checks the limits, and stores a new request.
     async fn store(&self, tenant: &TenantId, new: &NewDelete) -> Result<DeleteRequestId, Failure> {
-        let Frame { deletes, limits, env, .. } = &self.frame;
+        let Host { deletes, limits, env, .. } = &self.host;
         let _turn = turn(&self.turns.create, tenant).await?;
         let known = deletes.of(tenant, Duration::ZERO).await?;
         check_counts(&known, new, limits.limits(tenant).deletion_mode)?;
@@ -179,9 +179,9 @@ impl DeleteApi {
         range: Option<(Timestamp, Timestamp)>,
     ) -> Result<Vec<ListedRequest>, Failure> {
         let _turn = turn(&self.turns.list, tenant).await?;
-        let known = self.frame.deletes.of(tenant, Duration::ZERO).await?;
-        let (mut listed, mut progress) = (Vec::new(), Progress::new(&self.frame.catalog, tenant));
-        for (request, filter) in self.frame.deletes.in_force(tenant, &known).await.map_err(Refusal::from)? {
+        let known = self.host.deletes.of(tenant, Duration::ZERO).await?;
+        let (mut listed, mut progress) = (Vec::new(), Progress::new(&self.host.catalog, tenant));
+        for (request, filter) in self.host.deletes.in_force(tenant, &known).await.map_err(Refusal::from)? {
             if range.is_none_or(|(start, end)| request.start <= end && request.end > start) {
                 listed.push(self.show(tenant, request, &filter, &mut progress).await?);
             }
@@ -199,7 +199,7 @@ impl DeleteApi {
     ) -> Result<ListedRequest, ObjectError> {
         let (mut status, mut report) = ("received".to_owned(), None);
         if request.state == DeleteState::Finished {
-            report = self.frame.deletes.report(tenant, request.id).await?;
+            report = self.host.deletes.report(tenant, request.id).await?;
             status = "processed".to_owned();
         } else if request.state == DeleteState::Started {
             status = format!("{}% Complete", progress.percentage(request).await?);

@@ -88,12 +88,12 @@ impl<'a> Delivery<'a> {
 
     /// Prefers ingesters that are known to work. Gossip lags, so the others get a chance before a push fails.
     fn plan_round(&self) -> Option<Round> {
-        let frame = &self.sender.frame;
-        let (view, settings) = (frame.members.view(), &frame.settings);
+        let host = &self.sender.host;
+        let (view, settings) = (host.members.view(), &host.settings);
         let factor = settings.common.replication_factor;
         let doubt = |member: &Member| match member.state {
             // The others have joined a single process, probably with a higher replication factor.
-            _ if settings.has_bucket && !settings.has_seeds() && member.address != frame.here => 1,
+            _ if settings.has_bucket && !settings.has_seeds() && member.address != host.here => 1,
             MemberState::Active if !self.sender.ingesters.is_suspect(member.node) => 0,
             MemberState::Unhealthy => 2,
             _ => 1,
@@ -136,9 +136,9 @@ impl<'a> Delivery<'a> {
         nodes: Vec<NodeId>,
         streams: Vec<AppendStream>,
     ) -> Result<ShareResult, CallError> {
-        let Sender { frame, ingesters, attempts, .. } = self.sender;
+        let Sender { host, ingesters, attempts, .. } = self.sender;
         let Origin { tenant, request, trace } = self.origin;
-        let timeout = frame.settings.ingester_client.remote_timeout.to_std();
+        let timeout = host.settings.ingester_client.remote_timeout.to_std();
         let call =
             CallContext { request: request.clone(), trace: *trace, deadline: Deadline::after(timeout) };
         let context = TenantContext { tenant: tenant.clone(), call };
@@ -155,15 +155,15 @@ impl<'a> Delivery<'a> {
         }
         let (request, attempt) = self.pack(round, &nodes, request).await?;
         let rows = request.streams.iter().map(|stream| stream.entries.len() as u64).collect();
-        let factor = frame.settings.common.replication_factor;
+        let factor = host.settings.common.replication_factor;
         let call = AttemptCall { context, attempt, replicas, rows, factor, has_spare: round.has_spare };
         Ok(ShareResult { streams: request.streams, verdict: call.send(ingesters).await })
     }
 
     /// Whether the only ingester is in this process, so that rows need no compression and no attempt.
     fn is_single_process(&self, view: &View) -> bool {
-        let is_here = |member: &Member| member.address == self.sender.frame.here;
-        let settings = &self.sender.frame.settings;
+        let is_here = |member: &Member| member.address == self.sender.host.here;
+        let settings = &self.sender.host.settings;
         !settings.has_cluster()
             || (settings.common.replication_factor == 1 && view.of(ServiceKind::Ingester).all(is_here))
     }
@@ -180,7 +180,7 @@ impl<'a> Delivery<'a> {
         let (rows, request) = if is_small {
             pack()
         } else {
-            self.sender.frame.env.compute(pack).await.map_err(|_| not_running())?
+            self.sender.host.env.compute(pack).await.map_err(|_| not_running())?
         };
         let attempt = Attempt {
             id: self.sender.tenants.next_attempt(&self.origin.tenant, nodes),
@@ -234,6 +234,6 @@ impl<'a> Delivery<'a> {
     }
 
     fn explain_shortage(&self) -> CallError {
-        shortage::explain(&self.sender.frame, &self.failures)
+        shortage::explain(&self.sender.host, &self.failures)
     }
 }

@@ -9,7 +9,7 @@ use larch_proto::{
     AppendRequest, AppendResponse, Attempt, ReplicateResponse, SettleRequest, Settlement, StreamOutcome,
 };
 use larch_ring::Roster;
-use larch_role::Frame;
+use larch_role::Host;
 use larch_rpc::{CallContext, CallError, TenantContext};
 use larch_runtime::Scope;
 use larch_types::{ErrorKind, NodeId};
@@ -30,7 +30,7 @@ const CALL_BYTES: usize = 8 << 10;
 const PROBE_EVERY: Duration = Duration::from_secs(1);
 
 pub(super) struct Ingesters {
-    frame: Frame,
+    host: Host,
     pub(super) metrics: Metrics,
     scope: OnceLock<Scope>,
     /// Ingesters that have failed, and have not answered a probe since.
@@ -46,9 +46,9 @@ struct Reservation<'a> {
 }
 
 impl Ingesters {
-    pub(super) fn new(frame: &Frame, metrics: Metrics) -> Self {
+    pub(super) fn new(host: &Host, metrics: Metrics) -> Self {
         Self {
-            frame: frame.clone(),
+            host: host.clone(),
             metrics,
             scope: OnceLock::new(),
             suspects: Mutex::default(),
@@ -76,7 +76,7 @@ impl Ingesters {
         context: TenantContext,
         request: AppendRequest,
     ) -> Result<Vec<StreamOutcome>, CallError> {
-        let (ingester, streams) = (self.frame.transport.ingester(&to.address), request.streams.len());
+        let (ingester, streams) = (self.host.transport.ingester(&to.address), request.streams.len());
         check_outcomes(self.measure(to, ingester.append(context, request)).await?, streams)
     }
 
@@ -88,7 +88,7 @@ impl Ingesters {
     ) -> Result<ReplicateResponse, CallError> {
         let call = async {
             let _reservation = self.reserve(to, attempt.rows.len())?;
-            match self.frame.transport.replica(&to.address).replicate(context, attempt).await? {
+            match self.host.transport.replica(&to.address).replicate(context, attempt).await? {
                 ReplicateResponse::Stored(response) if response.node != to.node => Err(CallError::new(
                     ErrorKind::Unavailable,
                     format!("another ingester runs at {} now", to.address),
@@ -108,9 +108,9 @@ impl Ingesters {
     /// If this fails, the backup adopts the rows later.
     pub(super) async fn settle(&self, to: &Member, settlement: Settlement) {
         let Ok(_reservation) = self.reserve(to, 0) else { return };
-        let context = self.context(self.frame.settings.ingester_client.remote_timeout.to_std());
+        let context = self.context(self.host.settings.ingester_client.remote_timeout.to_std());
         let request = SettleRequest { settlements: vec![settlement] };
-        drop(self.frame.transport.replica(&to.address).settle(context, request).await);
+        drop(self.host.transport.replica(&to.address).settle(context, request).await);
     }
 
     pub(super) fn is_suspect(&self, node: NodeId) -> bool {
@@ -126,11 +126,11 @@ impl Ingesters {
 
     async fn probe(self: Arc<Self>, node: NodeId) {
         loop {
-            self.frame.env.sleep(PROBE_EVERY).await;
-            let view = self.frame.members.view();
+            self.host.env.sleep(PROBE_EVERY).await;
+            let view = self.host.members.view();
             let member = view.find(ServiceKind::Ingester, node);
             let Some(member) = member.filter(|member| member.state == MemberState::Active) else { break };
-            let replica = self.frame.transport.replica(&member.address);
+            let replica = self.host.transport.replica(&member.address);
             let status = replica.exchange(self.context(PROBE_EVERY), Roster::default()).await;
             if status.is_ok_and(|status| status.node == node && status.takes_pushes) {
                 break;
@@ -159,7 +159,7 @@ impl Ingesters {
         to: &Member,
         call: impl Future<Output = Result<T, CallError>>,
     ) -> Result<T, CallError> {
-        let (ingester, clock) = (to.address.as_str(), &self.frame.env.clock);
+        let (ingester, clock) = (to.address.as_str(), &self.host.env.clock);
         self.metrics.appends.with([ingester]).inc();
         let started = clock.monotonic();
         let answer = call.await;
@@ -182,7 +182,7 @@ impl Ingesters {
     }
 
     fn context(&self, timeout: Duration) -> CallContext {
-        CallContext::background(self.frame.env.random.next_u128(), timeout)
+        CallContext::background(self.host.env.random.next_u128(), timeout)
     }
 }
 

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use larch_membership::ServiceKind;
 use larch_proto::{AppendRequest, RefusalReason};
-use larch_role::Frame;
+use larch_role::Host;
 use larch_rpc::CallError;
 use larch_runtime::{FairQueue, Scope};
 use larch_types::{RequestId, TenantId, TraceContext};
@@ -28,7 +28,7 @@ use tenants::Tenants;
 
 /// Client for ingesters.
 pub(crate) struct Sender {
-    frame: Frame,
+    host: Host,
     ingesters: Arc<Ingesters>,
     tenants: Tenants,
     rings: RingCache,
@@ -54,13 +54,13 @@ pub(crate) struct SendResult {
 }
 
 impl Sender {
-    pub(crate) fn new(frame: &Frame, metrics: Metrics, max_attempts: usize) -> Self {
+    pub(crate) fn new(host: &Host, metrics: Metrics, max_attempts: usize) -> Self {
         // A tenant gets half of the permits. Without tenants, there is nobody to leave room for.
-        let permits = if frame.settings.top.auth_enabled { max_attempts } else { 2 * max_attempts };
+        let permits = if host.settings.top.auth_enabled { max_attempts } else { 2 * max_attempts };
         Self {
-            frame: frame.clone(),
-            ingesters: Arc::new(Ingesters::new(frame, metrics)),
-            tenants: Tenants::new(frame.env.clone()),
+            host: host.clone(),
+            ingesters: Arc::new(Ingesters::new(host, metrics)),
+            tenants: Tenants::new(host.env.clone()),
             rings: RingCache::default(),
             attempts: FairQueue::new(permits, max_attempts),
         }
@@ -81,10 +81,10 @@ impl Sender {
 
     /// Number of primaries for the tenant.
     fn shard_size(&self, tenant: &TenantId, push: &AppendRequest) -> usize {
-        match self.frame.limits.limits(tenant).ingestion_tenant_shard_size {
-            0 if self.frame.settings.has_cluster() => {
+        match self.host.limits.limits(tenant).ingestion_tenant_shard_size {
+            0 if self.host.settings.has_cluster() => {
                 // Assumes that all distributors get the same share of the tenant's pushes.
-                let distributors = self.frame.members.view().active(ServiceKind::Distributor).count().max(1);
+                let distributors = self.host.members.view().active(ServiceKind::Distributor).count().max(1);
                 self.tenants.count_primaries(tenant, line_bytes(push) * distributors)
             }
             size => size.max(1) as usize,

@@ -9,17 +9,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use larch_membership::ServiceKind;
 use larch_ring::quorum;
-use larch_role::Frame;
+use larch_role::Host;
 use larch_rpc::CallError;
 use larch_types::{ErrorKind, NodeId};
 
 /// The ingesters that have failed during one push.
 pub(super) type Failures = BTreeMap<NodeId, CallError>;
 
-pub(super) fn explain(frame: &Frame, failures: &Failures) -> CallError {
-    let settings = &frame.settings;
+pub(super) fn explain(host: &Host, failures: &Failures) -> CallError {
+    let settings = &host.settings;
     let (mut zones, mut without_zone, mut unhealthy) = (BTreeSet::new(), 0, Vec::new());
-    for member in frame.members.view().of(ServiceKind::Ingester) {
+    for member in host.members.view().of(ServiceKind::Ingester) {
         let (name, address) = (&member.process.name, &member.address);
         match (failures.get(&member.node), settings.zone_of(&member.process)) {
             (Some(error), "") => unhealthy.push(format!("{name} ({address}): {error}")),

@@ -16,7 +16,7 @@ use larch_proto::{
     HistogramBatch, HistogramRequest, LabelsRequest, PatternBatch, PatternsRequest, ReadBatch, ReadHead,
     ReadRequest, RefusalReason, StateResponse, StreamOutcome, TextBatch,
 };
-use larch_role::{Frame, TenantLimits};
+use larch_role::{Host, TenantLimits};
 use larch_rpc::{CallContext, CallError, Ingester, LocalTransport, StreamResponse, TenantContext};
 use larch_settings::SharedSettings;
 use larch_store::{Backing, Catalog, Deletes, Segments, Store, StoreOptions};
@@ -85,7 +85,7 @@ fn build(wanted: TestOptions, world: sim::World) -> TestDistributor {
     let backing = Backing::other(Arc::new(world.store.clone()));
     let store = Store::new(backing, StoreOptions::default(), world.env.clone(), &metrics);
     let catalog = Catalog::new(store.clone(), world.env.clone(), &metrics);
-    let frame = Frame {
+    let host = Host {
         env: world.env.clone(),
         metrics: metrics.clone(),
         settings: Arc::new(settings),
@@ -101,8 +101,8 @@ fn build(wanted: TestOptions, world: sim::World) -> TestDistributor {
         members,
         here: "here:1".parse().unwrap(),
     };
-    let distributor = Arc::new(Distributor::new(&frame, wanted.settings));
-    let pages = distributor.pages(&frame);
+    let distributor = Arc::new(Distributor::new(&host, wanted.settings));
+    let pages = distributor.pages(&host);
     let grpc = grpc::routes(Arc::clone(&distributor), MAX_MESSAGE_BYTES);
     let router = routes(distributor).merge(pages.routes()).merge(grpc);
     TestDistributor { world, router, ingesters, metrics, local }

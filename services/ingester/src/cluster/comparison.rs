@@ -81,7 +81,7 @@ impl Cluster {
         let own = self.identity.get();
         self.comparisons.check_readable(own.node)?;
         // Other processes cannot know that the bucket lacks rows of this disk.
-        if let Some(reason) = self.frame.store.hold_reason() {
+        if let Some(reason) = self.host.store.hold_reason() {
             return Err(CallError::new(ErrorKind::Unavailable, reason));
         }
         let mut recent = Vec::new();
@@ -243,7 +243,7 @@ async fn ask(cluster: &Cluster, own: &MemberFile, peer: &NodeStatus) -> Result<C
         }
     }
     let progress = own.to_compare.get(&peer.node).copied().unwrap_or(cluster.comparisons.at_start);
-    let replica = cluster.frame.transport.replica(&cluster.address(peer.node).ok_or_else(absent)?);
+    let replica = cluster.host.transport.replica(&cluster.address(peer.node).ok_or_else(absent)?);
     let send = |attempts| {
         replica.compare(cluster.call(COMPARE_TIMEOUT), CompareRequest { node: own.node, progress, attempts })
     };

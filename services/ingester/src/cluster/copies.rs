@@ -37,7 +37,7 @@ impl Cluster {
             return outbox.remove_oldest(backup, usize::MAX);
         }
         let Some(address) = self.address(backup) else { return };
-        let replica = self.frame.transport.replica(&address);
+        let replica = self.host.transport.replica(&address);
         let mut count = SETTLEMENTS_AT_ONCE;
         while count == SETTLEMENTS_AT_ONCE {
             let settlements = outbox.oldest(backup, SETTLEMENTS_AT_ONCE);
@@ -54,7 +54,7 @@ impl Cluster {
         let flush = |primary: NodeId| async move {
             self.ask(primary, Roster::default()).await.filter(|status| !status.has_failed_uploads)?;
             let request = FlushRequest { tenant: None, any_of: Vec::new(), wait_for_upload: true };
-            self.frame
+            self.host
                 .transport
                 .ingester(&self.address(primary)?)
                 .flush(self.call(FLUSH_TIMEOUT), request)
@@ -67,7 +67,7 @@ impl Cluster {
 
 pub(super) async fn settle_uploads(cluster: Arc<Cluster>) {
     // A new view may show a backup that is back.
-    let mut views = cluster.frame.members.watch();
+    let mut views = cluster.host.members.watch();
     loop {
         cluster.deliver_settlements().await;
         let added = pin!(cluster.parts.uploader.outbox.added.notified());

@@ -70,7 +70,7 @@ impl Cluster {
     pub(crate) async fn leave(&self) {
         while let Err(error) = leave_once(self).await {
             warn!(%error, "cannot leave the ring yet");
-            self.frame.env.sleep(CHECK_EVERY).await;
+            self.host.env.sleep(CHECK_EVERY).await;
         }
     }
 
@@ -155,7 +155,7 @@ fn add_report(joined: &mut NodeReport, report: NodeReport) {
 /// Brings every row that the node has now, as a primary or as a backup, into the object store.
 async fn drain(cluster: &Cluster) -> Result<NodeReport, StepError> {
     // During an outage, every try would adopt rows that their primaries will upload anyway.
-    cluster.frame.store.probe().await.map_err(RegistryError::Store)?;
+    cluster.host.store.probe().await.map_err(RegistryError::Store)?;
     let parts = &cluster.parts;
     if parts.shared.capacity.disk.has_upload_failure() {
         parts.uploader.retry_now();

@@ -28,7 +28,7 @@ use futures_util::future::select;
 use larch_membership::{MemberState, ServiceKind};
 use larch_proto::{Attempt, LogProgress, NodeStatus};
 use larch_ring::{NodeInfo, Roster, RosterState, quorum};
-use larch_role::Frame;
+use larch_role::Host;
 use larch_rpc::{CallContext, CallError};
 use larch_runtime::{Scope, StartError};
 use larch_store::{NodeRegistry, RegistryError};
@@ -76,7 +76,7 @@ pub(crate) struct Parts {
 }
 
 pub(crate) struct Cluster {
-    frame: Frame,
+    host: Host,
     settings: IngesterSettings,
     parts: Parts,
     pub(crate) backups: Arc<BackupLog>,
@@ -109,25 +109,25 @@ enum StepError {
 impl Cluster {
     /// Replays the backup log and decides on the node's id.
     pub(crate) async fn open(
-        frame: &Frame,
+        host: &Host,
         settings: &IngesterSettings,
         mut log: LogSettings,
         log_metrics: LogMetrics,
         parts: Parts,
     ) -> Result<Arc<Self>, StartError> {
-        let dir = (frame.open_dir)(&Path::new(&settings.wal.dir).join("backup"))
+        let dir = (host.open_dir)(&Path::new(&settings.wal.dir).join("backup"))
             .map_err(|error| StartError::caused_by("open the directory of the backup log", error))?;
         let syncs_always = log.sync == SyncMode::Always;
         log.file_bytes /= BACKUP_FILES_PER_LOG_FILE;
-        let backups = BackupLog::open(dir, log, log_metrics, &frame.env, &parts.scope).await?;
-        let process = frame.members.own_process();
+        let backups = BackupLog::open(dir, log, log_metrics, &host.env, &parts.scope).await?;
+        let process = host.members.own_process();
         let progress = LogProgress { main: parts.shared.log.last_record(), backup: backups.last_record() };
         let start = StartConditions {
             progress,
             info: NodeInfo {
                 name: process.name.clone(),
-                zone: frame.settings.zone_of(process).to_owned(),
-                replication_factor: frame.settings.common.replication_factor,
+                zone: host.settings.zone_of(process).to_owned(),
+                replication_factor: host.settings.common.replication_factor,
             },
             logs: vec![parts.shared.node.log_id, backups.id],
             is_damaged: parts.is_damaged || backups.is_damaged(),
@@ -137,14 +137,14 @@ impl Cluster {
         let identity = NodeIdentity::open(Arc::clone(&parts.shared), start).await;
         let identity = identity.map_err(|error| StartError::caused_by("restore the node's id", error))?;
         Ok(Arc::new(Self {
-            frame: frame.clone(),
+            host: host.clone(),
             settings: settings.clone(),
             parts,
             backups,
             comparisons: Comparisons::new(identity.resumed, progress),
             has_resumed: AtomicBool::new(identity.get().stopped_at.is_none()),
             identity,
-            registry: NodeRegistry::new(frame.store.clone(), frame.env.clone()),
+            registry: NodeRegistry::new(host.store.clone(), host.env.clone()),
             silent: Mutex::default(),
             has_latest_disk: AtomicBool::new(false),
             is_introduced: AtomicBool::new(false),
@@ -295,7 +295,7 @@ impl Cluster {
 
     /// Gives the current id and state to gossip.
     fn publish(&self) {
-        let (own, members) = (self.identity.get(), &self.frame.members);
+        let (own, members) = (self.identity.get(), &self.host.members);
         let is_removed = own.roster.has_reached(own.node, RosterState::Removed);
         for member in members.own() {
             if member.kind == ServiceKind::Ingester && (is_removed || member.node != own.node) {
@@ -303,7 +303,7 @@ impl Cluster {
             }
         }
         if !is_removed {
-            members.publish(ServiceKind::Ingester, own.node, self.frame.here.clone(), self.state());
+            members.publish(ServiceKind::Ingester, own.node, self.host.here.clone(), self.state());
         }
     }
 
@@ -313,15 +313,15 @@ impl Cluster {
     }
 
     async fn ask_at(&self, address: &Address, roster: Roster) -> Option<NodeStatus> {
-        self.frame.transport.replica(address).exchange(self.call(CALL_TIMEOUT), roster).await.ok()
+        self.host.transport.replica(address).exchange(self.call(CALL_TIMEOUT), roster).await.ok()
     }
 
     fn address(&self, node: NodeId) -> Option<Address> {
-        self.frame.members.view().find(ServiceKind::Ingester, node).map(|member| member.address.clone())
+        self.host.members.view().find(ServiceKind::Ingester, node).map(|member| member.address.clone())
     }
 
     fn call(&self, timeout: Duration) -> CallContext {
-        CallContext::background(self.frame.env.random.next_u128(), timeout)
+        CallContext::background(self.host.env.random.next_u128(), timeout)
     }
 
     /// Members that have not answered for `takeover_after`.
@@ -337,7 +337,7 @@ impl Cluster {
 
     /// How long a start waits for an object store that may be down.
     fn store_timeout(&self) -> Duration {
-        if self.frame.settings.has_seeds() { CALL_TIMEOUT } else { SINGLE_STORE_TIMEOUT }
+        if self.host.settings.has_seeds() { CALL_TIMEOUT } else { SINGLE_STORE_TIMEOUT }
     }
 
     /// Time between calls to each other ingester, and between retries: 30 s by default.
@@ -346,11 +346,11 @@ impl Cluster {
     }
 
     fn now(&self) -> Monotonic {
-        self.frame.env.clock.monotonic()
+        self.host.env.clock.monotonic()
     }
 
     /// Waits for an event, but no longer than `limit`.
     async fn wait(&self, limit: Duration, event: impl Future) {
-        select(pin!(self.frame.env.sleep(limit)), pin!(event)).await;
+        select(pin!(self.host.env.sleep(limit)), pin!(event)).await;
     }
 }

@@ -27,17 +27,17 @@ const WARN_EVERY: Duration = Duration::from_mins(1);
 type Answers = BTreeMap<NodeId, NodeStatus>;
 
 pub(super) async fn run(cluster: Arc<Cluster>) {
-    let interval = cluster.frame.settings.memberlist.gossip_interval.to_std();
+    let interval = cluster.host.settings.memberlist.gossip_interval.to_std();
     let own = cluster.identity.get();
-    if cluster.frame.settings.has_seeds() {
-        cluster.frame.env.sleep(interval * INTERVALS_TO_LISTEN).await;
+    if cluster.host.settings.has_seeds() {
+        cluster.host.env.sleep(interval * INTERVALS_TO_LISTEN).await;
     }
     // The node may be removed by now. If the store does not answer, the other ingesters will tell.
     if own.roster.has_reached(own.node, RosterState::Registered) {
         cluster.wait(cluster.store_timeout(), cluster.registry.look_up(&BTreeSet::from([own.node]))).await;
     }
     let mut next_warning = cluster.now().plus(PUSHES_AFTER);
-    let (mut rosters, mut views) = (cluster.identity.watch(), cluster.frame.members.watch());
+    let (mut rosters, mut views) = (cluster.identity.watch(), cluster.host.members.watch());
     let (mut pause, started) = (interval, cluster.now());
     loop {
         if let Some(address) = find_older_duplicate(&cluster).await {
@@ -74,20 +74,20 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
 
 /// Resolves after a write, so that the next round records the progress of the other replicas.
 async fn wait_for_writes(cluster: &Cluster, since: LogProgress) {
-    cluster.frame.env.sleep(CHECK_EVERY).await;
+    cluster.host.env.sleep(CHECK_EVERY).await;
     while cluster.progress() == since {
-        cluster.frame.env.sleep(CHECK_EVERY).await;
+        cluster.host.env.sleep(CHECK_EVERY).await;
     }
 }
 
 /// Finds a running process with this node's id that has started earlier.
 async fn find_older_duplicate(cluster: &Cluster) -> Option<Address> {
-    let (node, frame) = (cluster.identity.get().node, &cluster.frame);
-    for rival in frame.members.rivals(ServiceKind::Ingester, node) {
+    let (node, host) = (cluster.identity.get().node, &cluster.host);
+    for rival in host.members.rivals(ServiceKind::Ingester, node) {
         let is_older =
-            (rival.process.started, &rival.address) < (frame.members.own_process().started, &frame.here);
+            (rival.process.started, &rival.address) < (host.members.own_process().started, &host.here);
         // Gossip also remembers the process before a crash.
-        if is_older && rival.address != frame.here && rival.state != MemberState::Unhealthy {
+        if is_older && rival.address != host.here && rival.state != MemberState::Unhealthy {
             let status = cluster.ask_at(&rival.address, Roster::default()).await;
             if status.is_some_and(|status| status.node == node) {
                 return Some(rival.address);
@@ -100,7 +100,7 @@ async fn find_older_duplicate(cluster: &Cluster) -> Option<Address> {
 async fn round(cluster: &Cluster) -> Result<(), StepError> {
     let own = cluster.identity.get();
     let mut peers: BTreeSet<NodeId> = own.roster.members().collect();
-    peers.extend(cluster.frame.members.view().alive(ServiceKind::Ingester).map(|member| member.node));
+    peers.extend(cluster.host.members.view().alive(ServiceKind::Ingester).map(|member| member.node));
     peers.remove(&own.node);
     let answers = join_all(peers.iter().map(|node| cluster.ask(*node, own.roster.clone()))).await;
     let answers: Answers = answers.into_iter().flatten().map(|status| (status.node, status)).collect();
@@ -151,7 +151,7 @@ async fn join(cluster: &Cluster, node: NodeId, answers: &Answers) -> Result<(), 
     } else {
         // Otherwise a process that starts later could take this for a cluster of a version without keys.
         if roster.in_state(RosterState::Registered).next().is_none() {
-            cluster.frame.store.write_note(Note::Closed, "closed").await.map_err(RegistryError::Store)?;
+            cluster.host.store.write_note(Note::Closed, "closed").await.map_err(RegistryError::Store)?;
         }
         cluster
             .registry
@@ -165,7 +165,7 @@ async fn join(cluster: &Cluster, node: NodeId, answers: &Answers) -> Result<(), 
 /// A bucket that is restored from an archive has no registry, so the node registers again.
 pub(super) async fn stay_registered(cluster: Arc<Cluster>) {
     loop {
-        cluster.frame.env.sleep(MAX_VIEW_AGE).await;
+        cluster.host.env.sleep(MAX_VIEW_AGE).await;
         let own = cluster.identity.get();
         let (registration, state) =
             (NodeRecord::Registered(own.node), own.roster.get(own.node).map(|entry| entry.state));
@@ -247,7 +247,7 @@ async fn handle_sole_copy(
 
 /// Whether the cluster is a single process that has restarted on an empty disk.
 async fn is_predecessor(cluster: &Cluster, node: NodeId, name: &str) -> Result<bool, StepError> {
-    let (own, settings) = (cluster.identity.get(), &cluster.frame.settings);
+    let (own, settings) = (cluster.identity.get(), &cluster.host.settings);
     if !settings.runs_all || own.roster.members().count() != 2 || own.is_admitted {
         return Ok(false);
     }

@@ -50,7 +50,7 @@ impl Cluster {
 
     async fn try_to_record_stop(&self) -> Result<(), String> {
         let own = self.identity.get();
-        let is_held = self.frame.store.hold_reason().is_some();
+        let is_held = self.host.store.hold_reason().is_some();
         if !self.parts.flusher.backlog().is_empty() || is_held || self.is_fenced(own.node) {
             return Err("not all rows are uploaded".to_owned());
         }
@@ -74,7 +74,7 @@ impl Cluster {
         if let Some(earlier) = own.stopped_at {
             resume(self, own.node, earlier).await?;
         }
-        let at = self.frame.env.clock.now();
+        let at = self.host.env.clock.now();
         // The disk comes before the bucket, so that the next start knows every stop that it must revoke.
         self.identity.update(move |file| file.stopped_at = Some(at)).await?;
         self.registry.write(NodeRecord::Stopped { node: own.node, at }, self.report()).await?;
@@ -88,7 +88,7 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
         let mut resumed = pin!(async {
             while let Err(error) = resume(&cluster, own.node, at).await {
                 warn!(%error, "cannot record the start in the object store");
-                cluster.frame.env.sleep(CHECK_EVERY).await;
+                cluster.host.env.sleep(CHECK_EVERY).await;
             }
         });
         // Pushes must work while the store is down.
@@ -99,8 +99,8 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
             resumed.await;
         }
     }
-    while !cluster.frame.settings.has_seeds() {
-        cluster.frame.env.sleep(OBJECT_EVERY).await;
+    while !cluster.host.settings.has_seeds() {
+        cluster.host.env.sleep(OBJECT_EVERY).await;
         let claim = NodeRecord::Claimed(cluster.identity.get().node);
         // The next period repeats what fails.
         if cluster.registry.read(claim).await.is_ok_and(|claim| claim.is_some()) {
@@ -181,13 +181,13 @@ pub(super) async fn claim_silent(cluster: &Cluster, node: NodeId, wait: Duration
     let mut claim = NodeReport::default();
     claim.roster.add(cluster.identity.get().node, RosterState::Introduced, &cluster.identity.info);
     let written = cluster.registry.write(NodeRecord::Claimed(node), claim).await?;
-    cluster.frame.env.sleep(wait).await;
+    cluster.host.env.sleep(wait).await;
     Ok(cluster.registry.read(NodeRecord::Claimed(node)).await?.is_some_and(|found| found.roster == written))
 }
 
 /// The roster of this node, and the uploads before a stop of the other one that plans may not show yet.
 pub(super) async fn final_report(cluster: &Cluster, node: NodeId) -> Result<NodeReport, StepError> {
-    let (view, now) = (cluster.registry.view(), cluster.frame.env.clock.now());
+    let (view, now) = (cluster.registry.view(), cluster.host.env.clock.now());
     let mut report = NodeReport::default();
     if let Some(at) = view.stops(node).last() {
         report = cluster.registry.read(NodeRecord::Stopped { node, at }).await?.unwrap_or_default();

@@ -12,7 +12,7 @@ pub(crate) mod metrics;
 
 use std::sync::{Arc, OnceLock};
 
-use larch_role::{Frame, TenantLimits};
+use larch_role::{Host, TenantLimits};
 use larch_runtime::{Env, Scope, StartError};
 use larch_store::{Catalog, Deletes, Store};
 use larch_wal::{Dir, LogMetrics, LogSettings, Recovery};
@@ -144,7 +144,7 @@ impl Ingester {
     /// Adds the parts for a cluster. `is_damaged` tells whether the replay has found damage.
     pub(crate) async fn join_cluster(
         &mut self,
-        frame: &Frame,
+        host: &Host,
         settings: &IngesterSettings,
         log: LogSettings,
         log_metrics: LogMetrics,
@@ -159,8 +159,8 @@ impl Ingester {
             scope: self.scope.clone(),
             is_damaged,
         };
-        let cluster = Cluster::open(frame, settings, log, log_metrics, parts).await?;
-        self.reader.join_cluster(Arc::clone(&cluster.backups), frame.settings.common.replication_factor > 1);
+        let cluster = Cluster::open(host, settings, log, log_metrics, parts).await?;
+        self.reader.join_cluster(Arc::clone(&cluster.backups), host.settings.common.replication_factor > 1);
         self.cluster = Some(cluster);
         Ok(())
     }

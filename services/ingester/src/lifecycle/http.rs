@@ -11,7 +11,7 @@ use http::{Request, StatusCode};
 use larch_api::{Form, Tenancy};
 use larch_logql::parse_selector;
 use larch_proto::{FlushRequest, Selector};
-use larch_role::Frame;
+use larch_role::Host;
 use larch_rpc::CallError;
 use larch_runtime::plain;
 
@@ -22,7 +22,7 @@ use crate::service::IngesterService;
 
 pub(crate) struct HttpState {
     pub(crate) service: Arc<IngesterService>,
-    pub(crate) frame: Frame,
+    pub(crate) host: Host,
     pub(crate) tenancy: Tenancy,
     pub(crate) marker: ShutdownMarker,
 }
@@ -109,12 +109,12 @@ async fn shutdown(State(state): State<Arc<HttpState>>, request: Request<Body>) -
     if shutdown.terminate {
         ingester.scope.ask_for_end();
     } else {
-        let (ingester, frame) = (Arc::clone(ingester), state.frame.clone());
+        let (ingester, host) = (Arc::clone(ingester), state.host.clone());
         ingester.scope.clone().spawn("ingester-shutdown", async move {
             if shutdown.flush {
                 ingester.scope.until_cancelled(Box::pin(ingester.evacuate())).await;
             }
-            leave_ring(&frame, &ingester.shared.node);
+            leave_ring(&host, &ingester.shared.node);
         });
     }
     no_content()

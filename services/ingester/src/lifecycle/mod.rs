@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use larch_membership::ServiceKind;
-use larch_role::Frame;
+use larch_role::Host;
 use larch_runtime::{Job, Module, Next, Scope, StartError, StopPhase, spawn_job};
 use larch_types::{Monotonic, Timestamp};
 use larch_wal::{AppendError, Dir, LogMetrics, LogSettings, SyncMode, forget_node};
@@ -37,7 +37,7 @@ const FORGET_EVERY: Duration = Duration::from_mins(1);
 const PROBE_BEFORE_STOP: Duration = Duration::from_secs(2);
 
 pub(crate) struct IngesterModule {
-    pub(crate) frame: Frame,
+    pub(crate) host: Host,
     pub(crate) settings: IngesterSettings,
     pub(crate) metrics: Metrics,
     pub(crate) log_metrics: LogMetrics,
@@ -76,7 +76,7 @@ impl Module for IngesterModule {
         }
         let wait = self.settings.lifecycler.min_ready_duration;
         let since = self.open_since.get()?;
-        let is_waiting = self.frame.env.clock.monotonic().since(*since) < wait.to_std();
+        let is_waiting = self.host.env.clock.monotonic().since(*since) < wait.to_std();
         is_waiting.then(|| format!("Ingester not ready: waiting for {wait} after being ready"))
     }
 
@@ -90,7 +90,7 @@ impl Module for IngesterModule {
                 StopPhase::Leave => {
                     ingester.shared.node.has_stopped.modify(|has_stopped| *has_stopped = true);
                     self.report_backlog(ingester);
-                    leave_ring(&self.frame, &ingester.shared.node);
+                    leave_ring(&self.host, &ingester.shared.node);
                 }
                 StopPhase::Close => {
                     ingester.shared.log.close().await;
@@ -110,10 +110,10 @@ impl Module for IngesterModule {
 
 impl IngesterModule {
     async fn open(&self, scope: &Scope) -> Result<(), StartError> {
-        let frame = &self.frame;
-        let dir = (frame.open_dir)(Path::new(&self.settings.wal.dir))
+        let host = &self.host;
+        let dir = (host.open_dir)(Path::new(&self.settings.wal.dir))
             .map_err(|error| StartError::caused_by("open ingester.wal.dir", error))?;
-        let (store, env) = (frame.store.clone(), frame.env.clone());
+        let (store, env) = (host.store.clone(), host.env.clone());
         let probe = Arc::clone(&self.store_probe).run(store, Arc::clone(&dir), env, scope.clone());
         scope.spawn("ingester-store-probe", probe);
         let ingester = Arc::new(self.replay(dir, scope).await?);
@@ -121,32 +121,32 @@ impl IngesterModule {
         repeat_file_records(&ingester.flusher, ingester.shared.capacity.max_log_files()).await;
         ingester.start_uploads();
         ingester.start_flushes();
-        if frame.limits.is_retention_enabled() {
+        if host.limits.is_retention_enabled() {
             ingester.track_disk_age();
         }
-        spawn_job(scope, &frame.env, FORGET_EVERY, ForgetIdle(Arc::downgrade(&ingester)));
+        spawn_job(scope, &host.env, FORGET_EVERY, ForgetIdle(Arc::downgrade(&ingester)));
         if let Some(patterns) = &self.patterns {
             patterns.start(scope);
         }
         self.metrics.lifecycle.set_shutdown_marker(self.marker.requires_flush());
         self.service.open(Arc::clone(&ingester));
         self.metrics.lifecycle.set_limiting();
-        self.open_since.get_or_init(|| frame.env.clock.monotonic());
-        frame.local.add_ingester(frame.here.clone(), Arc::clone(&self.service) as Arc<_>);
-        frame.local.add_tail(frame.here.clone(), Arc::clone(&self.service) as Arc<_>);
-        frame.local.add_replica(frame.here.clone(), Arc::clone(&self.service) as Arc<_>);
+        self.open_since.get_or_init(|| host.env.clock.monotonic());
+        host.local.add_ingester(host.here.clone(), Arc::clone(&self.service) as Arc<_>);
+        host.local.add_tail(host.here.clone(), Arc::clone(&self.service) as Arc<_>);
+        host.local.add_replica(host.here.clone(), Arc::clone(&self.service) as Arc<_>);
         match &ingester.cluster {
             Some(cluster) => cluster.start(),
-            None => frame.members.join(ServiceKind::Ingester, ingester.shared.node.id(), frame.here.clone()),
+            None => host.members.join(ServiceKind::Ingester, ingester.shared.node.id(), host.here.clone()),
         }
         Ok(())
     }
 
     async fn replay(&self, dir: Arc<dyn Dir>, scope: &Scope) -> Result<Ingester, StartError> {
-        let frame = &self.frame;
+        let host = &self.host;
         let replay = Replay {
-            env: frame.env.clone(),
-            limits: frame.limits.clone(),
+            env: host.env.clone(),
+            limits: host.limits.clone(),
             metrics: self.metrics.replay.clone(),
             flush_metrics: self.metrics.flush.clone(),
             log_metrics: self.log_metrics.clone(),
@@ -161,20 +161,20 @@ impl IngesterModule {
             replay.run(&dir, settings.clone())?
         };
         let setup = Setup {
-            env: frame.env.clone(),
-            limits: frame.limits.clone(),
+            env: host.env.clone(),
+            limits: host.limits.clone(),
             settings: self.settings.clone(),
             dir,
-            store: frame.store.clone(),
-            catalog: frame.catalog.clone(),
-            deletes: frame.deletes.clone(),
+            store: host.store.clone(),
+            catalog: host.catalog.clone(),
+            deletes: host.deletes.clone(),
             metrics: self.metrics.clone(),
         };
         let is_damaged = replayed.lost_since.is_some();
         let mut ingester = Ingester::new(setup, recovery, replayed, scope);
-        if frame.settings.has_cluster() {
+        if host.settings.has_cluster() {
             let metrics = self.backup_log_metrics.clone();
-            ingester.join_cluster(frame, &self.settings, settings, metrics, is_damaged).await?;
+            ingester.join_cluster(host, &self.settings, settings, metrics, is_damaged).await?;
         }
         Ok(ingester)
     }
@@ -188,7 +188,7 @@ impl IngesterModule {
             flush_everything(&ingester.flusher).await;
         } else if ingester.cluster.is_some() && request.is_none() && self.is_worth_uploading().await {
             // Spares the backups an adoption, and makes the disk dispensable. The rows are safe without it, so a restart does not wait for long.
-            let limit = self.frame.settings.server.graceful_shutdown_timeout.to_std();
+            let limit = self.host.settings.server.graceful_shutdown_timeout.to_std();
             drop(tokio::time::timeout(limit, flush_everything(&ingester.flusher)).await);
         }
         if let Some(cluster) = &ingester.cluster {
@@ -201,8 +201,8 @@ impl IngesterModule {
 
     /// Nobody takes pushes while a single process stops, so it does not wait for a store that is down.
     async fn is_worth_uploading(&self) -> bool {
-        let probe = tokio::time::timeout(PROBE_BEFORE_STOP, self.frame.store.probe());
-        self.frame.settings.has_seeds() || matches!(Box::pin(probe).await, Ok(Ok(())))
+        let probe = tokio::time::timeout(PROBE_BEFORE_STOP, self.host.store.probe());
+        self.host.settings.has_seeds() || matches!(Box::pin(probe).await, Ok(Ok(())))
     }
 
     /// Whether a stop uploads all rows, so that the disk is not needed any more.

@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 
 use larch_membership::ServiceKind;
-use larch_role::{Frame, OpenDir};
+use larch_role::{Host, OpenDir};
 use larch_rpc::CallError;
 use larch_types::ErrorKind;
 use larch_wal::{Dir, FileName};
@@ -26,12 +26,12 @@ pub(crate) struct ShutdownMarker {
 }
 
 /// Takes the ingester of a single process out of the ring. In a cluster, it answers until the process ends.
-pub(crate) fn leave_ring(frame: &Frame, node: &Node) {
-    if frame.settings.has_cluster() {
+pub(crate) fn leave_ring(host: &Host, node: &Node) {
+    if host.settings.has_cluster() {
         return;
     }
-    frame.members.leave(ServiceKind::Ingester, node.id());
-    frame.local.remove(&frame.here);
+    host.members.leave(ServiceKind::Ingester, node.id());
+    host.local.remove(&host.here);
 }
 
 impl ShutdownMarker {

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use larch_limits::LimitsSettings;
 use larch_proto::AppendResponse;
-use larch_role::{Frame, TenantLimits};
+use larch_role::{Host, TenantLimits};
 use larch_runtime::{Env, Job, Next, Scope, spawn_job};
 use larch_telemetry::Registry;
 use larch_types::{Span, TenantId, Timestamp};
@@ -63,11 +63,11 @@ pub(crate) struct Patterns {
 
 impl Patterns {
     /// `None` if `pattern_ingester` is disabled.
-    pub(crate) fn configured(settings: &PatternIngesterSettings, frame: &Frame) -> Option<Arc<Self>> {
+    pub(crate) fn configured(settings: &PatternIngesterSettings, host: &Host) -> Option<Arc<Self>> {
         let enabled = settings.enabled.then(|| settings.clone());
-        let has_tenants = frame.settings.top.auth_enabled;
+        let has_tenants = host.settings.top.auth_enabled;
         enabled.map(|settings| {
-            Self::new(settings, has_tenants, frame.env.clone(), frame.limits.clone(), &frame.metrics)
+            Self::new(settings, has_tenants, host.env.clone(), host.limits.clone(), &host.metrics)
         })
     }
 

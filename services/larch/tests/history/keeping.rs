@@ -4,20 +4,20 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use larch_role::Frame;
+use larch_role::Host;
 use larch_runtime::{Env, Scope};
 use larch_store::{FactKind, list_partition};
 use larch_testkit::sim::{SimClock, World};
 use larch_types::{SegmentId, Span, TenantId, Timestamp};
 
-use crate::querying::frame_on;
+use crate::querying::host_on;
 
 /// Number of unfolded catalog objects above which readers write a snapshot.
 const MOST_FACTS: usize = 64;
 
 /// Two compactors that do not know each other, so that both work for all tenants.
 pub(crate) struct Keeper {
-    frame: Frame,
+    host: Host,
     clock: Arc<SimClock>,
     /// Difference between its clock and the store's.
     off: Span,
@@ -39,17 +39,17 @@ pub(crate) struct Census {
 impl Keeper {
     pub(crate) async fn start(world: &World) -> Self {
         let (env, clock) = world.another_machine();
-        let (frame, rival) = (frame_on(world, &env), world.another_machine().0);
+        let (host, rival) = (host_on(world, &env), world.another_machine().0);
         let (scope, rival_scope) =
-            (start_compactor(&frame).await, start_compactor(&frame_on(world, &rival)).await);
-        Self { frame, clock, off: Span::ZERO, _scope: scope, rival: (rival, rival_scope) }
+            (start_compactor(&host).await, start_compactor(&host_on(world, &rival)).await);
+        Self { host, clock, off: Span::ZERO, _scope: scope, rival: (rival, rival_scope) }
     }
 
     /// Restarts the second compactor, and kills it again at a random step of its first round.
     pub(crate) async fn crash(&mut self, world: &World) {
         let (env, scope) = &mut self.rival;
         drop(scope.close(Duration::ZERO).await);
-        let dying = start_compactor(&frame_on(world, env)).await;
+        let dying = start_compactor(&host_on(world, env)).await;
         env.sleep(larch_compactor::CompactorSettings::default().compaction_interval.to_std()).await;
         let last_call = world.fuse.calls() + 1 + env.random.below(60);
         let enough = async {
@@ -60,7 +60,7 @@ impl Keeper {
         // The round starts with a jitter of a minute, and may need fewer requests.
         tokio::time::timeout(Duration::from_secs(61), enough).await.unwrap_or_default();
         drop(dying.close(Duration::ZERO).await);
-        *scope = start_compactor(&frame_on(world, env)).await;
+        *scope = start_compactor(&host_on(world, env)).await;
     }
 
     /// Stops the second compactor for good. Idle rounds take most of the time of a history.
@@ -83,10 +83,10 @@ impl Keeper {
     pub(crate) async fn count(&self, tenants: &[TenantId]) -> Census {
         let mut census = Census::default();
         for tenant in tenants {
-            for partition in self.frame.catalog.partitions(tenant).await.expect("a store that answers") {
+            for partition in self.host.catalog.partitions(tenant).await.expect("a store that answers") {
                 let found =
-                    list_partition(&self.frame.store, tenant, partition).await.expect("a store that answers");
-                let view = self.frame.catalog.view(tenant, partition, Duration::ZERO).await;
+                    list_partition(&self.host.store, tenant, partition).await.expect("a store that answers");
+                let view = self.host.catalog.view(tenant, partition, Duration::ZERO).await;
                 let view = view.expect("a store that answers");
                 let mut live: BTreeSet<SegmentId> = BTreeSet::new();
                 for entry in view.segments() {
@@ -112,9 +112,9 @@ impl Keeper {
     }
 }
 
-async fn start_compactor(frame: &Frame) -> Scope {
+async fn start_compactor(host: &Host) -> Scope {
     let scope = Scope::default();
-    for module in &larch_compactor::role().build(frame).expect("a compactor").modules {
+    for module in &larch_compactor::role().build(host).expect("a compactor").modules {
         module.start(&scope).await.expect("the compactor starts");
     }
     scope

@@ -1,6 +1,6 @@
 //! The readers: a planner and a querier in a separate process, and a queue that collects results.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -12,7 +12,7 @@ use larch_proto::{
     Assignment, Direction, Piece, PieceId, PieceTenant, PullRequest, Question, ReportHead, ReportResponse,
     ResultPart,
 };
-use larch_role::{Frame, TenantLimits};
+use larch_role::{Host, TenantLimits};
 use larch_rpc::{CallContext, CallError, CallStream, LocalTransport, WorkQueue};
 use larch_runtime::{Env, Scope};
 use larch_settings::SharedSettings;
@@ -20,24 +20,25 @@ use larch_store::{Backing, Catalog, Deletes, Segments, Store, StoreOptions};
 use larch_telemetry::Registry;
 use larch_testkit::sim::{SimDir, World};
 use larch_types::{ErrorKind, NodeId, Span, TenantId};
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::model::{Metric, Row, Samples, end, limits};
 use crate::{BASE, STREAMS, context};
 
 /// Builds the environment of a process.
-pub(crate) fn frame(world: &World) -> Frame {
-    frame_on(world, &world.env)
+pub(crate) fn host(world: &World) -> Host {
+    host_on(world, &world.env)
 }
 
 /// Builds the environment of a process on another machine.
-pub(crate) fn frame_on(world: &World, env: &Env) -> Frame {
+pub(crate) fn host_on(world: &World, env: &Env) -> Host {
     let (metrics, local) = (Registry::default(), LocalTransport::new());
     let dir = world.wal_dir.clone();
     let backing = Backing::other(Arc::new(world.store.clone()));
     let store = Store::new(backing, StoreOptions::default(), env.clone(), &metrics);
     let catalog = Catalog::new(store.clone(), env.clone(), &metrics);
-    Frame {
+    Host {
         env: env.clone(),
         metrics: metrics.clone(),
         settings: Arc::new(settings()),
@@ -77,7 +78,7 @@ fn settings() -> SharedSettings {
 
 /// Planner, querier and queue.
 pub(crate) struct TestReaders {
-    pub(crate) frame: Frame,
+    pub(crate) host: Host,
     queue: Arc<Queue>,
     scope: Scope,
 }
@@ -86,11 +87,11 @@ type Reported = Result<Vec<ResultPart>, CallError>;
 
 #[derive(Default)]
 struct Queue {
-    state: Mutex<State>,
+    state: Mutex<Handoff>,
 }
 
 #[derive(Default)]
-struct State {
+struct Handoff {
     pull: Option<mpsc::Sender<Result<Assignment, CallError>>>,
     /// The current piece and the receiver of its result.
     waiting: Option<(PieceId, oneshot::Sender<Reported>)>,
@@ -100,23 +101,23 @@ struct State {
 impl TestReaders {
     /// Starts the readers with an on-disk cache that survives restarts.
     pub(crate) async fn build(world: &World, cache: &SimDir) -> Self {
-        let frame = frame(world);
+        let host = host(world);
         let (scope, queue) = (Scope::default(), Arc::new(Queue::default()));
-        let opened = frame.segments.open_disk_cache(Arc::new(cache.clone()), &scope).await;
+        let opened = host.segments.open_disk_cache(Arc::new(cache.clone()), &scope).await;
         opened.expect("a directory that nobody has");
         let here: larch_types::Address = "queue:1".parse().expect("an address");
-        frame.local.add_work_queue(here.clone(), Arc::clone(&queue) as Arc<_>);
-        frame.members.join(ServiceKind::WorkQueue, NodeId::from_u128(9), here);
+        host.local.add_work_queue(here.clone(), Arc::clone(&queue) as Arc<_>);
+        host.members.join(ServiceKind::WorkQueue, NodeId::from_u128(9), here);
         for role in [larch_index_gateway::role(), larch_querier::role()] {
-            let service = role.build(&frame).expect("a reader");
+            let service = role.build(&host).expect("a reader");
             for module in &service.modules {
                 module.start(&scope).await.expect("the reader starts");
             }
         }
-        while queue.lock().pull.is_none() {
+        while queue.state.lock().pull.is_none() {
             world.env.sleep(Duration::from_millis(1)).await;
         }
-        Self { frame, queue, scope }
+        Self { host, queue, scope }
     }
 
     pub(crate) async fn stop(self) {
@@ -169,19 +170,15 @@ impl TestReaders {
 
     async fn ask(&self, tenant: &TenantId, question: Question) -> Reported {
         let (piece, reported) = self.queue.hand_out(tenant, question);
-        let pull = self.queue.lock().pull.clone().expect("a querier that pulls");
+        let pull = self.queue.state.lock().pull.clone().expect("a querier that pulls");
         pull.send(Ok(Assignment::Piece(Box::new(piece)))).await.expect("a querier that pulls");
         reported.await.map_err(|_| CallError::new(ErrorKind::Internal, "no report"))?
     }
 }
 
 impl Queue {
-    fn lock(&self) -> std::sync::MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn hand_out(&self, tenant: &TenantId, question: Question) -> (Piece, oneshot::Receiver<Reported>) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.pieces += 1;
         let id = PieceId(state.pieces);
         let (sender, receiver) = oneshot::channel();
@@ -212,7 +209,7 @@ impl Queue {
 impl WorkQueue for Queue {
     async fn pull(&self, _: CallContext, _: PullRequest) -> Result<CallStream<Assignment>, CallError> {
         let (sender, receiver) = mpsc::channel(1);
-        self.lock().pull = Some(sender);
+        self.state.lock().pull = Some(sender);
         let next =
             |mut receiver: mpsc::Receiver<_>| async { receiver.recv().await.map(|next| (next, receiver)) };
         Ok(unfold(receiver, next).boxed())
@@ -233,7 +230,7 @@ impl WorkQueue for Queue {
                 None => break Err(CallError::new(ErrorKind::Unavailable, "the report just ended")),
             }
         };
-        let waiting = self.lock().waiting.take_if(|(id, _)| *id == head.piece);
+        let waiting = self.state.lock().waiting.take_if(|(id, _)| *id == head.piece);
         if let Some((_, sender)) = waiting {
             drop(sender.send(end));
         }

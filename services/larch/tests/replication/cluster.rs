@@ -63,8 +63,8 @@ impl Cluster {
         if machine.process.is_none() {
             machine.repair_disks();
             machine.start(&self.world, self.options).await;
-            let frame = machine.process().frame.clone();
-            self.start_gossip(frame.here, frame.members);
+            let host = machine.process().host.clone();
+            self.start_gossip(host.here, host.members);
         }
     }
 
@@ -100,8 +100,8 @@ impl Cluster {
             self.options
         };
         self.gateways[number].start(&self.world, options).await;
-        let frame = self.gateways[number].process().frame.clone();
-        self.start_gossip(frame.here, frame.members);
+        let host = self.gateways[number].process().host.clone();
+        self.start_gossip(host.here, host.members);
     }
 
     /// Starts a flush of all running ingesters.
@@ -137,14 +137,14 @@ impl Cluster {
     /// The roster in the object store; empty if the store fails.
     pub(crate) async fn registered(&self) -> Roster {
         let registry =
-            NodeRegistry::new(self.gateways[0].process().frame.store.clone(), self.world.env.clone());
+            NodeRegistry::new(self.gateways[0].process().host.store.clone(), self.world.env.clone());
         drop(registry.refresh(Duration::ZERO).await);
         registry.view().roster.clone()
     }
 
     /// Rows in live segments, duplicates included.
     pub(crate) async fn stored_rows(&self) -> u64 {
-        let store = self.gateways[0].process().frame.store.clone();
+        let store = self.gateways[0].process().host.store.clone();
         let (catalog, mut rows) = (Catalog::new(store, self.world.env.clone(), &Registry::default()), 0);
         for tenant in catalog.tenants().await.expect("tenants") {
             for partition in catalog.partitions(&tenant).await.expect("partitions") {

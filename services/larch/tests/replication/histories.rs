@@ -206,9 +206,9 @@ impl History {
             self.cluster.ingesters.iter().chain(&self.cluster.gateways).flat_map(|machine| &machine.process);
         compactor
             .process()
-            .frame
+            .host
             .members
-            .set_others(readers.flat_map(|process| process.frame.members.own()).collect());
+            .set_others(readers.flat_map(|process| process.host.members.own()).collect());
         compactor
     }
 

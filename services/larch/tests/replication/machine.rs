@@ -7,7 +7,7 @@ use axum::Router;
 use larch_api::Tenancy;
 use larch_limits::LimitsSettings;
 use larch_membership::{Members, ProcessInfo, ServiceKind};
-use larch_role::{Frame, Role, TenantLimits};
+use larch_role::{Host, Role, TenantLimits};
 use larch_runtime::{Env, Module, Pause, Scope, StopPhase};
 use larch_settings::SharedSettings;
 use larch_store::{Backing, Catalog, Deletes, Segments, Store, StoreOptions};
@@ -66,7 +66,7 @@ pub(crate) struct Machine {
 pub(crate) type Snapshot = [SimDir; 2];
 
 pub(crate) struct Process {
-    pub(crate) frame: Frame,
+    pub(crate) host: Host,
     pub(crate) http: Router,
     modules: Vec<Arc<dyn Module>>,
     scope: Scope,
@@ -96,17 +96,17 @@ impl Machine {
     }
 
     pub(crate) async fn start(&mut self, world: &World, options: Options) {
-        let (frame, scope) = (self.frame(world, options), Scope::with_pause(self.pause.clone()));
+        let (host, scope) = (self.host(world, options), Scope::with_pause(self.pause.clone()));
         let (mut http, mut modules) = (Router::new(), Vec::new());
         for role in (self.roles)(options) {
-            let service = role.build(&frame).expect("a role");
+            let service = role.build(&host).expect("a role");
             http = http.merge(service.http).merge(service.http_self_bounded);
             modules.extend(service.modules);
         }
         for module in &modules {
             module.start(&scope).await.expect("the process starts");
         }
-        self.process = Some(Process { frame, http, modules, scope });
+        self.process = Some(Process { host, http, modules, scope });
     }
 
     /// Cuts the power.
@@ -208,19 +208,19 @@ impl Machine {
 
     /// The id of its ingester.
     pub(crate) fn node(&self) -> Option<NodeId> {
-        let own = self.process.as_ref()?.frame.members.own();
+        let own = self.process.as_ref()?.host.members.own();
         own.iter().find(|member| member.kind == ServiceKind::Ingester).map(|member| member.node)
     }
 
     /// The sum of all samples of a metric.
     pub(crate) fn metric(&self, name: &str) -> f64 {
-        let text = self.process().frame.metrics.encode(Format::Prometheus);
+        let text = self.process().host.metrics.encode(Format::Prometheus);
         assert!(text.contains(name), "{name}");
         let samples = text.lines().filter(|line| line.split([' ', '{']).next() == Some(name));
         samples.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum()
     }
 
-    fn frame(&self, world: &World, options: Options) -> Frame {
+    fn host(&self, world: &World, options: Options) -> Host {
         let (env, metrics) = (self.env.clone(), Registry::default());
         let store = Store::new(
             Backing::other(Arc::new(world.store.clone())),
@@ -250,7 +250,7 @@ impl Machine {
         };
         let (name, zone) = (self.address.to_string(), self.zone.to_owned());
         let disks = self.disks.clone();
-        Frame {
+        Host {
             settings: Arc::new(settings),
 
             limits: TenantLimits::new(limits, Default::default()).with_retention(true),

@@ -208,7 +208,7 @@ impl Hunt {
             self.stop_gateway(*number).await;
             self.cluster.restart_gateway(*number).await;
             let (dir, scope) = &self.caches[*number];
-            let segments = &self.cluster.gateways[*number].process().frame.segments;
+            let segments = &self.cluster.gateways[*number].process().host.segments;
             segments.open_disk_cache(Arc::new(dir.clone()), scope).await.expect("a disk cache");
         }
         self.cluster.wait_until_ready().await;
@@ -219,8 +219,8 @@ impl Hunt {
     fn introduce(&self) {
         let machines = self.cluster.ingesters.iter().chain(&self.cluster.gateways);
         let members =
-            machines.flat_map(|machine| &machine.process).flat_map(|process| process.frame.members.own());
-        self.compactor.process().frame.members.set_others(members.collect());
+            machines.flat_map(|machine| &machine.process).flat_map(|process| process.host.members.own());
+        self.compactor.process().host.members.set_others(members.collect());
     }
 
     async fn stop_gateway(&mut self, number: usize) {

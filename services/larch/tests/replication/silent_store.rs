@@ -71,8 +71,8 @@ fn an_ingester_that_missed_a_delete_request_shows_no_deleted_row() {
         let mut compactor = Machine::new(&cluster.world, "compactor", "", |_| vec![larch_compactor::role()]);
         compactor.start(&cluster.world, cluster.options).await;
         let readers = cluster.ingesters[1..].iter().chain(&cluster.gateways);
-        let members = readers.flat_map(|machine| machine.process().frame.members.own());
-        compactor.process().frame.members.set_others(members.collect());
+        let members = readers.flat_map(|machine| machine.process().host.members.own());
+        compactor.process().host.members.set_others(members.collect());
         for row in 0..STREAMS / 2 {
             cluster.client.delete(&compactor.process().http, 0, row).await;
         }

@@ -12,7 +12,7 @@ use futures_util::future::join_all;
 use larch_membership::{Member, MemberState, ServiceKind, View};
 use larch_proto::{AdoptRequest, Comparison, ReadHead};
 use larch_ring::{NodeInfo, Roster, RosterState};
-use larch_role::Frame;
+use larch_role::Host;
 use larch_rpc::{CallError, Ingester, TenantContext};
 use larch_runtime::Env;
 use larch_settings::SharedSettings;
@@ -246,12 +246,12 @@ impl<'a> ClusterRead<'a> {
 }
 
 impl Cluster {
-    pub(super) fn new(frame: &Frame) -> Self {
+    pub(super) fn new(host: &Host) -> Self {
         Self {
-            env: frame.env.clone(),
-            settings: Arc::clone(&frame.settings),
-            registry: NodeRegistry::new(frame.store.clone(), frame.env.clone()),
-            watchdog: Arc::new(Watchdog::new(frame.env.clone(), Arc::clone(&frame.transport))),
+            env: host.env.clone(),
+            settings: Arc::clone(&host.settings),
+            registry: NodeRegistry::new(host.store.clone(), host.env.clone()),
+            watchdog: Arc::new(Watchdog::new(host.env.clone(), Arc::clone(&host.transport))),
         }
     }
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use larch_membership::{Members, ServiceKind};
 use larch_ring::RosterState;
-use larch_role::Frame;
+use larch_role::Host;
 use larch_rpc::{CallError, Ingester, TenantContext, Transport, name_wait};
 use larch_settings::SharedSettings;
 use larch_types::{ErrorKind, NodeId};
@@ -33,9 +33,9 @@ pub(crate) struct Answer<T> {
 }
 
 impl Ingesters {
-    pub(crate) fn new(frame: &Frame) -> Self {
-        let cluster = frame.settings.has_cluster().then(|| Cluster::new(frame));
-        Self { cluster, ..Self::without_cluster(frame.members.clone(), Arc::clone(&frame.transport)) }
+    pub(crate) fn new(host: &Host) -> Self {
+        let cluster = host.settings.has_cluster().then(|| Cluster::new(host));
+        Self { cluster, ..Self::without_cluster(host.members.clone(), Arc::clone(&host.transport)) }
     }
 
     pub(crate) fn without_cluster(members: Members, transport: Arc<dyn Transport>) -> Self {

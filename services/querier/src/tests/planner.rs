@@ -25,7 +25,7 @@ pub(super) struct FakePlanner {
     /// Segments in the catalog, and those in a current view if that differs.
     pub(super) live: Mutex<BTreeMap<TenantId, Vec<SegmentEntry>>>,
     pub(super) fresh: Mutex<Option<BTreeMap<TenantId, Vec<SegmentEntry>>>>,
-    pub(super) tombstones: Mutex<Vec<PlannedDelete>>,
+    pub(super) deletes: Mutex<Vec<PlannedDelete>>,
     pub(super) scopes: Mutex<Vec<PlanScope>>,
     pub(super) warnings: Mutex<Vec<String>>,
 }
@@ -33,8 +33,8 @@ pub(super) struct FakePlanner {
 impl FakePlanner {
     pub(super) fn new(store: Store, segments: Segments) -> Self {
         let (live, fresh, scopes) = (Mutex::default(), Mutex::default(), Mutex::default());
-        let (tombstones, warnings) = (Mutex::default(), Mutex::default());
-        Self { store, segments, live, fresh, tombstones, scopes, warnings }
+        let (deletes, warnings) = (Mutex::default(), Mutex::default());
+        Self { store, segments, live, fresh, deletes, scopes, warnings }
     }
 
     /// Uploads rows of one tenant as a segment, without adding it to the catalog.
@@ -79,7 +79,7 @@ impl FakePlanner {
     fn head(&self, segments: usize) -> PlanHead {
         PlanHead {
             view_age: std::time::Duration::ZERO,
-            deletes: self.tombstones.lock().clone(),
+            deletes: self.deletes.lock().clone(),
             segments_in_range: segments as u64,
             chunks_in_range: 0,
             chunks_of_segments: 0,

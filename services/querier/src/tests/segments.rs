@@ -380,7 +380,7 @@ async fn deleted_rows_are_not_returned() {
     };
     let harness = Harness::new(vec![FakeIngester::new(1, Vec::new())]);
     harness.planner.announce(1, &rows).await;
-    *harness.planner.tombstones.lock() =
+    *harness.planner.deletes.lock() =
         vec![delete(1, r#"{app="b"}"#, 10), delete(2, r#"{app=~".+"} |= "7""#, 15)];
     harness.start();
     let visible = rows.len() - rows.iter().filter(is_deleted).count();

@@ -16,7 +16,7 @@ use larch_proto::{
     Assignment, Estimate, Piece, PieceId, PullRequest, QueryStatistics, Question, ReportHead, ResultPart,
     ResultSummary,
 };
-use larch_role::{Frame, TenantLimits};
+use larch_role::{Host, TenantLimits};
 use larch_rpc::{CallContext, CallError, Deadline, LocalTransport, WorkQueue};
 use larch_runtime::{Module, Scope};
 use larch_settings::SharedSettings;
@@ -48,7 +48,7 @@ impl Default for TestOptions {
 pub(super) struct TestFrontend {
     pub(super) world: sim::World,
     pub(super) router: Router,
-    pub(super) frame: Frame,
+    pub(super) host: Host,
     pub(super) metrics: Registry,
     pub(super) modules: Vec<Arc<dyn Module>>,
     pub(super) scope: Scope,
@@ -80,7 +80,7 @@ fn build(options: TestOptions, world: sim::World) -> TestFrontend {
     let backing = Backing::other(Arc::new(world.store.clone()));
     let store = Store::new(backing, StoreOptions::default(), world.env.clone(), &metrics);
     let catalog = Catalog::new(store.clone(), world.env.clone(), &metrics);
-    let frame = Frame {
+    let host = Host {
         env: world.env.clone(),
         metrics: metrics.clone(),
         settings: Arc::new(settings()),
@@ -96,10 +96,10 @@ fn build(options: TestOptions, world: sim::World) -> TestFrontend {
         members: Members::default(),
         here: "here:1".parse().expect("an address"),
     };
-    let service = with_config(options.config).build(&frame).expect("a frontend");
+    let service = with_config(options.config).build(&host).expect("a frontend");
     let scope = Scope::default();
     let (router, modules, estimate) = (service.http, service.modules, Arc::default());
-    TestFrontend { world, router, frame, metrics, modules, scope, estimate }
+    TestFrontend { world, router, host, metrics, modules, scope, estimate }
 }
 
 #[derive(Debug)]
@@ -158,12 +158,12 @@ impl TestFrontend {
 
     /// Returns the queue's RPC interface.
     pub(super) fn queue(&self) -> Arc<dyn WorkQueue> {
-        self.frame.transport.work_queue(&self.address())
+        self.host.transport.work_queue(&self.address())
     }
 
     /// Returns the address of the queue.
     pub(super) fn address(&self) -> Address {
-        self.frame.members.view().of(ServiceKind::WorkQueue).next().expect("a queue").address.clone()
+        self.host.members.view().of(ServiceKind::WorkQueue).next().expect("a queue").address.clone()
     }
 
     /// Starts a worker. It records its pieces and cancellations.

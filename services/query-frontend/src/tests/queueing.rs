@@ -431,12 +431,12 @@ fn registers_the_queue_while_it_runs() {
             for module in &frontend.modules {
                 module.stop(phase).await;
             }
-            let is_found = frontend.frame.members.view().of(ServiceKind::WorkQueue).count() == 1;
+            let is_found = frontend.host.members.view().of(ServiceKind::WorkQueue).count() == 1;
             assert_eq!(is_found, phase < StopPhase::Leave, "{phase:?}");
         }
         assert_eq!(ask(&frontend).await, (503, "the query-frontend is shutting down".to_owned()));
         let request = PullRequest { worker: NodeId::from_u128(1), concurrency: 1 };
-        let gone = frontend.frame.transport.work_queue(&address).pull(context(1), request).await;
+        let gone = frontend.host.transport.work_queue(&address).pull(context(1), request).await;
         assert_eq!(gone.err().map(|error| error.kind()), Some(ErrorKind::Unavailable));
     });
 }

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use larch_limits::{AlertmanagerSettings, shown_url};
-use larch_role::{Frame, TenantLimits};
+use larch_role::{Host, TenantLimits};
 use larch_runtime::{Env, Scope};
 use larch_telemetry::{Counter, DURATION_BUCKETS, Family, Gauge, Histogram, Registry, Spec};
 use larch_types::{TenantId, Timestamp};
@@ -78,10 +78,10 @@ struct NotifierMetrics {
 }
 
 impl Notifier {
-    pub(crate) fn new(frame: &Frame, settings: &RulerSettings) -> Self {
+    pub(crate) fn new(host: &Host, settings: &RulerSettings) -> Self {
         Self {
-            env: frame.env.clone(),
-            limits: frame.limits.clone(),
+            env: host.env.clone(),
+            limits: host.limits.clone(),
             common: AlertmanagerSettings {
                 alertmanager_url: settings.alertmanager_url.clone(),
                 enable_alertmanager_discovery: settings.enable_alertmanager_discovery,
@@ -92,7 +92,7 @@ impl Notifier {
                 notification_timeout: settings.notification_timeout,
                 alertmanager_client: settings.alertmanager_client.clone(),
             },
-            metrics: NotifierMetrics::new(&frame.metrics),
+            metrics: NotifierMetrics::new(&host.metrics),
             targets: Mutex::default(),
             scope: OnceLock::new(),
         }

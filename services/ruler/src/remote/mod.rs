@@ -18,7 +18,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use larch_limits::RemoteWriteSettings;
 use larch_proto::{RemoteSample, encode_remote_write};
-use larch_role::{Frame, TenantLimits};
+use larch_role::{Host, TenantLimits};
 use larch_rules::Series;
 use larch_runtime::{Env, Scope, StartError};
 use larch_types::{Labels, TenantId, Timestamp};
@@ -65,15 +65,15 @@ struct Targets {
 }
 
 impl RemoteWrite {
-    pub(crate) fn new(frame: &Frame, settings: &RulerSettings) -> Self {
+    pub(crate) fn new(host: &Host, settings: &RulerSettings) -> Self {
         Self {
-            env: frame.env.clone(),
-            limits: frame.limits.clone(),
+            env: host.env.clone(),
+            limits: host.limits.clone(),
             clients: settings.remote_write.clone(),
             wal: settings.wal.clone(),
-            open_dir: Arc::clone(&frame.open_dir),
-            metrics: RemoteMetrics::new(&frame.metrics),
-            log_metrics: LogMetrics::of_ruler(&frame.metrics, &frame.env),
+            open_dir: Arc::clone(&host.open_dir),
+            metrics: RemoteMetrics::new(&host.metrics),
+            log_metrics: LogMetrics::of_ruler(&host.metrics, &host.env),
             running: OnceLock::new(),
             last: Mutex::default(),
             targets: Mutex::default(),

@@ -13,7 +13,7 @@ use larch_api::Tenancy;
 use larch_limits::LimitsSettings;
 use larch_membership::{Members, ServiceKind};
 use larch_proto::{InstantRequest, InstantResponse, InstantSample, Pair, PushRequest};
-use larch_role::{Frame, Role, TenantLimits};
+use larch_role::{Host, Role, TenantLimits};
 use larch_rpc::{CallError, LocalTransport, Pushes, Queries, TenantContext};
 use larch_runtime::{Module, Scope, StopPhase};
 use larch_settings::SharedSettings;
@@ -87,7 +87,7 @@ impl TestCluster {
     pub(super) async fn start(&self, address: &str, config: Config) -> Node {
         let (env, metrics) = (self.world.env.clone(), Registry::default());
         let catalog = Catalog::new(self.store.clone(), env.clone(), &metrics);
-        let frame = Frame {
+        let host = Host {
             env,
             metrics: metrics.clone(),
             settings: Arc::new(settings()),
@@ -103,7 +103,7 @@ impl TestCluster {
             members: self.members.clone(),
             here: address.parse().unwrap(),
         };
-        let service = with_config(config).build(&frame).unwrap();
+        let service = with_config(config).build(&host).unwrap();
         let scope = Scope::default();
         for module in &service.modules {
             module.start(&scope).await.unwrap();

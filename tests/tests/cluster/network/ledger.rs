@@ -4,10 +4,10 @@
 
 use std::collections::BTreeSet;
 use std::ops::Range;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use larch_tests::now;
 use larch_types::{Span, Timestamp};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 pub(super) const SELECTOR: &str = r#"{app=~"soak-.+"}"#;
@@ -27,7 +27,7 @@ struct Push {
 impl Ledger {
     /// Returns the number and the body of a new push.
     pub(super) fn next_push(&self) -> (usize, String) {
-        let mut pushes = self.pushes();
+        let mut pushes = self.0.lock();
         let earliest = pushes.last().map_or(Timestamp::EPOCH, |last| last.time.plus(Span::from_nanos(1)));
         let (number, time) = (pushes.len(), now().max(earliest));
         pushes.push(Push { time, acknowledged: None });
@@ -39,12 +39,12 @@ impl Ledger {
     }
 
     pub(super) fn acknowledge(&self, push: usize) {
-        self.pushes()[push].acknowledged = Some(now());
+        self.0.lock()[push].acknowledged = Some(now());
     }
 
     /// The lines with a time in this range that were acknowledged before `moment`.
     pub(super) fn acknowledged(&self, times: &Range<Timestamp>, moment: Timestamp) -> Vec<usize> {
-        let (numbers, pushes) = (self.pushes_within(times), self.pushes());
+        let (numbers, pushes) = (self.pushes_within(times), self.0.lock());
         let numbers = numbers.filter(|push| pushes[*push].acknowledged.is_some_and(|at| at < moment));
         numbers.flat_map(|push| push * LINES..(push + 1) * LINES).collect()
     }
@@ -86,18 +86,14 @@ impl Ledger {
     /// Fails with the times of the lines, for a comparison with the logs.
     pub(super) fn check_missing(&self, missing: &[usize]) -> Result<(), String> {
         let (Some(first), Some(last)) = (missing.first(), missing.last()) else { return Ok(()) };
-        let [from, to] = [first, last].map(|line| self.pushes()[line / LINES].time);
+        let [from, to] = [first, last].map(|line| self.0.lock()[line / LINES].time);
         Err(format!("{} lines are missing, from {first} ({from}) to {last} ({to})", missing.len()))
     }
 
     fn pushes_within(&self, times: &Range<Timestamp>) -> Range<usize> {
-        let pushes = self.pushes();
+        let pushes = self.0.lock();
         let place = |time| pushes.partition_point(|push| push.time < time);
         place(times.start)..place(times.end)
-    }
-
-    fn pushes(&self) -> MutexGuard<'_, Vec<Push>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -5,11 +5,11 @@ use std::fs::{self, OpenOptions};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use larch_testkit::http::{Client, HttpResponse};
 use larch_tests::{Node, binary, node};
 use larch_types::Span;
+use parking_lot::Mutex;
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 
 use super::report::Report;
@@ -66,11 +66,11 @@ const START_TIME: Span = Span::from_mins(2);
 pub(super) struct Machines<'a> {
     folder: PathBuf,
     report: &'a Report,
-    state: Mutex<State>,
+    state: Mutex<Processes>,
 }
 
 #[derive(Default)]
-struct State {
+struct Processes {
     addresses: BTreeMap<&'static str, Ipv4Addr>,
     processes: BTreeMap<&'static str, Child>,
     /// Addresses that never answer again.
@@ -101,7 +101,7 @@ impl<'a> Machines<'a> {
     }
 
     pub(super) fn address(&self, node: Node) -> SocketAddr {
-        (self.state().addresses[node.name], if node == STORE { 9000 } else { 3100 }).into()
+        (self.state.lock().addresses[node.name], if node == STORE { 9000 } else { 3100 }).into()
     }
 
     pub(super) fn disk(&self, node: Node) -> PathBuf {
@@ -109,7 +109,7 @@ impl<'a> Machines<'a> {
     }
 
     pub(super) fn launch(&self, node: Node) {
-        let (disk, mut state) = (self.disk(node), self.state());
+        let (disk, mut state) = (self.disk(node), self.state.lock());
         fs::create_dir_all(&disk).expect("a disk");
         let mut command = Command::new("ip");
         command.current_dir(&disk).args(["netns", "exec", &state.addresses[node.name].to_string()]);
@@ -157,7 +157,7 @@ impl<'a> Machines<'a> {
 
     pub(super) fn kill(&self, node: Node) {
         self.check_processes();
-        let Some(mut process) = self.state().processes.remove(node.name) else { return };
+        let Some(mut process) = self.state.lock().processes.remove(node.name) else { return };
         process.kill().expect("kill a process");
         process.wait().expect("the process ends");
     }
@@ -165,7 +165,7 @@ impl<'a> Machines<'a> {
     /// Stops all threads of a process while the action runs.
     pub(super) fn freeze(&self, node: Node, action: impl FnOnce()) {
         self.check_processes();
-        let Some(process) = self.state().processes.get(node.name).map(Pid::from_child) else {
+        let Some(process) = self.state.lock().processes.get(node.name).map(Pid::from_child) else {
             return action();
         };
         kill_process(process, Signal::STOP).expect("stop a process");
@@ -176,7 +176,7 @@ impl<'a> Machines<'a> {
 
     /// Drops all packets of a machine for ever, and kills its process. Its successor gets another address.
     pub(super) fn vanish(&self, node: Node) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let address = state.addresses[node.name];
         state.vanished.push(address);
         state.write_firewall();
@@ -189,32 +189,28 @@ impl<'a> Machines<'a> {
     /// Cuts machines off from all others and from the store while the action runs. Clients still reach them.
     pub(super) fn partition(&self, nodes: &[Node], action: impl FnOnce()) {
         let names: Vec<&str> = nodes.iter().map(|node| node.name).collect();
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.partitions.push(names.clone());
         state.write_firewall();
         drop(state);
         action();
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.partitions.retain(|group| *group != names);
         state.write_firewall();
     }
 
     /// Reports processes that have ended by themselves.
     pub(super) fn check_processes(&self) {
-        self.state().processes.retain(|name, process| {
+        self.state.lock().processes.retain(|name, process| {
             let status = process.try_wait().expect("the state of a process");
             status
                 .inspect(|status| self.report.violation("a process has ended", format!("{name}: {status}")))
                 .is_none()
         });
     }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
-impl State {
+impl Processes {
     /// Gives a machine a new namespace, which is named after its address.
     fn connect(&mut self, name: &'static str) {
         let number = self.addresses.len() + self.vanished.len();

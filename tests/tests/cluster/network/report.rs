@@ -1,10 +1,10 @@
 //! Records faults, requests and violations, and prints the summary.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use larch_tests::{Node, now};
 use larch_types::{Span, Timestamp};
+use parking_lot::Mutex;
 
 use super::machines::STORE;
 
@@ -54,7 +54,7 @@ struct Tally {
 impl Report {
     /// Returns the number of the fault.
     pub(super) fn begin_fault(&self, kind: &'static str, nodes: &[Node]) -> usize {
-        let faults = &mut self.records().faults;
+        let faults = &mut self.0.lock().faults;
         log(&format!(
             "fault {}: {kind} {:?}",
             faults.len(),
@@ -66,21 +66,17 @@ impl Report {
 
     pub(super) fn end_fault(&self, number: usize) {
         log(&format!("fault {number} is healed"));
-        self.records().faults[number].end = Some(now());
+        self.0.lock().faults[number].end = Some(now());
     }
 
     /// Number of faults that affect a machine now.
     pub(super) fn count_faults(&self, node: Node) -> usize {
-        self.records()
-            .faults
-            .iter()
-            .filter(|fault| fault.end.is_none() && fault.nodes.contains(&node))
-            .count()
+        self.0.lock().faults.iter().filter(|fault| fault.end.is_none() && fault.nodes.contains(&node)).count()
     }
 
     /// The begin of the current [`LONE_HANG`]. Later rows cannot be in the store.
     pub(super) fn lone_hang(&self) -> Option<Timestamp> {
-        let records = self.records();
+        let records = self.0.lock();
         records
             .faults
             .last()
@@ -90,7 +86,7 @@ impl Report {
 
     /// Records a request to `entry` that has just ended.
     pub(super) fn request(&self, kind: &'static str, entry: Node, begun: Timestamp, error: Option<&str>) {
-        let (took, mut records) = (now().since(begun), self.records());
+        let (took, mut records) = (now().since(begun), self.0.lock());
         let faults =
             records.faults.iter().filter(|fault| fault.end.is_none_or(|end| end.plus(AFTERMATH) > begun));
         let needs_store = !["push", MEMORY_QUERY].contains(&kind);
@@ -116,11 +112,11 @@ impl Report {
 
     /// Counts something for the summary.
     pub(super) fn count(&self, event: &'static str, number: usize) {
-        *self.records().events.entry(event).or_default() += number;
+        *self.0.lock().events.entry(event).or_default() += number;
     }
 
     pub(super) fn violation(&self, kind: &'static str, details: String) {
-        let mut records = self.records();
+        let mut records = self.0.lock();
         let count = records.violations.entry(kind).or_default();
         *count += 1;
         if *count <= EXAMPLES {
@@ -130,7 +126,7 @@ impl Report {
 
     /// Prints the summary. Returns whether the run has passed.
     pub(super) fn print(&self) -> bool {
-        let mut records = self.records();
+        let mut records = self.0.lock();
         let Records { faults, requests, violations, events } = &mut *records;
         println!(
             "\nProtected: its process and any store that it needs are well, and at most one zone is affected."
@@ -146,10 +142,6 @@ impl Report {
         faults.iter().for_each(|fault| *kinds.entry(fault.kind).or_default() += 1);
         println!("faults: {kinds:?}\nclients: {events:?}\nviolations: {violations:?}");
         violations.is_empty()
-    }
-
-    fn records(&self) -> MutexGuard<'_, Records> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
