@@ -48,75 +48,64 @@ fn all(root: &Path) -> Result<bool, Failure> {
 fn histories(root: &Path) -> Result<bool, Failure> {
     let mut test = Command::new("cargo");
     test.current_dir(root)
-        .args(["test", "--release", "--package", "larch", "--test", "history", "--test", "replication"])
+        .args([
+            "test",
+            "--release",
+            "--package",
+            "larch",
+            "--test",
+            "suite",
+            "--",
+            "history::",
+            "replication::",
+        ])
         .env("LARCH_SOAK_HISTORIES", HISTORIES);
     passes(test)
 }
 
-/// Runs fifty clients of two tenants against a release build.
-fn clients(root: &Path) -> Result<bool, Failure> {
-    let mut build = Command::new("cargo");
-    build.current_dir(root).args(["build", "--release", "--package", "larch"]);
+/// The end-to-end tests whose names contain `filter`. They build the binaries that they need.
+fn end_to_end(root: &Path, profile: &str, filter: &str) -> Command {
     let mut test = Command::new("cargo");
-    test.current_dir(root)
-        .args(["test", "--release", "--package", "larch-tests", "--test", "clients", "--", "--nocapture"])
-        .env("LARCH_SOAK_SECONDS", SECONDS);
-    Ok(passes(build)? && passes(test)?)
+    test.current_dir(root).args(["test", profile, "--package", "larch-tests", "--test", "suite", filter]);
+    test
 }
 
-/// Uses the release build of `clients`.
-fn outage(root: &Path) -> Result<bool, Failure> {
-    let mut test = Command::new("cargo");
-    test.current_dir(root)
-        .args(["test", "--release", "--package", "larch-tests", "--test", "outage"])
-        .env("LARCH_SOAK_OUTAGE_SECONDS", OUTAGE_SECONDS);
+/// Runs fifty clients of two tenants.
+fn clients(root: &Path) -> Result<bool, Failure> {
+    let mut test = end_to_end(root, "--release", "clients::");
+    test.args(["--", "--nocapture"]).env("LARCH_SOAK_SECONDS", SECONDS);
     passes(test)
 }
 
-/// Runs attacks on the release build of `clients`, one at a time so that each is measured alone.
+fn outage(root: &Path) -> Result<bool, Failure> {
+    let mut test = end_to_end(root, "--release", "outage::");
+    test.env("LARCH_SOAK_OUTAGE_SECONDS", OUTAGE_SECONDS);
+    passes(test)
+}
+
+/// Runs one attack at a time, so that each is measured alone.
 fn attacks(root: &Path) -> Result<bool, Failure> {
-    let mut test = Command::new("cargo");
-    test.current_dir(root)
-        .args(["test", "--release", "--package", "larch-tests", "--test", "attacks"])
-        .args(["--", "--nocapture", "--test-threads=1"])
-        .env("LARCH_SOAK_ATTACKS", "1");
+    let mut test = end_to_end(root, "--release", "attacks::");
+    test.args(["--", "--nocapture", "--test-threads=1"]).env("LARCH_SOAK_ATTACKS", "1");
     passes(test)
 }
 
 /// Crashes, freezes and wipes the ingesters of replicated clusters.
 fn cluster(root: &Path) -> Result<bool, Failure> {
-    let mut build = Command::new("cargo");
-    build.current_dir(root).args([
-        "build",
-        "--release",
-        "-p",
-        "larch",
-        "-p",
-        "larch-ingester",
-        "-p",
-        "larchctl",
-    ]);
-    let mut test = Command::new("cargo");
-    test.current_dir(root)
-        .args(["test", "--release", "--package", "larch-tests", "--test", "cluster", "replication::"])
-        .env("LARCH_SOAK_CLUSTER", "1");
-    Ok(passes(build)? && passes(test)?)
+    let mut test = end_to_end(root, "--release", "cluster::replication::");
+    test.env("LARCH_SOAK_CLUSTER", "1");
+    passes(test)
 }
 
 /// Runs overlapping faults on a cluster in network namespaces. Debug binaries get a light load.
 fn network(root: &Path, is_debug: bool) -> Result<bool, Failure> {
     let profile = if is_debug { "--profile=dev" } else { "--release" };
-    let mut build = Command::new("cargo");
-    build.current_dir(root).args(["build", profile, "-p", "larch", "-p", "larchctl"]);
-    let mut test = Command::new("cargo");
-    test.current_dir(root)
-        .args(["test", profile, "--package", "larch-tests", "--test", "cluster", "network::survives"])
-        .args(["--", "--nocapture"]);
+    let mut test = end_to_end(root, profile, "cluster::network::survives");
     let (variable, seconds) = NETWORK_SECONDS;
     #[expect(clippy::disallowed_methods, reason = "the environment chooses the duration of a test")]
     let chosen = std::env::var_os(variable);
-    test.env(variable, chosen.unwrap_or_else(|| seconds.into()));
-    Ok(passes(build)? && passes(test)?)
+    test.args(["--", "--nocapture"]).env(variable, chosen.unwrap_or_else(|| seconds.into()));
+    passes(test)
 }
 
 fn passes(mut cargo: Command) -> Result<bool, Failure> {

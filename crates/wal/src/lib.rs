@@ -43,6 +43,8 @@ mod error;
 mod file_header;
 mod frame;
 mod fuzz;
+#[cfg(test)]
+mod lock_tests;
 mod log;
 mod maintenance;
 mod metrics;

@@ -1,0 +1,9 @@
+//! Evaluates queries over a few rows each.
+
+mod examples;
+mod limits;
+mod progress;
+mod rows;
+
+mod splitting;
+mod streams;

@@ -1,0 +1,6 @@
+//! Runs the commands of the built `larchctl`.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod segment;
+mod store;

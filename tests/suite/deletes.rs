@@ -1,0 +1,92 @@
+//! Delete requests through the API of a running server: hidden at once, listed, and shown again when cancelled.
+
+use larch_testkit::http::with_query;
+use larch_testkit::process::ServerProcess;
+use larch_tests::{binary, now, push_json};
+use serde_json::{Value, json};
+
+const DELETE: &str = "/loki/api/v1/delete";
+
+/// Number of lines that a log query and a metric query find.
+fn lines(larch: &ServerProcess) -> (usize, Option<String>) {
+    let path = with_query("/loki/api/v1/query_range", [("query", r#"{app="shop"}"#), ("limit", "1000")]);
+    let answer: Value = serde_json::from_str(&larch.get(&path).body).expect("JSON");
+    let streams = answer["data"]["result"].as_array().expect("streams").clone();
+    let found = streams.iter().map(|stream| stream["values"].as_array().expect("lines").len()).sum();
+    let path = with_query("/loki/api/v1/query", [("query", r#"sum(count_over_time({app="shop"}[1h]))"#)]);
+    let answer: Value = serde_json::from_str(&larch.get(&path).body).expect("JSON");
+    (found, answer["data"]["result"][0]["value"][1].as_str().map(str::to_owned))
+}
+
+/// Puts a report next to each request below the folder.
+fn write_reports(folder: &std::path::Path, report: &str) {
+    for path in std::fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("an entry").path()) {
+        if path.is_dir() {
+            write_reports(&path, report);
+        } else if path.ends_with("request") {
+            std::fs::write(path.with_file_name("report"), report).expect("write a report");
+        }
+    }
+}
+
+#[test]
+fn deleted_lines_are_hidden_at_once_and_come_back() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let mut command = binary("larch");
+    command.current_dir(folder.path()).env_clear();
+    command.args(["-server.http-listen-port=0", "-ingester.wal.disk-full-threshold=0"]);
+    command.args(["-compactor.retention-enabled=true", "-compactor.delete-request-cancel-period=24h"]);
+    let larch = ServerProcess::start(command);
+    larch.get_until("/ready", |answer| answer.status == 200);
+    let time = now().nanos() - 60_000_000_000;
+    let push = |from: i64| {
+        let line = |n: i64| json!([(time + n).to_string(), format!("order of user-{}", n % 4)]);
+        let values: Vec<Value> = (from..from + 20).map(line).collect();
+        let pushed =
+            push_json(&mut larch.client(), None, &[json!({"stream": {"app": "shop"}, "values": values})]);
+        assert_eq!(pushed.expect("an answer").status, 204);
+    };
+    // Half of the lines are stored, the others are in memory.
+    push(0);
+    assert_eq!(larch.request("POST", "/flush/tenant", &[], "").status, 204);
+    push(20);
+    assert_eq!(lines(&larch), (40, Some("40".to_owned())));
+
+    let start = (time / 1_000_000_000 - 1).to_string();
+    let query = r#"{app="shop"} |= "user-3""#;
+    let created = larch.request("POST", &with_query(DELETE, [("query", query), ("start", &start)]), &[], "");
+    assert_eq!(created.status, 204, "{}", created.body);
+    let id = created.header("x-delete-request-id").expect("an id").to_owned();
+    assert_eq!(lines(&larch), (30, Some("30".to_owned())));
+    push(40);
+    assert_eq!(lines(&larch), (45, Some("45".to_owned())), "new lines of the time range match, too");
+
+    let listed: Value = serde_json::from_str(&larch.get(DELETE).body).expect("JSON");
+    assert_eq!((&listed[0]["request_id"], &listed[0]["status"]), (&json!(id), &json!("received")));
+    assert_eq!(
+        (&listed[0]["query"], &listed[0]["start_time"]),
+        (&json!(query), &json!(time / 1_000_000_000 - 1))
+    );
+    let cancel = |id: &str| larch.request("DELETE", &with_query(DELETE, [("request_id", id)]), &[], "");
+    let unknown = cancel("00000000");
+    assert_eq!(
+        (unknown.status, unknown.body.as_str()),
+        (404, "could not find delete request with given id\n")
+    );
+    assert_eq!(cancel(&id).status, 204);
+    assert_eq!(lines(&larch), (60, Some("60".to_owned())));
+    assert_eq!(larch.get(DELETE).body, "[]");
+
+    // Processing takes days, so the test writes the report.
+    let created = larch.request("POST", &with_query(DELETE, [("query", query), ("start", &start)]), &[], "");
+    let id = created.header("x-delete-request-id").expect("an id");
+    let report = r#"{"version":1,"segments_rewritten":0,"rows_removed":0,"finished_ns":1,"checksum":""}"#;
+    write_reports(folder.path(), report);
+    for (force, status) in [("", 400), ("true", 400), ("processed", 204)] {
+        let answer =
+            larch.request("DELETE", &with_query(DELETE, [("request_id", id), ("force", force)]), &[], "");
+        assert_eq!(answer.status, status, "force={force}: {}", answer.body);
+    }
+    assert_eq!(lines(&larch).0, 60);
+    larch.stop();
+}

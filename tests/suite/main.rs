@@ -1,0 +1,25 @@
+//! The end-to-end tests. They form one program, because each one more would have to be linked.
+
+#![allow(clippy::expect_used, reason = "a test fails by panicking")]
+
+mod alerts;
+mod attacks;
+mod client_calls;
+mod clients;
+mod cluster;
+mod conformance;
+mod crash;
+mod deletes;
+mod endpoints;
+mod explain;
+mod first_minutes;
+mod garbage;
+mod grpc_push;
+mod losses;
+mod metrics;
+mod outage;
+mod push_conformance;
+mod push_log;
+mod roles;
+mod shutdown;
+mod write_limits;
