@@ -3,6 +3,8 @@
 //! This crate defines object keys and the order of uploads. It selects streams and searches lines, but does
 //! not evaluate queries.
 //!
+//! An `async fn` is compiled again in every crate that awaits it. So the large ones here return a `BoxFuture`.
+//!
 //! ```
 //! use larch_runtime::Env;
 //! use larch_store::{Backing, DocumentKind, Folder, Key, Store, StoreOptions};

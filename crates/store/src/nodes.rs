@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use larch_proto::{InvalidMessage, NodeReport, SegmentEntry};
 use larch_ring::{NodeInfo, Roster, RosterState};
 use larch_runtime::Env;
@@ -115,35 +116,38 @@ impl NodeRegistry {
     }
 
     /// Lists the registry, unless the last listing is younger than `max_age`.
-    pub async fn refresh(&self, max_age: Duration) -> Result<(), RegistryError> {
-        let now = self.env.clock.monotonic();
-        let is_fresh = || self.listed.lock().is_some_and(|listed| now.since(listed) < max_age);
-        if is_fresh() {
-            return Ok(());
-        }
-        let _listing = self.listing.lock().await;
-        if is_fresh() {
-            return Ok(());
-        }
-        let (mut roster, mut stops) = (self.view().roster.clone(), BTreeSet::new());
-        for record in self.list().await? {
-            if let NodeRecord::Stopped { node, at } = record {
-                stops.insert((node, at));
+    pub fn refresh(&self, max_age: Duration) -> BoxFuture<'_, Result<(), RegistryError>> {
+        Box::pin(async move {
+            let now = self.env.clock.monotonic();
+            let is_fresh = || self.listed.lock().is_some_and(|listed| now.since(listed) < max_age);
+            if is_fresh() {
+                return Ok(());
             }
-            if record.state() == RosterState::Introduced || roster.has_reached(record.node(), record.state())
-            {
-                continue;
+            let _listing = self.listing.lock().await;
+            if is_fresh() {
+                return Ok(());
             }
-            if let NodeRecord::Purged(node) = record {
-                roster.add(node, RosterState::Purged, &NodeInfo::default());
-            } else if let Some(report) = self.read(record).await? {
-                roster.merge(&report.roster);
+            let (mut roster, mut stops) = (self.view().roster.clone(), BTreeSet::new());
+            for record in self.list().await? {
+                if let NodeRecord::Stopped { node, at } = record {
+                    stops.insert((node, at));
+                }
+                if record.state() == RosterState::Introduced
+                    || roster.has_reached(record.node(), record.state())
+                {
+                    continue;
+                }
+                if let NodeRecord::Purged(node) = record {
+                    roster.add(node, RosterState::Purged, &NodeInfo::default());
+                } else if let Some(report) = self.read(record).await? {
+                    roster.merge(&report.roster);
+                }
             }
-        }
-        self.learn(roster).await?;
-        Arc::make_mut(&mut self.view.lock()).stops = stops;
-        *self.listed.lock() = Some(now);
-        Ok(())
+            self.learn(roster).await?;
+            Arc::make_mut(&mut self.view.lock()).stops = stops;
+            *self.listed.lock() = Some(now);
+            Ok(())
+        })
     }
 
     /// Checks whether nodes are gone or have ended. Unlike a listing, this never lags.
@@ -187,24 +191,32 @@ impl NodeRegistry {
     }
 
     /// Returns `None` if the object does not exist.
-    pub async fn read(&self, record: NodeRecord) -> Result<Option<NodeReport>, RegistryError> {
-        let key = record.key();
-        let bytes = match self.store.get(&key, MAX_REPORT_BYTES).await {
-            Err(error) if error.is_missing() => return Ok(None),
-            bytes => bytes?,
-        };
-        let corrupt = |problem| RegistryError::Corrupt { key: key.to_string(), problem };
-        NodeReport::decode(&bytes).map(Some).map_err(corrupt)
+    pub fn read(&self, record: NodeRecord) -> BoxFuture<'_, Result<Option<NodeReport>, RegistryError>> {
+        Box::pin(async move {
+            let key = record.key();
+            let bytes = match self.store.get(&key, MAX_REPORT_BYTES).await {
+                Err(error) if error.is_missing() => return Ok(None),
+                bytes => bytes?,
+            };
+            let corrupt = |problem| RegistryError::Corrupt { key: key.to_string(), problem };
+            NodeReport::decode(&bytes).map(Some).map_err(corrupt)
+        })
     }
 
     /// Stores a record. Returns the roster of the report, with the node in its new state.
-    pub async fn write(&self, record: NodeRecord, mut report: NodeReport) -> Result<Roster, RegistryError> {
-        report.roster.advance(record.node(), record.state());
-        // Delete requests do not reach these objects, so they must have no labels. Plans only open some more footers.
-        report.uploads.values_mut().flatten().for_each(|entry| entry.label_summaries.clear());
-        let roster = report.roster.clone();
-        self.store.put(&record.key(), report.encode()).await?;
-        Ok(roster)
+    pub fn write(
+        &self,
+        record: NodeRecord,
+        mut report: NodeReport,
+    ) -> BoxFuture<'_, Result<Roster, RegistryError>> {
+        Box::pin(async move {
+            report.roster.advance(record.node(), record.state());
+            // Delete requests do not reach these objects, so they must have no labels. Plans only open some more footers.
+            report.uploads.values_mut().flatten().for_each(|entry| entry.label_summaries.clear());
+            let roster = report.roster.clone();
+            self.store.put(&record.key(), report.encode()).await?;
+            Ok(roster)
+        })
     }
 
     pub async fn delete(&self, record: NodeRecord) -> Result<(), RegistryError> {

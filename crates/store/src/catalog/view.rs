@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_proto::{Partition, SegmentEntry};
 use larch_runtime::Env;
@@ -191,30 +192,32 @@ impl Catalog {
     }
 
     /// The view of a partition, refreshed if it is older than `max_age`. Every plan also reads the partition `wide`.
-    pub async fn view(
-        &self,
-        tenant: &TenantId,
+    pub fn view<'a>(
+        &'a self,
+        tenant: &'a TenantId,
         partition: Partition,
         max_age: Duration,
-    ) -> Result<DayView, CatalogError> {
-        let key = (tenant.clone(), partition);
-        let slot = self.0.days.lock().get_or_create(&key);
-        // Taken before the lock: a refresh that another task starts meanwhile is recent enough.
-        let asked = Moment::now(&self.0.env);
-        let recent = || slot.latest.lock().clone().filter(|view| asked.since(view.as_of) <= max_age);
-        if let Some(view) = recent() {
-            return Ok(view);
-        }
-        let mut day = slot.state.lock().await;
-        if let Some(view) = recent() {
-            return Ok(view);
-        }
-        let begun = Moment::now(&self.0.env);
-        self.refresh(tenant, partition, &mut day).await?;
-        day.as_of = Some(begun);
-        self.0.metrics.refresh.observe_duration(self.0.env.clock.monotonic().since(begun.monotonic));
-        self.0.days.lock().weigh(&key, &slot, day.held_bytes());
-        Ok(slot.latest.lock().insert(day.view(begun)).clone())
+    ) -> BoxFuture<'a, Result<DayView, CatalogError>> {
+        Box::pin(async move {
+            let key = (tenant.clone(), partition);
+            let slot = self.0.days.lock().get_or_create(&key);
+            // Taken before the lock: a refresh that another task starts meanwhile is recent enough.
+            let asked = Moment::now(&self.0.env);
+            let recent = || slot.latest.lock().clone().filter(|view| asked.since(view.as_of) <= max_age);
+            if let Some(view) = recent() {
+                return Ok(view);
+            }
+            let mut day = slot.state.lock().await;
+            if let Some(view) = recent() {
+                return Ok(view);
+            }
+            let begun = Moment::now(&self.0.env);
+            self.refresh(tenant, partition, &mut day).await?;
+            day.as_of = Some(begun);
+            self.0.metrics.refresh.observe_duration(self.0.env.clock.monotonic().since(begun.monotonic));
+            self.0.days.lock().weigh(&key, &slot, day.held_bytes());
+            Ok(slot.latest.lock().insert(day.view(begun)).clone())
+        })
     }
 
     /// Writes a snapshot and returns its name, if more than [`MAX_UNFOLDED`] objects are not folded. Views stay

@@ -25,6 +25,7 @@ mod known;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use larch_runtime::Env;
 use larch_types::{DeleteRequestId, Monotonic, SegmentId, TenantId, Timestamp};
 use parking_lot::Mutex;
@@ -307,32 +308,34 @@ impl Deletes {
 
     /// # Cancel safety
     /// A dropped refresh keeps the requests that it has read, for the next one.
-    async fn refresh(
-        &self,
-        tenant: &TenantId,
-        slot: &Arc<Slot>,
+    fn refresh<'a>(
+        &'a self,
+        tenant: &'a TenantId,
+        slot: &'a Arc<Slot>,
         max_age: Duration,
-    ) -> Result<(), ObjectError> {
-        // Taken before the lock: a refresh that another task starts meanwhile is recent enough.
-        let asked = self.0.env.clock.monotonic();
-        if slot.is_recent(asked, max_age) {
-            return Ok(());
-        }
-        let mut state = slot.state.lock().await;
-        if slot.is_recent(asked, max_age) {
-            return Ok(());
-        }
-        let begun = self.0.env.clock.monotonic();
-        self.read_log(tenant, &mut state).await?;
-        if max_age.is_zero() || state.listed.is_none_or(|listed| begun.since(listed) > MAX_AGE) {
+    ) -> BoxFuture<'a, Result<(), ObjectError>> {
+        Box::pin(async move {
+            // Taken before the lock: a refresh that another task starts meanwhile is recent enough.
+            let asked = self.0.env.clock.monotonic();
+            if slot.is_recent(asked, max_age) {
+                return Ok(());
+            }
+            let mut state = slot.state.lock().await;
+            if slot.is_recent(asked, max_age) {
+                return Ok(());
+            }
+            let begun = self.0.env.clock.monotonic();
+            self.read_log(tenant, &mut state).await?;
+            if max_age.is_zero() || state.listed.is_none_or(|listed| begun.since(listed) > MAX_AGE) {
+                slot.publish(&state);
+                self.list(tenant, &mut state).await?;
+                state.listed = Some(begun);
+            }
+            state.as_of = Some(begun);
             slot.publish(&state);
-            self.list(tenant, &mut state).await?;
-            state.listed = Some(begun);
-        }
-        state.as_of = Some(begun);
-        slot.publish(&state);
-        self.weigh(tenant, slot);
-        Ok(())
+            self.weigh(tenant, slot);
+            Ok(())
+        })
     }
 
     /// Reads the new entries of the log.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use larch_proto::SegmentEntry;
 use larch_runtime::Scope;
 use larch_segment::{OpenError, Segment};
@@ -122,65 +123,74 @@ impl Segments {
     ///
     /// # Cancel safety
     /// Can be dropped at any time. Other callers continue.
-    pub async fn open(&self, tenant: &TenantId, entry: &SegmentEntry) -> Result<Arc<Segment>, SegmentError> {
-        let key = (tenant.clone(), entry.id);
-        let opened =
-            cache_call(self.0.footers.entry(key).or_try_insert_with(self.0.read_footer(tenant, entry))).await;
-        let opened = opened.map_err(|error: Arc<SegmentError>| SegmentError::clone(&error))?;
-        if !opened.is_fresh() {
-            self.0.count("footers", Origin::Memory, 1);
-        }
-        Ok(opened.into_value())
+    pub fn open<'a>(
+        &'a self,
+        tenant: &'a TenantId,
+        entry: &'a SegmentEntry,
+    ) -> BoxFuture<'a, Result<Arc<Segment>, SegmentError>> {
+        Box::pin(async move {
+            let key = (tenant.clone(), entry.id);
+            let opened =
+                cache_call(self.0.footers.entry(key).or_try_insert_with(self.0.read_footer(tenant, entry)))
+                    .await;
+            let opened = opened.map_err(|error: Arc<SegmentError>| SegmentError::clone(&error))?;
+            if !opened.is_fresh() {
+                self.0.count("footers", Origin::Memory, 1);
+            }
+            Ok(opened.into_value())
+        })
     }
 
     /// Pages of a segment. The caller verifies their checksums.
-    pub async fn pages(
-        &self,
-        tenant: &TenantId,
-        entry: &SegmentEntry,
-        ranges: &[Range<u64>],
-    ) -> Result<FetchedPages, SegmentError> {
-        if self.0.distrusted.contains_key(&(tenant.clone(), entry.id)) {
-            self.evict(tenant, entry, ranges).await;
-        }
-        let key = |range: &Range<u64>| (tenant.clone(), entry.id, range.start, range.end - range.start);
-        let mut fetched = FetchedPages {
-            pages: vec![Bytes::new(); ranges.len()],
-            checksums: vec![0; ranges.len()],
-            ..FetchedPages::default()
-        };
-        let (mut places, mut missing) = (Vec::new(), Vec::new());
-        for (place, range) in ranges.iter().enumerate() {
-            match cache_call(self.0.pages.get(&key(range))).await {
-                Some(page) => fetched.put_hit(place, page),
-                None => {
-                    places.push(place);
-                    missing.push(range.clone());
+    pub fn pages<'a>(
+        &'a self,
+        tenant: &'a TenantId,
+        entry: &'a SegmentEntry,
+        ranges: &'a [Range<u64>],
+    ) -> BoxFuture<'a, Result<FetchedPages, SegmentError>> {
+        Box::pin(async move {
+            if self.0.distrusted.contains_key(&(tenant.clone(), entry.id)) {
+                self.evict(tenant, entry, ranges).await;
+            }
+            let key = |range: &Range<u64>| (tenant.clone(), entry.id, range.start, range.end - range.start);
+            let mut fetched = FetchedPages {
+                pages: vec![Bytes::new(); ranges.len()],
+                checksums: vec![0; ranges.len()],
+                ..FetchedPages::default()
+            };
+            let (mut places, mut missing) = (Vec::new(), Vec::new());
+            for (place, range) in ranges.iter().enumerate() {
+                match cache_call(self.0.pages.get(&key(range))).await {
+                    Some(page) => fetched.put_hit(place, page),
+                    None => {
+                        places.push(place);
+                        missing.push(range.clone());
+                    }
                 }
             }
-        }
-        let from_memory = fetched.from_cache;
-        self.0.count("pages", Origin::Memory, from_memory);
-        let in_memory = ranges.iter().zip(&fetched.pages).filter(|(_, page)| !page.is_empty());
-        self.0.disk.offer(tenant, entry.id, Admission::SecondTime, in_memory);
-        if missing.is_empty() {
-            return Ok(fetched);
-        }
-        let on_disk = self.0.disk.read(tenant, entry.id, &missing).await;
-        let mut elsewhere = Vec::new();
-        for ((place, range), page) in places.into_iter().zip(missing).zip(on_disk) {
-            match page.map(CachedPage::new) {
-                Some(page) => {
-                    cache_call(self.0.pages.insert(key(&range), page.clone())).await;
-                    fetched.put_hit(place, page);
-                }
-                None => elsewhere.push((place, range)),
+            let from_memory = fetched.from_cache;
+            self.0.count("pages", Origin::Memory, from_memory);
+            let in_memory = ranges.iter().zip(&fetched.pages).filter(|(_, page)| !page.is_empty());
+            self.0.disk.offer(tenant, entry.id, Admission::SecondTime, in_memory);
+            if missing.is_empty() {
+                return Ok(fetched);
             }
-        }
-        self.0.count("pages", Origin::Disk, fetched.from_cache - from_memory);
-        self.0.count("pages", Origin::Store, elsewhere.len() as u64);
-        self.0.fetch(tenant, entry, elsewhere, &mut fetched).await?;
-        Ok(fetched)
+            let on_disk = self.0.disk.read(tenant, entry.id, &missing).await;
+            let mut elsewhere = Vec::new();
+            for ((place, range), page) in places.into_iter().zip(missing).zip(on_disk) {
+                match page.map(CachedPage::new) {
+                    Some(page) => {
+                        cache_call(self.0.pages.insert(key(&range), page.clone())).await;
+                        fetched.put_hit(place, page);
+                    }
+                    None => elsewhere.push((place, range)),
+                }
+            }
+            self.0.count("pages", Origin::Disk, fetched.from_cache - from_memory);
+            self.0.count("pages", Origin::Store, elsewhere.len() as u64);
+            self.0.fetch(tenant, entry, elsewhere, &mut fetched).await?;
+            Ok(fetched)
+        })
     }
 
     /// Removes damaged pages from the caches, because the store may have intact ones. For a while, all other pages of
@@ -190,12 +200,19 @@ impl Segments {
         self.evict(tenant, entry, ranges).await;
     }
 
-    async fn evict(&self, tenant: &TenantId, entry: &SegmentEntry, ranges: &[Range<u64>]) {
-        for range in ranges {
-            let key = (tenant.clone(), entry.id, range.start, range.end - range.start);
-            cache_call(self.0.pages.invalidate(&key)).await;
-        }
-        self.0.disk.forget(tenant, entry.id, ranges);
+    fn evict<'a>(
+        &'a self,
+        tenant: &'a TenantId,
+        entry: &'a SegmentEntry,
+        ranges: &'a [Range<u64>],
+    ) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            for range in ranges {
+                let key = (tenant.clone(), entry.id, range.start, range.end - range.start);
+                cache_call(self.0.pages.invalidate(&key)).await;
+            }
+            self.0.disk.forget(tenant, entry.id, ranges);
+        })
     }
 }
 

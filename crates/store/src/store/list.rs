@@ -1,6 +1,7 @@
 //! Lists objects and folders.
 
 use futures_util::StreamExt;
+use futures_util::future::BoxFuture;
 use object_store::ObjectMeta;
 use object_store::path::Path;
 
@@ -30,18 +31,20 @@ pub struct ListPage {
 impl Store {
     /// Lists objects in a folder and its subfolders, sorted by name: at most `limit` objects after the name `after`. A
     /// store without sorted listings returns all objects at once. Recent changes may be missing.
-    pub async fn list(
-        &self,
-        folder: &Folder,
-        after: Option<&str>,
+    pub fn list<'a>(
+        &'a self,
+        folder: &'a Folder,
+        after: Option<&'a str>,
         limit: usize,
-    ) -> Result<ListPage, StoreError> {
-        let shown = folder.to_string();
-        let request = Request::new(Operation::List, &shown, 0);
-        let root = self.folder(folder);
-        let offset = after.map(|name| joined(&root, name));
-        let listed = self.0.with_retries(request, || self.0.list_once(&root, offset.as_ref(), limit));
-        self.0.measured(request, listed).await
+    ) -> BoxFuture<'a, Result<ListPage, StoreError>> {
+        Box::pin(async move {
+            let shown = folder.to_string();
+            let request = Request::new(Operation::List, &shown, 0);
+            let root = self.folder(folder);
+            let offset = after.map(|name| joined(&root, name));
+            let listed = self.0.with_retries(request, || self.0.list_once(&root, offset.as_ref(), limit));
+            self.0.measured(request, listed).await
+        })
     }
 
     /// Lists the top folder once, without retries. Checks the address, the bucket and the credentials.
@@ -55,27 +58,29 @@ impl Store {
     }
 
     /// Names of the subfolders, sorted.
-    pub async fn folders(&self, folder: &Folder) -> Result<Vec<String>, StoreError> {
-        let shown = folder.to_string();
-        let request = Request::new(Operation::List, &shown, 0);
-        let root = self.folder(folder);
-        let listed = async {
-            let (mut names, mut to_read) = (Vec::new(), vec![root.clone()]);
-            while let Some(folder) = to_read.pop() {
-                let list = || self.0.backing.objects().list_with_delimiter(prefix_of(&folder));
-                for inner in self.0.with_retries(request, list).await?.common_prefixes {
-                    if is_continued(&inner) {
-                        to_read.push(inner);
-                    } else {
-                        names.extend(below(&root, &inner).map(rejoin));
+    pub fn folders<'a>(&'a self, folder: &'a Folder) -> BoxFuture<'a, Result<Vec<String>, StoreError>> {
+        Box::pin(async move {
+            let shown = folder.to_string();
+            let request = Request::new(Operation::List, &shown, 0);
+            let root = self.folder(folder);
+            let listed = async {
+                let (mut names, mut to_read) = (Vec::new(), vec![root.clone()]);
+                while let Some(folder) = to_read.pop() {
+                    let list = || self.0.backing.objects().list_with_delimiter(prefix_of(&folder));
+                    for inner in self.0.with_retries(request, list).await?.common_prefixes {
+                        if is_continued(&inner) {
+                            to_read.push(inner);
+                        } else {
+                            names.extend(below(&root, &inner).map(rejoin));
+                        }
                     }
                 }
-            }
+                Ok(names)
+            };
+            let mut names = self.0.measured(request, listed).await?;
+            names.sort();
             Ok(names)
-        };
-        let mut names = self.0.measured(request, listed).await?;
-        names.sort();
-        Ok(names)
+        })
     }
 }
 

@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_types::Timestamp;
 use object_store::path::Path;
@@ -54,33 +55,41 @@ impl Store {
     }
 
     /// Like [`Store::get`]. `None` reads the current version.
-    pub(crate) async fn get_version(
-        &self,
-        key: &Key,
-        version: Option<&str>,
+    pub(crate) fn get_version<'a>(
+        &'a self,
+        key: &'a Key,
+        version: Option<&'a str>,
         max_bytes: u64,
-    ) -> Result<Bytes, StoreError> {
-        let path = self.path(key);
-        let request = Request::new(Operation::Get, key.as_str(), max_bytes);
-        let too_large = request.fails(Failure::TooLarge);
-        let size = |found: &Option<Bytes>| found.as_ref().map_or(0, Bytes::len);
-        let found = self.0.read(request, size, || async {
-            let options = GetOptions { version: version.map(str::to_owned), ..GetOptions::default() };
-            let found = self.0.backing.objects().get_opts(&path, options).await?;
-            if found.meta.size > max_bytes {
-                return Ok(None);
-            }
-            found.bytes().await.map(Some)
-        });
-        found.await?.ok_or(too_large)
+    ) -> BoxFuture<'a, Result<Bytes, StoreError>> {
+        Box::pin(async move {
+            let path = self.path(key);
+            let request = Request::new(Operation::Get, key.as_str(), max_bytes);
+            let too_large = request.fails(Failure::TooLarge);
+            let size = |found: &Option<Bytes>| found.as_ref().map_or(0, Bytes::len);
+            let found = self.0.read(request, size, || async {
+                let options = GetOptions { version: version.map(str::to_owned), ..GetOptions::default() };
+                let found = self.0.backing.objects().get_opts(&path, options).await?;
+                if found.meta.size > max_bytes {
+                    return Ok(None);
+                }
+                found.bytes().await.map(Some)
+            });
+            found.await?.ok_or(too_large)
+        })
     }
 
     /// Reads exactly this range. Fails if the object is shorter.
-    pub async fn get_range(&self, key: &Key, range: Range<u64>) -> Result<Bytes, StoreError> {
-        if range.is_empty() {
-            return Ok(Bytes::new());
-        }
-        self.0.get_range(key, &self.path(key), range).await
+    pub fn get_range<'a>(
+        &'a self,
+        key: &'a Key,
+        range: Range<u64>,
+    ) -> BoxFuture<'a, Result<Bytes, StoreError>> {
+        Box::pin(async move {
+            if range.is_empty() {
+                return Ok(Bytes::new());
+            }
+            self.0.get_range(key, &self.path(key), range).await
+        })
     }
 
     /// Reads several ranges and returns them in the requested order. Ranges close to each other share a request.
@@ -138,8 +147,8 @@ impl Store {
         }
     }
 
-    pub async fn head(&self, key: &Key) -> Result<ObjectInfo, StoreError> {
-        self.0.head(key, &self.path(key)).await
+    pub fn head<'a>(&'a self, key: &'a Key) -> BoxFuture<'a, Result<ObjectInfo, StoreError>> {
+        Box::pin(async move { self.0.head(key, &self.path(key)).await })
     }
 
     /// Like [`Store::head`], but `None` if the object does not exist. Unlike a listing, this never lags.

@@ -4,6 +4,7 @@
 //! even if the result of the previous one is unknown.
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_types::Monotonic;
 use object_store::multipart::{MultipartStore, PartId};
@@ -49,30 +50,40 @@ impl Store {
 
     /// Deletes an object. Succeeds if it does not exist. The request has no encryption headers, because some stores
     /// reject them for deletions.
-    pub async fn delete(&self, key: &Key) -> Result<(), StoreError> {
-        let path = self.path(key);
-        let request = Request::new(Operation::Delete, key.as_str(), 0);
-        let deleted = self.0.with_retries(request, || self.0.backing.objects().delete(&path));
-        match self.0.measured(request, deleted).await {
-            Ok(_) => Ok(()),
-            Err(error) if error.is_missing() => Ok(()),
-            Err(error) => Err(error),
-        }
+    pub fn delete<'a>(&'a self, key: &'a Key) -> BoxFuture<'a, Result<(), StoreError>> {
+        Box::pin(async move {
+            let path = self.path(key);
+            let request = Request::new(Operation::Delete, key.as_str(), 0);
+            let deleted = self.0.with_retries(request, || self.0.backing.objects().delete(&path));
+            match self.0.measured(request, deleted).await {
+                Ok(_) => Ok(()),
+                Err(error) if error.is_missing() => Ok(()),
+                Err(error) => Err(error),
+            }
+        })
     }
 
-    async fn write(
-        &self,
-        key: &Key,
-        source: &dyn Source,
+    fn write<'a>(
+        &'a self,
+        key: &'a Key,
+        source: &'a dyn Source,
         not_after: Option<Monotonic>,
-    ) -> Result<(), StoreError> {
-        let size = source.size();
-        let request = Request { not_after, ..Request::new(Operation::Put, key.as_str(), size) };
-        let upload =
-            Upload { client: &self.0, request, path: self.path(key), key, writer: self.writer(key)?, source };
-        self.0.measured(request, upload.run()).await?;
-        self.0.metrics.transferred(Operation::Put, size);
-        Ok(())
+    ) -> BoxFuture<'a, Result<(), StoreError>> {
+        Box::pin(async move {
+            let size = source.size();
+            let request = Request { not_after, ..Request::new(Operation::Put, key.as_str(), size) };
+            let upload = Upload {
+                client: &self.0,
+                request,
+                path: self.path(key),
+                key,
+                writer: self.writer(key)?,
+                source,
+            };
+            self.0.measured(request, upload.run()).await?;
+            self.0.metrics.transferred(Operation::Put, size);
+            Ok(())
+        })
     }
 
     fn writer(&self, key: &Key) -> Result<Writer, StoreError> {
