@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use larch_config::{Arguments, Environment, Schema, to_yaml};
-use larch_settings::{SharedSettings, shared_idle_settings};
+use larch_settings::SharedSettings;
 
 use crate::allocator::release_memory_sooner;
 use crate::arguments;

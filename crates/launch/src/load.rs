@@ -10,8 +10,7 @@ use larch_config::{
 use larch_role::Role;
 use larch_settings::{
     Blocks, LOKI_FLAGS, SharedSettings, derive, derive_for_all, derive_for_cluster, derive_from_lifecycler,
-    derive_without_file, ignored_keys, map_old_settings, refuse_ring_stores, shared_idle_settings,
-    warn_of_idle, warn_of_retention,
+    derive_without_file, ignored_keys, map_old_settings, refuse_ring_stores, warn_of_retention,
 };
 
 use crate::loaded::LoadedSettings;

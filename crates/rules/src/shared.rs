@@ -12,7 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use larch_logql::{
-    EvalError, EvalLimits, LabelSet, Merge, MetricAnswer, MetricEvaluation, MetricExpr, Sample, Steps, divide,
+    EvalError, EvalLimits, LabelSet, Merge, MetricAnswer, MetricEvaluation, MetricExpr, Sample, Steps,
+    split_metric,
 };
 use larch_types::{ByteSize, Timestamp};
 
@@ -84,9 +85,9 @@ pub(crate) fn share(
 
 /// The subqueries of an expression. One that cannot be split is its own subquery.
 fn subqueries_of(metric: &MetricExpr) -> Vec<Subquery> {
-    let Some(split) = divide(metric, None) else { return vec![Subquery::new(metric, false)] };
+    let Some(split) = split_metric(metric, None) else { return vec![Subquery::new(metric, false)] };
     let mut subqueries = Vec::new();
-    for subquery in split.legs {
+    for subquery in split.subqueries {
         // Without a maximum length of pieces, each subquery has one part.
         subqueries.extend(
             subquery.parts.iter().map(|expr| Subquery::new(expr, subquery.merge == Some(Merge::Sum))),
@@ -123,17 +124,17 @@ impl SharedQueries {
         results: &[&[Sample]],
         time: Timestamp,
     ) -> Result<Vec<Sample>, EvalError> {
-        let Some(split) = divide(metric, None) else {
+        let Some(split) = split_metric(metric, None) else {
             return Ok(results.first().map(|samples| samples.to_vec()).unwrap_or_default());
         };
         let limits = EvalLimits { max_series: usize::MAX, max_range: None, max_memory: MAX_MEMORY };
-        let mut evaluation = MetricEvaluation::of_division(&split, Steps::at(time), time, &limits)?;
+        let mut evaluation = MetricEvaluation::of_split(&split, Steps::at(time), time, &limits)?;
         for (index, (samples, kept)) in results.iter().zip(&self.kept_labels).enumerate() {
             for sample in *samples {
                 let is_kept = |name: &str| kept.as_ref().is_none_or(|kept| kept.contains(name));
                 let pairs = sample.labels.iter().map(|label| (&*label.name, &*label.value));
                 let labels = LabelSet::from_pairs(pairs.filter(|(name, _)| is_kept(name)));
-                evaluation.add_leg_series(index, labels, [(time, sample.value)])?;
+                evaluation.add_subquery_series(index, labels, [(time, sample.value)])?;
             }
         }
         Ok(samples_of(evaluation.finish()?))

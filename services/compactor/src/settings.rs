@@ -1,6 +1,5 @@
 //! Settings of the compactor.
 
-use larch_settings::ONE_RING;
 use larch_types::{ByteSize, InvalidSetting, Section, Span, ensure};
 use serde::{Deserialize, Serialize};
 

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use larch_limits::PriorityStream;
-use larch_settings::ONE_RING;
 use larch_types::{ByteSize, InvalidSetting, Section, Span, ensure};
 use serde::{Deserialize, Serialize};
 

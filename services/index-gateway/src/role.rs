@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use larch_role::{Host, Role, Service};
 use larch_runtime::StartError;
-use larch_settings::{Blocks, IdleSetting, idle_in};
+use larch_settings::Blocks;
 
 use crate::metrics::Metrics;
 use crate::module::GatewayModule;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use larch_role::{Host, Role, Service};
 use larch_runtime::StartError;
-use larch_settings::{Blocks, IdleSetting, idle_in};
+use larch_settings::Blocks;
 use larch_store::MAX_VIEW_AGE;
 use larch_wal::LogMetrics;
 

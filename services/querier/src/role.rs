@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use larch_role::{Host, Role, Service};
 use larch_runtime::{Module, Scope, StartError, StopPhase};
-use larch_settings::{Blocks, IDLE_OF_GRPC, IdleSetting, idle_in};
+use larch_settings::Blocks;
 
 use crate::deps::Deps;
 use crate::settings::Config;

@@ -6,7 +6,7 @@ use futures_util::future::BoxFuture;
 use larch_membership::ServiceKind;
 use larch_role::{Host, Role, Service};
 use larch_runtime::{Module, Scope, StartError, StopPhase, spawn_job};
-use larch_settings::{Blocks, IdleSetting};
+use larch_settings::Blocks;
 use larch_types::NodeId;
 
 use crate::frontend::Frontend;

@@ -11,7 +11,7 @@ use larch_proto::GroupsResponse;
 use larch_role::{Host, Role, Service};
 use larch_rpc::{CallError, Rules, TenantContext};
 use larch_runtime::{Module, Scope, StartError, StopPhase};
-use larch_settings::{Blocks, IDLE_OF_GRPC, IdleSetting, idle_in};
+use larch_settings::Blocks;
 use larch_types::ErrorKind;
 
 use crate::http::{routes, shown_groups};

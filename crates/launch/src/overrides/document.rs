@@ -11,7 +11,7 @@ use larch_config::{
     IgnoredKeys, Node, Problem, Problems, overlay_levels, parse_yaml, read_over, without_value,
 };
 use larch_limits::{LimitsSettings, OperationalSettings, Overrides};
-use larch_settings::{given_limits_without_effect, given_without_effect, ignored_keys, warn_of_retention};
+use larch_settings::{ignored_keys, warn_of_retention};
 use larch_types::{Section, TenantId};
 
 /// The settings of all tenants, which overrides change.

@@ -9,10 +9,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use larch_membership::{Members, ServiceKind};
-use larch_ring::RosterState;
 use larch_role::Host;
 use larch_rpc::{CallError, Ingester, TenantContext, Transport, name_wait};
-use larch_settings::SharedSettings;
 use larch_types::{ErrorKind, NodeId};
 
 use cluster::{Cluster, ClusterRead};

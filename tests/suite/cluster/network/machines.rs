@@ -89,7 +89,7 @@ impl<'a> Machines<'a> {
         shell(PREPARE);
         let machines = Self { folder: folder.to_owned(), report, state: Mutex::default() };
         for node in SERVERS.iter().chain([&STORE]) {
-            machines.state().connect(node.name);
+            machines.state.lock().connect(node.name);
         }
         // MinIO takes a directory for a bucket.
         fs::create_dir_all(machines.disk(STORE).join("logs")).expect("a bucket");

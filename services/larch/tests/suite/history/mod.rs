@@ -570,7 +570,8 @@ fn what_is_swept_and_folded_is_missed_by_nobody() {
 fn check_all(test: &'static str, seeds: u64, is_long: bool) {
     if let Some(seed) = number_of("LARCH_HISTORY_SEED") {
         let trace = Trace::default();
-        let outcome = std::panic::catch_unwind(|| run_into(&trace, seed, |world| history(world, is_long)));
+        let replay = || run_into(&trace, seed, |world| history(world, is_long));
+        let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(replay));
         for line in trace.lines() {
             println!("{line}");
         }
