@@ -5,8 +5,8 @@
 mod seeds;
 
 // The tests of `larch-proto` make valid messages of each kind, from the names in their crate's root.
-#[path = "../../crates/proto/src/tests/dice.rs"]
-mod dice;
+#[path = "../../crates/proto/src/tests/random.rs"]
+mod random;
 #[path = "../../crates/proto/src/tests/samples.rs"]
 mod samples;
 

@@ -123,8 +123,8 @@ mod tests {
             severity_text_as_label: true,
         };
         let defaults = ["service.name".to_owned(), "secret.default".to_owned()];
-        let settings = OtlpActions::new(&limits, &defaults);
-        assert!(settings.severity_text_as_label);
+        let actions = OtlpActions::new(&limits, &defaults);
+        assert!(actions.severity_text_as_label);
         for (name, action) in [
             ("service.name", Action::Label),
             ("secret.default", Action::Label),
@@ -138,15 +138,15 @@ mod tests {
             ("plain", Action::Metadata),
             ("place", Action::Drop),
         ] {
-            assert_eq!(settings.resource.action(name.as_bytes()), action, "{name}");
+            assert_eq!(actions.resource.action(name.as_bytes()), action, "{name}");
         }
-        assert_eq!(settings.scope.action(b"noise"), Action::Drop);
-        assert_eq!(settings.scope.action(b"service.name"), Action::Metadata);
-        assert_eq!(settings.record.action(b"app"), Action::Label);
-        assert_eq!(settings.record.action(b"ap\xff"), Action::Metadata);
+        assert_eq!(actions.scope.action(b"noise"), Action::Drop);
+        assert_eq!(actions.scope.action(b"service.name"), Action::Metadata);
+        assert_eq!(actions.record.action(b"app"), Action::Label);
+        assert_eq!(actions.record.action(b"ap\xff"), Action::Metadata);
         limits.resource_attributes.ignore_defaults = true;
-        let settings = OtlpActions::new(&limits, &defaults);
-        assert_eq!(settings.resource.action(b"service.name"), Action::Label);
-        assert_eq!(settings.resource.action(b"secret.default"), Action::Drop);
+        let actions = OtlpActions::new(&limits, &defaults);
+        assert_eq!(actions.resource.action(b"service.name"), Action::Label);
+        assert_eq!(actions.resource.action(b"secret.default"), Action::Drop);
     }
 }

@@ -168,21 +168,21 @@ mod tests {
     #[test]
     fn tenants_labels_and_reasons() {
         let metrics = Registry::default();
-        let book = UsageTracker::new(true, &metrics);
+        let tracker = UsageTracker::new(true, &metrics);
         let (tenant, other): (TenantId, TenantId) = ("t".parse().unwrap(), "u".parse().unwrap());
         let labels = Labels::from_pairs([("team", "red"), ("app", "a")]).unwrap();
         let names = ["team".to_owned(), "env".to_owned()];
         let tracked = tracked(&names, &labels);
         assert_eq!(tracked, [("team".to_owned(), "red".to_owned()), ("env".to_owned(), String::new())]);
-        book.accepted(&tenant, ROW, &tracked);
-        book.accepted(&tenant, ROW, &tracked);
-        book.discarded(&tenant, Reason::TooOld, ROW);
-        book.accepted(&other, ROW, &[]);
+        tracker.accepted(&tenant, ROW, &tracked);
+        tracker.accepted(&tenant, ROW, &tracked);
+        tracker.discarded(&tenant, Reason::TooOld, ROW);
+        tracker.accepted(&other, ROW, &[]);
         let one = json!({ "lines": 1, "lineBytes": 10, "metadataBytes": 2 });
         let two = json!({ "lines": 2, "lineBytes": 20, "metadataBytes": 4 });
         let discarded = json!({ "greater_than_max_sample_age": one.clone() });
         assert_eq!(
-            book.of_tenant(&tenant),
+            tracker.of_tenant(&tenant),
             json!({
                 "tenant": "t",
                 "accepted": two.clone(),
@@ -191,13 +191,13 @@ mod tests {
             })
         );
         assert_eq!(
-            book.of_all(),
+            tracker.of_all(),
             json!([
                 { "tenant": "t", "accepted": two, "discarded": discarded },
                 { "tenant": "u", "accepted": one, "discarded": {} },
             ])
         );
-        let nobody = book.of_tenant(&"nobody".parse().unwrap());
+        let nobody = tracker.of_tenant(&"nobody".parse().unwrap());
         assert_eq!(nobody["accepted"]["lines"], 0);
         let text = metrics.encode(larch_telemetry::Format::Prometheus);
         assert!(
@@ -208,13 +208,13 @@ mod tests {
 
     #[test]
     fn values_are_bounded() {
-        let book = UsageTracker::new(true, &Registry::default());
+        let tracker = UsageTracker::new(true, &Registry::default());
         let tenant: TenantId = "t".parse().unwrap();
         for number in 0..MAX_VALUES + 5 {
-            book.accepted(&tenant, ROW, &[("id".to_owned(), number.to_string())]);
+            tracker.accepted(&tenant, ROW, &[("id".to_owned(), number.to_string())]);
         }
-        book.accepted(&tenant, ROW, &[("id".to_owned(), "0".to_owned())]);
-        let usage = book.of_tenant(&tenant);
+        tracker.accepted(&tenant, ROW, &[("id".to_owned(), "0".to_owned())]);
+        let usage = tracker.of_tenant(&tenant);
         let values = usage["labels"]["id"].as_object().unwrap();
         assert_eq!(values.len(), MAX_VALUES + 1);
         assert_eq!(values[OTHERS]["lines"], 5);

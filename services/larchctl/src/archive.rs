@@ -55,7 +55,7 @@ pub(crate) fn run(direction: CopyDirection, arguments: &[&str]) -> Result<String
     let (options, settings) = parse(direction, arguments)?;
     let command = |tool: Tool| async move {
         let [place] = tool.words.as_slice() else {
-            return Err("name one directory or configuration file for the archive".to_owned());
+            return Err("name one directory or configuration file for the backup".to_owned());
         };
         let other = match direction {
             CopyDirection::Archive => open_target(&tool, place).await?,
@@ -75,7 +75,7 @@ pub(crate) fn run(direction: CopyDirection, arguments: &[&str]) -> Result<String
 
 /// Opens an existing archive. A mistyped directory must not look like an empty one.
 pub(crate) async fn open_archive(tool: &Tool, place: &str) -> Result<Tool, String> {
-    Path::new(place).metadata().map_err(|error| format!("open the archive {place}: {error}"))?;
+    Path::new(place).metadata().map_err(|error| format!("open the backup {place}: {error}"))?;
     open_target(tool, place).await
 }
 
@@ -189,7 +189,7 @@ impl Transfer<'_> {
             match self.restore_documents(tenant, target, &listed, options.accepts_loss).await {
                 Ok(None) => self.failures.push(format!(
                     "{tenant}: no rows were restored, because its delete requests may be incomplete; \
-                     use another archive, or add --accept-loss and name the requests with --deletes"
+                     use another backup, or add --accept-loss and name the requests with --deletes"
                 )),
                 Ok(Some(count)) => {
                     created += count;
@@ -227,7 +227,7 @@ impl Transfer<'_> {
                 continue;
             };
             deletes.give_up(target, document).await?;
-            eprintln!("gave up {}, which is damaged in the archive", finding.object);
+            eprintln!("gave up {}, which is damaged in the backup", finding.object);
         }
         if self.findings.len() > known {
             return Ok(None);
@@ -287,10 +287,10 @@ impl Transfer<'_> {
         if !self.findings.is_empty() {
             text += match self.direction {
                 CopyDirection::Archive => {
-                    "\nThe archive lacks the damaged objects. Run `larchctl repair`, then back up again."
+                    "\nThe backup lacks the damaged objects. Run `larchctl repair`, then back up again."
                 }
                 CopyDirection::Restore => {
-                    "\nThese objects of the archive are damaged. Run `larchctl repair --backup TARGET`."
+                    "\nThese objects of the backup are damaged. Run `larchctl repair --backup TARGET`."
                 }
             };
         }

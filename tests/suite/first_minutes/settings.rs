@@ -17,7 +17,7 @@ const OWNERS: [(&str, &[&str]); 6] = [
     ("ruler", &["ruler", "ruler_storage"]),
 ];
 
-/// Settings that crates/launch reads by their path, mostly to derive others.
+/// Settings that crates/settings reads by their path, mostly to derive others.
 const READ_BY_PATH: [&str; 6] = [
     "common.storage.filesystem.rules_directory",
     "compactor.retention_enabled",

@@ -47,7 +47,7 @@ impl StartError {
     }
 }
 
-/// ModuleState of a module, as shown in `/services`.
+/// State of a module, as shown in `/services`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ModuleState {
     New,

@@ -1,4 +1,4 @@
-//! ConnectionTable connections of one listener.
+//! Open connections of one listener.
 //!
 //! Their number is limited. When the limit is reached, the connections that have been idle for longest are closed,
 //! so that clients cannot block others by opening connections without using them.

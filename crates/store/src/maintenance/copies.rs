@@ -49,7 +49,7 @@ impl Copies {
         }
         for archive in &self.archives {
             if let Some(value) = unless_damaged(archive.get(key, max_bytes).await)?.and_then(&accept) {
-                return Ok(Some(IntactCopy { value, origin: format!("the archive ({})", archive.name()) }));
+                return Ok(Some(IntactCopy { value, origin: format!("the backup ({})", archive.name()) }));
             }
         }
         Ok(None)

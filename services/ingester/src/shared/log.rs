@@ -1,15 +1,16 @@
 //! The write-ahead log as the ingester uses it: pushes that wait to be applied, and records about segment files.
 
-use std::ops::{Deref, Range};
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::time::Duration;
 
 use bytes::Bytes;
 use larch_proto::{AppendRequest, WalPosition};
 use larch_rpc::CallError;
 use larch_runtime::BufferPool;
 use larch_types::ErrorKind;
-use larch_wal::{AppendError, Log, LogFile, Position};
+use larch_wal::{AppendError, FullReason, Log, LogFile, Position};
 use tokio::sync::oneshot;
 
 use crate::record::{self, PushOrigin};
@@ -201,13 +202,37 @@ impl IngesterLog {
         }
         self.log.release(Position(needed));
     }
-}
 
-/// For the files and the state of the log. Submit records only through the methods above.
-impl Deref for IngesterLog {
-    type Target = Log<Waiter>;
+    /// Starts a new log file soon, so that the newest one can be deleted when nothing in it is needed.
+    pub(crate) fn rotate(&self) {
+        self.log.rotate();
+    }
 
-    fn deref(&self) -> &Log<Waiter> {
-        &self.log
+    /// Whether somebody deleted or moved the log. It takes no pushes then.
+    pub(crate) fn is_deleted(&self) -> bool {
+        self.log.is_deleted()
+    }
+
+    /// The files of the log, the oldest first.
+    pub(crate) fn files(&self) -> Vec<LogFile> {
+        self.log.files()
+    }
+
+    pub(crate) fn used_bytes(&self) -> u64 {
+        self.log.used_bytes()
+    }
+
+    /// Why the log takes no pushes at present, if it takes none.
+    pub(crate) fn full(&self) -> Option<FullReason> {
+        self.log.full()
+    }
+
+    /// How long the current disk call has been running.
+    pub(crate) fn running_call(&self) -> Option<Duration> {
+        self.log.running_call()
+    }
+
+    pub(crate) async fn close(&self) {
+        self.log.close().await;
     }
 }

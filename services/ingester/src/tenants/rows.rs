@@ -348,7 +348,7 @@ impl TenantRows {
 
     /// Notes that a file has the log records of these rows, so that the log is not needed for them.
     pub(crate) fn set_aside(&self, frozen: &FrozenRows, file: Arc<SetAsideFile>) {
-        let _state = self.places.lock();
+        let _places = self.places.lock();
         // Only one flush of a tenant runs at a time, so it is not set yet.
         drop(frozen.copy.set(file));
     }
@@ -392,7 +392,7 @@ impl TenantRows {
 
     /// Runs `submit` under the lock, so that its record follows those of earlier changes.
     pub(crate) fn in_order<T>(&self, submit: impl FnOnce() -> T) -> T {
-        let _state = self.places.lock();
+        let _places = self.places.lock();
         submit()
     }
 

@@ -199,9 +199,9 @@ async fn try_upload(uploader: &Uploader, mut task: Task) {
             let (tenant, file) = (&task.tenant.id, task.file.name());
             let (tries, text) = (task.tries, problem.text());
             if problem.is_transient() {
-                warn!(%tenant, %file, tries, error = %text, "segment upload failed and will be retried");
+                warn!(%tenant, %file, attempts = tries, error = %text, "segment upload failed and will be retried");
             } else {
-                error!(%tenant, %file, tries, error = %text, "segment cannot be uploaded");
+                error!(%tenant, %file, attempts = tries, error = %text, "segment cannot be uploaded");
             }
             task.file.upload.add_failure(problem.into_call_error());
             capacity.disk.set_upload_failure(Some(text));

@@ -182,7 +182,7 @@ impl Outcomes {
             .iter()
             .any(|(_, outcome)| matches!(outcome, Outcome::WouldLose(_) | Outcome::WouldLoseDocument(_)))
         {
-            text += "\nName an archive with --backup TARGET, or accept the loss with --accept-loss. For 30 minutes after its \
+            text += "\nName a backup with --backup TARGET, or accept the loss with --accept-loss. For 30 minutes after its \
                      upload, a segment is also in ingester.wal.dir of its ingester, as ID.TENANT.seg: copy that over the object.";
         }
         text

@@ -66,7 +66,7 @@ fn objects_return_from_a_backup() {
         installation.expect(
             &["repair", "--accept-loss", "--backup", "mistyped"],
             1,
-            "open the archive mistyped",
+            "open the backup mistyped",
         );
         let text = installation.expect(&["repair", "--backup", &backup], 0, "2 objects were repaired");
         assert_eq!(text.matches("copied from the backup").count(), 2, "{text}");
