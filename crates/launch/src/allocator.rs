@@ -4,10 +4,6 @@ use std::ffi::c_long;
 
 use libmimalloc_sys::{mi_option_set_default, mi_option_t};
 
-/// Fragments less than the system allocator with many threads, and returns memory to the system sooner.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
 /// How long mimalloc keeps freed memory before it returns it to the system. A busy ingester fills and flushes
 /// a tenant's arena in about a second. With mimalloc's default of one second, it would hold the memory of two
 /// arenas. Measured in bench/RESULTS.md.

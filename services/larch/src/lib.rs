@@ -1,5 +1,7 @@
 //! All roles in one process. This crate only lists them, and never contains logic.
 
+mod allocator;
+
 use std::path::Path;
 use std::process::ExitCode;
 

@@ -2,6 +2,8 @@
 
 use std::process::ExitCode;
 
+// For its allocator.
+use larch as _;
 use larch_launch::Program;
 
 fn main() -> ExitCode {
