@@ -46,7 +46,10 @@ async fn call(address: SocketAddr, method: &str, tenant: Option<&str>, body: Bod
     let body = body.collect().await?;
     // A response without a message has its status in the headers.
     match Status::from_header_map(body.trailers().unwrap_or(&head.headers)) {
-        Some(status) if status.code() == Code::Ok => Ok(body.to_bytes().slice(PREFIX_BYTES..)),
+        Some(status) if status.code() == Code::Ok => {
+            let bytes = body.to_bytes();
+            Ok(bytes.slice(PREFIX_BYTES.min(bytes.len())..))
+        }
         Some(status) => Err(status),
         None => Err(Status::unknown(format!("HTTP status {} without a gRPC status", head.status))),
     }

@@ -89,7 +89,7 @@ impl Client {
         .await
     }
 
-    async fn within_timeout<T>(
+    pub(crate) async fn within_timeout<T>(
         &self,
         call: impl Future<Output = Result<T, ClientError>>,
     ) -> Result<T, ClientError> {

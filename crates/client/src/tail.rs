@@ -52,10 +52,8 @@ impl Client {
         let mut response = self.stream(request).await?;
         let status = response.status();
         if status != StatusCode::SWITCHING_PROTOCOLS {
-            return Err(ClientError::status(
-                status,
-                &response.into_body().collect(self.max_response_bytes).await?,
-            ));
+            let text = self.within_timeout(response.into_body().collect(self.max_response_bytes)).await?;
+            return Err(ClientError::status(status, &text));
         }
         let server = self.endpoint().to_string();
         let upgrade = hyper::upgrade::on(&mut response);

@@ -88,7 +88,12 @@ async fn open_target(tool: &Tool, place: &str) -> Result<Tool, String> {
 }
 
 fn parse(direction: CopyDirection, arguments: &[&str]) -> Result<(Options, Vec<String>), Failure> {
-    let (client, arguments) = take_options(arguments)?;
+    // Only a flush calls a server, so only then must the variables for credentials be valid.
+    let (client, arguments) = if arguments.contains(&"--flush") {
+        take_options(arguments)?
+    } else {
+        (Default::default(), arguments.to_vec())
+    };
     let mut options = Options { client, ..Options::default() };
     let mut settings = Vec::new();
     let tenant = |text: Option<&&str>| -> Result<Option<TenantId>, Failure> {

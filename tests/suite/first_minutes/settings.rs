@@ -94,7 +94,8 @@ fn each_setting_is_read_or_listed_as_having_no_effect() {
         let key = keys[keys.len() - 1];
         let inner: Vec<&String> =
             paths.iter().filter(|other| *other != path && is_within(other, path)).collect();
-        let has_only_ignored_keys = ignored.iter().any(|key| is_within(key, path)) && keys.len() == 1;
+        let has_only_ignored_keys =
+            inner.is_empty() && keys.len() == 1 && ignored.iter().any(|key| is_within(key, path));
         let is_exempt_block = has_only_ignored_keys
             || (!inner.is_empty() && (keys.len() == 1 || inner.iter().all(|path| is_listed(path))));
         if is_exempt_block || is_listed(path) || ONE_VALUE.contains(&key) {
