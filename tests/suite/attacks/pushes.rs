@@ -5,7 +5,7 @@ use std::io::Write;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use larch_testkit::http::{Client, HttpResponse, with_query};
-use larch_tests::{PUSH, gzip, now, protobuf_field};
+use larch_tests::{PUSH, Socket, gzip, now, protobuf_field};
 
 use super::withstand;
 
@@ -84,6 +84,28 @@ fn small_bodies_with_many_rows() {
                 });
             }
         });
+    });
+}
+
+/// Each body has a short line and megabytes of white space. The ingester buffers the pushes of a tenant with a tail.
+#[test]
+fn padded_bodies_under_a_tail() {
+    withstand("padded bodies under a tail", None, |larch, scale| {
+        let target = with_query("/loki/api/v1/tail", [("query", r#"{app="a"}"#)]);
+        let mut tail = Socket::open(larch.address(), &target, &[TENANT]);
+        let (mut client, padding) = (larch.client(), " ".repeat(scale.pick(4, 15) << 20));
+        let mut push_padded = |count: usize| {
+            for _ in 0..count {
+                let body = streams([r#""app":"a""#.to_owned()]) + &padding;
+                assert_eq!(push(&mut client, &[], body.as_bytes()).status, 204);
+            }
+        };
+        push_padded(10);
+        tail.rows(10);
+        let (before, count) = (larch.peak_memory(), scale.pick(50, 200));
+        push_padded(count);
+        let grown = larch.peak_memory().saturating_sub(before);
+        assert!(grown < (count * padding.len() / 2) as u64, "the server keeps {} MiB", grown >> 20);
     });
 }
 

@@ -103,6 +103,18 @@ impl PushLines {
         self.streams.iter().map(|stream| stream.rows.len()).sum()
     }
 
+    /// Frees all memory that `bytes` does not count. Lines arrive as slices of the body of their push, and would keep all
+    /// of it, including padding, metadata and refused rows.
+    fn shrink(&mut self) {
+        self.streams.shrink_to_fit();
+        for stream in &mut self.streams {
+            stream.rows.shrink_to_fit();
+            for row in &mut stream.rows {
+                row.line = Bytes::copy_from_slice(&row.line);
+            }
+        }
+    }
+
     fn bytes(&self) -> usize {
         let rows = self.streams.iter().flat_map(|stream| &stream.rows);
         let texts = self.streams.iter().map(|stream| &stream.labels).chain(&self.levels);
@@ -121,7 +133,8 @@ impl LineQueue {
     }
 
     /// Returns `false` if the queue is full.
-    pub(super) fn add(&self, tenant: TenantId, offer: PushLines) -> bool {
+    pub(super) fn add(&self, tenant: TenantId, mut offer: PushLines) -> bool {
+        offer.shrink();
         let (lines, bytes) = (offer.lines(), offer.bytes());
         let mut batches = self.batches.lock();
         if batches.bytes + bytes > MAX_BYTES || batches.full.len() >= self.max_batches {
@@ -237,6 +250,17 @@ mod tests {
         queue.flush();
         assert_eq!(queue.take().unwrap().offers.len(), 1);
         assert_eq!(queue.batches.lock().bytes, 0);
+    }
+
+    #[test]
+    fn queued_lines_do_not_keep_the_body_of_their_push() {
+        let queue = LineQueue::new(&tee(1, 2));
+        let body = Bytes::from(b"x y, and padding".to_vec());
+        let mut offer = PushLines::new(&push(1, &[("{a=\"1\"}", 1, "")]));
+        offer.streams[0].rows[0].line = body.slice(..3);
+        assert!(queue.add(tenant(), offer));
+        assert!(body.is_unique());
+        assert_eq!(lines(&queue.take().unwrap().offers[0].1), ["x y"]);
     }
 
     #[test]

@@ -8,7 +8,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use larch_proto::{AppendRequest, AppendStream, DroppedRow, Row, RowBatch, TailEvent, TieOrder, WalPosition};
+use bytes::BytesMut;
+use larch_proto::{
+    AppendEntry, AppendRequest, AppendStream, DroppedRow, Pair, Row, RowBatch, TailEvent, Text, TieOrder,
+    WalPosition,
+};
 use larch_store::{Needles, StreamSelection};
 use larch_types::{Labels, Monotonic, StreamId};
 use parking_lot::Mutex;
@@ -121,7 +125,7 @@ impl Feed {
     }
 
     /// Adds an applied push to the buffer, if there is or was a tail.
-    pub(crate) fn offer(&self, request: &Arc<AppendRequest>, position: WalPosition, now: Monotonic) {
+    pub(crate) fn offer(&self, request: &AppendRequest, position: WalPosition, now: Monotonic) {
         let mut buffer = self.buffer.lock();
         buffer.last_push = Some(LastPush { position, time: now });
         if buffer.listeners.is_empty()
@@ -131,7 +135,7 @@ impl Feed {
             return;
         }
         let bytes = size_of_push(request);
-        buffer.pushes.push_back(Push { position, request: Arc::clone(request), bytes });
+        buffer.pushes.push_back(Push { position, request: Arc::new(copy_push(request)), bytes });
         buffer.bytes += bytes;
         let max_bytes = buffer.feeds.share();
         while buffer.bytes > max_bytes {
@@ -329,15 +333,48 @@ impl TailFilter {
     }
 }
 
+/// Lines and metadata arrive as slices of the body of their push. They would keep all of it in memory, including padding
+/// and refused rows.
+fn copy_push(request: &AppendRequest) -> AppendRequest {
+    let copy_stream = |stream: &AppendStream| AppendStream {
+        labels: stream.labels.clone(),
+        entries: stream.entries.iter().map(copy_entry).collect(),
+        policy: stream.policy.clone(),
+        write_shards: stream.write_shards,
+    };
+    let streams = request.streams.iter().map(copy_stream).collect();
+    AppendRequest { stamp: request.stamp, levels: request.levels.clone(), streams }
+}
+
+/// Each row gets its own buffer, because a tail may keep only one row of a push.
+fn copy_entry(entry: &AppendEntry) -> AppendEntry {
+    let mut buffer = BytesMut::with_capacity(text_bytes(entry));
+    let mut copy = |bytes: &[u8]| {
+        buffer.extend_from_slice(bytes);
+        buffer.split().freeze()
+    };
+    let line = copy(&entry.line);
+    let mut metadata = Vec::with_capacity(entry.metadata.len());
+    for pair in &entry.metadata {
+        let name = Text::from_utf8(copy(pair.name.as_bytes()));
+        let value = Text::from_utf8(copy(pair.value.as_bytes()));
+        // Copies of valid texts are valid.
+        metadata.extend(name.zip(value).map(|(name, value)| Pair { name, value }));
+    }
+    AppendEntry { timestamp: entry.timestamp, line, metadata, index: entry.index, level: entry.level }
+}
+
+fn text_bytes(entry: &AppendEntry) -> usize {
+    let pairs = entry.metadata.iter().map(|pair| pair.name.as_bytes().len() + pair.value.as_bytes().len());
+    entry.line.len() + pairs.sum::<usize>()
+}
+
 fn size_of_push(request: &AppendRequest) -> usize {
-    let mut bytes = 0;
+    let mut bytes: usize = request.levels.iter().map(String::len).sum();
     for stream in &request.streams {
         bytes += stream.labels.len();
         for entry in &stream.entries {
-            bytes += ROW_BYTES + entry.line.len();
-            for pair in &entry.metadata {
-                bytes += pair.name.as_bytes().len() + pair.value.as_bytes().len();
-            }
+            bytes += ROW_BYTES + size_of_val(entry.metadata.as_slice()) + text_bytes(entry);
         }
     }
     bytes

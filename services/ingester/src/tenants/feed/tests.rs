@@ -129,3 +129,19 @@ fn tenants_with_tails_share_the_buffer_memory() {
     first.forget_if_abandoned(at(31));
     assert_eq!(feeds.0.load(Ordering::Relaxed), 0);
 }
+
+#[test]
+fn buffered_rows_do_not_keep_the_body_of_their_push() {
+    let feed = Feed::new(FeedCount::default());
+    let (listener, _) = feed.listen(filter(), None, WalPosition(0));
+    let body = bytes::Bytes::from(b"x name value, and padding".to_vec());
+    let text = |range: std::ops::Range<usize>| Text::from_utf8(body.slice(range)).unwrap();
+    let mut request = Arc::unwrap_or_clone(push(1, &[(A, 1, "x")]));
+    request.streams[0].entries[0].line = body.slice(..1);
+    request.streams[0].entries[0].metadata = vec![Pair { name: text(2..6), value: text(7..12) }];
+    feed.offer(&request, WalPosition(1), at(0));
+    let TailRead::Pushes { pushes, .. } = feed.read(listener, 1) else { panic!("no push") };
+    assert_eq!(*pushes[0], request);
+    drop(request);
+    assert!(body.is_unique());
+}
