@@ -55,6 +55,31 @@ fn large_labels_of_internal_streams() {
     });
 }
 
+/// Each stream has 43 KB of labels, which the limits on labels allow.
+#[test]
+fn many_streams_with_long_labels() {
+    withstand("many streams with long labels", None, |larch, scale| {
+        let (mut client, name, value) = (larch.client(), "n".repeat(1_000), "v".repeat(2_048));
+        let labels = |stream: usize| {
+            let long: Vec<String> = (0..14).map(|n| format!(r#""{name}_{stream}_{n}":"{value}""#)).collect();
+            format!(r#""app":"a",{}"#, long.join(","))
+        };
+        for batch in 0..scale.pick(6, 50) {
+            let answer =
+                push(&mut client, &[], streams((batch * 100..(batch + 1) * 100).map(labels)).as_bytes());
+            let is_refused = answer.status == 429 && answer.body.contains("the labels of all active streams");
+            assert!(
+                if batch < 4 { answer.status == 204 } else { is_refused },
+                "{batch}: {:.300}",
+                answer.body
+            );
+        }
+        let query = with_query("/loki/api/v1/series", [("match[]", r#"{app="a"}"#)]);
+        let answer = client.get(&query, &[TENANT]).expect("an answer");
+        assert!(matches!(answer.status, 200 | 400), "{:.300}", answer.body);
+    });
+}
+
 /// Each record gets its own copy of an attribute that is not UTF-8.
 #[test]
 fn copies_of_a_resource_attribute() {

@@ -14,14 +14,21 @@ const ACTIVE_FOR: Duration = Duration::from_mins(30);
 /// and a search for each of them would be quadratic.
 const SEARCH_EVERY: Duration = Duration::from_secs(1);
 
+/// Label text that each allowed stream adds to the limit of its group. Real streams have a tenth of it, but the limits
+/// on labels allow 45 KB.
+const LABEL_BYTES_PER_STREAM: u64 = 4 << 10;
+
+/// A group with a low limit on streams may still have some with very long labels.
+const MIN_LABEL_BYTES: u64 = 16 << 20;
+
 #[derive(Debug, Default)]
 pub(crate) struct Streams(Mutex<StreamTable>);
 
 #[derive(Debug, Default)]
 struct StreamTable {
     streams: HashMap<StreamId, ActiveStream>,
-    /// Number of streams by [`StreamLimits::group`].
-    counts: HashMap<Box<str>, usize>,
+    /// By [`StreamLimits::group`].
+    counts: HashMap<Box<str>, GroupCounts>,
     label_bytes: u64,
     created: u64,
     removed: u64,
@@ -29,6 +36,12 @@ struct StreamTable {
     searched: Option<Monotonic>,
     /// The smallest recent number of primaries, and when a push had it last.
     primaries: Option<(u32, Monotonic)>,
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+struct GroupCounts {
+    streams: usize,
+    label_bytes: u64,
 }
 
 #[derive(Debug)]
@@ -67,6 +80,7 @@ pub(crate) struct StreamLimits<'l> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum StreamRefusal {
     TooManyStreams,
+    TooManyLabelBytes { limit: u64 },
     TooFast,
 }
 
@@ -131,13 +145,11 @@ impl Streams {
         now: Monotonic,
     ) -> Result<(), StreamRefusal> {
         let mut table = self.0.lock();
-        if table.is_full(limits) && !table.streams.contains_key(&push.id) {
+        if table.check_room(limits).is_err() && !table.streams.contains_key(&push.id) {
             if table.searched.is_none_or(|searched| now.since(searched) >= SEARCH_EVERY) {
                 table.forget_idle(now);
             }
-            if table.is_full(limits) {
-                return Err(StreamRefusal::TooManyStreams);
-            }
+            table.check_room(limits)?;
         }
         let shards = push.shards.max(1);
         let (rate, burst) =
@@ -184,9 +196,20 @@ impl Streams {
 }
 
 impl StreamTable {
-    fn is_full(&self, limits: StreamLimits<'_>) -> bool {
-        let counted = self.counts.get(limits.group).copied().unwrap_or(0);
-        limits.max_streams > 0 && counted >= limits.max_streams
+    /// Checks whether the group may get another stream.
+    fn check_room(&self, limits: StreamLimits<'_>) -> Result<(), StreamRefusal> {
+        if limits.max_streams == 0 {
+            return Ok(());
+        }
+        let counted = self.counts.get(limits.group).copied().unwrap_or_default();
+        if counted.streams >= limits.max_streams {
+            return Err(StreamRefusal::TooManyStreams);
+        }
+        let limit = (limits.max_streams as u64 * LABEL_BYTES_PER_STREAM).max(MIN_LABEL_BYTES);
+        if counted.label_bytes >= limit {
+            return Err(StreamRefusal::TooManyLabelBytes { limit });
+        }
+        Ok(())
     }
 
     fn find_or_create(
@@ -201,15 +224,15 @@ impl StreamTable {
         let stream = streams.entry(id).or_insert_with(|| {
             *created += 1;
             *all_bytes += label_bytes as u64;
-            *counts.entry(group.into()).or_default() += 1;
             // Label text is far below 2^32 bytes.
             let label_bytes = label_bytes as u32;
+            join_group(counts, group, label_bytes);
             ActiveStream { last_push: now, group: group.into(), label_bytes, bucket: bucket() }
         });
         if *stream.group != *group {
             // The tenant's limits have changed.
-            leave_group(counts, &stream.group);
-            *counts.entry(group.into()).or_default() += 1;
+            leave_group(counts, &stream.group, stream.label_bytes);
+            join_group(counts, group, stream.label_bytes);
             stream.group = group.into();
         }
         stream
@@ -222,7 +245,7 @@ impl StreamTable {
             if !active {
                 *removed += 1;
                 *label_bytes -= u64::from(stream.label_bytes);
-                leave_group(counts, &stream.group);
+                leave_group(counts, &stream.group, stream.label_bytes);
             }
             active
         });
@@ -230,10 +253,17 @@ impl StreamTable {
     }
 }
 
-fn leave_group(counts: &mut HashMap<Box<str>, usize>, group: &str) {
-    if let Some(count) = counts.get_mut(group) {
-        *count -= 1;
-        if *count == 0 {
+fn join_group(counts: &mut HashMap<Box<str>, GroupCounts>, group: &str, label_bytes: u32) {
+    let counted = counts.entry(group.into()).or_default();
+    counted.streams += 1;
+    counted.label_bytes += u64::from(label_bytes);
+}
+
+fn leave_group(counts: &mut HashMap<Box<str>, GroupCounts>, group: &str, label_bytes: u32) {
+    if let Some(counted) = counts.get_mut(group) {
+        counted.streams -= 1;
+        counted.label_bytes -= u64::from(label_bytes);
+        if counted.streams == 0 {
             counts.remove(group);
         }
     }
@@ -284,6 +314,20 @@ mod tests {
         assert_eq!(streams.admit(push(3, 1), LIMITS, at(1_800_499)), Err(StreamRefusal::TooManyStreams));
         assert_eq!(streams.admit(push(3, 1), LIMITS, at(1_800_500)), Ok(()));
         assert_eq!(streams.counts().active, 1);
+    }
+
+    #[test]
+    fn the_labels_of_active_streams_have_a_limit() {
+        let (streams, limits) = (Streams::default(), StreamLimits { max_streams: 100, ..LIMITS });
+        let large = |number| StreamPush { label_bytes: 8 << 20, ..push(number, 1) };
+        assert_eq!(streams.admit(large(1), limits, at(0)), Ok(()));
+        assert_eq!(streams.admit(large(2), limits, at(0)), Ok(()));
+        let refusal = StreamRefusal::TooManyLabelBytes { limit: MIN_LABEL_BYTES };
+        assert_eq!(streams.admit(large(3), limits, at(0)), Err(refusal));
+        assert_eq!(streams.admit(large(1), limits, at(1000)), Ok(()), "an active stream may grow");
+        assert_eq!(streams.admit(large(4), StreamLimits { group: "gold", ..limits }, at(1000)), Ok(()));
+        assert_eq!(streams.admit(large(3), limits, at(1800)), Ok(()), "the second is idle by now");
+        assert_eq!(streams.admit(large(5), StreamLimits { max_streams: 5000, ..limits }, at(1800)), Ok(()));
     }
 
     #[test]

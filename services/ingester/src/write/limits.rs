@@ -5,7 +5,7 @@ use larch_types::StreamId;
 use tracing::info;
 
 use super::Writer;
-use super::refusal::{MAX_TEXT_BYTES, over_a_limit, too_fast, too_many_streams};
+use super::refusal::{MAX_TEXT_BYTES, over_a_limit, too_fast, too_many_label_bytes, too_many_streams};
 use crate::shared::log::PendingPush;
 use crate::tenants::Tenant;
 use crate::tenants::streams::{StreamLimits, StreamPush, StreamRefusal};
@@ -61,12 +61,15 @@ pub(super) fn apply(
         let failure = match refusal {
             _ if text_bytes >= MAX_TEXT_BYTES => over_a_limit(),
             StreamRefusal::TooManyStreams => too_many_streams(&tenant.id, &stream),
+            StreamRefusal::TooManyLabelBytes { limit } => too_many_label_bytes(&tenant.id, limit),
             StreamRefusal::TooFast => too_fast(&tenant.id, &stream, rate, writer.max_named_rows),
         };
         text_bytes += failure.text.len();
         outcomes[place].refusal = Some(failure);
         outcomes[place].reason = Some(match refusal {
-            StreamRefusal::TooManyStreams => RefusalReason::StreamLimit,
+            StreamRefusal::TooManyStreams | StreamRefusal::TooManyLabelBytes { .. } => {
+                RefusalReason::StreamLimit
+            }
             StreamRefusal::TooFast => RefusalReason::StreamRate,
         });
     }

@@ -24,6 +24,16 @@ pub(super) fn too_many_streams(tenant: &TenantId, stream: &AppendStream) -> Fail
     Failure { kind: ErrorKind::TooMany, text }
 }
 
+/// For a new stream of a tenant whose active streams have too much label text. Loki has no such limit.
+pub(super) fn too_many_label_bytes(tenant: &TenantId, limit: u64) -> Failure {
+    let text = format!(
+        "maximum active stream limit exceeded: the labels of all active streams have reached {limit} bytes, \
+         use shorter labels or contact your Loki administrator to see if the limit on streams can be \
+         increased, user: '{tenant}'"
+    );
+    Failure { kind: ErrorKind::TooMany, text }
+}
+
 /// For a stream over its rate limit. The text names up to `max_named` rows; 0 names all.
 pub(super) fn too_fast(tenant: &TenantId, stream: &AppendStream, rate: u64, max_named: u32) -> Failure {
     let (limit, labels) = (ByteSize::bytes(rate), &stream.labels);
