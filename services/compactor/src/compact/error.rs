@@ -1,5 +1,6 @@
 //! Errors of compaction.
 
+use std::sync::Weak;
 use std::time::Duration;
 
 use larch_engine::request_id;
@@ -21,9 +22,11 @@ pub(crate) enum CompactError {
     Clock(#[from] SweepError),
     #[error("delete request {} is set aside: {}", request_id(*.0), .1)]
     SetAside(DeleteRequestId, String),
-    /// `requests` shared the time. They are sorted.
+    /// `requests` shared the time. They are sorted. `thread` is alive until the work has noticed its stop.
     #[error("applying delete requests to segments took more than {}s; use cheaper filters", .limit.as_secs())]
-    Slow { limit: Duration, requests: Vec<DeleteRequestId> },
+    Slow { limit: Duration, requests: Vec<DeleteRequestId>, thread: Weak<()> },
+    #[error("compiling delete requests took more than {}s; use cheaper filters", .limit.as_secs())]
+    SlowCompilation { limit: Duration },
     #[error("merging panicked")]
     Panic,
 }
@@ -35,7 +38,7 @@ impl CompactError {
             Self::Segment(_, error) => error.kind(),
             Self::Merge(error) => error.kind(),
             Self::Clock(_) => ErrorKind::Unavailable,
-            Self::SetAside(..) | Self::Slow { .. } => ErrorKind::Invalid,
+            Self::SetAside(..) | Self::Slow { .. } | Self::SlowCompilation { .. } => ErrorKind::Invalid,
             Self::Panic => ErrorKind::Internal,
         }
     }

@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use larch_logql::{StopFlag, StopOnDrop};
@@ -23,6 +23,9 @@ const SLOW_FOR: Duration = Duration::from_hours(24);
 
 /// A tenant sits out this many times as long as its discarded work took, so it wastes about a quarter of the slow lane at most.
 const REST_PER_WASTE: u32 = 3;
+
+/// Time that the slow lane waits for stopped work. Most work ends within milliseconds, but one regex can take long.
+const STOP_TIME: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Lane {
@@ -50,11 +53,13 @@ struct SlowTenant {
     /// The group of the current pass. `None` is the first.
     turn: Option<DeleteRequestId>,
     rests_until: Monotonic,
+    /// Alive while stopped work still runs. The tenant sits out meanwhile, because its next try would add another thread.
+    thread: Weak<()>,
 }
 
 impl Lane {
     /// Time for applying delete requests to lines of this size. A merge without requests handles 100 MB in a second.
-    const fn time_for(self, raw_bytes: u64) -> Duration {
+    pub(super) const fn time_for(self, raw_bytes: u64) -> Duration {
         let (millis, bytes_per_milli) = match self {
             Self::Main => (2_000, 50_000),
             Self::Slow => (10_000, 1_000),
@@ -74,21 +79,38 @@ impl Lane {
         work: impl FnOnce(&StopFlag) -> Result<T, MergeError> + Send + 'static,
     ) -> Result<T, CompactError> {
         let stop = StopOnDrop::default();
-        let flag = stop.flag();
-        let mut running = pin!(env.compute(move || work(&flag)));
+        let (flag, alive) = (stop.flag(), Arc::new(()));
+        let thread = Arc::downgrade(&alive);
+        let running = env.compute(move || {
+            let _alive = alive;
+            work(&flag)
+        });
         if requests.is_empty() {
             return Ok(running.await.map_err(|_| CompactError::Panic)??);
         }
         let limit = self.time_for(raw_bytes);
+        match self.wait_or_stop(limit, stop, running).await {
+            Some(done) => Ok(done.map_err(|_| CompactError::Panic)??),
+            None => Err(CompactError::Slow { limit, requests, thread }),
+        }
+    }
+
+    /// Returns `None` if the work exceeds the limit. It may then still be running.
+    async fn wait_or_stop<T>(
+        self,
+        limit: Duration,
+        stop: StopOnDrop,
+        running: impl Future<Output = T>,
+    ) -> Option<T> {
+        let mut running = pin!(running);
         if let Ok(done) = tokio::time::timeout(limit, &mut running).await {
-            return Ok(done.map_err(|_| CompactError::Panic)??);
+            return Some(done);
         }
         drop(stop);
-        // One regex can take long to notice the stop. The slow lane waits, because its next try would add another thread.
         if self == Self::Slow {
-            drop(running.await.map_err(|_| CompactError::Panic)?);
+            drop(tokio::time::timeout(STOP_TIME, running).await);
         }
-        Err(CompactError::Slow { limit, requests })
+        None
     }
 }
 
@@ -100,6 +122,7 @@ impl SlowTenants {
             groups: BTreeSet::new(),
             turn: None,
             rests_until: now,
+            thread: Weak::new(),
         };
         self.0.lock().tenants.entry(tenant.clone()).or_insert(new);
     }
@@ -112,10 +135,17 @@ impl SlowTenants {
     /// rounds of the slow lane, so that only one lane works for a tenant.
     pub(super) fn update(&self, now: Monotonic) -> Vec<TenantId> {
         let mut state = self.0.lock();
-        state.tenants.retain(|_, slow| now.since(slow.since) < SLOW_FOR);
+        state.tenants.retain(|_, slow| now.since(slow.since) < SLOW_FOR || slow.thread.strong_count() > 0);
         let is_alone = state.tenants.len() == 1;
         let ready = state.tenants.iter().filter(|(_, slow)| is_alone || slow.rests_until <= now);
-        ready.map(|(tenant, _)| tenant.clone()).collect()
+        ready.filter(|(_, slow)| slow.thread.strong_count() == 0).map(|(tenant, _)| tenant.clone()).collect()
+    }
+
+    /// Leaves the tenant out of all rounds until this thread has ended.
+    pub(super) fn pause(&self, tenant: &TenantId, thread: &Weak<()>) {
+        if let Some(slow) = self.0.lock().tenants.get_mut(tenant) {
+            slow.thread = Weak::clone(thread);
+        }
     }
 
     /// Records that these sorted requests ran out of time together. The later half becomes a group of its own.
@@ -167,5 +197,31 @@ impl SlowTenants {
 
     pub(super) fn set_failures(&self, failures: u64) {
         self.0.lock().failures = failures;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use larch_testkit::sim::{World, run};
+
+    use super::*;
+
+    #[test]
+    fn work_that_ignores_its_stop_holds_up_only_its_tenant() {
+        run(1, async |world: World| {
+            let (begun, limit) = (world.env.clock.monotonic(), Lane::Slow.time_for(0));
+            let endless = std::future::pending::<()>();
+            assert_eq!(Lane::Slow.wait_or_stop(limit, StopOnDrop::default(), endless).await, None);
+            let now = world.env.clock.monotonic();
+            assert!(now.since(begun) < 2 * limit);
+
+            let tenants: [TenantId; 2] = ["a", "b"].map(|name| name.parse().unwrap());
+            let (slow, thread) = (SlowTenants::default(), Arc::new(()));
+            tenants.iter().for_each(|tenant| slow.add(tenant, now));
+            slow.pause(&tenants[0], &Arc::downgrade(&thread));
+            assert_eq!(slow.update(now), &tenants[1..]);
+            drop(thread);
+            assert_eq!(slow.update(now), tenants);
+        });
     }
 }

@@ -55,7 +55,10 @@ impl RemovalPolicy {
                 None
             }
         };
-        let in_force = context.deletes.in_force(tenant, in_force).await.map_err(|_| CompactError::Panic)?;
+        let limit = context.lane.time_for(0);
+        let compiled = tokio::time::timeout(limit, context.deletes.in_force(tenant, in_force)).await;
+        let compiled = compiled.map_err(|_| CompactError::SlowCompilation { limit })?;
+        let in_force = compiled.map_err(|_| CompactError::Panic)?;
         let (mut deletes, mut rows, mut set_aside) = (Vec::new(), Vec::new(), Vec::new());
         for (request, filter) in in_force {
             if !is_due(context, request, now) {

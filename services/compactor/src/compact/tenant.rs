@@ -246,14 +246,28 @@ impl TenantWork {
             self.move_to_slow_lane(context);
             return Some(false);
         }
-        if let CompactError::Slow { limit, requests } = problem {
+        let mut has_work = true;
+        if let CompactError::Slow { limit, requests, thread } = problem {
             context.slow_tenants.split(&self.tenant, requests, *limit, context.env.clock.monotonic());
+            context.slow_tenants.pause(&self.tenant, thread);
+            has_work = thread.strong_count() == 0;
         }
         if let Some(request) = request {
             context.slow_tenants.set_aside(&self.tenant, request, problem.to_string());
         }
         self.policy = None;
-        Some(true)
+        Some(has_work)
+    }
+
+    /// Moves the tenant to the slow lane. There, a later round continues with the filters that are compiled by then.
+    fn postpone_compilation(&mut self, context: &CompactContext, spent: Duration) {
+        if context.lane == Lane::Main {
+            self.move_to_slow_lane(context);
+        } else {
+            info!(tenant = %self.tenant, "the tenant sits out, because its delete requests are not compiled yet");
+            context.slow_tenants.split(&self.tenant, &[], spent, context.env.clock.monotonic());
+            self.has_backlog = true;
+        }
     }
 
     fn move_to_slow_lane(&self, context: &CompactContext) {
@@ -261,7 +275,7 @@ impl TenantWork {
         context.slow_tenants.add(&self.tenant, context.env.clock.monotonic());
     }
 
-    /// Loads the policy, and lists the days that the pass has not visited yet. Returns false if the other lane has the tenant.
+    /// Loads the policy, and lists the days that the pass has not visited yet. Returns false if this round skips the tenant.
     async fn load(
         &mut self,
         context: &CompactContext,
@@ -283,7 +297,12 @@ impl TenantWork {
             }
         }
         let only = pass.as_ref().map(|pass| pass.deletes.as_slice());
-        let policy = RemovalPolicy::load(context, &self.tenant, &in_force, only, now).await?;
+        let loaded = RemovalPolicy::load(context, &self.tenant, &in_force, only, now).await;
+        if let Err(CompactError::SlowCompilation { limit }) = loaded {
+            self.postpone_compilation(context, limit);
+            return Ok(false);
+        }
+        let policy = loaded?;
         let pass = pass.unwrap_or_else(|| Pass {
             started: now,
             deletes: Vec::new(),

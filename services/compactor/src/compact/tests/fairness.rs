@@ -1,5 +1,7 @@
 //! One tenant does not hold up the others, and requests that cannot be applied do no harm.
 
+use futures_util::FutureExt;
+use larch_runtime::Compute;
 use larch_store::{DeleteState, NewDelete};
 use larch_types::DeleteRequestId;
 
@@ -76,6 +78,35 @@ fn a_tenant_with_many_requests_uses_the_slow_lane() {
         world.env.sleep(24 * HOUR).await;
         one.compact().await;
         assert!(!one.context.slow_tenants.has(&tenant()));
+    });
+}
+
+#[test]
+fn a_tenant_whose_requests_compile_slowly_uses_the_slow_lane() {
+    run(1, async |world: World| {
+        let mut one = compactor(&world, false, &Members::default());
+        let mut env = one.context.env.clone();
+        env.compute = Compute::Threads;
+        let deletes = Deletes::new(one.context.store.clone(), env);
+        one.context.deletes = deletes.clone();
+        one.compact = CompactJob::new(one.context.clone());
+        one.two_lines(&tenant()).await;
+        one.delete(&tenant(), r#"{app="a"} |= "drop""#).await;
+        // A compilation that nobody polls never ends, and all others of its tenant wait for it.
+        let endless = loop {
+            let (deletes, id) = (deletes.clone(), world.env.new_delete_request_id());
+            let mut compiling =
+                Box::pin(async move { deletes.filters(&tenant(), &[(id, r#"{a="b"}"#)]).await });
+            if compiling.as_mut().now_or_never().is_none() {
+                break compiling;
+            }
+        };
+        tokio::time::timeout(HOUR, Box::pin(one.compact())).await.unwrap();
+        assert!(one.context.slow_tenants.has(&tenant()));
+        drop(endless);
+        one.compact = CompactJob::new(CompactContext { lane: Lane::Slow, ..one.context.clone() });
+        one.compact().await;
+        assert_eq!(one.lines().await, ["keep"]);
     });
 }
 
