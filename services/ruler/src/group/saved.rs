@@ -5,6 +5,7 @@
 //! time.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,6 +14,7 @@ use larch_rules::{ActiveAlert, ActiveAlerts, AlertState, GroupProgram};
 use larch_store::{DocumentKind, Key, Store, StoreError};
 use larch_types::{ErrorKind, Labels, Span, Timestamp};
 use serde::{Deserialize, Serialize};
+use tracing::warn;
 
 use super::status::rule_keys;
 use super::{GroupId, GroupStatus, RunningGroup};
@@ -118,6 +120,26 @@ struct Change {
     after: LastSave,
 }
 
+/// A buffer that refuses more than `max_bytes`. JSON can be six times as long as its texts.
+struct LimitedBuffer {
+    bytes: Vec<u8>,
+    max_bytes: u64,
+}
+
+impl io::Write for LimitedBuffer {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if (self.bytes.len() + bytes.len()) as u64 > self.max_bytes {
+            return Err(io::ErrorKind::FileTooLarge.into());
+        }
+        self.bytes.extend_from_slice(bytes);
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
 impl AlertStore {
     /// Replaces the status of a group by one with its saved alerts.
     pub(crate) async fn load(
@@ -202,8 +224,32 @@ fn change(
     if last.at.is_some_and(|at| now.since(at) < interval) && last.states == states {
         return Ok(None);
     }
-    let document = serde_json::to_vec(&Document { version: VERSION, evaluated_at: now.nanos(), alerts })?;
-    Ok(Some(Change { document: Some(Bytes::from(document)), after: LastSave { states, at: Some(now) } }))
+    let mut document = Document { version: VERSION, evaluated_at: now.nanos(), alerts };
+    let bytes = encode(&mut document, MAX_BYTES)?;
+    if document.alerts.len() < states.len() {
+        let (alerts, saved) = (states.len(), document.alerts.len());
+        warn!(group = %group.id, alerts, saved, "a restart would forget alerts, because their labels are too long");
+    }
+    Ok(Some(Change { document: Some(bytes), after: LastSave { states, at: Some(now) } }))
+}
+
+/// Shrinks the document until it can be loaded again. It first loses its annotations, which the next evaluation computes
+/// anew, and then its last alerts.
+fn encode(document: &mut Document, max_bytes: u64) -> Result<Bytes, serde_json::Error> {
+    loop {
+        let mut buffer = LimitedBuffer { bytes: Vec::new(), max_bytes };
+        let Err(error) = serde_json::to_writer(&mut buffer, &*document) else {
+            return Ok(Bytes::from(buffer.bytes));
+        };
+        let alerts = &mut document.alerts;
+        if alerts.is_empty() {
+            return Err(error);
+        }
+        if alerts.iter().all(|alert| alert.annotations.is_empty()) {
+            alerts.truncate(alerts.len() / 2);
+        }
+        alerts.iter_mut().for_each(|alert| alert.annotations.clear());
+    }
 }
 
 /// Pending alerts that were saved before `oldest` start again.
@@ -281,4 +327,38 @@ fn restored(saved: SavedAlert) -> Result<(Labels, ActiveAlert), String> {
         sent_at: None,
     };
     Ok((labels, alert))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Its label and its annotation take 6 KB each in JSON.
+    fn alert() -> SavedAlert {
+        let texts = BTreeMap::from([("a".to_owned(), "\u{1}".repeat(1_000))]);
+        let state = SavedState {
+            rule: "A".to_owned(),
+            labels: texts.clone(),
+            state: SavedStateName::Pending,
+            active_at: 1,
+            fired_at: None,
+            missing_since: None,
+            resolved_at: None,
+        };
+        SavedAlert { state, annotations: texts, value: "1".to_owned() }
+    }
+
+    #[test]
+    fn large_documents_lose_annotations_and_then_alerts() {
+        for (max_bytes, alerts, annotations) in [(50_000, 4, 4), (30_000, 4, 0), (15_000, 2, 0), (100, 0, 0)]
+        {
+            let all = (0..4).map(|_| alert()).collect();
+            let mut document = Document { version: VERSION, evaluated_at: 1, alerts: all };
+            let bytes = encode(&mut document, max_bytes).unwrap();
+            assert!(bytes.len() as u64 <= max_bytes);
+            let loaded: Document = serde_json::from_slice(&bytes).unwrap();
+            let kept: usize = loaded.alerts.iter().map(|alert| alert.annotations.len()).sum();
+            assert_eq!((loaded.alerts.len(), kept), (alerts, annotations), "{max_bytes} bytes");
+        }
+    }
 }
