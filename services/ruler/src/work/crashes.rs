@@ -7,7 +7,8 @@
 //!
 //! The files are not synced, because they must survive only the process. A group is marked only while a thread computes
 //! for it, not while it waits for queries. For ordinary rules these are microseconds, so a `kill -9` or a crash
-//! elsewhere hardly ever blames them three times. And if it does, the pause ends by itself.
+//! elsewhere hardly ever blames them three times. And if it does, the pause ends by itself. A mark during queries would
+//! blame every group with a slow query, and all groups while the store hangs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
