@@ -5,7 +5,7 @@ use std::io::Write;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use larch_testkit::http::{Client, HttpResponse, with_query};
-use larch_tests::{PUSH, gzip, now, protobuf_field};
+use larch_tests::{PUSH, Socket, gzip, now, protobuf_field};
 
 use super::withstand;
 
@@ -55,6 +55,31 @@ fn large_labels_of_internal_streams() {
     });
 }
 
+/// Each stream has 43 KB of labels, which the limits on labels allow.
+#[test]
+fn many_streams_with_long_labels() {
+    withstand("many streams with long labels", None, |larch, scale| {
+        let (mut client, name, value) = (larch.client(), "n".repeat(1_000), "v".repeat(2_048));
+        let labels = |stream: usize| {
+            let long: Vec<String> = (0..14).map(|n| format!(r#""{name}_{stream}_{n}":"{value}""#)).collect();
+            format!(r#""app":"a",{}"#, long.join(","))
+        };
+        for batch in 0..scale.pick(6, 50) {
+            let answer =
+                push(&mut client, &[], streams((batch * 100..(batch + 1) * 100).map(labels)).as_bytes());
+            let is_refused = answer.status == 429 && answer.body.contains("the labels of all active streams");
+            assert!(
+                if batch < 4 { answer.status == 204 } else { is_refused },
+                "{batch}: {:.300}",
+                answer.body
+            );
+        }
+        let query = with_query("/loki/api/v1/series", [("match[]", r#"{app="a"}"#)]);
+        let answer = client.get(&query, &[TENANT]).expect("an answer");
+        assert!(matches!(answer.status, 200 | 400), "{:.300}", answer.body);
+    });
+}
+
 /// Each record gets its own copy of an attribute that is not UTF-8.
 #[test]
 fn copies_of_a_resource_attribute() {
@@ -84,6 +109,28 @@ fn small_bodies_with_many_rows() {
                 });
             }
         });
+    });
+}
+
+/// Each body has a short line and megabytes of white space. The ingester buffers the pushes of a tenant with a tail.
+#[test]
+fn padded_bodies_under_a_tail() {
+    withstand("padded bodies under a tail", None, |larch, scale| {
+        let target = with_query("/loki/api/v1/tail", [("query", r#"{app="a"}"#)]);
+        let mut tail = Socket::open(larch.address(), &target, &[TENANT]);
+        let (mut client, padding) = (larch.client(), " ".repeat(scale.pick(4, 15) << 20));
+        let mut push_padded = |count: usize| {
+            for _ in 0..count {
+                let body = streams([r#""app":"a""#.to_owned()]) + &padding;
+                assert_eq!(push(&mut client, &[], body.as_bytes()).status, 204);
+            }
+        };
+        push_padded(10);
+        tail.rows(10);
+        let (before, count) = (larch.peak_memory(), scale.pick(50, 200));
+        push_padded(count);
+        let grown = larch.peak_memory().saturating_sub(before);
+        assert!(grown < (count * padding.len() / 2) as u64, "the server keeps {} MiB", grown >> 20);
     });
 }
 
