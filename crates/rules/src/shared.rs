@@ -122,6 +122,7 @@ impl SharedQueries {
         metric: &MetricExpr,
         results: &[&[Sample]],
         time: Timestamp,
+        budget: &RuleBudget<'_>,
     ) -> Result<Vec<Sample>, EvalError> {
         let Some(split) = divide(metric, None) else {
             return Ok(results.first().map(|samples| samples.to_vec()).unwrap_or_default());
@@ -136,7 +137,8 @@ impl SharedQueries {
                 evaluation.add_leg_series(index, labels, [(time, sample.value)])?;
             }
         }
-        Ok(samples_of(evaluation.finish()?))
+        let answer = evaluation.finish_while(|| !(budget.is_stopped)())?;
+        Ok(samples_of(answer.ok_or(larch_logql::BudgetError::Stopped)?))
     }
 }
 
@@ -224,7 +226,7 @@ mod tests {
                 results.push(evaluate(&larch_logql::parse_metric(query).unwrap(), &lines, now).unwrap());
             }
             let results: Vec<&[Sample]> = results.iter().map(Vec::as_slice).collect();
-            let joined = shared.join(metric, &results, now).unwrap();
+            let joined = shared.join(metric, &results, now, &RuleBudget::default()).unwrap();
             assert!(!joined.is_empty(), "{}", rule.expr);
             assert_eq!(joined, evaluate(metric, &lines, now).unwrap(), "{}", rule.expr);
         }

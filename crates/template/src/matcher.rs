@@ -15,6 +15,14 @@ use regex_automata::{Anchored, Input, PatternID};
 /// Maximum nesting of parentheses. Callers allow far fewer, but one of theirs may become several here.
 const NEST_LIMIT: u32 = 2_000;
 
+/// At worst, a search visits each state for each byte of the text. It takes a step for this product of their sizes.
+/// Most searches are far faster than that, so the price is low: a regex of 4,000 states may search a line of 256 KB, and the
+/// slowest permitted search takes about ten seconds.
+const SEARCH_BYTES_PER_STEP: usize = 32 << 10;
+
+/// Copying the positions of this many groups takes as long as visiting a state.
+const GROUPS_PER_STATE: usize = 16;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct MatcherLimits {
     /// Maximum size of a compiled automaton.
@@ -30,6 +38,8 @@ pub struct Matcher {
     finder: meta::Regex,
     /// `None` if groups are not needed.
     group_finder: Option<meta::Regex>,
+    /// Estimated size of the states.
+    state_bytes: usize,
 }
 
 /// A compiled regex of a template.
@@ -56,10 +66,23 @@ impl Matcher {
             .onepass(false)
             .backtrack(false);
         let group_finder = common.hybrid(false).auto_prefilter(false);
-        Ok(Self {
-            finder: build(regex, finder)?,
-            group_finder: if has_groups { Some(build(regex, group_finder)?) } else { None },
-        })
+        let finder = build(regex, finder)?;
+        let group_finder = if has_groups { Some(build(regex, group_finder)?) } else { None };
+        // Both have the same states, and either may have large tables that only make it faster.
+        let state_bytes =
+            finder.memory_usage().min(group_finder.as_ref().map_or(usize::MAX, meta::Regex::memory_usage));
+        Ok(Self { finder, group_finder, state_bytes })
+    }
+
+    /// The worst case of searching a text of this length, in steps of a template.
+    pub(crate) fn search_steps(&self, bytes: usize) -> usize {
+        bytes.saturating_mul(self.state_bytes) / SEARCH_BYTES_PER_STEP
+    }
+
+    /// The same for finding the groups of a match of this length.
+    pub fn group_steps(&self, bytes: usize) -> usize {
+        let groups = self.group_finder.as_ref().map_or(0, meta::Regex::captures_len);
+        self.search_steps((bytes + 1).saturating_mul(GROUPS_PER_STATE + groups)) / GROUPS_PER_STATE
     }
 
     pub fn is_match(&self, text: &[u8]) -> bool {

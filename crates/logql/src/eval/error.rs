@@ -44,6 +44,8 @@ pub enum EvalError {
     RangeTooLong { range: Span, limit: Span },
     #[error("label_replace makes a value of more than {0} bytes")]
     LabelTooLong(usize),
+    #[error("the regex of label_replace is too large for a value of {0} bytes; use a simpler regex")]
+    RegexTooSlow(usize),
     /// A [`crate::RowFilter`] that is not compiled had to decide about a row.
     #[error("{0}")]
     Filter(String),

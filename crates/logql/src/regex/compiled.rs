@@ -154,6 +154,11 @@ impl Regex {
         true
     }
 
+    /// The worst case of `first_match` for a text of this length, in steps of a template.
+    pub(crate) fn first_match_steps(&self, bytes: usize) -> usize {
+        self.matcher.as_ref().map_or(0, |matcher| matcher.group_steps(bytes))
+    }
+
     /// The names of the groups. Group 0 is the whole match and has none.
     pub fn names(&self) -> &[Option<Box<str>>] {
         &self.names
@@ -241,13 +246,12 @@ fn anchored_match(shape: &Shape, text: &[u8]) -> bool {
 
 /// Matches `.*literal.*`. If dots match no newline, all newlines of the text must be in the literal.
 fn contains_within(text: &[u8], literal: &[u8], newlines: bool) -> bool {
-    if newlines || memchr::memchr(b'\n', text).is_none() {
+    let first = if newlines { None } else { memchr::memchr(b'\n', text) };
+    let Some(first) = first else {
         return memmem::find(text, literal).is_some();
-    }
-    memmem::find_iter(text, literal).any(|at| {
-        let rest = [&text[..at], &text[at + literal.len()..]];
-        rest.iter().all(|part| memchr::memchr(b'\n', part).is_none())
-    })
+    };
+    let last = memchr::memrchr(b'\n', text).unwrap_or(first);
+    memmem::find_iter(text, literal).any(|at| at <= first && last < at + literal.len())
 }
 
 /// Whether the node can match U+FFFD.

@@ -103,11 +103,11 @@ impl<'a> Evaluator<'a> {
         // A part can have too many series although the whole expression has few.
         if let Some(results) = self.shared_results(rule, time).await {
             let memory = self.ruler.memory.of(&group.id.tenant);
-            let joined = self.compute(memory, move |_, group, _| {
+            let joined = self.compute(memory, move |_, group, budget| {
                 let rule = &group.program.rules[index];
                 let results: Vec<&[Sample]> = results.iter().map(|samples| &**samples).collect();
                 let parts = rule.shared.as_ref().zip(rule.metric.as_ref());
-                Ok(parts.and_then(|(shared, metric)| shared.join(metric, &results, time).ok()))
+                Ok(parts.and_then(|(shared, metric)| shared.join(metric, &results, time, budget).ok()))
             });
             if let (Some(samples), _) = joined.await? {
                 return Ok(samples);

@@ -128,7 +128,7 @@ impl MetricEvaluation {
     }
 
     /// Like `finish`, but returns `None` if `go_on` returns false. `go_on` is called before every step.
-    /// There may be thousands of steps.
+    /// There may be thousands of steps. Long steps call it too, and then fail with `BudgetError::Stopped`.
     pub fn finish_while(mut self, go_on: impl FnMut() -> bool) -> Result<Option<MetricAnswer>, EvalError> {
         for scan in &mut self.scans {
             scan.finish();

@@ -15,7 +15,7 @@ use crate::ast::{
     BinaryExpr, BinaryOp, Grouping, MetricExpr, RangeAggregation, Side, VectorAggregation, VectorMatching,
     VectorOp,
 };
-use crate::eval::vector::{self, Direction, Replace, Vector};
+use crate::eval::vector::{self, Direction, OperatorBudget, Replace, Vector};
 use crate::eval::{EvalError, EvalLimits, LabelSet, Sample, Steps};
 
 #[derive(Debug)]
@@ -196,20 +196,23 @@ pub(super) fn evaluate(
     operators: &[Operator],
     time: Timestamp,
     series: &mut dyn FnMut(Leaf, Timestamp) -> Result<Vector, EvalError>,
+    budget: &mut OperatorBudget<'_>,
 ) -> Result<Vector, EvalError> {
-    let mut stack: Vec<Vector> = Vec::new();
+    budget.begin_step();
+    // Each vector with the memory that it and those below it hold.
+    let mut stack: Vec<(Vector, usize)> = Vec::new();
     for operator in operators {
         // The planner puts operands before their operator, so the stack has them.
-        let mut operand = || stack.pop().unwrap_or_default();
+        let mut operand = || stack.pop().unwrap_or_default().0;
         let vector = match operator {
             Operator::VectorOf(value) => {
                 vec![Sample { labels: Arc::new(LabelSet::default()), value: *value }]
             }
             Operator::Range(place) => series(Leaf::Range(*place), time)?,
             Operator::Subquery(place) => series(Leaf::Subquery(*place), time)?,
-            Operator::Aggregate { op, grouping } => vector::aggregate(*op, grouping, &operand()),
+            Operator::Aggregate { op, grouping } => vector::aggregate(*op, grouping, &operand(), budget)?,
             Operator::Top { direction, count, grouping } => {
-                vector::top(*direction, *count, grouping, operand())
+                vector::top(*direction, *count, grouping, operand(), budget)?
             }
             Operator::Sort(direction) => vector::sort(*direction, operand()),
             Operator::WithLiteral { op, return_bool, literal, side } => {
@@ -217,13 +220,14 @@ pub(super) fn evaluate(
             }
             Operator::Combine { op, return_bool, matching } => {
                 let (right, left) = (operand(), operand());
-                vector::combine(*op, *return_bool, matching.as_ref(), left, right)?
+                vector::combine(*op, *return_bool, matching.as_ref(), left, right, budget)?
             }
-            Operator::Replace(replace) => replace.apply(operand())?,
+            Operator::Replace(replace) => replace.apply(operand(), budget)?,
         };
-        stack.push(vector);
+        let held = budget.end_operator(stack.last().map_or(0, |(_, held)| *held), &vector);
+        stack.push((vector, held));
     }
-    Ok(stack.pop().unwrap_or_default())
+    Ok(stack.pop().unwrap_or_default().0)
 }
 
 /// Whether the query sorts. An instant answer then keeps the order of the evaluation.

@@ -11,7 +11,7 @@ use super::plan::{Leaf, Operator, Plan, evaluate, plan, sorts};
 use crate::ast::{MetricExpr, RangeOp};
 use crate::budget::Memory;
 use crate::check::check_metric_stages;
-use crate::eval::vector::Vector;
+use crate::eval::vector::{OperatorBudget, Vector};
 use crate::eval::{EvalError, EvalLimits, LabelSet, MetricAnswer, Series, Steps};
 
 /// The ranges of a metric query, and the plan of its operators.
@@ -71,8 +71,8 @@ impl MetricProgram {
         &self.ranges
     }
 
-    /// Evaluates the query, or returns `None` if `go_on` returned false. `range` returns the series of a
-    /// range at a time, sorted by labels. Its times only go forward.
+    /// Evaluates the query, or returns `None` if `go_on` returned false between two steps. Within a step, that is an
+    /// error. `range` returns the series of a range at a time, sorted by labels. Its times only go forward.
     pub fn finish_while(
         &self,
         range: &mut dyn FnMut(usize, Timestamp) -> Result<Vector, EvalError>,
@@ -98,8 +98,9 @@ impl MetricProgram {
             Plan::Number(value) => return self.number(*value, memory).map(Some),
             Plan::Vector(operators) => operators,
         };
+        let mut budget = OperatorBudget::new(memory.budget(), &mut go_on);
         if self.steps.is_instant() {
-            let mut vector = evaluate(operators, self.steps.start(), series)?;
+            let mut vector = evaluate(operators, self.steps.start(), series, &mut budget)?;
             if vector.len() > self.max_series {
                 return Err(EvalError::TooManySeries(self.max_series));
             }
@@ -110,10 +111,10 @@ impl MetricProgram {
         }
         let mut table = Table::new(self.max_series);
         for time in self.steps.iter() {
-            if !go_on() {
+            if !budget.goes_on() {
                 return Ok(None);
             }
-            let vector = evaluate(operators, time, series)?;
+            let vector = evaluate(operators, time, series, &mut budget)?;
             table.add(time, vector, memory)?;
         }
         Ok(Some(MetricAnswer::Matrix(table.into_series())))

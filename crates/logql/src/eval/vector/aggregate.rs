@@ -1,10 +1,12 @@
 //! Aggregations that compute one number from the series of a group.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
-use super::Vector;
+use super::{OperatorBudget, Vector};
 use crate::ast::{Grouping, VectorOp};
+use crate::budget::BudgetError;
 use crate::eval::{LabelSet, Sample};
 
 /// The state of a group while its series are added.
@@ -22,35 +24,64 @@ struct Group {
 
 /// Aggregates the series of each group. Groups are sorted by labels. Operators that return whole series are
 /// in `order`.
-pub(crate) fn aggregate(op: VectorOp, grouping: &Grouping, vector: &[Sample]) -> Vector {
-    if is_grouped(grouping, vector) {
+pub(crate) fn aggregate(
+    op: VectorOp,
+    grouping: &Grouping,
+    vector: &[Sample],
+    budget: &mut OperatorBudget<'_>,
+) -> Result<Vector, BudgetError> {
+    if is_grouped(grouping, vector, budget)? {
         let alone = |sample: &Sample| {
             let mut group = Group::EMPTY;
             group.add(sample.value);
             Sample { labels: Arc::clone(&sample.labels), value: group.result(op) }
         };
-        return vector.iter().map(alone).collect();
+        return Ok(vector.iter().map(alone).collect());
     }
     let mut groups: BTreeMap<LabelSet, Group> = BTreeMap::new();
     for sample in vector {
-        groups.entry(sample.labels.group(grouping)).or_insert(Group::EMPTY).add(sample.value);
+        group_of(&mut groups, grouping, &sample.labels, budget)?.or_insert(Group::EMPTY).add(sample.value);
     }
     let mut out = Vec::with_capacity(groups.len());
     for (labels, group) in groups {
         out.push(Sample { labels: Arc::new(labels), value: group.result(op) });
     }
-    out
+    Ok(out)
+}
+
+/// Finds the group of a series, and counts the labels of a new one.
+pub(super) fn group_of<'g, T>(
+    groups: &'g mut BTreeMap<LabelSet, T>,
+    grouping: &Grouping,
+    labels: &LabelSet,
+    budget: &mut OperatorBudget<'_>,
+) -> Result<Entry<'g, LabelSet, T>, BudgetError> {
+    budget.spend(labels.len() * grouping.labels.len())?;
+    let entry = groups.entry(labels.group(grouping));
+    match &entry {
+        Entry::Vacant(new) => budget.hold(new.key())?,
+        Entry::Occupied(known) => budget.spend(known.key().bytes())?,
+    }
+    Ok(entry)
 }
 
 /// Whether each series is a group of its own, and they are sorted. This is usual, because ranges apply the grouping
 /// of a sum to their samples.
-fn is_grouped(grouping: &Grouping, vector: &[Sample]) -> bool {
-    let is_group = |sample: &Sample| {
-        sample.labels.iter().all(|label| grouping.labels.iter().any(|name| **name == *label.name))
-    };
-    !grouping.without
-        && vector.iter().all(is_group)
-        && vector.is_sorted_by(|one, next| one.labels < next.labels)
+fn is_grouped(
+    grouping: &Grouping,
+    vector: &[Sample],
+    budget: &mut OperatorBudget<'_>,
+) -> Result<bool, BudgetError> {
+    if grouping.without {
+        return Ok(false);
+    }
+    for sample in vector {
+        budget.spend(sample.labels.len() * grouping.labels.len())?;
+        if !sample.labels.iter().all(|label| grouping.labels.iter().any(|name| **name == *label.name)) {
+            return Ok(false);
+        }
+    }
+    Ok(vector.is_sorted_by(|one, next| one.labels < next.labels))
 }
 
 impl Group {

@@ -3,7 +3,9 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use super::Vector;
+use larch_types::Label;
+
+use super::{OperatorBudget, Vector};
 use crate::ast::{BinaryOp, Side, VectorMatching};
 use crate::eval::{EvalError, LabelSet, Sample};
 
@@ -14,27 +16,35 @@ pub(crate) fn combine(
     matching: Option<&VectorMatching>,
     left: Vector,
     right: Vector,
+    budget: &mut OperatorBudget<'_>,
 ) -> Result<Vector, EvalError> {
     match op {
-        BinaryOp::And => Ok(filtered(matching, left, &right, true)),
-        BinaryOp::Unless => Ok(filtered(matching, left, &right, false)),
+        BinaryOp::And => filtered(matching, left, &right, true, budget),
+        BinaryOp::Unless => filtered(matching, left, &right, false, budget),
         BinaryOp::Or => {
             let mut out = left;
-            let added = filtered(matching, right, &out, false);
+            let added = filtered(matching, right, &out, false, budget)?;
             out.extend(added);
             Ok(out)
         }
-        _ => pairs(op, return_bool, matching, left, right),
+        _ => pairs(op, return_bool, matching, left, right, budget),
     }
 }
 
 /// The labels by which series match. Empty values count as absent.
-fn key(matching: Option<&VectorMatching>, labels: &LabelSet) -> LabelSet {
-    labels.only(|label| {
+fn key(
+    matching: Option<&VectorMatching>,
+    labels: &LabelSet,
+    budget: &mut OperatorBudget<'_>,
+) -> Result<LabelSet, EvalError> {
+    budget.spend(labels.len() * matching.map_or(0, |matching| matching.labels.len()))?;
+    let key = labels.only(|label| {
         let is_named = |matching: &VectorMatching| matching.labels.iter().any(|name| **name == *label.name);
         let counts = matching.is_none_or(|matching| is_named(matching) == matching.on);
         counts && !label.value.is_empty()
-    })
+    });
+    budget.hold(&key)?;
+    Ok(key)
 }
 
 /// Returns the series that have a match on the other side, or those that have none.
@@ -43,11 +53,19 @@ fn filtered(
     series: Vector,
     others: &[Sample],
     with_partner: bool,
-) -> Vector {
-    let others: HashSet<LabelSet> = others.iter().map(|sample| key(matching, &sample.labels)).collect();
-    let mut kept = series;
-    kept.retain(|sample| others.contains(&key(matching, &sample.labels)) == with_partner);
-    kept
+    budget: &mut OperatorBudget<'_>,
+) -> Result<Vector, EvalError> {
+    let mut keys: HashSet<LabelSet> = HashSet::with_capacity(others.len());
+    for sample in others {
+        keys.insert(key(matching, &sample.labels, budget)?);
+    }
+    let mut kept = Vec::with_capacity(series.len());
+    for sample in series {
+        if keys.contains(&key(matching, &sample.labels, budget)?) == with_partner {
+            kept.push(sample);
+        }
+    }
+    Ok(kept)
 }
 
 fn pairs(
@@ -56,30 +74,34 @@ fn pairs(
     matching: Option<&VectorMatching>,
     left: Vector,
     right: Vector,
+    budget: &mut OperatorBudget<'_>,
 ) -> Result<Vector, EvalError> {
-    let many_side = matching.and_then(|matching| matching.group.as_ref()).map(|group| group.many);
+    let group = matching.and_then(|matching| matching.group.as_ref());
+    let (many_side, included) = (group.map(|group| group.many), group.map_or(0, |group| group.include.len()));
     let (many, one, one_side) = match many_side {
         Some(Side::Right) => (right, left, Side::Left),
         Some(Side::Left) | None => (left, right, Side::Right),
     };
     let mut partners: HashMap<LabelSet, Sample> = HashMap::with_capacity(one.len());
     for sample in one {
-        if partners.insert(key(matching, &sample.labels), sample).is_some() {
+        if partners.insert(key(matching, &sample.labels, budget)?, sample).is_some() {
             return Err(EvalError::ManyToMany(one_side));
         }
     }
     // The labels of the results so far, by key.
-    let mut matched: HashMap<LabelSet, HashSet<LabelSet>> = HashMap::new();
+    let mut matched: HashMap<LabelSet, HashSet<Arc<LabelSet>>> = HashMap::new();
     let mut out = Vec::with_capacity(many.len());
     for sample in many {
-        let key = key(matching, &sample.labels);
+        let key = key(matching, &sample.labels, budget)?;
         let Some(partner) = partners.get(&key) else { continue };
-        let labels = result_labels(matching, &sample.labels, &partner.labels);
+        budget.spend((sample.labels.len() + partner.labels.len()) * included)?;
+        let labels = Arc::new(result_labels(matching, &sample.labels, &partner.labels));
+        budget.hold(&labels)?;
         let seen = matched.entry(key).or_default();
         if many_side.is_none() && !seen.is_empty() {
             return Err(EvalError::ManyToOne);
         }
-        if !seen.insert(labels.clone()) {
+        if !seen.insert(Arc::clone(&labels)) {
             return Err(EvalError::GroupingNotUnique);
         }
         let (left, right) = match one_side {
@@ -93,7 +115,7 @@ fn pairs(
             found
         };
         if let Some(value) = value {
-            out.push(Sample { labels: Arc::new(labels), value });
+            out.push(Sample { labels, value });
         }
     }
     Ok(out)
@@ -108,9 +130,10 @@ fn result_labels(matching: Option<&VectorMatching>, many: &LabelSet, one: &Label
             is_named == matching.on && !label.value.is_empty()
         });
     };
-    let mut labels = many.only(|label| !label.value.is_empty());
-    for name in &group.include {
-        labels = labels.with(name, one.get(name).unwrap_or(""));
-    }
-    labels
+    let is_included = |label: &Label| group.include.iter().any(|name| **name == *label.name);
+    let own = many.iter().filter(|label| !is_included(label));
+    let all = own.chain(one.iter().filter(|label| is_included(label)));
+    LabelSet::from_pairs(
+        all.filter(|label| !label.value.is_empty()).map(|label| (&*label.name, &*label.value)),
+    )
 }

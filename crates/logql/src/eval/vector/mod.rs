@@ -1,12 +1,14 @@
 //! Operators on the series at one time.
 
 mod aggregate;
+mod budget;
 mod matching;
 mod order;
 mod replace;
 mod scalar;
 
 pub(crate) use aggregate::aggregate;
+pub(crate) use budget::OperatorBudget;
 pub(crate) use matching::combine;
 pub(crate) use order::{Direction, sort, top};
 pub(crate) use replace::Replace;

@@ -4,8 +4,10 @@
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
-use super::Vector;
+use super::aggregate::group_of;
+use super::{OperatorBudget, Vector};
 use crate::ast::Grouping;
+use crate::budget::BudgetError;
 use crate::eval::{LabelSet, Sample};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,16 +22,22 @@ pub(crate) fn sort(direction: Direction, mut vector: Vector) -> Vector {
 }
 
 /// Returns the first `count` series of every group.
-pub(crate) fn top(direction: Direction, count: usize, grouping: &Grouping, vector: Vector) -> Vector {
+pub(crate) fn top(
+    direction: Direction,
+    count: usize,
+    grouping: &Grouping,
+    vector: Vector,
+    budget: &mut OperatorBudget<'_>,
+) -> Result<Vector, BudgetError> {
     let mut groups: BTreeMap<LabelSet, Vector> = BTreeMap::new();
     for sample in vector {
-        groups.entry(sample.labels.group(grouping)).or_default().push(sample);
+        group_of(&mut groups, grouping, &sample.labels, budget)?.or_default().push(sample);
     }
     let mut out = Vec::new();
     for group in groups.into_values() {
         out.extend(sort(direction, group).into_iter().take(count));
     }
-    out
+    Ok(out)
 }
 
 fn compare(direction: Direction, left: &Sample, right: &Sample) -> Ordering {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::Vector;
+use super::{OperatorBudget, Vector};
 use crate::ast::LabelReplace;
 use crate::error::{ParseError, SemanticError};
 use crate::eval::{EvalError, LabelSet};
@@ -11,6 +11,12 @@ use crate::regex::{Flavor, Regex};
 /// Bounds the new value, because a replacement can name a group thousands of times. Real values of labels are
 /// far shorter.
 const MAX_VALUE_BYTES: usize = 1 << 20;
+
+/// A search cannot be interrupted, so it gets at most as many steps as a template.
+const MAX_SEARCH_STEPS: usize = 1_000_000;
+
+/// A step of a search takes at least as long as copying this many bytes.
+const WORK_PER_SEARCH_STEP: usize = 256;
 
 #[derive(Debug)]
 pub(crate) struct Replace {
@@ -33,9 +39,14 @@ impl Replace {
     }
 
     /// Replaces the label of each series. Several series may then have the same labels.
-    pub(crate) fn apply(&self, mut vector: Vector) -> Result<Vector, EvalError> {
+    pub(crate) fn apply(
+        &self,
+        mut vector: Vector,
+        budget: &mut OperatorBudget<'_>,
+    ) -> Result<Vector, EvalError> {
         for sample in &mut vector {
-            if let Some(labels) = self.replaced(&sample.labels)? {
+            if let Some(labels) = self.replaced(&sample.labels, budget)? {
+                budget.hold(&labels)?;
                 sample.labels = Arc::new(labels);
             }
         }
@@ -43,8 +54,17 @@ impl Replace {
     }
 
     /// Returns `None` if the regex does not match.
-    fn replaced(&self, labels: &LabelSet) -> Result<Option<LabelSet>, EvalError> {
+    fn replaced(
+        &self,
+        labels: &LabelSet,
+        budget: &mut OperatorBudget<'_>,
+    ) -> Result<Option<LabelSet>, EvalError> {
         let value = labels.get(&self.source).unwrap_or("");
+        let steps = self.regex.first_match_steps(value.len());
+        if steps > MAX_SEARCH_STEPS {
+            return Err(EvalError::RegexTooSlow(value.len()));
+        }
+        budget.spend(steps * WORK_PER_SEARCH_STEP + self.replacement.len() * self.regex.names().len())?;
         let mut groups: Vec<Option<&[u8]>> = Vec::new();
         if !self.regex.first_match(value.as_bytes(), |_, span| groups.push(span)) {
             return Ok(None);

@@ -1,8 +1,8 @@
 //! The limits of a query: memory, series and depth.
 
 use larch_logql::{
-    BudgetError, Direction, EvalError, EvalLimits, LogParams, MAX_DEPTH, MAX_NESTING, MetricAnswer, Steps,
-    parse,
+    BudgetError, Direction, EvalError, EvalLimits, LogParams, MAX_DEPTH, MAX_NESTING, MetricAnswer,
+    MetricEvaluation, Steps, parse, parse_metric,
 };
 use larch_types::{ByteSize, ErrorKind, Labels, Span, Timestamp};
 
@@ -91,6 +91,42 @@ fn long_values_of_label_replace() {
         "$1".repeat(1000)
     );
     assert!(matches!(run(&query, 1, &LIMITS, &rows), Err(EvalError::LabelTooLong(_))));
+}
+
+/// A series with a label `x` of 1 MB.
+fn with_long_label() -> String {
+    let short = format!(r#"label_replace(vector(1), "x", "{}", "x", "")"#, "a".repeat(1000));
+    format!(r#"label_replace({short}, "x", "{}", "x", "(.*)")"#, "$1".repeat(1000))
+}
+
+#[test]
+fn operators_count_their_labels() {
+    let (rows, long) = (rows(20), with_long_label());
+    let little = EvalLimits { max_memory: ByteSize::mib(8), ..LIMITS };
+    let joined = format!(r#"count(count_over_time({{app="a"}} | logfmt [1m]) * on() group_left(x) {long})"#);
+    let copied = (0..10)
+        .fold(long.clone(), |inner, n| format!(r#"label_replace({inner}, "y{n}", "$1", "x", "(.*)")"#));
+    for query in [joined, copied] {
+        assert!(run(&query, 1, &LIMITS, &rows).is_ok());
+        assert!(matches!(run(&query, 1, &little, &rows), Err(EvalError::Budget(BudgetError::Memory(_)))));
+    }
+    // The labels of an operand are released with it.
+    let sums = vec![format!("sum({long})"); 20].join(" + ");
+    assert!(run(&sums, 1, &little, &rows).is_ok());
+}
+
+#[test]
+fn operators_stop_within_a_step() {
+    let expr = parse_metric(&format!("{0} + {0}", with_long_label())).expect("a query");
+    let evaluation = MetricEvaluation::new(&expr, Steps::at(Timestamp::EPOCH), Timestamp::EPOCH, &LIMITS);
+    assert_eq!(evaluation.expect("an evaluation").finish_while(|| false), Err(BudgetError::Stopped.into()));
+}
+
+#[test]
+fn large_regexes_refuse_long_values() {
+    let regex = "(?:[ab]?){999}".repeat(3);
+    let query = format!(r#"label_replace({}, "y", "$1", "x", "([ab]*)a{regex}")"#, with_long_label());
+    assert_eq!(run(&query, 1, &LIMITS, &[]), Err(EvalError::RegexTooSlow(1_000_000)));
 }
 
 /// Queries of the greatest depth and length that the parser accepts.

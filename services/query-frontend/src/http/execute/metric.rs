@@ -190,8 +190,12 @@ impl Execution<'_> {
     async fn evaluate_without_rows(&self, query: MetricQuery) -> Result<MetricAnswer, ReadError> {
         let limits = EvalLimits { max_series: usize::MAX, max_range: None, max_memory: CONSTANT_MEMORY };
         let now = self.request.now;
+        let (pool, tenant) =
+            (Arc::clone(&self.frontend.merges), paying_tenant(&self.request.tenants).clone());
         let evaluate = move |stop: &StopFlag| {
-            MetricEvaluation::new(&query.expr, query.steps, now, &limits)?.finish_while(|| !stop.is_set())
+            let budget = QueryBudget::of_tenant(CONSTANT_MEMORY, &pool, &tenant, stop.clone());
+            let evaluation = MetricEvaluation::new(&query.expr, query.steps, now, &limits)?;
+            evaluation.within(&budget).finish_while(|| !stop.is_set())
         };
         compute(self.frontend, &self.request.tenants, evaluate).await??.ok_or(ReadError::Cancelled)
     }
