@@ -86,7 +86,8 @@ fn posix_class(text: &str) -> Result<Option<(ClassItem, &str)>, RegexError> {
     let Some(inner) = text.strip_prefix("[:") else {
         return Ok(None);
     };
-    let Some(end) = inner.find(":]") else {
+    // Each `[:` may search the whole rest, so the search must be fast.
+    let Some(end) = memchr::memmem::find(inner.as_bytes(), b":]") else {
         return Ok(None);
     };
     let (name, negated) = match inner[..end].strip_prefix('^') {

@@ -20,6 +20,12 @@ const CHARACTER_STATES: u64 = 10;
 /// The states of the largest Unicode classes, such as `\pL`.
 const PROPERTY_STATES: u64 = 310;
 
+/// `(?i)` looks up each code point of a class, which takes 9 ms for all of Unicode. This many take as long as building a
+/// state.
+const FOLDED_CODE_POINTS_PER_STATE: u64 = 64;
+
+const ALL_CODE_POINTS: u64 = 0x11_0000;
+
 /// A regex of one state takes as much memory as 30 states of a larger one.
 const PROGRAM_STATES: u64 = 30;
 
@@ -38,6 +44,8 @@ const PROGRAM_BYTES_PER_STATE: u64 = 64;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RegexSize {
     states: u64,
+    /// The time for case folding, in states. It takes no memory.
+    folding: u64,
     /// 0 if the positions of groups are not needed.
     groups: u64,
     needs_automaton: bool,
@@ -49,12 +57,14 @@ impl RegexSize {
             has_groups || !(Shape::of(&pattern.ast).is_some() || pattern.ast.dot_plus().is_some());
         let groups = if has_groups { pattern.names.len() as u64 } else { 0 };
         let program = if needs_automaton { PROGRAM_STATES } else { 0 };
-        Self { states: states(&pattern.ast).saturating_add(program), groups, needs_automaton }
+        let folding = folded_code_points(&pattern.ast) / FOLDED_CODE_POINTS_PER_STATE;
+        Self { states: states(&pattern.ast).saturating_add(program), folding, groups, needs_automaton }
     }
 
-    /// Number of states, where groups count as additional states.
+    /// Number of states, where groups and case folding count as additional states.
     pub(crate) fn total(self) -> u64 {
-        self.states.saturating_add(self.states.saturating_mul(self.groups) / GROUPS_PER_STATE)
+        let groups = self.states.saturating_mul(self.groups) / GROUPS_PER_STATE;
+        self.states.saturating_add(groups).saturating_add(self.folding)
     }
 
     /// The limit for the tables of one direction of the search.
@@ -112,6 +122,36 @@ fn class_states(class: &Class) -> u64 {
     class.items.iter().map(of_item).fold(CHARACTER_STATES, u64::saturating_add)
 }
 
+/// The engine folds each class once, however often it is repeated.
+fn folded_code_points(ast: &Ast) -> u64 {
+    match ast {
+        Ast::Class(class) if class.fold => folded_width(class),
+        Ast::Capture(body) => folded_code_points(body),
+        Ast::Repeat(repeat) => folded_code_points(&repeat.body),
+        Ast::Concat(parts) | Ast::Alternate(parts) => parts.iter().map(folded_code_points).sum(),
+        Ast::Empty | Ast::Literal(_) | Ast::Dot { .. } | Ast::Class(_) | Ast::Assertion(_) => 0,
+    }
+}
+
+/// `\S` is folded before it is negated, which is cheap. But with a range, as in `[\Sa]`, the whole class is folded again.
+fn folded_width(class: &Class) -> u64 {
+    let has_range = class.items.iter().any(|item| matches!(item, ClassItem::Range(..)));
+    let of_item =
+        |item: &ClassItem| match item {
+            ClassItem::Range(low, high) => u64::from(*high) - u64::from(*low),
+            ClassItem::Property { name, .. } if is_any(name) => ALL_CODE_POINTS,
+            ClassItem::Named { negated, .. } | ClassItem::Property { negated, .. } => {
+                if *negated && has_range { ALL_CODE_POINTS } else { 0 }
+            }
+        };
+    class.items.iter().map(of_item).sum()
+}
+
+/// Whether a property is `Any`, in one of its spellings. The states of other properties cover their folding.
+fn is_any(name: &str) -> bool {
+    name.to_ascii_lowercase().replace(['_', '-', ' '], "").ends_with("any")
+}
+
 #[cfg(test)]
 mod tests {
     use regex_automata::nfa::thompson::{Compiler, Config, WhichCaptures};
@@ -153,6 +193,20 @@ mod tests {
                 "{pattern}: {actual} states, not {}",
                 size.states
             );
+        }
+    }
+
+    #[test]
+    fn folding_counts_by_the_width_of_a_class() {
+        let fits = |class: &str| {
+            let parsed = parse(&format!("(?i){}", class.repeat(100)), false).unwrap();
+            RegexSize::of(&parsed, false).total() <= MAX_SIZE
+        };
+        for class in ["[a-zа-я]", r"\S", r"[\s\S]", r"[^a]", r"\pL", r"[\x{4e00}-\x{9fff}]"] {
+            assert!(fits(class), "{class}");
+        }
+        for class in [r"[ -\x{10ffff}]", r"[\Sa]", r"[\P{Greek}a]", r"\p{Any}", r"\P{a_ny}"] {
+            assert!(!fits(class), "{class}");
         }
     }
 
