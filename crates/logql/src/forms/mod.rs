@@ -183,6 +183,9 @@ impl FormReader {
             }
             instance.load_into(&mut work);
             parser.stage.run(&mut work);
+            if !work.may_continue() {
+                return None;
+            }
             let has_error = work.labels().error().is_some();
             if has_error && parser.rule.is_strict() {
                 // The details contain an offset in the line.

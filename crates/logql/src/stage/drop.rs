@@ -23,8 +23,11 @@ impl DropLabels {
 
     /// The labels `__error__` and `__error_details__` are the error state of the row, not labels.
     pub fn run(&self, row: &mut Row<'_>) {
-        let Row { labels, .. } = row;
+        let Row { labels, memory, .. } = row;
         for item in &self.items {
+            if memory.budget().is_stopped() {
+                return;
+            }
             let name = item.name();
             if !item.selects(labels.get_with_errors(name).unwrap_or(b"")) {
                 continue;

@@ -3,6 +3,7 @@
 
 use std::borrow::Cow;
 
+use crate::budget::QueryBudget;
 use crate::stage::labels::RowLabels;
 use crate::stage::path::JsonPath;
 use crate::stage::scan::{
@@ -34,7 +35,7 @@ impl JsonPaths {
     }
 
     pub fn run(&self, row: &mut Row<'_>) {
-        let Row { line, labels, .. } = row;
+        let Row { line, labels, memory, .. } = row;
         let text = line.bytes();
         if labels.has_all(&self.hints) || text.is_empty() {
             return;
@@ -44,7 +45,7 @@ impl JsonPaths {
             return;
         }
         let mut found = 0;
-        let mut search = Search::new(self, text);
+        let mut search = Search::new(self, text, memory.budget());
         search.run(|path, result| match result {
             Ok(value) => {
                 found += 1;
@@ -77,6 +78,8 @@ fn push_value(out: &mut Vec<u8>, value: Value<'_>) {
 /// The state of one pass over a document.
 struct Search<'s> {
     text: &'s [u8],
+    /// Each key is compared with all paths, which can take minutes.
+    budget: &'s QueryBudget,
     paths: &'s [JsonPath],
     longest: usize,
     /// Whether each path was found.
@@ -90,9 +93,10 @@ struct Search<'s> {
 }
 
 impl<'s> Search<'s> {
-    fn new(stage: &'s JsonPaths, text: &'s [u8]) -> Self {
+    fn new(stage: &'s JsonPaths, text: &'s [u8], budget: &'s QueryBudget) -> Self {
         Self {
             text,
+            budget,
             paths: &stage.paths,
             longest: stage.longest,
             done: vec![false; stage.paths.len()],
@@ -106,6 +110,7 @@ impl<'s> Search<'s> {
         let mut at = 0;
         while at < self.text.len() && self.left > 0 {
             let next = match self.text[at] {
+                b'"' | b'[' if self.budget.is_stopped() => None,
                 b'"' => self.string(at, &mut found),
                 b'{' => {
                     self.level += 1;
@@ -152,6 +157,7 @@ impl<'s> Search<'s> {
         for index in 0..self.paths.len() {
             let parts = &self.paths[index].parts;
             if parts.len() == level && !self.done[index] && self.is_on_path(parts, level) {
+                self.budget.check().ok()?;
                 self.done[index] = true;
                 self.left -= 1;
                 found(index, value(&self.text[colon + 1..]));
@@ -196,9 +202,10 @@ impl<'s> Search<'s> {
             return Some(at + block_end(&self.text[at..], b'[', b']')?);
         }
         self.level += 1;
-        let mut index = 0;
+        let (budget, mut index) = (self.budget, 0);
         let end = each_element(&self.text[at..], |_, element| {
-            for (_, path) in wanted.iter().filter(|(wanted, _)| *wanted == index) {
+            let running = wanted.iter().take_while(|_| !budget.is_stopped());
+            for (_, path) in running.filter(|(wanted, _)| *wanted == index) {
                 self.done[*path] = true;
                 self.left -= 1;
                 let rest = &self.paths[*path].parts[level + 1..];

@@ -14,7 +14,10 @@ impl KeepLabels {
     }
 
     pub fn run(&self, row: &mut Row<'_>) {
-        row.labels
-            .retain(|name, value| self.items.iter().any(|item| item.name() == name && item.selects(value)));
+        let Row { labels, memory, .. } = row;
+        labels.retain(|name, value| {
+            memory.budget().is_stopped()
+                || self.items.iter().any(|item| item.name() == name && item.selects(value))
+        });
     }
 }

@@ -91,12 +91,15 @@ impl LabelFilter {
             Condition::And(filters) => {
                 let mut all = true;
                 for filter in filters {
+                    if row.is_stopped() {
+                        return true;
+                    }
                     // The other filters still run, because they may set an error.
                     all &= filter.run(row);
                 }
                 all
             }
-            Condition::Or(filters) => filters.iter().any(|filter| filter.run(row)),
+            Condition::Or(filters) => filters.iter().any(|filter| filter.run(row) || row.is_stopped()),
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use larch_template::{ExecError, Template};
+use larch_template::Template;
 
 use crate::ast::{self, FormatValue};
 use crate::regex::compile_for_template;
@@ -60,8 +60,8 @@ impl LabelFormat {
                 Source::Label(from) => rename(row, &item.to, from),
                 Source::Template(_) => {
                     let outputs = outputs.get_or_insert_with(|| self.run_templates(row).into_iter());
-                    if let Some(output) = outputs.next() {
-                        apply(row, &item.to, output);
+                    if let Some(Some(range)) = outputs.next() {
+                        row.labels.set(&item.to, &row.scratch.bytes[range]);
                     }
                 }
             }
@@ -74,27 +74,27 @@ impl LabelFormat {
         let budget = Arc::clone(row.budget());
         let Row { line, labels, scratch, .. } = row;
         let mut outputs = Vec::new();
+        // Only the last error stays, because each may quote megabytes.
+        let mut failure = None;
         scratch.bytes.clear();
         for item in &self.items {
             if let Source::Template(template) = &item.source {
                 let start = scratch.bytes.len();
                 let result =
                     execute(template, labels, line.bytes(), timestamp, now, &budget, &mut scratch.bytes);
-                outputs.push(result.map(|()| start..scratch.bytes.len()));
+                outputs.push(result.is_ok().then_some(start..scratch.bytes.len()));
+                failure = result.err().or(failure);
             }
+        }
+        if let Some(error) = failure {
+            labels.set_error(ErrorName::TemplateFormat, Some(&error.to_string()));
         }
         outputs
     }
 }
 
-type Output = Result<Range<usize>, ExecError>;
-
-fn apply(row: &mut Row<'_>, to: &str, output: Output) {
-    match output {
-        Ok(range) => row.labels.set(to, &row.scratch.bytes[range]),
-        Err(error) => row.labels.set_error(ErrorName::TemplateFormat, Some(&error.to_string())),
-    }
-}
+/// `None` if the template failed.
+type Output = Option<Range<usize>>;
 
 /// Does nothing if the label is absent. A label that is renamed to itself disappears, because the old name is
 /// deleted last.

@@ -1,6 +1,6 @@
 //! The labels of one row: from its stream, its metadata, and its stages.
 
-use larch_types::Labels;
+use larch_types::{ByteSize, Labels};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::stage::{ErrorName, Hints};
@@ -16,6 +16,10 @@ const EXTRACTED_SUFFIX: &str = "_extracted";
 
 /// With more entries than this, names are found through a hash table.
 const SCAN_MAX: usize = 32;
+
+/// Maximum size of the values of a row. The budget is checked only between stages, but one stage can copy a line
+/// thousands of times: `json a="x", b="x", …`.
+pub(super) const MAX_VALUES_BYTES: ByteSize = ByteSize::mib(64);
 
 /// The origin of a label. Clients can ask for the labels of each origin separately.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -101,6 +105,11 @@ impl<'a> RowLabels<'a> {
     pub(crate) fn capacity(&self) -> usize {
         let tables = self.entries.capacity() * size_of::<Entry>() + self.table.capacity() * size_of::<u32>();
         self.names.capacity() + self.values.capacity() + tables
+    }
+
+    /// Whether further values are dropped. The query must then fail.
+    pub(super) fn is_full(&self) -> bool {
+        self.values.len() > MAX_VALUES_BYTES.as_usize()
     }
 
     /// Adds a pair of metadata. The name gets a suffix if the stream has it. The names of errors set the
@@ -199,9 +208,7 @@ impl<'a> RowLabels<'a> {
             return false;
         }
         let at = known.unwrap_or_else(|| self.push_entry(hash, name, suffix));
-        let start = self.values.len();
-        write(&mut self.values);
-        self.place(at, start, Category::Parsed);
+        self.place(at, Category::Parsed, write);
         true
     }
 
@@ -214,9 +221,7 @@ impl<'a> RowLabels<'a> {
     pub(crate) fn assign(&mut self, name: &str, write: impl FnOnce(&mut Vec<u8>)) {
         let suffix = self.suffix_for(name);
         let at = self.entry_for(name, suffix);
-        let start = self.values.len();
-        write(&mut self.values);
-        self.place(at, start, Category::Parsed);
+        self.place(at, Category::Parsed, write);
     }
 
     /// Whether the stream or the metadata has the name. A stream label counts even after it was deleted.
@@ -391,13 +396,15 @@ impl<'a> RowLabels<'a> {
     }
 
     fn store(&mut self, at: usize, value: &[u8], category: Category) {
-        let start = self.values.len();
-        self.values.extend_from_slice(value);
-        self.place(at, start, category);
+        self.place(at, category, |out| out.extend_from_slice(value));
     }
 
-    /// Sets the value of an entry to the bytes that were appended since `start`.
-    fn place(&mut self, at: usize, start: usize, category: Category) {
+    /// Sets the value of an entry to the bytes that `write` appends.
+    fn place(&mut self, at: usize, category: Category, write: impl FnOnce(&mut Vec<u8>)) {
+        let start = self.values.len();
+        if !self.is_full() {
+            write(&mut self.values);
+        }
         self.touched = true;
         let entry = &mut self.entries[at];
         entry.value = span(start, self.values.len());

@@ -56,7 +56,15 @@ impl LineFilter {
 
     /// Returns whether the row stays.
     pub fn run(&self, row: &Row<'_>) -> bool {
-        self.keeps(row.line())
+        for test in &self.tests {
+            if test.holds(row.line()) {
+                return !self.negated;
+            }
+            if row.is_stopped() {
+                return true;
+            }
+        }
+        self.negated
     }
 
     pub fn keeps(&self, line: &[u8]) -> bool {

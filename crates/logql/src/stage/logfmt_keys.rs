@@ -38,7 +38,7 @@ impl LogfmtKeys {
 
     /// A missing key gives an empty label. If the line has a key several times, the last value wins.
     pub fn run(&self, row: &mut Row<'_>) {
-        let Row { line, labels, scratch, .. } = row;
+        let Row { line, labels, scratch, memory, .. } = row;
         if labels.has_all(&self.hints) {
             return;
         }
@@ -49,6 +49,9 @@ impl LogfmtKeys {
         }
         let mut reader = LogfmtReader::new(line.bytes());
         while let Some(pair) = reader.next() {
+            if memory.budget().is_stopped() {
+                return;
+            }
             let (key, value) = match pair {
                 Ok(pair) => pair,
                 Err(fault) if self.flags.strict => {

@@ -6,6 +6,7 @@ use larch_types::{ByteSize, Labels, Timestamp};
 
 use crate::budget::{BudgetError, Memory, QueryBudget};
 use crate::stage::RowLabels;
+use crate::stage::labels::MAX_VALUES_BYTES;
 
 /// A row in a pipeline. All rows of a scan are loaded into one `Row`, so that its buffers are allocated once.
 #[derive(Debug)]
@@ -16,7 +17,7 @@ pub struct Row<'a> {
     timestamp: Timestamp,
     now: Timestamp,
     /// The memory of the buffers beyond `UNCOUNTED_BYTES`.
-    memory: Memory,
+    pub(super) memory: Memory,
     /// The reason if the work on the row ended early.
     end: Option<BudgetError>,
 }
@@ -94,6 +95,12 @@ impl<'a> Row<'a> {
         self.memory.budget()
     }
 
+    /// A stage with many operands checks this between them. It must then keep the row, so that
+    /// [`Row::may_continue`] records the reason.
+    pub(super) fn is_stopped(&self) -> bool {
+        self.memory.budget().is_stopped()
+    }
+
     /// Whether stages may continue with the row. If not, the row is dropped, and [`Row::check`] returns the
     /// reason.
     pub(crate) fn may_continue(&mut self) -> bool {
@@ -110,6 +117,9 @@ impl<'a> Row<'a> {
 
     fn count(&mut self) -> Result<(), BudgetError> {
         self.memory.budget().check()?;
+        if self.labels.is_full() {
+            return Err(BudgetError::Memory(MAX_VALUES_BYTES));
+        }
         let held = self.line.capacity() + self.labels.capacity() + self.scratch.capacity();
         let counted = self.memory.used() as usize + UNCOUNTED_BYTES;
         if held <= counted {
