@@ -83,7 +83,7 @@ impl<'a> Exec<'a, '_> {
         let mut last = Value::Nil;
         for arg in args {
             last = self.argument(dot, Type::Any, arg)?;
-            if self.is_true(&last) == is_or {
+            if self.is_true(&last)? == is_or {
                 return Ok(last);
             }
         }

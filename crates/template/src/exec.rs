@@ -178,7 +178,7 @@ impl<'a> Exec<'a, '_> {
     fn if_or_with(&mut self, dot: &Value<'a>, branch: &'a Branch, with: bool) -> Result<Flow, ExecError> {
         let known = self.variables.len();
         let value = self.pipeline(dot, &branch.pipe)?;
-        let flow = if self.is_true(&value) {
+        let flow = if self.is_true(&value)? {
             self.walk(if with { &value } else { dot }, &branch.body)?
         } else if let Some(otherwise) = &branch.otherwise {
             self.walk(dot, otherwise)?
@@ -189,11 +189,9 @@ impl<'a> Exec<'a, '_> {
         Ok(flow)
     }
 
-    pub(crate) fn is_true(&self, value: &Value<'a>) -> bool {
-        match value {
-            Value::Fields => value.is_true(self.input.is_empty()),
-            _ => value.is_true(false),
-        }
+    pub(crate) fn is_true(&mut self, value: &Value<'a>) -> Result<bool, ExecError> {
+        let is_true = self.input.is_true(value, &mut self.budget);
+        self.check_budget(is_true)
     }
 
     fn range(&mut self, dot: &Value<'a>, branch: &'a Branch) -> Result<Flow, ExecError> {
@@ -212,6 +210,8 @@ impl<'a> Exec<'a, '_> {
             }
             Value::Fields => {
                 let fields = self.input.sorted_fields().into_iter();
+                let charged = self.budget.steps(fields.len());
+                self.check_budget(charged)?;
                 let entries = fields.map(|(k, v)| (Value::Text(k.as_bytes().into()), Value::Text(v.into())));
                 self.iterate(branch, entries)?
             }
@@ -389,7 +389,9 @@ impl<'a> Exec<'a, '_> {
         }
     }
 
-    fn ideal_number(&self, number: &Number) -> Result<Value<'a>, ExecError> {
+    fn ideal_number(&mut self, number: &Number) -> Result<Value<'a>, ExecError> {
+        let charged = self.budget.bytes(number.text.len());
+        self.check_budget(charged)?;
         if number.is_complex {
             return self.error(format!("complex number {} is not supported", number.text));
         }

@@ -1,5 +1,8 @@
 //! The data that a template reads.
 
+use crate::budget::{Budget, OverBudget};
+use crate::value::Value;
+
 /// Data for one execution.
 pub struct Input<'a> {
     /// Returns the value of a field.
@@ -23,7 +26,16 @@ impl<'a> Input<'a> {
         fields
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
-        (self.all)().is_empty()
+    /// Collecting the fields takes a step for each.
+    pub(crate) fn count_fields(&self, budget: &mut Budget<'_>) -> Result<usize, OverBudget> {
+        let count = (self.all)().len();
+        budget.steps(count)?;
+        Ok(count)
+    }
+
+    /// Returns whether `if` considers the value true.
+    pub(crate) fn is_true(&self, value: &Value<'_>, budget: &mut Budget<'_>) -> Result<bool, OverBudget> {
+        let has_no_fields = matches!(value.inside(), Value::Fields) && self.count_fields(budget)? == 0;
+        Ok(value.is_true(has_no_fields))
     }
 }

@@ -76,6 +76,14 @@ impl<'a> Value<'a> {
         value
     }
 
+    /// The bytes that `clone` copies. Lists, maps, and texts of the input are shared.
+    pub(crate) fn owned_bytes(&self) -> usize {
+        match self.inside() {
+            Self::Text(Cow::Owned(text)) => text.len(),
+            _ => 0,
+        }
+    }
+
     /// Returns whether `if` considers the value true. `fields_empty` says whether there are no input fields.
     pub(crate) fn is_true(&self, fields_empty: bool) -> bool {
         match self.inside() {

@@ -144,14 +144,18 @@ fn check_depth(value: &Value<'_>, levels: usize, budget: &mut Budget<'_>) -> Res
 
 fn sort_by_label<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
     let name = call.text(0);
-    let Value::List(samples) = call.any(1) else { return Ok(Value::list(Vec::new())) };
-    let text = |sample: &Value<'a>| match label_of(sample, &name) {
-        Value::Text(text) => text.into_owned(),
-        _ => Vec::new(),
-    };
-    let mut samples = samples.to_vec();
-    samples.sort_by_cached_key(text);
-    Ok(Value::list(samples))
+    let Value::List(samples) = call.any(1).clone() else { return Ok(Value::list(Vec::new())) };
+    let mut keyed = Vec::with_capacity(samples.len());
+    for sample in samples.iter() {
+        let key = match label_of(sample, &name) {
+            Value::Text(text) => text.into_owned(),
+            _ => Vec::new(),
+        };
+        call.budget.bytes(key.len())?;
+        keyed.push((key, sample.clone()));
+    }
+    keyed.sort_by(|left, right| left.0.cmp(&right.0));
+    Ok(Value::list(keyed.into_iter().map(|(_, sample)| sample).collect()))
 }
 
 /// Its arguments come in another order than those of LogQL's function: regex, replacement, text.

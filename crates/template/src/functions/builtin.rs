@@ -29,14 +29,13 @@ fn last<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
 }
 
 fn not<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
-    Ok(Value::Bool(!call.any(0).is_true(call.input.is_empty())))
+    Ok(Value::Bool(!call.input.is_true(&call.args[0], call.budget)?))
 }
 
 /// Returns the second argument, or the first if the second is missing or empty.
 fn default<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
-    let given = call.any(1);
-    let is_set = given.is_true(call.input.is_empty());
-    Ok(if is_set { given.clone() } else { call.any(0).clone() })
+    let is_set = call.input.is_true(call.args.get(1).unwrap_or(&Value::Nil), call.budget)?;
+    Ok(call.any(usize::from(is_set)).clone())
 }
 
 fn len<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
@@ -45,11 +44,11 @@ fn len<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
     {
         return Err(CallError::from("len of nil pointer"));
     }
-    let len = match call.any(0) {
+    let len = match call.args[0].inside() {
         Value::Text(text) => text.len(),
         Value::List(items) => items.len(),
         Value::Map(entries) | Value::TextMap(entries) => entries.len(),
-        Value::Fields => call.input.sorted_fields().len(),
+        Value::Fields => call.input.count_fields(call.budget)?,
         Value::Nil => return Err(CallError::from("reflect: call of reflect.Value.Type on zero Value")),
         other => return Err(CallError::from(format!("len of type {}", other.type_name()))),
     };
@@ -84,6 +83,7 @@ fn index<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
             }
             other => return Err(CallError::from(format!("can't index item of type {}", other.type_name()))),
         };
+        call.budget.bytes(next.owned_bytes())?;
         item = next;
     }
     Ok(item)
@@ -121,7 +121,7 @@ fn position(at: &Value<'_>, max: usize) -> Result<usize, CallError> {
 }
 
 fn slice<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
-    let item = call.any(0);
+    let item = call.args[0].inside();
     let bounds = &call.args[1..];
     if let Value::Nil = item {
         return Err(CallError::from("slice of untyped nil"));
@@ -148,7 +148,10 @@ fn slice<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
     }
     Ok(match item {
         Value::Text(text) => part(text, from..to),
-        Value::List(items) => Value::list(items[from..to].to_vec()),
+        Value::List(items) => {
+            call.budget.bytes(items[from..to].iter().map(Value::owned_bytes).sum())?;
+            Value::list(items[from..to].to_vec())
+        }
         _ => Value::Nil,
     })
 }

@@ -1,5 +1,6 @@
 //! Functions with regexes. The caller provides the regex compiler, because LogQL defines the regex syntax.
 
+use std::ops::Range;
 use std::rc::Rc;
 
 use crate::alert::AlertWork;
@@ -16,7 +17,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
     fixed("regexReplaceAllLiteral", THREE, |call| replace(call, Replacement::Literal)),
     fixed("count", &[Type::Text, Type::Text], |call| {
         let (regex, text) = (call.text(0), call.text(1));
-        let count = with_regex(call, &regex, &text, |regex, _| Ok(regex.count(&text)))?;
+        let count = with_regex(call, &regex, &text, |regex, budget| regex.count(&text, budget))?;
         Ok(Value::int(i64::try_from(count).unwrap_or(i64::MAX)))
     }),
 ];
@@ -44,12 +45,20 @@ const PROGRAM_BYTES_PER_STEP: usize = 16;
 /// A regex that turns out to be too large takes about 5 ms.
 const STEPS_PER_FAILURE: usize = 50_000;
 
-/// At worst, a search visits each state of the program for each byte of the text. It takes a step for this product of
-/// their sizes.
-const SEARCH_BYTES_PER_STEP: usize = 4_096;
+/// At worst, a search visits each state of the program for each byte of the text. In an alert, whose texts are short,
+/// it takes a step for this product of their sizes.
+const ALERT_SEARCH_BYTES_PER_STEP: usize = 4_096;
 
-/// Parsing a longer regex would take too long between two checks for cancellation.
-const MAX_ALERT_REGEX_BYTES: usize = 16 << 10;
+/// Each match may have searched the whole rest of the text: `.*b|a` does so in `aaa…`. Few do, so the price is low: a line
+/// of 256 KB may have 100,000 matches.
+const REST_BYTES_PER_STEP: usize = 16 << 10;
+
+/// Literals are searched one by one. Comparing this many takes as long as a step.
+const LITERALS_PER_STEP: usize = 16;
+
+/// Limits regexes that are compiled during an execution. Parsing takes a hundred bytes of memory for each of their bytes,
+/// and cannot be interrupted.
+const MAX_REGEX_BYTES: usize = 16 << 10;
 
 /// Each may take 10 MB with its tables.
 const MAX_CACHED: usize = 8;
@@ -99,18 +108,28 @@ fn cached_regex(
     if let Some(compiled) = cached.get(text) {
         return compiled.clone().map_err(CallError);
     }
-    if text.len() > MAX_ALERT_REGEX_BYTES {
-        return Err(CallError(format!("regex is longer than {MAX_ALERT_REGEX_BYTES} bytes")));
-    }
-    let compiled = compile_bytes(compile, text);
-    let size = |regex: &Regex| regex.matcher.program_bytes() / PROGRAM_BYTES_PER_STEP;
-    budget.steps(STEPS_PER_COMPILATION + compiled.as_ref().map_or(STEPS_PER_FAILURE, size))?;
-    let compiled = compiled.map(Rc::new);
+    let compiled = compile_paid(compile, text, budget)?.map(Rc::new);
     // The steps limit the number of failures.
     if compiled.is_err() || cached.values().flatten().count() < MAX_CACHED {
         cached.insert(text.into(), compiled.clone());
     }
     compiled.map_err(CallError)
+}
+
+/// Compiles a regex during an execution. The inner error is that of the compiler.
+fn compile_paid(
+    compile: RegexCompiler,
+    text: &[u8],
+    budget: &mut Budget<'_>,
+) -> Result<Result<Regex, String>, CallError> {
+    if text.len() > MAX_REGEX_BYTES {
+        return Err(CallError(format!("regex is longer than {MAX_REGEX_BYTES} bytes")));
+    }
+    budget.check_stop()?;
+    let compiled = compile_bytes(compile, text);
+    let size = |regex: &Regex| regex.matcher.program_bytes() / PROGRAM_BYTES_PER_STEP;
+    budget.steps(STEPS_PER_COMPILATION + compiled.as_ref().map_or(STEPS_PER_FAILURE, size))?;
+    Ok(compiled)
 }
 
 fn compile_bytes(compile: RegexCompiler, text: &[u8]) -> Result<Regex, String> {
@@ -124,24 +143,28 @@ pub(super) fn with_regex<T>(
     call: &mut Call<'_, '_>,
     text: &[u8],
     searched: &[u8],
-    run: impl FnOnce(&Regex, &Budget<'_>) -> Result<T, OverBudget>,
+    run: impl FnOnce(&Regex, &mut Budget<'_>) -> Result<T, OverBudget>,
 ) -> Result<T, CallError> {
+    // A search cannot be interrupted, so it pays first.
     if let Some(alert) = call.alert {
         let regex = cached_regex(alert.work, call.regexes.compile, text, call.budget)?;
-        // A search cannot be interrupted, so it pays first.
-        call.budget
-            .steps(searched.len().saturating_mul(regex.matcher.program_bytes()) / SEARCH_BYTES_PER_STEP)?;
+        let product = searched.len().saturating_mul(regex.matcher.program_bytes());
+        call.budget.steps(product / ALERT_SEARCH_BYTES_PER_STEP)?;
         return Ok(run(&regex, call.budget)?);
     }
-    if let Some(literal) = call.regexes.literals.iter().find(|literal| &*literal.text == text) {
-        return match &literal.compiled {
-            Ok(regex) => Ok(run(regex, call.budget)?),
-            Err(message) => Err(CallError(message.clone())),
-        };
-    }
-    call.budget.steps(STEPS_PER_COMPILATION)?;
-    let regex = compile_bytes(call.regexes.compile, text).map_err(CallError)?;
-    Ok(run(&regex, call.budget)?)
+    let regexes = call.regexes;
+    let compiled;
+    let regex = match regexes.literals.iter().find(|literal| &*literal.text == text) {
+        Some(literal) => &literal.compiled,
+        None => {
+            compiled = compile_paid(regexes.compile, text, call.budget)?;
+            &compiled
+        }
+    };
+    let regex = regex.as_ref().map_err(|message| CallError(message.clone()))?;
+    call.budget
+        .steps(regexes.literals.len() / LITERALS_PER_STEP + regex.matcher.search_steps(searched.len()))?;
+    Ok(run(regex, call.budget)?)
 }
 
 pub(super) fn replace<'a>(call: &mut Call<'_, 'a>, replacement: Replacement) -> CallResult<'a> {
@@ -152,9 +175,14 @@ pub(super) fn replace<'a>(call: &mut Call<'_, 'a>, replacement: Replacement) -> 
 }
 
 impl Regex {
-    fn count(&self, text: &[u8]) -> usize {
+    fn count(&self, text: &[u8], budget: &mut Budget<'_>) -> Result<usize, OverBudget> {
         let text = RegexText::new(text);
-        self.matcher.find_iter(text.bytes()).filter(|found| text.is_boundary(found.start)).count()
+        let mut count = 0;
+        for found in self.matcher.find_iter(text.bytes()) {
+            charge_match(&text, &found, budget)?;
+            count += usize::from(text.is_boundary(found.start));
+        }
+        Ok(count)
     }
 
     fn replace_all(
@@ -162,14 +190,13 @@ impl Regex {
         text: &[u8],
         new: &[u8],
         replacement: Replacement,
-        budget: &Budget<'_>,
+        budget: &mut Budget<'_>,
     ) -> Result<Vec<u8>, OverBudget> {
         let mut out = Vec::with_capacity(text.len());
         let text = RegexText::new(text);
         let mut copied = 0;
         for found in self.matcher.find_iter(text.bytes()) {
-            // Each match may have searched the whole rest of the text.
-            budget.check_stop()?;
+            charge_match(&text, &found, budget)?;
             if !text.is_boundary(found.start) {
                 continue;
             }
@@ -178,6 +205,9 @@ impl Regex {
             match replacement {
                 Replacement::Literal => append(&mut out, new)?,
                 Replacement::Expanded => {
+                    budget.steps(self.matcher.group_steps(found.len()))?;
+                    // A reference may search all names, and write nothing.
+                    budget.bytes(new.len().saturating_mul(self.names.len()))?;
                     let groups = self.matcher.groups(text.bytes(), found);
                     let group = |index: usize| groups.get(index).map(|range| text.original(range));
                     expand(new, &self.names, group, |text| append(&mut out, text))?;
@@ -187,6 +217,15 @@ impl Regex {
         append(&mut out, text.original(copied..text.bytes().len()))?;
         Ok(out)
     }
+}
+
+fn charge_match(
+    text: &RegexText<'_>,
+    found: &Range<usize>,
+    budget: &mut Budget<'_>,
+) -> Result<(), OverBudget> {
+    budget.check_stop()?;
+    budget.steps(1 + (text.bytes().len() - found.end) / REST_BYTES_PER_STEP)
 }
 
 /// Expands a replacement text. For a regex with the groups 1 = `GET` and `path` = `/api`:

@@ -96,8 +96,10 @@ fn trim<'a>(text: &Text<'a>, ends: Ends, is_trimmed: impl Fn(char) -> bool) -> V
 }
 
 fn trim_set<'a>(text: &Text<'a>, ends: Ends, set: &[u8]) -> Value<'a> {
-    let set: Vec<char> = runes(set).map(|(_, rune)| rune.c).collect();
-    trim(text, ends, |c| set.contains(&c))
+    let mut set: Vec<char> = runes(set).map(|(_, rune)| rune.c).collect();
+    set.sort_unstable();
+    set.dedup();
+    trim(text, ends, |c| set.binary_search(&c).is_ok())
 }
 
 fn without_prefix<'a>(text: &Text<'a>, prefix: &[u8]) -> Value<'a> {

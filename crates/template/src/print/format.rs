@@ -17,6 +17,8 @@ struct Printer<'f, 'a> {
     next_arg: usize,
     reordered: bool,
     good_index: bool,
+    /// False once a search has found no `]`, so that further ones need not read the rest again.
+    may_close: bool,
     input: &'f Input<'a>,
     out: Vec<u8>,
 }
@@ -33,6 +35,7 @@ pub(crate) fn printf<'a>(
         next_arg: 0,
         reordered: false,
         good_index: true,
+        may_close: true,
         input,
         out: Vec::new(),
     };
@@ -131,7 +134,9 @@ impl Printer<'_, '_> {
         }
         self.reordered = true;
         let rest = &self.format[self.at..];
-        let Some(close) = rest.iter().position(|b| *b == b']').filter(|_| rest.len() >= 3) else {
+        let close = if self.may_close { memchr::memchr(b']', rest) } else { None };
+        self.may_close = close.is_some();
+        let Some(close) = close.filter(|_| rest.len() >= 3) else {
             self.at += 1;
             self.good_index = false;
             return false;

@@ -6,6 +6,12 @@ use crate::input::Input;
 use crate::print::print_value;
 use crate::value::{IntType, Value};
 
+/// Rust's formatting panics with more than 65,535 digits.
+const MAX_DIGITS: usize = 65_000;
+
+/// No float has more significant digits. `%g` would write further ones only to remove them.
+const MAX_SIGNIFICANT_DIGITS: usize = 800;
+
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Flags {
     pub(super) sharp: bool,
@@ -61,13 +67,12 @@ impl Verb<'_, '_> {
             Value::Text(text) => self.text(arg, text),
             Value::List(items) => self.list(items),
             Value::Map(entries) | Value::TextMap(entries) => {
-                let entries = entries.iter().map(|(key, value)| (Value::Text(key.clone()), value.clone()));
-                self.map(arg.type_name(), entries.collect())
+                self.map(arg.type_name(), entries.iter().map(|(key, value)| (&**key, value)))
             }
             Value::Fields => {
                 let fields = self.input.sorted_fields();
-                let entries = fields.into_iter().map(|(k, v)| (Value::text(k), Value::text(v)));
-                self.map(arg.type_name(), entries.collect())
+                let fields: Vec<_> = fields.into_iter().map(|(k, v)| (k, Value::Text(v.into()))).collect();
+                self.map(arg.type_name(), fields.iter().map(|(key, value)| (key.as_bytes(), value)))
             }
             Value::Time(time) if self.verb == 'v' => self.truncate_and_pad(time.go_syntax().as_bytes()),
             Value::Time(_) => self.wrong_verb(arg),
@@ -86,17 +91,22 @@ impl Verb<'_, '_> {
         append(self.out, if go_syntax { b"}" } else { b"]" })
     }
 
-    fn map(&mut self, type_name: &str, entries: Vec<(Value<'_>, Value<'_>)>) -> Result<(), OverBudget> {
+    /// Borrows the entries: `%.0s` prints nothing of them, so nothing would pay for a copy.
+    fn map<'e, 'v: 'e>(
+        &mut self,
+        type_name: &str,
+        entries: impl Iterator<Item = (&'e [u8], &'e Value<'v>)>,
+    ) -> Result<(), OverBudget> {
         let go_syntax = self.flags.sharp_v;
         if go_syntax {
             append(self.out, type_name.as_bytes())?;
         }
         append(self.out, if go_syntax { b"{" } else { b"map[" })?;
-        for (index, (key, value)) in entries.iter().enumerate() {
+        for (index, (key, value)) in entries.enumerate() {
             if index > 0 {
                 append(self.out, if go_syntax { b", " } else { b" " })?;
             }
-            self.value(key)?;
+            self.value(&Value::Text(key.into()))?;
             append(self.out, b":")?;
             self.value(value)?;
         }
@@ -213,7 +223,7 @@ impl Verb<'_, '_> {
             'c' => self.pad(code.encode_utf8(&mut [0; 4]).as_bytes()),
             'q' => self.pad(quote_rune(code).as_bytes()),
             'U' => {
-                let width = self.flags.precision.unwrap_or(4).max(4);
+                let width = self.flags.precision.unwrap_or(4).clamp(4, MAX_DIGITS);
                 let mut text = format!("U+{value:0width$X}");
                 if self.flags.sharp
                     && u32::try_from(value).is_ok_and(|v| u32::from(code) == v)
@@ -276,7 +286,8 @@ impl Verb<'_, '_> {
     }
 
     fn float(&mut self, arg: &Value<'_>, value: f64) -> Result<(), OverBudget> {
-        let precision = self.flags.precision;
+        let limit = if matches!(self.verb, 'v' | 'g' | 'G') { MAX_SIGNIFICANT_DIGITS } else { MAX_DIGITS };
+        let precision = self.flags.precision.map(|digits| digits.min(limit));
         let text = match self.verb {
             'v' | 'g' => float_text(value, FloatForm::General, precision),
             'G' => upper_exponent(float_text(value, FloatForm::General, precision)),

@@ -122,6 +122,48 @@ fn long_executions_fail() {
     }
 }
 
+#[test]
+fn regexes_pay_for_their_work() {
+    for (text, want) in [
+        (r#"{{count (repeat 20000 ".") "x"}}"#, "regex is longer than"),
+        (r#"{{count "(?:[ab]?){999}c" (repeat 4000000 "x")}}"#, "too many steps"),
+        (r#"{{count "a" (repeat 4000000 "a")}}"#, "too many steps"),
+        (r#"{{regexReplaceAll (repeat 50 "()") "a" (repeat 1000000 "$x")}}"#, "too many steps"),
+    ] {
+        let error = run(text).unwrap_err();
+        assert!(error.contains(want), "{text}: {error}");
+    }
+    let long_line = r#"{{regexReplaceAll "([a-z]+) " (repeat 32000 "letters ") "$1," | len}}"#;
+    assert_eq!(run(long_line).as_deref(), Ok("256000"));
+}
+
+/// Each of these took hours, took terabytes, or panicked.
+#[test]
+fn functions_are_linear() {
+    for (text, want) in [
+        (r#"{{trimAll (print (repeat 500000 "b") "a") (repeat 500000 "a") | len}}"#, "0"),
+        (r#"{{printf (repeat 200000 "%[d") | len}}"#, "2600000"),
+        (r#"{{printf (repeat 10000 "%.999999[1]g") 1.5 | len}}"#, "30000"),
+        (r#"{{printf "%.999999f" 1.5 | len}}"#, "65002"),
+        (r#"{{(toDate "MST" (print "GMT+" (repeat 9999 "0") "1")).Format (repeat 9 "MST ") | len}}"#, "36"),
+    ] {
+        assert_eq!(run(text).as_deref(), Ok(want), "{text}");
+    }
+}
+
+#[test]
+fn copies_of_elements_and_lists_of_fields_are_paid_for() {
+    let list = r#"{{$a := fromJson (print `["` (repeat 1000000 "x") `"]`)}}"#;
+    for text in [
+        format!("{list}{{{{range 100}}}}{{{{$b := slice $a 0}}}}{{{{end}}}}"),
+        format!("{list}{{{{range 100}}}}{{{{$b := index $a 0 0}}}}{{{{end}}}}"),
+        "{{range 100000}}{{if $}}{{end}}{{end}}".to_owned(),
+    ] {
+        let error = run(&text).unwrap_err();
+        assert!(error.contains("too many steps"), "{text}: {error}");
+    }
+}
+
 /// Each of these templates used gigabytes, because every variable and every value of the context is a
 /// copy.
 #[test]

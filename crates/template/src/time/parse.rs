@@ -6,6 +6,9 @@ use crate::time::civil::{MONTHS, WEEKDAYS, days_in_month, is_leap, seconds_from_
 use crate::time::layout::{LayoutElement, OffsetShape, next_element};
 use crate::time::{Time, Zone};
 
+/// `GMT+0…01` could have megabytes of zeros, which each `MST` of a layout would print again.
+const MAX_ZONE_NAME_BYTES: usize = 16;
+
 /// Parses a time. `zone` applies if the text contains no time zone.
 pub(crate) fn parse_time(layout: &[u8], text: &[u8], zone: &Zone) -> Option<Time> {
     let mut fields = Fields::default();
@@ -214,7 +217,7 @@ impl Fields {
             self.utc = true;
             return Some(rest);
         }
-        let len = zone_name_len(text)?;
+        let len = zone_name_len(text).filter(|len| *len <= MAX_ZONE_NAME_BYTES)?;
         self.zone_name = text[..len].to_vec();
         Some(&text[len..])
     }
