@@ -82,6 +82,63 @@ fn long_nested_names() {
     });
 }
 
+/// A few hundred bytes of operators add megabytes of labels to each series.
+#[test]
+fn operators_that_copy_labels() {
+    withstand("operators that copy labels", None, |larch, scale| {
+        let stream = |n: usize| {
+            let labels = json!({"app": "a", "n": n.to_string(), "v": "x".repeat(2_000)});
+            json!({"stream": labels, "values": [[now().minus(Span::from_secs(5)).nanos().to_string(), "line"]]})
+        };
+        let streams: Vec<Value> = (0..scale.pick(80, 490)).map(stream).collect();
+        let pushed = push_json(&mut larch.client(), Some("large"), &streams).expect("an answer");
+        assert_eq!(pushed.status, 204, "{}", pushed.body);
+        let range = r#"count_over_time({app="a"}[1h])"#;
+        let with_copies = |inner: String| {
+            let copies = "$1".repeat(500);
+            (0..4)
+                .fold(inner, |inner, n| format!(r#"label_replace({inner}, "l{n}", "{copies}", "v", "(.*)")"#))
+        };
+        let one = with_copies(format!(r#"label_replace(vector(1), "v", "{}", "v", "")"#, "x".repeat(2_000)));
+        for query in
+            [format!("{range} * on() group_left(l0, l1, l2, l3) {one}"), with_copies(range.to_owned())]
+        {
+            let answer = run_query(larch, "/loki/api/v1/query", &format!("count({query})"));
+            let is_refused = matches!(answer.status, 400 | 429) && answer.body.contains("more memory");
+            assert!(is_refused, "{:.200}", answer.body);
+        }
+    });
+}
+
+/// A single call of a function, or a single stage, took hours or gigabytes for one row.
+#[test]
+fn expensive_calls_in_templates() {
+    withstand("expensive calls in templates", None, |larch, scale| {
+        push_lines(larch, &["line".to_owned()]);
+        let copies = scale.pick(30, 1_000);
+        let renames: String = (0..copies).map(|n| format!(", a{}=a{n}", n + 1)).collect();
+        let slices = "{{$b := slice $a 0}}".repeat(copies);
+        let list = r#"{{$a := fromJson (printf "[%q]" (repeat 4000000 "a"))}}"#;
+        for (stage, want) in [
+            (r#"line_format `{{count (repeat 4000000 ".") "x"}}`"#.to_owned(), "regex is longer than"),
+            (
+                r#"line_format `{{count "(?:[ab]?){999}c" (repeat 4000000 "a")}}`"#.to_owned(),
+                "too many steps",
+            ),
+            (
+                r#"line_format `{{trimAll (print (repeat 3000000 "b") "a") (repeat 4000000 "a")}}done`"#
+                    .to_owned(),
+                r#""done""#,
+            ),
+            (format!("line_format `{list}{slices}`"), "too many steps"),
+            (format!(r#"label_format a0=`{{{{repeat 4000000 "a"}}}}`{renames}"#), "(limit: 64"),
+        ] {
+            let answer = run_query(larch, RANGE, &format!(r#"{{app="a"}} | {stage}"#));
+            assert!(answer.body.contains(want), "{stage:.80}: {:.300}", answer.body);
+        }
+    });
+}
+
 /// Clients send expensive queries and disconnect.
 #[test]
 fn abandoned_queries() {
