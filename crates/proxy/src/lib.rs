@@ -5,7 +5,8 @@
 //! client ── /loki/api/v1/query ── distributor ── /loki/api/v1/query ── query-frontend
 //! ```
 //!
-//! Bodies are streamed in both directions. A request goes to another member if the first one cannot be reached.
+//! Bodies are streamed in both directions. If a process cannot be reached, the forwarder tries another one
+//! with the same role.
 //!
 //! ```
 //! use axum::Router;
@@ -13,7 +14,7 @@
 //! use larch_role::Host;
 //! use larch_runtime::Process;
 //!
-//! /// The routes with which a distributor answers queries, rules and delete requests.
+//! /// Routes that forward queries, rules and delete requests, for a process that runs only a distributor.
 //! fn other_roles(host: &Host, process: &Process) -> Router {
 //!     let forwarder = Forwarder::new(host);
 //!     process.add(forwarder.clone());
@@ -21,7 +22,8 @@
 //! }
 //! ```
 //!
-//! This crate never decodes a body, forwards a request twice, or repeats a write that may have arrived.
+//! This crate never decodes a body, and never retries a write that may have arrived. It refuses a request that
+//! another process has forwarded already, so requests cannot loop.
 
 mod body;
 mod connections;

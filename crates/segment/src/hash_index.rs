@@ -6,7 +6,8 @@
 /// Maps hashes to item numbers. The items live in columns of the caller.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct HashIndex {
-    /// Low 32 bits of the hash, and the item number plus one. Number 0 marks an empty slot.
+    /// Low 32 bits of the hash, called the tag, and the item number plus one. A second value of 0 marks an
+    /// empty slot.
     slots: Vec<(u32, u32)>,
     filled: usize,
 }
@@ -29,7 +30,10 @@ impl HashIndex {
     /// cannot do between lookups.
     pub(crate) fn prefetch(&self, hashes: impl Iterator<Item = u64>) {
         if !self.slots.is_empty() {
-            std::hint::black_box(hashes.fold(0, |tags, hash| tags ^ self.slots[self.home(hash as u32)].0));
+            // The XOR has no meaning. With `black_box`, it keeps the compiler from removing the loads.
+            std::hint::black_box(
+                hashes.fold(0, |tags, hash| tags ^ self.slots[self.home_slot(hash as u32)].0),
+            );
         }
     }
 
@@ -39,11 +43,12 @@ impl HashIndex {
             return None;
         }
         let tag = hash as u32;
-        let mut slot = self.home(tag);
+        let mut slot = self.home_slot(tag);
         loop {
-            let (found, number) = self.slots[slot];
+            let (stored_tag, number) = self.slots[slot];
+            // An empty slot ends the search. The table always has one.
             let number = number.checked_sub(1)?;
-            if found == tag && is_same(number) {
+            if stored_tag == tag && is_same(number) {
                 return Some(number);
             }
             slot = (slot + 1) & (self.slots.len() - 1);
@@ -74,7 +79,7 @@ impl HashIndex {
     }
 
     fn put(&mut self, tag: u32, number: u32) {
-        let mut slot = self.home(tag);
+        let mut slot = self.home_slot(tag);
         while self.slots[slot].1 != 0 {
             slot = (slot + 1) & (self.slots.len() - 1);
         }
@@ -82,7 +87,7 @@ impl HashIndex {
     }
 
     /// Preferred slot of a hash. The number of slots is a power of two.
-    fn home(&self, tag: u32) -> usize {
+    fn home_slot(&self, tag: u32) -> usize {
         tag as usize & (self.slots.len() - 1)
     }
 }

@@ -1,4 +1,7 @@
-//! Answers questions about streams from the encoded index.
+//! Reads a segment's index: selects streams by label, and looks up their labels and chunks.
+//!
+//! A stream is addressed by its ordinal, its number within the segment. A symbol is the number of a label name
+//! or value.
 
 use bytes::Bytes;
 use larch_types::{Labels, StreamId};
@@ -11,7 +14,7 @@ use crate::index::symbols::Symbols;
 use crate::index::walk::StreamWalk;
 use crate::set::OrdinalSet;
 
-/// The four index sections. Their checksums are verified.
+/// The four index sections. The caller has verified their checksums.
 pub(crate) struct IndexBytes {
     pub(crate) symbols: Bytes,
     pub(crate) stream_ids: Bytes,
@@ -26,6 +29,7 @@ pub struct Index {
     stream_ids: Bytes,
     series: Series,
     postings: Postings,
+    /// Number of chunks in the segment. A span that names another chunk is corrupt.
     chunks: u32,
 }
 
@@ -84,7 +88,7 @@ impl Index {
 
     /// All values of a label, sorted.
     pub fn label_values(&self, name: &str) -> Result<Vec<String>, Corrupt> {
-        let Some(table) = self.table(name)? else { return Ok(Vec::new()) };
+        let Some(table) = self.value_table(name)? else { return Ok(Vec::new()) };
         let mut walk = self.symbols.walk();
         table.iter().map(|(value, _)| walk.get(value).map(str::to_owned)).collect()
     }
@@ -106,24 +110,25 @@ impl Index {
         self.texts_of(streams, |known| known == name, |_, value| value)
     }
 
-    /// Maps the labels of the streams to symbols and returns the distinct texts, sorted.
+    /// Distinct label names or values of these streams, sorted. `is_wanted` filters labels by the symbol of their
+    /// name. `pick` gets the symbols of a name and its value, and returns the one to collect.
     fn texts_of(
         &self,
         streams: &OrdinalSet,
         is_wanted: impl Fn(u32) -> bool,
-        symbol: impl Fn(u32, u32) -> u32,
+        pick: impl Fn(u32, u32) -> u32,
     ) -> Result<Vec<String>, Corrupt> {
         let count = self.symbols.len() as u32;
-        let (mut found, mut is_inside, mut series) = (OrdinalSet::none(count), true, self.series.walk());
+        let (mut found, mut is_in_range, mut series) = (OrdinalSet::none(count), true, self.series.walk());
         for stream in streams.iter() {
             series.labels(stream, |name, value| {
-                is_inside &= name < count && value < count;
+                is_in_range &= name < count && value < count;
                 if is_wanted(name) {
-                    found.insert(symbol(name, value));
+                    found.insert(pick(name, value));
                 }
             })?;
         }
-        if !is_inside {
+        if !is_in_range {
             return Err(Corrupt::new(Section::Series, "symbol out of range"));
         }
         let mut walk = self.symbols.walk();
@@ -134,7 +139,7 @@ impl Index {
     pub fn select(&self, selectors: &[Selector<'_>]) -> Result<OrdinalSet, Corrupt> {
         let mut set = OrdinalSet::all(self.streams());
         for selector in selectors {
-            set.keep(&self.streams_that(selector)?);
+            set.keep(&self.streams_matching(selector)?);
             if set.is_empty() {
                 break;
             }
@@ -142,8 +147,8 @@ impl Index {
         Ok(set)
     }
 
-    fn streams_that(&self, selector: &Selector<'_>) -> Result<OrdinalSet, Corrupt> {
-        let table = self.table(selector.name)?;
+    fn streams_matching(&self, selector: &Selector<'_>) -> Result<OrdinalSet, Corrupt> {
+        let table = self.value_table(selector.name)?;
         match selector.test {
             LabelTest::Is(value) => self.streams_with(table.as_ref(), value),
             LabelTest::IsNot(value) => {
@@ -167,6 +172,7 @@ impl Index {
         }
     }
 
+    /// Streams whose label has this value. As in LogQL, the empty value matches streams without the label.
     fn streams_with(&self, table: Option<&ValueTable>, value: &str) -> Result<OrdinalSet, Corrupt> {
         let mut set = if value.is_empty() { self.streams_without(table)? } else { self.no_streams() };
         if let Some(table) = table
@@ -194,7 +200,8 @@ impl Index {
         OrdinalSet::none(self.streams())
     }
 
-    fn table(&self, name: &str) -> Result<Option<ValueTable>, Corrupt> {
+    /// Values of a label, each with its list of streams. `None` if no stream has the label.
+    fn value_table(&self, name: &str) -> Result<Option<ValueTable>, Corrupt> {
         match self.symbols.find(name)? {
             Some(symbol) => self.postings.values_of(symbol),
             None => Ok(None),

@@ -1,4 +1,5 @@
-//! Combines the documents of delete requests. They can be read in any order, and twice.
+//! Derives the state of each delete request from its documents: the small objects in its folder, which the
+//! parent module lists. The result is the same if documents are added in another order, or twice.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -9,7 +10,9 @@ use larch_types::{DeleteRequestId, SegmentId};
 use super::document::NewDelete;
 use super::{DeleteRequest, DeleteState, DeleteStep};
 
-/// Kind of a document of a request.
+/// Name of a document in a request's folder: `Started` is `<tenant>/deletes/<ulid>/started`.
+///
+/// The order of the variants matters: `Cancelled` overrides `Report`, which overrides `Started`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Part {
     Request,
@@ -63,10 +66,11 @@ impl FromStr for Part {
     }
 }
 
-/// The known documents of a tenant. They only grow.
+/// The delete requests of a tenant that this process has seen. Entries are never removed.
 #[derive(Debug, Default)]
 pub(super) struct KnownDeletes {
     requests: BTreeMap<DeleteRequestId, NewDelete>,
+    /// Documents whose existence changes the state of a request. A mark may be seen before its request.
     marks: BTreeMap<DeleteRequestId, BTreeSet<Part>>,
 }
 
@@ -79,17 +83,18 @@ impl KnownDeletes {
         self.requests.insert(id, request);
     }
 
+    /// Ignores documents that do not affect the [`DeleteState`].
     pub(super) fn add_mark(&mut self, id: DeleteRequestId, part: Part) {
         if matches!(part, Part::Started | Part::Report | Part::Cancelled) {
             self.marks.entry(id).or_default().insert(part);
         }
     }
 
-    /// Sorted by id.
+    /// All requests with their states, sorted by id.
     pub(super) fn requests(&self) -> Vec<DeleteRequest> {
         let mut requests = Vec::with_capacity(self.requests.len());
         for (id, new) in &self.requests {
-            // The greatest mark decides.
+            // The last mark in the order of `Part` decides.
             let state = match self.marks.get(id).and_then(BTreeSet::last) {
                 Some(Part::Cancelled) => DeleteState::Cancelled,
                 Some(Part::Report) => DeleteState::Finished,

@@ -7,12 +7,15 @@ const ENTRY_BYTES: u64 = 256;
 
 const BYTES_PER_MB: f64 = 1024.0 * 1024.0;
 
-/// Combines both limits into one. If both are set, an entry weighs at least its share of the bytes, so neither limit is
-/// exceeded.
+/// Size limit for a cache that only bounds the total weight of its entries.
+///
+/// If both `max_size_mb` and `max_size_items` are set, a minimum weight enforces the second: with 1 MiB and
+/// 8 items, each entry weighs at least 128 KiB, so at most 8 fit. If both are 0, nothing fits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CacheBound {
+    /// In bytes if `counts_bytes` is set, otherwise in entries.
     capacity: u64,
-    least: u64,
+    min_weight: u64,
     counts_bytes: bool,
 }
 
@@ -20,10 +23,10 @@ impl CacheBound {
     pub fn new(settings: &EmbeddedCacheSettings) -> Self {
         let bytes = (settings.max_size_mb.max(0.0) * BYTES_PER_MB) as u64;
         match (bytes, settings.max_size_items) {
-            (0, items) => Self { capacity: items, least: 1, counts_bytes: false },
-            (bytes, 0) => Self { capacity: bytes, least: 1, counts_bytes: true },
+            (0, items) => Self { capacity: items, min_weight: 1, counts_bytes: false },
+            (bytes, 0) => Self { capacity: bytes, min_weight: 1, counts_bytes: true },
             (bytes, items) => {
-                Self { capacity: bytes, least: bytes.div_ceil(items.max(1)), counts_bytes: true }
+                Self { capacity: bytes, min_weight: bytes.div_ceil(items.max(1)), counts_bytes: true }
             }
         }
     }
@@ -33,9 +36,10 @@ impl CacheBound {
         self.capacity
     }
 
+    /// Weight of an entry of this size, in the unit of [`Self::capacity`].
     pub fn weight(&self, bytes: u64) -> u32 {
         let bytes = if self.counts_bytes { bytes.saturating_add(ENTRY_BYTES) } else { 0 };
-        u32::try_from(bytes.max(self.least)).unwrap_or(u32::MAX)
+        u32::try_from(bytes.max(self.min_weight)).unwrap_or(u32::MAX)
     }
 }
 

@@ -3,7 +3,7 @@
 use larch_types::{ByteSize, InvalidSetting, ensure};
 use serde::{Deserialize, Serialize};
 
-/// Settings that only Larch has.
+/// Settings of the disk cache. Loki has no such block.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct DiskCacheSettings {
@@ -17,8 +17,9 @@ pub struct DiskCacheSettings {
     pub writeback_size_limit: ByteSize,
 }
 
-/// Thirty-two files of 2 MiB, which is enough for large pages.
-const LEAST_SIZE: ByteSize = ByteSize::mib(64);
+/// Lowest valid `max_size`. A slab takes 1/32 of the cache, and a cached page must fit into one slab. This size
+/// gives slabs of 2 MiB, which is enough for large pages.
+const MIN_CACHE_SIZE: ByteSize = ByteSize::mib(64);
 
 /// Enough for 10 GiB of pages with 20 KiB each.
 const DEFAULT_ITEMS: u64 = 500_000;
@@ -39,12 +40,12 @@ impl DiskCacheSettings {
         !self.directory.is_empty()
     }
 
-    /// `at` is the path of the block with a dot at the end.
+    /// Validates the settings. `at` is the prefix of keys in errors, such as `disk_cache.`.
     pub fn check_at(&self, at: &str) -> Result<(), InvalidSetting> {
         ensure(
-            self.max_size >= LEAST_SIZE,
+            self.max_size >= MIN_CACHE_SIZE,
             &format!("{at}max_size"),
-            format!("must be at least {}", LEAST_SIZE.to_iec()),
+            format!("must be at least {}", MIN_CACHE_SIZE.to_iec()),
         )?;
         ensure(self.max_size_items > 0, &format!("{at}max_size_items"), "must be above 0")?;
         ensure(

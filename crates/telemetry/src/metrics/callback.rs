@@ -11,7 +11,7 @@ use super::encode::{FamilyHeader, SampleNames, Source, label_pairs, write_counte
 use super::family::{MAX_SERIES, truncate};
 use super::spec::MetricKind;
 
-/// Label values, in the order of the label names, and the value of a series.
+/// One series: its `N` label values, in the order of the label names, and its current value.
 pub type Sample<const N: usize> = ([String; N], f64);
 
 type Callback<const N: usize> = Arc<dyn Fn() -> Vec<Sample<N>> + Send + Sync>;
@@ -33,7 +33,8 @@ impl<const N: usize> Callbacks<N> {
         self.callbacks.write().push(Arc::new(callback));
     }
 
-    /// Computes all series. If two callbacks return the same labels, the first one wins.
+    /// Computes all series. If two callbacks return the same labels, the first one wins. Series beyond
+    /// [`MAX_SERIES`] are dropped.
     fn samples(&self) -> BTreeMap<[String; N], f64> {
         let callbacks = self.callbacks.read().clone();
         let mut samples = BTreeMap::new();
@@ -59,13 +60,14 @@ impl<const N: usize> Callbacks<N> {
 }
 
 impl<const N: usize> Source for Callbacks<N> {
-    fn encode(&self, head: FamilyHeader<'_, '_>, names: SampleNames) -> fmt::Result {
+    fn encode(&self, header: FamilyHeader<'_, '_>, names: SampleNames) -> fmt::Result {
         let samples = self.samples();
         if samples.is_empty() {
             return Ok(());
         }
-        let mut encoder = head.begin()?;
+        let mut encoder = header.begin()?;
         for (values, value) in samples {
+            // A metric without labels has a single series, which is written without braces.
             if N == 0 {
                 return self.write(encoder, names, value);
             }

@@ -28,7 +28,7 @@ use super::spec::{MetricInfo, MetricKind};
 
 /// Encodes all series of a metric.
 pub(crate) trait Source: Any + Send + Sync {
-    fn encode(&self, head: FamilyHeader<'_, '_>, names: SampleNames) -> fmt::Result;
+    fn encode(&self, header: FamilyHeader<'_, '_>, names: SampleNames) -> fmt::Result;
 }
 
 /// Encodes a single series.
@@ -43,7 +43,7 @@ pub(crate) enum SampleNames {
     WithTotal,
 }
 
-/// Declared metric.
+/// A metric in the registry: its name, help and kind, and the source of its series.
 pub(crate) struct Entry {
     pub(crate) info: MetricInfo,
     pub(crate) source: Box<dyn Source>,
@@ -65,7 +65,7 @@ impl<'a> FamilyHeader<'a, '_> {
 
 /// Encodes a complete scrape.
 pub(crate) fn encode(entries: Vec<Arc<Entry>>, format: Format) -> String {
-    let summaries = summaries(&entries);
+    let summaries = summary_names(&entries);
     let mut registry = registry::Registry::default();
     registry.register_collector(Box::new(Scrape { entries, format }));
     let mut text = String::new();
@@ -74,7 +74,7 @@ pub(crate) fn encode(entries: Vec<Arc<Entry>>, format: Format) -> String {
         Format::OpenMetrics => text::encode(&mut text, &registry),
     };
     debug_assert!(written.is_ok(), "writing to a string does not fail");
-    let text = as_summaries(text, &summaries);
+    let text = correct_summary_types(text, &summaries);
     match format {
         Format::Prometheus => with_short_bounds(&text),
         Format::OpenMetrics => text,
@@ -103,13 +103,13 @@ impl Collector for Scrape {
             let names = if name == info.name { SampleNames::Same } else { SampleNames::WithTotal };
             let metric_type = match (info.kind, self.format, names) {
                 (MetricKind::Gauge, ..) => MetricType::Gauge,
-                // The encoder does not support summaries. `as_summaries` corrects their type.
+                // The encoder does not support summaries. `correct_summary_types` corrects their type.
                 (MetricKind::Histogram | MetricKind::Summary, ..) => MetricType::Histogram,
                 (MetricKind::Counter, Format::OpenMetrics, SampleNames::Same) => MetricType::Unknown,
                 (MetricKind::Counter, ..) => MetricType::Counter,
             };
-            let head = FamilyHeader { encoder: &mut encoder, name, help: info.help, metric_type };
-            entry.source.encode(head, names)?;
+            let header = FamilyHeader { encoder: &mut encoder, name, help: info.help, metric_type };
+            entry.source.encode(header, names)?;
         }
         Ok(())
     }
@@ -126,6 +126,8 @@ pub(crate) fn label_pairs<'a, const N: usize>(
     pairs
 }
 
+/// The library appends `_total` to every counter sample. A sample that must keep the name of its family is
+/// therefore written as a gauge; the TYPE line is not affected.
 pub(crate) fn write_counter(
     mut encoder: MetricEncoder<'_>,
     names: SampleNames,
@@ -147,13 +149,14 @@ pub(crate) fn write_float_gauge(mut encoder: MetricEncoder<'_>, value: f64) -> f
     encoder.encode_gauge(&value)
 }
 
-fn summaries(entries: &[Arc<Entry>]) -> Vec<String> {
+fn summary_names(entries: &[Arc<Entry>]) -> Vec<String> {
     let summaries = entries.iter().filter(|entry| entry.info.kind == MetricKind::Summary);
     summaries.map(|entry| entry.info.name.clone()).collect()
 }
 
-/// Corrects the type of summaries. Samples never begin like a TYPE line.
-fn as_summaries(mut text: String, names: &[String]) -> String {
+/// Changes the TYPE lines of these metrics from `histogram` to `summary`. Replacing text is safe, because no
+/// sample line starts with `# TYPE`.
+fn correct_summary_types(mut text: String, names: &[String]) -> String {
     for name in names {
         text =
             text.replacen(&format!("\n# TYPE {name} histogram\n"), &format!("\n# TYPE {name} summary\n"), 1);
@@ -177,7 +180,7 @@ fn with_short_bounds(text: &str) -> String {
     out
 }
 
-/// Splits a line around the `.0` of a whole bound.
+/// Splits a line around the `.0` of a whole bound: `a_bucket{le="1.0"} 5` gives `a_bucket{le="1` and `"} 5`.
 fn split_at_whole_bound(line: &str) -> Option<(&str, &str)> {
     const OPENING: &str = "_bucket{le=\"";
     let brace = line.find('{')?;

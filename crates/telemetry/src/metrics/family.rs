@@ -95,12 +95,12 @@ pub(crate) fn truncate(value: &str) -> &str {
 }
 
 impl<M: Series, const N: usize> Source for Family<M, N> {
-    fn encode(&self, head: FamilyHeader<'_, '_>, names: SampleNames) -> fmt::Result {
+    fn encode(&self, header: FamilyHeader<'_, '_>, names: SampleNames) -> fmt::Result {
         let series = self.0.series.read().clone();
         if series.is_empty() {
             return Ok(());
         }
-        let mut encoder = head.begin()?;
+        let mut encoder = header.begin()?;
         for (values, metric) in series {
             if N == 0 {
                 return metric.encode(encoder, names);
