@@ -19,7 +19,7 @@ pub enum FlagKind {
     Switch,
     /// It does.
     Value,
-    /// An ignored setting has no type. It does, unless that argument is a known flag.
+    /// An ignored setting has no type. It does, unless that argument looks like a flag.
     Untyped,
     /// There is no such setting. It does, so that the value is not shown in an error.
     Unknown,
@@ -50,6 +50,11 @@ fn is_true(text: &str) -> bool {
     matches!(text, "true" | "t" | "T" | "TRUE" | "True" | "1")
 }
 
+/// A negative number is a value.
+fn is_flag(argument: &str) -> bool {
+    argument.strip_prefix('-').is_some_and(|rest| !rest.starts_with(|first: char| first.is_ascii_digit()))
+}
+
 /// Splits arguments into the program's `own` flags and settings. `kind_of` looks up the flag of a setting. The
 /// error is a message for the user.
 pub fn parse_arguments(
@@ -57,11 +62,6 @@ pub fn parse_arguments(
     own: &[FlagSpec],
     kind_of: impl Fn(&str) -> FlagKind,
 ) -> Result<Arguments, String> {
-    let is_known_flag = |argument: &String| {
-        let name = argument.trim_start_matches('-').split('=').next().unwrap_or_default();
-        argument.starts_with('-')
-            && (own.iter().any(|spec| spec.name == name) || kind_of(name) != FlagKind::Unknown)
-    };
     let mut parsed = Arguments::default();
     let mut rest = arguments.iter();
     while let Some(argument) = rest.next() {
@@ -85,7 +85,7 @@ pub fn parse_arguments(
             Some(spec) => spec.switch,
             None => match kind_of(name) {
                 FlagKind::Switch => true,
-                FlagKind::Untyped => rest.as_slice().first().is_none_or(is_known_flag),
+                FlagKind::Untyped => rest.as_slice().first().is_none_or(|next| is_flag(next)),
                 FlagKind::Value | FlagKind::Unknown => false,
             },
         };
@@ -151,7 +151,8 @@ mod tests {
             (&["-redis", "-version"], "true"),
             (&["-redis", "--auth.enabled=false"], "true"),
             (&["-redis", "version"], "version"),
-            (&["-redis", "-secret"], "-secret"),
+            (&["-redis", "-unknown", "secret"], "true"),
+            (&["-redis", "-1"], "-1"),
         ] {
             assert_eq!(
                 parse(arguments).unwrap().settings[0],

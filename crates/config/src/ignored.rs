@@ -117,6 +117,19 @@ impl IgnoredKeys {
         warnings
     }
 
+    /// Whether the default of this full path is a boolean.
+    pub(crate) fn is_switch(&self, path: &str) -> bool {
+        self.0.iter().any(|key| {
+            let Some(rest) = path.strip_prefix(key.full_path().as_str()) else { return false };
+            let Ok(default) = parse_yaml("default", key.default) else { return false };
+            let found = match rest.strip_prefix('.') {
+                Some(below) => default.below(below),
+                None => rest.is_empty().then_some(&default),
+            };
+            matches!(found.and_then(Node::text), Some("true" | "false"))
+        })
+    }
+
     /// Whether this path below the block is an ignored key.
     pub(crate) fn contains(&self, path: &[String]) -> bool {
         self.0.iter().any(|key| key.rest_after(path).is_some_and(|mut rest| rest.next().is_none()))

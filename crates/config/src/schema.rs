@@ -84,7 +84,15 @@ impl Schema {
     pub fn flag_kind(&self, path: &str) -> FlagKind {
         match self.resolve(path) {
             KeyLookup::Known { known: KeyKind::Switch, .. } => FlagKind::Switch,
-            KeyLookup::Known { known: KeyKind::Ignored, .. } => FlagKind::Untyped,
+            KeyLookup::Known { known: KeyKind::Ignored, path } => {
+                if self.ignored.is_switch(&path) {
+                    FlagKind::Switch
+                } else if is_credential(&path) {
+                    FlagKind::Value
+                } else {
+                    FlagKind::Untyped
+                }
+            }
             KeyLookup::Known { .. } => FlagKind::Value,
             KeyLookup::Unknown { .. } => FlagKind::Unknown,
         }
@@ -127,6 +135,12 @@ impl Schema {
         collect_paths("", &self.root, &mut paths);
         paths
     }
+}
+
+/// A credential may begin with `-`, and an error would then show it as a flag. `use_federated_token` is a switch.
+fn is_credential(path: &str) -> bool {
+    let name = path.rsplit('.').next().unwrap_or_default();
+    !name.starts_with("use_") && matches!(name.rsplit('_').next(), Some("password" | "secret" | "token" | "key"))
 }
 
 fn fields_from(defaults: &Json) -> BTreeMap<String, KeyKind> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use larch_config::{
-    Environment, IgnoredKeys, Input, Problems, Reader, Schema, Tree, difference, parse_yaml, to_yaml,
+    Environment, FlagKind, IgnoredKeys, Input, Problems, Reader, Schema, Tree, difference, parse_yaml, to_yaml,
 };
 use larch_types::{ByteSize, InvalidSetting, NamedFile, Secret, Section, Span, ensure};
 use serde::{Deserialize, Serialize};
@@ -324,6 +324,23 @@ fn ignored_keys_warn_unless_they_have_their_default() {
         ["environment variable LARCH__SERVER__REDIS__PASSWORD: server.redis: has no effect: it is fixed"]
     );
     assert!(!to_yaml(&outcome.effective.settings).contains("hunter2"));
+}
+
+#[test]
+fn the_default_or_the_name_tells_whether_an_ignored_flag_takes_a_value() {
+    let mut schema = Schema::default();
+    schema.block::<Server>("server");
+    schema.ignore(IgnoredKeys::parse(IGNORED));
+    for (path, want) in [
+        ("server.wal.compress", FlagKind::Switch),
+        ("server.redis.tls.enabled", FlagKind::Switch),
+        ("server.redis.password", FlagKind::Value),
+        ("server.redis.secret-access-key", FlagKind::Value),
+        ("server.redis.use_federated_token", FlagKind::Untyped),
+        ("server.pause", FlagKind::Untyped),
+    ] {
+        assert_eq!(schema.flag_kind(path), want, "{path}");
+    }
 }
 
 #[test]

@@ -124,6 +124,24 @@ fn the_printed_configuration_is_valid_without_warnings() {
     assert_eq!(said(&output).1, "config is valid\n");
 }
 
+/// Verifies and prints the settings of these flags.
+fn verify_flags(flags: &[&str]) -> (bool, String) {
+    let folder = tempfile::tempdir().unwrap();
+    said(&larch(folder.path()).args(["-verify-config", "-print-config-stderr"]).args(flags).output().unwrap())
+}
+
+#[test]
+fn an_ignored_flag_hides_no_mistake_and_shows_no_credential() {
+    for (flags, is_valid) in [
+        (&["-ingester.autoforget_unhealthy", "-server.htp_listen_port=1"][..], false),
+        (&["-ruler.storage.s3.insecure", "-common.storage.s3.secret_acess_key", "hunter2"], false),
+        (&["-chunk_store_config.chunk_cache_config.redis.password", "-hunter2"], true),
+    ] {
+        let (success, text) = verify_flags(flags);
+        assert!(success == is_valid && !text.contains("hunter2"), "{flags:?}: {text}");
+    }
+}
+
 #[test]
 fn old_settings_take_effect() {
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/configs");
