@@ -91,6 +91,9 @@ impl<'s> Reader<'s> {
     /// The settings for display, or all problems in the order of the sections. A mistake that other settings were
     /// derived from is reported only once.
     pub fn finish(mut self) -> Result<Effective, Problems> {
+        for problem in &mut self.problems {
+            move_to_untyped_source(problem, self.schema, self.tree);
+        }
         let is_own = |problem: &Problem| !matches!(problem.origin, Origin::Derived(_));
         if self.problems.iter().any(is_own) {
             self.problems.retain(is_own);
@@ -209,6 +212,18 @@ impl UnknownKey {
             }),
         };
         Problem::new(origin, without_value(&path.join(".")), text)
+    }
+}
+
+/// A key without a field is checked only as the setting that it is copied to. The problem must name what the user wrote.
+fn move_to_untyped_source(problem: &mut Problem, schema: &Schema, tree: &Tree) {
+    let Some(Origin::Derived(source)) = tree.get(&problem.path).map(Node::origin) else { return };
+    let source = source.to_string();
+    if schema.ignored().0.iter().any(|key| key.full_path() == source)
+        && let Some(node) = tree.get(&source)
+    {
+        problem.origin = node.origin().clone();
+        problem.path = source;
     }
 }
 

@@ -68,6 +68,14 @@ impl Schema {
         self.ignored = keys;
     }
 
+    /// Gives an ignored key the kind of the setting that it is copied to, so that their flags work alike.
+    pub fn copy_kind(&mut self, key: &str, target: &str) {
+        let Some(kind) = kind_at(&mut self.root, target).cloned() else { return };
+        if let Some(own) = kind_at(&mut self.root, key) {
+            *own = kind;
+        }
+    }
+
     pub fn ignored(&self) -> &IgnoredKeys {
         &self.ignored
     }
@@ -168,6 +176,14 @@ fn add_ignored(fields: &mut BTreeMap<String, KeyKind>, path: &str) {
         fields.entry(block.to_owned()).or_insert(KeyKind::Section(BTreeMap::new()))
     {
         add_ignored(below, rest);
+    }
+}
+
+fn kind_at<'f>(fields: &'f mut BTreeMap<String, KeyKind>, path: &str) -> Option<&'f mut KeyKind> {
+    let Some((block, rest)) = path.split_once('.') else { return fields.get_mut(path) };
+    match fields.get_mut(block)? {
+        KeyKind::Section(below) => kind_at(below, rest),
+        _ => None,
     }
 }
 

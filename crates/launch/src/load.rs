@@ -9,7 +9,7 @@ use larch_config::{
 };
 use larch_role::Role;
 use larch_settings::{
-    Blocks, LOKI_FLAGS, SharedSettings, derive, derive_for_all, derive_for_cluster, derive_from_lifecycler,
+    Blocks, LOKI_FLAGS, SharedSettings, declare_lifecycler, derive, derive_for_all, derive_for_cluster, derive_from_lifecycler,
     derive_without_file, ignored_keys, map_old_settings, refuse_ring_stores, warn_of_retention,
 };
 
@@ -46,6 +46,7 @@ pub(crate) fn schema(roles: &mut [Box<dyn Role>]) -> Schema {
         schema.foreign(block);
     }
     schema.ignore(ignored_keys());
+    declare_lifecycler(&mut schema);
     schema
 }
 

@@ -1,6 +1,6 @@
 //! The block `common` and the settings of other blocks that default to it.
 
-use larch_config::{Node, Origin, Tree};
+use larch_config::{Node, Origin, Schema, Tree};
 use larch_ring::RingSettings;
 use larch_store::CommonStorage;
 use larch_types::{InvalidSetting, NamedFile, Section, ensure};
@@ -102,6 +102,13 @@ const FROM_LIFECYCLER: [(&str, &str); 10] = [
     ("id", "ring.instance_id"),
 ];
 
+/// Gives the keys of `ingester.lifecycler` the kinds of their targets. Call it after [`Schema::ignore`].
+pub fn declare_lifecycler(schema: &mut Schema) {
+    for (from, to) in FROM_LIFECYCLER {
+        schema.copy_kind(&format!("ingester.lifecycler.{from}"), &format!("common.{to}"));
+    }
+}
+
 /// Older configuration files describe the ring only in `ingester.lifecycler`.
 pub fn derive_from_lifecycler(tree: &mut Tree) {
     for (from, to) in FROM_LIFECYCLER {
@@ -142,7 +149,7 @@ fn derive_from(tree: &mut Tree, from: &str, to: &str) {
 
 #[cfg(test)]
 mod tests {
-    use larch_config::{Environment, Input, Schema, parse_yaml};
+    use larch_config::{Environment, Input, parse_yaml};
     use larch_testkit::settings::{defaults, refusal};
 
     use super::*;

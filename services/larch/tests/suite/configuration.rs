@@ -143,6 +143,15 @@ fn an_ignored_flag_hides_no_mistake_and_shows_no_credential() {
 }
 
 #[test]
+fn flags_of_the_lifecycler_work_like_those_of_common() {
+    let (success, text) =
+        verify_flags(&["-ingester.lifecycler.interface=first0", "-ingester.lifecycler.interface=second0"]);
+    assert!(success && text.contains("first0") && text.contains("second0"), "{text}");
+    let (success, text) = verify_flags(&["-ingester.lifecycler.id"]);
+    assert!(!success && text.contains("flag needs a value: -ingester.lifecycler.id"), "{text}");
+}
+
+#[test]
 fn old_settings_take_effect() {
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/configs");
     let shown = |name: &str| {
