@@ -10,7 +10,7 @@ use larch_config::{
 use larch_role::Role;
 use larch_settings::{
     Blocks, LOKI_FLAGS, SharedSettings, declare_lifecycler, derive, derive_for_all, derive_for_cluster, derive_from_lifecycler,
-    derive_without_file, ignored_keys, map_old_settings, refuse_ring_stores, warn_of_retention,
+    derive_without_file, ignored_keys, map_old_settings, refuse_ring_stores, refuse_short_heartbeat_timeout, warn_of_retention,
 };
 
 use crate::loaded::LoadedSettings;
@@ -93,6 +93,7 @@ pub(crate) fn load(
         role.configure(&mut blocks);
     }
     refuse_ring_stores(&tree, &mut reader);
+    refuse_short_heartbeat_timeout(&shared.common.ring, shared.memberlist.gossip_interval, &mut reader);
     let mut warnings = [tree.warnings(), &reader.warnings()].concat();
     let effective = reader.finish()?;
     if !retention_enabled {

@@ -1,9 +1,9 @@
 //! The block `common` and the settings of other blocks that default to it.
 
-use larch_config::{Node, Origin, Schema, Tree};
+use larch_config::{Node, Origin, Reader, Schema, Tree};
 use larch_ring::RingSettings;
 use larch_store::CommonStorage;
-use larch_types::{InvalidSetting, NamedFile, Section, ensure};
+use larch_types::{InvalidSetting, NamedFile, Section, Span, ensure};
 use serde::{Deserialize, Serialize};
 
 /// Defaults for settings that several blocks have.
@@ -48,6 +48,14 @@ impl Section for CommonSettings {
 
     fn files(&self) -> Vec<NamedFile> {
         self.storage.files_at("storage.")
+    }
+}
+
+/// Heartbeats travel by gossip, so their timeout must be longer than its interval.
+pub fn refuse_short_heartbeat_timeout(ring: &RingSettings, gossip_interval: Span, reader: &mut Reader<'_>) {
+    if ring.heartbeat_timeout > Span::ZERO && ring.heartbeat_timeout <= gossip_interval {
+        let text = "must be 0 or above memberlist.gossip_interval, or all members would look unhealthy";
+        reader.refuse("common", "ring.heartbeat_timeout", text.to_owned());
     }
 }
 

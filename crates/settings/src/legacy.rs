@@ -134,16 +134,22 @@ const RINGS: [(&str, &str); 6] = [
     ("ruler", "ring"),
 ];
 
-/// The store of a ring is ignored. But processes that rely on Consul or etcd would each run alone, so these are refused.
+/// The store of a ring is ignored. But processes that rely on Consul or etcd would each run alone, so other stores
+/// than `memberlist` and `inmemory` are refused.
 pub fn refuse_ring_stores(tree: &Tree, reader: &mut Reader<'_>) {
     for (block, ring) in RINGS {
         let key = format!("{ring}.kvstore.store");
-        let store = tree.get(&format!("{block}.{key}")).and_then(Node::text);
-        if reader.uses(block) && matches!(store, Some("consul" | "etcd" | "multi")) {
-            let text = "consul, etcd and multi are not supported; set memberlist, and list the first members in \
-                        memberlist.join_members";
-            reader.refuse(block, &key, text.to_owned());
-        }
+        let Some(store) = tree.get(&format!("{block}.{key}")).filter(|_| reader.uses(block)) else { continue };
+        let text = match store.text() {
+            Some("" | "memberlist" | "inmemory") => continue,
+            Some("consul" | "etcd" | "multi") => {
+                "consul, etcd and multi are not supported; set memberlist, and list the first members in \
+                 memberlist.join_members"
+                    .to_owned()
+            }
+            _ => format!("{} is not one of memberlist, inmemory", store.describe()),
+        };
+        reader.refuse(block, &key, text);
     }
 }
 
