@@ -3,6 +3,8 @@
 //! They have no types, so their values are neither checked nor shown. A table lists them by block and reason:
 //!
 //! ```text
+//! $pool = {size: 4, timeout: 1s}
+//!
 //! [server]
 //! read as: server.port
 //!     listen
@@ -11,12 +13,14 @@
 //! has no effect: there is one worker
 //!     workers = 4
 //!     rules.*.workers
+//!     pool = $pool
 //! accepted: the format has no versions
 //!     version
 //! ```
 //!
 //! The four kinds of heading are the variants of [`Handling`]. A key also covers all keys below it. In a key that
-//! `has no effect` or is `accepted`, `*` stands for every name of a mapping and every element of a list.
+//! `has no effect` or is `accepted`, `*` stands for every name of a mapping and every element of a list. A line that
+//! begins with `$` names a default for several keys below it.
 
 use larch_types::{ByteSize, Span};
 
@@ -58,12 +62,17 @@ impl IgnoredKeys {
     /// If a line is invalid. Every start of the program, and so every test of it, parses the same text.
     pub fn parse(table: &'static str) -> Self {
         let mut keys = Vec::new();
+        let mut named: Vec<(&str, &str)> = Vec::new();
         let mut block = "";
         let mut handling = Handling::Silent;
         for line in table.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
             if let Some(entry) = line.strip_prefix("    ") {
-                let (path, default) = entry.split_once(" = ").unwrap_or((entry, ""));
+                let (path, given) = entry.split_once(" = ").unwrap_or((entry, ""));
+                let default = named.iter().find(|(name, _)| *name == given).map_or(given, |(_, value)| *value);
+                assert!(!default.starts_with('$'), "unknown default in the table of ignored keys: {line}");
                 keys.push(IgnoredKey { block, path, default, handling });
+            } else if let Some(definition) = line.split_once(" = ").filter(|_| line.starts_with('$')) {
+                named.push(definition);
             } else if let Some(name) = line.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
                 block = name;
             } else {

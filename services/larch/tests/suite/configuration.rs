@@ -152,6 +152,31 @@ fn flags_of_the_lifecycler_work_like_those_of_common() {
 }
 
 #[test]
+fn defaults_in_ignored_blocks_cause_no_warning() {
+    let (success, text) = verify_flags(&[
+        "-distributor.ring={heartbeat_period: 5s, heartbeat_timeout: 1m}",
+        "-compactor.compactor_ring.heartbeat_period=15s",
+        "-ingester_client.pool_config.remote_timeout=1s",
+        "-chunk_store_config.chunk_cache_config.memcached_client.timeout=100ms",
+        "-query_range.results_cache.cache.background.writeback_goroutines=1",
+    ]);
+    assert!(success && !text.contains("has no effect"), "{text}");
+}
+
+#[test]
+fn old_keys_in_ignored_blocks_have_their_own_reason() {
+    let (success, text) =
+        verify_flags(&["-common.ring.kvstore.prefix=a/", "-pattern_ingester.metric_aggregation.enabled=true"]);
+    assert!(success && !text.contains("has no effect"), "{text}");
+    for warning in [
+        "common.ring.kvstore.prefix: ignored: rings are shared through memberlist",
+        "pattern_ingester.metric_aggregation.enabled: ignored: set limits_config.metric_aggregation_enabled",
+    ] {
+        assert!(text.contains(warning), "{text}");
+    }
+}
+
+#[test]
 fn old_settings_take_effect() {
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/configs");
     let shown = |name: &str| {
