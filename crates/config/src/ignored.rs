@@ -68,7 +68,8 @@ impl IgnoredKeys {
         for line in table.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
             if let Some(entry) = line.strip_prefix("    ") {
                 let (path, given) = entry.split_once(" = ").unwrap_or((entry, ""));
-                let default = named.iter().find(|(name, _)| *name == given).map_or(given, |(_, value)| *value);
+                let default =
+                    named.iter().find(|(name, _)| *name == given).map_or(given, |(_, value)| *value);
                 assert!(!default.starts_with('$'), "unknown default in the table of ignored keys: {line}");
                 keys.push(IgnoredKey { block, path, default, handling });
             } else if let Some(definition) = line.split_once(" = ").filter(|_| line.starts_with('$')) {

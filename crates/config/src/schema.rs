@@ -148,7 +148,8 @@ impl Schema {
 /// A credential may begin with `-`, and an error would then show it as a flag. `use_federated_token` is a switch.
 fn is_credential(path: &str) -> bool {
     let name = path.rsplit('.').next().unwrap_or_default();
-    !name.starts_with("use_") && matches!(name.rsplit('_').next(), Some("password" | "secret" | "token" | "key"))
+    !name.starts_with("use_")
+        && matches!(name.rsplit('_').next(), Some("password" | "secret" | "token" | "key"))
 }
 
 fn fields_from(defaults: &Json) -> BTreeMap<String, KeyKind> {

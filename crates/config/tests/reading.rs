@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use larch_config::{
-    Environment, FlagKind, IgnoredKeys, Input, Problems, Reader, Schema, Tree, difference, parse_yaml, to_yaml,
+    Environment, FlagKind, IgnoredKeys, Input, Problems, Reader, Schema, Tree, difference, parse_yaml,
+    to_yaml,
 };
 use larch_types::{ByteSize, InvalidSetting, NamedFile, Secret, Section, Span, ensure};
 use serde::{Deserialize, Serialize};

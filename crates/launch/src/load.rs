@@ -9,8 +9,9 @@ use larch_config::{
 };
 use larch_role::Role;
 use larch_settings::{
-    Blocks, LOKI_FLAGS, SharedSettings, declare_lifecycler, derive, derive_for_all, derive_for_cluster, derive_from_lifecycler,
-    derive_without_file, ignored_keys, map_old_settings, refuse_ring_stores, refuse_short_heartbeat_timeout, warn_of_retention,
+    Blocks, LOKI_FLAGS, SharedSettings, declare_lifecycler, derive, derive_for_all, derive_for_cluster,
+    derive_from_lifecycler, derive_without_file, ignored_keys, map_old_settings, refuse_ring_stores,
+    refuse_short_heartbeat_timeout, warn_of_retention,
 };
 
 use crate::loaded::LoadedSettings;

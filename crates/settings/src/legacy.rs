@@ -139,7 +139,9 @@ const RINGS: [(&str, &str); 6] = [
 pub fn refuse_ring_stores(tree: &Tree, reader: &mut Reader<'_>) {
     for (block, ring) in RINGS {
         let key = format!("{ring}.kvstore.store");
-        let Some(store) = tree.get(&format!("{block}.{key}")).filter(|_| reader.uses(block)) else { continue };
+        let Some(store) = tree.get(&format!("{block}.{key}")).filter(|_| reader.uses(block)) else {
+            continue;
+        };
         let text = match store.text() {
             Some("" | "memberlist" | "inmemory") => continue,
             Some("consul" | "etcd" | "multi") => {

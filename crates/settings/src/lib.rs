@@ -27,7 +27,9 @@ mod shared;
 mod top;
 
 pub use blocks::Blocks;
-pub use common::{CommonSettings, declare_lifecycler, derive, derive_from_lifecycler, refuse_short_heartbeat_timeout};
+pub use common::{
+    CommonSettings, declare_lifecycler, derive, derive_from_lifecycler, refuse_short_heartbeat_timeout,
+};
 pub use ignored::{ignored_keys, warn_of_retention};
 pub use legacy::{
     DEFAULT_PATH_PREFIX, derive_for_all, derive_for_cluster, derive_without_file, map_old_settings,

@@ -165,8 +165,10 @@ fn defaults_in_ignored_blocks_cause_no_warning() {
 
 #[test]
 fn old_keys_in_ignored_blocks_have_their_own_reason() {
-    let (success, text) =
-        verify_flags(&["-common.ring.kvstore.prefix=a/", "-pattern_ingester.metric_aggregation.enabled=true"]);
+    let (success, text) = verify_flags(&[
+        "-common.ring.kvstore.prefix=a/",
+        "-pattern_ingester.metric_aggregation.enabled=true",
+    ]);
     assert!(success && !text.contains("has no effect"), "{text}");
     for warning in [
         "common.ring.kvstore.prefix: ignored: rings are shared through memberlist",
