@@ -68,6 +68,14 @@ impl Schema {
         self.ignored = keys;
     }
 
+    /// Gives an ignored key the kind of the setting that it is copied to, so that their flags work alike.
+    pub fn copy_kind(&mut self, key: &str, target: &str) {
+        let Some(kind) = kind_at(&mut self.root, target).cloned() else { return };
+        if let Some(own) = kind_at(&mut self.root, key) {
+            *own = kind;
+        }
+    }
+
     pub fn ignored(&self) -> &IgnoredKeys {
         &self.ignored
     }
@@ -84,7 +92,15 @@ impl Schema {
     pub fn flag_kind(&self, path: &str) -> FlagKind {
         match self.resolve(path) {
             KeyLookup::Known { known: KeyKind::Switch, .. } => FlagKind::Switch,
-            KeyLookup::Known { known: KeyKind::Ignored, .. } => FlagKind::Untyped,
+            KeyLookup::Known { known: KeyKind::Ignored, path } => {
+                if self.ignored.is_switch(&path) {
+                    FlagKind::Switch
+                } else if is_credential(&path) {
+                    FlagKind::Value
+                } else {
+                    FlagKind::Untyped
+                }
+            }
             KeyLookup::Known { .. } => FlagKind::Value,
             KeyLookup::Unknown { .. } => FlagKind::Unknown,
         }
@@ -129,6 +145,13 @@ impl Schema {
     }
 }
 
+/// A credential may begin with `-`, and an error would then show it as a flag. `use_federated_token` is a switch.
+fn is_credential(path: &str) -> bool {
+    let name = path.rsplit('.').next().unwrap_or_default();
+    !name.starts_with("use_")
+        && matches!(name.rsplit('_').next(), Some("password" | "secret" | "token" | "key"))
+}
+
 fn fields_from(defaults: &Json) -> BTreeMap<String, KeyKind> {
     let mut fields = BTreeMap::new();
     for (name, value) in defaults.as_object().into_iter().flatten() {
@@ -154,6 +177,14 @@ fn add_ignored(fields: &mut BTreeMap<String, KeyKind>, path: &str) {
         fields.entry(block.to_owned()).or_insert(KeyKind::Section(BTreeMap::new()))
     {
         add_ignored(below, rest);
+    }
+}
+
+fn kind_at<'f>(fields: &'f mut BTreeMap<String, KeyKind>, path: &str) -> Option<&'f mut KeyKind> {
+    let Some((block, rest)) = path.split_once('.') else { return fields.get_mut(path) };
+    match fields.get_mut(block)? {
+        KeyKind::Section(below) => kind_at(below, rest),
+        _ => None,
     }
 }
 

@@ -1,9 +1,9 @@
 //! The block `common` and the settings of other blocks that default to it.
 
-use larch_config::{Node, Origin, Tree};
+use larch_config::{Node, Origin, Reader, Schema, Tree};
 use larch_ring::RingSettings;
 use larch_store::CommonStorage;
-use larch_types::{InvalidSetting, NamedFile, Section, ensure};
+use larch_types::{InvalidSetting, NamedFile, Section, Span, ensure};
 use serde::{Deserialize, Serialize};
 
 /// Defaults for settings that several blocks have.
@@ -48,6 +48,14 @@ impl Section for CommonSettings {
 
     fn files(&self) -> Vec<NamedFile> {
         self.storage.files_at("storage.")
+    }
+}
+
+/// Heartbeats travel by gossip, so their timeout must be longer than its interval.
+pub fn refuse_short_heartbeat_timeout(ring: &RingSettings, gossip_interval: Span, reader: &mut Reader<'_>) {
+    if ring.heartbeat_timeout > Span::ZERO && ring.heartbeat_timeout <= gossip_interval {
+        let text = "must be 0 or above memberlist.gossip_interval, or all members would look unhealthy";
+        reader.refuse("common", "ring.heartbeat_timeout", text.to_owned());
     }
 }
 
@@ -102,6 +110,13 @@ const FROM_LIFECYCLER: [(&str, &str); 10] = [
     ("id", "ring.instance_id"),
 ];
 
+/// Gives the keys of `ingester.lifecycler` the kinds of their targets. Call it after [`Schema::ignore`].
+pub fn declare_lifecycler(schema: &mut Schema) {
+    for (from, to) in FROM_LIFECYCLER {
+        schema.copy_kind(&format!("ingester.lifecycler.{from}"), &format!("common.{to}"));
+    }
+}
+
 /// Older configuration files describe the ring only in `ingester.lifecycler`.
 pub fn derive_from_lifecycler(tree: &mut Tree) {
     for (from, to) in FROM_LIFECYCLER {
@@ -142,7 +157,7 @@ fn derive_from(tree: &mut Tree, from: &str, to: &str) {
 
 #[cfg(test)]
 mod tests {
-    use larch_config::{Environment, Input, Schema, parse_yaml};
+    use larch_config::{Environment, Input, parse_yaml};
     use larch_testkit::settings::{defaults, refusal};
 
     use super::*;

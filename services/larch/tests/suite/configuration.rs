@@ -124,6 +124,60 @@ fn the_printed_configuration_is_valid_without_warnings() {
     assert_eq!(said(&output).1, "config is valid\n");
 }
 
+/// Verifies and prints the settings of these flags.
+fn verify_flags(flags: &[&str]) -> (bool, String) {
+    let folder = tempfile::tempdir().unwrap();
+    said(&larch(folder.path()).args(["-verify-config", "-print-config-stderr"]).args(flags).output().unwrap())
+}
+
+#[test]
+fn an_ignored_flag_hides_no_mistake_and_shows_no_credential() {
+    for (flags, is_valid) in [
+        (&["-ingester.autoforget_unhealthy", "-server.htp_listen_port=1"][..], false),
+        (&["-ruler.storage.s3.insecure", "-common.storage.s3.secret_acess_key", "hunter2"], false),
+        (&["-chunk_store_config.chunk_cache_config.redis.password", "-hunter2"], true),
+    ] {
+        let (success, text) = verify_flags(flags);
+        assert!(success == is_valid && !text.contains("hunter2"), "{flags:?}: {text}");
+    }
+}
+
+#[test]
+fn flags_of_the_lifecycler_work_like_those_of_common() {
+    let (success, text) =
+        verify_flags(&["-ingester.lifecycler.interface=first0", "-ingester.lifecycler.interface=second0"]);
+    assert!(success && text.contains("first0") && text.contains("second0"), "{text}");
+    let (success, text) = verify_flags(&["-ingester.lifecycler.id"]);
+    assert!(!success && text.contains("flag needs a value: -ingester.lifecycler.id"), "{text}");
+}
+
+#[test]
+fn defaults_in_ignored_blocks_cause_no_warning() {
+    let (success, text) = verify_flags(&[
+        "-distributor.ring={heartbeat_period: 5s, heartbeat_timeout: 1m}",
+        "-compactor.compactor_ring.heartbeat_period=15s",
+        "-ingester_client.pool_config.remote_timeout=1s",
+        "-chunk_store_config.chunk_cache_config.memcached_client.timeout=100ms",
+        "-query_range.results_cache.cache.background.writeback_goroutines=1",
+    ]);
+    assert!(success && !text.contains("has no effect"), "{text}");
+}
+
+#[test]
+fn old_keys_in_ignored_blocks_have_their_own_reason() {
+    let (success, text) = verify_flags(&[
+        "-common.ring.kvstore.prefix=a/",
+        "-pattern_ingester.metric_aggregation.enabled=true",
+    ]);
+    assert!(success && !text.contains("has no effect"), "{text}");
+    for warning in [
+        "common.ring.kvstore.prefix: ignored: rings are shared through memberlist",
+        "pattern_ingester.metric_aggregation.enabled: ignored: set limits_config.metric_aggregation_enabled",
+    ] {
+        assert!(text.contains(warning), "{text}");
+    }
+}
+
 #[test]
 fn old_settings_take_effect() {
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/configs");
