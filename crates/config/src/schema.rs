@@ -26,6 +26,7 @@ pub(crate) enum KeyKind {
     Foreign,
     /// An ignored key, or a key below one.
     Ignored,
+    /// A boolean. Its flag needs no value.
     Switch,
     List,
     Value,
@@ -61,7 +62,7 @@ impl Schema {
     /// Declares the ignored keys, after all blocks. Keys in the blocks of other programs are left out.
     pub fn ignore(&mut self, mut keys: IgnoredKeys) {
         keys.0.retain(|key| self.root.get(key.block) != Some(&KeyKind::Foreign));
-        // Old keys stay out of `root`, so that no message suggests them.
+        // Old (renamed or obsolete) keys stay out of `root`, so that no message suggests them.
         for key in keys.0.iter().filter(|key| !key.is_old()) {
             add_ignored(&mut self.root, &key.full_path());
         }
@@ -117,7 +118,7 @@ impl Schema {
         }
     }
 
-    /// The first path in alphabetical order that ends with this key.
+    /// Finds where a misplaced key may belong: the first path in alphabetical order that ends with it.
     pub(crate) fn elsewhere(&self, name: &str) -> Option<String> {
         self.paths().into_iter().find(|path| path.rsplit('.').next() == Some(name))
     }

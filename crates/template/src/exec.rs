@@ -1,4 +1,7 @@
-//! Executes parsed templates.
+//! Executes parsed Go templates.
+//!
+//! `dot` is the value of `.` in a template. Each operation is charged to a [`Budget`] in *steps*, because users
+//! write the templates.
 
 use crate::alert::AlertInput;
 use crate::ast::{Branch, Command, ErrorSource, Node, Number, Operand, OperandKind, Pipe};
@@ -30,6 +33,7 @@ enum Flow {
     Continue,
 }
 
+/// State of one execution of a template.
 pub(crate) struct Exec<'a, 'o> {
     pub(crate) source: &'a str,
     pub(crate) trees: &'a Trees,
@@ -102,13 +106,13 @@ impl<'a> Exec<'a, '_> {
         result.or_else(|over| self.error(over.to_string()))
     }
 
-    /// A copy of a value that something else keeps.
+    /// Clones a value and charges the budget for the clone.
     pub(crate) fn copy(&mut self, value: &Value<'a>) -> Result<Value<'a>, ExecError> {
         self.charge_copy(value)?;
         Ok(value.clone())
     }
 
-    /// Copies share lists, maps, and texts of the input.
+    /// Charges the budget for a clone. Only owned text costs: clones share lists, maps and texts of the input.
     pub(crate) fn charge_copy(&mut self, value: &Value<'a>) -> Result<(), ExecError> {
         let Value::Text(Text::Owned(text)) = value.inside() else { return Ok(()) };
         let charged = self.budget.bytes(text.len());
@@ -365,6 +369,7 @@ impl<'a> Exec<'a, '_> {
         }
     }
 
+    /// Fails if `first`, which is not a function, is given arguments or a piped value.
     pub(crate) fn not_a_function(
         &self,
         first: &Operand,
@@ -389,6 +394,7 @@ impl<'a> Exec<'a, '_> {
         }
     }
 
+    /// Evaluates an untyped number as Go does: its spelling decides the type. `1` is an int, `1.0` a float.
     fn ideal_number(&mut self, number: &Number) -> Result<Value<'a>, ExecError> {
         let charged = self.budget.bytes(number.text.len());
         self.check_budget(charged)?;

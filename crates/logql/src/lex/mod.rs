@@ -202,11 +202,11 @@ impl<'a> Lexer<'a> {
 
     fn symbol(&self, first: char) -> Token<'a> {
         let rest = self.rest();
-        if let Some(symbol) = rest.get(..2).and_then(Symbol::of_two) {
+        if let Some(symbol) = rest.get(..2).and_then(Symbol::from_two_chars) {
             return self.token(TokenKind::Symbol(symbol), 2);
         }
         let len = first.len_utf8();
-        match Symbol::of_one(first) {
+        match Symbol::from_char(first) {
             Some(symbol) => self.token(TokenKind::Symbol(symbol), len),
             None => self.token(TokenKind::Identifier(&rest[..len]), len),
         }

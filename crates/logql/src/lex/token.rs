@@ -17,9 +17,10 @@ pub(crate) struct Token<'a> {
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum TokenKind<'a> {
     End,
-    /// A lexical error. It is a token because an earlier syntax error is reported instead.
+    /// A lexical error. It is a token so that the parser reports it only if no syntax error comes before it.
     Broken {
         reason: String,
+        /// See [`TokenKind::has_line`].
         has_line: bool,
     },
     /// A name, or a character that no other token begins with.
@@ -202,7 +203,7 @@ impl Keyword {
 }
 
 impl Symbol {
-    pub(crate) fn of_one(c: char) -> Option<Self> {
+    pub(crate) fn from_char(c: char) -> Option<Self> {
         Some(match c {
             '{' => Self::OpenBrace,
             '}' => Self::CloseBrace,
@@ -225,7 +226,7 @@ impl Symbol {
         })
     }
 
-    pub(crate) fn of_two(text: &str) -> Option<Self> {
+    pub(crate) fn from_two_chars(text: &str) -> Option<Self> {
         Some(match text {
             "<=" => Self::LessOrEqual,
             ">=" => Self::GreaterOrEqual,

@@ -26,7 +26,8 @@ const POSIX: [(&str, Ranges); 14] = [
     ("xdigit", &[('0', '9'), ('A', 'F'), ('a', 'f')]),
 ];
 
-/// Parses the class at the start of the text. Returns it and the text behind it.
+/// Parses the class at the start of the text. Returns it and the text after it. `whole` starts with `[`,
+/// and `fold` means that the class ignores case.
 pub(super) fn parse_class(whole: &str, fold: bool) -> Result<(Class, &str), RegexError> {
     let mut rest = &whole[1..];
     let mut class = Class { negated: false, fold, items: Vec::new() };
@@ -34,6 +35,7 @@ pub(super) fn parse_class(whole: &str, fold: bool) -> Result<(Class, &str), Rege
         class.negated = true;
         rest = tail;
     }
+    // A `]` in first place is a plain character, as in `[]a]`.
     let mut first = true;
     while first || !rest.starts_with(']') {
         first = false;
@@ -142,7 +144,8 @@ fn property(text: &str) -> Result<(ClassItem, &str), RegexError> {
     }
 }
 
-/// The name of a Unicode property in the `regex` crate. Go knows only general categories and scripts.
+/// The name of a Unicode property in the `regex` crate. Go knows only general categories (`gc`) and
+/// scripts (`sc`): `Greek` becomes `sc=Greek`.
 fn property_name(name: &str) -> Option<String> {
     if name.is_empty() || !name.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'-' | b' '))
     {
@@ -166,7 +169,7 @@ pub(super) fn parse_escape(text: &str) -> Result<(u32, &str), RegexError> {
     let rest = &body[c.len_utf8()..];
     let octal_next = rest.starts_with(|c: char| ('0'..='7').contains(&c));
     match c {
-        // `\1` alone would be a back-reference, which neither dialect supports.
+        // `\1` alone would be a back-reference, which neither Go nor the `regex` crate supports.
         '1'..='7' if octal_next => Ok(octal(body)),
         '0' => Ok(octal(body)),
         'x' => hexadecimal(text, rest),

@@ -38,6 +38,7 @@ struct Record {
     method: String,
     route: String,
     path: String,
+    /// The client's address. Empty unless the server is set to log it.
     source: String,
     headers: String,
     begun: Monotonic,
@@ -80,7 +81,7 @@ pub(crate) async fn observe(State(observer): State<Arc<Observer>>, request: Requ
     };
     let mut response = answering.instrument(span).await;
     response.headers_mut().insert(RequestId::HEADER, header_value(&record.request_id));
-    record.answered(&response);
+    record.set_outcome(&response);
     response.map(|body| Body::new(ObservedBody { body, record }))
 }
 
@@ -109,7 +110,7 @@ impl Record {
             headers: observer
                 .hidden_headers
                 .as_ref()
-                .map(|hidden| shown(headers, hidden))
+                .map(|hidden| format_headers(headers, hidden))
                 .unwrap_or_default(),
             begun: observer.env.clock.monotonic(),
             received: Arc::clone(&received),
@@ -129,13 +130,15 @@ impl Record {
     }
 
     /// Reads the status from the head of the response.
-    fn answered(&mut self, response: &Response) {
+    fn set_outcome(&mut self, response: &Response) {
         self.outcome = match self.observer.protocol {
             Protocol::Http => Outcome::Http(response.status()),
             Protocol::Grpc => Outcome::Grpc(grpc_status(response.headers())),
         };
     }
 
+    /// The status in metrics and logs. 499 is the usual code for a client that disconnected. In gRPC, 0 is `Ok`
+    /// and 1 is `Cancelled`.
     fn status(&self) -> String {
         match &self.outcome {
             Outcome::Cancelled => "499".to_owned(),
@@ -149,7 +152,7 @@ impl Record {
     }
 
     /// Whether operators should see the request. 503 is normal while a process starts, stops or is overloaded.
-    fn failed(&self) -> bool {
+    fn is_failure(&self) -> bool {
         let status = match &self.outcome {
             Outcome::Cancelled | Outcome::Grpc(None | Some(0)) => return false,
             Outcome::Http(status) => status.as_u16(),
@@ -162,7 +165,7 @@ impl Record {
         let (method, path) = (&self.method, &self.path);
         let source = (!self.source.is_empty()).then_some(self.source.as_str());
         let headers = (!self.headers.is_empty()).then_some(self.headers.as_str());
-        if self.failed() {
+        if self.is_failure() {
             if let Some(suppressed) = self.observer.failures.admit(self.observer.env.clock.monotonic()) {
                 warn!(method, path, status, duration_ms, source, headers, suppressed, "request failed");
             }
@@ -192,7 +195,8 @@ fn grpc_status(headers: &HeaderMap) -> Option<i32> {
     headers.get("grpc-status")?.to_str().ok()?.parse().ok()
 }
 
-fn shown(headers: &HeaderMap, hidden: &[String]) -> String {
+/// Formats headers for the log, except the `hidden` ones.
+fn format_headers(headers: &HeaderMap, hidden: &[String]) -> String {
     let mut out = String::new();
     for (name, value) in headers {
         if !hidden.iter().any(|hidden| hidden == name.as_str()) {

@@ -41,7 +41,7 @@ impl Store {
             let shown = folder.to_string();
             let request = Request::new(Operation::List, &shown, 0);
             let root = self.folder(folder);
-            let offset = after.map(|name| joined(&root, name));
+            let offset = after.map(|name| page_offset(&root, name));
             let listed = self.0.with_retries(request, || self.0.list_once(&root, offset.as_ref(), limit));
             self.0.measured(request, listed).await
         })
@@ -68,6 +68,7 @@ impl Store {
                 while let Some(folder) = to_read.pop() {
                     let list = || self.0.backing.objects().list_with_delimiter(prefix_of(&folder));
                     for inner in self.0.with_retries(request, list).await?.common_prefixes {
+                        // A long name is stored as nested folders, so its rest is one level down.
                         if is_continued(&inner) {
                             to_read.push(inner);
                         } else {
@@ -85,7 +86,7 @@ impl Store {
 }
 
 impl StoreClient {
-    /// A failed page starts again from its beginning.
+    /// Lists one page, without retries. A retry reads the page again from its beginning.
     async fn list_once(
         &self,
         root: &Path,
@@ -111,11 +112,14 @@ impl StoreClient {
         if has_more {
             metas.truncate(limit);
         }
-        Ok(ListPage { objects: metas.iter().filter_map(|meta| relative(root, meta)).collect(), has_more })
+        Ok(ListPage {
+            objects: metas.iter().filter_map(|meta| listed_object(root, meta)).collect(),
+            has_more,
+        })
     }
 }
 
-fn relative(root: &Path, meta: &ObjectMeta) -> Option<ListedObject> {
+fn listed_object(root: &Path, meta: &ObjectMeta) -> Option<ListedObject> {
     let name = below(root, &meta.location).map(rejoin)?;
     Some(ListedObject { name, info: info(meta) })
 }
@@ -128,8 +132,8 @@ fn below<'a>(root: &Path, inner: &'a Path) -> Option<&'a str> {
     inner.as_ref().strip_prefix(root.as_ref())?.strip_prefix('/')
 }
 
-/// The start of a page. Invalid names are ignored.
-fn joined(root: &Path, name: &str) -> Path {
+/// The path after which a page starts. With an invalid name, the page starts at the beginning of the folder.
+fn page_offset(root: &Path, name: &str) -> Path {
     Path::parse(format!("{root}/{}", split(name))).unwrap_or_else(|_| root.clone())
 }
 

@@ -1,4 +1,5 @@
-//! Normalizes structured metadata: valid names, UTF-8 values, and each name only once.
+//! Normalizes structured metadata: valid names, UTF-8 values, and each name only once. Also detects the
+//! level and the configured fields of a row.
 
 use std::borrow::Cow;
 
@@ -12,14 +13,14 @@ use crate::pushed::PushedPair;
 const DETECTED_LEVEL: &str = "detected_level";
 
 /// Returns the pairs sorted by name. For duplicate names, the last value wins. Empty values are removed.
-/// `sanitized` counts values that were not UTF-8.
+/// `sanitized` counts values in which a blank replaced invalid UTF-8 or U+FFFD.
 pub(super) fn normalized(pushed: Vec<PushedPair>, sanitized: &mut u64) -> Result<Vec<Pair>, InvalidName> {
     if pushed.is_empty() {
         return Ok(Vec::new());
     }
     let mut pairs = Vec::with_capacity(pushed.len());
     for PushedPair { name, value } in pushed {
-        pairs.push(Pair { name: normal_name(&name)?, value: readable(value, sanitized) });
+        pairs.push(Pair { name: normal_name(&name)?, value: sanitize_value(value, sanitized) });
     }
     pairs.sort_by(|one, other| one.name.cmp(&other.name));
     // The sort is stable, so the later pair of two with equal names has the newer value.
@@ -48,7 +49,7 @@ fn normal_name(name: &Bytes) -> Result<Text, InvalidName> {
     })
 }
 
-fn readable(value: Bytes, sanitized: &mut u64) -> Text {
+fn sanitize_value(value: Bytes, sanitized: &mut u64) -> Text {
     let owned = match readable_value(&value) {
         Cow::Borrowed(_) => None,
         Cow::Owned(readable) => Some(readable),
@@ -63,8 +64,8 @@ fn readable(value: Bytes, sanitized: &mut u64) -> Text {
     }
 }
 
-/// Detects the level of a row, which is stored separately. If the client set a level itself, it is normalized
-/// in place and nothing is returned.
+/// Detects the level of a row, which is stored apart from its metadata. If the client sent `detected_level`,
+/// normalizes that value in place and returns `None`. `of_stream` is the level that the stream's labels give.
 pub(super) fn detect_level<'r>(
     detector: &LevelDetector,
     of_stream: Option<&'r str>,

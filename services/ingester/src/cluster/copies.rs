@@ -94,7 +94,7 @@ pub(super) async fn maintain_backups(cluster: Arc<Cluster>) {
     let (mut checkpoint, mut expired) = (Checkpoint::take(&cluster), Position::START);
     let mut changes = cluster.identity.watch();
     loop {
-        let mut result = adopt_orphans(&cluster).await;
+        let mut result = adopt_from_removed(&cluster).await;
         if cluster.now().since(checkpoint.at) >= overdue_after {
             let old = std::mem::replace(&mut checkpoint, Checkpoint::take(&cluster));
             result = result.and(adopt_overdue(&cluster, old.copies).await);
@@ -115,11 +115,11 @@ pub(super) async fn maintain_backups(cluster: Arc<Cluster>) {
 }
 
 /// Adopts the copies of primaries that are removed. If an operator has accepted a loss, they may be the last ones.
-async fn adopt_orphans(cluster: &Cluster) -> Result<(), CallError> {
+async fn adopt_from_removed(cluster: &Cluster) -> Result<(), CallError> {
     let own = cluster.identity.get();
-    let orphans = cluster.backups.select(|primary| own.roster.has_reached(primary, RosterState::Removed));
-    if !orphans.is_empty() {
-        cluster.backups.adopt(&cluster.parts.writer, orphans).await?;
+    let copies = cluster.backups.select(|primary| own.roster.has_reached(primary, RosterState::Removed));
+    if !copies.is_empty() {
+        cluster.backups.adopt(&cluster.parts.writer, copies).await?;
         cluster.parts.flusher.request_flush();
     }
     Ok(())

@@ -1,4 +1,7 @@
 //! Public view of templates and columns, for queries that need parts of lines only.
+//!
+//! A template is a line without its numbers and ids: `took 12 ms` has one slot, with the value `12`. A *column*
+//! here holds the values of slots within one page.
 
 use std::borrow::Cow;
 
@@ -13,6 +16,7 @@ use crate::page::templates::decode::TemplateLines;
 pub struct SlotColumns<'a>(pub(crate) &'a TemplateLines);
 
 impl<'a> SlotColumns<'a> {
+    /// Number of columns.
     pub fn columns(&self) -> usize {
         self.0.columns.len()
     }
@@ -82,7 +86,7 @@ impl<'a> SlotValues<'a> {
         }
     }
 
-    /// For a column with few distinct values: their number, and a code below that for each value.
+    /// For a column with few distinct values: their count, and for each value a dictionary code in `0..count`.
     pub fn codes(&self) -> Option<(usize, &'a [u8])> {
         let Column::Entries { known, codes, .. } = self.0 else { return None };
         Some((known.len(), codes))
@@ -94,7 +98,8 @@ impl<'a> SlotValues<'a> {
         match self.0 {
             Column::Numbers { format, .. } | Column::Entries { format, .. } => u32::from(*format),
             Column::Text(_) => 1 << 8,
-            // A page has far fewer than 2^31 bytes of lines.
+            // Bits 0 to 7 are the number format, bit 8 marks text and bit 9 hex. The cast is safe: a page has far
+            // fewer than 2^31 bytes of lines.
             Column::Hex { digits, .. } => 1 << 9 | (*digits as u32) << 10,
         }
     }
@@ -122,8 +127,8 @@ impl<'a> SlotValues<'a> {
 
     /// Appends the text of the n-th value.
     pub fn append(&self, n: usize, out: &mut Vec<u8>) {
-        let mut joiner = BlockBuffer::new(self.0.max_value_bytes(n));
-        self.0.put_value(n, &mut joiner);
-        out.extend_from_slice(&joiner.finish());
+        let mut buffer = BlockBuffer::new(self.0.max_value_bytes(n));
+        self.0.put_value(n, &mut buffer);
+        out.extend_from_slice(&buffer.finish());
     }
 }

@@ -11,6 +11,7 @@ const UPPER: u8 = 1;
 /// Shorter texts compress as well with zstd.
 const MIN_DIGITS: usize = 8;
 
+/// Returns `None` if the values do not suit this codec.
 pub(super) fn encode(values: &[&str]) -> Option<Vec<u8>> {
     let digits = values.first()?.len();
     if digits < MIN_DIGITS || digits % 2 != 0 {
@@ -23,7 +24,7 @@ pub(super) fn encode(values: &[&str]) -> Option<Vec<u8>> {
         if value.len() != digits {
             return None;
         }
-        put_hex(&mut out, value.as_bytes(), is_upper)?;
+        pack_hex(&mut out, value.as_bytes(), is_upper)?;
     }
     Some(out)
 }
@@ -41,21 +42,23 @@ pub(super) fn decode(body: &[u8], count: usize, section: Section) -> Result<Text
     }
     let mut builder = TextsBuilder::with_capacity(count, 2 * cursor.remaining());
     for _ in 0..count {
-        push_hex(&mut builder.entries, cursor.take(len)?, is_upper);
+        unpack_hex(&mut builder.entries, cursor.take(len)?, is_upper);
         builder.end();
     }
     Ok(builder.finish(None))
 }
 
-/// Appends the decoded bytes. Returns `None` if a digit is invalid or has the other case.
-pub(super) fn put_hex(out: &mut Vec<u8>, digits: &[u8], is_upper: bool) -> Option<()> {
+/// Appends digits as bytes: `"0aff"` becomes `[0x0a, 0xff]`. Returns `None` if a digit is invalid or has the
+/// other case.
+pub(super) fn pack_hex(out: &mut Vec<u8>, digits: &[u8], is_upper: bool) -> Option<()> {
     for pair in digits.chunks_exact(2) {
         out.push(value_of(pair[0], is_upper)? << 4 | value_of(pair[1], is_upper)?);
     }
     Some(())
 }
 
-pub(super) fn push_hex(out: &mut String, bytes: &[u8], is_upper: bool) {
+/// Appends bytes as digits: the reverse of [`pack_hex`].
+pub(super) fn unpack_hex(out: &mut String, bytes: &[u8], is_upper: bool) {
     let digits = if is_upper { b"0123456789ABCDEF" } else { b"0123456789abcdef" };
     for byte in bytes {
         out.push(char::from(digits[usize::from(byte >> 4)]));

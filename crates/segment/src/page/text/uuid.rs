@@ -2,7 +2,7 @@
 
 use crate::error::{Corrupt, Section};
 use crate::page::codec;
-use crate::page::text::hex::{push_hex, put_hex};
+use crate::page::text::hex::{pack_hex, unpack_hex};
 use crate::page::text::{Texts, TextsBuilder};
 use crate::wire::Cursor;
 
@@ -23,7 +23,7 @@ pub(super) fn encode(values: &[&str]) -> Option<Vec<u8>> {
                 rest = rest.strip_prefix(b"-")?;
             }
             let (head, tail) = rest.split_at_checked(digits)?;
-            put_hex(&mut out, head, false)?;
+            pack_hex(&mut out, head, false)?;
             rest = tail;
         }
     }
@@ -41,7 +41,7 @@ pub(super) fn decode(body: &[u8], count: usize, section: Section) -> Result<Text
             if group > 0 {
                 builder.entries.push('-');
             }
-            push_hex(&mut builder.entries, cursor.take(digits / 2)?, false);
+            unpack_hex(&mut builder.entries, cursor.take(digits / 2)?, false);
         }
         builder.end();
     }
