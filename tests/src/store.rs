@@ -67,6 +67,10 @@ impl StoreServer {
         Self { address, switch, _runtime: runtime, _files: files }
     }
 
+    pub fn address(&self) -> SocketAddr {
+        self.address
+    }
+
     pub fn set_mode(&self, mode: StoreMode) {
         self.switch.0.store(mode as u8, Ordering::Relaxed);
     }

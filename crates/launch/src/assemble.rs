@@ -24,6 +24,7 @@ use crate::program::Program;
 use crate::secret::Secrets;
 use crate::segment_cache::SegmentCache;
 use crate::store_change::StoreCheck;
+use crate::store_match::StoreMatch;
 use crate::version;
 
 /// The kind of object store in the settings.
@@ -98,6 +99,9 @@ pub(crate) fn assemble(
     if let Some(gossip) = place.gossip {
         process.add(Arc::new(Secrets::new(&host)));
         process.add(Arc::new(gossip));
+    }
+    if let Some(check) = StoreMatch::new(&host, &program.role_names()) {
+        process.add(Arc::new(check));
     }
     process.add(Arc::new(overrides));
     for module in roles.modules {

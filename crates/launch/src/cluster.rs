@@ -12,7 +12,7 @@ use larch_role::Host;
 use larch_rpc::{ClusterTransport, LocalTransport, Transport};
 use larch_runtime::{Env, Module, Scope, StartError};
 use larch_settings::SharedSettings;
-use larch_store::Note;
+use larch_store::{Backend, Note};
 use larch_types::{Address, NodeId};
 
 use crate::allocator::anonymous_memory;
@@ -47,6 +47,9 @@ pub(crate) fn find_place(
     local: &LocalTransport,
 ) -> Result<Place, StartError> {
     let (server, ring) = (&settings.server, &settings.common.ring);
+    let store = Backend::choose(&settings.common.storage, &settings.storage, &settings.schema)
+        .and_then(|backend| backend.location())
+        .map_err(|error| StartError::caused_by("choose the object store", error))?;
     let process = ProcessInfo {
         name: if ring.instance_id.is_empty() { host_name() } else { ring.instance_id.clone() },
         http: None,
@@ -54,6 +57,7 @@ pub(crate) fn find_place(
         version: version::VERSION.to_owned(),
         started: env.clock.now(),
         is_keyless: false,
+        store: store.unwrap_or_default(),
     };
     if !settings.has_cluster() {
         let here = address(name_alone(settings))?;

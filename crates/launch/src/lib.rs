@@ -35,6 +35,7 @@ mod run;
 mod secret;
 mod segment_cache;
 mod store_change;
+mod store_match;
 mod targets;
 mod tool;
 mod verify;

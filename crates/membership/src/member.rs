@@ -97,6 +97,8 @@ pub struct ProcessInfo {
     pub started: Timestamp,
     /// Whether its version cannot protect calls with the secret of the cluster.
     pub is_keyless: bool,
+    /// Location of its object store, such as `s3://minio:9000/logs`. Empty if it is in memory, and in older versions.
+    pub store: String,
 }
 
 /// The latest sign of life of a process.

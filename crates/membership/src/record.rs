@@ -1,7 +1,8 @@
 //! The keys and values that a process publishes about itself.
 //!
 //! ```text
-//! process     {"name":"node-1","http":"10.0.0.7:3100","zone":"a","version":"0.1.0","started":"…","keys":true}
+//! process     {"name":"node-1","http":"10.0.0.7:3100","zone":"a","version":"0.1.0","started":"…","keys":true,
+//!              "store":"s3://logs"}
 //! phase       ACTIVE
 //! load        215
 //! ingester    01KD… 10.0.0.7:9095 ACTIVE
@@ -54,6 +55,7 @@ struct ProcessRecord {
     version: String,
     started: String,
     keys: bool,
+    store: String,
 }
 
 /// The state of another process.
@@ -76,6 +78,7 @@ pub(crate) fn encode(
         version: process.version.clone(),
         started: process.started.to_string(),
         keys: !process.is_keyless,
+        store: process.store.clone(),
     };
     // A struct of strings can always be serialized.
     let record = serde_json::to_string(&record).unwrap_or_default();
@@ -99,6 +102,7 @@ pub(crate) fn decode<'a>(get: impl Fn(&str) -> Option<&'a str>) -> Option<Record
         version: record.version,
         started: record.started.parse().unwrap_or(Timestamp::EPOCH),
         is_keyless: !record.keys,
+        store: record.store,
     });
     let members = ServiceKind::ALL
         .into_iter()
@@ -141,6 +145,7 @@ mod tests {
             version: "0.1.0".to_owned(),
             started: Timestamp::from_secs(1_790_000_000),
             is_keyless: false,
+            store: "s3://logs".to_owned(),
         };
         let member = |kind, node| Member {
             kind,

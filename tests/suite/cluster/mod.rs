@@ -7,6 +7,7 @@ mod load;
 mod membership;
 mod network;
 mod replication;
+mod stores;
 mod strangers;
 
 use larch_tests::binary;
