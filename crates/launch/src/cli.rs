@@ -4,6 +4,7 @@ use std::process::ExitCode;
 
 use larch_config::{Arguments, Environment, Schema, to_yaml};
 use larch_settings::SharedSettings;
+use larch_store::Backend;
 
 use crate::allocator::release_memory_sooner;
 use crate::arguments;
@@ -106,6 +107,8 @@ fn start(program: &mut Program, schema: &Schema, arguments: &Arguments) -> ExitC
     }
     warnings.extend(disable_replication(&mut loaded.shared));
     warnings.extend(missing_roles(&loaded.shared, &selection.roles));
+    let SharedSettings { common, storage, schema: periods, .. } = &loaded.shared;
+    warnings.extend(Backend::warn_of_unused_bucket(common, storage, periods));
     warnings.extend(program.roles.iter().flat_map(|role| role.warnings()));
     if arguments.value("legacy-read-mode").is_some() {
         warnings.push("-legacy-read-mode has no effect: name the roles in -target".to_owned());

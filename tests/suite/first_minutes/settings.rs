@@ -184,3 +184,18 @@ fn verifying_refuses_what_the_start_refuses() {
         assert!(!is_valid && output.contains(text), "{settings}: {output}");
     }
 }
+
+#[test]
+fn a_bucket_that_the_schema_hides_causes_a_warning() {
+    let folder = tempfile::tempdir().expect("a folder");
+    for (kind, warns) in [("filesystem", true), ("s3", false)] {
+        let settings = format!(
+            "common: {{storage: {{s3: {{bucketnames: logs, region: eu-west-1}}}}}}
+schema_config: {{configs: [{{from: 2024-01-01, store: tsdb, object_store: {kind}, schema: v13}}]}}"
+        );
+        let (is_valid, output) = verify(folder.path(), &settings);
+        assert!(is_valid, "{output}");
+        let warning = "the bucket in common.storage.s3 is not used, because object_store is 'filesystem'";
+        assert_eq!(output.contains(warning), warns, "{output}");
+    }
+}

@@ -16,7 +16,7 @@ use crate::versions::{Protocol, VersionLister};
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct AzureConfig {
     /// Path of the settings block, with a dot at the end.
-    at: String,
+    pub(super) at: String,
     cloud: AzureEnvironment,
     account: String,
     account_key: Secret,

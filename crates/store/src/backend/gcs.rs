@@ -18,7 +18,7 @@ const DEFAULT_ENDPOINT: &str = "https://storage.googleapis.com";
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct GcsConfig {
     /// Path of the settings block, with a dot at the end.
-    at: String,
+    pub(super) at: String,
     bucket: String,
     endpoint: String,
     service_account: Secret,

@@ -97,6 +97,30 @@ impl Backend {
         Ok(Self { config: config.config, prefix: prefix(storage, config.block)? })
     }
 
+    /// Warns if the settings name a bucket, but the schema selects a local store. Loki's files may name both.
+    pub fn warn_of_unused_bucket(
+        common: &CommonStorage,
+        storage: &StorageSettings,
+        schema: &SchemaSettings,
+    ) -> Option<String> {
+        let selected = &schema.configs.last()?.object_store;
+        if Self::choose(common, storage, schema).ok()?.is_bucket() {
+            return None;
+        }
+        let blocks = Blocks { common, storage };
+        let (kind, at) = match blocks.configured().config {
+            StoreConfig::S3(config) => ("s3", config.at.clone()),
+            StoreConfig::Gcs(config) => ("gcs", config.at.clone()),
+            StoreConfig::Azure(config) => ("azure", config.at.clone()),
+            StoreConfig::Directory { .. } | StoreConfig::Memory => return None,
+        };
+        let key = at.trim_end_matches('.');
+        Some(format!(
+            "the bucket in {key} is not used, because object_store is '{selected}' in the last of \
+             schema_config.configs: set that to {kind}, or remove schema_config"
+        ))
+    }
+
     /// Whether processes on other machines can use the store too.
     pub fn is_bucket(&self) -> bool {
         !matches!(self.config, StoreConfig::Directory { .. } | StoreConfig::Memory)

@@ -25,7 +25,7 @@ use crate::versions::{Protocol, VersionLister};
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct S3Config {
     /// Path of the settings block, with a dot at the end.
-    at: String,
+    pub(super) at: String,
     /// Settings key of the bucket name.
     bucket_key: &'static str,
     /// The older form can contain everything in one URL.
