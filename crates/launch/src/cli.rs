@@ -8,7 +8,7 @@ use larch_store::Backend;
 
 use crate::allocator::release_memory_sooner;
 use crate::arguments;
-use crate::cluster::missing_roles;
+use crate::cluster::{missing_roles, warn_of_loopback};
 use crate::console::{print, print_error};
 use crate::health;
 use crate::load::{load, schema};
@@ -107,6 +107,7 @@ fn start(program: &mut Program, schema: &Schema, arguments: &Arguments) -> ExitC
     }
     warnings.extend(disable_replication(&mut loaded.shared));
     warnings.extend(missing_roles(&loaded.shared, &selection.roles));
+    warnings.extend(warn_of_loopback(&loaded.shared));
     let SharedSettings { common, storage, schema: periods, .. } = &loaded.shared;
     warnings.extend(Backend::warn_of_unused_bucket(common, storage, periods));
     warnings.extend(program.roles.iter().flat_map(|role| role.warnings()));

@@ -119,6 +119,27 @@ pub(crate) fn missing_roles(settings: &SharedSettings, roles: &[&str]) -> Option
     ))
 }
 
+/// Warns if the process advertises a loopback address, although a seed may be on another machine.
+pub(crate) fn warn_of_loopback(settings: &SharedSettings) -> Option<String> {
+    let (ring, memberlist) = (&settings.common.ring, &settings.memberlist);
+    let own = match ring.instance_addr.as_str() {
+        "" => ("server.grpc_listen_address", &settings.server.grpc_listen_address),
+        _ => ("common.ring.instance_addr", &ring.instance_addr),
+    };
+    let advertised = [own, ("memberlist.advertise_addr", &memberlist.advertise_addr)];
+    let (key, address) = advertised.into_iter().find(|(_, address)| is_loopback(address))?;
+    let seeds = GossipOptions::new(memberlist, Ipv4Addr::LOCALHOST.into(), Duration::ZERO).seeds;
+    let seed = seeds.iter().find(|seed| !seed.rsplit_once(':').is_some_and(|(host, _)| is_loopback(host)))?;
+    Some(format!(
+        "{key} is {address}, which other machines cannot reach, but memberlist.join_members has {seed}: remove \
+         the address, or set one that all processes can reach"
+    ))
+}
+
+fn is_loopback(host: &str) -> bool {
+    host == "localhost" || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
+}
+
 /// Address of a process that runs alone. It is only shown, because its services call each other directly.
 fn name_alone(settings: &SharedSettings) -> String {
     let port = settings.server.grpc_listen_port;

@@ -199,3 +199,20 @@ schema_config: {{configs: [{{from: 2024-01-01, store: tsdb, object_store: {kind}
         assert_eq!(output.contains(warning), warns, "{output}");
     }
 }
+
+#[test]
+fn a_loopback_address_with_seeds_elsewhere_causes_a_warning() {
+    let folder = tempfile::tempdir().expect("a folder");
+    for (address, seeds, warns) in [
+        ("127.0.0.1", "localhost, 'dns+larch-gossip'", true),
+        ("127.0.0.1", "localhost, '127.0.0.2:7947', '[::1]:7946'", false),
+        ("127.0.0.1", "", false),
+        ("10.0.0.1", "10.0.0.2", false),
+    ] {
+        let settings =
+            format!("common: {{instance_addr: {address}}}\nmemberlist: {{join_members: [{seeds}]}}");
+        let (is_valid, output) = verify(folder.path(), &settings);
+        assert!(is_valid, "{output}");
+        assert_eq!(output.contains("which other machines cannot reach"), warns, "{settings}: {output}");
+    }
+}
