@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use larch_runtime::Env;
+use larch_runtime::{Env, Server};
 use larch_store::Backing;
 use larch_telemetry::{LogLevel, LogOptions, subscriber_over};
 use larch_types::with_causes;
@@ -45,6 +45,8 @@ async fn check(program: &Program, mut loaded: LoadedSettings) -> Result<(), Stri
         Some(location) if is_directory(&location) => Backing::memory(),
         _ => open_store(&loaded, &metrics).map_err(|error| with_causes(&error))?,
     };
+    let serves_grpc = loaded.shared.serves_grpc || loaded.shared.has_cluster();
+    Server::check_tls(&loaded.shared.server, serves_grpc).map_err(|error| with_causes(&error))?;
     // The process may run on a machine with other network interfaces.
     let address = &mut loaded.shared.common.ring.instance_addr;
     if address.is_empty() {

@@ -216,3 +216,25 @@ fn a_loopback_address_with_seeds_elsewhere_causes_a_warning() {
         assert_eq!(output.contains("which other machines cannot reach"), warns, "{settings}: {output}");
     }
 }
+
+#[test]
+fn verifying_refuses_the_key_of_another_certificate() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let [key, other] = [(); 2].map(|()| rcgen::KeyPair::generate().expect("a key"));
+    let certificate = rcgen::CertificateParams::default().self_signed(&key).expect("a certificate");
+    for (name, text) in [
+        ("tls.crt", certificate.pem()),
+        ("tls.key", key.serialize_pem()),
+        ("other.key", other.serialize_pem()),
+    ] {
+        std::fs::write(folder.path().join(name), text).expect("a file");
+    }
+    for block in ["http_tls_config", "grpc_tls_config"] {
+        for (file, is_pair) in [("tls.key", true), ("other.key", false)] {
+            let settings = format!("server: {{{block}: {{cert_file: tls.crt, key_file: {file}}}}}");
+            let (is_valid, output) = verify(folder.path(), &settings);
+            assert_eq!(is_valid, is_pair, "{settings}: {output}");
+            assert_eq!(output.contains("do not belong together"), !is_pair, "{settings}: {output}");
+        }
+    }
+}

@@ -71,27 +71,29 @@ impl Server {
         *self.address.lock()
     }
 
+    /// Loads the certificates and keys as a start does, without opening a port.
+    pub fn check_tls(settings: &ServerSettings, serves_grpc: bool) -> Result<(), StartError> {
+        load_tls(Protocol::Http, settings, http::ALPN)?;
+        if serves_grpc {
+            load_tls(Protocol::Grpc, settings, grpc::ALPN)?;
+        }
+        Ok(())
+    }
+
     async fn listen(&self, scope: &Scope) -> Result<(), StartError> {
         let routes = self.routes.lock().take();
         let routes = routes.ok_or_else(|| StartError::new("a server cannot be started twice"))?;
         let (settings, observer) = (&self.settings, Arc::clone(&self.observer));
-        let (host, port, tls, alpn) = match self.protocol {
-            Protocol::Http => (
-                &settings.http_listen_address,
-                settings.http_listen_port,
-                &settings.http_tls_config,
-                http::ALPN,
-            ),
+        let (host, port, alpn) = match self.protocol {
+            Protocol::Http => (&settings.http_listen_address, settings.http_listen_port, http::ALPN),
             Protocol::Grpc => (
                 &settings.grpc_listen_address,
                 settings.grpc_listen_port,
-                &settings.grpc_tls_config,
                 if self.trust.accepts_certificates { grpc::ALPN_WITH_MEMBERS } else { grpc::ALPN },
             ),
         };
         let name = self.protocol.name();
-        let tls = server_config(tls, settings.tls_min_version, alpn)
-            .map_err(|error| StartError::caused_by(format!("set up TLS of the {name} port"), error))?;
+        let tls = load_tls(self.protocol, settings, alpn)?;
         let socket = match &self.socket {
             Some(socket) => adopt(socket).map_err(|error| StartError::caused_by("use the socket", error))?,
             None => bind(host, port).await?,
@@ -115,6 +117,20 @@ impl Server {
         Listener { protocol, socket, handshake, bounds, router, metrics: self.metrics.clone() }.spawn(scope);
         Ok(())
     }
+}
+
+/// `None` if the port serves plain text.
+fn load_tls(
+    protocol: Protocol,
+    settings: &ServerSettings,
+    alpn: &[&[u8]],
+) -> Result<Option<Arc<rustls::ServerConfig>>, StartError> {
+    let tls = match protocol {
+        Protocol::Http => &settings.http_tls_config,
+        Protocol::Grpc => &settings.grpc_tls_config,
+    };
+    server_config(tls, settings.tls_min_version, alpn)
+        .map_err(|error| StartError::caused_by(format!("set up TLS of the {} port", protocol.name()), error))
 }
 
 fn adopt(socket: &std::net::TcpListener) -> std::io::Result<TcpListener> {
