@@ -156,3 +156,18 @@ fn another_prefix_is_refused_until_the_named_command_has_run() {
     assert!(query(&new, "a").body.contains("first"));
     new.stop();
 }
+
+#[test]
+fn an_ingester_that_cannot_join_shows_the_error_of_the_bucket() {
+    let (server, folder) = (StoreServer::start(), tempfile::tempdir().expect("a folder"));
+    let folder = folder.path();
+    let local = ready(folder, &settings("null", ""));
+    local.get_until("/ready", |_| folder.join("data/wal/store-answered").is_file());
+    local.stop();
+
+    server.set_mode(StoreMode::Refuses);
+    let larch = ServerProcess::start(command(folder, &settings(&server.settings(), "")));
+    let unready = larch.get_until("/ready", |answer| answer.body.contains("its last try has failed"));
+    assert!(unready.body.contains("ServiceUnavailable"), "{unready:?}");
+    larch.kill();
+}

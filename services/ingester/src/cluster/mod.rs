@@ -85,6 +85,8 @@ pub(crate) struct Cluster {
     registry: NodeRegistry,
     /// Members that do not answer, each with the time of its first failure.
     silent: Mutex<BTreeMap<NodeId, Monotonic>>,
+    /// Why the last round of calls has failed, if it has.
+    round_error: Mutex<Option<String>>,
     /// Set once the node has revoked its last stop, or has given up waiting for the object store.
     has_resumed: AtomicBool,
     /// Whether no process has run between the clean stop on this disk and this one.
@@ -146,6 +148,7 @@ impl Cluster {
             identity,
             registry: NodeRegistry::new(host.store.clone(), host.env.clone()),
             silent: Mutex::default(),
+            round_error: Mutex::default(),
             has_latest_disk: AtomicBool::new(false),
             is_introduced: AtomicBool::new(false),
             delivering: Default::default(),
@@ -248,7 +251,11 @@ impl Cluster {
             has_replicas |= entry.info.replication_factor > 1;
         }
         if names.is_empty() {
-            return "it is joining, which needs the object store and a few seconds".to_owned();
+            let error = self.round_error.lock().clone();
+            return match error {
+                Some(error) => format!("it is joining, and its last try has failed: {error}"),
+                None => "it is joining, which needs the object store and a few seconds".to_owned(),
+            };
         }
         let otherwise = match has_replicas {
             true => {

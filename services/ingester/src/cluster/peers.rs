@@ -48,9 +48,11 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
             return cluster.parts.scope.fail("ingester-peers", text);
         }
         let (before, progress) = (cluster.identity.get(), cluster.progress());
-        if let Err(error) = round(&cluster).await {
+        let error = round(&cluster).await.err().map(|error| error.to_string());
+        if let Some(error) = &error {
             warn!(%error, "cannot update the ring");
         }
+        *cluster.round_error.lock() = error;
         let own = cluster.identity.get();
         let is_readable = cluster.comparisons.check_readable(own.node).is_ok();
         if is_readable || cluster.now().since(started) >= PUSHES_AFTER {
