@@ -7,6 +7,7 @@ use axum::Router;
 use larch_admin::{ConfigPages, RingPages, home_page};
 use larch_api::Tenancy;
 use larch_config::Effective;
+use larch_membership::Gossip;
 use larch_proxy::Forwarder;
 use larch_role::{Host, OpenDir, Service, TenantLimits};
 use larch_rpc::LocalTransport;
@@ -96,13 +97,7 @@ pub(crate) fn assemble(
     }
     process.add(forwarder);
     // Gossip starts before the roles, so that they know the cluster.
-    if let Some(gossip) = place.gossip {
-        process.add(Arc::new(Secrets::new(&host)));
-        process.add(Arc::new(gossip));
-    }
-    if let Some(check) = StoreMatch::new(&host, &program.role_names()) {
-        process.add(Arc::new(check));
-    }
+    add_gossip(&process, program, &host, place.gossip);
     process.add(Arc::new(overrides));
     for module in roles.modules {
         process.add(module);
@@ -113,6 +108,16 @@ pub(crate) fn assemble(
     }
     process.add(Arc::new(announcement));
     Ok(process)
+}
+
+/// Adds gossip, after the secret that it needs and before the check that reads it.
+fn add_gossip(process: &Process, program: &Program, host: &Host, gossip: Option<Gossip>) {
+    let Some(gossip) = gossip else { return };
+    process.add(Arc::new(Secrets::new(host)));
+    process.add(Arc::new(gossip));
+    if let Some(check) = StoreMatch::new(host, &program.role_names()) {
+        process.add(Arc::new(check));
+    }
 }
 
 fn grpc_server(host: &Host, process: &Process, data: Router, internal: Router) -> Server {
