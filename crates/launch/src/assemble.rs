@@ -7,6 +7,7 @@ use axum::Router;
 use larch_admin::{ConfigPages, RingPages, home_page};
 use larch_api::Tenancy;
 use larch_config::Effective;
+use larch_membership::Gossip;
 use larch_proxy::Forwarder;
 use larch_role::{Host, OpenDir, Service, TenantLimits};
 use larch_rpc::LocalTransport;
@@ -24,6 +25,7 @@ use crate::program::Program;
 use crate::secret::Secrets;
 use crate::segment_cache::SegmentCache;
 use crate::store_change::StoreCheck;
+use crate::store_match::StoreMatch;
 use crate::version;
 
 /// The kind of object store in the settings.
@@ -95,10 +97,7 @@ pub(crate) fn assemble(
     }
     process.add(forwarder);
     // Gossip starts before the roles, so that they know the cluster.
-    if let Some(gossip) = place.gossip {
-        process.add(Arc::new(Secrets::new(&host)));
-        process.add(Arc::new(gossip));
-    }
+    add_gossip(&process, program, &host, place.gossip);
     process.add(Arc::new(overrides));
     for module in roles.modules {
         process.add(module);
@@ -109,6 +108,16 @@ pub(crate) fn assemble(
     }
     process.add(Arc::new(announcement));
     Ok(process)
+}
+
+/// Adds gossip, after the secret that it needs and before the check that reads it.
+fn add_gossip(process: &Process, program: &Program, host: &Host, gossip: Option<Gossip>) {
+    let Some(gossip) = gossip else { return };
+    process.add(Arc::new(Secrets::new(host)));
+    process.add(Arc::new(gossip));
+    if let Some(check) = StoreMatch::new(host, &program.role_names()) {
+        process.add(Arc::new(check));
+    }
 }
 
 fn grpc_server(host: &Host, process: &Process, data: Router, internal: Router) -> Server {

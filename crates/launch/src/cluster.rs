@@ -12,7 +12,7 @@ use larch_role::Host;
 use larch_rpc::{ClusterTransport, LocalTransport, Transport};
 use larch_runtime::{Env, Module, Scope, StartError};
 use larch_settings::SharedSettings;
-use larch_store::Note;
+use larch_store::{Backend, Note};
 use larch_types::{Address, NodeId};
 
 use crate::allocator::anonymous_memory;
@@ -47,6 +47,9 @@ pub(crate) fn find_place(
     local: &LocalTransport,
 ) -> Result<Place, StartError> {
     let (server, ring) = (&settings.server, &settings.common.ring);
+    let store = Backend::choose(&settings.common.storage, &settings.storage, &settings.schema)
+        .and_then(|backend| backend.location())
+        .map_err(|error| StartError::caused_by("choose the object store", error))?;
     let process = ProcessInfo {
         name: if ring.instance_id.is_empty() { host_name() } else { ring.instance_id.clone() },
         http: None,
@@ -54,6 +57,7 @@ pub(crate) fn find_place(
         version: version::VERSION.to_owned(),
         started: env.clock.now(),
         is_keyless: false,
+        store: store.unwrap_or_default(),
     };
     if !settings.has_cluster() {
         let here = address(name_alone(settings))?;
@@ -113,6 +117,27 @@ pub(crate) fn missing_roles(settings: &SharedSettings, roles: &[&str]) -> Option
     Some(format!(
         "pushes or queries will fail without {missing}: set memberlist.join_members, or run with -target=all"
     ))
+}
+
+/// Warns if the process advertises a loopback address, although a seed may be on another machine.
+pub(crate) fn warn_of_loopback(settings: &SharedSettings) -> Option<String> {
+    let (ring, memberlist) = (&settings.common.ring, &settings.memberlist);
+    let own = match ring.instance_addr.as_str() {
+        "" => ("server.grpc_listen_address", &settings.server.grpc_listen_address),
+        _ => ("common.ring.instance_addr", &ring.instance_addr),
+    };
+    let advertised = [own, ("memberlist.advertise_addr", &memberlist.advertise_addr)];
+    let (key, address) = advertised.into_iter().find(|(_, address)| is_loopback(address))?;
+    let seeds = GossipOptions::new(memberlist, Ipv4Addr::LOCALHOST.into(), Duration::ZERO).seeds;
+    let seed = seeds.iter().find(|seed| !seed.rsplit_once(':').is_some_and(|(host, _)| is_loopback(host)))?;
+    Some(format!(
+        "{key} is {address}, which other machines cannot reach, but memberlist.join_members has {seed}: remove \
+         the address, or set one that all processes can reach"
+    ))
+}
+
+fn is_loopback(host: &str) -> bool {
+    host == "localhost" || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
 }
 
 /// Address of a process that runs alone. It is only shown, because its services call each other directly.

@@ -185,3 +185,57 @@ fn verifying_refuses_what_the_start_refuses() {
         assert!(!is_valid && output.contains(text), "{settings}: {output}");
     }
 }
+
+#[test]
+fn a_bucket_that_the_schema_hides_causes_a_warning() {
+    let folder = tempfile::tempdir().expect("a folder");
+    for (kind, warns) in [("filesystem", true), ("s3", false)] {
+        let settings = format!(
+            "common: {{storage: {{s3: {{bucketnames: logs, region: eu-west-1}}}}}}
+schema_config: {{configs: [{{from: 2024-01-01, store: tsdb, object_store: {kind}, schema: v13}}]}}"
+        );
+        let (is_valid, output) = verify(folder.path(), &settings);
+        assert!(is_valid, "{output}");
+        let warning = "the bucket in common.storage.s3 is not used, because object_store is 'filesystem'";
+        assert_eq!(output.contains(warning), warns, "{output}");
+    }
+}
+
+#[test]
+fn a_loopback_address_with_seeds_elsewhere_causes_a_warning() {
+    let folder = tempfile::tempdir().expect("a folder");
+    for (address, seeds, warns) in [
+        ("127.0.0.1", "localhost, 'dns+larch-gossip'", true),
+        ("127.0.0.1", "localhost, '127.0.0.2:7947', '[::1]:7946'", false),
+        ("127.0.0.1", "", false),
+        ("10.0.0.1", "10.0.0.2", false),
+    ] {
+        let settings =
+            format!("common: {{instance_addr: {address}}}\nmemberlist: {{join_members: [{seeds}]}}");
+        let (is_valid, output) = verify(folder.path(), &settings);
+        assert!(is_valid, "{output}");
+        assert_eq!(output.contains("which other machines cannot reach"), warns, "{settings}: {output}");
+    }
+}
+
+#[test]
+fn verifying_refuses_the_key_of_another_certificate() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let [key, other] = [(); 2].map(|()| rcgen::KeyPair::generate().expect("a key"));
+    let certificate = rcgen::CertificateParams::default().self_signed(&key).expect("a certificate");
+    for (name, text) in [
+        ("tls.crt", certificate.pem()),
+        ("tls.key", key.serialize_pem()),
+        ("other.key", other.serialize_pem()),
+    ] {
+        std::fs::write(folder.path().join(name), text).expect("a file");
+    }
+    for block in ["http_tls_config", "grpc_tls_config"] {
+        for (file, is_pair) in [("tls.key", true), ("other.key", false)] {
+            let settings = format!("server: {{{block}: {{cert_file: tls.crt, key_file: {file}}}}}");
+            let (is_valid, output) = verify(folder.path(), &settings);
+            assert_eq!(is_valid, is_pair, "{settings}: {output}");
+            assert_eq!(output.contains("do not belong together"), !is_pair, "{settings}: {output}");
+        }
+    }
+}
