@@ -296,7 +296,10 @@ server: {graceful_shutdown_timeout: 1h}
 #[expect(clippy::expect_used, reason = "a test that cannot go on says so by panicking")]
 fn push_and_query(configuration: &str) -> Vec<String> {
     let folder = tempfile::tempdir().expect("a folder");
-    let larch = ServerProcess::start(with_config(binary(), folder.path(), configuration));
+    let mut command = with_config(binary(), folder.path(), configuration);
+    // However full the disk of the test is.
+    command.arg("-ingester.wal.disk_full_threshold=0");
+    let larch = ServerProcess::start(command);
     larch.get_until("/ready", |answer| answer.status == 200);
     let now = std::time::UNIX_EPOCH.elapsed().expect("a time").as_nanos();
     let push = format!(r#"{{"streams":[{{"stream":{{"app":"a"}},"values":[["{now}","x"]]}}]}}"#);
