@@ -136,8 +136,17 @@ impl Module for RulerModule {
                 }
                 self.host.members.leave(ServiceKind::Ruler, self.ruler.node);
             }
+            // A group that is still marked when the process ends would be blamed for a crash.
+            StopPhase::Drain => {
+                let groups: Vec<_> = self.ruler.groups.lock().values().cloned().collect();
+                return Box::pin(async move {
+                    for group in groups {
+                        group.stop().await;
+                    }
+                });
+            }
             StopPhase::Close => self.host.local.remove(&self.host.here),
-            StopPhase::Refuse | StopPhase::Drain | StopPhase::Flush | StopPhase::Leave => {}
+            StopPhase::Refuse | StopPhase::Flush | StopPhase::Leave => {}
         }
         Box::pin(async {})
     }

@@ -137,10 +137,12 @@ impl<'a> Evaluator<'a> {
     ) -> Result<Vec<Sample>, RuleFailure> {
         let (tenant, tags) = (&self.group.id.tenant, query_tags(rule));
         let origin = QueryOrigin { tenant, sources: &self.group.group().source_tenants, tags: &tags };
-        let asked = self.group.scope.until_cancelled(async {
-            let _turn = self.ruler.query_slots.turn(tenant).await;
-            self.ruler.queries.instant(origin, query, time).await
-        });
+        let (ruler, scope) = (self.ruler, &self.group.scope);
+        let _turn =
+            scope.until_cancelled(ruler.query_slots.turn(tenant)).await.ok_or(WorkError::Cancelled)?;
+        // The scope cancels only the query, so that a clean stop waits until the mark is removed.
+        let answer = scope.until_cancelled(ruler.queries.instant(origin, query, time));
+        let asked = ruler.crashes.mark_if_slow(self.group.fingerprint, answer);
         asked.await.ok_or(WorkError::Cancelled)?.map_err(RuleFailure::Query)
     }
 

@@ -233,8 +233,8 @@ fn change(
     Ok(Some(Change { document: Some(bytes), after: LastSave { states, at: Some(now) } }))
 }
 
-/// Shrinks the document until it can be loaded again. It first loses its annotations, which the next evaluation computes
-/// anew, and then its last alerts.
+/// Shrinks the document until it can be loaded again. It first loses its annotations, and then its last alerts. After a
+/// restart, only alerts that an evaluation finds again get their annotations back; the others are sent without them.
 fn encode(document: &mut Document, max_bytes: u64) -> Result<Bytes, serde_json::Error> {
     loop {
         let mut buffer = LimitedBuffer { bytes: Vec::new(), max_bytes };

@@ -85,6 +85,11 @@ pub(super) fn with_cluster(test: impl AsyncFnOnce(TestCluster)) {
 
 impl TestCluster {
     pub(super) async fn start(&self, address: &str, config: Config) -> Node {
+        self.start_on(address, config, sim::SimDir::new(0)).await
+    }
+
+    /// Starts a ruler that notes its crashes in this directory.
+    pub(super) async fn start_on(&self, address: &str, config: Config, crashes: sim::SimDir) -> Node {
         let (env, metrics) = (self.world.env.clone(), Registry::default());
         let catalog = Catalog::new(self.store.clone(), env.clone(), &metrics);
         let host = Host {
@@ -93,7 +98,9 @@ impl TestCluster {
             settings: Arc::new(settings()),
             limits: TenantLimits::new(self.limits.clone(), Default::default()),
             tenancy: Tenancy::new(true, "fake").unwrap(),
-            open_dir: Arc::new(|_| Ok(Arc::new(sim::SimDir::new(0)))),
+            open_dir: Arc::new(move |path| {
+                Ok(Arc::new(if path.ends_with(".crashes") { crashes.clone() } else { sim::SimDir::new(0) }))
+            }),
             segments: Segments::new(catalog.clone(), &Default::default(), &metrics),
             catalog,
             deletes: Deletes::new(self.store.clone(), self.world.env.clone()),

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use larch_testkit::sim::SimDir;
+
 use super::harness::with_cluster;
 use crate::role::Config;
 
@@ -52,6 +54,35 @@ fn a_killed_ruler_continues_its_alerts() {
         assert_eq!(ruler.alerts().await, firing[..1]);
         ruler.stop().await;
     });
+}
+
+#[test]
+fn crashes_during_a_slow_query_disable_its_group_but_clean_stops_do_not() {
+    for is_crash in [true, false] {
+        with_cluster(async |cluster| {
+            let mut disk = SimDir::new(0);
+            for start in 0..4 {
+                let ruler = cluster.start_on("ruler:1", Config::default(), disk.clone()).await;
+                if start == 0 {
+                    for name in ["hangs", "fast"] {
+                        let rule = format!("{{alert: A, expr: 'rate({{a=`{name}`}}[1m])'}}");
+                        let body = format!("{{name: {name}, interval: 1s, rules: [{rule}]}}");
+                        assert_eq!(ruler.send("POST", "/loki/api/v1/rules/n", &body).await.status, 202);
+                    }
+                }
+                cluster.world.env.sleep(Duration::from_secs(10)).await;
+                let asked = cluster.frontend.take_asked();
+                let has_run = |name: &str| asked.iter().any(|(query, _)| query.contains(name));
+                let is_disabled = is_crash && start == 3;
+                assert_eq!((has_run("hangs"), has_run("fast")), (!is_disabled, true), "start {start}");
+                let rules = ruler.get("/prometheus/api/v1/rules").await.text;
+                assert_eq!(rules.contains("running during 3 crashes"), is_disabled, "{rules}");
+                let at_crash = disk.snapshot();
+                ruler.stop().await;
+                disk = if is_crash { at_crash } else { disk.snapshot() };
+            }
+        });
+    }
 }
 
 #[test]

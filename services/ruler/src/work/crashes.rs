@@ -1,20 +1,23 @@
 //! Breaks crash loops: a group that was running during repeated crashes is disabled for a while.
 //!
 //! ```text
-//! <ruler.rule_path>/.crashes/running-0            fingerprint of the group that a thread works on, or zeros
+//! <ruler.rule_path>/.crashes/running-0            fingerprint of the group that is running, or zeros
 //! <ruler.rule_path>/.crashes/crashes-<fingerprint>   number of crashes (8 bytes), time of the last one (8 bytes)
 //! ```
 //!
-//! The files are not synced, because they must survive only the process. A group is marked only while a thread computes
-//! for it, not while it waits for queries. For ordinary rules these are microseconds, so a `kill -9` or a crash
-//! elsewhere hardly ever blames them three times. And if it does, the pause ends by itself. A mark during queries would
-//! blame every group with a slow query, and all groups while the store hangs.
+//! The files are not synced, because they must survive only the process. A group is marked while a thread computes for
+//! it, and from the moment that one of its queries has run for a second until that query ends. Ordinary rules are hardly
+//! ever marked. Three crashes during slow queries also pause a healthy group, but the pause ends by itself. A clean stop
+//! removes all marks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::pin::pin;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
+use futures_util::FutureExt;
 use larch_role::OpenDir;
 use larch_runtime::Env;
 use larch_types::{Span, Timestamp};
@@ -32,7 +35,10 @@ const LONGEST_PAUSE: Span = Span::from_hours(24);
 /// Crashes are forgotten when the group has been enabled for this long without another one.
 const PROBATION: Span = Span::from_hours(1);
 
-/// All methods block.
+/// Faster queries cost no writes.
+const SLOW_QUERY: Duration = Duration::from_secs(1);
+
+/// All methods block, except for `mark_if_slow`.
 pub(crate) struct CrashGuard {
     env: Env,
     path: PathBuf,
@@ -42,12 +48,16 @@ pub(crate) struct CrashGuard {
 }
 
 struct Journal {
-    dir: Arc<dyn Dir>,
     _lock: Box<dyn DirLock>,
     /// By fingerprint.
     crashes: BTreeMap<u64, Crashes>,
-    /// Numbers of the `running` files in use.
-    slots: Mutex<BTreeSet<usize>>,
+    slots: Arc<Slots>,
+}
+
+/// The `running` files.
+struct Slots {
+    dir: Arc<dyn Dir>,
+    used: Mutex<BTreeSet<usize>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,9 +67,15 @@ pub(crate) struct Crashes {
 }
 
 /// Blames a group for a crash until it is dropped.
-pub(crate) struct Mark<'a> {
-    journal: &'a Journal,
+pub(crate) struct Mark {
+    slots: Arc<Slots>,
     slot: usize,
+}
+
+/// A mark that may be dropped on an async thread.
+struct QueryMark {
+    env: Env,
+    mark: Option<Mark>,
 }
 
 impl CrashGuard {
@@ -75,14 +91,28 @@ impl CrashGuard {
         (crashes.count >= MAX_CRASHES && self.env.clock.now() < crashes.pause_end()).then_some(*crashes)
     }
 
-    pub(crate) fn mark(&self, fingerprint: u64) -> Option<Mark<'_>> {
-        let journal = self.journal()?;
-        let mut slots = journal.slots.lock();
-        let slot = (0..=slots.len()).find(|slot| !slots.contains(slot))?;
-        slots.insert(slot);
-        drop(slots);
-        journal.write_slot(slot, fingerprint);
-        Some(Mark { journal, slot })
+    pub(crate) fn mark(&self, fingerprint: u64) -> Option<Mark> {
+        Slots::mark(&self.journal()?.slots, fingerprint)
+    }
+
+    /// Runs a query, and marks its group while it is slow. The mark is gone when this returns.
+    ///
+    /// # Cancel safety
+    /// Dropping the future removes the mark in the background, which the end of the process may not wait for.
+    pub(crate) async fn mark_if_slow<T>(&self, fingerprint: u64, query: impl Future<Output = T>) -> T {
+        let mut query = pin!(query);
+        if let Ok(result) = tokio::time::timeout(SLOW_QUERY, query.as_mut()).await {
+            return result;
+        }
+        // Loading the group has opened the journal.
+        let Some(Some(journal)) = self.journal.get() else { return query.await };
+        let (env, slots) = (self.env.clone(), Arc::clone(&journal.slots));
+        let marked =
+            self.env.compute(move || QueryMark { env, mark: Slots::mark(&slots, fingerprint) }).await;
+        let result = query.await;
+        let mark = marked.ok().and_then(|mut marked| marked.mark.take());
+        drop(self.env.compute(move || drop(mark)).await);
+        result
     }
 
     fn journal(&self) -> Option<&Journal> {
@@ -123,7 +153,18 @@ impl Journal {
             crashes.insert(fingerprint, Crashes { count, last: now });
             write(&*dir, &format!("crashes-{fingerprint}"), [count, now.nanos()])?;
         }
-        Ok(Self { dir, _lock: lock, crashes, slots: Mutex::default() })
+        Ok(Self { _lock: lock, crashes, slots: Arc::new(Slots { dir, used: Mutex::default() }) })
+    }
+}
+
+impl Slots {
+    fn mark(self: &Arc<Self>, fingerprint: u64) -> Option<Mark> {
+        let mut used = self.used.lock();
+        let slot = (0..=used.len()).find(|slot| !used.contains(slot))?;
+        used.insert(slot);
+        drop(used);
+        self.write_slot(slot, fingerprint);
+        Some(Mark { slots: Arc::clone(self), slot })
     }
 
     /// A broken disk must not stop alerts.
@@ -145,10 +186,19 @@ impl Crashes {
     }
 }
 
-impl Drop for Mark<'_> {
+impl Drop for Mark {
     fn drop(&mut self) {
-        self.journal.write_slot(self.slot, 0);
-        self.journal.slots.lock().remove(&self.slot);
+        self.slots.write_slot(self.slot, 0);
+        self.slots.used.lock().remove(&self.slot);
+    }
+}
+
+impl Drop for QueryMark {
+    fn drop(&mut self) {
+        if let Some(mark) = self.mark.take() {
+            // The first poll hands the work to a thread, where it goes on without the future.
+            drop(self.env.compute(move || drop(mark)).now_or_never());
+        }
     }
 }
 
@@ -166,8 +216,6 @@ fn write(dir: &dyn Dir, name: &str, numbers: [i64; 2]) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use larch_testkit::sim;
 
     use super::*;
