@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use larch_proto::{AppendRequest, AppendResponse};
 use larch_types::{TenantId, Timestamp};
 use parking_lot::Mutex;
@@ -106,11 +106,14 @@ impl PushLines {
     /// Frees all memory that `bytes` does not count. Lines arrive as slices of the body of their push, and would keep all
     /// of it, including padding, metadata and refused rows.
     fn shrink(&mut self) {
+        let rows = self.streams.iter().flat_map(|stream| &stream.rows);
+        let mut lines = BytesMut::with_capacity(rows.map(|row| row.line.len()).sum());
         self.streams.shrink_to_fit();
         for stream in &mut self.streams {
             stream.rows.shrink_to_fit();
             for row in &mut stream.rows {
-                row.line = Bytes::copy_from_slice(&row.line);
+                lines.extend_from_slice(&row.line);
+                row.line = lines.split().freeze();
             }
         }
     }
@@ -134,10 +137,14 @@ impl LineQueue {
 
     /// Returns `false` if the queue is full.
     pub(super) fn add(&self, tenant: TenantId, mut offer: PushLines) -> bool {
-        offer.shrink();
         let (lines, bytes) = (offer.lines(), offer.bytes());
+        if !self.has_room(&self.batches.lock(), bytes) {
+            return false;
+        }
+        offer.shrink();
         let mut batches = self.batches.lock();
-        if batches.bytes + bytes > MAX_BYTES || batches.full.len() >= self.max_batches {
+        // Other pushes may have taken the room during the copy.
+        if !self.has_room(&batches, bytes) {
             return false;
         }
         batches.bytes += bytes;
@@ -149,6 +156,10 @@ impl LineQueue {
             self.filled.notify_one();
         }
         true
+    }
+
+    fn has_room(&self, batches: &Batches, bytes: usize) -> bool {
+        batches.bytes + bytes <= MAX_BYTES && batches.full.len() < self.max_batches
     }
 
     /// Makes the open batch ready.

@@ -8,14 +8,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use larch_proto::{
     AppendEntry, AppendRequest, AppendStream, DroppedRow, Pair, Row, RowBatch, TailEvent, Text, TieOrder,
     WalPosition,
 };
 use larch_store::{Needles, StreamSelection};
 use larch_types::{Labels, Monotonic, StreamId};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 
 /// Buffer of one tenant: some seconds of a busy one.
@@ -127,16 +127,16 @@ impl Feed {
     /// Adds an applied push to the buffer, if there is or was a tail.
     pub(crate) fn offer(&self, request: &AppendRequest, position: WalPosition, now: Monotonic) {
         let mut buffer = self.buffer.lock();
+        let copy = || Push { position, request: Arc::new(copy_push(request)), bytes: size_of_push(request) };
+        // Tails go on reading during the copy. The push takes effect only afterwards, so one that starts meanwhile gets it.
+        let push = buffer.is_wanted(now).then(|| MutexGuard::unlocked(&mut buffer, copy));
         buffer.last_push = Some(LastPush { position, time: now });
-        if buffer.listeners.is_empty()
-            && buffer.abandoned_since.is_none_or(|since| now.since(since) >= RECONNECT_WITHIN)
-        {
+        let Some(push) = push.filter(|_| buffer.is_wanted(now)) else {
             buffer.clear(position);
             return;
-        }
-        let bytes = size_of_push(request);
-        buffer.pushes.push_back(Push { position, request: Arc::new(copy_push(request)), bytes });
-        buffer.bytes += bytes;
+        };
+        buffer.bytes += push.bytes;
+        buffer.pushes.push_back(push);
         let max_bytes = buffer.feeds.share();
         while buffer.bytes > max_bytes {
             buffer.drop_first();
@@ -227,6 +227,12 @@ impl Feed {
 }
 
 impl Buffer {
+    /// Whether a tail is open, or may still reconnect.
+    fn is_wanted(&self, now: Monotonic) -> bool {
+        !self.listeners.is_empty()
+            || self.abandoned_since.is_some_and(|since| now.since(since) < RECONNECT_WITHIN)
+    }
+
     fn clear(&mut self, position: WalPosition) {
         self.pushes.clear();
         self.bytes = 0;
@@ -348,6 +354,9 @@ fn copy_push(request: &AppendRequest) -> AppendRequest {
 
 /// Each row gets its own buffer, because a tail may keep only one row of a push.
 fn copy_entry(entry: &AppendEntry) -> AppendEntry {
+    if entry.metadata.is_empty() {
+        return AppendEntry { line: Bytes::copy_from_slice(&entry.line), metadata: Vec::new(), ..*entry };
+    }
     let mut buffer = BytesMut::with_capacity(text_bytes(entry));
     let mut copy = |bytes: &[u8]| {
         buffer.extend_from_slice(bytes);
