@@ -1,14 +1,14 @@
 //! Lists labels of streams that have visible rows in the time range.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_engine::HiddenRows;
 use larch_proto::{LabelsQuery, SegmentEntry, TextBatch};
-use larch_rpc::CallError;
+use larch_rpc::{CallError, TextSet};
 use larch_segment::{Columns, Corrupt, OrdinalSet, Presence, RowFinder, Segment};
-use larch_types::{ErrorKind, Timestamp};
+use larch_types::Timestamp;
+use parking_lot::Mutex;
 
 use super::hidden_streams::HiddenStreams;
 use crate::failure::failed;
@@ -16,9 +16,6 @@ use crate::reader::{PARALLEL_SEGMENTS, SegmentReader};
 
 /// Approximate size of one batch.
 const BATCH_BYTES: usize = 1 << 20;
-
-/// Limit for one response. The querier also applies the memory limit of the query.
-const MAX_BYTES: usize = 512 << 20;
 
 pub(crate) struct LabelsResult {
     /// Sorted and without duplicates across all batches.
@@ -32,31 +29,23 @@ pub(crate) async fn read(
     hidden: &Arc<HiddenRows>,
     query: &LabelsQuery,
 ) -> Result<LabelsResult, CallError> {
-    let calls: Vec<_> = entries.iter().map(|entry| list_segment(reader, entry, hidden, query)).collect();
-    let mut found = stream::iter(calls).buffered(PARALLEL_SEGMENTS);
-    let (mut texts, mut bytes, mut chunks_in_range) = (BTreeSet::new(), 0, 0);
-    while let Some((segment_texts, chunks)) = found.try_next().await? {
-        chunks_in_range += chunks;
-        for text in segment_texts {
-            let len = text.len();
-            if texts.insert(text) {
-                bytes += len;
-            }
-        }
-        if bytes > MAX_BYTES {
-            let text = "the selected streams have too many labels; use a more specific selector";
-            return Err(CallError::new(ErrorKind::Unprocessable, text));
-        }
-    }
-    Ok(LabelsResult { batches: to_batches(texts), chunks_in_range })
+    // All segments add to one set, so that they stop together at its limit.
+    let texts = Mutex::new(TextSet::default());
+    let calls: Vec<_> =
+        entries.iter().map(|entry| list_segment(reader, entry, hidden, query, &texts)).collect();
+    let chunks: Vec<u64> = stream::iter(calls).buffered(PARALLEL_SEGMENTS).try_collect().await?;
+    let batches = texts.into_inner().into_batches(BATCH_BYTES);
+    Ok(LabelsResult { batches, chunks_in_range: chunks.iter().sum() })
 }
 
+/// Returns the number of chunks in the range.
 async fn list_segment(
     reader: SegmentReader<'_>,
     entry: &SegmentEntry,
     hidden: &Arc<HiddenRows>,
     query: &LabelsQuery,
-) -> Result<(Vec<String>, u64), CallError> {
+    texts: &Mutex<TextSet>,
+) -> Result<u64, CallError> {
     let to_call_error = |error: Corrupt| reader.corrupt(entry, error);
     let open = reader.open(entry).await?;
     let (start, end) = reader.selection.range();
@@ -66,15 +55,22 @@ async fn list_segment(
     let hidden = HiddenStreams { reader, source: &open, hidden };
     hidden.remove_from(&mut with_rows).await?;
     let index = open.segment.index();
-    let texts = match query {
-        LabelsQuery::Names => index.names_of(&with_rows),
-        LabelsQuery::Values(name) => index.values_of(name, &with_rows),
+    let add = |text: String| texts.lock().insert(text);
+    match query {
+        LabelsQuery::Names => {
+            index.names_of(&with_rows).map_err(to_call_error)?.into_iter().try_for_each(add)?
+        }
+        LabelsQuery::Values(name) => {
+            index.values_of(name, &with_rows).map_err(to_call_error)?.into_iter().try_for_each(add)?
+        }
         LabelsQuery::Series => {
             let mut walk = index.walk();
-            with_rows.iter().map(|stream| walk.canonical(stream)).collect()
+            for stream in with_rows.iter() {
+                add(walk.canonical(stream).map_err(to_call_error)?)?;
+            }
         }
-    };
-    Ok((texts.map_err(to_call_error)?, chunks))
+    }
+    Ok(chunks)
 }
 
 /// Finds the streams with rows in the range. A stream whose first or last row in a chunk lies in the range qualifies. If a
@@ -114,20 +110,4 @@ async fn streams_with_rows(
         }
     }
     Ok(with_rows)
-}
-
-fn to_batches(texts: BTreeSet<String>) -> Vec<TextBatch> {
-    let (mut batches, mut batch, mut bytes) = (Vec::new(), TextBatch::default(), 0);
-    for text in texts {
-        bytes += text.len();
-        batch.texts.push(text);
-        if bytes >= BATCH_BYTES {
-            batches.push(std::mem::take(&mut batch));
-            bytes = 0;
-        }
-    }
-    if !batch.texts.is_empty() {
-        batches.push(batch);
-    }
-    batches
 }

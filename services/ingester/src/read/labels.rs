@@ -1,10 +1,8 @@
 //! Label names, label values and series of streams that have rows in the time range.
 
-use std::collections::BTreeSet;
-
 use futures_util::stream::{StreamExt, iter};
 use larch_proto::{LabelsQuery, TextBatch};
-use larch_rpc::{CallError, CallStream};
+use larch_rpc::{CallError, CallStream, TextSet};
 use larch_segment::{Columns, Decoder, OrdinalSet};
 
 use super::visible_rows::VisibleRows;
@@ -18,22 +16,27 @@ pub(super) async fn read(
     selection: &VisibleSelection,
     query: &LabelsQuery,
 ) -> Result<CallStream<TextBatch>, CallError> {
-    let mut texts = BTreeSet::new();
+    let mut texts = TextSet::default();
     for source in sources {
         let selected = SelectedSource::new(source, selection).await?;
         let with_rows = streams_with_rows(&selected, selection).await?;
         match query {
-            LabelsQuery::Names => texts.extend(selected.source.names_of(&with_rows)?),
-            LabelsQuery::Values(name) => texts.extend(selected.source.values_of(name, &with_rows)?),
+            LabelsQuery::Names => {
+                selected.source.names_of(&with_rows)?.into_iter().try_for_each(|text| texts.insert(text))?;
+            }
+            LabelsQuery::Values(name) => {
+                let values = selected.source.values_of(name, &with_rows)?;
+                values.into_iter().try_for_each(|text| texts.insert(text))?;
+            }
             LabelsQuery::Series => {
                 let mut stream_texts = selected.source.texts();
                 for stream in with_rows.iter() {
-                    texts.insert(stream_texts.get(stream)?);
+                    texts.insert(stream_texts.get(stream)?)?;
                 }
             }
         }
     }
-    Ok(iter(split(texts)).map(Ok).boxed())
+    Ok(iter(texts.into_batches(MESSAGE_BYTES)).map(Ok).boxed())
 }
 
 async fn streams_with_rows(
@@ -53,21 +56,4 @@ async fn streams_with_rows(
         parts.into_iter().for_each(|(stream, _)| with_rows.insert(stream));
     }
     Ok(with_rows)
-}
-
-/// Splits the texts into messages.
-fn split(texts: BTreeSet<String>) -> Vec<TextBatch> {
-    let (mut batches, mut batch, mut bytes) = (Vec::new(), TextBatch::default(), 0);
-    for text in texts {
-        bytes += text.len();
-        batch.texts.push(text);
-        if bytes >= MESSAGE_BYTES {
-            batches.push(std::mem::take(&mut batch));
-            bytes = 0;
-        }
-    }
-    if !batch.texts.is_empty() {
-        batches.push(batch);
-    }
-    batches
 }
