@@ -31,7 +31,7 @@ pub(crate) fn combine(
     }
 }
 
-/// The labels by which series match. Empty values count as absent.
+/// The labels by which series match. Empty values count as absent. A caller that keeps the key must count its memory.
 fn key(
     matching: Option<&VectorMatching>,
     labels: &LabelSet,
@@ -43,7 +43,7 @@ fn key(
         let counts = matching.is_none_or(|matching| is_named(matching) == matching.on);
         counts && !label.value.is_empty()
     });
-    budget.hold(&key)?;
+    budget.spend(key.bytes())?;
     Ok(key)
 }
 
@@ -57,7 +57,11 @@ fn filtered(
 ) -> Result<Vector, EvalError> {
     let mut keys: HashSet<LabelSet> = HashSet::with_capacity(others.len());
     for sample in others {
-        keys.insert(key(matching, &sample.labels, budget)?);
+        let key = key(matching, &sample.labels, budget)?;
+        if !keys.contains(&key) {
+            budget.hold(&key)?;
+            keys.insert(key);
+        }
     }
     let mut kept = Vec::with_capacity(series.len());
     for sample in series {
@@ -84,7 +88,9 @@ fn pairs(
     };
     let mut partners: HashMap<LabelSet, Sample> = HashMap::with_capacity(one.len());
     for sample in one {
-        if partners.insert(key(matching, &sample.labels, budget)?, sample).is_some() {
+        let key = key(matching, &sample.labels, budget)?;
+        budget.hold(&key)?;
+        if partners.insert(key, sample).is_some() {
             return Err(EvalError::ManyToMany(one_side));
         }
     }
@@ -97,6 +103,9 @@ fn pairs(
         budget.spend((sample.labels.len() + partner.labels.len()) * included)?;
         let labels = Arc::new(result_labels(matching, &sample.labels, &partner.labels));
         budget.hold(&labels)?;
+        if !matched.contains_key(&key) {
+            budget.hold(&key)?;
+        }
         let seen = matched.entry(key).or_default();
         if many_side.is_none() && !seen.is_empty() {
             return Err(EvalError::ManyToOne);

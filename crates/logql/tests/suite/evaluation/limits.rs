@@ -116,6 +116,15 @@ fn operators_count_their_labels() {
 }
 
 #[test]
+fn keys_that_are_only_looked_up_take_no_memory() {
+    // The joined series take 20 MB, and so would their keys.
+    let joined =
+        format!(r#"count_over_time({{app="a"}} | logfmt [1m]) * on() group_left(x) {}"#, with_long_label());
+    let limits = EvalLimits { max_memory: ByteSize::mib(32), ..LIMITS };
+    assert!(run(&format!("count(({joined}) unless vector(1))"), 1, &limits, &rows(20)).is_ok());
+}
+
+#[test]
 fn operators_stop_within_a_step() {
     let expr = parse_metric(&format!("{0} + {0}", with_long_label())).expect("a query");
     let evaluation = MetricEvaluation::new(&expr, Steps::at(Timestamp::EPOCH), Timestamp::EPOCH, &LIMITS);
