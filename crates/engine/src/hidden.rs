@@ -323,12 +323,14 @@ fn find_deleted(
     if delete.filter.matches_all_rows() {
         return Ok(range.collect());
     }
-    if let Some(problem) = delete.filter.problem() {
+    let cannot_apply = |problem: &str| {
         let id = request_id(delete.id);
-        let text = format!(
+        EvalError::Filter(format!(
             "delete request {id} cannot be applied: {problem}; cancel it, or query another time range"
-        );
-        return Err(EvalError::Filter(text).into());
+        ))
+    };
+    if let Some(problem) = delete.filter.problem() {
+        return Err(cannot_apply(problem).into());
     }
     let mut deleted = Vec::new();
     let lines = chunk.lines(decoder)?;
@@ -353,7 +355,11 @@ fn find_deleted(
             metadata,
             level: levels.get(*row),
         });
-        let matching = delete.filter.matching_rows(input, Timestamp::from_nanos(times[rows[0]]), budget)?;
+        let matching = delete.filter.matching_rows(input, Timestamp::from_nanos(times[rows[0]]), budget);
+        let matching = matching.map_err(|error| match error {
+            EvalError::Filter(problem) => cannot_apply(&problem),
+            other => other,
+        })?;
         deleted.extend(matching.into_iter().map(|place| rows[place]));
     }
     Ok(deleted)

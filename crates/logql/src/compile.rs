@@ -49,8 +49,8 @@ pub(crate) fn template_uses(text: &str) -> InputUsage {
 }
 
 /// Replaces the regex compiler when a template is parsed but not run.
-pub(crate) fn uncompiled(_: &str) -> Result<larch_template::Regex, String> {
-    Err(String::new())
+pub(crate) fn uncompiled(_: &str) -> Result<larch_template::Regex, larch_template::CompileError> {
+    Err(larch_template::CompileError::invalid(String::new()))
 }
 
 #[cfg(test)]

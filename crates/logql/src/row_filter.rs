@@ -20,6 +20,9 @@ use crate::stage::{Hints, Pipeline, Row};
 const FILTER_BYTES: u64 = 512;
 const BYTES_PER_CHARACTER: u64 = 32;
 
+/// The template's own error is left out, because it may quote the line that should be hidden.
+const TEMPLATE_LIMIT: &str = "a template of the delete request exceeds its limits for a line";
+
 /// Threads and queries share a filter.
 ///
 /// A query that is invalid or too large gives a filter with a [problem](Self::problem). It matches all streams that the
@@ -116,6 +119,8 @@ impl RowFilter {
     }
 
     /// Takes rows of a matching stream, and returns the indexes of those that match. `now` is the time that templates see.
+    ///
+    /// Fails if a template exceeds a limit, because it is then unknown whether the row matches.
     pub fn matching_rows<'r>(
         &self,
         rows: impl IntoIterator<Item = InputRow<'r>>,
@@ -131,6 +136,9 @@ impl RowFilter {
                 matching.push(place);
             }
             work.check()?;
+            if work.has_hit_template_limit {
+                return Err(EvalError::Filter(TEMPLATE_LIMIT.to_owned()));
+            }
         }
         Ok(matching)
     }

@@ -10,6 +10,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use crate::functions::CompileError;
 use crate::matcher::Regex;
 use crate::value::{Text, Value};
 
@@ -38,7 +39,7 @@ pub struct AlertInput<'a> {
 #[derive(Debug, Default)]
 pub struct AlertWork {
     steps: Cell<usize>,
-    pub(crate) regexes: ByText<Result<Rc<Regex>, String>>,
+    pub(crate) regexes: ByText<Result<Rc<Regex>, CompileError>>,
     pub(crate) results: ByText<Value<'static>>,
 }
 
@@ -103,10 +104,11 @@ mod tests {
     use super::*;
     use crate::{Matcher, MatcherLimits, Template};
 
-    fn regex(text: &str) -> Result<Regex, String> {
+    fn regex(text: &str) -> Result<Regex, CompileError> {
         let limits = MatcherLimits { program_bytes: 1 << 20, table_bytes: 1 << 20 };
-        let matcher = Matcher::new(text, true, limits).map_err(|error| error.to_string())?;
-        Ok(Regex { names: matcher.group_names(), matcher })
+        let matcher =
+            Matcher::new(text, true, limits).map_err(|error| CompileError::invalid(error.to_string()))?;
+        Ok(Regex { names: matcher.group_names(), matcher, folding_steps: 0 })
     }
 
     fn run(text: &str, value: f64) -> Result<String, String> {

@@ -18,16 +18,24 @@ pub(crate) const MAX_VALUE_DEPTH: usize = 100;
 /// Number of steps between two checks for cancellation. They take less than 10 ms.
 const STEPS_BETWEEN_CHECKS: usize = 1 << 16;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+/// It has no `Display`, so that `?` cannot turn it into an ordinary error of a function.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum OverBudget {
-    #[error("template takes too many steps (more than {MAX_STEPS})")]
     Steps,
-    #[error("text is too long (more than {MAX_TEXT_BYTES} bytes)")]
     Bytes,
-    #[error("value is nested deeper than {MAX_VALUE_DEPTH} levels")]
     Depth,
-    #[error("nobody waits for the output")]
     Stopped,
+}
+
+impl OverBudget {
+    pub(crate) fn message(self) -> String {
+        match self {
+            Self::Steps => format!("template takes too many steps (more than {MAX_STEPS})"),
+            Self::Bytes => format!("text is too long (more than {MAX_TEXT_BYTES} bytes)"),
+            Self::Depth => format!("value is nested deeper than {MAX_VALUE_DEPTH} levels"),
+            Self::Stopped => "nobody waits for the output".to_owned(),
+        }
+    }
 }
 
 pub(crate) struct Budget<'a> {

@@ -3,7 +3,7 @@
 use crate::ast::{ErrorSource, Operand, OperandKind, operand_text};
 use crate::budget::BYTES_PER_STEP;
 use crate::exec::{Exec, ExecError};
-use crate::functions::{Call, Function, Type};
+use crate::functions::{Call, CallError, Function, Type};
 use crate::value::Value;
 
 impl<'a> Exec<'a, '_> {
@@ -50,7 +50,11 @@ impl<'a> Exec<'a, '_> {
             }
             Err(error) => {
                 self.set_error_source(node);
-                self.error(format!("error calling {}: {}", function.name, error.0))
+                let named = |text: String| format!("error calling {}: {text}", function.name);
+                match error {
+                    CallError::Invalid(text) => self.error(named(text)),
+                    CallError::Limit(text) => self.limit_error(named(text)),
+                }
             }
         }
     }

@@ -19,8 +19,18 @@ const VARIABLES_PER_STEP: usize = 16;
 
 /// Go's error text, with the position in the template.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct ExecError(pub(crate) String);
+#[error("{text}")]
+pub struct ExecError {
+    text: String,
+    is_limit: bool,
+}
+
+impl ExecError {
+    /// Whether a limit or a stop ended the execution. The template might have succeeded otherwise.
+    pub fn is_limit(&self) -> bool {
+        self.is_limit
+    }
+}
 
 /// Control flow after a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -82,16 +92,19 @@ impl<'a> Exec<'a, '_> {
         let message = message.as_ref();
         let name = &self.trees.name;
         let Some(source) = self.error_source else {
-            return Err(ExecError(format!("template: {name}: {message}")));
+            return Err(ExecError { text: format!("template: {name}: {message}"), is_limit: false });
         };
         let before = &self.source[..source.pos()];
         let line = 1 + before.matches('\n').count();
         let column = before.len() - before.rfind('\n').map_or(0, |newline| newline + 1);
         let running = quote_bytes(self.running);
         let text = source.text();
-        Err(ExecError(format!(
-            "template: {name}:{line}:{column}: executing {running} at <{text}>: {message}"
-        )))
+        let text = format!("template: {name}:{line}:{column}: executing {running} at <{text}>: {message}");
+        Err(ExecError { text, is_limit: false })
+    }
+
+    pub(crate) fn limit_error<T>(&self, message: String) -> Result<T, ExecError> {
+        self.error(message).map_err(|error| ExecError { is_limit: true, ..error })
     }
 
     pub(crate) fn set_error_source(&mut self, source: ErrorSource<'a>) {
@@ -99,7 +112,7 @@ impl<'a> Exec<'a, '_> {
     }
 
     pub(crate) fn check_budget<T>(&self, result: Result<T, OverBudget>) -> Result<T, ExecError> {
-        result.or_else(|over| self.error(over.to_string()))
+        result.or_else(|over| self.limit_error(over.message()))
     }
 
     /// A copy of a value that something else keeps.
@@ -124,7 +137,7 @@ impl<'a> Exec<'a, '_> {
     fn enter(&mut self) -> Result<(), ExecError> {
         self.depth += 1;
         if self.depth > MAX_EXEC_DEPTH {
-            return self.error(format!("exceeded maximum template depth ({MAX_EXEC_DEPTH})"));
+            return self.limit_error(format!("exceeded maximum template depth ({MAX_EXEC_DEPTH})"));
         }
         Ok(())
     }

@@ -9,7 +9,7 @@
 //! use larch_template::{Input, Template};
 //!
 //! // The caller compiles regexes. This template has none.
-//! let no_regexes = |_: &str| Err("no regexes".to_owned());
+//! let no_regexes = |_: &str| Err(larch_template::CompileError::invalid("no regexes".to_owned()));
 //! let template = Template::parse("line", "{{ .method }} took {{ .duration | upper }}", no_regexes)?;
 //!
 //! let fields = [("method", "GET".as_bytes()), ("duration", "30ms".as_bytes())];
@@ -44,7 +44,7 @@ mod value;
 
 pub use alert::{AlertInput, AlertSample, AlertWork};
 pub use exec::ExecError;
-pub use functions::{RegexCompiler, expand};
+pub use functions::{CompileError, RegexCompiler, expand};
 pub use go::{
     InvalidFloat, InvalidSize, RegexText, Rune, decode_rune, format_float, parse_float, parse_size,
     quote_bytes, trim_space, underscores_separate_digits,

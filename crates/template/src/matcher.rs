@@ -48,6 +48,8 @@ pub struct Regex {
     pub matcher: Matcher,
     /// Names of the groups by number. Number 0 is the whole match and has no name.
     pub names: Vec<Option<Box<str>>>,
+    /// The time that case folding took, in steps. The size of the program does not show it.
+    pub folding_steps: usize,
 }
 
 /// The positions of a match's groups.

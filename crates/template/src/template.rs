@@ -3,7 +3,7 @@
 use crate::alert::{AlertInput, VARIABLES};
 use crate::ast::{Node, OperandKind};
 use crate::exec::{self, ExecError};
-use crate::functions::{Dialect, RegexCompiler, Regexes};
+use crate::functions::{CompileError, Dialect, RegexCompiler, Regexes};
 use crate::input::Input;
 use crate::input_usage::{self, InputUsage};
 use crate::matcher::{Matcher, MatcherLimits, Regex};
@@ -103,10 +103,11 @@ pub fn fuzz_template(bytes: &[u8]) {
 }
 
 /// For fuzzing and tests, which need no Go syntax.
-fn plain_regex(text: &str) -> Result<Regex, String> {
+fn plain_regex(text: &str) -> Result<Regex, CompileError> {
     let limits = MatcherLimits { program_bytes: 1 << 20, table_bytes: 1 << 20 };
-    let matcher = Matcher::new(text, true, limits).map_err(|error| error.to_string())?;
-    Ok(Regex { names: matcher.group_names(), matcher })
+    let matcher =
+        Matcher::new(text, true, limits).map_err(|error| CompileError::invalid(error.to_string()))?;
+    Ok(Regex { names: matcher.group_names(), matcher, folding_steps: 0 })
 }
 
 #[cfg(test)]

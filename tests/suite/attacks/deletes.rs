@@ -14,8 +14,8 @@ const DELETE: &str = "/loki/api/v1/delete";
 const RANGE: &str = "/loki/api/v1/query_range";
 const LARGE: [(&str, &str); 1] = [("x-scope-orgid", "large")];
 
-/// Takes a tenth of a second for each line.
-const SLOW: &str = r#"{app="a"} | line_format "{{range 999999}}{{end}}" |= "zz""#;
+/// Takes a tenth of a second for each line, and stays below the limit of steps.
+const SLOW: &str = r#"{app="a"} | line_format "{{range 990000}}{{end}}" |= "zz""#;
 
 /// Pushes the lines `n=0`, `n=1` and so on, with times of a minute ago.
 fn push_lines(larch: &ServerProcess, tenant: &str, app: &str, lines: i64) {

@@ -127,3 +127,27 @@ fn a_filter_without_budget_decides_about_no_row() {
     let found = try_visible(long, &QueryBudget::new(ByteSize::bytes(1000)));
     assert!(matches!(&found[..], [Ok(8), Err(text)] if text.contains("needs more memory")), "{found:?}");
 }
+
+#[test]
+fn a_template_at_its_limit_decides_about_no_row() {
+    let visible = |stages: &str| {
+        let filter = RowFilter::new(&format!(r#"{{app="a"}} | {stages}"#), u64::MAX);
+        try_visible(filter, &QueryBudget::new(MATCH_MEMORY))
+    };
+    let want =
+        "delete request 00000001 cannot be applied: a template of the delete request exceeds its limits";
+    for stages in [
+        r#"line_format `{{count "." (repeat 200000 "x")}}` |~ "^[0-9]{6}$""#,
+        r#"line_format `{{range 2000000}}{{end}}` | drop __error__"#,
+        r#"line_format `{{count (repeat 20000 ".") "x"}}`"#,
+        r#"line_format `{{count (print "\\pL{100}") "x"}}`"#,
+        r#"label_format x=`{{repeat 5000000 "x"}}`, y=`{{div 1 0}}` | x="x""#,
+        // Only case folding makes this one expensive.
+        r#"line_format `{{range 13}}{{count (print "(?i)[ -\\x{10ffff}]") "x"}}{{end}}`"#,
+    ] {
+        let found = visible(stages);
+        assert!(matches!(&found[..], [Ok(8), Err(text)] if text.starts_with(want)), "{stages}: {found:?}");
+    }
+    // Other errors are part of the query's answer.
+    assert_eq!(visible(r#"line_format `{{div 1 0}}` | __error__="""#), [Ok(8), Ok(8)]);
+}

@@ -46,7 +46,7 @@ pub enum EvalError {
     LabelTooLong(usize),
     #[error("the regex of label_replace is too large for a value of {0} bytes; use a simpler regex")]
     RegexTooSlow(usize),
-    /// A [`crate::RowFilter`] that is not compiled had to decide about a row.
+    /// A [`crate::RowFilter`] cannot decide about a row: it is not compiled, or a template exceeds a limit.
     #[error("{0}")]
     Filter(String),
     #[error(transparent)]

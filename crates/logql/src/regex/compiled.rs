@@ -1,7 +1,7 @@
 //! Compiled regexes.
 
 use aho_corasick::{AhoCorasick, BuildError, MatchKind};
-use larch_template::{Matcher, MatcherLimits, RegexText};
+use larch_template::{CompileError, Matcher, MatcherLimits, RegexText};
 use memchr::memmem;
 
 use crate::regex::ast::{Assertion, Ast, Pattern};
@@ -171,11 +171,12 @@ impl Regex {
 }
 
 /// Compiles a regex for a template.
-pub fn compile_for_template(pattern: &str) -> Result<larch_template::Regex, String> {
-    let parsed = parse(pattern, false).map_err(|error| error.to_string())?;
+pub fn compile_for_template(pattern: &str) -> Result<larch_template::Regex, CompileError> {
+    let parsed = parse(pattern, false).map_err(|error| CompileError::invalid(error.to_string()))?;
+    let folding_steps = RegexSize::of(&parsed, true).folding_steps();
     let matcher = compile(&parsed, Flavor::Search, true, pattern, MAX_TEMPLATE_PROGRAM_BYTES)
-        .map_err(|error| error.to_string())?;
-    Ok(larch_template::Regex { matcher, names: parsed.names })
+        .map_err(|error| CompileError { message: error.to_string(), is_too_large: true, folding_steps })?;
+    Ok(larch_template::Regex { matcher, names: parsed.names, folding_steps })
 }
 
 fn compile(

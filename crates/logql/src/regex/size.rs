@@ -24,6 +24,9 @@ const PROPERTY_STATES: u64 = 310;
 /// state.
 const FOLDED_CODE_POINTS_PER_STATE: u64 = 64;
 
+/// Folding that many code points takes as long as this many steps of a template.
+const STEPS_PER_FOLDED_STATE: u64 = 5;
+
 const ALL_CODE_POINTS: u64 = 0x11_0000;
 
 /// A regex of one state takes as much memory as 30 states of a larger one.
@@ -65,6 +68,11 @@ impl RegexSize {
     pub(crate) fn total(self) -> u64 {
         let groups = self.states.saturating_mul(self.groups) / GROUPS_PER_STATE;
         self.states.saturating_add(groups).saturating_add(self.folding)
+    }
+
+    /// The time for case folding, in steps of a template. A regex above [`MAX_SIZE`] is refused before it is folded.
+    pub(super) fn folding_steps(self) -> usize {
+        if self.total() > MAX_SIZE { 0 } else { (self.folding * STEPS_PER_FOLDED_STATE) as usize }
     }
 
     /// The limit for the tables of one direction of the search.

@@ -49,7 +49,7 @@ fn errors_are_those_of_go() {
     ] {
         let error = Regex::new(pattern, Flavor::Search).map(|_| ()).unwrap_err();
         assert_eq!(error.to_string(), format!("error parsing regexp: {want}"));
-        assert_eq!(compile_for_template(pattern).unwrap_err(), error.to_string());
+        assert_eq!(compile_for_template(pattern).unwrap_err().message, error.to_string());
     }
     for depth in [101, 100_000] {
         let error = Regex::new(&"(".repeat(depth), Flavor::Search).unwrap_err();

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use larch_template::Template;
+use larch_template::{ExecError, Template};
 
 use crate::ast::{self, FormatValue};
 use crate::regex::compile_for_template;
@@ -72,7 +72,7 @@ impl LabelFormat {
     fn run_templates(&self, row: &mut Row<'_>) -> Vec<Output> {
         let (timestamp, now) = (row.timestamp().nanos(), row.now().nanos());
         let budget = Arc::clone(row.budget());
-        let Row { line, labels, scratch, .. } = row;
+        let Row { line, labels, scratch, has_hit_template_limit, .. } = row;
         let mut outputs = Vec::new();
         // Only the last error stays, because each may quote megabytes.
         let mut failure = None;
@@ -83,6 +83,7 @@ impl LabelFormat {
                 let result =
                     execute(template, labels, line.bytes(), timestamp, now, &budget, &mut scratch.bytes);
                 outputs.push(result.is_ok().then_some(start..scratch.bytes.len()));
+                *has_hit_template_limit |= result.as_ref().is_err_and(ExecError::is_limit);
                 failure = result.err().or(failure);
             }
         }

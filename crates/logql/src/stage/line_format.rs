@@ -27,7 +27,7 @@ impl LineFormat {
     pub fn run(&self, row: &mut Row<'_>) {
         let (timestamp, now) = (row.timestamp().nanos(), row.now().nanos());
         let budget = Arc::clone(row.budget());
-        let Row { line, labels, .. } = row;
+        let Row { line, labels, has_hit_template_limit, .. } = row;
         if let Some(name) = &self.field {
             line.replace(|_, out| {
                 // As in Loki, a single field does not see the labels of errors.
@@ -45,6 +45,7 @@ impl LineFormat {
             }
         });
         if let Some(error) = failure {
+            *has_hit_template_limit |= error.is_limit();
             labels.set_error(ErrorName::TemplateFormat, Some(&error.to_string()));
         }
     }

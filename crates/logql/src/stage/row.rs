@@ -14,6 +14,8 @@ pub struct Row<'a> {
     pub(crate) line: Line<'a>,
     pub(crate) labels: RowLabels<'a>,
     pub(crate) scratch: Scratch,
+    /// Whether a template exceeded a limit. Unlike `__error__`, no later stage can remove this.
+    pub(crate) has_hit_template_limit: bool,
     timestamp: Timestamp,
     now: Timestamp,
     /// The memory of the buffers beyond `UNCOUNTED_BYTES`.
@@ -56,6 +58,7 @@ impl<'a> Row<'a> {
             line: Line::default(),
             labels: RowLabels::default(),
             scratch: Scratch::default(),
+            has_hit_template_limit: false,
             timestamp: Timestamp::EPOCH,
             now,
             memory: Memory::of(budget),
@@ -67,6 +70,7 @@ impl<'a> Row<'a> {
     pub fn load(&mut self, stream: &'a Labels, timestamp: Timestamp, line: &'a [u8]) {
         self.labels.begin(stream);
         self.line.loaded = Some(line);
+        self.has_hit_template_limit = false;
         self.timestamp = timestamp;
     }
 

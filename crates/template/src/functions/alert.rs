@@ -89,7 +89,7 @@ fn query<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
     if let Some(result) = alert.work.results.borrow().get(&*text) {
         return Ok(result.clone());
     }
-    let samples = (alert.query)(&String::from_utf8_lossy(&text)).map_err(CallError)?;
+    let samples = (alert.query)(&String::from_utf8_lossy(&text)).map_err(CallError::Invalid)?;
     for sample in &samples {
         call.budget.steps(STEPS_PER_SAMPLE + sample.labels.len())?;
         call.budget.bytes(sample.labels.iter().map(|(name, value)| name.len() + value.len()).sum())?;
@@ -206,7 +206,7 @@ fn number(call: &Call<'_, '_>) -> Result<f64, CallError> {
         Value::Float(value) => Ok(*value),
         Value::Int(value, _) => Ok(*value as f64),
         Value::Text(text) => Ok(parse_float(text)?),
-        other => Err(CallError(format!("can't convert {} to float", other.type_name()))),
+        other => Err(CallError::Invalid(format!("can't convert {} to float", other.type_name()))),
     }
 }
 
@@ -287,7 +287,7 @@ fn humanize_duration<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
 fn time_of(seconds: f64) -> Result<Time, CallError> {
     let nanos = seconds * 1e9;
     if !nanos.is_finite() || nanos.abs() > i64::MAX as f64 {
-        return Err(CallError(format!(
+        return Err(CallError::Invalid(format!(
             "{seconds} cannot be represented as a nanoseconds timestamp since it overflows int64"
         )));
     }

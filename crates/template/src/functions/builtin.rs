@@ -95,7 +95,7 @@ fn byte_at(text: &[u8], position: usize) -> Result<i64, CallError> {
 
 /// Error of Go's reflection. `index` does not reject the position after the last element itself.
 fn out_of_range(what: &str) -> CallError {
-    CallError(format!("reflect: {what} index out of range"))
+    CallError::Invalid(format!("reflect: {what} index out of range"))
 }
 
 fn key<'v>(at: &'v Value<'_>) -> Result<&'v [u8], CallError> {

@@ -60,7 +60,7 @@ fn equals(call: &Call<'_, '_>, first: &Value<'_>, other: &Value<'_>) -> Result<b
         _ => {
             let shown = sprint(std::slice::from_ref(other), call.input)?;
             let shown = String::from_utf8_lossy(&shown);
-            Err(CallError(format!("non-comparable type {shown}: {}", other.type_name())))
+            Err(CallError::Invalid(format!("non-comparable type {shown}: {}", other.type_name())))
         }
     }
 }
@@ -84,5 +84,9 @@ fn less_or_equal(call: &Call<'_, '_>) -> Result<bool, CallError> {
 }
 
 fn incompatible(first: &Value<'_>, other: &Value<'_>) -> CallError {
-    CallError(format!("incompatible types for comparison: {} and {}", first.type_name(), other.type_name()))
+    CallError::Invalid(format!(
+        "incompatible types for comparison: {} and {}",
+        first.type_name(),
+        other.type_name()
+    ))
 }

@@ -48,7 +48,7 @@ pub(super) fn chain(values: impl Iterator<Item = f64>, op: Op) -> Result<f64, Ca
 fn from_float(value: f64) -> Result<Decimal, CallError> {
     if !value.is_finite() {
         let text = float_text(value, FloatForm::General, None);
-        return Err(CallError(format!("Cannot create a Decimal from {text}")));
+        return Err(CallError::Invalid(format!("Cannot create a Decimal from {text}")));
     }
     let text = format!("{value:e}");
     let (mantissa, exponent) = text.split_once('e').unwrap_or((&text, "0"));
@@ -126,9 +126,9 @@ mod tests {
         ] {
             assert_eq!(chain(values.iter().copied(), op), Ok(want), "{values:?}");
         }
-        let failed = |values: &[f64], op: Op| chain(values.iter().copied(), op).unwrap_err().0;
-        assert_eq!(failed(&[1.0, 0.0], Op::Div), "decimal division by 0");
-        assert_eq!(failed(&[f64::INFINITY], Op::Add), "Cannot create a Decimal from +Inf");
-        assert_eq!(failed(&[1e300; 20], Op::Mul), "decimal out of range");
+        let failed = |values: &[f64], op: Op| chain(values.iter().copied(), op).unwrap_err();
+        assert_eq!(failed(&[1.0, 0.0], Op::Div), CallError::from("decimal division by 0"));
+        assert_eq!(failed(&[f64::INFINITY], Op::Add), CallError::from("Cannot create a Decimal from +Inf"));
+        assert_eq!(failed(&[1e300; 20], Op::Mul), CallError::from("decimal out of range"));
     }
 }

@@ -84,7 +84,7 @@ fn urldecode<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
                 let Some(value) = hexadecimal_pair(tail) else {
                     let shown = &tail[..tail.len().min(2)];
                     let escape = quote_bytes(&[b"%", shown].concat());
-                    return Err(CallError(format!("invalid URL escape {escape}")));
+                    return Err(CallError::Invalid(format!("invalid URL escape {escape}")));
                 };
                 out.push(value);
                 rest = &tail[2..];

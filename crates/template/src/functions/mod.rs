@@ -16,11 +16,11 @@ mod times;
 use std::borrow::Cow;
 
 use crate::alert::AlertInput;
-use crate::budget::Budget;
+use crate::budget::{Budget, OverBudget};
 use crate::input::Input;
 use crate::value::{IntType, Text, Value};
 
-pub use regex::{RegexCompiler, expand};
+pub use regex::{CompileError, RegexCompiler, expand};
 
 pub(crate) use methods::find_method;
 pub(crate) use regex::{NAMES as REGEX_FUNCTIONS, Regexes};
@@ -57,13 +57,22 @@ impl Type {
     }
 }
 
-/// Error text of a function, part of the template's error.
+/// Error of a function. Its text is part of the template's error.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct CallError(pub(crate) String);
+pub(crate) enum CallError {
+    Invalid(String),
+    Limit(String),
+}
+
+impl From<OverBudget> for CallError {
+    fn from(over: OverBudget) -> Self {
+        Self::Limit(over.message())
+    }
+}
 
 impl<T: ToString> From<T> for CallError {
     fn from(error: T) -> Self {
-        Self(error.to_string())
+        Self::Invalid(error.to_string())
     }
 }
 

@@ -26,8 +26,26 @@ pub(super) static FUNCTIONS: &[Function] = &[
 pub(crate) const NAMES: [&str; 5] =
     ["regexReplaceAll", "regexReplaceAllLiteral", "count", "reReplaceAll", "match"];
 
-/// Compiles a regex, or returns an error text.
-pub type RegexCompiler = fn(&str) -> Result<Regex, String>;
+pub type RegexCompiler = fn(&str) -> Result<Regex, CompileError>;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CompileError {
+    pub message: String,
+    /// Whether the regex is valid, but exceeds a limit.
+    pub is_too_large: bool,
+    /// The time that case folding took before the failure, in steps.
+    pub folding_steps: usize,
+}
+
+impl CompileError {
+    pub fn invalid(message: String) -> Self {
+        Self { message, is_too_large: false, folding_steps: 0 }
+    }
+
+    fn into_call_error(self) -> CallError {
+        if self.is_too_large { CallError::Limit(self.message) } else { CallError::Invalid(self.message) }
+    }
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Replacement {
@@ -65,7 +83,7 @@ const MAX_CACHED: usize = 8;
 
 struct RegexLiteral {
     text: Box<[u8]>,
-    compiled: Result<Regex, String>,
+    compiled: Result<Regex, CompileError>,
 }
 
 /// Regex literals of a template, compiled once. Other regexes are compiled at every call.
@@ -106,14 +124,14 @@ fn cached_regex(
 ) -> Result<Rc<Regex>, CallError> {
     let mut cached = work.regexes.borrow_mut();
     if let Some(compiled) = cached.get(text) {
-        return compiled.clone().map_err(CallError);
+        return compiled.clone().map_err(CompileError::into_call_error);
     }
     let compiled = compile_paid(compile, text, budget)?.map(Rc::new);
     // The steps limit the number of failures.
     if compiled.is_err() || cached.values().flatten().count() < MAX_CACHED {
         cached.insert(text.into(), compiled.clone());
     }
-    compiled.map_err(CallError)
+    compiled.map_err(CompileError::into_call_error)
 }
 
 /// Compiles a regex during an execution. The inner error is that of the compiler.
@@ -121,21 +139,27 @@ fn compile_paid(
     compile: RegexCompiler,
     text: &[u8],
     budget: &mut Budget<'_>,
-) -> Result<Result<Regex, String>, CallError> {
+) -> Result<Result<Regex, CompileError>, CallError> {
     if text.len() > MAX_REGEX_BYTES {
-        return Err(CallError(format!("regex is longer than {MAX_REGEX_BYTES} bytes")));
+        return Err(CallError::Limit(format!("regex is longer than {MAX_REGEX_BYTES} bytes")));
     }
     budget.check_stop()?;
     let compiled = compile_bytes(compile, text);
-    let size = |regex: &Regex| regex.matcher.program_bytes() / PROGRAM_BYTES_PER_STEP;
-    budget.steps(STEPS_PER_COMPILATION + compiled.as_ref().map_or(STEPS_PER_FAILURE, size))?;
+    let steps = match &compiled {
+        Ok(regex) => regex.matcher.program_bytes() / PROGRAM_BYTES_PER_STEP + regex.folding_steps,
+        Err(error) => STEPS_PER_FAILURE + error.folding_steps,
+    };
+    budget.steps(STEPS_PER_COMPILATION + steps)?;
     Ok(compiled)
 }
 
-fn compile_bytes(compile: RegexCompiler, text: &[u8]) -> Result<Regex, String> {
+fn compile_bytes(compile: RegexCompiler, text: &[u8]) -> Result<Regex, CompileError> {
     match str::from_utf8(text) {
         Ok(text) => compile(text),
-        Err(_) => Err(format!("error parsing regexp: invalid UTF-8: `{}`", String::from_utf8_lossy(text))),
+        Err(_) => Err(CompileError::invalid(format!(
+            "error parsing regexp: invalid UTF-8: `{}`",
+            String::from_utf8_lossy(text)
+        ))),
     }
 }
 
@@ -161,7 +185,7 @@ pub(super) fn with_regex<T>(
             &compiled
         }
     };
-    let regex = regex.as_ref().map_err(|message| CallError(message.clone()))?;
+    let regex = regex.as_ref().map_err(|error| error.clone().into_call_error())?;
     call.budget
         .steps(regexes.literals.len() / LITERALS_PER_STEP + regex.matcher.search_steps(searched.len()))?;
     Ok(run(regex, call.budget)?)

@@ -164,7 +164,7 @@ fn substr<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
     let (start, end, text) = (call.int(0), call.int(1), call.text(2));
     let len = text.len();
     let out_of_bounds =
-        |what: String| Err(CallError(format!("runtime error: slice bounds out of range {what}")));
+        |what: String| Err(CallError::Invalid(format!("runtime error: slice bounds out of range {what}")));
     let Ok(from) = usize::try_from(start) else {
         return match usize::try_from(end) {
             Ok(to) if to <= len => Ok(part(&text, 0..to)),

@@ -128,6 +128,8 @@ fn regexes_pay_for_their_work() {
         (r#"{{count (repeat 20000 ".") "x"}}"#, "regex is longer than"),
         (r#"{{count "(?:[ab]?){999}c" (repeat 4000000 "x")}}"#, "too many steps"),
         (r#"{{count "a" (repeat 4000000 "a")}}"#, "too many steps"),
+        // Fewer matches than steps: only the rest of the text after each match exceeds the limit.
+        (r#"{{count "a" (repeat 300000 "a")}}"#, "too many steps"),
         (r#"{{regexReplaceAll (repeat 50 "()") "a" (repeat 1000000 "$x")}}"#, "too many steps"),
     ] {
         let error = run(text).unwrap_err();

@@ -27,8 +27,8 @@ impl Relabeling {
     pub(crate) fn new(steps: &[RelabelSettings]) -> Result<Self, InvalidRelabeling> {
         let mut compiled = Vec::with_capacity(steps.len());
         for settings in steps {
-            let regex =
-                compile_for_template(&format!("^(?s:{})$", settings.regex)).map_err(InvalidRelabeling)?;
+            let regex = compile_for_template(&format!("^(?s:{})$", settings.regex))
+                .map_err(|error| InvalidRelabeling(error.message))?;
             compiled.push(Step { settings: settings.clone(), regex });
         }
         Ok(Self(compiled))
