@@ -1,4 +1,4 @@
-//! `-verify-config`: does all that a start does before it opens a port or a directory.
+//! `-verify-config`: does all that a start does before it opens a port or a directory, and checks rule files.
 
 use std::process::ExitCode;
 
@@ -37,6 +37,9 @@ pub(crate) fn verify(program: &Program, loaded: LoadedSettings, warnings: &[Stri
 async fn check(program: &Program, mut loaded: LoadedSettings) -> Result<(), String> {
     for problem in check_files(&loaded).await? {
         print_error(&format!("warning: {problem}\n"));
+    }
+    for role in &program.roles {
+        role.verify().await.map_err(|error| with_causes(&error))?;
     }
     let metrics = registry(&loaded.shared)?;
     let location = choose_store(&loaded.shared).and_then(|backend| backend.location());

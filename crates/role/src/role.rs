@@ -23,6 +23,11 @@ pub trait Role {
         Vec::new()
     }
 
+    /// Checks files for `-verify-config` whose mistakes the running role only logs.
+    fn verify(&self) -> BoxFuture<'static, Result<(), StartError>> {
+        Box::pin(async { Ok(()) })
+    }
+
     /// The directory of a role that writes rows to the store. The process notes there which store has them.
     fn data_directory(&self) -> Option<&str> {
         None

@@ -16,7 +16,7 @@ use larch_types::ErrorKind;
 
 use crate::http::{routes, shown_groups};
 use crate::orphans::keep_adopting;
-use crate::ruler::Ruler;
+use crate::ruler::{Ruler, rule_directory};
 use crate::settings::{RulerSettings, RulerStorageSettings};
 use crate::sync::keep_synced;
 use crate::work::IsStopped;
@@ -54,6 +54,14 @@ impl Role for RulerRole {
 
     fn configure(&mut self, blocks: &mut Blocks<'_, '_>) {
         self.config = Config { ruler: blocks.section("ruler"), storage: blocks.section("ruler_storage") };
+    }
+
+    fn verify(&self) -> BoxFuture<'static, Result<(), StartError>> {
+        let directory = rule_directory(&self.config.ruler, &self.config.storage);
+        Box::pin(async move {
+            let Some(directory) = directory else { return Ok(()) };
+            directory.verify().await.map_err(|error| StartError::caused_by("check the rule files", error))
+        })
     }
 
     fn build(&self, host: &Host) -> Result<Service, StartError> {

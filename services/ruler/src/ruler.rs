@@ -297,6 +297,14 @@ fn transport(host: &Host, client: &GrpcClientSettings) -> Result<Arc<dyn Transpo
 }
 
 fn rule_store(host: &Host, settings: &RulerSettings, new: &RulerStorageSettings) -> RuleStore {
+    match rule_directory(settings, new) {
+        Some(directory) => RuleStore::Directory(directory),
+        None => RuleStore::Objects(RuleObjects::new(host.store.clone())),
+    }
+}
+
+/// `None` if the rules are in the object store.
+pub(crate) fn rule_directory(settings: &RulerSettings, new: &RulerStorageSettings) -> Option<RuleDirectory> {
     let old = &settings.storage;
     let directory = match (old.kind, new.backend) {
         (RuleStoreKind::Local, _) => Some(&old.local.directory),
@@ -305,10 +313,7 @@ fn rule_store(host: &Host, settings: &RulerSettings, new: &RulerStorageSettings)
         (RuleStoreKind::Unset, _) if !old.local.directory.is_empty() => Some(&old.local.directory),
         _ => None,
     };
-    match directory {
-        Some(path) => RuleStore::Directory(RuleDirectory { path: path.into() }),
-        None => RuleStore::Objects(RuleObjects::new(host.store.clone())),
-    }
+    directory.map(|path| RuleDirectory { path: path.into() })
 }
 
 /// Escapes text for a URL query.

@@ -179,6 +179,27 @@ fn rulers_shard_in_a_cluster_unless_that_is_turned_off() {
     }
 }
 
+#[test]
+fn rule_files_are_verified() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    std::fs::create_dir_all(folder.join("rules/fake")).unwrap();
+    let config = "ruler: {storage: {type: local, local: {directory: rules}}}";
+    std::fs::write(folder.join("larch.yaml"), config).unwrap();
+    for (rule, is_valid) in [
+        (r#"expr: 'absent_over_time({app="shop"}[15m])'"#, true),
+        (r#"expr: 'absent_over_time({app="shop"}[15x])'"#, false),
+        (r#"expr: '{app="shop"}'"#, false),
+        ("exp: 'vector(1)'", false),
+    ] {
+        let file = format!("groups: [{{name: shop, rules: [{{alert: NoLogs, {rule}}}]}}]");
+        std::fs::write(folder.join("rules/fake/shop.yaml"), file).unwrap();
+        let output = larch(folder).args(["-config.file=larch.yaml", "-verify-config"]).output().unwrap();
+        let (success, text) = said(&output);
+        assert_eq!((success, text.contains("fake/shop.yaml")), (is_valid, !is_valid), "{rule}: {text}");
+    }
+}
+
 /// Returns the cases of the table: name, file, expected message.
 fn bad_cases(table: &str) -> Vec<(String, String, String)> {
     let mut cases = Vec::new();

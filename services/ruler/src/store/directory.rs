@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use larch_rules::{RuleGroup, RuleNamespaces, read_file};
+use larch_rules::{GroupProgram, RuleBudget, RuleGroup, RuleNamespaces, read_file};
 use larch_types::TenantId;
 
 use super::RuleStoreError;
@@ -55,6 +55,30 @@ impl RuleDirectory {
         }
         Ok(namespaces)
     }
+
+    /// Fails for the first file with a rule that cannot be evaluated.
+    pub(crate) async fn verify(&self) -> Result<(), RuleStoreError> {
+        for tenant in self.tenants().await? {
+            let folder = self.path.join(tenant.as_str());
+            for name in names(&folder, Kind::File).await? {
+                let path = folder.join(name);
+                let text = read(&path).await.map_err(|source| failed(&path, source))?;
+                check_file(&path.display().to_string(), &text).map_err(RuleStoreError::Invalid)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn check_file(name: &str, text: &str) -> Result<(), String> {
+    for group in read_file(name, text).map_err(|error| error.to_string())? {
+        let program = GroupProgram::new(Arc::new(group), &mut RuleBudget::default())
+            .map_err(|error| format!("{name}: {error}"))?;
+        if let Some(error) = program.log_query_error() {
+            return Err(format!("{name}: {error}"));
+        }
+    }
+    Ok(())
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
