@@ -9,8 +9,19 @@ use crate::Failure;
 use crate::connect::{connect, take_options};
 use crate::ring::read_ring;
 
-/// Uses the first of the addresses that answers, because an upgrade may turn TLS on or off.
+/// Helm leaves a release in `pending-rollback` if a hook fails. The hook cannot say so, because the image has no shell.
+const AFTER_ROLLBACK: &str = "If this stopped `helm rollback`, Helm refuses upgrades until you roll back to the running \
+                              revision, which `helm history` shows as deployed.";
+
 pub(crate) fn run(set: &str, replicas: &str, rest: &[&str]) -> Result<String, Failure> {
+    scale(set, replicas, rest).map_err(|failure| match failure {
+        Failure::Command(reason) => Failure::Command(format!("{reason}\n{AFTER_ROLLBACK}")),
+        other => other,
+    })
+}
+
+/// Uses the first of the addresses that answers, because an upgrade may turn TLS on or off.
+fn scale(set: &str, replicas: &str, rest: &[&str]) -> Result<String, Failure> {
     let (options, rest) = take_options(rest)?;
     let (addresses, may_be_down) = match rest.as_slice() {
         [addresses @ .., "--allow-down"] => (addresses, true),
@@ -114,7 +125,8 @@ mod tests {
 
     #[test]
     fn fails_without_a_ring_unless_that_is_allowed() {
-        assert!(matches!(run("a", "3", &["127.0.0.1:1"]), Err(Failure::Command(_))));
+        let refusal = run("a", "3", &["127.0.0.1:1"]);
+        assert!(matches!(refusal, Err(Failure::Command(text)) if text.ends_with(AFTER_ROLLBACK)));
         assert!(run("a", "3", &["127.0.0.1:1", "--allow-down"]).is_ok());
         assert!(matches!(run("a", "3", &["--allow-down"]), Err(Failure::Usage)));
     }
