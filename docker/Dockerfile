@@ -1,6 +1,6 @@
 # One image for all roles. `cargo xtask image` compiles Larch and fills the build context, so this build needs no network:
 #
-#   docker build -t larch -f docker/Dockerfile target/image
+#   docker build -t larch:VERSION -f docker/Dockerfile target/image
 FROM scratch
 ARG VERSION=dev
 ARG REVISION=unknown

@@ -8,7 +8,7 @@ name: larch
 
 services:
   larch:
-    image: ${LARCH_IMAGE:-larch}
+    image: ${LARCH_IMAGE:-larch:0.1.0}
     ports: ["127.0.0.1:3100:3100"]
     volumes: [larch:/var/larch]
     read_only: true

@@ -18,9 +18,6 @@ defaults:
   run:
     shell: bash
 
-env:
-  IMAGE: ghcr.io/${{ github.repository }}
-
 jobs:
   check:
     runs-on: ubuntu-24.04
@@ -57,7 +54,8 @@ jobs:
               --env CARGO_TARGET_DIR=/source/compiled --env "LARCH_BUILD_REVISION=$GITHUB_SHA" \
               rust:1-bookworm cargo build --locked --profile dist --package "$package"
           done
-      - run: cargo xtask release --binaries compiled/dist --tag "$IMAGE:${GITHUB_REF_NAME#v}-${{ matrix.processor }}"
+      # Registries accept only names in lower case.
+      - run: cargo xtask release --binaries compiled/dist --tag "ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}-${{ matrix.processor }}"
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.processor }}
@@ -78,16 +76,17 @@ jobs:
       - uses: azure/setup-helm@v4
       - name: Publish the image and the chart
         run: |
+          image=ghcr.io/${GITHUB_REPOSITORY,,}
           version=${GITHUB_REF_NAME#v}
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
           for processor in amd64 arm64; do
             (cd "$processor" && sha256sum --check SHA256SUMS)
             docker load --input "$processor/larch-$version-linux-$processor.image.tar"
-            docker push "$IMAGE:$version-$processor"
+            docker push "$image:$version-$processor"
           done
-          docker buildx imagetools create --tag "$IMAGE:$version" "$IMAGE:$version-amd64" "$IMAGE:$version-arm64"
+          docker buildx imagetools create --tag "$image:$version" "$image:$version-amd64" "$image:$version-arm64"
           helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
-          helm push "amd64/larch-$version.tgz" "oci://ghcr.io/$GITHUB_REPOSITORY_OWNER/charts"
+          helm push "amd64/larch-$version.tgz" "oci://ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/charts"
       - name: Publish the files
         run: |
           mkdir files

@@ -40,7 +40,7 @@ cargo xtask COMMAND
   image   compile Larch and build the container image
             --profile NAME   use this cargo profile, not dist
             --binaries DIR   use larch, larchctl and larch-bucket of this directory, and compile nothing
-            --tag NAME:TAG   name of the image, not larch:latest
+            --tag NAME:TAG   name of the image, not larch:VERSION
   release build the archive for Linux on this processor, its SBOM, the image, the chart and their checksums
           in target/artifacts; takes the options of image
   kubernetes

@@ -30,6 +30,9 @@ const LINKS: [&str; 7] = [
     "larch-ruler",
 ];
 
+/// The chart and the Compose file use the version as the tag.
+pub(super) const DEFAULT_TAG: &str = concat!("larch:", env!("CARGO_PKG_VERSION"));
+
 const CERTIFICATES: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 /// Limit for the files of a `dist` image, so that a new node starts its pods within seconds.
@@ -47,7 +50,7 @@ impl Options {
         Self {
             profile: flags.take("--profile").unwrap_or_else(|| "dist".to_owned()),
             binaries: flags.take("--binaries").map(PathBuf::from),
-            tag: flags.take("--tag").unwrap_or_else(|| "larch:latest".to_owned()),
+            tag: flags.take("--tag").unwrap_or_else(|| DEFAULT_TAG.to_owned()),
         }
     }
 }

@@ -96,4 +96,12 @@ mod tests {
         check_chart_version(chart, env!("CARGO_PKG_VERSION")).unwrap();
         assert!(check_chart_version("version: 1.2.3\nappVersion: 1.2.30", "1.2.3").is_err());
     }
+
+    #[test]
+    fn the_chart_and_compose_use_the_default_tag() {
+        let (_, tag) = image::DEFAULT_TAG.split_once(':').unwrap();
+        check_chart_version(include_str!("../../../helm/larch/Chart.yaml"), tag).unwrap();
+        let compose = include_str!("../../../docker/compose.yaml");
+        assert!(compose.contains(&format!("LARCH_IMAGE:-{}", image::DEFAULT_TAG)));
+    }
 }
