@@ -1006,7 +1006,10 @@ metadata:
     app.kubernetes.io/version: 0.1.0
   annotations:
     larch/bucket: s3://larch-dev
+    larch/endpoint: ""
+    larch/replicas: "1"
     larch/replication-factor: "3"
+    larch/roles.ingester.replicas: "3"
 spec:
   replicas: 3
   minReadySeconds: 10

@@ -1184,7 +1184,10 @@ metadata:
     app.kubernetes.io/version: 0.1.0
   annotations:
     larch/bucket: s3://larch-prod
+    larch/endpoint: ""
+    larch/replicas: "1"
     larch/replication-factor: "3"
+    larch/roles.ingester.replicas: "6"
 spec:
   replicas: 6
   minReadySeconds: 10

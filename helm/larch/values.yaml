@@ -35,7 +35,7 @@ rules: {} # {tenant: {files: {shop.yaml: {groups: […]}}, configMaps: [name]}};
 env: [] # environment variables; LARCH__BLOCK__KEY sets block.key, for example from a Secret
 envFrom: []
 mounts: {} # {directory: name of a Secret}, for example certificates
-skipVerifyJob: false # true: config and overrides are not verified, for volumes or variables that only servers can get
+skipVerifyJob: false # true: config, overrides and rules are not verified, for volumes or variables that only servers can get
 
 fullnameOverride: "" # start of all names; cannot be changed later
 commonLabels: {}
@@ -45,7 +45,7 @@ pod: {} # merged into the spec of every pod: nodeSelector, tolerations, affinity
 extraVolumes: []
 extraVolumeMounts: []
 extraContainers: []
-extraObjects: []
+extraObjects: [] # used as they are, not as templates
 
 # Workloads of cluster. `disk: true` makes a StatefulSet with disks, otherwise it is a Deployment.
 # `scale: {min: 2, max: 10, cpu: 70}` replaces `replicas` with an autoscaler, only without a disk.

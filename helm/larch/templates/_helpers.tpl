@@ -40,6 +40,47 @@ annotations: {{- toYaml . | nindent 2 }}
 {{ dict "items" $items | toJson }}
 {{- end }}
 
+{{/* "true" if extraObjects has an object. Takes a list: the root, a kind and a name. */}}
+{{- define "larch.isExtra" -}}
+{{- range (first .).Values.extraObjects -}}
+{{- if and (eq .kind (index $ 1)) (eq .metadata.name (index $ 2)) }}true{{ end -}}
+{{- end -}}
+{{- end }}
+
+{{/* "true" if an object that the chart does not render is known to be missing after this upgrade. Takes the same list. */}}
+{{- define "larch.isMissing" -}}
+{{- $root := first . -}}
+{{- /* A parent chart may create it. Even an empty list has fields, except for `helm template`. */}}
+{{- if and $root.Chart.IsRoot (not (include "larch.isExtra" .)) (lookup "v1" "ConfigMap" $root.Release.Namespace "") -}}
+{{- $object := lookup "v1" (index . 1) $root.Release.Namespace (index . 2) -}}
+{{- $annotations := dig "metadata" "annotations" dict $object -}}
+{{- /* Helm deletes the objects that a release no longer renders. */}}
+{{- $isOwn := eq (get $annotations "meta.helm.sh/release-name") $root.Release.Name -}}
+{{- if or (not $object) (and $isOwn (ne (get $annotations "helm.sh/resource-policy") "keep")) }}true{{ end -}}
+{{- end -}}
+{{- end }}
+
+{{/* A setting in env or config as text; "?" for a valueFrom, and empty if unset. Takes a list: the root and a key such as a.b. */}}
+{{- define "larch.setting" -}}
+{{- $value := (first .).Values.config -}}
+{{- range splitList "." (last .) }}{{ $value = get (kindIs "map" $value | ternary $value dict) . }}{{ end -}}
+{{- range (first .).Values.env -}}
+{{- if eq .name (printf "LARCH__%s" (last $ | upper | replace "." "__")) }}{{ $value = .value | default "?" }}{{ end -}}
+{{- end -}}
+{{- if not (has (toString $value) (list "<nil>" "[]" "map[]")) }}{{ $value }}{{ end -}}
+{{- end }}
+
+{{/* Bytes of a quantity. Kubernetes rewrites them: 2048Mi to 2Gi, 1000G to 1T, and 1.1Gi to 1181116006400m. */}}
+{{- define "larch.bytes" -}}
+{{- $unit := regexFind "[A-Za-z]*$" . -}}
+{{- $bytes := trimSuffix $unit . | float64 -}}
+{{- if eq $unit "m" }}{{ $bytes = divf $bytes 1000 }}{{ end -}}
+{{- range until (get (dict "k" 1 "K" 1 "M" 2 "G" 3 "T" 4 "P" 5) (trimSuffix "i" $unit) | int) -}}
+{{- $bytes = mulf $bytes (hasSuffix "i" $unit | ternary 1024 1000) -}}
+{{- end -}}
+{{ ceil $bytes | int64 }}
+{{- end }}
+
 {{- define "larch.image" -}}
 {{- with .Values.image -}}
 {{ .repository }}{{ with .digest }}@{{ . }}{{ else }}:{{ .tag | default $.Chart.AppVersion }}{{ end }}
@@ -81,27 +122,41 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- end -}}
 {{- end }}
 
-{{/* All buckets that the settings name, as TYPE://BUCKET/PREFIX, or empty. A bucket may get another endpoint, so that is left out. */}}
+{{/* All `buckets` that the settings name, as TYPE://BUCKET/PREFIX, and their `endpoints`, as HOST:PORT. Empty without a bucket. */}}
 {{- define "larch.location" -}}
 {{- if include "larch.store" . -}}
 {{- $config := include "larch.config" . | fromYaml -}}
 {{- $storage := $config.storage_config | default dict -}}
 {{- $common := $config.common.storage | default dict -}}
-{{- $found := list -}}
+{{- $found := list -}}{{- $endpoints := list -}}
 {{- range $block := list $storage $storage.object_store $common $common.object_store | compact -}}
 {{- range $key, $type := dict "s3" "s3" "aws" "s3" "gcs" "gcs" "azure" "azure" -}}
 {{- $named := get ($block.named_stores | default dict) $key | default dict -}}
 {{- range append (values $named) (get $block $key) | compact -}}
 {{- /* The older form may have the bucket at the end of a URL, behind credentials. */}}
-{{- $inUrl := regexReplaceAll "^.*/" (regexReplaceAll "^.*@" (.s3 | default "" | toString) "") "" -}}
+{{- $url := regexReplaceAll "^.*@" (.s3 | default "" | toString) "" -}}
+{{- $inUrl := regexReplaceAll "^.*/" $url "" -}}
+{{- $endpoint := coalesce .endpoint .endpoint_suffix $url | default "" | toString -}}
+{{- $endpoints = append $endpoints (regexReplaceAll "^(.*@|[a-z0-9]+://)?([^/]*).*$" $endpoint "${2}") -}}
 {{- $bucket := list .account_name (coalesce .bucket_name .bucketnames .container_name $inUrl) | compact | join "/" -}}
 {{- $path := list $bucket $storage.object_prefix $block.storage_prefix | compact | join "/" | clean -}}
 {{- if $bucket }}{{ $found = append $found (printf "%s://%s" $type $path) }}{{ end -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
-{{ $found | uniq | sortAlpha | join ", " | default "a bucket in env" }}
+buckets: {{ $found | uniq | sortAlpha | join ", " | default "a bucket in env" | quote }}
+endpoints: {{ $endpoints | compact | uniq | sortAlpha | join ", " | quote }}
 {{- end -}}
+{{- end }}
+
+{{/* Annotations of the ingesters' StatefulSet. check.yaml compares them with later values. */}}
+{{- define "larch.facts" -}}
+{{- $location := include "larch.location" . | fromYaml -}}
+larch/bucket: {{ get $location "buckets" | quote }}
+larch/endpoint: {{ get $location "endpoints" | quote }}
+larch/replication-factor: {{ include "larch.factor" . | quote }}
+larch/replicas: {{ int .Values.replicas | quote }}
+larch/roles.ingester.replicas: {{ .Values.roles | default dict | dig "ingester" "replicas" 3 | int | quote }}
 {{- end }}
 
 {{/* "https" or "http". */}}

@@ -6,8 +6,7 @@
 {{- with concat ($pod.initContainers | default list) ($added.initContainers | default list) }}
 {{- $_ := set $added "initContainers" . }}
 {{- end }}
-{{- /* check.yaml compares these with later values. */}}
-{{- $facts := dict "larch/bucket" (include "larch.location" $) "larch/replication-factor" (include "larch.factor" $) }}
+{{- $facts := include "larch.facts" $ | fromYaml }}
 ---
 apiVersion: apps/v1
 kind: {{ if $values.disk }}StatefulSet{{ else }}Deployment{{ end }}

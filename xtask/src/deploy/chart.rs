@@ -22,7 +22,7 @@ const EVERY_VALUE: &str = "--values=xtask/src/deploy/every-value.yaml";
 const WITH_OPERATOR: &str = "--api-versions=monitoring.coreos.com/v1";
 
 /// Values that the chart must refuse, and a part of its message. All but the first two come on top of values-dev.yaml.
-const REFUSED: [(&str, &str); 17] = [
+const REFUSED: [(&str, &str); 38] = [
     ("mode=cluster", "storage.s3.bucket is empty"),
     ("replicas=3", "storage.s3.bucket is empty"),
     ("roles.ingester.scale.min=3,roles.ingester.scale.max=5", "roles.ingester.scale"),
@@ -40,6 +40,27 @@ const REFUSED: [(&str, &str); 17] = [
     ("retention=30d,roles.compactor.replicas=0", "roles.compactor.replicas"),
     ("httpRoute.enabled=true", "parentRefs"),
     ("pod.containers[0].name=a", "containers"),
+    ("mode=single,replicas=2", "set replicationFactor=1"),
+    ("config.schema_config.configs[0].object_store=filesystem", "no line would reach"),
+    ("config.schema_config.configs[0].object_store=gcs", "no line would reach"),
+    ("config.storage_config.aws.bucketnames=other", "both name a store"),
+    ("config.common.storage.gcs.bucket_name=other", "both name a store"),
+    ("config.server.http_listen_port=0", "The port is 3100"),
+    ("config.server.http_listen_address=127.0.0.1", "the address of the pod"),
+    ("config.common.ring.instance_addr=127.0.0.1", "its own name"),
+    ("config.ingester.lifecycler.id=a", "its own name"),
+    ("config.common.storage.filesystem.chunks_directory=/var/loki/chunks", "cannot write"),
+    ("config.ruler.wal.dir=/var/larch-wal", "cannot write"),
+    ("env[0].name=LARCH__RULER__RULE_PATH,env[0].value=../rules", "cannot write"),
+    ("replicas=5", "replicas has no effect in the mode cluster"),
+    ("mode=single,roles.ingester.replicas=5", "has no effect in the mode single"),
+    ("rules.fake.configMaps[0]=a,roles.ruler.replicas=0", "roles.ruler.replicas"),
+    ("rules.team.configMaps[0]=a", "Move the rules to rules.fake"),
+    ("rules.fake.configMaps[0]=a,config.ruler.storage.type=s3", "rules have no effect"),
+    ("overrides.a.retention_period=1d,config.runtime_config.file=/a", "overrides have no effect"),
+    ("retention=30d,config.limits_config.retention_period=1d", "retention has no effect"),
+    ("retention=30d,config.compactor.retention_enabled=false", "retention has no effect"),
+    ("roles.querier.scale.min=3,roles.querier.scale.max=2", "min is above max"),
 ];
 
 /// The newest version that the checks know, and the one for which `k8s/` is rendered.

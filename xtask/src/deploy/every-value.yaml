@@ -5,6 +5,7 @@ tenants: true
 retention: 30d
 storage: { s3: { bucket: logs, region: eu-central-1 }, secret: s3 }
 tls: { secret: certificate }
+config: { server: { http_listen_address: 0.0.0.0 }, ruler: { rule_path: /scratch/rules } }
 overrides: { team-a: { retention_period: 7d } }
 rules:
   team-a:

@@ -30,10 +30,11 @@ const STEPS: [Step; 13] = [
     Step { name: "defaults", values: &[], run: defaults },
     Step { name: "bucket", values: &[S3_VALUES], run: bucket },
     Step { name: "replicas", values: &["--set=replicas=3"], run: upgrade_with_a_pause },
-    // The overlay has the mode, and small pods. The disks keep the default size.
-    Step { name: "cluster", values: &[DEV_VALUES, "--set=disk.size=20Gi"], run: upgrade },
+    // The overlay has the mode, and small pods. The disks keep the default size, in another unit.
+    Step { name: "cluster", values: &[DEV_VALUES, "--set=disk.size=20480Mi"], run: upgrade },
     Step { name: "restarts", values: &["--set=config.server.log_level=info"], run: restarts },
-    Step { name: "more", values: &["--set=roles.ingester.replicas=5"], run: upgrade },
+    // Only an upgrade may keep the `replicas` of the other mode.
+    Step { name: "more", values: &["--set=roles.ingester.replicas=5,replicas=1"], run: upgrade },
     Step { name: "fewer", values: &["--set=roles.ingester.replicas=3"], run: upgrade },
     Step { name: "mistakes", values: &[], run: mistakes },
     Step { name: "lost-disk", values: &[], run: lost_disk },
@@ -44,13 +45,20 @@ const STEPS: [Step; 13] = [
 ];
 
 /// Values that an upgrade of the cluster must refuse, and a part of the reason.
-const MISTAKES: [(&str, &str); 6] = [
+const MISTAKES: [(&str, &str); 13] = [
     ("--set=config.limits_config.ingestion_rate=5", "ingestion_rate"),
     ("--set=overrides.fake.retention_period=30days", "30days"),
     ("--set=roles.ingester.replicas=2", "replicationFactor 3"),
     ("--set=mode=single,replicas=1", "keep 3 copies"),
     ("--set=storage.s3.bucket=other", "nothing moves them"),
     ("--set=fullnameOverride=other", "strand its disks"),
+    ("--set=storage.s3.endpoint=http://other:9000", "change the endpoint"),
+    ("--set=disk.size=10240Mi", "cannot shrink"),
+    ("--set=replicas=4", "no effect in the mode cluster"),
+    ("--set=serviceAccount.create=false", "no pod could start"),
+    ("--set=serviceAccount.create=false,serviceAccount.name=other", "no pod could start"),
+    ("--set=rules.fake.configMaps[0]=other", "Correct the name"),
+    ("--set=rules.fake.files.a.groups[0].name=a,rules.fake.files.a.groups[0].rules[0].alert=A", "rule files"),
 ];
 
 /// Parses `FIRST..LAST`, where either may be missing, or the name of one step.
@@ -192,6 +200,9 @@ fn old_disks(walk: &mut Walk<'_>, step: &Step) -> Result<(), Failure> {
         let disks = || namespace.kubectl(&["get", "pvc", "--output=jsonpath={..uid}"]);
         let before = disks()?;
         namespace.uninstall()?;
+        let renamed = namespace.install(&[&walk.values[..], &["--set=fullnameOverride=other"]].concat());
+        let is_refused = renamed.is_err_and(|failure| failure.to_string().contains("with other names"));
+        ensure(is_refused, "other names are not refused beside the old disks")?;
         namespace.install(&walk.values)?;
         ensure(disks()? == before, "the disks were replaced")
     })
