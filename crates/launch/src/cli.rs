@@ -109,7 +109,7 @@ fn start(program: &mut Program, schema: &Schema, arguments: &Arguments) -> ExitC
     warnings.extend(missing_roles(&loaded.shared, &selection.roles));
     warnings.extend(warn_of_loopback(&loaded.shared));
     let SharedSettings { common, storage, schema: periods, .. } = &loaded.shared;
-    warnings.extend(Backend::warn_of_unused_bucket(common, storage, periods));
+    warnings.extend(Backend::warn_of_unused_bucket(&common.storage, storage, periods));
     warnings.extend(program.roles.iter().flat_map(|role| role.warnings()));
     if arguments.value("legacy-read-mode").is_some() {
         warnings.push("-legacy-read-mode has no effect: name the roles in -target".to_owned());

@@ -79,9 +79,9 @@ pub(crate) struct StreamLimits<'l> {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum StreamRefusal {
-    TooManyStreams,
-    TooManyLabelBytes { limit: u64 },
-    TooFast,
+    StreamLimit,
+    LabelBytes { limit: u64 },
+    RateLimit,
 }
 
 /// Numbers for metrics.
@@ -159,7 +159,7 @@ impl Streams {
         stream.last_push = now;
         stream.bucket.set(now, rate, burst);
         let is_free = limits.rate == 0;
-        if is_free || stream.bucket.allow(now, push.bytes) { Ok(()) } else { Err(StreamRefusal::TooFast) }
+        if is_free || stream.bucket.allow(now, push.bytes) { Ok(()) } else { Err(StreamRefusal::RateLimit) }
     }
 
     /// Gives the bytes of a push back to the rate limit. For pushes that were refused after [`Streams::admit`].
@@ -203,11 +203,11 @@ impl StreamTable {
         }
         let counted = self.counts.get(limits.group).copied().unwrap_or_default();
         if counted.streams >= limits.max_streams {
-            return Err(StreamRefusal::TooManyStreams);
+            return Err(StreamRefusal::StreamLimit);
         }
         let limit = (limits.max_streams as u64 * LABEL_BYTES_PER_STREAM).max(MIN_LABEL_BYTES);
         if counted.label_bytes >= limit {
-            return Err(StreamRefusal::TooManyLabelBytes { limit });
+            return Err(StreamRefusal::LabelBytes { limit });
         }
         Ok(())
     }
@@ -291,7 +291,7 @@ mod tests {
         let streams = Streams::default();
         assert_eq!(streams.admit(push(1, 1), LIMITS, at(0)), Ok(()));
         assert_eq!(streams.admit(push(2, 1), LIMITS, at(1000)), Ok(()));
-        assert_eq!(streams.admit(push(3, 1), LIMITS, at(1000)), Err(StreamRefusal::TooManyStreams));
+        assert_eq!(streams.admit(push(3, 1), LIMITS, at(1000)), Err(StreamRefusal::StreamLimit));
         assert_eq!(streams.admit(push(1, 1), LIMITS, at(1001)), Ok(()), "an active stream may grow");
         assert_eq!(streams.admit(push(3, 1), LIMITS, at(2800)), Ok(()), "the second is idle by now");
         assert_eq!(streams.counts().active, 2);
@@ -310,8 +310,8 @@ mod tests {
         let streams = Streams::default();
         assert_eq!(streams.admit(push(1, 1), LIMITS, at(0)), Ok(()));
         assert_eq!(streams.admit(push(2, 1), LIMITS, at(0)), Ok(()));
-        assert_eq!(streams.admit(push(3, 1), LIMITS, at(1_799_500)), Err(StreamRefusal::TooManyStreams));
-        assert_eq!(streams.admit(push(3, 1), LIMITS, at(1_800_499)), Err(StreamRefusal::TooManyStreams));
+        assert_eq!(streams.admit(push(3, 1), LIMITS, at(1_799_500)), Err(StreamRefusal::StreamLimit));
+        assert_eq!(streams.admit(push(3, 1), LIMITS, at(1_800_499)), Err(StreamRefusal::StreamLimit));
         assert_eq!(streams.admit(push(3, 1), LIMITS, at(1_800_500)), Ok(()));
         assert_eq!(streams.counts().active, 1);
     }
@@ -322,7 +322,7 @@ mod tests {
         let large = |number| StreamPush { label_bytes: 8 << 20, ..push(number, 1) };
         assert_eq!(streams.admit(large(1), limits, at(0)), Ok(()));
         assert_eq!(streams.admit(large(2), limits, at(0)), Ok(()));
-        let refusal = StreamRefusal::TooManyLabelBytes { limit: MIN_LABEL_BYTES };
+        let refusal = StreamRefusal::LabelBytes { limit: MIN_LABEL_BYTES };
         assert_eq!(streams.admit(large(3), limits, at(0)), Err(refusal));
         assert_eq!(streams.admit(large(1), limits, at(1000)), Ok(()), "an active stream may grow");
         assert_eq!(streams.admit(large(4), StreamLimits { group: "gold", ..limits }, at(1000)), Ok(()));
@@ -334,12 +334,12 @@ mod tests {
     fn each_stream_has_its_own_rate() {
         let streams = Streams::default();
         assert_eq!(streams.admit(push(1, 100), LIMITS, at(0)), Ok(()));
-        assert_eq!(streams.admit(push(1, 1), LIMITS, at(0)), Err(StreamRefusal::TooFast));
+        assert_eq!(streams.admit(push(1, 1), LIMITS, at(0)), Err(StreamRefusal::RateLimit));
         assert_eq!(streams.admit(push(2, 100), LIMITS, at(0)), Ok(()));
         assert_eq!(streams.admit(push(1, 20), LIMITS, at(2)), Ok(()));
         assert_eq!(
             streams.admit(push(2, 101), LIMITS, at(100)),
-            Err(StreamRefusal::TooFast),
+            Err(StreamRefusal::RateLimit),
             "more than the burst"
         );
         let unlimited = StreamLimits { rate: 0, ..LIMITS };
@@ -352,10 +352,10 @@ mod tests {
         let id = StreamId::from_u128(1);
         streams.refund(id, 100, at(0));
         assert_eq!(streams.admit(push(1, 100), LIMITS, at(0)), Ok(()));
-        assert_eq!(streams.admit(push(1, 60), LIMITS, at(0)), Err(StreamRefusal::TooFast));
+        assert_eq!(streams.admit(push(1, 60), LIMITS, at(0)), Err(StreamRefusal::RateLimit));
         streams.refund(id, 60, at(0));
         assert_eq!(streams.admit(push(1, 60), LIMITS, at(0)), Ok(()));
-        assert_eq!(streams.admit(push(1, 1), LIMITS, at(0)), Err(StreamRefusal::TooFast));
+        assert_eq!(streams.admit(push(1, 1), LIMITS, at(0)), Err(StreamRefusal::RateLimit));
     }
 
     #[test]
@@ -363,7 +363,7 @@ mod tests {
         let streams = Streams::default();
         let sharded = |shards, bytes| StreamPush { shards, ..push(1, bytes) };
         assert_eq!(streams.admit(sharded(3, 300), LIMITS, at(0)), Ok(()));
-        assert_eq!(streams.admit(sharded(3, 31), LIMITS, at(1)), Err(StreamRefusal::TooFast));
+        assert_eq!(streams.admit(sharded(3, 31), LIMITS, at(1)), Err(StreamRefusal::RateLimit));
         assert_eq!(streams.admit(sharded(3, 30), LIMITS, at(1)), Ok(()));
         assert_eq!(
             streams.admit(sharded(1, 11), LIMITS, at(2)),
@@ -379,9 +379,9 @@ mod tests {
         let gold = StreamLimits { group: "gold", max_streams: 1, ..LIMITS };
         assert_eq!(streams.admit(push(1, 1), LIMITS, at(0)), Ok(()));
         assert_eq!(streams.admit(push(2, 1), gold, at(0)), Ok(()));
-        assert_eq!(streams.admit(push(3, 1), gold, at(0)), Err(StreamRefusal::TooManyStreams));
+        assert_eq!(streams.admit(push(3, 1), gold, at(0)), Err(StreamRefusal::StreamLimit));
         assert_eq!(streams.admit(push(3, 1), LIMITS, at(0)), Ok(()));
-        assert_eq!(streams.admit(push(4, 1), LIMITS, at(0)), Err(StreamRefusal::TooManyStreams));
+        assert_eq!(streams.admit(push(4, 1), LIMITS, at(0)), Err(StreamRefusal::StreamLimit));
         // The policy lost its own limit.
         assert_eq!(streams.admit(push(2, 1), LIMITS, at(1)), Ok(()));
         assert_eq!(streams.admit(push(4, 1), gold, at(1)), Ok(()));

@@ -60,17 +60,15 @@ pub(super) fn apply(
     for RefusedStream { place, stream, refusal, rate } in refused.into_iter().rev() {
         let failure = match refusal {
             _ if text_bytes >= MAX_TEXT_BYTES => over_a_limit(),
-            StreamRefusal::TooManyStreams => too_many_streams(&tenant.id, &stream),
-            StreamRefusal::TooManyLabelBytes { limit } => too_many_label_bytes(&tenant.id, limit),
-            StreamRefusal::TooFast => too_fast(&tenant.id, &stream, rate, writer.max_named_rows),
+            StreamRefusal::StreamLimit => too_many_streams(&tenant.id, &stream),
+            StreamRefusal::LabelBytes { limit } => too_many_label_bytes(&tenant.id, limit),
+            StreamRefusal::RateLimit => too_fast(&tenant.id, &stream, rate, writer.max_named_rows),
         };
         text_bytes += failure.text.len();
         outcomes[place].refusal = Some(failure);
         outcomes[place].reason = Some(match refusal {
-            StreamRefusal::TooManyStreams | StreamRefusal::TooManyLabelBytes { .. } => {
-                RefusalReason::StreamLimit
-            }
-            StreamRefusal::TooFast => RefusalReason::StreamRate,
+            StreamRefusal::StreamLimit | StreamRefusal::LabelBytes { .. } => RefusalReason::StreamLimit,
+            StreamRefusal::RateLimit => RefusalReason::StreamRate,
         });
     }
     request.streams = admitted;
