@@ -10,8 +10,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use crate::functions::CompileError;
-use crate::matcher::Regex;
+use crate::matcher::{CompileError, Regex};
 use crate::value::{Text, Value};
 
 /// Prometheus puts these definitions before every template. Columns in error messages count them.

@@ -44,13 +44,13 @@ mod value;
 
 pub use alert::{AlertInput, AlertSample, AlertWork};
 pub use exec::ExecError;
-pub use functions::{CompileError, RegexCompiler, expand};
+pub use functions::{RegexCompiler, expand};
 pub use go::{
     InvalidFloat, InvalidSize, RegexText, Rune, decode_rune, format_float, parse_float, parse_size,
     quote_bytes, trim_space, underscores_separate_digits,
 };
 pub use input::Input;
 pub use input_usage::InputUsage;
-pub use matcher::{Groups, Matcher, MatcherLimits, Regex};
+pub use matcher::{CompileError, Groups, Matcher, MatcherLimits, Regex};
 pub use parse::ParseError;
 pub use template::{Template, fuzz_template};

@@ -23,6 +23,22 @@ const SEARCH_BYTES_PER_STEP: usize = 32 << 10;
 /// Copying the positions of this many groups takes as long as visiting a state.
 const GROUPS_PER_STATE: usize = 16;
 
+/// Why a text is no usable [`Regex`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CompileError {
+    pub message: String,
+    /// Whether the regex is valid, but exceeds a limit.
+    pub is_too_large: bool,
+    /// The time that case folding took before the failure, in steps.
+    pub folding_steps: usize,
+}
+
+impl CompileError {
+    pub fn invalid(message: String) -> Self {
+        Self { message, is_too_large: false, folding_steps: 0 }
+    }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct MatcherLimits {
     /// Maximum size of a compiled automaton.

@@ -3,10 +3,10 @@
 use crate::alert::{AlertInput, VARIABLES};
 use crate::ast::{Node, OperandKind};
 use crate::exec::{self, ExecError};
-use crate::functions::{CompileError, Dialect, RegexCompiler, Regexes};
+use crate::functions::{Dialect, RegexCompiler, Regexes};
 use crate::input::Input;
 use crate::input_usage::{self, InputUsage};
-use crate::matcher::{Matcher, MatcherLimits, Regex};
+use crate::matcher::{CompileError, Matcher, MatcherLimits, Regex};
 use crate::parse::{ParseError, Trees, parse};
 
 #[derive(Debug)]

@@ -20,7 +20,7 @@ use crate::budget::{Budget, OverBudget};
 use crate::input::Input;
 use crate::value::{IntType, Text, Value};
 
-pub use regex::{CompileError, RegexCompiler, expand};
+pub use regex::{RegexCompiler, expand};
 
 pub(crate) use methods::find_method;
 pub(crate) use regex::{NAMES as REGEX_FUNCTIONS, Regexes};

@@ -7,7 +7,7 @@ use crate::alert::AlertWork;
 use crate::budget::{Budget, OverBudget, append};
 use crate::functions::{Call, CallError, CallResult, Function, Type, fixed};
 use crate::go::{RegexText, quote_bytes, runes};
-use crate::matcher::Regex;
+use crate::matcher::{CompileError, Regex};
 use crate::value::Value;
 
 const THREE: &[Type] = &[Type::Text, Type::Text, Type::Text];
@@ -28,20 +28,7 @@ pub(crate) const NAMES: [&str; 5] =
 
 pub type RegexCompiler = fn(&str) -> Result<Regex, CompileError>;
 
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CompileError {
-    pub message: String,
-    /// Whether the regex is valid, but exceeds a limit.
-    pub is_too_large: bool,
-    /// The time that case folding took before the failure, in steps.
-    pub folding_steps: usize,
-}
-
 impl CompileError {
-    pub fn invalid(message: String) -> Self {
-        Self { message, is_too_large: false, folding_steps: 0 }
-    }
-
     fn into_call_error(self) -> CallError {
         if self.is_too_large { CallError::Limit(self.message) } else { CallError::Invalid(self.message) }
     }
