@@ -68,6 +68,9 @@ fn routed() -> BTreeSet<String> {
                 && !path.ends_with("tests.rs")
             {
                 let text = std::fs::read_to_string(&path).expect("a source");
+                // Examples in comments serve nothing.
+                let text: String =
+                    text.split_inclusive('\n').filter(|line| !line.starts_with("//!")).collect();
                 for marker in [".route(", "Endpoint::", " Ring\""] {
                     paths.extend(text.match_indices(marker).filter_map(|(place, _)| literal(&text, place)));
                 }
