@@ -13,7 +13,7 @@ const NODES: [Node; 2] = [
 const SECRET: &str = "-memberlist.cluster-secret=0123456789abcdef0123456789abcdef";
 
 fn restart_reader(cluster: &mut Cluster, endpoint: &str) {
-    cluster.stop("reader");
+    cluster.kill("reader");
     cluster.launch_with("reader", |command| command.arg(format!("-common.storage.s3.endpoint={endpoint}")));
 }
 
