@@ -45,6 +45,7 @@ fn an_endless_response_ends_at_the_timeout() {
         read_head(&mut stream).unwrap();
         stream.write_all(CHUNKED).unwrap();
         while stream.write_all(b"1\r\nx\r\n").is_ok() {
+            // Waits for nothing: it keeps the body too slow to reach the limit on its size.
             std::thread::sleep(MOMENT / 20);
         }
     });
