@@ -47,7 +47,9 @@ async fn serve_inside(session: Session, socket: WebSocket, scope: Scope) {
             let drive = pin!(drive(&mut sink, &mut stream, waiting));
             let max_duration = session.tails.deps.config.querier.tail_max_duration.to_std();
             let timeout = pin!(tokio::time::sleep(max_duration));
-            match scope.until_cancelled(select(feed, select(drive, timeout))).await {
+            let ended = scope.until_cancelled(select(feed, select(drive, timeout))).await;
+            // A feed that runs while the process stops may first see that its ingester has left.
+            match ended.filter(|_| !scope.is_cancelled()) {
                 None => TailEnd::Close { code: GOING_AWAY, reason: "the server is stopping".to_owned() },
                 Some(Either::Left((reason, _))) => TailEnd::Close { code: INTERNAL_ERROR, reason },
                 Some(Either::Right((Either::Left(_), _))) => TailEnd::Disconnected,
