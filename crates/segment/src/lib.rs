@@ -52,7 +52,7 @@ mod writer;
 
 pub use compress::Decoder;
 pub use error::{Corrupt, OpenError, ReadError, Section};
-pub use filter::{Filter, Probe};
+pub use filter::{Filter, Probe, is_indexed};
 pub use footer::{Provenance, Totals};
 pub use format::{Column, PageRef, VERSION as FORMAT_VERSION};
 pub use fuzz::{fuzz_reader, segment_examples};

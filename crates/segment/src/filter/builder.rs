@@ -5,11 +5,13 @@ use memchr::memchr2_iter;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::batch::Batch;
+use crate::filter::decode::{for_each_decoded, may_be_encoded};
 use crate::filter::map::{self, Shape};
 use crate::filter::words::{
-    DIGIT, HEX_LETTER, Hasher, LONG_WORD, OTHER, TRIPLES, Triple, UUID_LAST, Word, WordTable,
+    DIGIT, HEX_LETTER, Hasher, LONG_WORD, OTHER, TRIPLES, Triple, UUID_LAST, Word, WordTable, core_around,
     for_each_triple, for_each_word, is_mapped, uuid_around, word_around,
 };
+use crate::page::lines::Lines;
 use crate::page::templates::{SlotSpan, SlotWord, Split, is_mark};
 use crate::wire::put_varint;
 
@@ -29,10 +31,13 @@ const MAX_TRIPLES: usize = 4096;
 const RECENT: usize = 1 << 11;
 
 /// Flags of a chunk: samples of long words are missing; a line contains `ſ` or the Kelvin sign, which match
-/// `s` and `k` if case is ignored; all letter triples are in the map.
+/// `s` and `k` if case is ignored; all letter triples are in the map; so are the words of decoded
+/// lines; so are the cores of addresses.
 pub(super) const UNSAMPLED: u8 = 1;
 pub(super) const HAS_FOLD_VARIANTS: u8 = 2;
 pub(super) const HAS_TRIPLES: u8 = 4;
+pub(super) const HAS_DECODED: u8 = 8;
+pub(super) const HAS_CORES: u8 = 16;
 
 /// Encoded filter: its directory and the pages of its map.
 pub(crate) struct FilterSections {
@@ -144,6 +149,19 @@ impl ChunkWords<'_> {
         for_each_word(line, |word| self.add_word(line, word));
     }
 
+    /// Adds the words that parsers find only after decoding.
+    pub(crate) fn add_decoded(&mut self, lines: Lines<'_>) {
+        if may_be_encoded(lines.buffer()) {
+            let mut buffer = Vec::new();
+            for line in lines.iter() {
+                if for_each_decoded(line, &mut buffer, |decoded| self.add_line(decoded)).is_err() {
+                    return;
+                }
+            }
+        }
+        self.flags |= HAS_DECODED;
+    }
+
     pub(crate) fn add_metadata(&mut self, name: &str, value: &str) {
         self.put(self.hasher.metadata(name, value));
     }
@@ -175,7 +193,10 @@ impl ChunkWords<'_> {
         for slot in slots {
             let (start, end) = (slot.start as usize, slot.end as usize);
             match slot.word {
-                SlotWord::Number if !is_mapped(end - start, DIGIT) => self.table.add(end - start, DIGIT),
+                SlotWord::Number if !is_mapped(end - start, DIGIT) => {
+                    self.table.add(end - start, DIGIT);
+                    self.add_core(line, Word { start, end, mask: DIGIT });
+                }
                 SlotWord::Number => self.add_word(line, Word { start, end, mask: DIGIT }),
                 SlotWord::Hex => self.add_word(line, Word { start, end, mask: DIGIT | HEX_LETTER }),
                 SlotWord::Mixed if start < done => {}
@@ -199,6 +220,7 @@ impl ChunkWords<'_> {
             self.add_triples(text);
         }
         if !is_mapped {
+            self.add_core(line, word);
             return;
         }
         if len >= UUID_LAST
@@ -210,6 +232,13 @@ impl ChunkWords<'_> {
         }
         if is_new && len > LONG_WORD && self.flags & UNSAMPLED == 0 {
             self.add_samples(text);
+        }
+    }
+
+    #[inline]
+    fn add_core(&mut self, line: &[u8], word: Word) {
+        if let Some(core) = core_around(line, word) {
+            self.put(self.hasher.core(core));
         }
     }
 
@@ -265,6 +294,6 @@ impl ChunkWords<'_> {
                 }
             }
         }
-        self.chunks.push((self.table, self.flags));
+        self.chunks.push((self.table, self.flags | HAS_CORES));
     }
 }

@@ -4,8 +4,8 @@
 //! have false positives.
 //!
 //! For each chunk it stores the length of the longest words by character class (digits, hex letters, others),
-//! and in one map for the segment the hashes of words, of parts of long words, and of letter triples. A
-//! search text is split into words, and each must fit both:
+//! and in one map for the segment the hashes of words, of parts of long words, of letter triples, of
+//! addresses and of metadata. A search text is split into words, and each must fit both:
 //!
 //! ```text
 //! needle   user=alice0042 failed
@@ -15,12 +15,14 @@
 //! ```
 
 mod builder;
+mod decode;
 mod map;
 mod needle;
 mod reader;
 mod words;
 
 pub(crate) use builder::{ChunkWords, FilterBuilder};
+pub use needle::is_indexed;
 pub use reader::{Filter, Probe};
 
 #[cfg(test)]

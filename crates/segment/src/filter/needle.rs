@@ -1,7 +1,8 @@
 //! Splits a search text into words and derives what a chunk must contain to match.
 
 use crate::filter::words::{
-    Hasher, MIN_SAMPLED, Triple, UUID_LAST, WordTable, for_each_triple, for_each_word, is_mapped, uuid_around,
+    Hasher, MIN_SAMPLED, Triple, UUID_LAST, WordTable, core_around, for_each_triple, for_each_word,
+    is_mapped, uuid_around,
 };
 
 /// Number of letter triples that are looked up, per piece and in all. Only the rarest are: text that is no
@@ -13,7 +14,7 @@ pub(super) const MAX_TRIPLE_LOOKUPS: usize = 4;
 pub(super) struct Piece {
     len: usize,
     mask: u8,
-    /// Both neighbours in the needle are separators, so the piece is a whole word of the line.
+    /// Both neighbours are separators or ends of a field, so the piece is a whole word of the line.
     is_bounded: bool,
     /// Contains `k` or `s`, which also match a letter outside ASCII if case is ignored.
     has_fold_variants: bool,
@@ -37,17 +38,38 @@ pub(super) enum Verdict {
     Possible,
 }
 
-/// Words and UUIDs of a needle.
+/// How a needle occurs in a line.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Occurrence {
+    Substring,
+    SubstringWithoutCase,
+    /// The whole value of a field, after decoding. So its first and last words are whole words too.
+    Field,
+}
+
+/// Words, UUIDs and addresses of a needle.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct NeedleParts {
     pub(super) pieces: Vec<Piece>,
     /// Hashes of complete UUIDs. The map has them wherever they stand in a line.
     pub(super) uuids: Vec<u64>,
+    /// Hashes of the cores of addresses.
+    pub(super) cores: Vec<u64>,
+}
+
+/// Whether the map can have an entry for a part of the text. If not, the text rules out hardly any chunk.
+pub fn is_indexed(text: &[u8]) -> bool {
+    let mut has_entry = false;
+    for_each_word(text, |word| {
+        has_entry |= is_mapped(word.end - word.start, word.mask) || core_around(text, word).is_some();
+        for_each_triple(&text[word.start..word.end], |_| has_entry = true);
+    });
+    has_entry
 }
 
 /// Splits a needle at all bytes that are not part of words.
-pub(super) fn split_needle(needle: &[u8], hasher: &Hasher) -> NeedleParts {
-    let mut all = NeedleParts { pieces: Vec::new(), uuids: Vec::new() };
+pub(super) fn split_needle(needle: &[u8], occurrence: Occurrence, hasher: &Hasher) -> NeedleParts {
+    let mut all = NeedleParts { pieces: Vec::new(), uuids: Vec::new(), cores: Vec::new() };
     for_each_word(needle, |word| {
         let text = &needle[word.start..word.end];
         let mut triples = Vec::new();
@@ -58,7 +80,7 @@ pub(super) fn split_needle(needle: &[u8], hasher: &Hasher) -> NeedleParts {
         all.pieces.push(Piece {
             len: text.len(),
             mask: word.mask,
-            is_bounded: word.start > 0 && word.end < needle.len(),
+            is_bounded: occurrence == Occurrence::Field || (word.start > 0 && word.end < needle.len()),
             has_fold_variants: text.iter().any(|byte| matches!(byte, b'k' | b'K' | b's' | b'S')),
             hash: hasher.word(text),
             samples: if text.len() >= MIN_SAMPLED { hasher.samples(text) } else { Vec::new() },
@@ -69,6 +91,7 @@ pub(super) fn split_needle(needle: &[u8], hasher: &Hasher) -> NeedleParts {
         {
             all.uuids.push(hasher.uuid(uuid));
         }
+        all.cores.extend(core_around(needle, word).map(|core| hasher.core(core)));
     });
     all
 }

@@ -8,9 +8,9 @@ use larch_types::SegmentId;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::error::{Corrupt, Section};
-use crate::filter::builder::{HAS_FOLD_VARIANTS, HAS_TRIPLES, UNSAMPLED};
+use crate::filter::builder::{HAS_CORES, HAS_DECODED, HAS_FOLD_VARIANTS, HAS_TRIPLES, UNSAMPLED};
 use crate::filter::map::{self, Shape};
-use crate::filter::needle::{MAX_TRIPLE_LOOKUPS, Verdict, split_needle};
+use crate::filter::needle::{MAX_TRIPLE_LOOKUPS, Occurrence, Verdict, split_needle};
 use crate::filter::words::{Hasher, MASKS, Triple, WordTable};
 use crate::set::OrdinalSet;
 use crate::wire::Cursor;
@@ -34,6 +34,8 @@ struct ChunkFilter {
     is_sampled: bool,
     has_fold_variants: bool,
     has_triples: bool,
+    has_decoded: bool,
+    has_cores: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -76,6 +78,8 @@ impl Filter {
                 is_sampled,
                 has_fold_variants,
                 has_triples: flags & HAS_TRIPLES != 0,
+                has_decoded: flags & HAS_DECODED != 0,
+                has_cores: flags & HAS_CORES != 0,
             });
         }
         // An entry has at least eight bits.
@@ -103,29 +107,42 @@ impl Filter {
 
     /// Finds chunks that can have a line containing `needle`.
     pub fn substring(&self, needle: &[u8]) -> Probe {
-        self.lines_with(needle, true)
+        self.lines_with(needle, Occurrence::Substring)
     }
 
     /// Like [`Filter::substring`], ignoring case. Returns `None` if the needle is not ASCII. It costs nothing
     /// extra, as hashes ignore case anyway.
     pub fn substring_without_case(&self, needle: &[u8]) -> Option<Probe> {
-        needle.is_ascii().then(|| self.lines_with(needle, false))
+        needle.is_ascii().then(|| self.lines_with(needle, Occurrence::SubstringWithoutCase))
     }
 
-    fn lines_with(&self, needle: &[u8], has_case: bool) -> Probe {
-        let split = split_needle(needle, &self.hasher);
+    /// Finds chunks that can have a JSON or logfmt field with this value, after decoding. The value must not contain a
+    /// backslash or U+FFFD.
+    pub fn field(&self, value: &[u8]) -> Probe {
+        self.lines_with(value, Occurrence::Field)
+    }
+
+    fn lines_with(&self, needle: &[u8], occurrence: Occurrence) -> Probe {
+        let split = split_needle(needle, occurrence, &self.hasher);
+        let has_case = occurrence != Occurrence::SubstringWithoutCase;
+        let is_covered = |filter: &ChunkFilter| occurrence != Occurrence::Field || filter.has_decoded;
         let chunks = self.chunks.len() as u32;
         let mut possible = OrdinalSet::all(chunks);
         let mut lookups = Vec::new();
         for hash in split.uuids {
-            lookups.push((usize::MAX, Lookup::of_whole(hash, OrdinalSet::all(chunks))));
+            lookups.push((usize::MAX, Lookup::of_whole(hash, self.chunks_where(is_covered))));
+        }
+        for hash in split.cores {
+            let with_cores = self.chunks_where(|filter| is_covered(filter) && filter.has_cores);
+            lookups.push((usize::MAX, Lookup::of_whole(hash, with_cores)));
         }
         let mut triples: Vec<(Triple, OrdinalSet)> = Vec::new();
         for piece in &split.pieces {
             let mut lookup = Lookup::of_whole(piece.hash(), OrdinalSet::none(chunks));
             let mut by_triples = OrdinalSet::none(chunks);
             for (chunk, filter) in self.chunks.iter().enumerate() {
-                if !has_case && piece.has_fold_variants() && filter.has_fold_variants {
+                if !is_covered(filter) || (!has_case && piece.has_fold_variants() && filter.has_fold_variants)
+                {
                     continue;
                 }
                 match piece.verdict(&filter.table, filter.is_sampled) {
@@ -156,11 +173,19 @@ impl Filter {
         self.probe(possible, lookups)
     }
 
-    /// Finds chunks that can have a row with this metadata. The format has these entries, but no query uses them.
-    #[cfg(test)]
-    pub(super) fn metadata(&self, name: &str, value: &str) -> Probe {
-        let all = OrdinalSet::all(self.chunks.len() as u32);
-        self.probe(all.clone(), vec![Lookup::of_whole(self.hasher.metadata(name, value), all)])
+    /// Finds the chunks in `among` that can have a row with this metadata.
+    pub fn metadata(&self, name: &str, value: &str, among: OrdinalSet) -> Probe {
+        self.probe(among.clone(), vec![Lookup::of_whole(self.hasher.metadata(name, value), among)])
+    }
+
+    fn chunks_where(&self, holds: impl Fn(&ChunkFilter) -> bool) -> OrdinalSet {
+        let mut set = OrdinalSet::none(self.chunks.len() as u32);
+        for (chunk, filter) in self.chunks.iter().enumerate() {
+            if holds(filter) {
+                set.insert(chunk as u32);
+            }
+        }
+        set
     }
 
     fn probe(&self, possible: OrdinalSet, lookups: Vec<Lookup>) -> Probe {

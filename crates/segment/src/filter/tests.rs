@@ -298,10 +298,43 @@ fn metadata_is_found() {
     let segment = Segment::open(&object, object.len() as u64).unwrap();
     let corpus = Corpus { object, segment, chunks: Vec::new() };
     let filter = corpus.segment.filter().unwrap();
+    let all = || OrdinalSet::all(corpus.segment.totals().chunks);
     for number in 0..40 {
-        let found = corpus.resolve(&filter.metadata("order", &format!("Order-{number}")));
+        let found = corpus.resolve(&filter.metadata("order", &format!("Order-{number}"), all()));
         assert!((1..=3).contains(&found.len()));
     }
-    assert!(corpus.resolve(&filter.metadata("user", "Order-1")).len() <= 2, "another name");
-    assert_eq!(corpus.resolve(&filter.metadata("order", "Order-77")).len(), 0);
+    assert!(corpus.resolve(&filter.metadata("user", "Order-1", all())).len() <= 2, "another name");
+    assert_eq!(corpus.resolve(&filter.metadata("order", "Order-77", all())).len(), 0);
+}
+
+/// Lines of even streams are split into templates. A NUL byte prevents that for the others.
+#[test]
+fn addresses_rule_out_chunks() {
+    let corpus = corpus(|rng, number| {
+        let end = if number % 2 == 0 { "" } else { "\0" };
+        format!("from 1{number}.{}.{number}.16{} v1.2.3.4.5{end}", rng.below(4), rng.below(10)).into_bytes()
+    });
+    for number in 0..20 {
+        for needle in [format!("1{number}.3.{number}.160"), format!("{}.3.{number}.1", number % 10)] {
+            assert!((1..=5).contains(&corpus.check(needle.as_bytes())), "{needle}");
+        }
+    }
+    assert_eq!(corpus.check(b"2.3.4.5"), corpus.chunks.len(), "overlaps another core");
+    assert!(corpus.check(b"10.200.30.4") <= 1);
+}
+
+#[test]
+fn fields_are_found_after_decoding() {
+    let corpus = corpus(|_, number| match number {
+        0 => br#"{"user":"\u0061lice77","pad":"a_much_longer_word_77"}"#.to_vec(),
+        1 => br#"{"user":"bob\nalice77"}"#.to_vec(),
+        2 => b"user=bob\xffalice77".to_vec(),
+        3 => br#"{"user":"\ud800"}"#.to_vec(),
+        _ => br#"{"user":"malice777"}"#.to_vec(),
+    });
+    let found = corpus.resolve(&corpus.segment.filter().unwrap().field(b"alice77"));
+    for (number, lines) in (0..).zip(&corpus.chunks) {
+        assert!(found.contains(number) || lines.iter().all(|line| line.ends_with(br#"malice777"}"#)));
+    }
+    assert!(found.len() * 2 < corpus.chunks.len(), "{}", found.len());
 }

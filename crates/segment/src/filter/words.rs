@@ -1,5 +1,5 @@
-//! Splits text into words, and hashes words, samples of long words, UUIDs, metadata and letter triples. The
-//! builder and the reader of a filter must agree on all of this.
+//! Splits text into words, and hashes words, samples of long words, UUIDs, addresses, metadata and letter
+//! triples. The builder and the reader of a filter must agree on all of this.
 
 use larch_types::SegmentId;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -110,6 +110,7 @@ pub(super) struct Hasher {
 const GRAM_KEY: u64 = 0x9e37_79b9_7f4a_7c15;
 const UUID_KEY: u64 = 0xc2b2_ae3d_27d4_eb4f;
 const METADATA_KEY: u64 = 0x1656_67b1_9e37_79f9;
+const CORE_KEY: u64 = 0x85eb_ca77_c2b2_ae63;
 const TRIPLE_KEY: u64 = 0x27d4_eb2f_1656_67c5;
 
 impl Hasher {
@@ -123,6 +124,10 @@ impl Hasher {
 
     pub(super) fn uuid(&self, uuid: &[u8]) -> u64 {
         hash_folded(uuid, self.key ^ UUID_KEY)
+    }
+
+    pub(super) fn core(&self, core: &[u8]) -> u64 {
+        hash_folded(core, self.key ^ CORE_KEY)
     }
 
     pub(super) fn metadata(&self, name: &str, value: &str) -> u64 {
@@ -242,6 +247,29 @@ pub(super) fn uuid_around(text: &[u8], last_group: usize) -> Option<&[u8]> {
         }
     }
     Some(uuid)
+}
+
+/// Most digits in one of the four numbers of an IPv4 address.
+const MAX_OCTET: usize = 3;
+
+/// *Core* of the IPv4 address whose second number is this word, if there is one: `2.104.197.1` for `22.104.197.16`.
+///
+/// The numbers of an address are too short for the map. Its outer digits are left out, because a line that contains the
+/// text `22.104.197.16` may have the address `122.104.197.160`.
+#[inline]
+pub(super) fn core_around(text: &[u8], word: Word) -> Option<&[u8]> {
+    if text.get(word.end) != Some(&b'.') || word.mask != DIGIT || word.end - word.start > MAX_OCTET {
+        return None;
+    }
+    let start = word.start.checked_sub(2)?;
+    if !matches!(text[start..word.start], [b'0'..=b'9', b'.']) {
+        return None;
+    }
+    let third = word.end + 1;
+    let digits = text[third..].iter().take(MAX_OCTET).take_while(|byte| byte.is_ascii_digit()).count();
+    let end = third + digits + 2;
+    let core = text.get(start..end)?;
+    (digits > 0 && matches!(core, [.., b'.', b'0'..=b'9'])).then_some(core)
 }
 
 /// Length of the longest word for each set of classes. Lengths above 255 are stored as 255.

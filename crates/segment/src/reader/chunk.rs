@@ -7,7 +7,7 @@ use bytes::Bytes;
 use larch_types::{StreamId, Timestamp};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::batch::{Batch, read_extras};
+use crate::batch::{Batch, has_metadata, read_extras};
 use crate::compress::Decoder;
 use crate::error::{Corrupt, ReadError};
 use crate::format::{ChunkEntry, Column, PageEntry, PageRef};
@@ -196,6 +196,43 @@ impl Chunk {
             pairs.push((&*shapes.names[pair.name as usize], value));
         }
         Ok(pairs)
+    }
+
+    /// Rows that may have this pair of metadata, ascending. Reads only the columns of that name: rows that have the name
+    /// outside of a column are returned whatever their value.
+    pub fn rows_with_metadata(
+        &self,
+        name: &str,
+        value: &str,
+        decoder: &mut Decoder,
+    ) -> Result<Vec<u32>, ReadError> {
+        let mut rows = Vec::new();
+        if let Source::Memory(batch) = &self.source {
+            let mut metadata = Vec::new();
+            for row in (0..batch.len()).filter(|row| batch.has_extras() && has_metadata(batch.extras(*row))) {
+                read_extras(batch.extras(row), &mut metadata);
+                if metadata.iter().any(|pair| pair.0 == name && pair.1 == value) {
+                    rows.push(row as u32);
+                }
+            }
+            return Ok(rows);
+        }
+        let shapes = self.shapes(decoder)?;
+        let is_named = |number: u32| *shapes.names[number as usize] == *name;
+        for (number, _) in shapes.columns.iter().enumerate().filter(|(_, name)| is_named(**name)) {
+            let column = self.column(number, decoder)?;
+            rows.extend((0..self.rows() as u32).filter(|row| column.get(*row as usize) == Some(value)));
+        }
+        if shapes.has_rest {
+            for row in 0..self.rows() {
+                if shapes.of_row(row).iter().any(|pair| pair.place == Place::Rest && is_named(pair.name)) {
+                    rows.push(row as u32);
+                }
+            }
+        }
+        rows.sort_unstable();
+        rows.dedup();
+        Ok(rows)
     }
 
     /// Hash that identifies the row. `stream` must be the id of its stream. Panics if the row does not exist.

@@ -10,12 +10,14 @@ use crate::reader::verify::verify;
 use crate::testing::{build, golden_rows, model, read};
 
 /// The files with `triples` in their names have letter triples in their filters, which older writers did not
-/// add.
-const FILES: [(&str, Effort); 4] = [
+/// add. Those with `fields` also have decoded words and the cores of addresses.
+const FILES: [(&str, Effort); 6] = [
     ("fresh.seg", Effort::Fresh),
     ("merged.seg", Effort::Merged),
     ("fresh_triples.seg", Effort::Fresh),
     ("merged_triples.seg", Effort::Merged),
+    ("fresh_fields.seg", Effort::Fresh),
+    ("merged_fields.seg", Effort::Merged),
 ];
 
 fn path(version: u16, name: &str) -> PathBuf {
@@ -38,4 +40,17 @@ fn files_of_all_versions_are_readable() {
             assert!(read(&object) == model(&golden_rows()), "{}", path.display());
         }
     }
+}
+
+/// These filters lack decoded words and cores, so their absence proves nothing.
+#[test]
+fn older_filters_keep_all_chunks_for_fields_and_addresses() {
+    let object = fs::read(path(1, "fresh_triples.seg")).unwrap().into();
+    let segment = verify(&object).unwrap();
+    let filter = segment.filter().unwrap();
+    for probe in [filter.field(b"nowhere 01234567-89ab-4def-8123-456789abcdef"), filter.substring(b"9.8.7.6")]
+    {
+        assert_eq!(probe.ranges().count(), 0);
+    }
+    assert_eq!(filter.field(&[b'z'; 200]).possible().len(), segment.chunks().len());
 }

@@ -45,6 +45,7 @@ pub(super) fn encode(batch: &Batch, with: ChunkEncoder<'_>) -> (Vec<Page>, Vec<B
     if !encoded.is_reported {
         batch.lines().iter().for_each(|line| words.add_line(line));
     }
+    words.add_decoded(batch.lines());
     words.finish();
     pages.push(page(Column::Lines, encoded.page));
     (pages, names)
