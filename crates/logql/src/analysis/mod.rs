@@ -10,6 +10,7 @@
 mod clock;
 mod counted;
 mod line_search;
+mod needles;
 mod scan;
 mod split;
 mod window;
@@ -17,6 +18,7 @@ mod window;
 pub use clock::reads_clock;
 pub use counted::{Countable, CountedRange, countable};
 pub use line_search::{LineSearch, line_search};
+pub use needles::{FilterNeedles, LabelNeedle, NeedleKind, NoNeedle, filter_needles, pipeline_needles};
 pub use scan::{LabelNeed, Reach, Scan, range_scan, reach, scans};
 pub(crate) use scan::{pushed_grouping, range_aggregations, sample_grouping};
 pub use split::{Merge, SplitQuery, Subquery, split_metric};

@@ -7,13 +7,13 @@ use std::collections::BTreeSet;
 
 use larch_types::{Matcher, Span};
 
-use crate::analysis::line_search::pattern_needles;
+use crate::analysis::needles::{LabelNeedle, pipeline_needles};
 use crate::ast::{
-    Expr, FormatValue, Grouping, LabelFilter, LineFilter, LineOp, LineOperand, LogExpr, LogRange, MetricExpr,
-    RangeAggregation, RangeOp, Stage, Unwrap, VectorAggregation, VectorOp,
+    Expr, FormatValue, Grouping, LabelFilter, LogExpr, LogRange, MetricExpr, RangeAggregation, RangeOp,
+    Stage, Unwrap, VectorAggregation, VectorOp,
 };
 use crate::compile;
-use crate::regex::{self, RequiredNeedles};
+use crate::regex::RequiredNeedles;
 
 /// A read: a whole log query, or one range of a metric query.
 #[derive(Debug, Clone, PartialEq)]
@@ -25,6 +25,8 @@ pub struct Scan<'a> {
     pub offset: Span,
     /// Literals that a line must contain to pass.
     pub needles: RequiredNeedles,
+    /// A row must have one value of every group to pass.
+    pub label_needles: Vec<Vec<LabelNeedle>>,
     pub labels: LabelNeed,
     /// Whether the query reads `__error__`. If not, a row with a parser error makes it fail.
     pub groups_errors: bool,
@@ -50,15 +52,19 @@ pub struct Reach {
 pub fn scans(expr: &Expr) -> Vec<Scan<'_>> {
     let mut found = Vec::new();
     match expr {
-        Expr::Log(log) => found.push(Scan {
-            matchers: &log.matchers,
-            pipeline: &log.pipeline,
-            range: Span::ZERO,
-            offset: Span::ZERO,
-            needles: needles(&log.pipeline),
-            labels: LabelNeed::All,
-            groups_errors: false,
-        }),
+        Expr::Log(log) => {
+            let (needles, label_needles) = pipeline_needles(&log.pipeline);
+            found.push(Scan {
+                matchers: &log.matchers,
+                pipeline: &log.pipeline,
+                range: Span::ZERO,
+                offset: Span::ZERO,
+                needles,
+                label_needles,
+                labels: LabelNeed::All,
+                groups_errors: false,
+            });
+        }
         Expr::Metric(metric) => {
             for (aggregation, pushed) in range_aggregations(metric) {
                 found.push(range_scan(aggregation, pushed));
@@ -135,12 +141,14 @@ pub fn range_scan<'a>(aggregation: &'a RangeAggregation, pushed: Option<&Groupin
     let groups_errors = named.labels.contains("__error__");
     let labels =
         if keeps_named_only && !named.may_be_any { LabelNeed::Only(named.labels) } else { LabelNeed::All };
+    let (needles, label_needles) = pipeline_needles(&range.log.pipeline);
     Scan {
         matchers: &range.log.matchers,
         pipeline: &range.log.pipeline,
         range: range.range,
         offset: range.offset,
-        needles: needles(&range.log.pipeline),
+        needles,
+        label_needles,
         labels,
         groups_errors,
     }
@@ -200,37 +208,4 @@ fn labels_named(log: &LogExpr, unwrap: Option<&Unwrap>) -> LabelUsage {
         unwrap.filters.iter().for_each(|filter| named.add_filter(filter));
     }
     named
-}
-
-/// Literals that the stored line must contain. Filters behind a stage that changes the line do not count.
-fn needles(pipeline: &[Stage]) -> RequiredNeedles {
-    let mut needles = RequiredNeedles::default();
-    for stage in pipeline {
-        match stage {
-            Stage::LineFilter(filter) => needles.0.extend(filter_needles(filter).0),
-            Stage::LineFormat(_) | Stage::Unpack | Stage::Decolorize => break,
-            _ => {}
-        }
-    }
-    needles
-}
-
-fn filter_needles(filter: &LineFilter) -> RequiredNeedles {
-    if filter.op.is_negative() {
-        return RequiredNeedles::default();
-    }
-    match filter.operands.as_slice() {
-        [only] => operand_needles(filter.op, only),
-        several => RequiredNeedles::either(several.iter().map(|operand| operand_needles(filter.op, operand))),
-    }
-}
-
-fn operand_needles(op: LineOp, operand: &LineOperand) -> RequiredNeedles {
-    let LineOperand::Text(text) = operand else { return RequiredNeedles::default() };
-    match op {
-        LineOp::Contains => RequiredNeedles::any_of(&[text.as_bytes()]),
-        LineOp::Regex => text.as_str().and_then(|regex| regex::required(regex).ok()).unwrap_or_default(),
-        LineOp::Pattern => pattern_needles(text.as_bytes()),
-        LineOp::NotContains | LineOp::NotRegex | LineOp::NotPattern => RequiredNeedles::default(),
-    }
 }

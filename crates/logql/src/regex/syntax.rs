@@ -5,6 +5,7 @@ use crate::regex::RegexError;
 use crate::regex::ast::{Assertion, Ast};
 use crate::regex::parse::parse;
 use crate::regex::required::{AnyOf, RequiredNeedles};
+use crate::regex::shape::Shape;
 use crate::regex::size::RegexSize;
 
 /// Checks that the regex is valid.
@@ -31,6 +32,15 @@ pub(crate) fn required_whole(pattern: &str) -> Result<(RequiredNeedles, bool), R
         ast => is_one_needle(ast),
     };
     Ok((required, is_whole))
+}
+
+/// All texts that the regex matches as a whole, if they are few: `GET` and `POST` for `GET|POST`.
+pub(crate) fn literals(pattern: &str) -> Option<Vec<String>> {
+    let shape = Shape::of(&parse(pattern, false).ok()?.ast)?;
+    if shape.open_start || shape.open_end {
+        return None;
+    }
+    shape.literals.into_iter().map(|literal| String::from_utf8(literal).ok()).collect()
 }
 
 /// Whether the regex is a literal that can be searched for as a whole.
