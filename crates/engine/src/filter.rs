@@ -29,7 +29,7 @@ struct Filter {
 }
 
 #[derive(Debug)]
-enum Search {
+pub(crate) enum Search {
     Exact(Box<Finder<'static>>),
     /// The needle is in lower case.
     AnyCase(Box<[u8]>),
@@ -159,11 +159,16 @@ impl Search {
         if needle.ignore_ascii_case {
             Self::AnyCase(needle.bytes.clone())
         } else {
-            Self::Exact(Box::new(Finder::new(&needle.bytes).into_owned()))
+            Self::exact(&needle.bytes)
         }
     }
 
-    fn rows(&self, chunk: &Chunk, decoder: &mut Decoder) -> Result<Vec<u32>, ReadError> {
+    pub(crate) fn exact(text: &[u8]) -> Self {
+        Self::Exact(Box::new(Finder::new(text).into_owned()))
+    }
+
+    /// Returns the rows of the page that contain the needle, ascending.
+    pub(crate) fn rows(&self, chunk: &Chunk, decoder: &mut Decoder) -> Result<Vec<u32>, ReadError> {
         let by_outline = chunk.templates(decoder)?.and_then(|outline| match self {
             Self::Exact(finder) => outline.rows_with(finder),
             Self::AnyCase(needle) => outline.rows_with_any_case(needle),
@@ -204,7 +209,7 @@ fn restrict_to_spans(spans: &[RowSpan], rows: &[u32]) -> Vec<u32> {
 }
 
 /// Returns the rows that are in both sorted lists.
-fn intersect(left: &[u32], right: &[u32]) -> Vec<u32> {
+pub(crate) fn intersect(left: &[u32], right: &[u32]) -> Vec<u32> {
     let mut both = Vec::with_capacity(left.len().min(right.len()));
     let mut right = right.iter().peekable();
     for row in left {

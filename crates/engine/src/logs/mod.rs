@@ -1,9 +1,9 @@
 //! Runs log queries.
 //!
-//! Line filters select rows of a chunk ([`LogQuery::survivors`]). Then only those rows that can still be in
-//! the answer are decoded and go through the other stages ([`LogQuery::read_survivors`]). Once a thread has
-//! as many rows as the limit allows, all threads skip rows that come later in the answer. So chunks are best
-//! read in the order of the answer.
+//! Line filters select rows of a chunk ([`LogQuery::survivors`]). Then only those rows that may have the values
+//! of label filters, and can still be in the answer, are decoded and go through the other stages
+//! ([`LogQuery::read_survivors`]). Once a thread has as many rows as the limit allows, all threads skip rows that
+//! come later in the answer. So chunks are best read in the order of the answer.
 
 mod read;
 mod survivors;
@@ -13,11 +13,12 @@ use std::sync::atomic::{AtomicI64, Ordering};
 
 use larch_logql::{
     EvalError, EvalLimits, InputRow, LogEvaluation, LogExpr, LogParams, QueryBudget, Stage, front_filters,
-    run_order,
+    pipeline_needles, run_order,
 };
 use larch_types::Timestamp;
 
 use crate::filter::LineFilters;
+use crate::label_needles::LabelNeedles;
 
 pub use read::ChunkPages;
 pub use survivors::Survivors;
@@ -27,6 +28,7 @@ pub use survivors::Survivors;
 pub struct LogQuery {
     params: LogParams,
     filters: LineFilters,
+    label_needles: LabelNeedles,
     /// Whether a stage after the line filters can drop a row.
     drops_rows: bool,
     /// Cloned for each thread.
@@ -55,7 +57,9 @@ impl LogQuery {
             .any(|stage| matches!(stage, Stage::LineFilter(_) | Stage::LabelFilter(_)));
         let last_rank = AtomicI64::new(empty.last_rank());
         let filters = LineFilters::new(expr)?;
-        Ok(Self { params, filters, drops_rows, empty, last_rank, budget })
+        let (_, label_needles) = pipeline_needles(&expr.pipeline);
+        let label_needles = LabelNeedles::new(label_needles);
+        Ok(Self { params, filters, label_needles, drops_rows, empty, last_rank, budget })
     }
 
     /// Replaces the memory budget, so that several queries can share one.

@@ -6,6 +6,7 @@ use larch_types::{PushStamp, RowOrder, Timestamp};
 
 use crate::chunk_rows::ChunkRows;
 use crate::error::ReadFailure;
+use crate::label_needles::NeedlePages;
 use crate::logs::{LogEntries, LogQuery, Survivors};
 use crate::metadata::{MetadataUse, RowsMetadata};
 
@@ -56,7 +57,10 @@ impl LogQuery {
             Err(ReadError::NotFetched(_)) => pages.rest.times()?,
             times => times?,
         };
-        let ranked = self.rank_rows(survivors, times)?;
+        let needle_pages = NeedlePages { lines: pages.first, metadata: pages.rest };
+        let possible =
+            self.label_needles.select_planned(survivors.rows.clone(), rows, needle_pages, decoder)?;
+        let ranked = self.rank_rows(&possible, times)?;
         let stamps = if needs_stamps(rows, times, &ranked) {
             Some(match pages.first.stamps(decoder) {
                 Err(ReadError::NotFetched(_)) => pages.rest.stamps(decoder)?,
@@ -80,10 +84,10 @@ impl LogQuery {
     }
 
     /// Returns the survivors that can still be in the answer, in its order.
-    fn rank_rows(&self, survivors: &Survivors, times: &[i64]) -> Result<Vec<RankedRow>, ReadFailure> {
+    fn rank_rows(&self, survivors: &[u32], times: &[i64]) -> Result<Vec<RankedRow>, ReadFailure> {
         let last_rank = self.last_rank();
-        let mut ranked: Vec<RankedRow> = Vec::with_capacity(survivors.rows.len());
-        for row in &survivors.rows {
+        let mut ranked: Vec<RankedRow> = Vec::with_capacity(survivors.len());
+        for row in survivors {
             let time = times.get(*row as usize).copied().ok_or(ReadFailure::Plan)?;
             let rank = self.params.rank(Timestamp::from_nanos(time));
             if rank <= last_rank {
