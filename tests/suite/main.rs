@@ -17,6 +17,7 @@ mod garbage;
 mod grpc_push;
 mod losses;
 mod metrics;
+mod needles;
 mod outage;
 mod push_conformance;
 mod push_log;

@@ -61,7 +61,7 @@ pub use histogram::{
     CountedLabels, HistogramBatch, HistogramCell, HistogramGap, HistogramSource, LevelCount,
 };
 pub use labels::{LabelsQuery, TextBatch};
-pub use matching::{AccessPolicy, Direction, Needle, NeedleGroup, Selection, Selector};
+pub use matching::{AccessPolicy, Direction, LabelNeedle, Needle, NeedleGroup, Selection, Selector};
 pub use node::{FlushRequest, FlushResponse, StateRequest, StateResponse};
 pub use numbers::{PieceId, RingDigest, WalPosition};
 pub use part::Part;

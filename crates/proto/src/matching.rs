@@ -48,10 +48,34 @@ pub struct Needle {
     pub ignore_case: bool,
 }
 
-/// Alternatives. A line must contain at least one of them. Never empty.
+/// Value that a label must have. The labels of the row's stream and its metadata can always provide it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct NeedleGroup {
-    pub any_of: Vec<Needle>,
+pub struct LabelNeedle {
+    pub name: String,
+    /// Never empty.
+    pub value: String,
+    /// A parser may copy the value from any part of the line.
+    pub may_be_capture: bool,
+    /// A parser may decode the value from a JSON or logfmt field of the line.
+    pub may_be_field: bool,
+}
+
+/// Alternatives. A row must have at least one of them. Never empty.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub enum NeedleGroup {
+    Line(Vec<Needle>),
+    /// Receivers may keep rows that have none of them.
+    Labels(Vec<LabelNeedle>),
+}
+
+impl NeedleGroup {
+    /// Bytes of the text or value of each alternative.
+    pub fn lengths(&self) -> Vec<usize> {
+        match self {
+            Self::Line(any_of) => any_of.iter().map(|needle| needle.text.len()).collect(),
+            Self::Labels(any_of) => any_of.iter().map(|needle| needle.value.len()).collect(),
+        }
+    }
 }
 
 // === conversions ===
@@ -178,11 +202,39 @@ pub(crate) fn to_direction(direction: Direction) -> i32 {
     }
 }
 
+impl From<LabelNeedle> for wire::types::LabelNeedle {
+    fn from(needle: LabelNeedle) -> Self {
+        let LabelNeedle { name, value, may_be_capture, may_be_field } = needle;
+        Self { name, value, may_be_capture, may_be_field }
+    }
+}
+
+impl TryFrom<wire::types::LabelNeedle> for LabelNeedle {
+    type Error = InvalidMessage;
+
+    fn try_from(needle: wire::types::LabelNeedle) -> Result<Self, InvalidMessage> {
+        let wire::types::LabelNeedle { name, value, may_be_capture, may_be_field } = needle;
+        // Rows without the label have the empty value, and no index lists them.
+        if value.is_empty() {
+            return Err(InvalidMessage::new("value", "empty"));
+        }
+        Ok(Self { name, value, may_be_capture, may_be_field })
+    }
+}
+
 impl From<NeedleGroup> for wire::types::NeedleGroup {
     fn from(group: NeedleGroup) -> Self {
         let wire =
             |needle: Needle| wire::types::Needle { text: needle.text, ignore_case: needle.ignore_case };
-        Self { any_of: group.any_of.into_iter().map(wire).collect() }
+        match group {
+            NeedleGroup::Line(any_of) => {
+                Self { any_of: any_of.into_iter().map(wire).collect(), labels: Vec::new() }
+            }
+            // Every line contains the empty text, so a receiver that ignores the labels keeps all rows.
+            NeedleGroup::Labels(any_of) => {
+                Self { any_of: vec![wire::types::Needle::default()], labels: to_list(any_of) }
+            }
+        }
     }
 }
 
@@ -194,8 +246,11 @@ impl TryFrom<wire::types::NeedleGroup> for NeedleGroup {
         if group.any_of.is_empty() {
             return Err(InvalidMessage::new("any_of", "no alternatives"));
         }
+        if !group.labels.is_empty() {
+            return Ok(Self::Labels(list("labels", group.labels)?));
+        }
         let checked =
             |needle: wire::types::Needle| Needle { text: needle.text, ignore_case: needle.ignore_case };
-        Ok(Self { any_of: group.any_of.into_iter().map(checked).collect() })
+        Ok(Self::Line(group.any_of.into_iter().map(checked).collect()))
     }
 }

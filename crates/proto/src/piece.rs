@@ -9,7 +9,7 @@ use crate::check::{
 };
 use crate::matching::{direction, range, shard, to_direction, to_shard};
 use crate::result::cache_key;
-use crate::{AccessPolicy, Direction, InvalidMessage, LabelsQuery, PieceId, Selector, wire};
+use crate::{AccessPolicy, Direction, InvalidMessage, LabelsQuery, NeedleGroup, PieceId, Selector, wire};
 
 /// Request of a querier for pieces.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -69,6 +69,8 @@ pub enum Question {
     /// Approximate amount of data that a query would read.
     Estimate {
         any_of: Vec<Selector>,
+        /// Chunks that cannot have these needles do not count.
+        needles: Vec<NeedleGroup>,
     },
     Patterns {
         any_of: Vec<Selector>,
@@ -188,8 +190,8 @@ impl From<Question> for wire::query::piece::Question {
                 })
             }
             Question::Stats { any_of } => Self::Stats(wire::StatsQuestion { any_of: to_list(any_of) }),
-            Question::Estimate { any_of } => {
-                Self::Estimate(wire::EstimateQuestion { any_of: to_list(any_of) })
+            Question::Estimate { any_of, needles } => {
+                Self::Estimate(wire::EstimateQuestion { any_of: to_list(any_of), needles: to_list(needles) })
             }
             Question::Patterns { any_of, step } => {
                 Self::Patterns(wire::PatternsQuestion { any_of: to_list(any_of), step_ns: to_span(step) })
@@ -253,7 +255,8 @@ impl TryFrom<wire::query::piece::Question> for Question {
             }
             Wire::Estimate(question) => {
                 let any_of = list("any_of", question.any_of).map_err(|error| error.inside("estimate"))?;
-                Ok(Self::Estimate { any_of })
+                let needles = list("needles", question.needles).map_err(|error| error.inside("estimate"))?;
+                Ok(Self::Estimate { any_of, needles })
             }
             Wire::Patterns(question) => patterns(question).map_err(|error| error.inside("patterns")),
         }

@@ -62,6 +62,8 @@ pub struct PlanHistogramRequest {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlanEstimateRequest {
     pub scope: PlanScope,
+    /// Chunks that cannot have these needles do not count.
+    pub needles: Vec<NeedleGroup>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -229,7 +231,7 @@ impl TryFrom<wire::plan::HistogramRequest> for PlanHistogramRequest {
 
 impl From<PlanEstimateRequest> for wire::plan::EstimateRequest {
     fn from(request: PlanEstimateRequest) -> Self {
-        Self { scope: Some(request.scope.into()) }
+        Self { scope: Some(request.scope.into()), needles: to_list(request.needles) }
     }
 }
 
@@ -237,7 +239,7 @@ impl TryFrom<wire::plan::EstimateRequest> for PlanEstimateRequest {
     type Error = InvalidMessage;
 
     fn try_from(request: wire::plan::EstimateRequest) -> Result<Self, InvalidMessage> {
-        Ok(Self { scope: required("scope", request.scope)? })
+        Ok(Self { scope: required("scope", request.scope)?, needles: list("needles", request.needles)? })
     }
 }
 

@@ -77,6 +77,8 @@ pub struct HistogramRequest {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EstimateRequest {
     pub selection: Selection,
+    /// Chunks that cannot have these needles do not count.
+    pub needles: Vec<NeedleGroup>,
 }
 
 /// The state of the node that a response was read from.
@@ -174,7 +176,7 @@ impl TryFrom<wire::ingest::HistogramRequest> for HistogramRequest {
 
 impl From<EstimateRequest> for wire::ingest::EstimateRequest {
     fn from(request: EstimateRequest) -> Self {
-        Self { selection: Some(request.selection.into()) }
+        Self { selection: Some(request.selection.into()), needles: to_list(request.needles) }
     }
 }
 
@@ -182,7 +184,10 @@ impl TryFrom<wire::ingest::EstimateRequest> for EstimateRequest {
     type Error = InvalidMessage;
 
     fn try_from(request: wire::ingest::EstimateRequest) -> Result<Self, InvalidMessage> {
-        Ok(Self { selection: required("selection", request.selection)? })
+        Ok(Self {
+            selection: required("selection", request.selection)?,
+            needles: list("needles", request.needles)?,
+        })
     }
 }
 

@@ -213,7 +213,7 @@ impl GatewayPlanner {
         request: &PlanEstimateRequest,
     ) -> Result<Estimate, CallError> {
         let (selection, live) = self.find(tenant, &request.scope).await?;
-        estimate::read(self.reader(tenant, &selection), &live.segments).await
+        estimate::read(self.reader(tenant, &selection), &live.segments, &request.needles).await
     }
 }
 

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use larch_proto::{NeedleGroup, SegmentEntry};
 use larch_rpc::CallError;
-use larch_segment::{OrdinalSet, Probe, ReadError, Segment};
-use larch_store::{SegmentError, Segments};
+use larch_segment::{Corrupt, OrdinalSet, Probe, ReadError, Segment};
+use larch_store::{PossibleChunks, SegmentError, Segments, SelectedRows};
 use larch_types::TenantId;
 
 use crate::failure::failed;
@@ -35,13 +35,17 @@ impl SegmentReader<'_> {
         Ok(OpenSegment { entry, segment, streams })
     }
 
-    /// Returns the chunks that can contain at least one needle of every group.
+    /// Returns the chunks that can have a selected row with one needle of every group.
     pub(crate) async fn possible_chunks(
         self,
         open: &OpenSegment<'_>,
         needles: &[NeedleGroup],
-    ) -> Result<OrdinalSet, CallError> {
-        larch_store::possible_chunks(&open.segment, needles, |probe| self.resolve(open.entry, probe)).await
+    ) -> Result<PossibleChunks, CallError> {
+        let selected =
+            SelectedRows { segment: &open.segment, streams: &open.streams, range: self.selection.range() };
+        let resolve = |probe: Probe| self.resolve(open.entry, probe);
+        let corrupt = |error: Corrupt| self.corrupt(open.entry, error);
+        larch_store::possible_chunks(selected, needles, resolve, corrupt).await
     }
 
     async fn resolve(self, entry: &SegmentEntry, probe: Probe) -> Result<OrdinalSet, CallError> {

@@ -123,8 +123,11 @@ impl Fixture {
         needles: &[&str],
         of: PlanTarget,
     ) -> Result<(u64, u64, Vec<PlannedSegment>), CallError> {
-        let group = |text: &&str| NeedleGroup {
-            any_of: vec![Needle { text: Bytes::copy_from_slice(text.as_bytes()), ignore_case: false }],
+        let group = |text: &&str| {
+            NeedleGroup::Line(vec![Needle {
+                text: Bytes::copy_from_slice(text.as_bytes()),
+                ignore_case: false,
+            }])
         };
         let request = PlanRequest { scope, needles: needles.iter().map(group).collect(), of };
         let answer = self.planner.plan(context(), request).await?;
@@ -254,7 +257,7 @@ async fn selects_by_stream_needle_and_shard() {
         found += fixture.labels(part, LabelsQuery::Series).await.len();
     }
     assert_eq!(found, 40);
-    let estimate = PlanEstimateRequest { scope: scope(r#"{app=~".+"}"#, 0, 100) };
+    let estimate = PlanEstimateRequest { scope: scope(r#"{app=~".+"}"#, 0, 100), needles: Vec::new() };
     let estimate = fixture.planner.estimate(context(), estimate).await.unwrap();
     assert_eq!((estimate.streams, estimate.chunks, estimate.rows), (40, 1, 40));
 }

@@ -59,5 +59,5 @@ pub(crate) fn selection(matchers: &[(&str, MatchOp, &str)], start: i64, end: i64
 
 pub(crate) fn needle(text: &str) -> NeedleGroup {
     let text = Bytes::copy_from_slice(text.as_bytes());
-    NeedleGroup { any_of: vec![Needle { text, ignore_case: false }] }
+    NeedleGroup::Line(vec![Needle { text, ignore_case: false }])
 }

@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
-use larch_proto::{PieceTenant, Selector};
+use larch_proto::{NeedleGroup, PieceTenant, Selector};
 use larch_types::Monotonic;
 use parking_lot::Mutex;
 
@@ -39,8 +39,13 @@ struct Size {
 }
 
 impl RecentSizes {
-    pub(crate) fn key(&self, tenants: &[PieceTenant], any_of: &[Selector]) -> SizeKey {
-        SizeKey(self.hasher.hash_one((tenants, any_of)))
+    pub(crate) fn key(
+        &self,
+        tenants: &[PieceTenant],
+        any_of: &[Selector],
+        needles: &[NeedleGroup],
+    ) -> SizeKey {
+        SizeKey(self.hasher.hash_one((tenants, any_of, needles)))
     }
 
     pub(crate) fn get(&self, key: SizeKey, (start, end): Range, now: Monotonic) -> Option<u64> {
@@ -69,8 +74,9 @@ mod tests {
     #[test]
     fn a_size_applies_to_similar_queries_for_a_minute() {
         let sizes = RecentSizes::default();
-        let key =
-            |tenant: &str| sizes.key(&[PieceTenant { tenant: tenant.parse().unwrap(), policy: None }], &[]);
+        let key = |tenant: &str| {
+            sizes.key(&[PieceTenant { tenant: tenant.parse().unwrap(), policy: None }], &[], &[])
+        };
         let range = |start, end| (Timestamp::from_secs(start), Timestamp::from_secs(end));
         let at = |seconds| Monotonic::from_start(Duration::from_secs(seconds));
         sizes.insert(key("a"), range(0, 1600), 7, at(0));

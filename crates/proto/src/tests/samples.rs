@@ -14,13 +14,13 @@ use crate::{
     AccessPolicy, AnswerPath, AppendEntry, AppendRequest, AppendResponse, AppendStream, Assignment,
     ChunkBatch, ChunkOffer, ChunkStream, CountedLabels, Direction, DroppedRow, EmbeddedLocation, EntryBatch,
     Estimate, EstimateRequest, Failure, FlushRequest, HistogramBatch, HistogramCell, HistogramGap,
-    HistogramRequest, HistogramSource, LabelSummary, LabelsQuery, LabelsRequest, LevelCount, Needle,
-    NeedleGroup, PageRange, Pair, Part, Partition, Pattern, PatternBatch, PatternSample, PatternSeries,
-    PatternsRequest, Piece, PieceId, PieceTenant, PlanEstimateRequest, PlanHead, PlanHistogramRequest,
-    PlanLabelsRequest, PlanRequest, PlanScope, PlanTarget, PlannedChunk, PlannedDelete, PlannedSegment,
-    PullRequest, QueryStatistics, Question, ReadBatch, ReadHead, ReadRequest, RefusalReason, ReportHead,
-    ReportPart, ResultEntry, ResultLabels, ResultPart, ResultStream, ResultSummary, RingDigest, Row,
-    RowBatch, SampleSeries, SegmentEntry, Selection, Selector, StateResponse, StreamOutcome,
+    HistogramRequest, HistogramSource, LabelNeedle, LabelSummary, LabelsQuery, LabelsRequest, LevelCount,
+    Needle, NeedleGroup, PageRange, Pair, Part, Partition, Pattern, PatternBatch, PatternSample,
+    PatternSeries, PatternsRequest, Piece, PieceId, PieceTenant, PlanEstimateRequest, PlanHead,
+    PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlanScope, PlanTarget, PlannedChunk, PlannedDelete,
+    PlannedSegment, PullRequest, QueryStatistics, Question, ReadBatch, ReadHead, ReadRequest, RefusalReason,
+    ReportHead, ReportPart, ResultEntry, ResultLabels, ResultPart, ResultStream, ResultSummary, RingDigest,
+    Row, RowBatch, SampleSeries, SegmentEntry, Selection, Selector, StateResponse, StreamOutcome,
     SubscribeRequest, TailEvent, TailStart, Text, TextBatch, TieOrder, WalPoint, WalPosition, wire,
 };
 
@@ -91,7 +91,16 @@ fn direction(random: &mut Random<'_>) -> Direction {
 
 fn needles(random: &mut Random<'_>) -> Vec<NeedleGroup> {
     let needle = |random: &mut Random<'_>| Needle { text: random.bytes(), ignore_case: random.flag() };
-    random.list(|random| NeedleGroup { any_of: random.list_of_one_or_more(needle) })
+    let label = |random: &mut Random<'_>| LabelNeedle {
+        name: random.name(),
+        value: random.name(),
+        may_be_capture: random.flag(),
+        may_be_field: random.flag(),
+    };
+    random.list(|random| match random.flag() {
+        true => NeedleGroup::Line(random.list_of_one_or_more(needle)),
+        false => NeedleGroup::Labels(random.list_of_one_or_more(label)),
+    })
 }
 
 fn labels_query(random: &mut Random<'_>) -> LabelsQuery {
@@ -302,7 +311,7 @@ pub(super) fn pattern_batch(random: &mut Random<'_>) -> PatternBatch {
 }
 
 pub(super) fn estimate_request(random: &mut Random<'_>) -> EstimateRequest {
-    EstimateRequest { selection: selection(random) }
+    EstimateRequest { selection: selection(random), needles: needles(random) }
 }
 
 pub(super) fn flush_request(random: &mut Random<'_>) -> FlushRequest {
@@ -373,7 +382,7 @@ pub(super) fn plan_histogram_request(random: &mut Random<'_>) -> PlanHistogramRe
 }
 
 pub(super) fn plan_estimate_request(random: &mut Random<'_>) -> PlanEstimateRequest {
-    PlanEstimateRequest { scope: plan_scope(random) }
+    PlanEstimateRequest { scope: plan_scope(random), needles: needles(random) }
 }
 
 pub(super) fn plan_head(random: &mut Random<'_>) -> PlanHead {
@@ -451,7 +460,7 @@ fn question(random: &mut Random<'_>) -> Question {
             step: random.maybe(step).unwrap_or_default(),
         },
         4 => Question::Stats { any_of },
-        5 => Question::Estimate { any_of },
+        5 => Question::Estimate { any_of, needles: needles(random) },
         _ => Question::Patterns { any_of, step: step(random) },
     }
 }

@@ -47,7 +47,7 @@ fn selection() -> Selection {
 
 fn needles() -> Vec<NeedleGroup> {
     let needle = Needle { text: Bytes::from_static(b"\xff\0needle"), ignore_case: true };
-    vec![NeedleGroup { any_of: vec![needle] }]
+    vec![NeedleGroup::Line(vec![needle])]
 }
 
 fn delete() -> DeleteRequestId {
@@ -117,7 +117,7 @@ pub(crate) fn patterns() -> PatternsRequest {
 }
 
 pub(crate) fn estimate() -> EstimateRequest {
-    EstimateRequest { selection: selection() }
+    EstimateRequest { selection: selection(), needles: needles() }
 }
 
 pub(crate) fn flush() -> FlushRequest {

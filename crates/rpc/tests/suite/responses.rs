@@ -62,7 +62,7 @@ impl Transcript {
             labels: larch_proto::CountedLabels::All,
         };
         self.head_and_body(planner.histogram(tenant.clone(), histogram).await).await;
-        self.single(planner.estimate(tenant, PlanEstimateRequest { scope }).await);
+        self.single(planner.estimate(tenant, PlanEstimateRequest { scope, needles: Vec::new() }).await);
     }
 
     async fn work_queue(&mut self, queue: &dyn WorkQueue) {

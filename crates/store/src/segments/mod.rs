@@ -13,6 +13,7 @@ mod error;
 mod estimate;
 mod needles;
 mod plan;
+mod possible;
 mod reader;
 mod selection;
 
@@ -21,8 +22,9 @@ pub use counting::SegmentCounter;
 pub use entry::{entry_of, partition_of, plain_entry_of};
 pub use error::SegmentError;
 pub use estimate::estimate_rows;
-pub use needles::{Needles, needle_groups, possible_chunks};
+pub use needles::{Needles, needle_groups, query_label_needles};
 pub use plan::Overlap;
+pub use possible::{PossibleChunks, SelectedRows, possible_chunks};
 pub use reader::{FetchedPages, Segments};
 pub use selection::{
     CompileError, StreamIndex, StreamSelection, filter_may_match, filter_streams, is_costly,

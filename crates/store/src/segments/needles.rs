@@ -5,8 +5,8 @@
 
 use aho_corasick::AhoCorasick;
 use larch_logql::RequiredNeedles;
-use larch_proto::{Needle, NeedleGroup};
-use larch_segment::{Lines, OrdinalSet, Probe, Segment};
+use larch_proto::{LabelNeedle, Needle, NeedleGroup};
+use larch_segment::Lines;
 use memchr::memmem::Finder;
 
 use super::selection::CompileError;
@@ -25,11 +25,12 @@ struct Group {
 }
 
 impl Needles {
+    /// Ignores the groups of labels.
     pub fn new(groups: &[NeedleGroup]) -> Result<Self, CompileError> {
         let mut all = Vec::with_capacity(groups.len());
         for group in groups {
-            let (any_case, exact): (Vec<_>, Vec<_>) =
-                group.any_of.iter().partition(|needle| needle.ignore_case);
+            let NeedleGroup::Line(any_of) = group else { continue };
+            let (any_case, exact): (Vec<_>, Vec<_>) = any_of.iter().partition(|needle| needle.ignore_case);
             let exact = exact.iter().map(|needle| Finder::new(&needle.text[..]).into_owned()).collect();
             let any_case = if any_case.is_empty() {
                 None
@@ -64,47 +65,33 @@ impl Needles {
 }
 
 /// Converts the needles of a query to those of a plan.
-pub fn needle_groups(required: &RequiredNeedles) -> Vec<NeedleGroup> {
-    let needle = |needle: &larch_logql::Needle| Needle {
+pub fn needle_groups(line: &RequiredNeedles, labels: &[Vec<larch_logql::LabelNeedle>]) -> Vec<NeedleGroup> {
+    let text = |needle: &larch_logql::Needle| Needle {
         text: needle.bytes.to_vec().into(),
         ignore_case: needle.ignore_ascii_case,
     };
-    required.0.iter().map(|any| NeedleGroup { any_of: any.0.iter().map(needle).collect() }).collect()
+    let label = |needle: &larch_logql::LabelNeedle| {
+        let larch_logql::LabelNeedle { name, value, may_be_capture, may_be_field } = needle.clone();
+        LabelNeedle { name, value, may_be_capture, may_be_field }
+    };
+    let line = line.0.iter().map(|any| NeedleGroup::Line(any.0.iter().map(text).collect()));
+    line.chain(labels.iter().map(|any| NeedleGroup::Labels(any.iter().map(label).collect()))).collect()
 }
 
-/// Returns the chunks that can contain at least one needle of every group. `resolve` completes a probe with the pages
-/// of the segment's filter.
-pub async fn possible_chunks<E, F>(
-    segment: &Segment,
-    groups: &[NeedleGroup],
-    resolve: impl Fn(Probe) -> F,
-) -> Result<OrdinalSet, E>
-where
-    F: Future<Output = Result<OrdinalSet, E>>,
-{
-    let chunks = segment.totals().chunks;
-    let mut possible = OrdinalSet::all(chunks);
-    let Some(filter) = segment.filter() else { return Ok(possible) };
+/// Converts the label needles of a plan back to those of a query.
+pub fn query_label_needles(groups: &[NeedleGroup]) -> Vec<Vec<larch_logql::LabelNeedle>> {
+    let mut labels = Vec::new();
     for group in groups {
-        let mut any = OrdinalSet::none(chunks);
-        for needle in &group.any_of {
-            let probe = if needle.ignore_case {
-                filter.substring_without_case(&needle.text)
-            } else {
-                Some(filter.substring(&needle.text))
-            };
-            match probe {
-                None => any = OrdinalSet::all(chunks),
-                Some(probe) if probe.possible().is_empty() => {}
-                Some(probe) => any.add(&resolve(probe).await?),
-            }
-        }
-        possible.keep(&any);
-        if possible.is_empty() {
-            break;
+        if let NeedleGroup::Labels(any_of) = group {
+            labels.push(any_of.iter().map(query_needle).collect());
         }
     }
-    Ok(possible)
+    labels
+}
+
+pub(super) fn query_needle(needle: &LabelNeedle) -> larch_logql::LabelNeedle {
+    let LabelNeedle { name, value, may_be_capture, may_be_field } = needle.clone();
+    larch_logql::LabelNeedle { name, value, may_be_capture, may_be_field }
 }
 
 impl Group {
@@ -138,7 +125,18 @@ mod tests {
             text: bytes::Bytes::from_static(text.as_bytes()),
             ignore_case: *ignore_case,
         };
-        NeedleGroup { any_of: needles.iter().map(needle).collect() }
+        NeedleGroup::Line(needles.iter().map(needle).collect())
+    }
+
+    #[test]
+    fn receivers_that_ignore_labels_keep_all_lines() {
+        let (name, value) = ("user".to_owned(), "ann".to_owned());
+        let labels =
+            NeedleGroup::Labels(vec![LabelNeedle { name, value, may_be_capture: false, may_be_field: true }]);
+        let mut received = larch_proto::wire::types::NeedleGroup::from(labels);
+        received.labels.clear();
+        let needles = Needles::new(&[received.try_into().unwrap()]).unwrap();
+        assert!(needles.match_line(b"") && needles.match_line(b"bob"));
     }
 
     #[test]

@@ -80,7 +80,7 @@ impl CompileError {
 pub fn is_costly(selection: &Selection, needles: &[NeedleGroup]) -> bool {
     let selectors = selection.any_of.iter().chain(selection.policy.iter().flat_map(|policy| &policy.any_of));
     let mut matchers = selectors.flat_map(|selector| &selector.matchers);
-    let needles = needles.iter().flat_map(|group| &group.any_of).map(|needle| needle.text.len());
+    let needles = needles.iter().flat_map(NeedleGroup::lengths);
     let lengths = matchers.clone().map(|matcher| matcher.value.len()).chain(needles);
     lengths.clone().count() > MAX_CHEAP_TERMS
         || lengths.sum::<usize>() > MAX_CHEAP_BYTES

@@ -56,7 +56,7 @@ async fn ask(host: &Host, tenant: &TenantId, id: DeleteRequestId, member: &Membe
         let (announced, max_view_age) = (Vec::new(), larch_store::MAX_VIEW_AGE);
         let scope = PlanScope { selection: nothing, announced, max_view_age, deletes_known };
         let planner = host.transport.planner(&member.address);
-        return planner.estimate(context, PlanEstimateRequest { scope }).await.map(drop);
+        return planner.estimate(context, PlanEstimateRequest { scope, needles: Vec::new() }).await.map(drop);
     }
     let request = HistogramRequest {
         selection: nothing,

@@ -1,7 +1,7 @@
-//! Estimates how much a query would read, using only footers.
+//! Estimates how much a query would read, using only footers and filters.
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use larch_proto::{Estimate, SegmentEntry};
+use larch_proto::{Estimate, NeedleGroup, SegmentEntry};
 use larch_rpc::CallError;
 use larch_store::estimate_rows;
 use larch_types::StreamId;
@@ -9,8 +9,12 @@ use larch_types::StreamId;
 use crate::reader::{PARALLEL_SEGMENTS, SegmentReader};
 
 /// Duplicates count as often as they are stored, because a query reads all of them.
-pub(crate) async fn read(reader: SegmentReader<'_>, entries: &[SegmentEntry]) -> Result<Estimate, CallError> {
-    let calls: Vec<_> = entries.iter().map(|entry| estimate_segment(reader, entry)).collect();
+pub(crate) async fn read(
+    reader: SegmentReader<'_>,
+    entries: &[SegmentEntry],
+    needles: &[NeedleGroup],
+) -> Result<Estimate, CallError> {
+    let calls: Vec<_> = entries.iter().map(|entry| estimate_segment(reader, entry, needles)).collect();
     let mut found = stream::iter(calls).buffered(PARALLEL_SEGMENTS);
     let (mut all, mut sum) = (Vec::new(), Estimate::default());
     while let Some((streams, part)) = found.try_next().await? {
@@ -28,8 +32,13 @@ pub(crate) async fn read(reader: SegmentReader<'_>, entries: &[SegmentEntry]) ->
 async fn estimate_segment(
     reader: SegmentReader<'_>,
     entry: &SegmentEntry,
+    needles: &[NeedleGroup],
 ) -> Result<(Vec<StreamId>, Estimate), CallError> {
     let open = reader.open(entry).await?;
     let (start, end) = reader.selection.range();
-    estimate_rows(&open.segment, &open.streams, start, end).map_err(|error| reader.corrupt(entry, error))
+    let possible = reader.possible_chunks(&open, needles).await?;
+    let found = estimate_rows(&open.segment, &possible.streams, start, end);
+    let (streams, mut estimate) = found.map_err(|error| reader.corrupt(entry, error))?;
+    possible.limit(&open.segment, &mut estimate);
+    Ok((streams, estimate))
 }

@@ -68,8 +68,8 @@ impl HiddenStreams<'_> {
         for (id, needles) in self.hidden.line_filters(first, last).collect::<Vec<_>>() {
             if self.source.entry.deletes_applied.binary_search(&id).is_err() {
                 tokio::task::consume_budget().await;
-                let groups = needle_groups(needles);
-                filters.push((id, self.reader.possible_chunks(self.source, &groups).await?));
+                let groups = needle_groups(needles, &[]);
+                filters.push((id, self.reader.possible_chunks(self.source, &groups).await?.chunks));
             }
         }
         Ok(filters)

@@ -106,16 +106,17 @@ async fn plan_segment(
     (start, end): (Timestamp, Timestamp),
     needles: &[NeedleGroup],
 ) -> Result<SegmentPlan, CallError> {
-    let OpenSegment { entry, segment, streams } = open;
-    let overlap =
-        Overlap::new(segment, streams, (start, end)).map_err(|error| reader.corrupt(entry, error))?;
-    let in_range = overlap.chunks().len() as u64;
+    let OpenSegment { entry, segment, .. } = open;
+    let possible = reader.possible_chunks(open, needles).await?;
+    let overlap = Overlap::new(segment, &possible.streams, (start, end))
+        .map_err(|error| reader.corrupt(entry, error))?;
     let touches = segment.chunks().filter(|chunk| chunk.first_time < end && chunk.last_time >= start).count();
     let (chunks, in_time) = (segment.chunks().len() as u64, touches as u64);
-    if in_range == 0 {
-        return Ok(SegmentPlan { parts: Vec::new(), in_range, chunks, in_time });
-    }
-    let possible = reader.possible_chunks(open, needles).await?;
-    let parts = overlap.plan(reader.tenant, entry, &possible).map_err(|error| failed(&error))?;
-    Ok(SegmentPlan { parts, in_range, chunks, in_time })
+    let parts = if possible.streams.is_empty() {
+        Vec::new()
+    } else {
+        overlap.plan(reader.tenant, entry, &possible.chunks).map_err(|error| failed(&error))?
+    };
+    let planned: u64 = parts.iter().map(|part| part.chunks.len() as u64).sum();
+    Ok(SegmentPlan { parts, in_range: planned + possible.ruled_out, chunks, in_time })
 }

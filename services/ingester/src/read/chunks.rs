@@ -4,7 +4,7 @@ use futures_util::stream::{StreamExt, iter};
 use larch_proto::{ChunkBatch, PlannedSegment, ReadBatch, ReadRequest};
 use larch_rpc::{CallError, CallStream};
 use larch_segment::{Columns, FORMAT_VERSION, OrdinalSet};
-use larch_store::Overlap;
+use larch_store::{Overlap, PossibleChunks};
 use larch_types::TenantId;
 
 use super::MESSAGE_BYTES;
@@ -45,12 +45,13 @@ async fn plan(
     request: &ReadRequest,
     selection: &VisibleSelection,
 ) -> Result<Vec<PlannedSegment>, CallError> {
-    let possible = local.possible_chunks(&request.needles).await?;
+    let streams = Source::Segment(local.clone()).selected(selection).await?;
+    let PossibleChunks { chunks: possible, streams, .. } =
+        local.possible_chunks(&streams, selection, &request.needles).await?;
     if possible.is_empty() {
         return Ok(Vec::new());
     }
     let segment = local.segment();
-    let streams = Source::Segment(local.clone()).selected(selection).await?;
     let overlap = Overlap::new(segment, &streams, (selection.start, selection.end));
     let overlap = overlap.map_err(|error| local.unreadable(error))?;
     let mut chunks =

@@ -1,6 +1,6 @@
 //! Estimates how much data a query would read.
 
-use larch_proto::Estimate;
+use larch_proto::{Estimate, NeedleGroup};
 use larch_rpc::CallError;
 use larch_segment::{Columns, Decoder, OrdinalSet};
 use larch_store::estimate_rows;
@@ -10,17 +10,23 @@ use super::visible_rows::VisibleRows;
 use crate::selection::VisibleSelection;
 use crate::selection::source::Source;
 
-/// Estimates segments by their footers. In other sources, each chunk contributes its bytes in proportion to its
+/// Estimates segments by their footers and filters. In other sources, each chunk contributes its bytes in proportion to its
 /// matching rows.
-pub(super) async fn read(sources: Vec<Source>, selection: &VisibleSelection) -> Result<Estimate, CallError> {
+pub(super) async fn read(
+    sources: Vec<Source>,
+    selection: &VisibleSelection,
+    needles: &[NeedleGroup],
+) -> Result<Estimate, CallError> {
     let mut ids = Vec::new();
     let mut estimate = Estimate::default();
     let (mut decoder, mut visible) = (Decoder::new(), VisibleRows::new(selection));
     for source in sources {
         let selected = SelectedSource::new(source, selection).await?;
         if let Some(local) = selected.source.visible_segment(selection) {
-            let found = estimate_rows(local.segment(), &selected.streams, selection.start, selection.end);
-            let (streams, part) = found.map_err(|error| local.unreadable(error))?;
+            let possible = local.possible_chunks(&selected.streams, selection, needles).await?;
+            let found = estimate_rows(local.segment(), &possible.streams, selection.start, selection.end);
+            let (streams, mut part) = found.map_err(|error| local.unreadable(error))?;
+            possible.limit(local.segment(), &mut part);
             ids.extend(streams);
             estimate.chunks += part.chunks;
             estimate.rows += part.rows;

@@ -7,6 +7,7 @@ mod first_rows;
 mod histogram;
 mod labels;
 mod missed_rows;
+mod needles;
 mod open_chunk;
 mod rows;
 mod tail;
@@ -123,7 +124,8 @@ impl Reader {
         request: EstimateRequest,
     ) -> Result<Estimate, CallError> {
         let selection = self.selection(context, request.selection, &[]).await?;
-        estimate::read(self.open(&context.tenant, &selection).await?.sources, &selection).await
+        estimate::read(self.open(&context.tenant, &selection).await?.sources, &selection, &request.needles)
+            .await
     }
 
     pub(crate) fn subscribe(

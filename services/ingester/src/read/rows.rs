@@ -12,15 +12,15 @@ use futures_util::stream::{StreamExt, unfold};
 use larch_proto::{Direction, NeedleGroup, Pair, Row, RowBatch, TieOrder};
 use larch_rpc::{CallError, CallStream};
 use larch_segment::{Chunk, ChunkInfo, Columns, Decoder, ReadError, RowIdentity, RowStamp};
-use larch_store::Needles;
 use larch_types::{StreamId, StreamOrder, Timestamp};
 
 use super::SelectedSource;
 use super::first_rows::FirstRows;
+use super::needles::{LabelledStreams, RowNeedles};
 use super::open_chunk::OpenChunk;
 use super::visible_rows::{Part, VisibleRows};
+use crate::selection::VisibleSelection;
 use crate::selection::source::Source;
-use crate::selection::{VisibleSelection, compile_needles};
 
 /// Size of a batch: large enough to be worth a message, small enough to be buffered.
 const BATCH_ROWS: usize = 4096;
@@ -52,10 +52,12 @@ pub(super) async fn read(sources: Vec<Source>, query: RowsQuery) -> Result<CallS
 
 struct Merge {
     query: RowsQuery,
-    needles: Needles,
+    needles: RowNeedles,
     sources: Vec<SelectedSource>,
     /// One for each source.
     first_rows: Vec<FirstRows>,
+    /// One for each source.
+    labelled: Vec<LabelledStreams>,
     /// Chunks that are not open yet. The next one is last.
     unopened: Vec<UnopenedChunk>,
     /// The remaining matching rows of each open chunk. The next one is last. `None` after the last row.
@@ -127,18 +129,21 @@ fn compare(a: &RowPlace, b: &RowPlace, direction: Direction) -> Ordering {
 impl Merge {
     async fn new(sources: Vec<Source>, query: RowsQuery) -> Result<Self, CallError> {
         let (mut selected, mut unopened) = (Vec::with_capacity(sources.len()), Vec::new());
+        let (needles, mut labelled) = (RowNeedles::new(&query.needles)?, Vec::new());
         for (number, source) in sources.into_iter().enumerate() {
             let source = SelectedSource::new(source, &query.selection).await?;
             let mut chunks = source.chunks(&query.selection);
             if let Source::Segment(local) = &source.source
                 && !chunks.is_empty()
             {
-                let possible = local.possible_chunks(&query.needles).await?;
-                chunks.retain(|(chunk, _)| possible.contains(*chunk as u32));
+                let possible =
+                    local.possible_chunks(&source.streams, &query.selection, &query.needles).await?;
+                chunks.retain(|(chunk, _)| possible.chunks.contains(*chunk as u32));
             }
             for (chunk, info) in chunks {
                 unopened.push(UnopenedChunk { source: number, number: chunk, info });
             }
+            labelled.push(needles.labelled_streams(&source.source)?);
             selected.push(source);
         }
         match query.direction {
@@ -147,7 +152,8 @@ impl Merge {
         }
         let remaining = if query.limit == 0 { u64::MAX } else { query.limit };
         Ok(Self {
-            needles: compile_needles(&query.needles)?,
+            needles,
+            labelled,
             visible: VisibleRows::new(&query.selection),
             first_rows: selected.iter().map(|_| FirstRows::new(query.limit, query.direction)).collect(),
             query,
@@ -310,12 +316,13 @@ impl Merge {
             return Ok(matching);
         }
         let unreadable = |error| selected.source.unreadable(&error);
+        let found = self.needles.find_rows(chunk, &visible, &self.labelled[source], &mut self.decoder);
+        let with_needles = found.map_err(unreadable)?;
+        if with_needles.as_ref().is_some_and(Vec::is_empty) {
+            return Ok(matching);
+        }
         let times = chunk.times().map_err(unreadable)?;
         let stamps = chunk.stamps(&mut self.decoder).map_err(unreadable)?;
-        let lines = chunk.lines(&mut self.decoder).map_err(unreadable)?;
-        let needles = &self.needles;
-        let with_needles =
-            (!needles.is_empty()).then(|| needles.filter_rows((0..lines.len() as u32).collect(), lines));
         // Finds the rows first and looks up only their streams: a chunk may have a million streams.
         let mut rows: Vec<(u32, u32)> = Vec::new();
         for (stream, range) in visible {

@@ -138,7 +138,7 @@ fn hidden_rows_are_not_counted() {
         vec![vec![(APPS[0], 2, "old"), (APPS[0], 5, "new"), (APPS[1], 3, "error"), (APPS[2], 1, "old")]];
     let tenant = tenant(&pushes);
     let selection = || VisibleSelection::new(compile_selection(&selection(&[], 0, 10)).unwrap(), hidden(3));
-    let found = wait(estimate::read(sources(&tenant), &selection())).unwrap();
+    let found = wait(estimate::read(sources(&tenant), &selection(), &[])).unwrap();
     assert_eq!((found.streams, found.rows), (1, 1));
     let found = wait(async {
         let batches = labels::read(sources(&tenant), &selection(), &LabelsQuery::Series).await.unwrap();
@@ -357,7 +357,7 @@ proptest! {
     fn estimates_count_rows(pushes in lines(), start in -4_i64..6, length in 0_i64..8) {
         let tenant = tenant(&pushes);
         let selection = visible(&selection(&[], start, start + length));
-        let estimate = wait(estimate::read(sources(&tenant), &selection)).unwrap();
+        let estimate = wait(estimate::read(sources(&tenant), &selection, &[])).unwrap();
         let want = expected(&pushes, start, start + length, "", Direction::Forward);
         let streams: std::collections::BTreeSet<&String> = want.iter().map(|row| &row.0).collect();
         prop_assert_eq!((estimate.rows, estimate.streams), (want.len() as u64, streams.len() as u64));

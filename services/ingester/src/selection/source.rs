@@ -8,10 +8,10 @@ use bytes::Bytes;
 use larch_proto::{NeedleGroup, SegmentEntry};
 use larch_rpc::CallError;
 use larch_segment::{
-    Chunk, ChunkInfo, Columns, OrdinalSet, Probe, ReadError, RowPart, SealedRows, Segment, Selector,
+    Chunk, ChunkInfo, Columns, Corrupt, OrdinalSet, Probe, ReadError, RowPart, SealedRows, Segment, Selector,
     Snapshot, StreamWalk,
 };
-use larch_store::{StreamIndex, plain_entry_of, possible_chunks};
+use larch_store::{PossibleChunks, SelectedRows, StreamIndex, plain_entry_of, possible_chunks};
 use larch_types::{ErrorKind, Labels, StreamId};
 
 use super::VisibleSelection;
@@ -66,13 +66,20 @@ impl LocalSegment {
         }
     }
 
-    /// The chunks that can contain the needles.
-    pub(crate) async fn possible_chunks(&self, needles: &[NeedleGroup]) -> Result<OrdinalSet, CallError> {
+    /// The chunks that can have rows of these streams with the needles.
+    pub(crate) async fn possible_chunks(
+        &self,
+        streams: &OrdinalSet,
+        selection: &VisibleSelection,
+        needles: &[NeedleGroup],
+    ) -> Result<PossibleChunks, CallError> {
         let resolve = |probe: Probe| async move {
             let pages = self.read(probe.ranges().collect()).await?;
             probe.chunks(&pages).map_err(|error| self.unreadable(error))
         };
-        possible_chunks(self.segment(), needles, resolve).await
+        let selected =
+            SelectedRows { segment: self.segment(), streams, range: (selection.start, selection.end) };
+        possible_chunks(selected, needles, resolve, |error: Corrupt| self.unreadable(error)).await
     }
 
     pub(crate) fn unreadable(&self, error: impl Display) -> CallError {

@@ -160,7 +160,7 @@ impl IngesterRpc for IngesterService {
         request: EstimateRequest,
     ) -> Result<Estimate, CallError> {
         let (ingester, tenant) = (Arc::clone(self.ingester()?), context.tenant.clone());
-        let is_costly = is_costly(&request.selection, &[]);
+        let is_costly = is_costly(&request.selection, &request.needles);
         let read = Box::pin(async move { ingester.reader.estimate(&context, request).await });
         self.ingester()?.reader.costly.run(&tenant, is_costly, read).await
     }

@@ -1,6 +1,8 @@
 //! Estimates how much a query would read, from indexes only.
 
-use larch_proto::{Estimate, EstimateRequest, PlanEstimateRequest, QueryStatistics, ResultPart, Selector};
+use larch_proto::{
+    Estimate, EstimateRequest, NeedleGroup, PlanEstimateRequest, QueryStatistics, ResultPart, Selector,
+};
 use larch_rpc::CallError;
 
 use super::output::Output;
@@ -10,11 +12,12 @@ use crate::task::Task;
 pub(super) async fn answer(
     task: &Task,
     any_of: &[Selector],
+    needles: &[NeedleGroup],
     output: &Output,
 ) -> Result<QueryStatistics, CallError> {
     // Without heads, the plan may miss segments that ingesters have just handed over. That is fine for an
     // estimate.
-    let (total, asked) = estimate(task, any_of, &[]).await?;
+    let (total, asked) = estimate(task, any_of, needles, &[]).await?;
     output.send(ResultPart::Stats(total)).await?;
     Ok(QueryStatistics { ingesters_asked: asked as u64, ..QueryStatistics::default() })
 }
@@ -23,13 +26,14 @@ pub(super) async fn answer(
 pub(super) async fn estimate(
     task: &Task,
     any_of: &[Selector],
+    needles: &[NeedleGroup],
     heads: &[AnswerHead],
 ) -> Result<(Estimate, usize), CallError> {
     let context = &task.context;
     let (mut total, mut asked) = (Estimate::default(), 0);
     for tenant in &context.tenants {
         let Some(selection) = context.selection(tenant, any_of, task.range) else { continue };
-        let (tenant, request) = (&tenant.tenant, EstimateRequest { selection });
+        let (tenant, request) = (&tenant.tenant, EstimateRequest { selection, needles: needles.to_vec() });
         let answers = context.ask_ingesters(tenant, &request, |ingester, call, request| async move {
             ingester.estimate(call, request).await
         });
@@ -40,7 +44,10 @@ pub(super) async fn estimate(
         }
         if context.reads_segments() {
             let heads = heads.iter().filter(|answer| answer.tenant == *tenant).map(|answer| &answer.head);
-            let request = PlanEstimateRequest { scope: plan_scope(context, request.selection, heads) };
+            let request = PlanEstimateRequest {
+                scope: plan_scope(context, request.selection, heads),
+                needles: request.needles,
+            };
             let stored = ask_planner(context, tenant, &request, |planner, call, request| async move {
                 planner.estimate(call, request).await
             });

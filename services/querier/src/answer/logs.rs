@@ -11,7 +11,7 @@ use larch_rpc::CallError;
 use larch_types::{ErrorKind, Span, StreamId};
 
 use super::output::{Output, PART_BYTES, PART_ITEMS, to_pairs};
-use super::{Execution, invalid_stage, statistics};
+use super::{Execution, invalid_stage, statistics, unused_needles};
 use crate::rows::{Stream, log_read, rename_tenant_label};
 use crate::scan::scan_logs;
 use crate::task::Task;
@@ -40,6 +40,7 @@ pub(super) async fn answer(
         now: task.now,
     };
     let limits = task.limits;
+    let reasons = unused_needles::explain([log.pipeline.as_slice()]);
     // Compiling regexes may take half a second.
     let built = task.cpu.run(move |_| LogQuery::new(&log, params, &limits)).await?;
     let engine = match built {
@@ -52,7 +53,7 @@ pub(super) async fn answer(
     let mut scan = scan_logs(task, engine, &read).await?;
     let rows = std::mem::take(&mut scan.rows);
     send(rows, |id| scan.stream(id), output).await?;
-    Ok(Execution::new(AnswerPath::Columns, statistics::of_log_scan(&scan)))
+    Ok(Execution { path: AnswerPath::Columns, statistics: statistics::of_log_scan(&scan), reasons })
 }
 
 async fn send<'s>(

@@ -1,16 +1,21 @@
 //! Answers metric queries: from histograms if the query only counts, else by scanning rows.
 
 use larch_engine::{MetricAccumulator, MetricQuery};
-use larch_logql::{Expr, Steps, parse};
+use larch_logql::{Expr, LabelNeedle, Scan, Steps, parse, scans};
 use larch_proto::AnswerPath;
 use larch_rpc::CallError;
 use larch_types::{ErrorKind, Span, Timestamp};
 
 use super::output::Output;
-use super::{Execution, counts, invalid_stage, samples, statistics};
+use super::{Execution, counts, invalid_stage, samples, statistics, unused_needles};
+use crate::counts::CountRefusal;
 use crate::rows::{Read, metric_reads, nanos};
 use crate::scan::scan_metric;
 use crate::task::Task;
+
+/// Length of a span id, the shortest common id. Histograms cannot tell rows apart by metadata, so they would leave all
+/// rows with that name to be read.
+const MIN_ID_BYTES: usize = 16;
 
 /// A step of zero means an instant query at `start`.
 pub(super) async fn answer(
@@ -28,7 +33,13 @@ pub(super) async fn answer(
     };
     let steps = if step.is_zero() { Some(Steps::at(start)) } else { Steps::range(start, end, step) };
     let steps = steps.ok_or_else(|| invalid("invalid start, end or step".to_owned()))?;
-    let refusal = match counts::answer(task, metric, steps, output).await? {
+    let scans = scans(&expr);
+    let counted = if !scans.is_empty() && scans.iter().all(searches_id) {
+        Err(CountRefusal::Id)
+    } else {
+        counts::answer(task, metric, steps, output).await?
+    };
+    let refusal = match counted {
         Ok(statistics) => return Ok(Execution::new(AnswerPath::Histograms, statistics)),
         Err(refusal) => refusal,
     };
@@ -59,5 +70,12 @@ pub(super) async fn answer(
     let finish_ns = nanos(clock.monotonic().since(begun));
     samples::send_answer(finished, steps, output).await?;
     let statistics = statistics::of_metric_scan(&scanned, passed, finish_ns);
-    Ok(Execution::new(AnswerPath::Columns, statistics).with_reason("histograms", refusal))
+    let mut execution = Execution::new(AnswerPath::Columns, statistics).with_reason("histograms", refusal);
+    execution.reasons.extend(unused_needles::explain(scans.iter().map(|scan| scan.pipeline)));
+    Ok(execution)
+}
+
+fn searches_id(scan: &Scan<'_>) -> bool {
+    let is_id = |needle: &LabelNeedle| needle.value.len() >= MIN_ID_BYTES;
+    scan.label_needles.iter().any(|group| group.iter().all(is_id))
 }

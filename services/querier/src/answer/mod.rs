@@ -12,6 +12,7 @@ mod patterns;
 mod samples;
 mod statistics;
 mod stats;
+mod unused_needles;
 mod volume;
 
 use std::time::Duration;
@@ -96,8 +97,8 @@ async fn answer_once(task: &Task, question: &Question, output: &Output) -> Resul
         Question::Stats { any_of } => {
             Execution::new(AnswerPath::Unknown, stats::answer(task, any_of, output).await?)
         }
-        Question::Estimate { any_of } => {
-            Execution::new(AnswerPath::Index, estimate::answer(task, any_of, output).await?)
+        Question::Estimate { any_of, needles } => {
+            Execution::new(AnswerPath::Index, estimate::answer(task, any_of, needles, output).await?)
         }
         Question::Patterns { any_of, step } => {
             Execution::new(AnswerPath::Unknown, patterns::answer(task, any_of, *step, output).await?)
@@ -147,7 +148,7 @@ pub(crate) fn question_bytes(question: &Question) -> usize {
         Question::Labels { any_of, .. }
         | Question::Volume { any_of, .. }
         | Question::Stats { any_of }
-        | Question::Estimate { any_of }
+        | Question::Estimate { any_of, .. }
         | Question::Patterns { any_of, .. } => {
             let matchers = any_of.iter().flat_map(|selector| &selector.matchers);
             matchers.map(|matcher| matcher.name.len() + matcher.value.len()).sum()

@@ -31,7 +31,7 @@ pub(super) async fn answer(
     drop(counts);
     counted_streams.sort_unstable();
     // Copies of chunks count, too.
-    stats.chunks = estimate(task, any_of, &heads).await?.0.chunks;
+    stats.chunks = estimate(task, any_of, &[], &heads).await?.0.chunks;
     while let Some(batch) = rows.next_batch().await? {
         for row in &batch {
             if ranges.contains(row.stream.id, row.timestamp) {

@@ -98,12 +98,14 @@ const READ_SHARE: u64 = 4;
 pub(crate) enum CountRefusal {
     #[error("the query needs more than the number, size, labels and level of rows")]
     Query,
+    #[error("the query searches for an id, so it reads only the chunks that can have it")]
+    Id,
     #[error("too many windows of the query start or end within a minute")]
     Borders,
     #[error("some segments have no histograms")]
     NoCounts,
-    #[error("{uncounted} of {counted} rows may be counted twice, so they would have to be read")]
-    Gaps { counted: u64, uncounted: u64 },
+    #[error("{uncounted} of {total} rows have no exact count, so they would have to be read")]
+    Gaps { total: u64, uncounted: u64 },
 }
 
 /// Counts the rows of a query. Returns the reason if reading the rows is better.
@@ -123,7 +125,7 @@ pub(crate) async fn count(
     table.deduplicate();
     let (counted, gap_rows) = (table.counted_rows(), table.gap_rows());
     if gap_rows > counted / MAX_UNCOUNTED {
-        return Ok(Err(CountRefusal::Gaps { counted, uncounted: gap_rows }));
+        return Ok(Err(CountRefusal::Gaps { total: counted.saturating_add(gap_rows), uncounted: gap_rows }));
     }
     let (counts, gaps) = table.finish();
     let reads = uncounted::plan_reads(&query.any_of, &cells.partial, &gaps);

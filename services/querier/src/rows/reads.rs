@@ -1,7 +1,9 @@
-//! Derives from a query which rows it needs: streams, time range and texts that lines must contain.
+//! Derives from a query which rows it needs: streams, time range and needles.
 
-use larch_logql::{Expr, LineOp, LineOperand, LogExpr, Scan, Stage, Steps, matcher_regex_bytes, scans};
-use larch_proto::{Direction, NeedleGroup, Selector};
+use larch_logql::{
+    Expr, LineOp, LineOperand, LogExpr, Scan, Stage, Steps, matcher_regex_bytes, pipeline_needles, scans,
+};
+use larch_proto::{Direction, LabelNeedle, NeedleGroup, Selector};
 use larch_store::needle_groups;
 use larch_types::{Span, Timestamp};
 
@@ -14,7 +16,7 @@ pub(crate) struct Read {
     pub(crate) start: Timestamp,
     /// Not included.
     pub(crate) end: Timestamp,
-    /// Matching lines contain one needle of every group.
+    /// Matching rows have one needle of every group.
     pub(crate) needles: Vec<NeedleGroup>,
     pub(crate) direction: Direction,
     /// 0 means all rows.
@@ -38,8 +40,8 @@ impl Read {
         let matchers = self.any_of.iter().flat_map(|selector| &selector.matchers);
         let texts: usize =
             matchers.clone().map(|one| size_of_val(one) + one.name.len() + one.value.len()).sum();
-        let needles = self.needles.iter().flat_map(|group| &group.any_of);
-        let needles: usize = needles.map(|one| size_of_val(one) + one.text.len()).sum();
+        let needles = self.needles.iter().flat_map(NeedleGroup::lengths);
+        let needles: usize = needles.map(|len| size_of::<LabelNeedle>() + len).sum();
         (CALL_BYTES + SELECTOR_COPIES * (texts + needles)) as u64 + matcher_regex_bytes(matchers)
     }
 }
@@ -63,8 +65,8 @@ pub(crate) fn log_read(
 }
 
 pub(crate) fn log_needles(log: &LogExpr) -> Vec<NeedleGroup> {
-    let expr = Expr::Log(log.clone());
-    scans(&expr).into_iter().flat_map(|scan| needle_groups(&scan.needles)).collect()
+    let (line, labels) = pipeline_needles(&log.pipeline);
+    needle_groups(&line, &labels)
 }
 
 /// Whether every row with the needles passes all stages.
@@ -123,9 +125,15 @@ pub(crate) fn metric_reads(
             Some(known) => {
                 known.ranges.push(range);
                 known.read.end = known.read.end.max(read.end);
-                if known.read.needles != read.needles {
-                    known.read.needles = Vec::new();
-                }
+                // Comparing all pairs would be too slow for thousands of filters.
+                let shared = known
+                    .read
+                    .needles
+                    .iter()
+                    .zip(&read.needles)
+                    .take_while(|(one, other)| one == other)
+                    .count();
+                known.read.needles.truncate(shared);
             }
         }
     }
@@ -139,7 +147,7 @@ fn window_read(scan: &Scan<'_>, steps: Steps) -> Read {
         any_of: vec![Selector { matchers: scan.matchers.to_vec() }],
         start: steps.start().minus(scan.offset).minus(scan.range).plus(NEXT),
         end: steps.end().minus(scan.offset).plus(NEXT),
-        needles: needle_groups(&scan.needles),
+        needles: needle_groups(&scan.needles, &scan.label_needles),
         direction: Direction::Forward,
         limit: 0,
     }
@@ -166,7 +174,7 @@ mod tests {
             (r#"{a="1"} | json |= "x" | line_format "{{.a}}" | drop b"#, 1, true),
             (r#"{a="1"} |= "x" or "y""#, 1, false),
             (r#"{a="1"} |= "x" | line_format "z" |= "z""#, 1, false),
-            (r#"{a="1"} |= "x" | level="error""#, 1, false),
+            (r#"{a="1"} |= "x" | level="error""#, 2, false),
             (r#"{a="1"} != "x""#, 0, false),
             (r#"{a="1"} |~ "x+""#, 1, false),
             (r#"{a="1"} |= ip("1.2.3.4")"#, 0, false),
@@ -209,6 +217,7 @@ mod tests {
             r#"rate({a="x"}[1s]) / rate({a="x"}[1s] offset 10m)"#,
             &[("x", 399, 500, 0), ("x", 999, 1100, 0)],
         );
+        check(r#"rate({a="x"} |= "n" | b="1" [10s]) / rate({a="x"} |= "n" [20s])"#, &[("x", 980, 1100, 1)]);
         check("vector(1)", &[]);
         let expr = parse(r#"rate({a="x"}[10s])"#).unwrap();
         let steps = Steps::at(at(1000));

@@ -99,7 +99,7 @@ async fn estimates_add_up() {
     ]);
     harness.planner.announce(1, &[row(10, "x 1")]).await;
     harness.start();
-    let question = Question::Estimate { any_of: vec![selector(r#"{app="a"}"#)] };
+    let question = Question::Estimate { any_of: vec![selector(r#"{app="a"}"#)], needles: Vec::new() };
     let (parts, end) = harness.ask(piece(1, &["t"], question)).await;
     let [ResultPart::Stats(Estimate { chunks, .. })] = parts.as_slice() else { panic!("{parts:?}") };
     assert_eq!((*chunks, end.expect("an answer").statistics.ingesters_asked), (3, 2));

@@ -7,6 +7,7 @@ mod copies;
 mod counts;
 mod fakes;
 mod harness;
+mod needles;
 mod planner;
 mod questions;
 mod recorded;

@@ -1,6 +1,7 @@
-//! Fake planner over segments in memory. It plans every chunk with selected streams and uses no filters.
+//! Fake planner over segments in memory. By default, it plans every chunk with selected streams.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -8,12 +9,16 @@ use futures_util::StreamExt;
 use futures_util::stream::iter;
 use larch_logql::QueryBudget;
 use larch_proto::{
-    Estimate, HistogramBatch, LabelsQuery, Partition, PlanEstimateRequest, PlanHead, PlanHistogramRequest,
-    PlanLabelsRequest, PlanRequest, PlanScope, PlannedDelete, PlannedSegment, SegmentEntry, TextBatch,
+    Estimate, HistogramBatch, LabelsQuery, NeedleGroup, Partition, PlanEstimateRequest, PlanHead,
+    PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlanScope, PlannedDelete, PlannedSegment,
+    SegmentEntry, TextBatch, wire,
 };
 use larch_rpc::{CallError, Planner, StreamResponse, TenantContext};
-use larch_segment::{Effort, OrdinalSet, Provenance, Row, RowStamp, Segment, SegmentBuilder};
-use larch_store::{Key, Overlap, SegmentCounter, SegmentError, Segments, Store, StreamSelection};
+use larch_segment::{Corrupt, Effort, Probe, Provenance, Row, RowStamp, Segment, SegmentBuilder};
+use larch_store::{
+    Key, Overlap, SegmentCounter, SegmentError, Segments, SelectedRows, Store, StreamSelection,
+    possible_chunks,
+};
 use larch_types::{ByteSize, NodeId, SegmentId, TenantId};
 use parking_lot::Mutex;
 
@@ -28,13 +33,14 @@ pub(super) struct FakePlanner {
     pub(super) deletes: Mutex<Vec<PlannedDelete>>,
     pub(super) scopes: Mutex<Vec<PlanScope>>,
     pub(super) warnings: Mutex<Vec<String>>,
+    pub(super) uses_needles: AtomicBool,
 }
 
 impl FakePlanner {
     pub(super) fn new(store: Store, segments: Segments) -> Self {
         let (live, fresh, scopes) = (Mutex::default(), Mutex::default(), Mutex::default());
         let (deletes, warnings) = (Mutex::default(), Mutex::default());
-        Self { store, segments, live, fresh, deletes, scopes, warnings }
+        Self { store, segments, live, fresh, deletes, scopes, warnings, uses_needles: AtomicBool::new(false) }
     }
 
     /// Uploads rows of one tenant as a segment, without adding it to the catalog.
@@ -88,16 +94,27 @@ impl FakePlanner {
         }
     }
 
-    async fn plans(&self, tenant: &TenantId, scope: &PlanScope) -> Result<Vec<PlannedSegment>, CallError> {
+    async fn plans(
+        &self,
+        tenant: &TenantId,
+        scope: &PlanScope,
+        needles: &[NeedleGroup],
+    ) -> Result<Vec<PlannedSegment>, CallError> {
         let failed = |error: SegmentError| CallError::new(error.kind(), error.to_string());
         let selection = StreamSelection::new(&scope.selection).unwrap();
         let mut plans = Vec::new();
         for entry in self.entries(tenant, scope) {
             let segment = self.segments.open(tenant, &entry).await.map_err(failed)?;
             let streams = selection.streams(segment.index(), &QueryBudget::new(ByteSize::default())).unwrap();
-            let overlap = Overlap::new(&segment, &streams, selection.range()).unwrap();
-            let all = OrdinalSet::all(segment.totals().chunks);
-            plans.extend(overlap.plan(tenant, &entry, &all).map_err(failed)?);
+            let entry = &entry;
+            let resolve = |probe: Probe| async move {
+                let ranges: Vec<_> = probe.ranges().collect();
+                probe.chunks(&self.segments.pages(tenant, entry, &ranges).await.unwrap().pages)
+            };
+            let selected = SelectedRows { segment: &segment, streams: &streams, range: selection.range() };
+            let possible = possible_chunks(selected, needles, resolve, |error: Corrupt| error).await.unwrap();
+            let overlap = Overlap::new(&segment, &possible.streams, selection.range()).unwrap();
+            plans.extend(overlap.plan(tenant, entry, &possible.chunks).map_err(failed)?);
         }
         Ok(plans)
     }
@@ -148,7 +165,13 @@ impl Planner for FakePlanner {
         context: TenantContext,
         request: PlanRequest,
     ) -> Result<StreamResponse<PlanHead, PlannedSegment>, CallError> {
-        let plans = self.plans(&context.tenant, &request.scope).await?;
+        let mut needles = Vec::new();
+        if self.uses_needles.load(Ordering::Relaxed) {
+            for group in request.needles {
+                needles.push(NeedleGroup::try_from(wire::types::NeedleGroup::from(group)).unwrap());
+            }
+        }
+        let plans = self.plans(&context.tenant, &request.scope, &needles).await?;
         Ok(StreamResponse { head: self.head(plans.len()), body: iter(plans).map(Ok).boxed() })
     }
 
@@ -158,7 +181,7 @@ impl Planner for FakePlanner {
         request: PlanLabelsRequest,
     ) -> Result<StreamResponse<PlanHead, TextBatch>, CallError> {
         let mut texts = BTreeSet::new();
-        let plans = self.plans(&context.tenant, &request.scope).await?;
+        let plans = self.plans(&context.tenant, &request.scope, &[]).await?;
         for text in plans.iter().flat_map(|plan| &plan.streams) {
             let labels: larch_types::Labels = text.parse().unwrap();
             match &request.query {
@@ -195,7 +218,7 @@ impl Planner for FakePlanner {
         context: TenantContext,
         request: PlanEstimateRequest,
     ) -> Result<Estimate, CallError> {
-        let plans = self.plans(&context.tenant, &request.scope).await?;
+        let plans = self.plans(&context.tenant, &request.scope, &[]).await?;
         let chunks = plans.iter().map(|plan| plan.chunks.len() as u64).sum();
         Ok(Estimate { chunks, ..Estimate::default() })
     }

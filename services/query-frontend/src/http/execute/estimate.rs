@@ -1,7 +1,8 @@
 //! Estimates how much a query reads and checks the limits for it.
 
-use larch_logql::{Expr, scans};
-use larch_proto::{PieceTenant, Question, Selector};
+use larch_logql::{Expr, Scan, scans};
+use larch_proto::{NeedleGroup, PieceTenant, Question, Selector};
+use larch_store::needle_groups;
 use larch_types::ByteSize;
 
 use super::Execution;
@@ -14,6 +15,10 @@ use crate::split::Extent;
 /// A minute of pushes at 1 GB/s. If a size grows by more, queriers still stop at their limit.
 const MAX_GROWTH: u64 = 60 << 30;
 
+/// Length of the shortest IPv4 address. Shorter needles are mostly words such as `error`, which nearly all chunks have.
+/// Queries that differ only in such words share their estimate.
+const MIN_RARE_NEEDLE: usize = 7;
+
 impl Execution<'_> {
     /// Finds the size of a query, and checks it against the limit.
     pub(super) async fn estimate_extent(
@@ -24,13 +29,14 @@ impl Execution<'_> {
         has_shards: bool,
     ) -> Result<Extent, ReadError> {
         let mut any_of: Vec<Selector> = Vec::new();
-        for scan in scans(expr) {
+        let scans = scans(expr);
+        for scan in &scans {
             let selector = Selector { matchers: scan.matchers.to_vec() };
             if !any_of.contains(&selector) {
                 any_of.push(selector);
             }
         }
-        let bytes = self.estimate_bytes(tenants, any_of, range).await?;
+        let bytes = self.estimate_bytes(tenants, any_of, rare_needles(&scans), range).await?;
         let limit = self.limits.query_bytes;
         if limit > 0 && bytes > limit {
             let (requested, limit) = (ByteSize::bytes(bytes), ByteSize::bytes(limit));
@@ -45,10 +51,11 @@ impl Execution<'_> {
         &self,
         tenants: &[PieceTenant],
         any_of: Vec<Selector>,
+        needles: Vec<NeedleGroup>,
         range: Range,
     ) -> Result<u64, ReadError> {
         let (sizes, limits) = (&self.frontend.sizes, &self.limits);
-        let key = sizes.key(tenants, &any_of);
+        let key = sizes.key(tenants, &any_of, &needles);
         // A remembered size may split a query, but limits need the current one.
         if let Some(bytes) = sizes.get(key, range, self.started)
             && limits.query_bytes == 0
@@ -58,7 +65,7 @@ impl Execution<'_> {
         }
         let template = self.piece_template(tenants.to_vec(), 0);
         let mut pieces = self.new_pieces();
-        pieces.push(build_piece(&template, Question::Estimate { any_of }, range, None))?;
+        pieces.push(build_piece(&template, Question::Estimate { any_of, needles }, range, None))?;
         let results = self.run_pieces(pieces, Sharing::Shared(None)).await?;
         let bytes = results.iter().fold(0, |sum: u64, piece| sum.saturating_add(piece.stats.bytes));
         sizes.insert(key, range, bytes, self.started);
@@ -79,6 +86,35 @@ impl Execution<'_> {
             Err(LimitError::ShardBytes { requested, limit })
         } else {
             Err(LimitError::PieceBytes { requested, limit })
+        }
+    }
+}
+
+/// Needles that may rule out most chunks, if all reads have the same. A search for an id then runs as one piece.
+fn rare_needles(scans: &[Scan<'_>]) -> Vec<NeedleGroup> {
+    let Some((first, others)) = scans.split_first() else { return Vec::new() };
+    if others.iter().any(|scan| scan.needles != first.needles || scan.label_needles != first.label_needles) {
+        return Vec::new();
+    }
+    let mut groups = needle_groups(&first.needles, &first.label_needles);
+    groups.retain(|group| group.lengths().iter().all(|len| *len >= MIN_RARE_NEEDLE));
+    groups
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_long_needles_of_all_reads_count() {
+        for (query, want) in [
+            (r#"{a="1"} |= "error" | trace_id="4bf92f3577b34da6""#, 1),
+            (r#"{a="1"} |= "10.2.3.4" or "error""#, 0),
+            (r#"rate({a="1"} |= "10.2.3.4" [1m]) / rate({a="2"} |= "10.2.3.4" [1m])"#, 1),
+            (r#"rate({a="1"} |= "10.2.3.4" [1m]) / rate({a="1"}[1m])"#, 0),
+        ] {
+            let expr = larch_logql::parse(query).unwrap();
+            assert_eq!(rare_needles(&scans(&expr)).len(), want, "{query}");
         }
     }
 }

@@ -47,7 +47,7 @@ fn text_bytes(piece: &Piece) -> usize {
         }
         Question::Labels { any_of, .. }
         | Question::Stats { any_of }
-        | Question::Estimate { any_of }
+        | Question::Estimate { any_of, .. }
         | Question::Patterns { any_of, .. } => selector_bytes(any_of),
     };
     let tenants: usize = piece.tenants.iter().map(|one| NAME_BYTES + one.tenant.as_str().len()).sum();
