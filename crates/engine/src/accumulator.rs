@@ -5,7 +5,7 @@ use larch_types::{PushStamp, Timestamp};
 
 use crate::counts::{CHANGE_BYTES, StepCounts};
 use crate::form_cache::FormCache;
-use crate::outcome_cache::{OutcomeCache, RowOutcome};
+use crate::outcome_cache::OutcomeCache;
 use crate::range::{Accumulation, RangePlan};
 use crate::series::{SeriesEntry, SeriesTable};
 use crate::values::StepValues;
@@ -29,6 +29,8 @@ pub(crate) struct RangeAccumulator {
     pending: PendingRows,
     /// Samples of rows that may have copies. Of all series.
     pub(crate) contested: Vec<ContestedSample>,
+    /// Only for volumes: whether a stream has rows, by `KnownStream::place`.
+    pub(crate) has_rows: Vec<bool>,
     pub(crate) outcomes: OutcomeCache,
     pub(crate) forms: FormCache,
     /// Rows that were evaluated by their form, without decoding the line.
@@ -56,6 +58,13 @@ struct PendingRows {
     counts: Vec<u64>,
     /// The series with a count above 0.
     counted: Vec<u32>,
+}
+
+/// Several rows, and the bytes of their lines if the range needs them.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct RowCount {
+    pub(crate) rows: u64,
+    pub(crate) line_bytes: u64,
 }
 
 /// A sample of a row without copies.
@@ -112,6 +121,11 @@ impl RangeAccumulator {
         if self.valid_series > plan.max_series {
             return Err(EvalError::TooManySeries(plan.max_series));
         }
+        self.charge_large(budget)
+    }
+
+    /// Like `charge`, once enough memory has been allocated.
+    pub(crate) fn charge_large(&mut self, budget: &QueryBudget) -> Result<(), EvalError> {
         if self.used_bytes - self.charged_bytes >= CHARGE_STEP { self.charge(budget) } else { Ok(()) }
     }
 
@@ -122,11 +136,21 @@ impl RangeAccumulator {
         Ok(())
     }
 
-    /// Turns the result of the pipeline into a cacheable outcome.
-    pub(crate) fn outcome_of(&mut self, sample: Option<(f64, SeriesLabels<'_>)>) -> RowOutcome {
-        match sample {
-            None => RowOutcome::Dropped,
-            Some((_, labels)) => RowOutcome::Sample(self.find_or_add_series(&labels)),
+    /// Counts rows of one stream in the windows of these steps, both inclusive.
+    pub(crate) fn add_count(
+        &mut self,
+        plan: &RangePlan,
+        stream: u32,
+        series: u32,
+        steps: (u32, u32),
+        count: RowCount,
+    ) {
+        self.add_rows(series, Some(steps), count.rows);
+        if plan.accumulation == Accumulation::LineBytes {
+            self.add_bytes(series, Some(steps), count.line_bytes);
+        }
+        if plan.volume.is_some() {
+            *entry(&mut self.has_rows, stream) = true;
         }
     }
 
@@ -138,7 +162,7 @@ impl RangeAccumulator {
         self.used_bytes += (changes * CHANGE_BYTES) as u64;
     }
 
-    pub(crate) fn add_bytes(&mut self, series: u32, steps: Option<(u32, u32)>, bytes: u64) {
+    fn add_bytes(&mut self, series: u32, steps: Option<(u32, u32)>, bytes: u64) {
         let Some(steps) = steps else { return };
         let changes = entry(&mut self.bytes, series).add(steps, bytes);
         self.used_bytes += (changes * CHANGE_BYTES) as u64;

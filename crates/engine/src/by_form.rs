@@ -13,11 +13,12 @@ use larch_types::Timestamp;
 use memchr::memchr_iter;
 
 use crate::accumulator::{RangeAccumulator, UniqueSample};
-use crate::chunk::{ChunkReader, input_row};
+use crate::chunk_reader::ChunkReader;
 use crate::error::ReadFailure;
 use crate::form_cache::{FormCache, FormKey, FormOutcome, KeyParts, MAX_SMALL};
 use crate::form_page::{MARKER, TemplatePage, TemplatePlan};
-use crate::metadata::{MetadataUse, RowsMetadata};
+use crate::metadata::RowsMetadata;
+use crate::outcome::input_row;
 use crate::outcome_cache::RowKey;
 use crate::span::{RowSpan, SpanRows, split_by_span};
 
@@ -38,7 +39,7 @@ impl ChunkReader<'_> {
         let (plan, chunk) = (self.plan, self.chunk);
         let Some(forms) = &plan.forms else { return Ok(rows) };
         let is_few = rows.len() < MIN_ROWS || rows.len() * MIN_PART < chunk.rows();
-        if is_few || (forms.value_label().is_some() && self.uses.metadata) {
+        if is_few || (forms.value_label().is_some() && self.uses.has_metadata()) {
             return Ok(rows);
         }
         let Some(outline) = chunk.templates(self.decoder)? else { return Ok(rows) };
@@ -106,8 +107,7 @@ struct ScannedRow<'r> {
 impl PageScan<'_, '_> {
     /// Returns the rows that must be evaluated one by one.
     fn run(mut self, spans: &[RowSpan], out: &mut RangeAccumulator) -> Result<Vec<u32>, EvalError> {
-        let only_counts =
-            !self.chunk.plan.accumulation.keeps_samples() && self.chunk.uses == MetadataUse::default();
+        let only_counts = !self.chunk.plan.accumulation.keeps_samples() && self.chunk.uses.is_none();
         let variants = if only_counts { self.page.variants(self.rows) } else { None };
         let numbers = (only_counts && variants.is_none()).then(|| self.page.key_numbers());
         let (times, mut last_class) = (self.chunk.times, None);
@@ -241,7 +241,7 @@ impl PageScan<'_, '_> {
         let outcome = match small_key.and_then(|(table, slot)| out.forms.small_outcome(table, slot)) {
             Some(outcome) => outcome,
             None => {
-                let extras = has_extras.then(|| RowKey::new(row.run.class, metadata, level).number());
+                let extras = has_extras.then(|| RowKey::new(row.run.class.into(), metadata, level).number());
                 let parts = KeyParts { group: plan.group, class: row.run.class, extras };
                 let key = self.page.key(plan, &parts);
                 let outcome = match out.forms.outcome(key) {

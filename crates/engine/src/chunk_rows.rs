@@ -20,6 +20,11 @@ pub struct ChunkRows {
 }
 
 impl ChunkRows {
+    /// Whether another source may have a copy of some row.
+    pub fn is_contested(&self) -> bool {
+        self.streams.iter().any(StreamRows::is_contested)
+    }
+
     /// The position of a row in its segment. Chunks have at most 2^16 rows, and segments have far fewer chunks.
     pub(crate) const fn place(&self, row: u32) -> u32 {
         self.order << 16 | row
@@ -32,6 +37,19 @@ pub struct StreamRows {
     pub stream: Arc<KnownStream>,
     pub first_row: u32,
     pub rows: u32,
+    /// Only rows with times from `first` to `last`, both inclusive, are read.
+    pub first: i64,
+    pub last: i64,
+    /// Whether some rows may have other times. The same rows can then appear again, with later times.
+    pub is_cut: bool,
+    /// Bytes of the lines of all rows, if the index knows them.
+    pub line_bytes: Option<u64>,
     /// Times at which another source may have a copy of a row.
     pub contested: Arc<ContestedTimes>,
+}
+
+impl StreamRows {
+    pub(crate) fn is_contested(&self) -> bool {
+        self.contested.touches(self.first, self.last)
+    }
 }

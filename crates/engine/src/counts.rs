@@ -28,6 +28,14 @@ impl StepCounts {
     /// Returns whether the step is new. Searches the last few steps first, because rows mostly arrive in
     /// order of time.
     fn change(&mut self, step: u32, amount: i64) -> bool {
+        // Once all steps have a change, each is at its distance from the first.
+        let distance = self.0.first().map_or(0, |(first, _)| step.wrapping_sub(*first));
+        if let Some((known, sum)) = self.0.get_mut(distance as usize)
+            && *known == step
+        {
+            *sum += amount;
+            return false;
+        }
         let mut at = self.0.len();
         let later = self.0.iter().rev().take(4).take_while(|(known, _)| *known > step).count();
         at -= later;
@@ -44,6 +52,18 @@ impl StepCounts {
                 true
             }
         }
+    }
+
+    /// The steps with a total above 0, and their totals.
+    pub(crate) fn totals(&self) -> Vec<(u32, u64)> {
+        let (mut totals, mut sum) = (Vec::new(), 0);
+        for pair in self.0.windows(2) {
+            sum += pair[0].1;
+            if sum > 0 {
+                totals.extend((pair[0].0..pair[1].0).map(|step| (step, sum.unsigned_abs())));
+            }
+        }
+        totals
     }
 
     pub(crate) fn reader(self) -> CountReader {

@@ -23,7 +23,9 @@ impl MetricQuery {
         streams: &StreamTable,
         goes_on: impl FnMut() -> bool,
     ) -> Result<Option<MetricAnswer>, EvalError> {
-        let ranks = streams.ranks();
+        // Only samples have an order.
+        let keeps_samples = self.ranges.iter().any(|plan| plan.accumulation.keeps_samples());
+        let ranks = if keeps_samples { streams.ranks() } else { Vec::new() };
         let mut by_range: Vec<Vec<RangeAccumulator>> = self.ranges.iter().map(|_| Vec::new()).collect();
         for one in accumulators {
             for (of_range, range) in by_range.iter_mut().zip(one.ranges) {
@@ -188,7 +190,7 @@ impl Samples {
 
 /// Merges the accumulators of all threads. Each thread numbers its series differently, so series are
 /// renumbered.
-fn merge(parts: Vec<RangeAccumulator>) -> RangeAccumulator {
+pub(crate) fn merge(parts: Vec<RangeAccumulator>) -> RangeAccumulator {
     let mut parts = parts.into_iter();
     let mut all = parts.next().unwrap_or_default();
     all.flush_pending();

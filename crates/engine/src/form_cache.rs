@@ -11,7 +11,6 @@ use std::sync::Arc;
 
 use larch_logql::{FormReader, FormReading, LabelSet, LineForm, SlotBytes};
 use larch_segment::{PageTemplates, SlotKind};
-use larch_types::Labels;
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::outcome_cache::PrehashedHasher;
@@ -177,7 +176,7 @@ impl FormCache {
         if let Some(known) = self.class_of[place] {
             return known;
         }
-        let class = self.classes.number_of(&encode_labels(reader, stream.labels()));
+        let class = self.classes.number_of(&encode_labels(reader, stream));
         self.class_of[place] = Some(class);
         class
     }
@@ -288,14 +287,14 @@ impl FormCache {
 }
 
 /// Encodes the labels that the range uses.
-fn encode_labels(reader: &FormReader, labels: &Labels) -> Vec<u8> {
+fn encode_labels(reader: &FormReader, stream: &KnownStream) -> Vec<u8> {
     let mut text = Vec::new();
-    for label in labels.iter().filter(|label| reader.names().contains(&*label.name)) {
-        for part in [&*label.name, &*label.value] {
+    stream.for_each_label(|name, value| {
+        for part in [name, &value].into_iter().filter(|_| reader.names().contains(name)) {
             text.extend_from_slice(&(part.len() as u64).to_le_bytes());
             text.extend_from_slice(part.as_bytes());
         }
-    }
+    });
     text
 }
 

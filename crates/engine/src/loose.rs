@@ -1,13 +1,17 @@
 //! Reads rows that are not stored in chunks, such as recent rows from ingesters.
 
+use std::borrow::Cow;
+
 use larch_logql::stage::Row;
 use larch_logql::{EvalError, Identity, InputRow, QueryBudget};
 use larch_types::Timestamp;
 
-use crate::accumulator::{ContestedSample, MetricAccumulator, RangeAccumulator, UniqueSample};
+use crate::accumulator::{ContestedSample, MetricAccumulator, RangeAccumulator, RowCount, UniqueSample};
 use crate::dedup::Deduplicator;
+use crate::outcome::Evaluator;
+use crate::outcome_cache::RowOutcome;
 use crate::query::MetricQuery;
-use crate::range::RangePlan;
+use crate::range::{RangePlan, VolumeLabels};
 
 /// A row outside of a chunk.
 #[derive(Debug, Clone, Copy)]
@@ -41,6 +45,10 @@ impl MetricQuery {
             let mut scratch = Row::within(self.now, &self.budget);
             let out = &mut accumulator.ranges[*range];
             for row in &kept {
+                if let Some(volume) = &plan.volume {
+                    add_to_volume(self.evaluator(*range), volume, row, out)?;
+                    continue;
+                }
                 read_row(plan, row, &mut scratch, out)?;
                 out.check_limits(plan, &self.budget)?;
             }
@@ -67,6 +75,23 @@ fn remove_copies<'a>(
         }
     }
     Ok(kept)
+}
+
+fn add_to_volume(
+    evaluator: Evaluator<'_>,
+    volume: &VolumeLabels,
+    loose: &LooseRow<'_>,
+    out: &mut RangeAccumulator,
+) -> Result<(), EvalError> {
+    let Some(steps) = evaluator.plan.windows.steps_at(loose.row.timestamp().nanos()).steps else {
+        return Ok(());
+    };
+    let labels = loose.row.labels.iter().map(|label| (&*label.name, Cow::Borrowed(&*label.value))).collect();
+    if let RowOutcome::Sample { series, .. } = evaluator.volume_outcome(volume, labels, out)? {
+        let count = RowCount { rows: 1, line_bytes: loose.row.line.len() as u64 };
+        out.add_count(evaluator.plan, loose.stream, series, steps, count);
+    }
+    Ok(())
 }
 
 fn read_row<'r>(

@@ -1,31 +1,78 @@
 //! Reads the structured metadata and levels of rows, as far as a query needs them.
 
-use larch_segment::{Chunk, Decoder, ReadError};
+use larch_segment::{Chunk, Decoder, MetadataColumns, OptionalTexts, ReadError};
 
-use crate::range::RangePlan;
+use crate::range::{RangePlan, is_error_label};
 
 /// Which columns besides the line a range reads from a chunk.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct MetadataUse {
-    pub(crate) metadata: bool,
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct MetadataUse<'p> {
+    pub(crate) names: MetadataNames<'p>,
     pub(crate) level: bool,
 }
 
-impl MetadataUse {
-    pub(crate) fn new(plan: &RangePlan, chunk: &Chunk, decoder: &mut Decoder) -> Result<Self, ReadError> {
-        let names = chunk.metadata_names(decoder)?;
-        // Clients can push metadata with these names, and it acts like an error of the pipeline.
-        let may_fail = names.iter().any(|name| matches!(&**name, "__error__" | "__error_details__"));
-        if may_fail || (plan.may_fail && !plan.reads_line) {
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum MetadataNames<'p> {
+    None,
+    NeededBy(&'p RangePlan),
+    All,
+}
+
+impl<'p> MetadataUse<'p> {
+    pub(crate) const ALL: Self = Self { names: MetadataNames::All, level: true };
+
+    pub(crate) fn new(plan: &'p RangePlan, chunk: &Chunk, decoder: &mut Decoder) -> Result<Self, ReadError> {
+        let names = if plan.volume.is_some() { &[] } else { chunk.metadata_names(decoder)? };
+        if names.iter().any(|name| is_error_label(name)) {
             return Ok(Self::ALL);
         }
-        Ok(Self {
-            metadata: names.iter().any(|name| plan.needs_metadata(name)),
-            level: plan.needs_metadata("detected_level"),
-        })
+        let needs_any = names.iter().any(|name| plan.needs_metadata(name));
+        let names = if needs_any { MetadataNames::NeededBy(plan) } else { MetadataNames::None };
+        Ok(Self { names, level: plan.needs_metadata("detected_level") })
     }
 
-    pub(crate) const ALL: Self = Self { metadata: true, level: true };
+    pub(crate) const fn has_metadata(self) -> bool {
+        !matches!(self.names, MetadataNames::None)
+    }
+
+    pub(crate) const fn is_none(self) -> bool {
+        !self.has_metadata() && !self.level
+    }
+
+    pub(crate) const fn is_all(self) -> bool {
+        matches!(self.names, MetadataNames::All) && self.level
+    }
+
+    /// Decodes these columns.
+    pub(crate) fn decode<'c>(
+        self,
+        chunk: &'c Chunk,
+        decoder: &mut Decoder,
+    ) -> Result<ChunkMetadata<'c>, ReadError> {
+        let columns = match self.names {
+            MetadataNames::None => None,
+            MetadataNames::NeededBy(plan) => Some(chunk.metadata(|name| plan.needs_metadata(name), decoder)?),
+            MetadataNames::All => Some(chunk.metadata(|_| true, decoder)?),
+        };
+        Ok(ChunkMetadata { columns, levels: if self.level { Some(chunk.levels(decoder)?) } else { None } })
+    }
+}
+
+/// The used metadata and levels of all rows of a chunk.
+pub(crate) struct ChunkMetadata<'c> {
+    pub(crate) columns: Option<MetadataColumns<'c>>,
+    pub(crate) levels: Option<&'c OptionalTexts>,
+}
+
+impl<'c> ChunkMetadata<'c> {
+    /// Replaces `pairs` by the metadata of the row, and returns its level.
+    pub(crate) fn read(&self, row: usize, pairs: &mut Vec<(&'c str, &'c str)>) -> Option<&'c str> {
+        pairs.clear();
+        if let Some(columns) = &self.columns {
+            columns.add_pairs(row, pairs);
+        }
+        self.levels?.get(row)
+    }
 }
 
 /// The metadata and levels of a list of rows. Methods take an index into that list.
@@ -41,19 +88,18 @@ impl<'c> RowsMetadata<'c> {
     pub(crate) fn read(
         chunk: &'c Chunk,
         rows: &[u32],
-        uses: MetadataUse,
+        uses: MetadataUse<'_>,
         decoder: &mut Decoder,
     ) -> Result<Self, ReadError> {
-        let mut read = Self::default();
-        if uses.metadata && !chunk.metadata_names(decoder)?.is_empty() {
+        let (mut read, ChunkMetadata { columns, levels }) = (Self::default(), uses.decode(chunk, decoder)?);
+        if let Some(columns) = columns.filter(|columns| columns.names().next().is_some()) {
             for row in rows {
                 read.starts.push(read.pairs.len() as u32);
-                read.pairs.extend(chunk.row_metadata(*row as usize, decoder)?);
+                columns.add_pairs(*row as usize, &mut read.pairs);
             }
             read.starts.push(read.pairs.len() as u32);
         }
-        if uses.level {
-            let levels = chunk.levels(decoder)?;
+        if let Some(levels) = levels {
             read.levels.extend(rows.iter().map(|row| levels.get(*row as usize)));
         }
         Ok(read)

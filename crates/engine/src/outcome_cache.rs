@@ -5,14 +5,18 @@
 use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, Hasher};
 
-use xxhash_rust::xxh3::Xxh3;
+use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 /// The result of the pipeline for a row.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) enum RowOutcome {
     Dropped,
-    /// The row is a sample of the series with this number.
-    Sample(u32),
+    /// The row has an error. It then keeps all its labels, so it must be evaluated by itself.
+    Failed,
+    Sample {
+        series: u32,
+        value: f64,
+    },
 }
 
 /// A 128-bit hash of everything that decides the outcome. Collisions are too rare to matter.
@@ -26,22 +30,19 @@ impl std::hash::Hash for RowKey {
 }
 
 impl RowKey {
-    pub(crate) fn new(stream: u32, metadata: &[(&str, &str)], level: Option<&str>) -> Self {
-        if metadata.is_empty() && level.is_none() {
-            return Self(u128::from(stream));
+    pub(crate) fn new(class: u128, metadata: &[(&str, &str)], level: Option<&str>) -> Self {
+        let mut key = Self(class);
+        if let Some(level) = level {
+            key = key.with_pair("", level);
         }
-        let mut hash = Xxh3::new();
-        hash.update(&stream.to_le_bytes());
-        let mut put = |text: &str| {
-            hash.update(&(text.len() as u64).to_le_bytes());
-            hash.update(text.as_bytes());
-        };
-        put(level.unwrap_or_default());
-        for (name, value) in metadata {
-            put(name);
-            put(value);
-        }
-        Self(hash.digest128() | 1 << 127)
+        metadata.iter().fold(key, |key, (name, value)| key.with_pair(name, value))
+    }
+
+    /// The key of these labels and one more.
+    pub(crate) fn with_pair(self, name: &str, value: &str) -> Self {
+        let with_text =
+            |key: u128, text: &str| key.rotate_left(64) ^ xxh3_128_with_seed(text.as_bytes(), key as u64);
+        Self(with_text(with_text(self.0, name), value))
     }
 
     pub(crate) const fn number(self) -> u128 {

@@ -2,8 +2,9 @@
 //!
 //! Only rows at these times need deduplication.
 
-use std::collections::HashMap;
 use std::sync::Arc;
+
+use foldhash::HashMap;
 
 /// The time range in which a source has rows of a stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -19,12 +20,12 @@ pub struct Coverage {
 
 /// Times of a stream that several sources cover: sorted, disjoint ranges with inclusive ends.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct ContestedTimes(Vec<(i64, i64)>);
+pub struct ContestedTimes(pub(crate) Vec<(i64, i64)>);
 
 /// The contested times of each stream.
 #[derive(Debug, Default)]
 pub struct Overlaps {
-    by_stream: HashMap<u32, Arc<ContestedTimes>>,
+    pub(crate) by_stream: HashMap<u32, Arc<ContestedTimes>>,
     none: Arc<ContestedTimes>,
 }
 
@@ -48,7 +49,7 @@ impl ContestedTimes {
 impl Overlaps {
     pub fn of(mut coverage: Vec<Coverage>) -> Self {
         coverage.sort_unstable_by_key(|one| (one.stream, one.first, one.last, one.source));
-        let mut by_stream = HashMap::new();
+        let mut by_stream = HashMap::default();
         for of_stream in coverage.chunk_by(|left, right| left.stream == right.stream) {
             let contested = find_contested(of_stream);
             if !contested.is_empty() {
@@ -56,6 +57,15 @@ impl Overlaps {
             }
         }
         Self { by_stream, none: Arc::default() }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.by_stream.is_empty()
+    }
+
+    /// Whether the stream has a contested time from `first` to `last`, both inclusive.
+    pub fn touches(&self, stream: u32, first: i64, last: i64) -> bool {
+        self.by_stream.get(&stream).is_some_and(|contested| contested.touches(first, last))
     }
 
     pub fn of_stream(&self, stream: u32) -> Arc<ContestedTimes> {

@@ -6,7 +6,10 @@ use larch_logql::{EvalError, EvalLimits, MetricExpr, MetricProgram, QueryBudget,
 use larch_types::Timestamp;
 
 use crate::accumulator::MetricAccumulator;
-use crate::range::{ColumnSet, RangePlan};
+use crate::chunk_rows::ChunkRows;
+use crate::column_set::ColumnSet;
+use crate::outcome::Evaluator;
+use crate::range::RangePlan;
 
 /// All threads of a query share it.
 #[derive(Debug)]
@@ -51,13 +54,20 @@ impl MetricQuery {
         MetricAccumulator::new(self.ranges.len())
     }
 
-    /// The columns of a chunk that these ranges read. Contested chunks, which may hold copies of other
-    /// sources' rows, need more columns.
-    pub fn columns_to_read(&self, ranges: &[usize], is_contested: bool) -> ColumnSet {
+    pub(crate) fn evaluator(&self, range: usize) -> Evaluator<'_> {
+        Evaluator { plan: &self.ranges[range], now: self.now, budget: &self.budget }
+    }
+
+    /// Whether these ranges read the lines of every chunk.
+    pub fn needs_lines(&self, ranges: &[usize]) -> bool {
+        ranges.iter().any(|range| self.ranges[*range].needs_lines())
+    }
+
+    /// The columns to fetch for these ranges and rows of a chunk.
+    pub fn columns_to_read(&self, ranges: &[usize], rows: &ChunkRows) -> ColumnSet {
         let mut columns = ColumnSet::default();
         for range in ranges {
-            let plan = &self.ranges[*range];
-            columns = columns.union(if is_contested { plan.contested_columns() } else { plan.columns() });
+            columns = columns.union(self.ranges[*range].columns(rows));
         }
         columns
     }

@@ -6,13 +6,16 @@ use std::sync::Arc;
 
 use larch_logql::{
     EvalError, FormReader, FormatValue, LabelFilter, LabelMatcher, LabelNeed, LabelSet, ParseError, RangeOp,
-    RangeQuery, Sampler, SemanticError, Stage, Steps, front_filters, range_scan, run_order,
+    RangeQuery, Sampler, Scan, SemanticError, Stage, Steps, front_filters, range_scan, run_order,
 };
-use larch_segment::Column;
 use larch_types::Span;
 
+use crate::chunk_rows::ChunkRows;
+use crate::column_set::ColumnSet;
 use crate::filter::LineFilters;
-use crate::windows::Windows;
+use crate::label_needles::LabelNeedles;
+use crate::span::time_range;
+use crate::windows::{StepRange, Windows};
 
 #[derive(Debug)]
 pub(crate) struct RangePlan {
@@ -25,7 +28,10 @@ pub(crate) struct RangePlan {
     /// The labels that `absent_over_time` returns.
     pub(crate) absent: Arc<LabelSet>,
     pub(crate) filters: LineFilters,
+    pub(crate) label_needles: LabelNeedles,
     pub(crate) sampler: Sampler,
+    /// For volumes, these labels of the stream replace the sampler.
+    pub(crate) volume: Option<VolumeLabels>,
     /// Computes samples from line forms, without decoding the lines. `None` if the query does not allow it.
     pub(crate) forms: Option<FormReader>,
     pub(crate) labels: LabelNeed,
@@ -37,6 +43,17 @@ pub(crate) struct RangePlan {
     pub(crate) may_fail: bool,
     /// The query fails as soon as the range has more series.
     pub(crate) max_series: usize,
+}
+
+/// How a volume groups streams. Unlike LogQL, it ignores metadata.
+#[derive(Debug, Clone, Default)]
+pub struct VolumeLabels {
+    /// `None` means all labels.
+    pub names: Option<BTreeSet<String>>,
+    /// Streams without one of these names are left out. They must be among `names`.
+    pub required: Vec<String>,
+    /// Replaces all values by the empty text.
+    pub omits_values: bool,
 }
 
 /// The data that a range accumulates from its rows.
@@ -60,45 +77,6 @@ impl Accumulation {
     }
 }
 
-/// The columns of a chunk to fetch, in addition to its times.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct ColumnSet {
-    pub lines: bool,
-    /// The names of all metadata in the chunk. They tell whether the query needs the values.
-    pub metadata_names: bool,
-    pub metadata: bool,
-    pub levels: bool,
-    pub stamps: bool,
-}
-
-impl ColumnSet {
-    pub const ALL: Self =
-        Self { lines: true, metadata_names: true, metadata: true, levels: true, stamps: true };
-
-    /// `Streams` is never needed, because the index already assigns rows to streams.
-    pub const fn has(self, column: Column) -> bool {
-        match column {
-            Column::Times => true,
-            Column::Streams => false,
-            Column::Shapes => self.metadata || self.metadata_names,
-            Column::MetadataRest | Column::Metadata(_) => self.metadata,
-            Column::Levels => self.levels,
-            Column::Lines => self.lines,
-            Column::Stamps => self.stamps,
-        }
-    }
-
-    pub(crate) fn union(self, other: Self) -> Self {
-        Self {
-            lines: self.lines || other.lines,
-            metadata_names: self.metadata_names || other.metadata_names,
-            metadata: self.metadata || other.metadata,
-            levels: self.levels || other.levels,
-            stamps: self.stamps || other.stamps,
-        }
-    }
-}
-
 impl RangePlan {
     pub(crate) fn new(query: &RangeQuery, steps: Steps, max_series: usize) -> Result<Self, EvalError> {
         let aggregation = &query.aggregation;
@@ -108,7 +86,7 @@ impl RangePlan {
             LabelMatcher::new(matcher)
                 .map_err(|error| ParseError::Semantic(SemanticError::Regex(error.to_string())))?;
         }
-        let labels = range_scan(aggregation, query.pushed.as_ref()).labels;
+        let Scan { labels, label_needles, .. } = range_scan(aggregation, query.pushed.as_ref());
         let stages = run_order(&log.pipeline);
         let skips_parsers = labels == LabelNeed::Only(BTreeSet::new());
         let reads_line =
@@ -133,7 +111,9 @@ impl RangePlan {
             windows,
             absent: Arc::new(query.absent_labels()),
             filters: LineFilters::new(log)?,
+            label_needles: LabelNeedles::new(label_needles),
             sampler: Sampler::new(query)?,
+            volume: None,
             forms,
             labels,
             accumulation,
@@ -143,32 +123,60 @@ impl RangePlan {
         })
     }
 
-    /// The columns to read from chunks without contested rows.
-    pub(crate) fn columns(&self) -> ColumnSet {
-        let lines =
-            self.reads_line || !self.filters.is_empty() || self.accumulation == Accumulation::LineBytes;
-        let metadata = self.labels == LabelNeed::All || self.may_fail;
-        let levels = self.may_fail || self.needs_metadata("detected_level");
-        ColumnSet { lines, metadata_names: true, metadata, levels, stamps: false }
+    /// Whether the rows of some chunks must be rebuilt or searched.
+    pub(crate) fn needs_lines(&self) -> bool {
+        self.reads_line || !self.filters.is_empty()
     }
 
-    /// The columns to read from chunks with contested rows: identities are hashes of the whole row, and the
-    /// order of pushes decides which copy of a sample remains.
-    pub(crate) fn contested_columns(&self) -> ColumnSet {
-        let stamps = self.accumulation.keeps_samples();
-        self.columns().union(ColumnSet { lines: true, metadata: true, stamps, ..ColumnSet::default() })
+    /// The columns to fetch first. The names of the metadata may then show that more are needed.
+    pub(crate) fn columns(&self, rows: &ChunkRows) -> ColumnSet {
+        let metadata_names = self.volume.is_none();
+        if self.counts_by_index(rows) {
+            return ColumnSet { metadata_names, ..ColumnSet::default() };
+        }
+        // Identities are hashes of the whole row, and the order of pushes decides which copy of a sample remains.
+        let is_contested = rows.is_contested();
+        ColumnSet {
+            times: true,
+            lines: self.needs_lines() || is_contested,
+            lengths: self.accumulation == Accumulation::LineBytes && !self.reads_line,
+            metadata_names,
+            metadata: self.labels == LabelNeed::All || self.may_fail || is_contested,
+            levels: self.may_fail || self.needs_metadata("detected_level"),
+            stamps: is_contested && self.accumulation.keeps_samples(),
+        }
+    }
+
+    /// Whether the sizes in the index are enough, unless the chunk has metadata that the range needs. The rows of each
+    /// stream must all be in the same windows.
+    pub(crate) fn counts_by_index(&self, rows: &ChunkRows) -> bool {
+        let needs_rows = self.needs_lines() || self.may_fail || self.needs_metadata("detected_level");
+        if needs_rows || self.accumulation.keeps_samples() {
+            return false;
+        }
+        let ((start, end), mut steps) = (time_range(rows), StepRange::INVALID);
+        rows.streams.iter().all(|one| {
+            if !steps.is_valid_at(one.first) {
+                steps = self.windows.steps_at(one.first);
+            }
+            let is_sized = self.accumulation == Accumulation::Rows || one.line_bytes.is_some();
+            let is_inside = start <= one.first && one.last <= end.min(steps.to);
+            is_sized && is_inside && !one.is_cut && !one.is_contested()
+        })
     }
 
     /// Whether metadata with this name can change the answer.
     pub(crate) fn needs_metadata(&self, name: &str) -> bool {
         let LabelNeed::Only(names) = &self.labels else { return true };
-        let is_error = matches!(name, "__error__" | "__error_details__");
-        // Whether error details are shown depends on whether the row has any metadata.
-        is_error
-            || names.contains("__error_details__")
-            || names.contains(name)
-            || names.contains(&format!("{name}_extracted"))
+        let is_error = is_error_label(name) && self.volume.is_none();
+        // Whether error details are shown depends on whether the row has any metadata. For `a_extracted`, the names have `a` too.
+        is_error || names.contains("__error_details__") || names.contains(name)
     }
+}
+
+/// Clients can push metadata with these names, and it acts like an error of the pipeline.
+pub(crate) fn is_error_label(name: &str) -> bool {
+    matches!(name, "__error__" | "__error_details__")
 }
 
 fn reads_line(stage: &Stage, skips_parsers: bool) -> bool {

@@ -25,8 +25,13 @@ pub(crate) fn find_spans(
         let start = rows.first_row as usize;
         let times = times.get(start..).and_then(|rest| rest.get(..rows.rows as usize));
         let times = times.ok_or(ReadFailure::Plan)?;
-        let from = times.partition_point(|time| *time < first);
-        let to = times.partition_point(|time| *time <= last);
+        let (first, last) = (first.max(rows.first), last.min(rows.last));
+        let is_inside = times.first() >= Some(&first) && times.last() <= Some(&last);
+        let (from, to) = if is_inside {
+            (0, times.len())
+        } else {
+            (times.partition_point(|time| *time < first), times.partition_point(|time| *time <= last))
+        };
         if from < to {
             spans.push(RowSpan { stream, rows: (start + from) as u32..(start + to) as u32 });
         }

@@ -4,7 +4,7 @@
 //! s.
 
 use larch_logql::Steps;
-use larch_types::Span;
+use larch_types::{Span, Timestamp};
 
 /// The windows of one range aggregation at all steps of a query.
 #[derive(Debug, Clone, Copy)]
@@ -44,6 +44,19 @@ impl Windows {
         Self { start, step, steps: count, range: range.nanos().into(), offset: offset.nanos().into() }
     }
 
+    /// Buckets that start at multiples of `width` since 1970, from the one that has `start` to the one before `end`. Zero
+    /// means a single bucket.
+    pub(crate) fn of_buckets(width: Span, (start, end): (Timestamp, Timestamp)) -> Self {
+        let (start, end, width) =
+            (i128::from(start.nanos()), i128::from(end.nanos()), i128::from(width.nanos()));
+        if width <= 0 {
+            return Self { start: end - 1, step: 1, steps: 1, range: (end - start).max(0), offset: 0 };
+        }
+        let first = start.div_euclid(width) * width;
+        let steps = ceil_div(end - first, width).clamp(1, i128::from(u32::MAX - 1));
+        Self { start: first + width - 1, step: width, steps, range: width, offset: 0 }
+    }
+
     /// The window of step n is (start + n·step − offset − range, start + n·step − offset].
     pub(crate) fn steps_at(&self, time: i64) -> StepRange {
         let at = i128::from(time) + self.offset - self.start;
@@ -77,8 +90,12 @@ impl Windows {
 }
 
 /// `divisor` must be positive.
-const fn ceil_div(number: i128, divisor: i128) -> i128 {
-    number.div_euclid(divisor) + if number.rem_euclid(divisor) == 0 { 0 } else { 1 }
+fn ceil_div(number: i128, divisor: i128) -> i128 {
+    // Dividing 128 bits takes several times as long. Division rounds towards zero.
+    match (i64::try_from(number), i64::try_from(divisor)) {
+        (Ok(number), Ok(divisor)) => i128::from(number / divisor + i64::from(number % divisor > 0)),
+        _ => number / divisor + i128::from(number % divisor > 0),
+    }
 }
 
 fn clamp(nanos: i128) -> i64 {

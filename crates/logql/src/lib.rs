@@ -51,9 +51,9 @@ mod row_filter;
 pub mod stage;
 
 pub use analysis::{
-    Countable, CountedRange, FilterNeedles, LabelNeed, LabelNeedle, LineSearch, Merge, NeedleKind, NoNeedle,
-    Reach, Scan, SplitQuery, Subquery, countable, filter_needles, line_search, pipeline_needles, range_scan,
-    reach, reads_clock, scans, split_metric,
+    FilterNeedles, LabelNeed, LabelNeedle, LineSearch, Merge, NeedleKind, NoNeedle, Reach, Scan, SplitQuery,
+    Subquery, countable, filter_needles, line_search, pipeline_needles, range_scan, reach, reads_clock,
+    scans, split_metric,
 };
 pub use ast::{
     BinaryExpr, BinaryOp, CompareOp, Conversion, Expr, Extraction, FormatValue, Group, Grouping, LabelFilter,
@@ -70,9 +70,9 @@ pub use discover::{
 };
 pub use error::{MAX_QUERY_BYTES, ParseError, SemanticError};
 pub use eval::{
-    CountedRows, Direction, EntryLabels, EvalError, EvalLimits, Identity, InputRow, LabelSet, LivePipeline,
-    LogEvaluation, LogParams, LogRow, MetricAnswer, MetricEvaluation, MetricProgram, Origin, Point,
-    RangeQuery, Sample, SampleWindow, Sampler, Series, SeriesLabels, Steps, evaluate_window, quantile_of,
+    Direction, EntryLabels, EvalError, EvalLimits, Identity, InputRow, LabelSet, LivePipeline, LogEvaluation,
+    LogParams, LogRow, MetricAnswer, MetricEvaluation, MetricProgram, Origin, Point, RangeQuery, Sample,
+    SampleWindow, Sampler, Series, SeriesLabels, Steps, evaluate_window, quantile_of,
 };
 pub use forms::{FormPart, FormReader, FormReading, LineForm, SlotBytes};
 pub use fuzz::fuzz_parse;

@@ -4,9 +4,9 @@ use std::num::{NonZeroU32, NonZeroU64};
 use std::time::Duration;
 
 use bytes::Bytes;
-use larch_types::{DeleteRequestId, Timestamp};
+use larch_types::{DeleteRequestId, Timestamp, for_each_canonical_pair};
 
-use crate::check::{delete_ids, list, minutes_per_cell, place, required, to_delete_ids, to_list, to_nanos};
+use crate::check::{delete_ids, list, minutes_per_cell, required, to_delete_ids, to_list, to_nanos};
 use crate::matching::{direction, to_direction};
 use crate::{
     CountedLabels, Direction, InvalidMessage, LabelsQuery, NeedleGroup, PlannedDelete, SegmentEntry,
@@ -94,6 +94,8 @@ pub struct ChunkStream {
     /// No row is outside of these times. Both are inclusive.
     pub first: Timestamp,
     pub last: Timestamp,
+    /// Bytes of the lines, if they are known without reading the rows.
+    pub line_bytes: Option<u64>,
 }
 
 /// Byte range of a page within its segment.
@@ -280,6 +282,7 @@ fn to_chunk(chunk: PlannedChunk) -> wire::plan::PlannedChunk {
         rows: rows.rows,
         first_ns: Some(rows.first.nanos()),
         last_ns: Some(rows.last.nanos()),
+        line_bytes: rows.line_bytes,
     };
     let to_page = |page: PageRange| wire::plan::PageRange {
         column: page.column,
@@ -317,14 +320,17 @@ fn chunk(
         return Err(InvalidMessage::new("last_ns", "before first_ns"));
     }
     for (index, rows) in chunk.streams.into_iter().enumerate() {
-        let field = format!("streams[{index}]");
-        let stream = place(&field, rows.stream, streams)?;
+        let invalid = |problem: &str| InvalidMessage::new(&format!("streams[{index}]"), problem);
+        if rows.stream as usize >= streams {
+            return Err(invalid(&format!("index {} in a list of {streams}", rows.stream)));
+        }
         if rows.first_row.checked_add(rows.rows).is_none_or(|end| end > checked.rows) {
-            return Err(InvalidMessage::new(&field, "rows exceed the chunk"));
+            return Err(invalid("rows exceed the chunk"));
         }
         let first = rows.first_ns.map_or(checked.first, Timestamp::from_nanos);
         let last = rows.last_ns.map_or(checked.last, Timestamp::from_nanos);
-        checked.streams.push(ChunkStream { stream, first_row: rows.first_row, rows: rows.rows, first, last });
+        let wire::plan::ChunkStream { stream, first_row, rows, line_bytes, .. } = rows;
+        checked.streams.push(ChunkStream { stream, first_row, rows, first, last, line_bytes });
     }
     for (index, page) in chunk.pages.into_iter().enumerate() {
         if page.offset.checked_add(page.bytes.into()).is_none_or(|end| end > object_bytes) {
@@ -351,6 +357,10 @@ impl TryFrom<wire::plan::PlannedSegment> for PlannedSegment {
 
     fn try_from(segment: wire::plan::PlannedSegment) -> Result<Self, InvalidMessage> {
         let entry: SegmentEntry = required("entry", segment.entry)?;
+        for text in &segment.streams {
+            for_each_canonical_pair(text, |_, _| {})
+                .map_err(|_| InvalidMessage::new("streams", "invalid labels"))?;
+        }
         let mut chunks = Vec::with_capacity(segment.chunks.len());
         for (index, one) in segment.chunks.into_iter().enumerate() {
             let one = chunk(one, segment.streams.len(), entry.object_bytes);

@@ -38,6 +38,7 @@ pub(crate) mod section {
     pub(crate) const FILTER: u64 = 8;
     pub(crate) const FILTER_PAGES: u64 = 9;
     pub(crate) const METADATA_NAMES: u64 = 10;
+    pub(crate) const LINE_BYTES: u64 = 11;
 }
 
 /// One column of a chunk.
@@ -52,10 +53,15 @@ pub enum Column {
     /// Metadata column, numbered in the order in which the shapes page introduces it.
     Metadata(u32),
     Lines,
+    /// Lengths of the lines. Older segments lack them.
+    Lengths,
 }
 
 /// Codes below this one belong to the fixed columns.
 const FIRST_METADATA: u64 = 16;
+
+/// Older readers refuse unknown codes below 16. They take this one for a column of metadata that no row uses.
+const LENGTHS: u64 = 1024;
 
 impl Column {
     /// Code that identifies the column in files.
@@ -68,6 +74,7 @@ impl Column {
             Self::Shapes => 5,
             Self::MetadataRest => 6,
             Self::Lines => 7,
+            Self::Lengths => LENGTHS,
             Self::Metadata(number) => FIRST_METADATA + number as u64,
         }
     }
@@ -81,6 +88,7 @@ impl Column {
             5 => Self::Shapes,
             6 => Self::MetadataRest,
             7 => Self::Lines,
+            LENGTHS => Self::Lengths,
             code if code >= FIRST_METADATA && code - FIRST_METADATA <= u32::MAX as u64 => {
                 Self::Metadata((code - FIRST_METADATA) as u32)
             }
@@ -97,6 +105,7 @@ impl Column {
             Self::Shapes => Section::Shapes,
             Self::MetadataRest | Self::Metadata(_) => Section::Metadata,
             Self::Lines => Section::Lines,
+            Self::Lengths => Section::Lengths,
         }
     }
 }

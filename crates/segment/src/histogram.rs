@@ -24,10 +24,6 @@ const NANOS_PER_MINUTE: i64 = 60_000_000_000;
 /// timestamp 2 bytes, so with fewer rows reading the timestamps is just as cheap.
 const MIN_ROWS_PER_MINUTE: u64 = 64;
 
-/// Other streams get one too, while their histograms take at most 1/500 of the raw bytes so far. A query that only
-/// counts would otherwise read chunks for a few quiet streams.
-const RAW_BYTES_PER_BYTE: u64 = 500;
-
 /// Maximum number of levels per minute. A stream with more has arbitrary values in its level, which nobody
 /// counts by, and gets no histogram.
 const MAX_LEVELS: usize = 32;
@@ -104,8 +100,6 @@ pub(crate) struct HistogramBuilder {
     levels: Vec<Box<str>>,
     cells: Vec<Cell>,
     rows: u64,
-    /// Raw bytes that have not paid for a histogram yet.
-    raw_bytes: u64,
     has_too_many_levels: bool,
     /// Keeps streams that a writer would leave out.
     keeps_all: bool,
@@ -130,7 +124,6 @@ impl HistogramBuilder {
         }
         let level = self.place_of(level);
         self.rows += 1;
-        self.raw_bytes += bytes.line + bytes.metadata;
         let Some(cell) = self.cells.last_mut() else { return };
         cell.digest = cell.digest.wrapping_add(identity.0);
         match cell.levels.iter_mut().find(|count| count.level == level) {
@@ -165,14 +158,10 @@ impl HistogramBuilder {
 
     /// Ends a stream. Its histogram is kept only if it pays off.
     pub(crate) fn finish_stream(&mut self, stream: u32) {
-        let cells = if self.has_too_many_levels { Vec::new() } else { put_cells(&self.cells) };
-        let has_enough_rows = self.rows >= MIN_ROWS_PER_MINUTE * self.cells.len() as u64;
-        let has_enough_bytes = self.raw_bytes >= RAW_BYTES_PER_BYTE * cells.len() as u64;
-        let pays = self.keeps_all || has_enough_rows || has_enough_bytes;
+        let pays = self.keeps_all || self.rows >= MIN_ROWS_PER_MINUTE * self.cells.len() as u64;
         if self.rows > 0 && !self.has_too_many_levels && pays {
             put_varint(&mut self.out, u64::from(stream - self.next_stream));
-            put_bytes(&mut self.out, &cells);
-            self.raw_bytes = self.raw_bytes.saturating_sub(RAW_BYTES_PER_BYTE * cells.len() as u64);
+            put_bytes(&mut self.out, &put_cells(&self.cells));
             self.streams += 1;
             self.next_stream = stream + 1;
         }
@@ -240,21 +229,42 @@ impl Histograms {
     /// Histograms of the given streams, in segment order. Streams without a histogram are missing from the
     /// result.
     pub fn of(&self, streams: &OrdinalSet) -> Result<StreamCounts, Corrupt> {
+        let mut found = Vec::new();
+        let levels = self.find(streams, |stream, minutes| found.push((stream, minutes)))?;
+        let mut counts = StreamCounts { levels, streams: Vec::with_capacity(found.len()) };
+        for (stream, minutes) in found {
+            let mut minutes = Cursor::new(minutes, Section::Histograms);
+            counts.streams.push((stream, read_cells(&mut minutes, counts.levels.len())?));
+        }
+        Ok(counts)
+    }
+
+    /// Those of the given streams that have a histogram, in segment order.
+    pub fn streams_among(&self, streams: &OrdinalSet) -> Result<Vec<u32>, Corrupt> {
+        let mut found = Vec::new();
+        self.find(streams, |stream, _| found.push(stream))?;
+        Ok(found)
+    }
+
+    /// Calls `each` with the encoded minutes of the given streams, and returns the levels.
+    fn find<'a>(
+        &'a self,
+        streams: &OrdinalSet,
+        mut each: impl FnMut(u32, &'a [u8]),
+    ) -> Result<Vec<String>, Corrupt> {
         let mut cursor = Cursor::new(&self.bytes, Section::Histograms);
         let levels = read_levels(&mut cursor)?;
-        let mut found = StreamCounts { levels, streams: Vec::new() };
         let mut next = 0_u32;
         for _ in 0..cursor.count()? {
             let stream = next.checked_add(cursor.u32()?).ok_or(cursor.corrupt("stream out of range"))?;
             let minutes = cursor.bytes()?;
             if streams.contains(stream) {
-                let mut minutes = Cursor::new(minutes, Section::Histograms);
-                found.streams.push((stream, read_cells(&mut minutes, found.levels.len())?));
+                each(stream, minutes);
             }
             next = stream.saturating_add(1);
         }
         cursor.finish()?;
-        Ok(found)
+        Ok(levels)
     }
 }
 
@@ -305,7 +315,7 @@ mod tests {
     #[test]
     fn counts_round_trip() {
         let mut builder = HistogramBuilder::default();
-        for (stream, rows, raw_bytes) in [(3, 70, 10), (4, 63, 10), (7, 9, 10_000), (9, 70, 10)] {
+        for (stream, rows, raw_bytes) in [(3, 70, 10), (4, 63, 10_000), (7, 64, 10_000), (9, 70, 10)] {
             for row in 0..rows {
                 let time = Timestamp::from_nanos(i64::MAX - 10 + i64::from(row) / 7);
                 let level = if row < 2 { "" } else { "info" };
@@ -323,7 +333,7 @@ mod tests {
         );
         assert_eq!(all.levels, ["", "info"]);
         for (stream, minutes) in &all.streams {
-            let (rows, line) = if *stream == 7 { (9, 9_997) } else { (70, 7) };
+            let (rows, line) = if *stream == 7 { (64, 9_997) } else { (70, 7) };
             assert_eq!(minutes.len(), 1);
             assert_eq!(minutes[0].rows(), rows);
             assert_eq!(minutes[0].digest, (u64::MAX - 1).wrapping_mul(rows));
@@ -339,6 +349,7 @@ mod tests {
         let mut some = OrdinalSet::none(8);
         some.insert_range(4..8);
         assert_eq!(histograms.of(&some).unwrap().streams, all.streams[1..2]);
+        assert_eq!(histograms.streams_among(&some).unwrap(), [7]);
         assert!(HistogramBuilder::default().finish().is_none());
     }
 

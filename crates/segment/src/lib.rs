@@ -35,6 +35,7 @@ mod fuzz;
 mod hash_index;
 mod histogram;
 mod index;
+mod line_bytes;
 mod memory;
 mod metadata_names;
 mod pack;
@@ -72,7 +73,8 @@ pub use page::templates::{NumberFormat, PageTemplates, SlotColumns, SlotKind, Sl
 pub use reader::chunk::{Chunk, ChunkInfo};
 pub use reader::directory::ChunkDirectory;
 pub use reader::inspect::{Inspection, SectionSize, inspect};
-pub use reader::placement::RowFinder;
+pub use reader::metadata::MetadataColumns;
+pub use reader::placement::{RowFinder, SpanPlace};
 pub use reader::presence::Presence;
 pub use reader::verify::{damaged_chunks, verify, verify_checksums};
 pub use reader::{Columns, Segment, TAIL_GUESS_BYTES};

@@ -51,12 +51,13 @@ pub(crate) fn unpack_into(bytes: &[u8], width: u32, values: &mut [u64]) {
     let mask = u64::MAX.unbounded_shr(64 - width);
     let (mut done, step) = (0, width as usize);
     // Eight values end at a byte boundary, so all groups of eight have the same offsets and shifts.
-    if width <= 32 {
+    // Up to this width, one load of eight bytes has all bits of a value.
+    if width <= 57 {
         for (number, group) in values.as_chunks_mut::<8>().0.iter_mut().enumerate() {
-            let Some(window) = bytes.get(number * step..).and_then(<[u8]>::first_chunk::<40>) else { break };
+            let Some(window) = bytes.get(number * step..).and_then(<[u8]>::first_chunk::<72>) else { break };
             for (place, value) in group.iter_mut().enumerate() {
                 let bit = place * step;
-                *value = scan::load(window, bit / 8 % 32) >> (bit % 8) & mask;
+                *value = scan::load(window, bit / 8 % 64) >> (bit % 8) & mask;
             }
             done += 8;
         }

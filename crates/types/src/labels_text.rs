@@ -24,7 +24,17 @@ impl FromStr for Labels {
 /// Splits canonical text into names and values, and copies only values with escapes. Use it for large numbers
 /// of texts that Larch itself has written: it does not detect every deviation from the canonical form.
 pub fn canonical_pairs(text: &str) -> Result<Vec<(&str, Cow<'_, str>)>, InvalidLabels> {
-    read_pairs(text).ok_or_else(|| not_canonical(text))
+    let mut pairs = Vec::new();
+    for_each_canonical_pair(text, |name, value| pairs.push((name, value)))?;
+    Ok(pairs)
+}
+
+/// Like [`canonical_pairs`], without a list.
+pub fn for_each_canonical_pair<'t>(
+    text: &'t str,
+    each: impl FnMut(&'t str, Cow<'t, str>),
+) -> Result<(), InvalidLabels> {
+    read_pairs(text, each).ok_or_else(|| not_canonical(text))
 }
 
 fn not_canonical(text: &str) -> InvalidLabels {
@@ -32,21 +42,20 @@ fn not_canonical(text: &str) -> InvalidLabels {
 }
 
 /// Parses `{a="1", b="2"}` leniently. The caller compares the result with the canonical text.
-fn read_pairs(text: &str) -> Option<Vec<(&str, Cow<'_, str>)>> {
+fn read_pairs<'t>(text: &'t str, mut each: impl FnMut(&'t str, Cow<'t, str>)) -> Option<()> {
     let mut rest = text.strip_prefix('{')?.strip_suffix('}')?;
-    let mut pairs = Vec::new();
     while !rest.is_empty() {
-        let (name, after) = rest.split_once("=\"")?;
-        let (value, after) = read_value(after)?;
-        pairs.push((name, value));
+        let name = rest.as_bytes().windows(2).position(|pair| pair == b"=\"")?;
+        let (value, after) = read_value(&rest[name + 2..])?;
+        each(&rest[..name], value);
         rest = after.strip_prefix(", ").unwrap_or(after);
     }
-    Some(pairs)
+    Some(())
 }
 
 /// Returns the value up to its closing quote, and the text after the quote.
 fn read_value(text: &str) -> Option<(Cow<'_, str>, &str)> {
-    let plain = text.find(['"', '\\'])?;
+    let plain = text.bytes().position(|byte| matches!(byte, b'"' | b'\\'))?;
     let (head, tail) = text.split_at(plain);
     if let Some(after) = tail.strip_prefix('"') {
         return Some((Cow::Borrowed(head), after));

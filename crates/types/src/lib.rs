@@ -44,7 +44,7 @@ pub use address::{Address, InvalidAddress};
 pub use error::{ErrorKind, KindRow, with_causes};
 pub use ids::{DeleteRequestId, FactId, InvalidId, NodeId, PushStamp, SegmentId};
 pub use labels::{InvalidLabels, Label, Labels, write_canonical};
-pub use labels_text::canonical_pairs;
+pub use labels_text::{canonical_pairs, for_each_canonical_pair};
 pub use matcher::{MatchOp, Matcher};
 pub use quote::{quote_into, quoted};
 pub use request::{InvalidRequestId, InvalidTraceContext, RequestId, TraceContext, fuzz_trace_context};

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use larch_logql::{EvalLimits, MetricExpr, QueryBudget, Steps, StopFlag};
+use larch_engine::MetricQuery;
+use larch_logql::{EvalError, EvalLimits, MetricExpr, QueryBudget, Steps, StopFlag};
 use larch_proto::Piece;
 use larch_rpc::{CallContext, CallError};
 use larch_store::MAX_VIEW_AGE;
@@ -65,18 +66,17 @@ impl Task {
     }
 
     /// Compiles a metric query for the streams as they appear in the result. Regexes may take half a second.
-    pub(crate) async fn build_metric<T: Send + 'static>(
+    pub(crate) async fn build_metric(
         &self,
         metric: &MetricExpr,
         steps: Steps,
-        build: fn(&MetricExpr, Steps, Timestamp, &EvalLimits) -> T,
-    ) -> Result<T, CallError> {
+    ) -> Result<Result<MetricQuery, EvalError>, CallError> {
         let mut metric = metric.clone();
         if self.context.has_several_tenants() {
             metric.selectors_mut().into_iter().for_each(|matchers| rename_tenant_label(matchers));
         }
         let (now, limits) = (self.now, self.limits);
-        self.cpu.run(move |_| build(&metric, steps, now, &limits)).await
+        self.cpu.run(move |_| MetricQuery::new(&metric, steps, now, &limits)).await
     }
 
     /// Runs a step that reads chunks of this size, or merges their results.

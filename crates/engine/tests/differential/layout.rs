@@ -6,13 +6,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 use larch_engine::{
     ChunkPages, ChunkRows, ColumnSet, Coverage, Deduplicator, KnownStream, LogQuery, LooseRow, MetricQuery,
-    Overlaps, ReadFailure, StreamRows, StreamTable,
+    Overlaps, ReadFailure, StreamRows, StreamTable, TieFinder,
 };
-use larch_logql::{Direction, EvalError, LogEvaluation, MetricAnswer};
+use larch_logql::{Direction, EvalError, LogEvaluation, MetricAnswer, QueryBudget};
 use larch_segment::{
-    Chunk, Column, Columns, Decoder, Effort, Provenance, ReadError, Row, RowStamp, Segment, SegmentBuilder,
+    Chunk, Column, Columns, Decoder, Effort, Provenance, ReadError, Row, RowFinder, RowStamp, Segment,
+    SegmentBuilder, SeriesSpan, SpanPlace,
 };
-use larch_types::{NodeId, PushStamp, SegmentId, StreamId, Timestamp};
+use larch_types::{ByteSize, NodeId, PushStamp, SegmentId, StreamId, Timestamp};
 
 use crate::rows::{HOLDERS, HeldRow};
 
@@ -58,29 +59,44 @@ impl<'r> Layout<'r> {
         let seen = Deduplicator::default();
         let mut accumulators: Vec<_> = (0..threads).map(|_| query.new_accumulator()).collect();
         let covered = self.covered(&mut streams);
-        self.read_loose(query, ranges, &covered, &mut streams, &mut accumulators[0], &seen)?;
+        let mut ties = TieFinder::new(&QueryBudget::new(ByteSize::mib(1)));
+        for (stream, time) in
+            self.read_loose(query, ranges, &covered, &mut streams, &mut accumulators[0], &seen)?
+        {
+            ties.add_row(stream, time)?;
+        }
         let mut all = covered;
         for (row, _) in &self.loose {
             let (stream, time) = (streams.of(row.stream, &row.labels).place, row.time.nanos());
             all.push(Coverage { stream, source: u32::MAX, first: time, last: time });
         }
         // The querier knows only the first and last time of each source.
-        let overlaps = Overlaps::of(merge_coverage(all));
+        let mut overlaps = Overlaps::of(merge_coverage(all));
+        if !query.needs_lines(ranges) {
+            for (segment, bytes, number) in self.sorted_chunks(Direction::Forward) {
+                let times = fetch_if(segment, bytes, number, |column| column == Column::Times);
+                ties.add_chunk(&self.chunk_rows(segment, number, &mut streams, &overlaps), &times)?;
+            }
+            overlaps = TieFinder::narrow(vec![ties], &overlaps);
+        }
         let mut decoder = Decoder::new();
         let mut turn = 0;
         for (segment, bytes) in &self.segments {
             for number in 0..segment.chunks().len() as u32 {
                 turn += 1;
                 let rows = self.chunk_rows(segment, number, &mut streams, &overlaps);
-                let is_contested = rows.streams.iter().any(|one| !one.contested.is_empty());
-                let out = &mut accumulators[turn % threads];
-                let few = fetch(segment, bytes, number, query.columns_to_read(ranges, is_contested));
-                let mut read = query.read_chunk(ranges, &rows, &few, &mut decoder, out, &seen);
-                if matches!(read, Err(ReadFailure::Chunk(ReadError::NotFetched(_)))) {
-                    let all = fetch(segment, bytes, number, ColumnSet::ALL);
-                    read = query.read_chunk(ranges, &rows, &all, &mut decoder, out, &seen);
+                let (out, mut needed) =
+                    (&mut accumulators[turn % threads], query.columns_to_read(ranges, &rows));
+                loop {
+                    let chunk = fetch(segment, bytes, number, needed);
+                    match query.read_chunk(ranges, &rows, &chunk, &mut decoder, out, &seen) {
+                        Ok(_) => break,
+                        Err(ReadFailure::Chunk(ReadError::NotFetched(_))) => {
+                            needed = needed.widened().expect("more columns")
+                        }
+                        Err(failure) => return Err(failure),
+                    }
                 }
-                read?;
             }
         }
         let by_form = accumulators.iter().map(|one| one.rows_by_form()).sum();
@@ -126,7 +142,7 @@ impl<'r> Layout<'r> {
                 continue;
             }
             let out = &mut accumulators[turn % threads];
-            let mut needed = ColumnSet { metadata: true, levels: true, ..ColumnSet::default() };
+            let mut needed = ColumnSet { times: true, metadata: true, levels: true, ..ColumnSet::default() };
             let mut rest = fetch(segment, bytes, number, needed);
             let pages = ChunkPages { first: &first, rest: &rest };
             let mut taken = query.read_survivors(&rows, &survivors, pages, &mut decoder, out);
@@ -168,7 +184,7 @@ impl<'r> Layout<'r> {
             for (number, info) in segment.chunks().enumerate() {
                 let source = source_of(source as u32, chunk);
                 chunk += 1;
-                for run in runs(segment, number as u32) {
+                for run in spans(segment, number as u32) {
                     let labels = segment.index().labels(run.0).expect("labels");
                     let stream = streams.of(StreamId::of(&labels), &labels).place;
                     let (first, last) = (info.first_time.nanos(), info.last_time.nanos());
@@ -179,6 +195,7 @@ impl<'r> Layout<'r> {
         covered
     }
 
+    /// Returns the streams and times of the contested rows.
     fn read_loose(
         &self,
         query: &MetricQuery,
@@ -187,7 +204,7 @@ impl<'r> Layout<'r> {
         streams: &mut Streams,
         out: &mut larch_engine::MetricAccumulator,
         seen: &Deduplicator,
-    ) -> Result<(), EvalError> {
+    ) -> Result<Vec<(u32, i64)>, EvalError> {
         let pairs: Vec<_> = self.loose.iter().map(|(row, _)| row.pairs()).collect();
         let mut rows = Vec::new();
         for ((row, stamp), pairs) in self.loose.iter().zip(&pairs) {
@@ -198,7 +215,12 @@ impl<'r> Layout<'r> {
             let is_contested = covered.iter().any(holds);
             rows.push(LooseRow { stream, row: row.input(pairs, *stamp), is_contested, is_tied });
         }
-        query.read_rows(ranges, &rows, out, seen)
+        query.read_rows(ranges, &rows, out, seen)?;
+        Ok(rows
+            .iter()
+            .filter(|row| row.is_contested)
+            .map(|row| (row.stream, row.row.timestamp().nanos()))
+            .collect())
     }
 
     fn chunk_rows(
@@ -208,12 +230,23 @@ impl<'r> Layout<'r> {
         streams: &mut Streams,
         overlaps: &Overlaps,
     ) -> ChunkRows {
-        let mut of_streams = Vec::new();
-        for (ordinal, first_row, rows) in runs(segment, number) {
+        let (mut of_streams, mut finder) = (Vec::new(), RowFinder::new(segment));
+        for (ordinal, span) in spans(segment, number) {
             let labels = segment.index().labels(ordinal).expect("labels");
             let stream = streams.of(StreamId::of(&labels), &labels);
-            let contested = overlaps.of_stream(stream.place);
-            of_streams.push(StreamRows { stream, first_row, rows, contested });
+            let SpanPlace { first_row, line_bytes } = finder.place(ordinal, &span).expect("a place");
+            let (contested, rows) = (overlaps.of_stream(stream.place), span.rows);
+            let (first, last) = (span.first_time.nanos(), span.last_time.nanos());
+            of_streams.push(StreamRows {
+                stream,
+                first_row,
+                rows,
+                first,
+                last,
+                is_cut: false,
+                line_bytes,
+                contested,
+            });
         }
         ChunkRows { streams: of_streams, order: number, start: self.range.0, end: self.range.1 }
     }
@@ -229,22 +262,19 @@ fn merge_coverage(covered: Vec<Coverage>) -> Vec<Coverage> {
     ranges.into_values().collect()
 }
 
-/// Stream, first row and number of rows for each stream in a chunk.
-fn runs(segment: &Segment, number: u32) -> Vec<(u32, u32, u32)> {
-    let (mut runs, mut row) = (Vec::new(), 0);
+/// The streams of a chunk, and their rows in it.
+fn spans(segment: &Segment, number: u32) -> Vec<(u32, SeriesSpan)> {
+    let mut found = Vec::new();
     for stream in 0..segment.index().streams() {
-        for span in segment.index().spans(stream).expect("spans") {
-            if span.chunk == number {
-                runs.push((stream, row, span.rows));
-                row += span.rows;
-            }
-        }
+        let spans = segment.index().spans(stream).expect("spans");
+        found.extend(spans.into_iter().filter(|span| span.chunk == number).map(|span| (stream, span)));
     }
-    runs
+    found
 }
 
 fn fetch(segment: &Segment, bytes: &Bytes, number: u32, needed: ColumnSet) -> Chunk {
-    fetch_if(segment, bytes, number, |column| needed.has(column))
+    let pages = needed.pages(&segment.directory(number));
+    fetch_if(segment, bytes, number, |column| pages.iter().any(|page| page.column == column))
 }
 
 fn fetch_if(segment: &Segment, bytes: &Bytes, number: u32, is_needed: impl Fn(Column) -> bool) -> Chunk {
@@ -276,12 +306,10 @@ fn build(id: u8, rows: &[(&HeldRow, u128)]) -> (Segment, Bytes) {
 #[derive(Default)]
 struct Streams {
     table: StreamTable,
-    known: HashMap<StreamId, Arc<KnownStream>>,
 }
 
 impl Streams {
     fn of(&mut self, id: StreamId, labels: &larch_types::Labels) -> Arc<KnownStream> {
-        let table = &mut self.table;
-        Arc::clone(self.known.entry(id).or_insert_with(|| table.add(id, labels.clone())))
+        self.table.add(id, labels.canonical(), None)
     }
 }

@@ -34,7 +34,14 @@ pub(crate) const FILTERS: [&str; 16] = [
     r#"|~ "level.*,\"status\":1" |= "9""#,
 ];
 
-pub(crate) const STAGES: [&str; 39] = [
+pub(crate) const STAGES: [&str; 46] = [
+    "| status >= 3",
+    "| user > 2 | __error__=\"\"",
+    "| took > 1 or user=\"3\" | drop __error__",
+    "| user_extracted=\"2\" or app_extracted!=\"\"",
+    "| status < 400 | drop __error__ | keep user, __error_details__",
+    "| drop app | label_format app=user",
+    "| user=~\"[1-3]|ann\" | trace=\"\"",
     "",
     "",
     "| json",
@@ -77,7 +84,9 @@ pub(crate) const STAGES: [&str; 39] = [
 ];
 
 /// `{}` is the selector with its pipeline.
-pub(crate) const SHAPES: [&str; 26] = [
+pub(crate) const SHAPES: [&str; 28] = [
+    "sum by (env) (count_over_time({}[2m]))",
+    "sum by (user) (bytes_over_time({}[2m]))",
     "count_over_time({}[20s])",
     "rate({}[7s])",
     "rate({}[10s] offset 15s)",

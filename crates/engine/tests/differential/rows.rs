@@ -75,7 +75,8 @@ type RowSeed = (usize, (i64, i64), usize, (u32, u32), u8, u8, u128);
 
 fn row_seed() -> impl Strategy<Value = RowSeed> {
     let time = (0..SECONDS, prop_oneof![4 => Just(0), 1 => 0..3_i64]);
-    (0..STREAMS.len(), time, 0..14_usize, (0..900_u32, 0..6_u32), 0..64_u8, 1..1_u8 << HOLDERS, 0..5_u128)
+    let holders = prop_oneof![1..1_u8 << HOLDERS, (0..HOLDERS).prop_map(|holder| 1 << holder)];
+    (0..STREAMS.len(), time, 0..14_usize, (0..900_u32, 0..6_u32), 0..64_u8, holders, 0..5_u128)
 }
 
 /// Most lists have many lines of the same form, so that segments store them as templates.
@@ -87,7 +88,12 @@ pub(crate) fn rows() -> impl Strategy<Value = Vec<HeldRow>> {
         }
         rows
     });
-    prop_oneof![mixed, of_forms].prop_map(held_rows)
+    // Without copies, and in few chunks, so that the index and the columns of metadata have many rows to count.
+    let in_one_segment = vec(row_seed(), 0..150).prop_map(|mut rows| {
+        rows.iter_mut().for_each(|row| row.5 = 2);
+        rows
+    });
+    prop_oneof![mixed, of_forms, in_one_segment].prop_map(held_rows)
 }
 
 pub(crate) fn held_rows(seeds: Vec<RowSeed>) -> Vec<HeldRow> {
@@ -124,6 +130,10 @@ pub(crate) fn metadata(extras: u8, number: u32) -> Vec<(String, String)> {
         2 => pair("user", number.to_string()),
         3 if number == 0 => pair("__error__", "Pushed".to_owned()),
         4 => pair("app", "meta".to_owned()),
+        5 => [pair("user", number.to_string()), pair("status", (number * 100).to_string())].concat(),
+        6 => [pair("user", "1".to_owned()), pair("user", number.to_string())].concat(),
+        7 if number == 0 => [pair("user", "2".to_owned()), pair("user_extracted", "3".to_owned())].concat(),
+        7 if number == 1 => [pair("user_extracted", "3".to_owned()), pair("user", "2".to_owned())].concat(),
         _ => Vec::new(),
     }
 }

@@ -5,72 +5,39 @@
 
 use std::collections::BTreeSet;
 
-use larch_types::{Matcher, Span};
-
 use super::{LabelNeed, range_aggregations, range_scan};
-use crate::ast::{Grouping, LabelFilter, MetricExpr, RangeAggregation, RangeOp, Stage};
+use crate::ast::{LabelFilter, MetricExpr, RangeAggregation, RangeOp, Stage};
 
 /// A row with metadata of these names has an error, which some queries treat differently.
 const ERROR_LABELS: [&str; 2] = ["__error__", "__error_details__"];
 
-/// Labels and ranges of a query that only needs counts.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Countable<'a> {
-    /// In the order of the query.
-    pub ranges: Vec<CountedRange<'a>>,
-    /// Rows may be counted together if they have the same values of these labels.
-    pub labels: LabelNeed,
-}
-
-/// A range of a counting query. At time t, it counts the rows in (t − offset − range, t − offset].
-#[derive(Debug, Clone, Copy, PartialEq)]
-pub struct CountedRange<'a> {
-    pub matchers: &'a [Matcher],
-    pub range: Span,
-    pub offset: Span,
-}
-
-/// `None` if a range needs more than counts, or if the query has no range.
-pub fn countable(metric: &MetricExpr) -> Option<Countable<'_>> {
-    let mut found = Countable { ranges: Vec::new(), labels: LabelNeed::Only(BTreeSet::new()) };
-    for (aggregation, pushed) in range_aggregations(metric) {
-        found.add(aggregation, pushed)?;
-    }
-    if found.ranges.is_empty() {
+/// The labels that counts must keep apart. `None` if a range needs more than counts, or if the query has no range.
+pub fn countable(metric: &MetricExpr) -> Option<LabelNeed> {
+    let ranges = range_aggregations(metric);
+    if ranges.is_empty() || !ranges.iter().all(|(aggregation, _)| only_counts(aggregation)) {
         return None;
     }
-    if let LabelNeed::Only(names) = &mut found.labels {
-        names.extend(ERROR_LABELS.map(str::to_owned));
+    let mut all = BTreeSet::from(ERROR_LABELS.map(str::to_owned));
+    for (aggregation, pushed) in ranges {
+        match range_scan(aggregation, pushed).labels {
+            LabelNeed::Only(names) => all.extend(names),
+            LabelNeed::All => return Some(LabelNeed::All),
+        }
     }
-    Some(found)
+    Some(LabelNeed::Only(all))
 }
 
-impl<'a> Countable<'a> {
-    fn add(&mut self, aggregation: &'a RangeAggregation, pushed: Option<&Grouping>) -> Option<()> {
-        let counts = matches!(
-            aggregation.op,
-            RangeOp::CountOverTime
-                | RangeOp::Rate
-                | RangeOp::BytesOverTime
-                | RangeOp::BytesRate
-                | RangeOp::AbsentOverTime
-        );
-        let range = &aggregation.range;
-        if !counts || range.unwrap.is_some() || !range.log.pipeline.iter().all(sees_labels_only) {
-            return None;
-        }
-        let needed = range_scan(aggregation, pushed).labels;
-        match (&mut self.labels, needed) {
-            (LabelNeed::Only(all), LabelNeed::Only(names)) => all.extend(names),
-            (all, _) => *all = LabelNeed::All,
-        }
-        self.ranges.push(CountedRange {
-            matchers: &range.log.matchers,
-            range: range.range,
-            offset: range.offset,
-        });
-        Some(())
-    }
+fn only_counts(aggregation: &RangeAggregation) -> bool {
+    let counts = matches!(
+        aggregation.op,
+        RangeOp::CountOverTime
+            | RangeOp::Rate
+            | RangeOp::BytesOverTime
+            | RangeOp::BytesRate
+            | RangeOp::AbsentOverTime
+    );
+    let range = &aggregation.range;
+    counts && range.unwrap.is_none() && range.log.pipeline.iter().all(sees_labels_only)
 }
 
 /// Whether the stage treats all rows with the same labels alike and cannot fail.
@@ -93,30 +60,27 @@ mod tests {
 
     #[test]
     fn what_can_be_counted() {
-        for (query, ranges, labels) in [
-            (r#"count_over_time({a="1"}[5m])"#, 1, None),
-            (r#"sum(rate({a="1"}[5m]))"#, 1, Some("")),
-            (r#"sum by (job) (bytes_rate({a="1"}[5m]))"#, 1, Some("job")),
-            (r#"sum by (job_extracted) (rate({a="1"}[5m]))"#, 1, Some("job job_extracted")),
-            (r#"sum without (job) (rate({a="1"}[5m]))"#, 1, None),
-            (r#"max by (job) (rate({a="1"}[5m]))"#, 1, None),
+        for (query, labels) in [
+            (r#"count_over_time({a="1"}[5m])"#, None),
+            (r#"sum(rate({a="1"}[5m]))"#, Some("")),
+            (r#"sum by (job) (bytes_rate({a="1"}[5m]))"#, Some("job")),
+            (r#"sum by (job_extracted) (rate({a="1"}[5m]))"#, Some("job job_extracted")),
+            (r#"sum without (job) (rate({a="1"}[5m]))"#, None),
+            (r#"max by (job) (rate({a="1"}[5m]))"#, None),
             (
                 r#"sum by (x) (rate({a="1"} | detected_level="error" or b=~"c" | drop __error__[5m]))"#,
-                1,
                 Some("b detected_level x"),
             ),
             (
                 r#"sum(rate({a="1"}[5m])) / sum by (x) (bytes_over_time({b="1"}[1h] offset 1m)) > 1"#,
-                2,
                 Some("x"),
             ),
-            (r#"absent_over_time({a="1"}[5m])"#, 1, Some("")),
-            (r#"topk(2, sum by (x) (count_over_time({a="1"} | keep x [5m])))"#, 1, Some("x")),
+            (r#"absent_over_time({a="1"}[5m])"#, Some("")),
+            (r#"topk(2, sum by (x) (count_over_time({a="1"} | keep x [5m])))"#, Some("x")),
         ] {
             let metric = parse_metric(query).unwrap();
             let found = countable(&metric).unwrap_or_else(|| panic!("{query}"));
-            assert_eq!(found.ranges.len(), ranges, "{query}");
-            match (found.labels, labels) {
+            match (found, labels) {
                 (LabelNeed::All, None) => {}
                 (LabelNeed::Only(names), Some(labels)) => {
                     let mut want: BTreeSet<&str> = labels.split_whitespace().collect();

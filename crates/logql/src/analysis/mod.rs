@@ -16,7 +16,7 @@ mod split;
 mod window;
 
 pub use clock::reads_clock;
-pub use counted::{Countable, CountedRange, countable};
+pub use counted::countable;
 pub use line_search::{LineSearch, line_search};
 pub use needles::{FilterNeedles, LabelNeedle, NeedleKind, NoNeedle, filter_needles, pipeline_needles};
 pub use scan::{LabelNeed, Reach, Scan, range_scan, reach, scans};

@@ -26,5 +26,5 @@ pub use logs::{Direction, LogEvaluation, LogParams};
 pub use metric::{MetricEvaluation, MetricProgram, RangeQuery, Sampler, SeriesLabels};
 pub use range::{Point, Window as SampleWindow, evaluate as evaluate_window, quantile_of};
 pub use result::{EntryLabels, LogRow, MetricAnswer, Origin, Sample, Series};
-pub use row::{CountedRows, Identity, InputRow};
+pub use row::{Identity, InputRow};
 pub use steps::Steps;

@@ -1,6 +1,6 @@
 //! The rows that an evaluation takes.
 
-use larch_types::{Labels, PushStamp, RowOrder, StreamId, Timestamp};
+use larch_types::{Labels, RowOrder, StreamId, Timestamp};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::stage::Row;
@@ -17,40 +17,6 @@ pub struct InputRow<'a> {
     pub metadata: &'a [(&'a str, &'a str)],
     /// The detected level. It is shown with the metadata, but is not part of the row's identity.
     pub level: Option<&'a str>,
-}
-
-/// Rows of one stream that were only counted. All of them have the same labels: those of the stream, and the
-/// level if the query reads levels.
-#[derive(Debug, Clone, Copy)]
-pub struct CountedRows<'a> {
-    pub stream: StreamId,
-    pub labels: &'a Labels,
-    pub level: Option<&'a str>,
-    /// Time, number of rows, and bytes of their lines. Each time occurs once for each stream and level.
-    pub counts: &'a [(Timestamp, u64, u64)],
-}
-
-impl<'a> CountedRows<'a> {
-    /// A row with the labels of the counted rows.
-    pub(crate) fn row(&self) -> InputRow<'a> {
-        InputRow {
-            stream: self.stream,
-            labels: self.labels,
-            order: RowOrder { timestamp: Timestamp::EPOCH, stamp: PushStamp(0), index: 0 },
-            line: b"",
-            metadata: &[],
-            level: self.level,
-        }
-    }
-
-    /// An identity that no row has. Rows that are counted at the same time have different ones.
-    pub(crate) fn identity(&self) -> Identity {
-        let mut hash = Xxh3::with_seed(1);
-        hash.update(&self.stream.as_u128().to_le_bytes());
-        hash.update(self.level.unwrap_or_default().as_bytes());
-        hash.update(&[u8::from(self.level.is_some())]);
-        Identity(hash.digest128())
-    }
 }
 
 /// Two rows with the same time and identity are the same row. An identity is valid only inside the process.

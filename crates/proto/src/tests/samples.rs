@@ -416,6 +416,7 @@ pub(super) fn planned_segment(random: &mut Random<'_>) -> PlannedSegment {
             streams: random.list(|random| {
                 let first_row = random.u32() % rows;
                 ChunkStream {
+                    line_bytes: Some(300),
                     stream: random.place(&streams),
                     first_row,
                     rows: rows - first_row,

@@ -49,16 +49,17 @@ impl<'a> StreamWalk<'a> {
         let pairs = &mut self.pairs;
         pairs.clear();
         self.records.labels(ordinal, |name, value| pairs.push((name, value)))?;
-        let mut last = "";
+        let (mut last, mut bytes) = ("", 0);
         for (name, value) in pairs.iter() {
             let (name, value) = (texts.get(*name)?, texts.get(*value)?);
             if name <= last || value.is_empty() {
                 return Err(Corrupt::new(Section::Series, "invalid labels"));
             }
             last = name;
+            bytes += name.len() + value.len() + r#"="", "#.len();
         }
         let text = |symbol: u32| texts.get(symbol).unwrap_or_default();
-        let mut out = String::new();
+        let mut out = String::with_capacity(bytes);
         write_canonical(&mut out, pairs.iter().map(|(name, value)| (text(*name), text(*value))));
         Ok(out)
     }

@@ -1,6 +1,7 @@
 //! Pages: each holds one column of one chunk. The first byte names the codec, and each codec has its own
 //! module.
 
+pub(crate) mod lengths;
 pub(crate) mod lines;
 pub(crate) mod optional;
 pub(crate) mod plain;
@@ -22,6 +23,7 @@ pub(crate) mod codec {
     pub(crate) const STAMPS: u8 = 3;
     pub(crate) const OPTIONAL: u8 = 4;
     pub(crate) const SHAPES: u8 = 5;
+    pub(crate) const LENGTHS: u8 = 6;
     pub(crate) const LINES_SEPARATED: u8 = 16;
     pub(crate) const LINES_SIZED: u8 = 17;
     pub(crate) const LINES_TEMPLATES: u8 = 18;

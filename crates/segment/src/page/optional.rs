@@ -9,27 +9,43 @@ use crate::page::codec;
 use crate::page::text::{self, Texts};
 use crate::wire::{Cursor, put_bytes, put_varint};
 
-/// An optional text for each row.
+/// An optional text for each row. Rows with the same code have the same text.
 #[derive(Debug, Clone, Default)]
 pub struct OptionalTexts {
     texts: Texts,
-    /// Index of each row's text; [`NONE`] if it has none.
-    places: Vec<u32>,
+    /// Entry of each row's text. Rows without a text have the code behind the last entry.
+    codes: Vec<u32>,
+    code_count: usize,
 }
 
+/// Place of a row without a text.
 const NONE: u32 = u32::MAX;
 
 impl OptionalTexts {
     /// Panics if the row does not exist.
     pub fn get(&self, row: usize) -> Option<&str> {
-        match self.places[row] {
-            NONE => None,
-            place => Some(self.texts.get(place as usize)),
-        }
+        let code = self.codes[row] as usize;
+        (code < self.texts.entries()).then(|| self.texts.entry(code))
     }
 
-    pub(crate) fn new(places: Vec<u32>, texts: Texts) -> Self {
-        Self { texts, places }
+    /// The code of each row.
+    pub fn codes(&self) -> &[u32] {
+        &self.codes
+    }
+
+    /// All codes are below this number.
+    pub const fn code_count(&self) -> usize {
+        self.code_count
+    }
+
+    /// `places` has the index of each row's text, or [`NONE`]. Without it, every row has a text.
+    pub(crate) fn new(places: Option<Vec<u32>>, mut texts: Texts) -> Self {
+        let (entries, of_values) = (texts.entries(), texts.take_codes());
+        let Some(mut codes) = places else { return Self { texts, codes: of_values, code_count: entries } };
+        for code in &mut codes {
+            *code = of_values.get(*code as usize).copied().unwrap_or(entries as u32);
+        }
+        Self { texts, codes, code_count: entries + 1 }
     }
 
     pub(crate) fn from_rows<'a>(rows: impl Iterator<Item = Option<&'a str>>) -> Self {
@@ -38,11 +54,11 @@ impl OptionalTexts {
             places.push(text.map_or(NONE, |_| texts.len() as u32));
             texts.extend(text);
         }
-        Self { texts: Texts::from_values(&texts), places }
+        Self::new(Some(places), Texts::from_values(&texts))
     }
 
     pub(crate) fn none(rows: usize) -> Self {
-        Self { texts: Texts::default(), places: vec![NONE; rows] }
+        Self { texts: Texts::default(), codes: vec![0; rows], code_count: 1 }
     }
 }
 
@@ -73,24 +89,20 @@ pub(crate) fn decode(page: &[u8], rows: usize, decoder: &mut Decoder) -> Result<
         return Err(cursor.corrupt("unknown codec"));
     }
     let part = cursor.bytes()?;
-    let mut places = Vec::with_capacity(rows);
-    let mut count = 0;
     if part.is_empty() {
-        places.extend(0..rows as u32);
-        count = rows;
-    } else {
-        let bitmap = decoder.blob(&mut Cursor::new(part, Section::Levels))?;
-        if bitmap.len() != rows.div_ceil(8) {
-            return Err(cursor.corrupt("length of the bitmap does not match the number of rows"));
-        }
-        for row in 0..rows {
-            let has_one = bitmap[row / 8] & 1 << (row % 8) != 0;
-            places.push(if has_one { count as u32 } else { NONE });
-            count += usize::from(has_one);
-        }
+        return Ok(OptionalTexts::new(None, text::decode(cursor.rest(), rows, Section::Levels, decoder)?));
     }
-    let texts = text::decode(cursor.rest(), count, Section::Levels, decoder)?;
-    Ok(OptionalTexts { texts, places })
+    let bitmap = decoder.blob(&mut Cursor::new(part, Section::Levels))?;
+    if bitmap.len() != rows.div_ceil(8) {
+        return Err(cursor.corrupt("length of the bitmap does not match the number of rows"));
+    }
+    let (mut places, mut count) = (Vec::with_capacity(rows), 0);
+    for row in 0..rows {
+        let has_one = bitmap[row / 8] & 1 << (row % 8) != 0;
+        places.push(if has_one { count as u32 } else { NONE });
+        count += usize::from(has_one);
+    }
+    Ok(OptionalTexts::new(Some(places), text::decode(cursor.rest(), count, Section::Levels, decoder)?))
 }
 
 #[cfg(test)]

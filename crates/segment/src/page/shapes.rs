@@ -54,6 +54,8 @@ pub(crate) struct Shapes {
     pub(crate) shapes: Vec<Vec<Pair>>,
     /// The shape of each row.
     pub(crate) rows: Vec<u32>,
+    /// Number of rows of each shape.
+    uses: Vec<usize>,
     /// Name of each column.
     pub(crate) columns: Vec<u32>,
     pub(crate) has_rest: bool,
@@ -62,18 +64,18 @@ pub(crate) struct Shapes {
 impl Shapes {
     /// Number of values that rows have at this place.
     pub(crate) fn values_at(&self, place: Place) -> usize {
-        let mut in_shape = Vec::with_capacity(self.shapes.len());
-        for shape in &self.shapes {
-            in_shape.push(shape.iter().filter(|pair| pair.place == place).count());
-        }
-        self.rows.iter().map(|shape| in_shape[*shape as usize]).sum()
+        let in_shape = |shape: &Vec<Pair>| shape.iter().filter(|pair| pair.place == place).count();
+        self.shapes.iter().zip(&self.uses).map(|(shape, rows)| in_shape(shape) * rows).sum()
     }
 
-    /// For each row the index of its value within the column; `u32::MAX` if it has none.
-    pub(crate) fn places(&self, column: usize) -> Vec<u32> {
+    /// For each row the index of its value within the column; `u32::MAX` if it has none. `None` if all rows have one.
+    pub(crate) fn places(&self, column: usize) -> Option<Vec<u32>> {
         let place = Place::Column(column);
         let has_it: Vec<bool> =
             self.shapes.iter().map(|shape| shape.iter().any(|pair| pair.place == place)).collect();
+        if !has_it.contains(&false) {
+            return None;
+        }
         let mut places = Vec::with_capacity(self.rows.len());
         let mut next = 0;
         for shape in &self.rows {
@@ -84,7 +86,7 @@ impl Shapes {
                 places.push(u32::MAX);
             }
         }
-        places
+        Some(places)
     }
 
     /// For each row the index of its first value among those without a column.
@@ -107,7 +109,12 @@ impl Shapes {
 
     fn from_names(names: Vec<Box<str>>, shapes: &[Vec<u32>], rows: Vec<u32>) -> Self {
         let mut columns: HashMap<(u32, u32), usize> = HashMap::new();
-        let mut all = Self { names, shapes: Vec::new(), rows, columns: Vec::new(), has_rest: false };
+        let mut uses = vec![0; shapes.len()];
+        match &mut uses[..] {
+            [only] => *only = rows.len(),
+            uses => rows.iter().for_each(|shape| uses[*shape as usize] += 1),
+        }
+        let mut all = Self { names, shapes: Vec::new(), rows, uses, columns: Vec::new(), has_rest: false };
         let mut seen: HashMap<u32, u32> = HashMap::new();
         for shape in shapes {
             seen.clear();
@@ -238,15 +245,20 @@ pub(crate) fn decode(page: &[u8], rows: usize, decoder: &mut Decoder) -> Result<
         shapes.push(shape);
     }
     let width = row_width(shapes.len());
-    let mut row_shapes = Vec::with_capacity(rows);
-    unpack(cursor.take(packed_len(rows, width))?, width, rows, |shape| row_shapes.push(shape as u32));
+    let (packed, mut row_shapes) = (cursor.take(packed_len(rows, width))?, Vec::new());
     cursor.finish()?;
-    let mut pairs_left = MAX_PAIRS;
-    for shape in &row_shapes {
-        let shape = shapes.get(*shape as usize).ok_or(cursor.corrupt("shape out of range"))?;
-        pairs_left = pairs_left.checked_sub(shape.len()).ok_or(cursor.corrupt("too many metadata pairs"))?;
+    if width > 0 {
+        unpack(packed, width, rows, |shape| row_shapes.push(shape as u32));
     }
-    Ok(Shapes::from_names(names, &shapes, row_shapes))
+    row_shapes.resize(rows, 0);
+    if row_shapes.iter().copied().max().is_some_and(|last| last as usize >= shapes.len()) {
+        return Err(cursor.corrupt("shape out of range"));
+    }
+    let all = Shapes::from_names(names, &shapes, row_shapes);
+    if shapes.iter().zip(&all.uses).map(|(shape, rows)| shape.len() * rows).sum::<usize>() > MAX_PAIRS {
+        return Err(cursor.corrupt("too many metadata pairs"));
+    }
+    Ok(all)
 }
 
 #[cfg(test)]

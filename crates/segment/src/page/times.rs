@@ -17,7 +17,7 @@ use crate::page::codec;
 use crate::wire::{Cursor, put_varint, varint_len};
 
 /// Deltas per block. Each block has its own width; with 128 deltas the two header bytes hardly count.
-const BLOCK: usize = 128;
+pub(super) const BLOCK: usize = 128;
 
 /// Encodes times in row order. They ascend within a stream but not across streams, so deltas wrap around.
 pub(crate) fn encode(times: &[i64]) -> Vec<u8> {
@@ -78,7 +78,7 @@ fn common_divisor(values: &[u64]) -> u64 {
     divisor.max(1)
 }
 
-fn put_block(out: &mut Vec<u8>, block: &[u64]) {
+pub(super) fn put_block(out: &mut Vec<u8>, block: &[u64]) {
     let width = best_width(block);
     let low = low_mask(width);
     let exceptions = block.iter().filter(|value| **value > low).count();
@@ -93,7 +93,7 @@ fn put_block(out: &mut Vec<u8>, block: &[u64]) {
     }
 }
 
-fn read_block(page: &[u8], cursor: &mut Cursor<'_>, block: &mut [u64]) -> Result<(), Corrupt> {
+pub(super) fn read_block(page: &[u8], cursor: &mut Cursor<'_>, block: &mut [u64]) -> Result<(), Corrupt> {
     let count = block.len();
     let width = u32::from(cursor.u8()?);
     let exceptions = usize::from(cursor.u8()?);

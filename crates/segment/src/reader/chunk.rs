@@ -17,7 +17,8 @@ use crate::page::runs::{self, StreamRun};
 use crate::page::shapes::{self, Place, Shapes, ShapesBuilder};
 use crate::page::stamps::{self, Stamps};
 use crate::page::templates::PageTemplates;
-use crate::page::{once, text, times};
+use crate::page::{lengths, once, text, times};
+use crate::reader::metadata::{MetadataColumns, Rest};
 use crate::row::RowIdentity;
 
 /// Size and ranges of a chunk, known without reading it.
@@ -52,6 +53,7 @@ pub struct Chunk {
     info: ChunkInfo,
     source: Source,
     times: OnceLock<Vec<i64>>,
+    lengths: OnceLock<Vec<u32>>,
     runs: OnceLock<Vec<StreamRun>>,
     stamps: OnceLock<Stamps>,
     levels: OnceLock<OptionalTexts>,
@@ -64,13 +66,6 @@ pub struct Chunk {
 enum Source {
     Memory(Arc<Batch>),
     Pages { all: Vec<PageEntry>, fetched: Vec<(PageRef, Bytes)> },
-}
-
-/// Metadata values without a column of their own.
-struct Rest {
-    texts: text::Texts,
-    /// Index of each row's first value.
-    starts: Vec<u32>,
 }
 
 impl Chunk {
@@ -88,6 +83,7 @@ impl Chunk {
             info,
             source,
             times: OnceLock::new(),
+            lengths: OnceLock::new(),
             runs: OnceLock::new(),
             stamps: OnceLock::new(),
             levels: OnceLock::new(),
@@ -163,6 +159,15 @@ impl Chunk {
         Ok(self.page_of_lines(decoder)?.view(decoder)?)
     }
 
+    /// Length of each line. Chunks without a page of lengths need their lines for it.
+    pub fn lengths(&self, decoder: &mut Decoder) -> Result<&[u32], ReadError> {
+        let lengths = once(&self.lengths, || match self.optional_page(Column::Lengths)? {
+            Some(page) => Ok::<_, ReadError>(lengths::decode(page, self.rows())?),
+            None => Ok(self.lines(decoder)?.iter().map(|line| line.len() as u32).collect()),
+        });
+        lengths.map(Vec::as_slice)
+    }
+
     /// The templates of the lines, which cost less to decode than [`Chunk::lines`]. `None` if the lines are plain text.
     pub fn templates(&self, decoder: &mut Decoder) -> Result<Option<&PageTemplates>, ReadError> {
         match &self.source {
@@ -174,6 +179,27 @@ impl Chunk {
     /// Metadata names of all rows, without derived levels.
     pub fn metadata_names(&self, decoder: &mut Decoder) -> Result<&[Box<str>], ReadError> {
         Ok(&self.shapes(decoder)?.names)
+    }
+
+    /// Decodes the metadata with the wanted names, and no other.
+    pub fn metadata(
+        &self,
+        is_wanted: impl Fn(&str) -> bool,
+        decoder: &mut Decoder,
+    ) -> Result<MetadataColumns<'_>, ReadError> {
+        let shapes = self.shapes(decoder)?;
+        let wanted: Vec<bool> = shapes.names.iter().map(|name| is_wanted(name)).collect();
+        let mut columns = vec![None; shapes.columns.len()];
+        for (number, name) in shapes.columns.iter().enumerate() {
+            if wanted[*name as usize] {
+                columns[number] = Some(self.column(number, decoder)?);
+            }
+        }
+        let mut pairs = shapes.shapes.iter().flatten();
+        let needs_rest =
+            shapes.has_rest && pairs.any(|pair| pair.place == Place::Rest && wanted[pair.name as usize]);
+        let rest = if needs_rest { Some(self.rest(decoder)?) } else { None };
+        Ok(MetadataColumns { shapes, wanted, columns, rest })
     }
 
     /// Metadata of a row as it was pushed. Panics if the row does not exist.
@@ -188,9 +214,8 @@ impl Chunk {
             let value = match pair.place {
                 Place::Column(column) => self.column(column, decoder)?.get(row).unwrap_or_default(),
                 Place::Rest => {
-                    let rest = self.rest(decoder)?;
                     in_rest += 1;
-                    rest.texts.get(rest.starts[row] as usize + in_rest - 1)
+                    self.rest(decoder)?.get(row, in_rest - 1)
                 }
             };
             pairs.push((&*shapes.names[pair.name as usize], value));

@@ -58,7 +58,8 @@ pub fn inspect(segment: &Segment) -> Inspection {
 }
 
 /// Sections with pages, in the order of the object.
-const COLUMNS: [Section; 7] = [
+const COLUMNS: [Section; 8] = [
+    Section::Lengths,
     Section::Times,
     Section::Streams,
     Section::Stamps,
@@ -81,6 +82,7 @@ const fn name_of(code: u64) -> Option<Section> {
         section::POSTINGS => Section::Postings,
         section::HISTOGRAMS => Section::Histograms,
         section::METADATA_NAMES => Section::MetadataNames,
+        section::LINE_BYTES => Section::LineBytes,
         section::FILTER => Section::Filter,
         section::FILTER_PAGES => Section::FilterPages,
         _ => return None,

@@ -10,6 +10,7 @@
 pub(crate) mod chunk;
 pub(crate) mod directory;
 pub(crate) mod inspect;
+pub(crate) mod metadata;
 pub(crate) mod placement;
 pub(crate) mod presence;
 pub(crate) mod verify;
@@ -25,6 +26,7 @@ use crate::footer::{Footer, Provenance, SectionEntry, Totals, Trailer};
 use crate::format::{ChunkEntry, Column, HEADER, PageRef, read_directory, section};
 use crate::histogram::Histograms;
 use crate::index::{Index, IndexBytes};
+use crate::line_bytes::LineBytes;
 use crate::metadata_names::MetadataNames;
 use chunk::{Chunk, ChunkInfo};
 use directory::ChunkDirectory;
@@ -45,6 +47,7 @@ pub struct Segment {
     index: Index,
     histograms: Option<Histograms>,
     names: Option<MetadataNames>,
+    line_bytes: Option<LineBytes>,
     filter: Option<Filter>,
 }
 
@@ -52,13 +55,14 @@ pub struct Segment {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Columns {
     pub lines: bool,
+    pub lengths: bool,
     pub metadata: bool,
     pub levels: bool,
     pub stamps: bool,
 }
 
 impl Columns {
-    pub const ALL: Self = Self { lines: true, metadata: true, levels: true, stamps: true };
+    pub const ALL: Self = Self { lines: true, lengths: true, metadata: true, levels: true, stamps: true };
 
     pub const fn has(self, column: Column) -> bool {
         match column {
@@ -67,6 +71,7 @@ impl Columns {
             Column::Levels => self.levels,
             Column::Shapes | Column::MetadataRest | Column::Metadata(_) => self.metadata,
             Column::Lines => self.lines,
+            Column::Lengths => self.lengths,
         }
     }
 }
@@ -115,11 +120,23 @@ impl Segment {
             Some(bytes) => Some(MetadataNames::new(&bytes, chunks.len())?),
             None => None,
         };
+        let line_bytes = section(section::LINE_BYTES, Section::LineBytes)?;
+        let line_bytes = line_bytes.map(|bytes| LineBytes::new(&bytes, chunks.len())).transpose()?;
         let filter = match section(section::FILTER, Section::Filter)? {
             Some(directory) => Some(open_filter(&footer, &directory, chunks.len())?),
             None => None,
         };
-        Ok(Self { footer, object_len, tail: trailer.tail, chunks, index, histograms, names, filter })
+        Ok(Self {
+            footer,
+            object_len,
+            tail: trailer.tail,
+            chunks,
+            index,
+            histograms,
+            names,
+            line_bytes,
+            filter,
+        })
     }
 
     /// Approximate memory of this value: the tail, and the tables decoded from it. The index and histograms

@@ -3,42 +3,94 @@
 use std::ops::Range;
 
 use crate::error::{Corrupt, Section};
+use crate::format::Column;
 use crate::index::{SeriesSpan, StreamWalk};
 use crate::reader::Segment;
 
-/// Finds row ranges of streams. It caches the last stream: one that ends a chunk usually begins the next.
+/// Finds row ranges of streams. It is fastest if chunks and streams ascend from call to call.
 pub struct RowFinder<'a> {
     segment: &'a Segment,
     walk: StreamWalk<'a>,
+    /// The stream that was read last: one that ends a chunk usually begins the next.
     last: Option<u32>,
     /// Chunks of that stream.
     spans: Vec<SeriesSpan>,
+    next: Option<Position>,
+}
+
+/// Start of a stream within a chunk.
+#[derive(Clone, Copy)]
+struct Position {
+    chunk: u32,
+    stream: u32,
+    row: u32,
+    /// Number of earlier streams with rows in the chunk.
+    spans: usize,
+}
+
+/// Location and size of the rows of one stream in a chunk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SpanPlace {
+    pub first_row: u32,
+    /// Bytes of the lines, without metadata. `None` if the segment is too old to record them.
+    pub line_bytes: Option<u64>,
 }
 
 impl<'a> RowFinder<'a> {
     pub fn new(segment: &'a Segment) -> Self {
-        Self { segment, walk: segment.index().walk(), last: None, spans: Vec::new() }
+        Self { segment, walk: segment.index().walk(), last: None, spans: Vec::new(), next: None }
     }
 
-    /// Row range of each stream in the chunk. The streams must ascend and have rows in the chunk. Panics if
-    /// the chunk does not exist.
+    /// Row range of each stream in the chunk. The streams must have rows in the chunk. Panics if the chunk does
+    /// not exist.
     pub fn rows(&mut self, chunk: u32, streams: &[u32]) -> Result<Vec<Range<u32>>, Corrupt> {
-        let entry = &self.segment.chunks[chunk as usize];
-        let (first_stream, all_rows) = (entry.first_stream, entry.rows);
-        let (mut found, mut row, mut next) = (Vec::with_capacity(streams.len()), 0_u32, first_stream);
+        let mut found = Vec::with_capacity(streams.len());
         for stream in streams {
-            // Rows are sorted by stream, so count the rows of all streams in between.
-            for before in next..*stream {
-                row = row.saturating_add(self.rows_of(before, chunk)?);
-            }
-            let end = row.saturating_add(self.rows_of(*stream, chunk)?);
-            if *stream < next || end > all_rows {
-                return Err(Corrupt::new(Section::Series, "streams have more rows than their chunk"));
-            }
-            found.push(row..end);
-            (row, next) = (end, stream.saturating_add(1));
+            let start = self.seek(chunk, *stream)?;
+            let rows = self.rows_of(*stream, chunk)?;
+            self.pass(start, rows)?;
+            found.push(start.row..start.row + rows);
         }
         Ok(found)
+    }
+
+    /// Locates a span of a stream. Panics if its chunk does not exist.
+    pub fn place(&mut self, stream: u32, span: &SeriesSpan) -> Result<SpanPlace, Corrupt> {
+        let start = self.seek(span.chunk, stream)?;
+        self.pass(start, span.rows)?;
+        let pages = &self.segment.chunks[span.chunk as usize].pages;
+        let line_bytes = if pages.iter().any(|page| page.column == Column::Shapes) {
+            let recorded = self.segment.line_bytes.as_ref();
+            recorded.and_then(|all| all.of_chunk(span.chunk).get(start.spans)).map(|bytes| u64::from(*bytes))
+        } else {
+            Some(span.raw_bytes)
+        };
+        Ok(SpanPlace { first_row: start.row, line_bytes })
+    }
+
+    /// Rows are sorted by stream, so this counts the rows of all earlier streams.
+    fn seek(&mut self, chunk: u32, stream: u32) -> Result<Position, Corrupt> {
+        let first =
+            Position { chunk, stream: self.segment.chunks[chunk as usize].first_stream, row: 0, spans: 0 };
+        let mut at = self.next.filter(|next| next.chunk == chunk && next.stream <= stream).unwrap_or(first);
+        while at.stream < stream {
+            let rows = self.rows_of(at.stream, chunk)?;
+            at = self.pass(at, rows)?;
+        }
+        if at.stream > stream {
+            return Err(Corrupt::new(Section::Series, "a stream has rows before the start of their chunk"));
+        }
+        Ok(at)
+    }
+
+    /// Moves behind a stream with this many rows.
+    fn pass(&mut self, at: Position, rows: u32) -> Result<Position, Corrupt> {
+        let row = at.row.saturating_add(rows);
+        if row > self.segment.chunks[at.chunk as usize].rows {
+            return Err(Corrupt::new(Section::Series, "streams have more rows than their chunk"));
+        }
+        let (stream, spans) = (at.stream.saturating_add(1), at.spans + usize::from(rows > 0));
+        Ok(*self.next.insert(Position { stream, row, spans, ..at }))
     }
 
     fn rows_of(&mut self, stream: u32, chunk: u32) -> Result<u32, Corrupt> {

@@ -14,6 +14,7 @@ use crate::index::SeriesSpan;
 use crate::metadata_names::MetadataNames;
 use crate::page::stamps::RowStamp;
 use crate::reader::chunk::Chunk;
+use crate::reader::placement::RowFinder;
 use crate::reader::{Columns, Segment};
 use crate::row::{Row, RowIdentity, level_of};
 use crate::set::OrdinalSet;
@@ -126,7 +127,7 @@ impl<'a> Checker<'a> {
 
     fn check(&mut self, number: u32, chunk: &Chunk) -> Result<(), ReadError> {
         let runs = chunk.streams(&mut self.decoder)?;
-        let mut raw_bytes = 0;
+        let (mut raw_bytes, mut finder) = (0, RowFinder::new(self.segment));
         for run in runs {
             self.start_stream(run.stream)?;
             let before = self.raw_bytes;
@@ -134,13 +135,21 @@ impl<'a> Checker<'a> {
                 self.check_row(chunk, run.stream, row)?;
             }
             let times = chunk.times()?;
-            self.spans.push(SeriesSpan {
+            let span = SeriesSpan {
                 chunk: number,
                 rows: run.rows,
                 raw_bytes: self.raw_bytes - before,
                 first_time: Timestamp::from_nanos(times[run.start as usize]),
                 last_time: Timestamp::from_nanos(times[run.range().end - 1]),
-            });
+            };
+            let line_bytes =
+                chunk.lengths(&mut self.decoder)?[run.range()].iter().map(|len| u64::from(*len)).sum();
+            if finder.place(run.stream, &span)?.line_bytes.is_some_and(|recorded| recorded != line_bytes) {
+                return Err(
+                    Corrupt::new(Section::LineBytes, "bytes of a stream do not match its lines").into()
+                );
+            }
+            self.spans.push(span);
             raw_bytes += self.raw_bytes - before;
         }
         let info = chunk.info();
@@ -172,6 +181,9 @@ impl<'a> Checker<'a> {
         self.stream = Some((stream, time));
         self.stamp = stamp;
         let line = chunk.lines(&mut self.decoder)?.get(row);
+        if chunk.lengths(&mut self.decoder)?[row] as usize != line.len() {
+            return Err(Corrupt::new(Section::Lengths, "a length does not match its line").into());
+        }
         let metadata = chunk.row_metadata(row, &mut self.decoder)?;
         let level = chunk.levels(&mut self.decoder)?.get(row);
         let timestamp = Timestamp::from_nanos(time);

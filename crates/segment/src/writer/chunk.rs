@@ -9,7 +9,7 @@ use crate::format::Column;
 use crate::page::lines::PageEffort;
 use crate::page::shapes::ShapesBuilder;
 use crate::page::stamps::Stamps;
-use crate::page::{lines, optional, runs, shapes, stamps, text, times};
+use crate::page::{lengths, lines, optional, runs, shapes, stamps, text, times};
 
 /// Encoded page without its offset.
 pub(super) struct Page {
@@ -29,7 +29,9 @@ pub(super) struct ChunkEncoder<'a> {
 /// rows.
 pub(super) fn encode(batch: &Batch, with: ChunkEncoder<'_>) -> (Vec<Page>, Vec<Box<str>>) {
     let ChunkEncoder { encoder, page_effort, mut words } = with;
+    let line_lengths: Vec<u32> = (0..batch.len()).map(|row| batch.line(row).len() as u32).collect();
     let mut pages = vec![
+        page(Column::Lengths, lengths::encode(&line_lengths)),
         page(Column::Times, times::encode(batch.times())),
         page(Column::Streams, runs::encode(&batch.runs(), encoder)),
     ];

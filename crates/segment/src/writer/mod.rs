@@ -150,12 +150,7 @@ impl SegmentWriter {
             encoder: Encoder::new(effort.zstd_level()),
             pages: PageWriter::new(HEADER.to_vec()),
             index: IndexBuilder::default(),
-            // Without histograms, queries that only count would decode the sealed rows of quiet streams.
-            histograms: if effort == Effort::Sealed {
-                HistogramBuilder::keeping_all()
-            } else {
-                HistogramBuilder::default()
-            },
+            histograms: HistogramBuilder::default(),
             filter,
             chunk: Batch::default(),
             current: None,

@@ -9,6 +9,7 @@ use larch_types::Timestamp;
 
 use crate::batch::Batch;
 use crate::format::{ChunkEntry, Column, PageEntry};
+use crate::line_bytes::LineBytesBuilder;
 use crate::metadata_names::NamesBuilder;
 use crate::writer::chunk::{self, ChunkEncoder, Page};
 
@@ -22,6 +23,7 @@ pub(super) struct PageWriter {
     len: u64,
     entries: Vec<ChunkEntry>,
     names: NamesBuilder,
+    line_bytes: LineBytesBuilder,
     /// Pages of the open group, with the numbers of their chunks.
     group: Vec<(usize, Page)>,
     group_bytes: usize,
@@ -34,6 +36,7 @@ impl PageWriter {
             out: vec![header],
             entries: Vec::new(),
             names: NamesBuilder::default(),
+            line_bytes: LineBytesBuilder::default(),
             group: Vec::new(),
             group_bytes: 0,
         }
@@ -58,6 +61,7 @@ impl PageWriter {
         });
         let (pages, names) = chunk::encode(batch, with);
         self.names.add_chunk(&names);
+        self.line_bytes.add_chunk(batch, !names.is_empty());
         for page in pages {
             self.group_bytes += page.bytes.len();
             self.group.push((chunk, page));
@@ -107,15 +111,21 @@ impl PageWriter {
         Ok(())
     }
 
-    /// Returns the directory and the metadata names of all chunks.
-    pub(super) fn finish_pages(&mut self) -> (Vec<ChunkEntry>, NamesBuilder) {
-        (std::mem::take(&mut self.entries), std::mem::take(&mut self.names))
+    /// Returns the directory, the metadata names and the line bytes of all chunks.
+    pub(super) fn finish_pages(&mut self) -> (Vec<ChunkEntry>, NamesBuilder, LineBytesBuilder) {
+        (
+            std::mem::take(&mut self.entries),
+            std::mem::take(&mut self.names),
+            std::mem::take(&mut self.line_bytes),
+        )
     }
 }
 
 /// Sort key of columns within a group: small columns first, lines last.
 const fn place_of(column: Column) -> u64 {
     match column {
+        // Beside the times, with which they are read.
+        Column::Lengths => 0,
         Column::Lines => u64::MAX,
         other => other.code(),
     }

@@ -15,7 +15,7 @@ const FIRST_VERSION: u64 = 1;
 /// Writes everything after the pages. Returns all bytes that were not taken yet.
 pub(super) fn finish(writer: SegmentWriter, totals: &Totals) -> Vec<u8> {
     let mut pages = writer.pages;
-    let (directory, names) = pages.finish_pages();
+    let (directory, names, line_bytes) = pages.finish_pages();
     let start = HEADER.len() as u64;
     let mut sections = vec![paged(section::PAGES, start, pages.position() - start, true)];
     let filter = writer.filter.finish();
@@ -40,6 +40,9 @@ pub(super) fn finish(writer: SegmentWriter, totals: &Totals) -> Vec<u8> {
     }
     if !directory.is_empty() {
         tail_writer.put(section::METADATA_NAMES, &names.finish(), false);
+    }
+    if let Some(line_bytes) = line_bytes.finish() {
+        tail_writer.put(section::LINE_BYTES, &line_bytes, false);
     }
     let footer = Footer { provenance: writer.provenance, totals: *totals, sections };
     let end = pages.position();

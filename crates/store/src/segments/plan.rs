@@ -1,10 +1,10 @@
 //! Plans one segment from its footer.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
 use larch_proto::{ChunkStream, PageRange, PlannedChunk, PlannedSegment, SegmentEntry};
 use larch_segment::{
-    Columns, Corrupt, FORMAT_VERSION, OrdinalSet, RowFinder, Segment, SeriesSpan, StreamWalk,
+    Columns, Corrupt, FORMAT_VERSION, OrdinalSet, RowFinder, Segment, SeriesSpan, SpanPlace, StreamWalk,
 };
 use larch_types::{TenantId, Timestamp};
 
@@ -61,18 +61,12 @@ impl<'a> Overlap<'a> {
         let (mut parts, mut part) = (Vec::new(), Part::default());
         let (mut finder, mut walk) = (RowFinder::new(self.segment), self.segment.index().walk());
         for (number, spans) in self.by_chunk.iter().filter(|(number, _)| possible.contains(**number)) {
-            let ordinals: Vec<u32> = spans.iter().map(|(stream, _)| *stream).collect();
-            let rows = finder.rows(*number, &ordinals).map_err(&named)?;
-            let mut streams = Vec::with_capacity(ordinals.len());
-            for ((ordinal, span), rows) in spans.iter().zip(rows) {
+            let mut streams = Vec::with_capacity(spans.len());
+            for (ordinal, span) in spans {
+                let SpanPlace { first_row, line_bytes } = finder.place(*ordinal, span).map_err(&named)?;
                 let stream = part.stream(*ordinal, &mut walk).map_err(&named)?;
-                streams.push(ChunkStream {
-                    stream,
-                    first_row: rows.start,
-                    rows: rows.end - rows.start,
-                    first: span.first_time,
-                    last: span.last_time,
-                });
+                let (rows, first, last) = (span.rows, span.first_time, span.last_time);
+                streams.push(ChunkStream { stream, first_row, rows, first, last, line_bytes });
             }
             part.add(self.chunk(*number, spans, streams));
             if part.bytes >= PART_BYTES {
@@ -116,7 +110,8 @@ impl<'a> Overlap<'a> {
 #[derive(Default)]
 struct Part {
     streams: Vec<String>,
-    places: HashMap<u32, u32>,
+    /// Ordinal of the last stream. Rows are sorted by stream, so only that one can continue in the next chunk.
+    last: Option<u32>,
     chunks: Vec<PlannedChunk>,
     bytes: usize,
 }
@@ -124,16 +119,13 @@ struct Part {
 impl Part {
     /// Index of the stream in this part.
     fn stream(&mut self, ordinal: u32, walk: &mut StreamWalk<'_>) -> Result<u32, Corrupt> {
-        if let Some(known) = self.places.get(&ordinal) {
-            return Ok(*known);
+        if self.last.replace(ordinal) != Some(ordinal) {
+            let text = walk.canonical(ordinal)?;
+            self.bytes += text.len();
+            self.streams.push(text);
         }
-        let text = walk.canonical(ordinal)?;
-        self.bytes += text.len();
         // Cannot exceed the number of streams in the segment.
-        let place = self.streams.len() as u32;
-        self.streams.push(text);
-        self.places.insert(ordinal, place);
-        Ok(place)
+        Ok(self.streams.len() as u32 - 1)
     }
 
     fn add(&mut self, chunk: PlannedChunk) {

@@ -1,7 +1,6 @@
 //! Answers log queries.
 
 use std::collections::HashMap;
-use std::sync::Arc;
 
 use bytes::Bytes;
 use larch_engine::LogQuery;
@@ -12,8 +11,8 @@ use larch_types::{ErrorKind, Span, StreamId};
 
 use super::output::{Output, PART_BYTES, PART_ITEMS, to_pairs};
 use super::{Execution, invalid_stage, statistics, unused_needles};
-use crate::rows::{Stream, log_read, rename_tenant_label};
-use crate::scan::scan_logs;
+use crate::rows::{log_read, rename_tenant_label};
+use crate::scan::{KnownStreams, scan_logs};
 use crate::task::Task;
 
 /// `interval` is the minimum time between two rows. Zero returns all rows.
@@ -52,21 +51,17 @@ pub(super) async fn answer(
     };
     let mut scan = scan_logs(task, engine, &read).await?;
     let rows = std::mem::take(&mut scan.rows);
-    send(rows, |id| scan.stream(id), output).await?;
+    send(rows, &scan.streams, output).await?;
     Ok(Execution { path: AnswerPath::Columns, statistics: statistics::of_log_scan(&scan), reasons })
 }
 
-async fn send<'s>(
-    rows: Vec<(Origin, LogRow)>,
-    stream: impl Fn(StreamId) -> Option<&'s Arc<Stream>>,
-    output: &Output,
-) -> Result<(), CallError> {
+async fn send(rows: Vec<(Origin, LogRow)>, streams: &KnownStreams, output: &Output) -> Result<(), CallError> {
     let mut part = PartialBatch::default();
     for (origin, row) in rows {
         if part.batch.entries.len() == PART_ITEMS || part.bytes >= PART_BYTES {
             output.send(ResultPart::Entries(std::mem::take(&mut part).batch)).await?;
         }
-        part.add(origin.stream, row, &stream)?;
+        part.add(origin.stream, row, streams)?;
     }
     if !part.batch.entries.is_empty() {
         output.send(ResultPart::Entries(part.batch)).await?;
@@ -84,15 +79,10 @@ struct PartialBatch {
 }
 
 impl PartialBatch {
-    fn add<'s>(
-        &mut self,
-        origin: StreamId,
-        row: LogRow,
-        stream: impl Fn(StreamId) -> Option<&'s Arc<Stream>>,
-    ) -> Result<(), CallError> {
+    fn add(&mut self, origin: StreamId, row: LogRow, streams: &KnownStreams) -> Result<(), CallError> {
         let stream_place = match self.streams.get(&origin) {
             Some(place) => *place,
-            None => self.add_stream(origin, stream(origin))?,
+            None => self.add_stream(origin, streams)?,
         };
         let labels = match self.labels.get(&row.labels) {
             Some(place) => *place,
@@ -104,15 +94,14 @@ impl PartialBatch {
         Ok(())
     }
 
-    fn add_stream(&mut self, id: StreamId, stream: Option<&Arc<Stream>>) -> Result<u32, CallError> {
-        let stream =
-            stream.ok_or_else(|| CallError::new(ErrorKind::Internal, "entry of an unknown stream"))?;
-        self.bytes += stream.text.len();
+    fn add_stream(&mut self, id: StreamId, streams: &KnownStreams) -> Result<u32, CallError> {
+        let (tenant, text) = streams
+            .find(id)
+            .ok_or_else(|| CallError::new(ErrorKind::Internal, "entry of an unknown stream"))?;
+        self.bytes += text.len();
         // A batch has at most as many streams as entries.
         let place = self.batch.streams.len() as u32;
-        self.batch
-            .streams
-            .push(ResultStream { tenant: stream.tenant.clone(), labels: stream.text.to_string() });
+        self.batch.streams.push(ResultStream { tenant: tenant.clone(), labels: text.to_owned() });
         self.streams.insert(id, place);
         Ok(place)
     }

@@ -1,16 +1,16 @@
 //! Answers metric queries: from histograms if the query only counts, else by scanning rows.
 
-use larch_engine::{MetricAccumulator, MetricQuery};
-use larch_logql::{Expr, LabelNeedle, Scan, Steps, parse, scans};
-use larch_proto::AnswerPath;
+use larch_engine::MetricAccumulator;
+use larch_logql::{Expr, LabelNeed, LabelNeedle, Scan, Steps, countable, parse, scans};
+use larch_proto::{AnswerPath, CountedLabels};
 use larch_rpc::CallError;
 use larch_types::{ErrorKind, Span, Timestamp};
 
 use super::output::Output;
-use super::{Execution, counts, invalid_stage, samples, statistics, unused_needles};
-use crate::counts::CountRefusal;
-use crate::rows::{Read, metric_reads, nanos};
-use crate::scan::scan_metric;
+use super::{Execution, invalid_stage, samples, statistics, unused_needles};
+use crate::counts::{Borders, CountQuery, CountRefusal};
+use crate::rows::{RangeRead, Read, metric_reads, nanos};
+use crate::scan::{MetricRead, scan_metric};
 use crate::task::Task;
 
 /// Length of a span id, the shortest common id. Histograms cannot tell rows apart by metadata, so they would leave all
@@ -33,46 +33,57 @@ pub(super) async fn answer(
     };
     let steps = if step.is_zero() { Some(Steps::at(start)) } else { Steps::range(start, end, step) };
     let steps = steps.ok_or_else(|| invalid("invalid start, end or step".to_owned()))?;
-    let scans = scans(&expr);
-    let counted = if !scans.is_empty() && scans.iter().all(searches_id) {
-        Err(CountRefusal::Id)
-    } else {
-        counts::answer(task, metric, steps, output).await?
-    };
-    let refusal = match counted {
-        Ok(statistics) => return Ok(Execution::new(AnswerPath::Histograms, statistics)),
-        Err(refusal) => refusal,
-    };
-    let built = task.build_metric(metric, steps, MetricQuery::new).await?;
+    let built = task.build_metric(metric, steps).await?;
     let reads = metric_reads(&expr, steps, task.range);
     let engine = match built {
         Ok(engine) => engine.within(&task.context.memory),
         Err(error) => {
             let reads: Vec<Read> = reads.into_iter().map(|one| one.read).collect();
             let statistics = invalid_stage::answer(task, &reads, &error).await?;
-            let execution = Execution::new(AnswerPath::Rows, statistics).with_reason("histograms", refusal);
-            return Ok(execution.with_reason("columns", error));
+            return Ok(Execution::new(AnswerPath::Rows, statistics).with_reason("columns", error));
         }
     };
+    let (scans, countable) = (scans(&expr), countable(metric));
+    let with_count = |read| MetricRead { count: count_query(&read, &scans, countable.as_ref(), steps), read };
     // Without reads, as for `vector(1)`, this asks no other node.
-    let mut scanned = scan_metric(task, engine, reads).await?;
+    let mut scanned = scan_metric(task, engine, reads.into_iter().map(with_count).collect()).await?;
     let clock = &*task.context.deps.env.clock;
     let begun = clock.monotonic();
     let passed = scanned.accumulators.iter().map(MetricAccumulator::sample_count).sum();
     let accumulators = std::mem::take(&mut scanned.accumulators);
     let (finished, scanned) = task
-        .scan(scanned.rows.line_bytes, move |stop| {
+        .scan(scanned.segments.decompressed_bytes(), move |stop| {
             let goes_on = || !stop.is_set();
-            let answer = scanned.query.finish(accumulators, &scanned.streams, goes_on);
+            let answer = scanned.query.finish(accumulators, &scanned.streams.table, goes_on);
             (answer, scanned)
         })
         .await?;
     let finish_ns = nanos(clock.monotonic().since(begun));
     samples::send_answer(finished, steps, output).await?;
     let statistics = statistics::of_metric_scan(&scanned, passed, finish_ns);
+    let Some(refusal) = scanned.refusal.or(countable.is_none().then_some(CountRefusal::Query)) else {
+        return Ok(Execution::new(AnswerPath::Histograms, statistics));
+    };
     let mut execution = Execution::new(AnswerPath::Columns, statistics).with_reason("histograms", refusal);
     execution.reasons.extend(unused_needles::explain(scans.iter().map(|scan| scan.pipeline)));
     Ok(execution)
+}
+
+fn count_query(
+    RangeRead { read, ranges }: &RangeRead,
+    scans: &[Scan<'_>],
+    labels: Option<&LabelNeed>,
+    steps: Steps,
+) -> Result<CountQuery, CountRefusal> {
+    let scans = ranges.iter().map(|range| &scans[*range]);
+    let labels = match labels.ok_or(CountRefusal::Query)? {
+        _ if scans.clone().all(searches_id) => return Err(CountRefusal::Id),
+        LabelNeed::All => CountedLabels::All,
+        LabelNeed::Only(names) => CountedLabels::Only(names.clone()),
+    };
+    let borders =
+        Borders::of_windows(scans.map(|scan| (scan.range, scan.offset)), steps, (read.start, read.end));
+    Ok(CountQuery { any_of: read.any_of.clone(), borders, labels })
 }
 
 fn searches_id(scan: &Scan<'_>) -> bool {

@@ -1,7 +1,6 @@
 //! Answers pieces. Each kind of question has its own file.
 
 mod cache_key;
-mod counts;
 mod estimate;
 mod invalid_stage;
 mod labels;

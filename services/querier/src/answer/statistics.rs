@@ -14,12 +14,12 @@ pub(super) fn of_rows(rows: &MergedRows, heads: &[AnswerHead], passed: u64, run_
 
 /// Statistics of a metric query that read columns. Fetching and scanning overlap, so both count as fetching.
 pub(super) fn of_metric_scan(scan: &MetricScan, passed: u64, run_ns: u64) -> QueryStatistics {
-    new(scan.streams.len(), scan.rows, &scan.segments, &scan.heads, passed, run_ns)
+    new(scan.streams.table.len(), scan.rows, &scan.segments, &scan.heads, passed, run_ns)
 }
 
 /// As [`of_metric_scan`], for a log query.
 pub(super) fn of_log_scan(scan: &LogScan) -> QueryStatistics {
-    new(scan.streams(), scan.totals, &scan.segments, &scan.heads, scan.passed, scan.run_ns)
+    new(scan.streams.table.len(), scan.totals, &scan.segments, &scan.heads, scan.passed, scan.run_ns)
 }
 
 fn new(

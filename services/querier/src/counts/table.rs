@@ -9,13 +9,14 @@ use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::sync::Arc;
 
+use larch_engine::CountedRows;
 use larch_proto::{HistogramBatch, HistogramCell};
 use larch_rpc::CallError;
 use larch_segment::{RowTally, select_disjoint};
-use larch_types::{StreamId, TenantId, Timestamp};
+use larch_types::{StreamId, TenantId};
 
 use super::borders::{Cells, NANOS_PER_MINUTE, is_in_ranges};
-use super::{Cell, CountedStream, Counts, StreamCell};
+use super::{CountedStream, Counts, StreamCell};
 use crate::rows::{Budget, identify};
 
 /// Approximate memory of a cell, and of a stream without its labels.
@@ -65,7 +66,7 @@ struct Gap {
 /// Ranges of one stream whose rows must be read. They exclude their start and include their end.
 pub(super) struct StreamGaps {
     pub(super) id: StreamId,
-    pub(super) text: Box<str>,
+    pub(super) text: String,
     pub(super) ranges: Vec<(i64, i64)>,
 }
 
@@ -121,7 +122,7 @@ impl Table {
                 self.budget.take(STREAM_BYTES + text.len())?;
                 // There is no memory for 2^32 streams.
                 let place = *free.insert(self.streams.len() as u32);
-                self.streams.push(CountedStream { tenant: tenant.clone(), text: text.into(), id });
+                self.streams.push(CountedStream { tenant: tenant.clone(), text, id });
                 Ok(place)
             }
         }
@@ -175,32 +176,23 @@ impl Table {
             gaps.push(StreamGaps { id: *id, text: text.clone(), ranges });
         }
         let mut cells: Vec<StreamCell> = Vec::with_capacity(self.cells.len());
-        for SourceCell { stream, end, tally, line_bytes, levels } in self.cells {
-            let time = Timestamp::from_nanos(end);
+        for SourceCell { stream, end: time, tally, line_bytes, levels } in self.cells {
             if self.by_level {
                 for LevelRows { level, rows, line_bytes } in levels {
-                    cells.push(StreamCell { stream, level, cell: Cell { time, rows, line_bytes } });
+                    cells.push(StreamCell { stream, level, rows: CountedRows { time, rows, line_bytes } });
                 }
             } else {
-                let cell = Cell { time, rows: tally.rows, line_bytes };
-                cells.push(StreamCell { stream, level: None, cell });
+                cells.push(StreamCell {
+                    stream,
+                    level: None,
+                    rows: CountedRows { time, rows: tally.rows, line_bytes },
+                });
             }
         }
         if self.by_level {
-            cells.sort_by(|one, other| {
-                let streams_and_levels = (one.stream, &one.level).cmp(&(other.stream, &other.level));
-                streams_and_levels.then(one.cell.time.cmp(&other.cell.time))
-            });
+            // Stable, so times stay in order.
+            cells.sort_by(|one, other| (one.stream, &one.level).cmp(&(other.stream, &other.level)));
         }
-        cells.dedup_by(|other, one| {
-            let is_same =
-                (one.stream, &one.level, one.cell.time) == (other.stream, &other.level, other.cell.time);
-            if is_same {
-                one.cell.rows = one.cell.rows.saturating_add(other.cell.rows);
-                one.cell.line_bytes = one.cell.line_bytes.saturating_add(other.cell.line_bytes);
-            }
-            is_same
-        });
         (Counts { streams: self.streams, cells }, gaps)
     }
 }

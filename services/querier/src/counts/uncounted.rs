@@ -25,47 +25,49 @@ pub(crate) struct UncountedRanges {
     /// Ranges of all streams, ascending.
     partial: Vec<(i64, i64)>,
     gaps: HashMap<StreamId, Vec<(i64, i64)>>,
-    /// Whether nothing was counted.
-    is_all: bool,
 }
 
 impl UncountedRanges {
     pub(super) fn new(partial: Vec<(i64, i64)>, gaps: Vec<StreamGaps>) -> Self {
-        Self { partial, gaps: gaps.into_iter().map(|gaps| (gaps.id, gaps.ranges)).collect(), is_all: false }
-    }
-
-    pub(super) fn all() -> Self {
-        Self { is_all: true, ..Self::default() }
+        Self { partial, gaps: gaps.into_iter().map(|gaps| (gaps.id, gaps.ranges)).collect() }
     }
 
     pub(crate) fn contains(&self, stream: StreamId, time: Timestamp) -> bool {
-        self.is_all
-            || is_in_ranges(&self.partial, time.nanos())
+        is_in_ranges(&self.partial, time.nanos())
             || self.gaps.get(&stream).is_some_and(|gaps| is_in_ranges(gaps, time.nanos()))
     }
+
+    /// The uncounted times of a stream from `first` to `last`: ascending, disjoint, and with both ends inclusive.
+    pub(crate) fn within(&self, stream: StreamId, (first, last): (i64, i64)) -> Vec<(i64, i64)> {
+        let mut found = Vec::new();
+        for ranges in [&self.partial].into_iter().chain(self.gaps.get(&stream)) {
+            let later = &ranges[ranges.partition_point(|(_, end)| *end < first)..];
+            let touching = later.iter().take_while(|(start, _)| *start < last);
+            found.extend(touching.map(|(start, end)| (first.max(start + 1), last.min(*end))));
+        }
+        found.sort_unstable();
+        found.dedup_by(|next, one| {
+            let overlaps = next.0 <= one.1;
+            if overlaps {
+                one.1 = one.1.max(next.1);
+            }
+            overlaps
+        });
+        found
+    }
 }
 
-/// Returns reads that cover all uncounted rows. They may also return counted rows.
+/// Returns reads that cover all uncounted rows, and have no time in common. They may also return counted rows.
 pub(super) fn plan_reads(any_of: &[Selector], partial: &[(i64, i64)], gaps: &[StreamGaps]) -> Vec<Read> {
+    let of_gaps = (gaps.len() <= MAX_SELECTED).then(|| select_streams(gaps));
     let mut reads = Vec::new();
-    for (start, end) in partial {
-        reads.push(read(any_of.to_vec(), *start, *end));
-    }
-    if !gaps.is_empty() {
-        let selectors = if gaps.len() <= MAX_SELECTED { select_streams(gaps) } else { any_of.to_vec() };
-        for (start, end) in merge_near_ranges(gaps.iter().flat_map(|gaps| &gaps.ranges).copied()) {
-            reads.push(read(selectors.clone(), start, end));
-        }
+    for (start, end) in merge_near_ranges(gaps.iter().flat_map(|gaps| &gaps.ranges).chain(partial).copied()) {
+        let next = partial.get(partial.partition_point(|(_, to)| *to <= start));
+        let has_all_streams = next.is_some_and(|(from, _)| *from < end);
+        let selectors = of_gaps.as_deref().filter(|_| !has_all_streams).unwrap_or(any_of);
+        reads.push(read(selectors.to_vec(), start, end));
     }
     reads
-}
-
-/// Memory of the reads for minutes with a border inside. They are all open at once, and each has its own selectors.
-pub(super) fn partial_read_bytes(any_of: &[Selector], partial: &[(i64, i64)]) -> u64 {
-    match partial.len() {
-        0..=MAX_READS => 0,
-        reads => reads as u64 * read(any_of.to_vec(), 0, 0).open_bytes(),
-    }
 }
 
 fn read(any_of: Vec<Selector>, start: i64, end: i64) -> Read {

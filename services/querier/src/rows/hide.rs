@@ -174,7 +174,8 @@ impl SegmentPart<'_> {
                 let applied = &at.entry.deletes_applied;
                 hider.visible(visibility, &chunk, rows, applied, &mut decoder, &mut |rows| {
                     let (first_row, rows) = (rows.start as u32, rows.len() as u32);
-                    visible.push(ChunkStream { first_row, rows, ..part });
+                    let line_bytes = part.line_bytes.filter(|_| rows == part.rows);
+                    visible.push(ChunkStream { first_row, rows, line_bytes, ..part });
                 })?;
             }
             Ok((hider, visible))

@@ -62,10 +62,6 @@ impl MergedRows {
         &self.streams
     }
 
-    pub(crate) fn into_streams(self) -> Streams {
-        self.streams
-    }
-
     pub(crate) fn totals(&self) -> RowTotals {
         let mut totals = self.totals;
         for source in &self.sources {

@@ -63,19 +63,7 @@ pub(crate) fn identify(
     read().map_err(|error| invalid_stream(&error))
 }
 
-/// Parses the labels of a stored stream as they appear in the result.
-pub(crate) fn result_labels(
-    has_several_tenants: bool,
-    tenant: &TenantId,
-    text: &str,
-) -> Result<Labels, CallError> {
-    let labels = labels_of(text);
-    let labels =
-        if has_several_tenants { labels.and_then(|stored| stored.with_tenant(tenant)) } else { labels };
-    labels.map_err(|error| invalid_stream(&error))
-}
-
-pub(crate) fn invalid_stream(error: &InvalidLabels) -> CallError {
+fn invalid_stream(error: &InvalidLabels) -> CallError {
     CallError::new(ErrorKind::Internal, format!("invalid labels of a stored stream: {error}"))
 }
 
@@ -86,10 +74,6 @@ impl Streams {
 
     pub(crate) fn len(&self) -> usize {
         self.by_id.len()
-    }
-
-    pub(crate) fn ids(&self) -> impl Iterator<Item = StreamId> {
-        self.by_id.keys().copied()
     }
 
     pub(crate) fn find(&self, id: StreamId) -> Option<&Arc<Stream>> {

@@ -3,10 +3,11 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use larch_engine::{Coverage, Deduplicator, LooseRow, MetricAccumulator, MetricQuery};
+use larch_engine::{Coverage, Deduplicator, LooseRow, MetricAccumulator, MetricQuery, TieFinder};
 use larch_rpc::CallError;
 
 use super::plan::{INGESTERS, KnownStreams};
+use crate::counts::UncountedRanges;
 use crate::cpu::Cpu;
 use crate::rows::{InputRows, MergedRows, QueryRow, to_call_error};
 
@@ -16,21 +17,29 @@ pub(super) struct RowTarget {
     /// Numbers of the query's ranges that the read serves.
     pub(super) ranges: Vec<usize>,
     pub(super) deduplicator: Arc<Deduplicator>,
+    /// If histograms have counted most rows: the others.
+    pub(super) only: Option<UncountedRanges>,
 }
 
 /// Adds all rows, and adds the streams and times of the rows to `covered`. It must already have those of all
-/// segments, so that the engine knows which rows may have copies there.
+/// segments, so that the engine knows which rows may have copies there. These rows also go to `ties`.
 pub(super) async fn add_all(
     cpu: &Cpu,
     target: &Arc<RowTarget>,
     rows: &mut MergedRows,
     streams: &mut KnownStreams,
     covered: &mut Vec<Coverage>,
+    mut ties: Option<&mut TieFinder>,
     mut accumulator: MetricAccumulator,
 ) -> Result<MetricAccumulator, CallError> {
-    let times_by_stream = covered_times(covered);
+    // Most reads of older times have no such rows.
+    let mut times_by_stream = None;
     let mut spans: HashMap<u32, Coverage> = HashMap::new();
-    while let Some(batch) = rows.next_batch().await? {
+    while let Some(mut batch) = rows.next_batch().await? {
+        if let Some(only) = &target.only {
+            batch.retain(|row| only.contains(row.stream.id, row.timestamp));
+        }
+        let times_by_stream = times_by_stream.get_or_insert_with(|| covered_times(covered));
         let mut flags = Vec::with_capacity(batch.len());
         for (number, row) in batch.iter().enumerate() {
             let stream = streams.find_or_add(&row.stream).place;
@@ -40,6 +49,9 @@ pub(super) async fn add_all(
             (span.first, span.last) = (span.first.min(time), span.last.max(time));
             let has_time = |(first, last): &(i64, i64)| *first <= time && time <= *last;
             let is_contested = times_by_stream.get(&stream).is_some_and(|times| times.iter().any(has_time));
+            if let Some(ties) = ties.as_mut().filter(|_| is_contested) {
+                ties.add_row(stream, time).map_err(|error| to_call_error(&error))?;
+            }
             flags.push((stream, is_contested, is_tied(&batch, number)));
         }
         let target = Arc::clone(target);

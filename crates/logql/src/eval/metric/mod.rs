@@ -16,7 +16,7 @@ use larch_types::Timestamp;
 use crate::analysis::SplitQuery;
 use crate::ast::MetricExpr;
 use crate::budget::{Memory, QueryBudget};
-use crate::eval::{CountedRows, EvalError, EvalLimits, InputRow, LabelSet, MetricAnswer, Steps};
+use crate::eval::{EvalError, EvalLimits, InputRow, LabelSet, MetricAnswer, Steps};
 use crate::stage::Row;
 use plan::Leaf;
 pub use program::MetricProgram;
@@ -102,16 +102,6 @@ impl MetricEvaluation {
                 let has_passed = scan.add(&row, &mut work, &mut self.memory)?;
                 self.passed += u64::from(has_passed);
             }
-        }
-        Ok(())
-    }
-
-    /// Adds rows that were only counted. Call it only for queries that [`countable`](crate::countable)
-    /// accepts. Rows that are counted with one timestamp must all be in the same windows as that timestamp.
-    pub fn add_counted(&mut self, rows: &CountedRows<'_>) -> Result<(), EvalError> {
-        let mut work = Row::within(self.now, self.memory.budget());
-        for scan in &mut self.scans {
-            self.passed += scan.add_counted(rows, &mut work, &mut self.memory)?;
         }
         Ok(())
     }

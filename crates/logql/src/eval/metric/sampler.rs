@@ -76,14 +76,6 @@ impl Sampler {
         !matches!(self.value, ValueOf::Label { .. })
     }
 
-    /// One sample for several rows. Valid only if samples are integers.
-    pub(super) fn counted(&self, rows: u64, bytes: u64) -> f64 {
-        match &self.value {
-            ValueOf::LineBytes => bytes as f64,
-            ValueOf::Row | ValueOf::Label { .. } => rows as f64,
-        }
-    }
-
     /// Returns `None` if the row gives no sample. Fails if the query must end.
     pub fn sample<'w, 'r>(
         &self,

@@ -34,8 +34,7 @@ pub fn evaluate(op: RangeOp, quantile: f64, window: Window<'_>) -> Option<f64> {
     let (first, last) = (window.points.first()?, window.points.last()?);
     let seconds = window.range.as_secs_f64();
     Some(match op {
-        // A row counts as 1, and a sample may stand for many rows.
-        RangeOp::CountOverTime => window.sum.unwrap_or(window.points.len() as f64),
+        RangeOp::CountOverTime => window.points.len() as f64,
         RangeOp::BytesOverTime | RangeOp::SumOverTime => sum(window),
         // A counted row has the value 1.
         RangeOp::Rate | RangeOp::BytesRate => sum(window) / seconds,

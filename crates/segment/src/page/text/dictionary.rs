@@ -60,7 +60,9 @@ pub(super) fn decode(
         builder.push(cursor.text()?);
     }
     let codes = decoder.blob(&mut cursor)?;
-    if codes.len() != count || codes.iter().any(|code| usize::from(*code) >= entries) {
+    if codes.len() != count
+        || count > 0 && usize::from(codes.iter().fold(0, |most, code| *code.max(&most))) >= entries
+    {
         return Err(cursor.corrupt("codes are missing or out of range"));
     }
     Ok(builder.finish(Some(codes.iter().map(|code| u32::from(*code)).collect())))

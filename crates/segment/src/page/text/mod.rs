@@ -26,8 +26,21 @@ pub(crate) struct Texts {
 impl Texts {
     /// Panics if the value does not exist.
     pub(crate) fn get(&self, index: usize) -> &str {
-        let entry = self.codes.as_ref().map_or(index, |codes| codes[index] as usize);
+        self.entry(self.codes.as_ref().map_or(index, |codes| codes[index] as usize))
+    }
+
+    /// Panics if the entry does not exist.
+    pub(crate) fn entry(&self, entry: usize) -> &str {
         &self.entries[self.starts[entry] as usize..self.starts[entry + 1] as usize]
+    }
+
+    pub(crate) fn entries(&self) -> usize {
+        self.starts.len().saturating_sub(1)
+    }
+
+    /// Returns the entry of each value. Only the entries remain.
+    pub(crate) fn take_codes(&mut self) -> Vec<u32> {
+        self.codes.take().unwrap_or_else(|| (0..self.entries() as u32).collect())
     }
 
     pub(crate) fn from_values(values: &[&str]) -> Self {

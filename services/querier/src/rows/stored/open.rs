@@ -12,8 +12,9 @@ use larch_segment::{Chunk, Column, Columns, Decoder, ReadError};
 
 use crate::rows::chunks::{ChunkPlace, LateStamps, Pages, Reader, Unit, invalid_plan};
 
-const LINES: Columns = Columns { lines: true, metadata: false, levels: false, stamps: false };
-const DETAILS: Columns = Columns { lines: false, metadata: true, levels: true, stamps: false };
+const LINES: Columns = Columns { lines: true, lengths: false, metadata: false, levels: false, stamps: false };
+const DETAILS: Columns =
+    Columns { lines: false, lengths: false, metadata: true, levels: true, stamps: false };
 
 /// A chunk with its matching rows. The next row is last.
 pub(super) struct OpenChunk {
@@ -58,7 +59,8 @@ pub(super) async fn open(reader: Arc<Reader>, unit: Unit) -> Result<Vec<OpenChun
     for (place, chunk) in &unit.chunks {
         let is_inside = reader.has_time(chunk.first.nanos()) && reader.has_time(chunk.last.nanos());
         let is_whole = is_inside && reader.needles.is_empty();
-        let columns = Columns { lines: is_inside, metadata: is_whole, levels: is_whole, stamps: false };
+        let columns =
+            Columns { lines: is_inside, metadata: is_whole, levels: is_whole, ..Columns::default() };
         first.push((place.as_ref(), columns));
     }
     let pages = reader.pages(&first).await?;

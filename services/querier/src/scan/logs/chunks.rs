@@ -32,7 +32,7 @@ impl LogChunks {
         let mut chunks = Vec::new();
         for planned in units {
             for (place, chunk) in &planned.unit.chunks {
-                let rows = planned.rows(chunk, overlaps, window)?;
+                let rows = planned.rows(chunk, overlaps, window, None)?;
                 let (reader, place) = (Arc::clone(&planned.reader), Arc::clone(place));
                 chunks.push(LogChunk { reader, place, rows, first: chunk.first, last: chunk.last });
             }

@@ -9,22 +9,20 @@ mod step;
 #[cfg(test)]
 mod tests;
 
-use std::collections::HashSet;
 use std::sync::Arc;
 
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use larch_engine::{LogEntries, LogQuery, Overlaps};
 use larch_logql::{LogRow, Origin};
 use larch_rpc::CallError;
-use larch_types::{SegmentId, StreamId};
+use larch_types::SegmentId;
 
 use super::plan::{KnownStreams, ReadPlan, SourceUnit};
 use super::threads::Threads;
 use super::totals::ChunkTotals;
 use crate::feed::feed;
 use crate::rows::{
-    AnswerHead, MergedRows, OpenSources, Read, ReadSources, RowTotals, SegmentTotals, Stream, Streams, nanos,
-    refuse_bytes, to_call_error,
+    AnswerHead, OpenSources, Read, ReadSources, RowTotals, SegmentTotals, nanos, refuse_bytes, to_call_error,
 };
 use crate::task::Task;
 use chunks::{LogChunk, LogChunks};
@@ -47,19 +45,7 @@ pub(crate) struct LogScan {
     pub(crate) heads: Vec<AnswerHead>,
     pub(crate) totals: RowTotals,
     pub(crate) segments: SegmentTotals,
-    chunk_streams: Streams,
-    ingester_streams: Streams,
-}
-
-impl LogScan {
-    pub(crate) fn stream(&self, id: StreamId) -> Option<&Arc<Stream>> {
-        self.chunk_streams.find(id).or_else(|| self.ingester_streams.find(id))
-    }
-
-    /// Number of different streams that were read.
-    pub(crate) fn streams(&self) -> usize {
-        self.chunk_streams.ids().chain(self.ingester_streams.ids()).collect::<HashSet<StreamId>>().len()
-    }
+    pub(crate) streams: KnownStreams,
 }
 
 pub(crate) async fn scan_logs(task: &Task, query: LogQuery, read: &Read) -> Result<LogScan, CallError> {
@@ -72,14 +58,12 @@ pub(crate) async fn scan_logs(task: &Task, query: LogQuery, read: &Read) -> Resu
         read,
         threads: Arc::new(Threads::new(&task.context.deps.shared_threads, || query.entries())),
         query: Arc::new(query),
-        streams: KnownStreams::new(task.context.has_several_tenants()),
+        streams: KnownStreams::new(&task.context),
         chunk_totals: Arc::default(),
     };
-    let (mut totals, mut ingester_streams) = (RowTotals::default(), Streams::new(false));
+    let mut totals = RowTotals::default();
     for sources in reads {
-        let rows = scan.read(sources).await?;
-        totals.add(rows.totals());
-        ingester_streams = rows.into_streams();
+        totals.add(scan.read(sources).await?);
     }
     totals.fetch_ns = nanos(clock.monotonic().since(begun));
     let begun = clock.monotonic();
@@ -92,8 +76,7 @@ pub(crate) async fn scan_logs(task: &Task, query: LogQuery, read: &Read) -> Resu
     totals.duplicates += duplicates;
     totals.rows = totals.rows.saturating_sub(duplicates);
     let run_ns = nanos(clock.monotonic().since(begun));
-    let chunk_streams = scan.streams.streams;
-    Ok(LogScan { rows, passed, run_ns, heads, totals, segments, chunk_streams, ingester_streams })
+    Ok(LogScan { rows, passed, run_ns, heads, totals, segments, streams: scan.streams })
 }
 
 struct Scan<'a> {
@@ -106,12 +89,11 @@ struct Scan<'a> {
 }
 
 impl Scan<'_> {
-    async fn read(&mut self, sources: ReadSources) -> Result<MergedRows, CallError> {
+    async fn read(&mut self, sources: ReadSources) -> Result<RowTotals, CallError> {
         let ReadSources { mut rows, segments } = sources;
-        let mut budget = self.task.context.budget();
         let mut plan = ReadPlan::new(SourceUnit::Chunk);
         for planned in segments {
-            plan.add(planned, &mut self.streams, &mut budget)?;
+            plan.add(planned, &mut self.streams)?;
         }
         let (mut thread, permit) = self.threads.take().await?;
         let entries = IngesterEntries::new(&self.query, thread.result);
@@ -122,7 +104,7 @@ impl Scan<'_> {
         let overlaps = Overlaps::of(plan.covered);
         let window = (self.read.start, self.read.end);
         self.read_chunks(LogChunks::new(plan.units, &overlaps, window, self.read.direction)?).await?;
-        Ok(rows)
+        Ok(rows.totals())
     }
 
     /// Starts with one chunk and doubles the number of chunks and parallel batches, because many queries need

@@ -1,0 +1,271 @@
+//! Decodes rows of a chunk and runs them through the pipeline of a metric query. Also removes copies of rows.
+
+use std::sync::Arc;
+
+use larch_logql::stage::Row;
+use larch_logql::{EvalError, Identity, InputRow, QueryBudget};
+use larch_segment::{Chunk, Decoder, PickedLines, RowStamp, Stamps};
+use larch_types::{PushStamp, Timestamp};
+
+use crate::accumulator::{ContestedSample, RangeAccumulator, UniqueSample};
+use crate::chunk_rows::ChunkRows;
+use crate::dedup::Deduplicator;
+use crate::error::ReadFailure;
+use crate::metadata::{MetadataNames, MetadataUse, RowsMetadata};
+use crate::outcome::{Evaluator, input_row};
+use crate::range::RangePlan;
+use crate::span::{RowSpan, SpanRows, split_by_span};
+use crate::windows::StepRange;
+
+/// Reads one chunk for one range aggregation.
+pub(crate) struct ChunkReader<'a> {
+    pub(crate) plan: &'a RangePlan,
+    pub(crate) range: u32,
+    pub(crate) now: Timestamp,
+    pub(crate) rows: &'a ChunkRows,
+    pub(crate) chunk: &'a Chunk,
+    pub(crate) times: &'a [i64],
+    pub(crate) uses: MetadataUse<'a>,
+    pub(crate) decoder: &'a mut Decoder,
+    pub(crate) budget: &'a Arc<QueryBudget>,
+    pub(crate) seen: &'a Deduplicator,
+}
+
+/// Decoded columns of the rows that go through the pipeline.
+struct DecodedRows<'l> {
+    rows: &'l [u32],
+    lines: PickedLines<'l>,
+    metadata: RowsMetadata<'l>,
+    /// The contested rows, sorted by index.
+    identities: Vec<RowIdentity>,
+    /// Only if there are contested rows.
+    stamps: Option<&'l Stamps>,
+}
+
+/// A contested row: one that another source may have too.
+#[derive(Clone, Copy)]
+struct RowIdentity {
+    /// Index in the list of rows.
+    index: usize,
+    identity: Identity,
+}
+
+impl<'a> ChunkReader<'a> {
+    pub(crate) const fn evaluator(&self) -> Evaluator<'a> {
+        Evaluator { plan: self.plan, now: self.now, budget: self.budget }
+    }
+
+    /// Removes the rows that another source has counted. If the range keeps samples, this adds those of all contested
+    /// rows instead, because only they need stamps and identities. Returns the remaining rows.
+    pub(crate) fn read_contested(
+        &mut self,
+        spans: &[RowSpan],
+        rows: Vec<u32>,
+        out: &mut RangeAccumulator,
+    ) -> Result<Vec<u32>, ReadFailure> {
+        let mut identities = self.read_identities(spans, &rows)?;
+        let mut rows = self.remove_copies(rows, &identities)?;
+        if self.plan.accumulation.keeps_samples() && !identities.is_empty() {
+            let contested: Vec<u32> = identities.iter().map(|row| rows[row.index]).collect();
+            identities.iter_mut().enumerate().for_each(|(index, row)| row.index = index);
+            self.sample_identified(spans, &contested, identities, out)?;
+            rows.retain(|row| contested.binary_search(row).is_err());
+        }
+        Ok(rows)
+    }
+
+    pub(crate) fn is_contested(&self, span: &RowSpan) -> bool {
+        let (first, last) = (span.rows.start as usize, span.rows.end as usize - 1);
+        self.rows.streams[span.stream].contested.touches(self.times[first], self.times[last])
+    }
+
+    /// Computes the identities of the contested rows.
+    fn read_identities(&mut self, spans: &[RowSpan], rows: &[u32]) -> Result<Vec<RowIdentity>, ReadFailure> {
+        // Index in `rows` and stream of each contested row.
+        let mut contested_rows: Vec<(usize, usize)> = Vec::new();
+        for SpanRows { span, indexes, .. } in split_by_span(spans, rows) {
+            let contested = &self.rows.streams[span.stream].contested;
+            if !self.is_contested(span) {
+                continue;
+            }
+            let is_contested = |index: &usize| contested.holds(self.times[rows[*index] as usize]);
+            contested_rows.extend(indexes.filter(is_contested).map(|index| (index, span.stream)));
+        }
+        if contested_rows.is_empty() {
+            return Ok(Vec::new());
+        }
+        let numbers: Vec<u32> = contested_rows.iter().map(|(index, _)| rows[*index]).collect();
+        let lines = self.chunk.lines(self.decoder)?.pick(&numbers);
+        let uses = MetadataUse { names: MetadataNames::All, level: false };
+        let metadata = RowsMetadata::read(self.chunk, &numbers, uses, self.decoder)?;
+        let mut identities = Vec::with_capacity(contested_rows.len());
+        for (place, (index, stream)) in contested_rows.into_iter().enumerate() {
+            let stream = &self.rows.streams[stream].stream;
+            let time = Timestamp::from_nanos(self.times[numbers[place] as usize]);
+            let row = input_row(stream, time, lines.get(place), metadata.pairs(place), None);
+            identities.push(RowIdentity { index, identity: row.identity() });
+        }
+        Ok(identities)
+    }
+
+    /// Removes rows that another source has already counted. Ranges that keep samples remove copies in
+    /// `finish`.
+    fn remove_copies(&self, rows: Vec<u32>, identities: &[RowIdentity]) -> Result<Vec<u32>, ReadFailure> {
+        if identities.is_empty() || self.plan.accumulation.keeps_samples() {
+            return Ok(rows);
+        }
+        let time_of = |index: usize| Timestamp::from_nanos(self.times[rows[index] as usize]);
+        let entered: Vec<(Timestamp, Identity)> =
+            identities.iter().map(|row| (time_of(row.index), row.identity)).collect();
+        let is_new = self.seen.enter(self.range, &entered, self.budget)?;
+        let copies = identities.iter().zip(is_new).filter(|(_, is_new)| !is_new);
+        let mut copies = copies.map(|(row, _)| row.index).peekable();
+        let is_kept = |(index, row)| copies.next_if_eq(&index).is_none().then_some(row);
+        Ok(rows.into_iter().enumerate().filter_map(is_kept).collect())
+    }
+
+    /// Decodes rows without copies and runs them through the pipeline.
+    pub(crate) fn sample_rows(
+        &mut self,
+        spans: &[RowSpan],
+        rows: &[u32],
+        out: &mut RangeAccumulator,
+    ) -> Result<(), ReadFailure> {
+        self.sample_identified(spans, rows, Vec::new(), out)
+    }
+
+    fn sample_identified(
+        &mut self,
+        spans: &[RowSpan],
+        rows: &[u32],
+        identities: Vec<RowIdentity>,
+        out: &mut RangeAccumulator,
+    ) -> Result<(), ReadFailure> {
+        let decoded = self.decode(rows, identities, self.uses)?;
+        // A row with an error keeps all its labels. Errors are rare, so the remaining metadata is read only
+        // for these rows.
+        let is_partial = self.plan.may_fail && !self.uses.is_all();
+        let failed = self.sample(spans, &decoded, is_partial, out)?;
+        if failed.is_empty() {
+            return Ok(());
+        }
+        let new_index = |row: &RowIdentity| {
+            let index = failed.binary_search(&row.index).ok()?;
+            Some(RowIdentity { index, identity: row.identity })
+        };
+        let identities = decoded.identities.iter().filter_map(new_index).collect();
+        let rows: Vec<u32> = failed.iter().map(|index| rows[*index]).collect();
+        let decoded = self.decode(&rows, identities, MetadataUse::ALL)?;
+        self.sample(spans, &decoded, false, out)?;
+        Ok(())
+    }
+
+    fn decode<'l>(
+        &mut self,
+        rows: &'l [u32],
+        identities: Vec<RowIdentity>,
+        uses: MetadataUse<'_>,
+    ) -> Result<DecodedRows<'l>, ReadFailure>
+    where
+        'a: 'l,
+    {
+        let chunk = self.chunk;
+        Ok(DecodedRows {
+            lines: chunk.lines(self.decoder)?.pick(rows),
+            metadata: RowsMetadata::read(chunk, rows, uses, self.decoder)?,
+            stamps: if identities.is_empty() { None } else { Some(chunk.stamps(self.decoder)?) },
+            identities,
+            rows,
+        })
+    }
+
+    /// Adds the samples of rows. If the metadata is partial, rows with an error are skipped, and their
+    /// indexes are returned.
+    fn sample(
+        &self,
+        spans: &[RowSpan],
+        decoded: &DecodedRows<'_>,
+        is_partial: bool,
+        out: &mut RangeAccumulator,
+    ) -> Result<Vec<usize>, EvalError> {
+        let mut failed = Vec::new();
+        let mut scratch = Row::within(self.now, self.budget);
+        let mut steps = StepRange::INVALID;
+        for SpanRows { span, indexes, .. } in split_by_span(spans, decoded.rows) {
+            for index in indexes {
+                let time = self.times[decoded.rows[index] as usize];
+                if !steps.is_valid_at(time) {
+                    steps = self.plan.windows.steps_at(time);
+                }
+                if steps.steps.is_none() {
+                    continue;
+                }
+                let row = SampledRow { stream: span.stream, index, time, steps: steps.steps };
+                if !self.add_sample(row, decoded, is_partial, &mut scratch, out)? {
+                    failed.push(index);
+                }
+                out.check_limits(self.plan, self.budget)?;
+            }
+        }
+        Ok(failed)
+    }
+
+    /// Returns false if the row has an error and the metadata is partial.
+    fn add_sample<'r>(
+        &'r self,
+        row: SampledRow,
+        decoded: &'r DecodedRows<'_>,
+        is_partial: bool,
+        scratch: &mut Row<'r>,
+        out: &mut RangeAccumulator,
+    ) -> Result<bool, EvalError> {
+        let accumulation = self.plan.accumulation;
+        let input = self.input(row, decoded);
+        let Some((value, labels)) = self.plan.sampler.sample_filtered(&input, scratch)? else {
+            return Ok(true);
+        };
+        if is_partial && labels.iter().any(|(name, _)| *name == "__error__") {
+            return Ok(false);
+        }
+        let series = out.find_or_add_series(&labels);
+        if !accumulation.keeps_samples() {
+            out.add_counted_row(accumulation, series, row.steps, value);
+            return Ok(true);
+        }
+        let stream = self.rows.streams[row.stream].stream.place;
+        let Ok(place) = decoded.identities.binary_search_by_key(&row.index, |row| row.index) else {
+            let sample = UniqueSample {
+                time: row.time,
+                value,
+                stream,
+                place: self.rows.place(decoded.rows[row.index]),
+            };
+            out.add_sample(accumulation, series, row.steps, sample);
+            return Ok(true);
+        };
+        let stamp = decoded.stamps.and_then(|stamps| stamps.get(decoded.rows[row.index] as usize));
+        let RowStamp { stamp, index } = stamp.unwrap_or(RowStamp { stamp: PushStamp(0), index: 0 });
+        let (time, identity) = (Timestamp::from_nanos(row.time), decoded.identities[place].identity);
+        out.add_contested(ContestedSample { series, stream, time, value, stamp, index, identity });
+        Ok(true)
+    }
+
+    fn input<'r>(&'r self, row: SampledRow, decoded: &'r DecodedRows<'_>) -> InputRow<'r> {
+        let stream = &self.rows.streams[row.stream].stream;
+        let line = decoded.lines.get(row.index);
+        let (metadata, level) = (decoded.metadata.pairs(row.index), decoded.metadata.level(row.index));
+        input_row(stream, Timestamp::from_nanos(row.time), line, metadata, level)
+    }
+}
+
+/// A row that goes through the pipeline.
+#[derive(Clone, Copy)]
+struct SampledRow {
+    /// Index in [`ChunkRows::streams`].
+    stream: usize,
+    /// Index in [`DecodedRows::rows`].
+    index: usize,
+    time: i64,
+    /// The steps whose windows contain the row.
+    steps: Option<(u32, u32)>,
+}

@@ -1,0 +1,149 @@
+//! Finds the series of rows whose lines do not matter.
+//!
+//! A *class* is a set of streams that agree in the labels that a range uses. For `sum by (app) (…)`, all pods of an app are
+//! one class. The pipeline runs once for each class and combination of metadata.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use larch_logql::stage::Row;
+use larch_logql::{EvalError, InputRow, LabelNeed, QueryBudget, SeriesLabels};
+use larch_types::{PushStamp, RowOrder, TENANT_LABEL, Timestamp};
+
+use crate::accumulator::RangeAccumulator;
+use crate::outcome_cache::{RowKey, RowOutcome};
+use crate::range::{RangePlan, VolumeLabels};
+use crate::streams::KnownStream;
+
+/// Runs the pipeline of one range.
+#[derive(Clone, Copy)]
+pub(crate) struct Evaluator<'a> {
+    pub(crate) plan: &'a RangePlan,
+    pub(crate) now: Timestamp,
+    pub(crate) budget: &'a Arc<QueryBudget>,
+}
+
+/// All labels of a row.
+#[derive(Clone, Copy)]
+pub(crate) struct RowLabels<'r> {
+    pub(crate) stream: &'r KnownStream,
+    pub(crate) metadata: &'r [(&'r str, &'r str)],
+    pub(crate) level: Option<&'r str>,
+}
+
+impl Evaluator<'_> {
+    /// A hash of the labels of the stream that can change the outcome of a row without an error.
+    pub(crate) fn class(self, stream: &KnownStream) -> u128 {
+        let mut class = RowKey::new(0, &[], None);
+        match (&self.plan.volume, &self.plan.labels) {
+            (Some(volume), _) => stream.for_each_label(|name, value| {
+                if volume.keeps(name) {
+                    class = class.with_pair(name, if volume.omits_values { "" } else { &value });
+                }
+            }),
+            // Whether error details are shown depends on whether a stage has removed any label.
+            (None, LabelNeed::Only(names)) if !names.contains("__error_details__") => {
+                stream.for_each_label(|name, value| {
+                    if names.contains(name) {
+                        class = class.with_pair(name, &value);
+                    }
+                });
+            }
+            (None, _) => return stream.id.as_u128(),
+        }
+        // Keys continue with metadata, which must not look like further labels of the stream.
+        !class.number()
+    }
+
+    /// The outcome of all rows of the class that have this metadata and level.
+    pub(crate) fn outcome(
+        self,
+        class: u128,
+        labels: RowLabels<'_>,
+        out: &mut RangeAccumulator,
+    ) -> Result<RowOutcome, EvalError> {
+        let key = RowKey::new(class, labels.metadata, labels.level);
+        if let Some(known) = out.outcomes.get(key) {
+            return Ok(known);
+        }
+        let may_fail = self.plan.may_fail || labels.metadata.iter().any(|(name, _)| *name == "__error__");
+        let outcome = self.evaluate(labels, may_fail, out)?;
+        out.outcomes.insert(key, outcome);
+        Ok(outcome)
+    }
+
+    /// The outcome of one row that has [`RowOutcome::Failed`]. It needs all metadata.
+    pub(crate) fn outcome_with_error(
+        self,
+        labels: RowLabels<'_>,
+        out: &mut RangeAccumulator,
+    ) -> Result<RowOutcome, EvalError> {
+        self.evaluate(labels, false, out)
+    }
+
+    fn evaluate(
+        self,
+        labels: RowLabels<'_>,
+        reports_errors: bool,
+        out: &mut RangeAccumulator,
+    ) -> Result<RowOutcome, EvalError> {
+        if let Some(volume) = &self.plan.volume {
+            let mut series = SeriesLabels::new();
+            labels.stream.for_each_label(|name, value| series.push((name, value)));
+            return self.volume_outcome(volume, series, out);
+        }
+        let row = input_row(labels.stream, Timestamp::EPOCH, &[], labels.metadata, labels.level);
+        let mut scratch = Row::within(self.now, self.budget);
+        let outcome = match self.plan.sampler.sample_filtered(&row, &mut scratch)? {
+            None => RowOutcome::Dropped,
+            Some((_, series)) if reports_errors && series.iter().any(|(name, _)| *name == "__error__") => {
+                RowOutcome::Failed
+            }
+            Some((value, series)) => RowOutcome::Sample { series: out.find_or_add_series(&series), value },
+        };
+        out.check_limits(self.plan, self.budget)?;
+        Ok(outcome)
+    }
+
+    /// The outcome of the rows of a stream with these labels.
+    pub(crate) fn volume_outcome(
+        self,
+        volume: &VolumeLabels,
+        mut labels: SeriesLabels<'_>,
+        out: &mut RangeAccumulator,
+    ) -> Result<RowOutcome, EvalError> {
+        labels.retain(|(name, _)| volume.keeps(name));
+        if !volume.required.iter().all(|required| labels.iter().any(|(name, _)| name == required)) {
+            return Ok(RowOutcome::Dropped);
+        }
+        if volume.omits_values {
+            labels.iter_mut().for_each(|(_, value)| *value = Cow::Borrowed(""));
+        }
+        // One series too many is enough for the caller to refuse the volume.
+        if out.series.len() > self.plan.max_series {
+            return Ok(RowOutcome::Dropped);
+        }
+        let series = out.find_or_add_series(&labels);
+        out.charge_large(self.budget)?;
+        Ok(RowOutcome::Sample { series, value: 0.0 })
+    }
+}
+
+impl VolumeLabels {
+    /// Volumes are never grouped by tenant.
+    fn keeps(&self, name: &str) -> bool {
+        name != TENANT_LABEL && self.names.as_ref().is_none_or(|names| names.contains(name))
+    }
+}
+
+/// An input of the pipeline. It needs no stamp, because stamps do not change the outcome.
+pub(crate) fn input_row<'r>(
+    stream: &'r KnownStream,
+    time: Timestamp,
+    line: &'r [u8],
+    metadata: &'r [(&'r str, &'r str)],
+    level: Option<&'r str>,
+) -> InputRow<'r> {
+    let order = RowOrder { timestamp: time, stamp: PushStamp(0), index: 0 };
+    InputRow { stream: stream.id, labels: stream.labels(), order, line, metadata, level }
+}

@@ -1,0 +1,110 @@
+//! Narrows contested times to those at which two sources really have a row.
+//!
+//! Pushes that overtake each other make segments overlap, though they have no row in common. Copies have equal times, so
+//! comparing the times spares a query that only counts the lines of these chunks.
+
+use std::sync::Arc;
+
+use larch_logql::{EvalError, Memory, QueryBudget};
+use larch_segment::Chunk;
+
+use crate::chunk_rows::ChunkRows;
+use crate::error::ReadFailure;
+use crate::overlap::{ContestedTimes, Overlaps};
+use crate::span::{find_spans, time_range};
+
+/// Collects the contested times of all sources.
+#[derive(Debug)]
+pub struct TieFinder {
+    /// `KnownStream::place` and time.
+    times: Vec<(u32, i64)>,
+    memory: Memory,
+}
+
+/// The list grows by doubling.
+const TIME_BYTES: usize = 2 * size_of::<(u32, i64)>();
+
+impl TieFinder {
+    pub fn new(budget: &Arc<QueryBudget>) -> Self {
+        Self { times: Vec::new(), memory: Memory::of(budget) }
+    }
+
+    /// Adds a contested row outside of chunks.
+    pub fn add_row(&mut self, stream: u32, time: i64) -> Result<(), EvalError> {
+        self.memory.take(TIME_BYTES)?;
+        self.times.push((stream, time));
+        Ok(())
+    }
+
+    /// Adds the contested rows of a chunk. It needs only its times.
+    pub fn add_chunk(&mut self, rows: &ChunkRows, chunk: &Chunk) -> Result<(), ReadFailure> {
+        let (times, before) = (chunk.times()?, self.times.len());
+        for span in find_spans(&rows.streams, times, time_range(rows))? {
+            let one = &rows.streams[span.stream];
+            let mut rest = &times[span.rows.start as usize..span.rows.end as usize];
+            for (first, last) in
+                one.contested.0.iter().filter(|(first, last)| *first <= one.last && one.first <= *last)
+            {
+                rest = &rest[rest.partition_point(|time| time < first)..];
+                let contested = &rest[..rest.partition_point(|time| time <= last)];
+                // Rows of one chunk are no copies of each other.
+                self.times.extend(contested.chunk_by(i64::eq).map(|same| (one.stream.place, same[0])));
+            }
+        }
+        Ok(self.memory.take((self.times.len() - before) * TIME_BYTES).map_err(EvalError::from)?)
+    }
+
+    /// Keeps the contested times that several sources have.
+    pub fn narrow(finders: Vec<Self>, overlaps: &Overlaps) -> Overlaps {
+        let mut times: Vec<(u32, i64)> = Vec::new();
+        for mut finder in finders {
+            times.append(&mut finder.times);
+        }
+        // The stable sort merges ascending runs.
+        times.sort();
+        let mut narrowed = Overlaps::default();
+        for of_stream in times.chunk_by(|one, next| one.0 == next.0) {
+            let tied = find_ties(of_stream, &overlaps.of_stream(of_stream[0].0));
+            if !tied.is_empty() {
+                narrowed.by_stream.insert(of_stream[0].0, Arc::new(tied));
+            }
+        }
+        narrowed
+    }
+}
+
+/// Successive ties become one range, unless they are from different ranges of `contested`: the rows between those were not
+/// collected, and are not contested.
+fn find_ties(times: &[(u32, i64)], contested: &ContestedTimes) -> ContestedTimes {
+    let (mut tied, mut open): (Vec<(i64, i64)>, Option<usize>) = (Vec::new(), None);
+    for same in times.chunk_by(|one, next| one.1 == next.1) {
+        let time = same[0].1;
+        let range = (same.len() > 1).then(|| contested.0.partition_point(|(_, last)| *last < time));
+        match (range, tied.last_mut()) {
+            (None, _) => {}
+            (Some(_), Some(last)) if range == open => last.1 = time,
+            (Some(_), _) => tied.push((time, time)),
+        }
+        open = range;
+    }
+    ContestedTimes(tied)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_equal_times_stay_contested() {
+        let contested = ContestedTimes(vec![(0, 9), (20, 29)]);
+        for (times, want) in [
+            (&[1, 2, 3][..], &[][..]),
+            (&[1, 2, 2, 3], &[(2, 2)]),
+            (&[1, 1, 3, 3, 3, 4, 5, 5], &[(1, 3), (5, 5)]),
+            (&[9, 9, 20, 20], &[(9, 9), (20, 20)]),
+        ] {
+            let times: Vec<(u32, i64)> = times.iter().map(|time| (0, *time)).collect();
+            assert_eq!(find_ties(&times, &contested).0, want, "{times:?}");
+        }
+    }
+}

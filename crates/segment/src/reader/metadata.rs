@@ -1,0 +1,65 @@
+//! The decoded metadata of a chunk, restricted to some names.
+
+use crate::page::optional::OptionalTexts;
+use crate::page::shapes::{Place, Shapes};
+use crate::page::text::Texts;
+
+/// Result of [`Chunk::metadata`](crate::Chunk::metadata).
+pub struct MetadataColumns<'c> {
+    pub(super) shapes: &'c Shapes,
+    /// By name.
+    pub(super) wanted: Vec<bool>,
+    /// By column. `None` if its name is not wanted.
+    pub(super) columns: Vec<Option<&'c OptionalTexts>>,
+    /// Only if it has values of a wanted name.
+    pub(super) rest: Option<&'c Rest>,
+}
+
+/// Metadata values without a column of their own.
+pub(super) struct Rest {
+    pub(super) texts: Texts,
+    /// Index of each row's first value.
+    pub(super) starts: Vec<u32>,
+}
+
+impl<'c> MetadataColumns<'c> {
+    /// The wanted names that some row has.
+    pub fn names(&self) -> impl Iterator<Item = &'c str> {
+        self.shapes
+            .names
+            .iter()
+            .zip(&self.wanted)
+            .filter(|(_, is_wanted)| **is_wanted)
+            .map(|(name, _)| &**name)
+    }
+
+    /// The columns that hold all wanted values. `None` if some are stored row by row.
+    pub fn columns(&self) -> Option<impl Iterator<Item = &'c OptionalTexts>> {
+        self.rest.is_none().then(|| self.columns.iter().flatten().copied())
+    }
+
+    /// Appends the wanted pairs of a row, in the order in which they were pushed. Panics if the row does not exist.
+    pub fn add_pairs(&self, row: usize, pairs: &mut Vec<(&'c str, &'c str)>) {
+        if self.wanted.is_empty() {
+            return;
+        }
+        let mut in_rest = 0;
+        for pair in self.shapes.of_row(row) {
+            let value = match pair.place {
+                Place::Column(column) => self.columns[column].and_then(|column| column.get(row)),
+                Place::Rest => {
+                    in_rest += 1;
+                    let rest = self.rest.filter(|_| self.wanted[pair.name as usize]);
+                    rest.map(|rest| rest.get(row, in_rest - 1))
+                }
+            };
+            pairs.extend(value.map(|value| (&*self.shapes.names[pair.name as usize], value)));
+        }
+    }
+}
+
+impl Rest {
+    pub(super) fn get(&self, row: usize, index: usize) -> &str {
+        self.texts.get(self.starts[row] as usize + index)
+    }
+}
