@@ -3,27 +3,29 @@
 use std::fmt;
 
 use bytes::Bytes;
+use bytestring::ByteString;
 
 use crate::InvalidMessage;
 
 /// UTF-8 text, validated on creation and never copied.
 #[derive(Clone, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct Text(Bytes);
+pub struct Text(ByteString);
 
 impl Text {
     /// Returns `None` if the bytes are not valid UTF-8.
+    #[inline]
     pub fn from_utf8(bytes: Bytes) -> Option<Self> {
-        std::str::from_utf8(&bytes).ok()?;
-        Some(Self(bytes))
+        ByteString::try_from(bytes).ok().map(Self)
     }
 
-    #[expect(clippy::expect_used, reason = "all constructors validate the text")]
+    #[inline]
     pub fn as_str(&self) -> &str {
-        std::str::from_utf8(&self.0).expect("text is valid UTF-8")
+        &self.0
     }
 
+    #[inline]
     pub fn as_bytes(&self) -> &Bytes {
-        &self.0
+        self.0.as_bytes()
     }
 
     pub(crate) fn checked(field: &str, bytes: Bytes) -> Result<Self, InvalidMessage> {
@@ -31,19 +33,19 @@ impl Text {
     }
 
     pub(crate) fn into_bytes(self) -> Bytes {
-        self.0
+        self.0.into_bytes()
     }
 }
 
 impl From<String> for Text {
     fn from(text: String) -> Self {
-        Self(Bytes::from(text))
+        Self(ByteString::from(text))
     }
 }
 
 impl From<&str> for Text {
     fn from(text: &str) -> Self {
-        Self(Bytes::copy_from_slice(text.as_bytes()))
+        Self(ByteString::from(text))
     }
 }
 
