@@ -26,6 +26,7 @@
 //! ```
 
 mod append;
+mod append_encoder;
 mod check;
 mod failure;
 mod foreign;

@@ -110,12 +110,10 @@ pub(crate) enum RecordError {
     Entry(#[source] InvalidMessage),
 }
 
-/// The lines are not copied before they are encoded: a clone of a request shares them.
-pub(crate) fn encode_push(tenant: &TenantId, request: AppendRequest, buffers: &BufferPool) -> Bytes {
-    let message = wire::ingest::AppendRequest::from(request);
-    let mut record = buffers.empty(head_bytes(tenant) + message.encoded_len());
+pub(crate) fn encode_push(tenant: &TenantId, request: &AppendRequest, buffers: &BufferPool) -> Bytes {
+    let mut record = buffers.empty(head_bytes(tenant) + request.encoded_len());
     put_head(&mut record, PUSH, tenant);
-    put_message(&mut record, &message);
+    request.encode(&mut record);
     buffers.share(record)
 }
 

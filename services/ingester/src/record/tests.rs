@@ -53,7 +53,7 @@ fn hex(record: &[u8]) -> String {
 #[test]
 fn records_survive_a_round_trip() {
     let (tenant, request) = a_push();
-    let back = decode(encode_push(&tenant, request.clone(), &BufferPool::new(0))).unwrap();
+    let back = decode(encode_push(&tenant, &request, &BufferPool::new(0))).unwrap();
     assert_eq!(back, Record { tenant: tenant.clone(), content: Content::Push(request, PushOrigin::Local) });
     for files in [vec![], vec![SegmentId::from_u128(7), SegmentId::from_u128(u128::MAX >> 1)]] {
         let flush = FlushRecord { upto: WalPosition(u64::MAX), files };
@@ -77,7 +77,7 @@ fn records_survive_a_round_trip() {
 #[test]
 fn bytes_never_change() {
     let (tenant, request) = a_push();
-    assert_eq!(hex(&encode_push(&tenant, request, &BufferPool::new(0))), PUSH_BYTES);
+    assert_eq!(hex(&encode_push(&tenant, &request, &BufferPool::new(0))), PUSH_BYTES);
     let flush = FlushRecord { upto: WalPosition(258), files: vec![SegmentId::from_u128(3)] };
     let want = "020461636d65020100000000000003000000000000000000000000000000";
     assert_eq!(hex(&encode_flush(&tenant, &flush)), want);
@@ -100,7 +100,7 @@ fn damaged_records_are_refused() {
     assert!(matches!(decode(Bytes::from_static(&[99, 0])), Err(RecordError::Kind(99))));
     assert!(matches!(decode(Bytes::from_static(&[1, 3, b'a'])), Err(RecordError::Short)));
     assert!(matches!(decode(Bytes::from_static(&[1, 0])), Err(RecordError::Tenant(_))));
-    let record = encode_push(&tenant, request, &BufferPool::new(0));
+    let record = encode_push(&tenant, &request, &BufferPool::new(0));
     for end in 0..record.len() {
         // A prefix may be a valid shorter message, but none may panic.
         drop(decode(record.slice(..end)));

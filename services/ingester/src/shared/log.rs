@@ -121,9 +121,7 @@ impl IngesterLog {
     pub(crate) fn submit_push(&self, push: PendingPush) -> Result<(), (AppendError, Waiter)> {
         let tenant = &push.tenant.id;
         let record = match &push.origin {
-            PushOrigin::Local => {
-                record::encode_push(tenant, AppendRequest::clone(&push.request), &self.buffers)
-            }
+            PushOrigin::Local => record::encode_push(tenant, &push.request, &self.buffers),
             PushOrigin::Primary(attempt) | PushOrigin::Adopted(attempt) => {
                 record::encode_attempt(tenant, attempt)
             }

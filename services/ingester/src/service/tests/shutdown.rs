@@ -79,7 +79,7 @@ fn too_long_lines_in_the_log_are_skipped_and_counted() {
         let node = start(&world, SyncMode::Always, &limits(|_| {}), usize::MAX);
         let long = "z".repeat(larch_segment::MAX_LINE_BYTES + 1);
         let request = push(1, &[(APP, 1, "fits"), (APP, 2, &long)]);
-        let record = encode_push(&context().tenant, Arc::unwrap_or_clone(request), &BufferPool::new(0));
+        let record = encode_push(&context().tenant, &request, &BufferPool::new(0));
         node.ingester.shared.log.write(record).await.unwrap();
         drop(node.scope.close(Duration::from_secs(1)).await);
         let node = start(&world, SyncMode::Always, &limits(|_| {}), usize::MAX);
