@@ -12,8 +12,11 @@ const GROUP_END: u8 = 4;
 const FIXED32: u8 = 5;
 
 /// Iterates over the fields of a message.
-pub(super) struct Message {
-    body: Bytes,
+pub(super) struct Message<'b> {
+    /// The outermost message. Nested messages borrow it, because each slice costs two atomic operations.
+    source: &'b Bytes,
+    /// `source` up to the end of this message.
+    body: &'b [u8],
     at: usize,
 }
 
@@ -21,9 +24,9 @@ fn truncated() -> DecodeError {
     DecodeError::invalid("proto: unexpected end of the message")
 }
 
-impl Message {
-    pub(super) fn new(body: Bytes) -> Self {
-        Self { body, at: 0 }
+impl<'b> Message<'b> {
+    pub(super) fn new(source: &'b Bytes) -> Self {
+        Self { source, body: source, at: 0 }
     }
 
     /// Returns the number and wire type of the next field, or `None` at the end.
@@ -65,11 +68,24 @@ impl Message {
 
     #[inline]
     pub(super) fn bytes(&mut self, wire: u8) -> Result<Bytes, DecodeError> {
+        let start = self.skip_delimited(wire)?;
+        Ok(self.source.slice(start..self.at))
+    }
+
+    #[inline]
+    pub(super) fn nested(&mut self, wire: u8) -> Result<Self, DecodeError> {
+        let start = self.skip_delimited(wire)?;
+        Ok(Self { source: self.source, body: &self.body[..self.at], at: start })
+    }
+
+    /// Skips a length and that many bytes. Returns the position of the first one.
+    #[inline]
+    fn skip_delimited(&mut self, wire: u8) -> Result<usize, DecodeError> {
         expect(wire, LENGTH_DELIMITED)?;
         let length = usize::try_from(self.varint()?).map_err(|_| truncated())?;
         let start = self.at;
         self.advance(length)?;
-        Ok(self.body.slice(start..self.at))
+        Ok(start)
     }
 
     pub(super) fn fixed64(&mut self, wire: u8) -> Result<u64, DecodeError> {
@@ -105,7 +121,7 @@ impl Message {
             match wire {
                 VARINT => drop(self.varint()?),
                 FIXED64 => self.advance(8)?,
-                LENGTH_DELIMITED => drop(self.bytes(wire)?),
+                LENGTH_DELIMITED => drop(self.skip_delimited(wire)?),
                 FIXED32 => self.advance(4)?,
                 GROUP_START => depth += 1,
                 GROUP_END if depth > 0 => depth -= 1,

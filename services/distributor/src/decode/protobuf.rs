@@ -18,17 +18,20 @@ use super::message::Message;
 use super::{Allowance, DecodeError};
 use crate::pushed::{PushedEntry, PushedLabels, PushedPair, PushedStream, PushedTime};
 
+/// Most pairs that a row reserves memory for in advance. Rows of OpenTelemetry have 10 to 30.
+const MAX_RESERVED_PAIRS: usize = 32;
+
 /// Decodes a `PushRequest`.
 pub(crate) fn read_protobuf(
     body: &Bytes,
     allowance: &Allowance<'_>,
 ) -> Result<Vec<PushedStream>, DecodeError> {
     let mut streams = Vec::new();
-    let mut message = Message::new(body.clone());
+    let mut message = Message::new(body);
     while let Some((field, wire)) = message.key()? {
         if field == 1 {
             allowance.take_one()?;
-            streams.push(read_stream(message.bytes(wire)?, allowance)?);
+            streams.push(read_stream(message.nested(wire)?, allowance)?);
         } else {
             message.skip(wire)?;
         }
@@ -36,15 +39,16 @@ pub(crate) fn read_protobuf(
     Ok(streams)
 }
 
-fn read_stream(body: Bytes, allowance: &Allowance<'_>) -> Result<PushedStream, DecodeError> {
+fn read_stream(mut message: Message<'_>, allowance: &Allowance<'_>) -> Result<PushedStream, DecodeError> {
     let mut stream = PushedStream { labels: PushedLabels::Text(Bytes::new()), entries: Vec::new() };
-    let mut message = Message::new(body);
     while let Some((field, wire)) = message.key()? {
         match field {
             1 => stream.labels = PushedLabels::Text(message.bytes(wire)?),
             2 => {
                 allowance.take_one()?;
-                stream.entries.push(read_entry(message.bytes(wire)?, allowance)?);
+                // Rows of a stream mostly have the same metadata names.
+                let pairs = stream.entries.last().map_or(0, |entry| entry.metadata.len());
+                stream.entries.push(read_entry(message.nested(wire)?, pairs, allowance)?);
             }
             _ => message.skip(wire)?,
         }
@@ -52,18 +56,21 @@ fn read_stream(body: Bytes, allowance: &Allowance<'_>) -> Result<PushedStream, D
     Ok(stream)
 }
 
-fn read_entry(body: Bytes, allowance: &Allowance<'_>) -> Result<PushedEntry, DecodeError> {
+fn read_entry(
+    mut message: Message<'_>,
+    expected_pairs: usize,
+    allowance: &Allowance<'_>,
+) -> Result<PushedEntry, DecodeError> {
     let mut time = None;
     let mut line = Bytes::new();
-    let mut metadata = Vec::new();
-    let mut message = Message::new(body);
+    let mut metadata = Vec::with_capacity(expected_pairs.min(MAX_RESERVED_PAIRS));
     while let Some((field, wire)) = message.key()? {
         match field {
-            1 => time = Some(read_time(message.bytes(wire)?, time.unwrap_or_default())?),
+            1 => time = Some(read_time(message.nested(wire)?, time.unwrap_or_default())?),
             2 => line = message.bytes(wire)?,
             3 => {
                 allowance.take_one()?;
-                metadata.push(read_pair(message.bytes(wire)?)?);
+                metadata.push(read_pair(message.nested(wire)?)?);
             }
             _ => message.skip(wire)?,
         }
@@ -77,8 +84,10 @@ fn read_entry(body: Bytes, allowance: &Allowance<'_>) -> Result<PushedEntry, Dec
     Ok(PushedEntry { time, line, metadata })
 }
 
-fn read_time(body: Bytes, (mut seconds, mut nanos): (i64, i32)) -> Result<(i64, i32), DecodeError> {
-    let mut message = Message::new(body);
+fn read_time(
+    mut message: Message<'_>,
+    (mut seconds, mut nanos): (i64, i32),
+) -> Result<(i64, i32), DecodeError> {
     while let Some((field, wire)) = message.key()? {
         match field {
             1 => seconds = message.number(wire)? as i64,
@@ -90,9 +99,8 @@ fn read_time(body: Bytes, (mut seconds, mut nanos): (i64, i32)) -> Result<(i64, 
     Ok((seconds, nanos))
 }
 
-fn read_pair(body: Bytes) -> Result<PushedPair, DecodeError> {
+fn read_pair(mut message: Message<'_>) -> Result<PushedPair, DecodeError> {
     let mut pair = PushedPair { name: Bytes::new(), value: Bytes::new() };
-    let mut message = Message::new(body);
     while let Some((field, wire)) = message.key()? {
         match field {
             1 => pair.name = message.bytes(wire)?,

@@ -28,11 +28,11 @@ pub(crate) fn read_otlp_protobuf(
     allowance: &Allowance<'_>,
 ) -> Result<Vec<ResourceLogs>, DecodeError> {
     let mut logs = Vec::new();
-    let mut message = Message::new(body.clone());
+    let mut message = Message::new(body);
     while let Some((field, wire)) = message.key()? {
         if field == 1 {
             allowance.take_one()?;
-            logs.push(read_resource_logs(message.bytes(wire)?, allowance)?);
+            logs.push(read_resource_logs(message.nested(wire)?, allowance)?);
         } else {
             message.skip(wire)?;
         }
@@ -40,15 +40,17 @@ pub(crate) fn read_otlp_protobuf(
     Ok(logs)
 }
 
-fn read_resource_logs(body: Bytes, allowance: &Allowance<'_>) -> Result<ResourceLogs, DecodeError> {
+fn read_resource_logs(
+    mut message: Message<'_>,
+    allowance: &Allowance<'_>,
+) -> Result<ResourceLogs, DecodeError> {
     let mut logs = ResourceLogs::default();
-    let mut message = Message::new(body);
     while let Some((field, wire)) = message.key()? {
         match field {
-            1 => read_resource(message.bytes(wire)?, &mut logs.attributes, allowance)?,
+            1 => read_resource(message.nested(wire)?, &mut logs.attributes, allowance)?,
             2 => {
                 allowance.take_one()?;
-                logs.scopes.push(read_scope_logs(message.bytes(wire)?, allowance)?);
+                logs.scopes.push(read_scope_logs(message.nested(wire)?, allowance)?);
             }
             _ => message.skip(wire)?,
         }
@@ -57,29 +59,27 @@ fn read_resource_logs(body: Bytes, allowance: &Allowance<'_>) -> Result<Resource
 }
 
 fn read_resource(
-    body: Bytes,
+    mut message: Message<'_>,
     attributes: &mut Vec<Attribute>,
     allowance: &Allowance<'_>,
 ) -> Result<(), DecodeError> {
-    let mut message = Message::new(body);
     while let Some((field, wire)) = message.key()? {
         match field {
-            1 => attributes.push(read_attribute(message.bytes(wire)?, MAX_DEPTH, allowance)?),
+            1 => attributes.push(read_attribute(message.nested(wire)?, MAX_DEPTH, allowance)?),
             _ => message.skip(wire)?,
         }
     }
     Ok(())
 }
 
-fn read_scope_logs(body: Bytes, allowance: &Allowance<'_>) -> Result<ScopeLogs, DecodeError> {
+fn read_scope_logs(mut message: Message<'_>, allowance: &Allowance<'_>) -> Result<ScopeLogs, DecodeError> {
     let mut logs = ScopeLogs::default();
-    let mut message = Message::new(body);
     while let Some((field, wire)) = message.key()? {
         match field {
-            1 => read_scope(message.bytes(wire)?, &mut logs.scope, allowance)?,
+            1 => read_scope(message.nested(wire)?, &mut logs.scope, allowance)?,
             2 => {
                 allowance.take(RECORD_ELEMENTS)?;
-                logs.records.push(read_record(message.bytes(wire)?, allowance)?);
+                logs.records.push(read_record(message.nested(wire)?, allowance)?);
             }
             _ => message.skip(wire)?,
         }
@@ -87,13 +87,16 @@ fn read_scope_logs(body: Bytes, allowance: &Allowance<'_>) -> Result<ScopeLogs, 
     Ok(logs)
 }
 
-fn read_scope(body: Bytes, scope: &mut Scope, allowance: &Allowance<'_>) -> Result<(), DecodeError> {
-    let mut message = Message::new(body);
+fn read_scope(
+    mut message: Message<'_>,
+    scope: &mut Scope,
+    allowance: &Allowance<'_>,
+) -> Result<(), DecodeError> {
     while let Some((field, wire)) = message.key()? {
         match field {
             1 => scope.name = message.bytes(wire)?,
             2 => scope.version = message.bytes(wire)?,
-            3 => scope.attributes.push(read_attribute(message.bytes(wire)?, MAX_DEPTH, allowance)?),
+            3 => scope.attributes.push(read_attribute(message.nested(wire)?, MAX_DEPTH, allowance)?),
             4 => scope.dropped_attributes = message.number(wire)? as u32,
             _ => message.skip(wire)?,
         }
@@ -101,17 +104,16 @@ fn read_scope(body: Bytes, scope: &mut Scope, allowance: &Allowance<'_>) -> Resu
     Ok(())
 }
 
-fn read_record(body: Bytes, allowance: &Allowance<'_>) -> Result<Record, DecodeError> {
+fn read_record(mut message: Message<'_>, allowance: &Allowance<'_>) -> Result<Record, DecodeError> {
     let mut record = Record::default();
-    let mut message = Message::new(body);
     while let Some((field, wire)) = message.key()? {
         match field {
             1 => record.time = message.fixed64(wire)?,
             // Protobuf truncates 32-bit numbers to their lower half.
             2 => record.severity_number = message.number(wire)? as i32,
             3 => record.severity_text = message.bytes(wire)?,
-            5 => read_value(message.bytes(wire)?, MAX_DEPTH, allowance, &mut record.body)?,
-            6 => record.attributes.push(read_attribute(message.bytes(wire)?, MAX_DEPTH, allowance)?),
+            5 => read_value(message.nested(wire)?, MAX_DEPTH, allowance, &mut record.body)?,
+            6 => record.attributes.push(read_attribute(message.nested(wire)?, MAX_DEPTH, allowance)?),
             7 => record.dropped_attributes = message.number(wire)? as u32,
             8 => record.flags = message.fixed32(wire)?,
             9 => record.trace_id = u128::from_be_bytes(read_id("TraceID", &message.bytes(wire)?)?),
@@ -134,14 +136,17 @@ fn read_id<const N: usize>(what: &str, bytes: &Bytes) -> Result<[u8; N], DecodeE
     <[u8; N]>::try_from(&bytes[..]).map_err(wrong)
 }
 
-fn read_attribute(body: Bytes, depth: u32, allowance: &Allowance<'_>) -> Result<Attribute, DecodeError> {
+fn read_attribute(
+    mut message: Message<'_>,
+    depth: u32,
+    allowance: &Allowance<'_>,
+) -> Result<Attribute, DecodeError> {
     allowance.take_one()?;
     let mut attribute = Attribute::default();
-    let mut message = Message::new(body);
     while let Some((field, wire)) = message.key()? {
         match field {
             1 => attribute.key = message.bytes(wire)?,
-            2 => read_value(message.bytes(wire)?, depth, allowance, &mut attribute.value)?,
+            2 => read_value(message.nested(wire)?, depth, allowance, &mut attribute.value)?,
             _ => message.skip(wire)?,
         }
     }
@@ -150,7 +155,7 @@ fn read_attribute(body: Bytes, depth: u32, allowance: &Allowance<'_>) -> Result<
 
 /// Reads a value with at most `depth` levels.
 fn read_value(
-    body: Bytes,
+    mut message: Message<'_>,
     depth: u32,
     allowance: &Allowance<'_>,
     value: &mut Value,
@@ -158,7 +163,6 @@ fn read_value(
     let Some(inner) = depth.checked_sub(1) else {
         return Err(DecodeError::invalid(format!("a value is nested deeper than {MAX_DEPTH} levels")));
     };
-    let mut message = Message::new(body);
     while let Some((field, wire)) = message.key()? {
         match field {
             1 => *value = Value::Text(message.bytes(wire)?),
@@ -170,14 +174,14 @@ fn read_value(
                     Value::List(values) => values,
                     _ => Vec::new(),
                 };
-                *value = Value::List(read_list(message.bytes(wire)?, before, inner, allowance)?);
+                *value = Value::List(read_list(message.nested(wire)?, before, inner, allowance)?);
             }
             6 => {
                 let before = match std::mem::take(value) {
                     Value::Map(pairs) => pairs,
                     _ => Vec::new(),
                 };
-                *value = Value::Map(read_map(message.bytes(wire)?, before, inner, allowance)?);
+                *value = Value::Map(read_map(message.nested(wire)?, before, inner, allowance)?);
             }
             7 => *value = Value::Bytes(message.bytes(wire)?),
             _ => message.skip(wire)?,
@@ -187,17 +191,16 @@ fn read_value(
 }
 
 fn read_list(
-    body: Bytes,
+    mut message: Message<'_>,
     mut values: Vec<Value>,
     depth: u32,
     allowance: &Allowance<'_>,
 ) -> Result<Vec<Value>, DecodeError> {
-    let mut message = Message::new(body);
     while let Some((field, wire)) = message.key()? {
         if field == 1 {
             allowance.take_one()?;
             let mut value = Value::Empty;
-            read_value(message.bytes(wire)?, depth, allowance, &mut value)?;
+            read_value(message.nested(wire)?, depth, allowance, &mut value)?;
             values.push(value);
         } else {
             message.skip(wire)?;
@@ -207,15 +210,14 @@ fn read_list(
 }
 
 fn read_map(
-    body: Bytes,
+    mut message: Message<'_>,
     mut pairs: Vec<Attribute>,
     depth: u32,
     allowance: &Allowance<'_>,
 ) -> Result<Vec<Attribute>, DecodeError> {
-    let mut message = Message::new(body);
     while let Some((field, wire)) = message.key()? {
         if field == 1 {
-            pairs.push(read_attribute(message.bytes(wire)?, depth, allowance)?);
+            pairs.push(read_attribute(message.nested(wire)?, depth, allowance)?);
         } else {
             message.skip(wire)?;
         }
