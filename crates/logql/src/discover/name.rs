@@ -58,11 +58,13 @@ pub fn normalized_name(name: &str) -> Result<Cow<'_, str>, InvalidName> {
 
 /// Whether the name is normalized already, as nearly all names are.
 fn is_normal(name: &str) -> bool {
-    let bytes = name.as_bytes();
-    !bytes[0].is_ascii_digit()
-        && bytes.iter().any(|b| *b != b'_')
-        && bytes.iter().all(|b| *b == b'_' || b.is_ascii_alphanumeric())
-        && bytes.windows(2).all(|pair| pair != b"__")
+    let (mut is_valid, mut was_underscore) = (true, false);
+    for byte in name.bytes() {
+        let is_underscore = byte == b'_';
+        is_valid &= byte.is_ascii_alphanumeric() | (is_underscore & !was_underscore);
+        was_underscore = is_underscore;
+    }
+    is_valid && name != "_" && !name.as_bytes()[0].is_ascii_digit()
 }
 
 /// Replaces bytes that are not UTF-8 and U+FFFD by a blank each.

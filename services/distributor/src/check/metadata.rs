@@ -18,10 +18,11 @@ pub(super) fn normalized(pushed: Vec<PushedPair>, sanitized: &mut u64) -> Result
     if pushed.is_empty() {
         return Ok(Vec::new());
     }
-    let mut pairs = Vec::with_capacity(pushed.len());
-    for PushedPair { name, value } in pushed {
-        pairs.push(Pair { name: normal_name(&name)?, value: sanitize_value(value, sanitized) });
-    }
+    let normal_pair = |PushedPair { name, value }| -> Result<Pair, InvalidName> {
+        Ok(Pair { name: normal_name(name)?, value: sanitize_value(value, sanitized) })
+    };
+    // Both kinds of pairs have the same size, so `collect` reuses the allocation.
+    let mut pairs = pushed.into_iter().map(normal_pair).collect::<Result<Vec<Pair>, InvalidName>>()?;
     pairs.sort_by(|one, other| one.name.cmp(&other.name));
     // The sort is stable, so the later pair of two with equal names has the newer value.
     pairs.dedup_by(|later, kept| {
@@ -36,20 +37,22 @@ pub(super) fn normalized(pushed: Vec<PushedPair>, sanitized: &mut u64) -> Result
 }
 
 /// Characters that are not allowed in names are replaced, including invalid UTF-8.
-fn normal_name(name: &Bytes) -> Result<Text, InvalidName> {
-    let text = String::from_utf8_lossy(name);
-    let normal = match normalized_name(&text)? {
-        Cow::Borrowed(same) if same.len() == name.len() => None,
-        other => Some(other.into_owned()),
+fn normal_name(name: Bytes) -> Result<Text, InvalidName> {
+    let text = if name.is_ascii() {
+        Text::from_utf8(name).unwrap_or_default()
+    } else {
+        Text::from(String::from_utf8_lossy(&name).into_owned())
     };
-    Ok(match normal {
-        Some(normal) => Text::from(normal),
-        // The name is already valid and therefore ASCII.
-        None => Text::from_utf8(name.clone()).unwrap_or_default(),
-    })
+    if let Cow::Owned(normal) = normalized_name(text.as_str())? {
+        return Ok(Text::from(normal));
+    }
+    Ok(text)
 }
 
 fn sanitize_value(value: Bytes, sanitized: &mut u64) -> Text {
+    if value.is_ascii() {
+        return Text::from_utf8(value).unwrap_or_default();
+    }
     let owned = match readable_value(&value) {
         Cow::Borrowed(_) => None,
         Cow::Owned(readable) => Some(readable),
@@ -75,7 +78,7 @@ pub(super) fn detect_level<'r>(
     if metadata.is_empty() {
         return Some(detector.of_row(of_stream, |_| None, line));
     }
-    if let Ok(place) = find(metadata, DETECTED_LEVEL) {
+    if let Some(place) = find(metadata, DETECTED_LEVEL) {
         let value = &metadata[place].value;
         let normal = detector.of_row(None, |name| (name == DETECTED_LEVEL).then(|| value.as_str()), line);
         if normal != value.as_str() {
@@ -85,14 +88,14 @@ pub(super) fn detect_level<'r>(
         return None;
     }
     let metadata = &*metadata;
-    let value_of = |name: &str| find(metadata, name).ok().map(|place| metadata[place].value.as_str());
+    let value_of = |name: &str| find(metadata, name).map(|place| metadata[place].value.as_str());
     Some(detector.of_row(of_stream, value_of, line))
 }
 
 /// Adds the fields that the tenant configured in `discover_generic_fields`.
 pub(super) fn add_fields(finder: &FieldFinder, labels: &Labels, line: &[u8], metadata: &mut Vec<Pair>) {
     let mut found = Vec::new();
-    let value_of = |name: &str| find(metadata, name).ok().map(|place| metadata[place].value.as_str());
+    let value_of = |name: &str| find(metadata, name).map(|place| metadata[place].value.as_str());
     finder.find(labels, value_of, line, |name, value| {
         found.push(Pair { name: Text::from(name.to_owned()), value: Text::from(value.into_owned()) });
     });
@@ -102,8 +105,9 @@ pub(super) fn add_fields(finder: &FieldFinder, labels: &Labels, line: &[u8], met
     }
 }
 
-fn find(metadata: &[Pair], name: &str) -> Result<usize, usize> {
-    metadata.binary_search_by(|pair| pair.name.as_str().cmp(name))
+/// Faster than a binary search, because most names already differ in length.
+fn find(metadata: &[Pair], name: &str) -> Option<usize> {
+    metadata.iter().position(|pair| pair.name.as_str() == name)
 }
 
 #[cfg(test)]
@@ -132,6 +136,7 @@ mod tests {
         check(&[(b"a", b""), (b"a", b"1")], &[("a", "1")], 0);
         check(&[(b"a", b"x\xffy"), (b"b", b"\xef\xbf\xbd")], &[("a", "x y"), ("b", " ")], 2);
         check(&[(b"na\xffme", b"1")], &[("na_me", "1")], 0);
+        check(&[(b"caf\xc3\xa9s", b"\xc3\xa9")], &[("caf_s", "é")], 0);
         check(&[(b"1", b"1")], &[("key_1", "1")], 0);
     }
 
