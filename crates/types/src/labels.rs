@@ -4,6 +4,10 @@ use std::fmt;
 
 use crate::quote_into;
 
+/// Up to this many labels, a scan is faster than a binary search, because most names already differ in length.
+/// Streams rarely have more.
+const FEW_LABELS: usize = 16;
+
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Label {
     pub name: Box<str>,
@@ -32,7 +36,8 @@ impl Labels {
         N: Into<Box<str>>,
         V: Into<Box<str>>,
     {
-        let mut labels = Vec::new();
+        let pairs = pairs.into_iter();
+        let mut labels = Vec::with_capacity(pairs.size_hint().0);
         for (name, value) in pairs {
             let label = Label { name: name.into(), value: value.into() };
             if label.name.is_empty() {
@@ -49,7 +54,11 @@ impl Labels {
     }
 
     pub fn get(&self, name: &str) -> Option<&str> {
-        let index = self.0.binary_search_by(|label| (*label.name).cmp(name)).ok()?;
+        let index = if self.0.len() <= FEW_LABELS {
+            self.0.iter().position(|label| &*label.name == name)?
+        } else {
+            self.0.binary_search_by(|label| (*label.name).cmp(name)).ok()?
+        };
         Some(&self.0[index].value)
     }
 
@@ -67,7 +76,8 @@ impl Labels {
 
     /// Text such as `{a="1", b="2"}`, with values quoted as in Go. Stream ids and ring keys are hashes of it.
     pub fn canonical(&self) -> String {
-        let mut out = String::new();
+        let label_bytes = |label: &Label| label.name.len() + label.value.len() + r#"="", "#.len();
+        let mut out = String::with_capacity(self.0.iter().map(label_bytes).sum());
         write_canonical(&mut out, self.0.iter().map(|label| (&*label.name, &*label.value)));
         out
     }
@@ -121,6 +131,17 @@ mod tests {
         assert_eq!(labels.get("b"), Some("2"));
         assert_eq!(labels.get("c"), None);
         assert_eq!(Labels::default().canonical(), "{}");
+    }
+
+    #[test]
+    fn finds_labels_among_few_and_many() {
+        for count in [FEW_LABELS, FEW_LABELS + 1] {
+            let labels = Labels::from_pairs((0..count).map(|n| (format!("n{n}"), n.to_string()))).unwrap();
+            for n in 0..count {
+                assert_eq!(labels.get(&format!("n{n}")), Some(n.to_string().as_str()));
+            }
+            assert_eq!(labels.get("n"), None);
+        }
     }
 
     #[test]

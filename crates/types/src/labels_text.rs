@@ -8,6 +8,9 @@ use crate::{InvalidLabels, Labels};
 /// Number of characters of an invalid text that errors show.
 const SHOWN_CHARS: usize = 120;
 
+/// Streams rarely have more labels.
+const USUAL_LABELS: usize = 16;
+
 impl FromStr for Labels {
     type Err = InvalidLabels;
 
@@ -34,11 +37,12 @@ fn not_canonical(text: &str) -> InvalidLabels {
 /// Parses `{a="1", b="2"}` leniently. The caller compares the result with the canonical text.
 fn read_pairs(text: &str) -> Option<Vec<(&str, Cow<'_, str>)>> {
     let mut rest = text.strip_prefix('{')?.strip_suffix('}')?;
-    let mut pairs = Vec::new();
+    let mut pairs = Vec::with_capacity(USUAL_LABELS);
     while !rest.is_empty() {
-        let (name, after) = rest.split_once("=\"")?;
-        let (value, after) = read_value(after)?;
-        pairs.push((name, value));
+        // `split_once` takes longer to prepare its search than a name takes to scan.
+        let end = rest.as_bytes().windows(2).position(|pair| matches!(pair, [b'=', b'"']))?;
+        let (value, after) = read_value(&rest[end + 2..])?;
+        pairs.push((&rest[..end], value));
         rest = after.strip_prefix(", ").unwrap_or(after);
     }
     Some(pairs)
@@ -46,7 +50,7 @@ fn read_pairs(text: &str) -> Option<Vec<(&str, Cow<'_, str>)>> {
 
 /// Returns the value up to its closing quote, and the text after the quote.
 fn read_value(text: &str) -> Option<(Cow<'_, str>, &str)> {
-    let plain = text.find(['"', '\\'])?;
+    let plain = text.bytes().position(|byte| matches!(byte, b'"' | b'\\'))?;
     let (head, tail) = text.split_at(plain);
     if let Some(after) = tail.strip_prefix('"') {
         return Some((Cow::Borrowed(head), after));

@@ -12,8 +12,9 @@ pub fn quoted(text: &str) -> String {
 /// Appends the quoted text.
 pub fn quote_into(out: &mut String, text: &str) {
     out.push('"');
-    // Most values need no escapes.
-    if text.bytes().all(|byte| matches!(byte, b' '..=b'~') && byte != b'"' && byte != b'\\') {
+    // Most values need no escapes. Without an early exit, the compiler tests many bytes at once.
+    let is_plain = |byte: u8| matches!(byte, b' '..=b'~') & (byte != b'"') & (byte != b'\\');
+    if text.bytes().fold(true, |all, byte| all & is_plain(byte)) {
         out.push_str(text);
     } else {
         text.chars().for_each(|c| push_escaped(out, c));

@@ -150,7 +150,7 @@ pub(crate) fn for_each_part(
 }
 
 fn borrowed_pairs(entries: &[AppendEntry]) -> Vec<(&str, &str)> {
-    let mut pairs = Vec::new();
+    let mut pairs = Vec::with_capacity(entries.iter().map(|entry| entry.metadata.len()).sum());
     for entry in entries {
         pairs.extend(entry.metadata.iter().map(|pair| (pair.name.as_str(), pair.value.as_str())));
     }
