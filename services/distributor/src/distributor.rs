@@ -26,6 +26,7 @@ use crate::error::PushError;
 use crate::failures::{FailureLog, shortened};
 use crate::head::{Endpoint, Head};
 use crate::inflight::{HeldBytes, Inflight};
+use crate::label_cache::LabelCache;
 use crate::label_rules::LabelValues;
 use crate::metrics::{Account, Metrics, Reason, Volume, show_ingesters};
 use crate::pages::Pages;
@@ -82,6 +83,7 @@ pub(crate) struct Distributor {
     buffers: BufferPool,
     usage: Arc<UsageTracker>,
     label_values: Arc<LabelValues>,
+    label_cache: Arc<LabelCache>,
     stream_rates: StreamRates,
     failures: Throttle,
     refusals: FailureLog,
@@ -121,6 +123,7 @@ impl Distributor {
             read_timeout: host.settings.server.http_server_read_timeout.to_std(),
             usage: Arc::new(UsageTracker::new(has_tenants, &host.metrics)),
             label_values: Arc::new(LabelValues::new(metrics.denied_labels.clone())),
+            label_cache: Arc::default(),
             stream_rates: StreamRates::new(
                 settings.rate_store.stream_rate_update_interval.to_std(),
                 has_tenants,
@@ -268,6 +271,7 @@ impl Distributor {
             metrics: self.metrics.clone(),
             usage: Arc::clone(&self.usage),
             label_values: Arc::clone(&self.label_values),
+            label_cache: Arc::clone(&self.label_cache),
             buffers: self.buffers.clone(),
         };
         // Uncompressed bodies can be as large as decompressed ones.

@@ -17,6 +17,7 @@ mod grpc;
 mod head;
 mod http;
 mod inflight;
+mod label_cache;
 mod label_rules;
 mod labels;
 mod media_type;

@@ -17,6 +17,7 @@ use crate::decompress::{DecompressError, SizeBound, deflate, gzip, lz4, snappy, 
 use crate::error::PushError;
 use crate::head::{BodyFormat, Compression, Head};
 use crate::inflight::HeldBytes;
+use crate::label_cache::LabelCache;
 use crate::label_rules::{LabelFixes, LabelValues};
 use crate::labels::{LabelError, StreamLabels};
 use crate::metrics::{Metrics, PushStep};
@@ -24,7 +25,7 @@ use crate::pushed::{PushedEntry, PushedLabels, PushedStream};
 use crate::service_name::{SERVICE_NAME, log_discovery};
 use crate::usage::UsageTracker;
 
-type LabelledStream = (StreamLabels, Vec<PushedEntry>);
+type LabelledStream = (Arc<StreamLabels>, Vec<PushedEntry>);
 
 /// State of a push.
 pub(crate) struct PushTask {
@@ -41,6 +42,7 @@ pub(crate) struct PushTask {
     pub(crate) buffers: BufferPool,
     pub(crate) usage: Arc<UsageTracker>,
     pub(crate) label_values: Arc<LabelValues>,
+    pub(crate) label_cache: Arc<LabelCache>,
     pub(crate) operational: Arc<OperationalSettings>,
     /// Address of the client, if it is logged.
     pub(crate) address: String,
@@ -121,7 +123,16 @@ impl PushTask {
                 (PushedLabels::Text(text), BodyFormat::Message) => Some(text.clone()),
                 _ => None,
             };
-            match (StreamLabels::new(labels, &limits.discover_service_name, backfill, fixes), text) {
+            let parsed = match labels {
+                // Label rules count the values that they see, so they must see each push.
+                PushedLabels::Text(pushed) if fixes.is_none() && backfill.is_none() => {
+                    self.label_cache.get_or_parse(tenant, limits, pushed)
+                }
+                other => {
+                    StreamLabels::new(other, &limits.discover_service_name, backfill, fixes).map(Arc::new)
+                }
+            };
+            match (parsed, text) {
                 (Ok(labels), _) => {
                     self.count_copies(&labels, &entries, &copies)?;
                     self.note_discovery(&labels);

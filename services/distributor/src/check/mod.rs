@@ -93,7 +93,7 @@ pub(crate) struct Levels {
 /// Checks a push. Fails if a metadata name cannot be normalized, which rejects the whole push.
 pub(crate) fn check(
     against: &CheckContext<'_>,
-    streams: Vec<(StreamLabels, Vec<PushedEntry>)>,
+    streams: Vec<(Arc<StreamLabels>, Vec<PushedEntry>)>,
     unreadable: &[InvalidStream],
 ) -> Result<CheckedPush, InvalidName> {
     let mut checked = CheckedPush::default();
