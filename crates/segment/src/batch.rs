@@ -300,7 +300,14 @@ fn put_extras(out: &mut Vec<u8>, row: &Row<'_>) {
 /// Decodes the metadata pairs of a row into `metadata`, and returns its derived level.
 pub(crate) fn read_extras<'a>(extras: &'a [u8], metadata: &mut Vec<(&'a str, &'a str)>) -> Option<&'a str> {
     metadata.clear();
-    visit_metadata(extras, |name, value| metadata.push((name, value)))
+    // Lengths below 128 are ASCII, so one validation mostly covers all texts.
+    let whole = str::from_utf8(extras).ok();
+    let text = |range: Range<usize>| -> &'a str {
+        let validated = whole.and_then(|whole| whole.get(range.clone()));
+        validated.unwrap_or_else(|| str::from_utf8(&extras[range]).unwrap_or_default())
+    };
+    let level = visit_metadata(extras, |name, value| metadata.push((text(name), text(value))));
+    level.map(text)
 }
 
 /// Whether the row has pushed metadata. Most rows have only a level.
@@ -319,26 +326,30 @@ pub(crate) fn metadata_bytes(extras: &[u8]) -> usize {
     bytes
 }
 
-/// Calls `each` with every pair and returns the level.
-fn visit_metadata<'a>(extras: &'a [u8], mut each: impl FnMut(&'a str, &'a str)) -> Option<&'a str> {
+/// Calls `each` with the positions of every name and value, and returns the position of the level.
+fn visit_metadata(extras: &[u8], mut each: impl FnMut(Range<usize>, Range<usize>)) -> Option<Range<usize>> {
     match extras {
-        [] => return None,
+        [] => None,
         // No pairs, and a level whose length takes one byte.
-        [0, 0..0x80, level @ ..] => return str::from_utf8(level).ok(),
-        _ => {}
+        [0, 0..0x80, ..] => Some(2..extras.len()),
+        _ => read_pairs(extras, &mut each).unwrap_or_default(),
     }
-    let mut cursor = Cursor::new(extras, Section::Metadata);
-    read_pairs(&mut cursor, &mut each).unwrap_or_default()
 }
 
-fn read_pairs<'a>(
-    cursor: &mut Cursor<'a>,
-    each: &mut impl FnMut(&'a str, &'a str),
-) -> Result<Option<&'a str>, Corrupt> {
+fn read_pairs(
+    extras: &[u8],
+    each: &mut impl FnMut(Range<usize>, Range<usize>),
+) -> Result<Option<Range<usize>>, Corrupt> {
+    let next_text = |cursor: &mut Cursor<'_>| -> Result<Range<usize>, Corrupt> {
+        let length = cursor.bytes()?.len();
+        let end = extras.len() - cursor.remaining();
+        Ok(end - length..end)
+    };
+    let mut cursor = Cursor::new(extras, Section::Metadata);
     for _ in 0..cursor.count()? {
-        each(cursor.text()?, cursor.text()?);
+        each(next_text(&mut cursor)?, next_text(&mut cursor)?);
     }
-    if cursor.remaining() == 0 { Ok(None) } else { cursor.text().map(Some) }
+    if cursor.remaining() == 0 { Ok(None) } else { next_text(&mut cursor).map(Some) }
 }
 
 /// The encoded metadata without the level.
@@ -386,6 +397,26 @@ mod tests {
         }
         assert_eq!(back.raw_bytes(), batch.raw_bytes());
         assert_eq!(back.runs().len(), 3);
+    }
+
+    /// With a length of 128 or more, the encoded bytes are not UTF-8 as a whole.
+    #[test]
+    fn extras_of_any_length_are_read_back() {
+        for length in [0, 1, 63, 64, 97, 127, 128, 200, 20_000] {
+            let text = "é".repeat(length);
+            let pairs = [("a", text.as_str()), (text.as_str(), "")];
+            for (pushed, level) in
+                [(&pairs[..], None), (&pairs[..], Some("info")), (&pairs[..0], Some(text.as_str()))]
+            {
+                let row = Row { timestamp: Timestamp::EPOCH, line: b"", metadata: pushed, level };
+                let mut extras = Vec::new();
+                put_extras(&mut extras, &row);
+                let mut metadata = Vec::new();
+                assert_eq!(read_extras(&extras, &mut metadata), level);
+                assert_eq!(metadata, pushed);
+                assert_eq!(metadata_bytes(&extras), row.raw_bytes());
+            }
+        }
     }
 
     #[test]
