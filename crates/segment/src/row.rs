@@ -1,7 +1,7 @@
 //! Input row, its size limits, and the hash that identifies it.
 
 use larch_types::{ErrorKind, Labels, StreamId, Timestamp};
-use xxhash_rust::xxh3::{Xxh3, xxh3_64};
+use xxhash_rust::xxh3::xxh3_64;
 
 /// Maximum length of a line. A page decodes to at most 64 MiB, so a chunk can hold four such lines.
 pub const MAX_LINE_BYTES: usize = 16 << 20;
@@ -11,6 +11,9 @@ pub const MAX_METADATA_BYTES: usize = 1 << 20;
 
 /// Maximum size of a stream's label names and values together.
 pub const MAX_LABELS_BYTES: usize = 1 << 20;
+
+/// Room for the 10 to 20 pairs of a record of OpenTelemetry, with their lengths.
+const USUAL_METADATA_BYTES: usize = 1 << 10;
 
 /// Borrowed row of a stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -98,21 +101,22 @@ impl RowIdentity {
         block[..16].copy_from_slice(&stream.as_u128().to_le_bytes());
         block[16..24].copy_from_slice(&timestamp.nanos().to_le_bytes());
         block[24..32].copy_from_slice(&xxh3_64(line).to_le_bytes());
-        let mut hash: Option<Xxh3> = None;
+        // Joining the texts is faster than a streaming hash of many short pieces.
+        let mut joined = Vec::new();
         for (name, value) in metadata {
-            let hash = hash.get_or_insert_with(Xxh3::new);
+            if joined.is_empty() {
+                joined.reserve(USUAL_METADATA_BYTES);
+            }
             for text in [name, value] {
-                hash.update(&(text.len() as u64).to_le_bytes());
-                hash.update(text.as_bytes());
+                joined.extend_from_slice(&(text.len() as u64).to_le_bytes());
+                joined.extend_from_slice(text.as_bytes());
             }
         }
-        match hash {
-            None => Self(xxh3_64(&block[..32])),
-            Some(hash) => {
-                block[32..].copy_from_slice(&hash.digest().to_le_bytes());
-                Self(xxh3_64(&block))
-            }
+        if joined.is_empty() {
+            return Self(xxh3_64(&block[..32]));
         }
+        block[32..].copy_from_slice(&xxh3_64(&joined).to_le_bytes());
+        Self(xxh3_64(&block))
     }
 }
 
