@@ -136,9 +136,9 @@ impl Shapes {
 /// Collects the shapes and values of all rows.
 #[derive(Default)]
 pub(crate) struct ShapesBuilder<'a> {
-    names: HashMap<&'a str, u32>,
+    names: foldhash::HashMap<&'a str, u32>,
     name_list: Vec<Box<str>>,
-    shapes: HashMap<Vec<u32>, u32>,
+    shapes: foldhash::HashMap<Vec<u32>, u32>,
     shape_list: Vec<Vec<u32>>,
     rows: Vec<u32>,
     values: Vec<&'a str>,

@@ -1,7 +1,7 @@
 //! Dictionary of at most 256 texts: `codec · entries varint · (length · text)* · blob(code u8*)`. Codes are
 //! whole bytes instead of packed bits, because zstd then finds their repetitions.
 
-use std::collections::HashMap;
+use foldhash::HashMap;
 
 use crate::compress::{Decoder, Encoder};
 use crate::error::{Corrupt, Section};
@@ -16,7 +16,7 @@ const FEW_ENTRIES: usize = 8;
 
 /// Returns `None` unless each entry occurs at least twice on average.
 pub(super) fn encode(values: &[&str], encoder: &mut Encoder) -> Option<Vec<u8>> {
-    let mut places: HashMap<&str, u8> = HashMap::new();
+    let mut places: HashMap<&str, u8> = HashMap::default();
     let mut entries = Vec::new();
     let mut codes = Vec::with_capacity(values.len());
     for value in values {
