@@ -3,7 +3,7 @@
 
 use crate::error::{Corrupt, Section};
 use crate::page::codec;
-use crate::page::text::integers::{put_numbers, read_numbers};
+use crate::page::text::integers::{print_digits, put_numbers, read_numbers};
 use crate::page::text::{Texts, TextsBuilder};
 use crate::wire::Cursor;
 
@@ -51,7 +51,11 @@ fn parse(text: &str, digits: usize) -> Option<i64> {
     if fraction.len() != digits {
         return None;
     }
-    format!("{whole}{fraction}").parse().ok()
+    let unsigned = whole.strip_prefix('-');
+    let whole: u64 = unsigned.unwrap_or(whole).parse().ok()?;
+    let fraction: u64 = fraction.parse().ok()?;
+    let magnitude = whole.checked_mul(10_u64.pow(digits as u32))?.checked_add(fraction)?;
+    if unsigned.is_some() { 0_i64.checked_sub_unsigned(magnitude) } else { i64::try_from(magnitude).ok() }
 }
 
 fn print(out: &mut String, number: i64, digits: usize) {
@@ -60,7 +64,7 @@ fn print(out: &mut String, number: i64, digits: usize) {
     }
     let scale = 10_u64.pow(digits as u32);
     let magnitude = number.unsigned_abs();
-    out.push_str(&(magnitude / scale).to_string());
+    print_digits(out, magnitude / scale, 1);
     out.push('.');
-    out.push_str(&format!("{:0digits$}", magnitude % scale));
+    print_digits(out, magnitude % scale, digits);
 }

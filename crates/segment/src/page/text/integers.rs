@@ -12,6 +12,8 @@ use crate::wire::{Cursor, put_signed};
 const PACKED: u8 = 0;
 const ASCENDING: u8 = 1;
 
+const MAX_U64_DIGITS: usize = 20;
+
 pub(super) fn encode(values: &[&str]) -> Option<Vec<u8>> {
     let numbers: Vec<i64> = values.iter().map(|value| parse(value)).collect::<Option<_>>()?;
     let mut out = vec![codec::TEXT_INTEGERS];
@@ -22,9 +24,25 @@ pub(super) fn encode(values: &[&str]) -> Option<Vec<u8>> {
 pub(super) fn decode(body: &[u8], count: usize, section: Section) -> Result<Texts, Corrupt> {
     let mut builder = TextsBuilder::with_capacity(count, 0);
     for number in read_numbers(&mut Cursor::new(body, section), count)? {
-        builder.push(&number.to_string());
+        if number < 0 {
+            builder.entries.push('-');
+        }
+        print_digits(&mut builder.entries, number.unsigned_abs(), 1);
+        builder.end();
     }
     Ok(builder.finish(None))
+}
+
+/// Appends the number with leading zeros up to `min_digits`, which is at most 20: 7 and 3 give `007`.
+pub(super) fn print_digits(out: &mut String, mut number: u64, min_digits: usize) {
+    let mut digits = [b'0'; MAX_U64_DIGITS];
+    let mut start = MAX_U64_DIGITS;
+    while number > 0 {
+        start -= 1;
+        digits[start] += (number % 10) as u8;
+        number /= 10;
+    }
+    out.extend(digits[start.min(MAX_U64_DIGITS - min_digits)..].iter().map(|digit| char::from(*digit)));
 }
 
 /// Parses the integer if printing it gives the same text. `007` and `-0` do not.
