@@ -57,6 +57,8 @@ pub(crate) struct CheckedPush {
     pub(crate) blocked: Option<IngestionBlock>,
     /// Size of the push before anything was removed.
     pub(crate) received: Volume,
+    /// Received rows by policy and retention. Finding their metrics for each stream would be slow.
+    received_volumes: Vec<AcceptedVolume>,
     /// Number of rows so far, including rejected ones.
     rows: u32,
     newest: Option<PushedTime>,
@@ -64,7 +66,7 @@ pub(crate) struct CheckedPush {
 }
 
 /// Accepted rows with the same policy and retention.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct AcceptedVolume {
     pub(crate) policy: Option<Arc<str>>,
     pub(crate) retention_hours: Arc<str>,
@@ -100,10 +102,13 @@ pub(crate) fn check(
     for stream in unreadable {
         checked.refuse_unreadable(against, stream);
     }
-    for (labels, entries) in streams {
-        checked.take_stream(against, &labels, entries)?;
-    }
+    let outcome =
+        streams.into_iter().try_for_each(|(labels, entries)| checked.take_stream(against, &labels, entries));
     let CheckContext { tenant, head, now, metrics, usage, .. } = against;
+    for received in &checked.received_volumes {
+        metrics.received(received.account(tenant, head), received.volume);
+    }
+    outcome?;
     if checked.sanitized > 0 {
         metrics.sanitized(tenant, checked.sanitized);
     }

@@ -39,7 +39,7 @@ impl CheckedPush {
         };
         let received = volume_of(&entries);
         self.received.add(received);
-        metrics.received(accepted.account(tenant, head), received);
+        add_volume(&mut self.received_volumes, AcceptedVolume { volume: received, ..accepted.clone() });
         for entry in &entries {
             metrics.bytes_per_line.observe(entry.line.len() as f64);
         }
@@ -70,7 +70,7 @@ impl CheckedPush {
             self.streams.push(stream);
             let tracked = tracked(&compiled.limits.usage_labels, &labels.labels);
             let volume = accepted.volume;
-            let accepted = self.add_accepted(accepted);
+            let accepted = add_volume(&mut self.accepted, accepted);
             self.accepted_streams.push(AcceptedStream { accepted, volume, tracked });
         }
         Ok(())
@@ -146,22 +146,22 @@ impl CheckedPush {
             write_shards: 0,
         })
     }
+}
 
-    /// Adds an entry and returns its index.
-    fn add_accepted(&mut self, accepted: AcceptedVolume) -> usize {
-        let same = |known: &AcceptedVolume| {
-            known.policy == accepted.policy
-                && known.retention_hours == accepted.retention_hours
-                && known.internal == accepted.internal
-        };
-        if let Some(place) = self.accepted.iter().position(same) {
-            self.accepted[place].volume.add(accepted.volume);
-            self.accepted[place].label_bytes += accepted.label_bytes;
-            return place;
-        }
-        self.accepted.push(accepted);
-        self.accepted.len() - 1
+/// Adds rows to the volume with the same policy and retention, and returns its index.
+fn add_volume(volumes: &mut Vec<AcceptedVolume>, added: AcceptedVolume) -> usize {
+    let same = |known: &AcceptedVolume| {
+        known.policy == added.policy
+            && known.retention_hours == added.retention_hours
+            && known.internal == added.internal
+    };
+    if let Some(place) = volumes.iter().position(same) {
+        volumes[place].volume.add(added.volume);
+        volumes[place].label_bytes += added.label_bytes;
+        return place;
     }
+    volumes.push(added);
+    volumes.len() - 1
 }
 
 const OK: u16 = 200;
