@@ -76,14 +76,17 @@ impl SortedChunk {
 }
 
 fn sorted_order(batch: &Batch) -> Vec<u32> {
-    let mut order: Vec<u32> = (0..batch.len() as u32).collect();
-    let times = batch.times();
-    order.sort_by(|a, b| {
-        let (a, b) = (*a as usize, *b as usize);
-        let place = |row: usize| (batch.stream(row), times[row]);
-        place(a).cmp(&place(b)).then_with(|| batch.stamp(a).cmp(&batch.stamp(b)))
-    });
-    order
+    // Stream, time and row in one number sort faster than rows that are looked up for each comparison.
+    let mut keys: Vec<u128> = Vec::with_capacity(batch.len());
+    for (row, time) in batch.times().iter().enumerate() {
+        let time = time.abs_diff(i64::MIN);
+        keys.push((u128::from(batch.stream(row)) << 96) | (u128::from(time) << 32) | row as u128);
+    }
+    keys.sort();
+    for tied in keys.chunk_by_mut(|one, next| (*one >> 32) == (*next >> 32)) {
+        tied.sort_by_key(|key| batch.stamp(*key as u32 as usize));
+    }
+    keys.iter().map(|key| *key as u32).collect()
 }
 
 /// Makes a batch readable as a chunk. It must not be empty.
