@@ -8,6 +8,9 @@ use crate::{InvalidLabels, Labels};
 /// Number of characters of an invalid text that errors show.
 const SHOWN_CHARS: usize = 120;
 
+/// Streams rarely have more labels.
+const USUAL_LABELS: usize = 16;
+
 impl FromStr for Labels {
     type Err = InvalidLabels;
 
@@ -24,7 +27,7 @@ impl FromStr for Labels {
 /// Splits canonical text into names and values, and copies only values with escapes. Use it for large numbers
 /// of texts that Larch itself has written: it does not detect every deviation from the canonical form.
 pub fn canonical_pairs(text: &str) -> Result<Vec<(&str, Cow<'_, str>)>, InvalidLabels> {
-    let mut pairs = Vec::new();
+    let mut pairs = Vec::with_capacity(USUAL_LABELS);
     for_each_canonical_pair(text, |name, value| pairs.push((name, value)))?;
     Ok(pairs)
 }
@@ -45,7 +48,8 @@ fn not_canonical(text: &str) -> InvalidLabels {
 fn read_pairs<'t>(text: &'t str, mut each: impl FnMut(&'t str, Cow<'t, str>)) -> Option<()> {
     let mut rest = text.strip_prefix('{')?.strip_suffix('}')?;
     while !rest.is_empty() {
-        let name = rest.as_bytes().windows(2).position(|pair| pair == b"=\"")?;
+        // `split_once` takes longer to prepare its search than a name takes to scan.
+        let name = rest.as_bytes().windows(2).position(|pair| matches!(pair, [b'=', b'"']))?;
         let (value, after) = read_value(&rest[name + 2..])?;
         each(&rest[..name], value);
         rest = after.strip_prefix(", ").unwrap_or(after);
