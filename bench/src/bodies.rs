@@ -9,7 +9,7 @@ use prost::encoding::{bytes, uint64};
 
 use crate::Result;
 
-/// All rows are in the day from 2026-10-01T00:00:00Z on.
+/// The rows of all benchmarks begin at 2026-10-01T00:00:00Z.
 pub(crate) const START_SECONDS: u64 = 1_790_812_800;
 pub(crate) const DAY_SECONDS: u64 = 86_400;
 
@@ -21,7 +21,7 @@ const PUSH_BYTES: usize = 750 << 10;
 /// Each program appears to run on this many hosts, which take turns.
 const HOSTS: usize = 5;
 
-const NANOS_PER_SECOND: u64 = 1_000_000_000;
+pub(crate) const NANOS_PER_SECOND: u64 = 1_000_000_000;
 
 struct Program {
     /// `app="caddy"` for `caddy.json`, and `job="redis"` for `redis.log`.

@@ -7,9 +7,8 @@ mod bodies;
 mod flags;
 mod load_push;
 mod merge;
-mod push_and_query;
-mod queries;
 mod rules;
+mod run;
 mod server;
 mod tenants;
 mod usage;
@@ -17,17 +16,24 @@ mod usage;
 use std::path::Path;
 use std::process::ExitCode;
 
-use push_and_query::{Server, fresh, stored};
-
 const USAGE: &str = "usage: larch-bench COMMAND
 
+  run                                   generates logs, pushes them, times queries and checks their results
+    --size SIZE                                 of each workload; 1GB by default, which stands for 1000 MiB
+    --seed N --workload fleet|dense             1 and both workloads by default
+    --larch BINARY                              by default, it builds the release binary
+    --victorialogs BINARY --baseline BINARY     a peer and another larch, which answer in turns with it
+    --runs N --only TEXT                        runs of each query (5), and a part of the names of queries
+    --phases fresh,stored,cold,burst,dashboard  all by default; the last two use only the workload fleet
+    --out DIR                                   for the tables and the plot; target/bench by default
+
+These write BODIES, a file of pushes:
+
+  generate --workload fleet|dense [--size SIZE] [--seed N] BODIES
   pack DIR BODIES [MIB]                 turns the files of collect-lines.sh into pushes, with at most MIB of lines
 
 These start LARCH, the path of a release binary:
 
-  stored LARCH BODIES RATE [FLAG...]    pushes RATE bodies a second (0: at full speed), flushes, and times the queries
-  fresh LARCH BODIES RATE [FLAG...]     times the queries once after half of the bodies, while the last seventh is pushed
-                                        at RATE, after that, and after a flush; BODIES must have less than 64 MiB
   merge LARCH BODIES DIR                stores the bodies as 300 segments in DIR/before, and measures their merge in DIR/after
   rules LARCH                           measures 10,000 rules in 100 tenants
 
@@ -45,7 +51,7 @@ type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    match run(&arguments.iter().map(String::as_str).collect::<Vec<_>>()) {
+    match dispatch(&arguments.iter().map(String::as_str).collect::<Vec<_>>()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("error: {error}");
@@ -54,16 +60,12 @@ fn main() -> ExitCode {
     }
 }
 
-fn run(arguments: &[&str]) -> Result<()> {
+fn dispatch(arguments: &[&str]) -> Result<()> {
     match *arguments {
+        ["run", ref flags @ ..] => run::run(flags),
+        ["generate", ref flags @ .., file] => run::generate(flags, file),
         ["pack", dir, file] => bodies::pack(Path::new(dir), file, f64::INFINITY),
         ["pack", dir, file, mib] => bodies::pack(Path::new(dir), file, mib.parse()?),
-        ["stored", larch, file, rate, ref flags @ ..] => {
-            stored(&Server::start(larch, flags)?, &bodies::read(file)?, rate.parse()?)
-        }
-        ["fresh", larch, file, rate, ref flags @ ..] => {
-            fresh(&Server::start(larch, flags)?, &bodies::read(file)?, rate.parse()?)
-        }
         ["merge", larch, file, dir] => merge::run(larch, file, Path::new(dir)),
         ["rules", larch] => rules::run(larch),
         ["load-push", ref flags @ ..] => load_push::run(&load_push::parse(flags)?),

@@ -14,7 +14,8 @@ use crate::Result;
 /// Limits that no benchmark reaches.
 const LIMITS: &str = "
 limits_config: {reject_old_samples: false, max_query_length: 0, max_query_series: 100000, ingestion_rate_mb: 10000,
-  ingestion_burst_size_mb: 10000, per_stream_rate_limit: 10GB, per_stream_rate_limit_burst: 10GB}
+  ingestion_burst_size_mb: 10000, per_stream_rate_limit: 10GB, per_stream_rate_limit_burst: 10GB,
+  max_global_streams_per_user: 0}
 ";
 
 /// Starts a binary in `folder` and waits until it is ready. `settings` are blocks of its configuration besides the limits.

@@ -1,0 +1,73 @@
+//! The runs of one query on one server, and whether their answers were right.
+
+use std::ops::RangeInclusive;
+
+use prost::bytes::Bytes;
+
+use super::check::{check, check_peer};
+use super::dataset::Case;
+use super::expected::quantile;
+use super::query::Kind;
+use super::target::{Answer, Target};
+
+/// From best to worst.
+#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Verdict {
+    #[default]
+    Right,
+    /// The peer has another total. It searches words where Larch searches substrings.
+    Differs(String),
+    /// The endpoint is turned off by default.
+    NotAnswered,
+    Wrong(String),
+}
+
+#[derive(Default)]
+pub(super) struct Measurement {
+    /// Name of the server.
+    pub(super) system: &'static str,
+    pub(super) millis: Vec<f64>,
+    pub(super) cpu_millis: Vec<f64>,
+    pub(super) peak_mib: f64,
+    /// Requests to the object store in all runs.
+    pub(super) requests: f64,
+    pub(super) verdict: Verdict,
+    pub(super) last_body: Bytes,
+}
+
+impl Measurement {
+    pub(super) fn new(system: &'static str) -> Self {
+        Self { system, ..Self::default() }
+    }
+
+    /// Checks an answer, and keeps the worst verdict. Only samples in `times` are compared.
+    pub(super) fn judge(
+        &mut self,
+        target: Target,
+        case: &Case,
+        answer: &Answer,
+        times: &RangeInclusive<u64>,
+    ) {
+        let Case { query, expected } = case;
+        let verdict = match answer.success() {
+            Err(_) if answer.status == 404 && query.kind == Kind::Patterns => Some(Verdict::NotAnswered),
+            Err(error) => Some(Verdict::Wrong(error.to_string())),
+            // The total of the peer says nothing about a part of the times.
+            Ok(_) if target.is_peer && *times.start() > 0 => None,
+            Ok(body) if target.is_peer => {
+                check_peer(query, expected, body).err().map(|error| Verdict::Differs(error.to_string()))
+            }
+            Ok(body) => {
+                check(query, expected, body, times).err().map(|error| Verdict::Wrong(error.to_string()))
+            }
+        };
+        self.verdict = self.verdict.clone().max(verdict.unwrap_or_default());
+        self.last_body = answer.body.clone();
+    }
+
+    /// The median in milliseconds. A failure has no time.
+    pub(super) fn median(&self) -> Option<f64> {
+        matches!(self.verdict, Verdict::Right | Verdict::Differs(_))
+            .then(|| quantile(self.millis.clone(), 0.5))
+    }
+}

@@ -1,0 +1,94 @@
+//! The flags of `run` and `generate`.
+
+use std::path::{Path, PathBuf};
+
+use super::dataset::{Recipe, Workload};
+use super::system::{BASELINE, Binary, LARCH, PEER, build_larch};
+use crate::Result;
+use crate::flags::Flags;
+
+const PHASES: [(&str, Phase); 5] = [
+    ("fresh", Phase::Fresh),
+    ("stored", Phase::Stored),
+    ("burst", Phase::Burst),
+    ("dashboard", Phase::Dashboard),
+    ("cold", Phase::Cold),
+];
+
+/// The median of five runs ignores the first one, which fills the caches, and one more outlier.
+const DEFAULT_RUNS: usize = 5;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Phase {
+    Fresh,
+    Stored,
+    Burst,
+    Dashboard,
+    Cold,
+}
+
+pub(super) struct Options {
+    pub(super) recipes: Vec<Recipe>,
+    /// Larch comes first.
+    pub(super) binaries: Vec<Binary>,
+    pub(super) runs: usize,
+    /// A part of the names of the queries to run.
+    pub(super) only: String,
+    pub(super) phases: Vec<Phase>,
+    pub(super) out: PathBuf,
+}
+
+impl Options {
+    /// Builds Larch, unless a flag names its binary.
+    pub(super) fn parse(arguments: &[&str]) -> Result<Self> {
+        let mut flags = Flags::parse(arguments)?;
+        let recipes = take_recipes(&mut flags)?;
+        let runs = flags.take::<usize>("--runs")?.unwrap_or(DEFAULT_RUNS).max(1);
+        let only = flags.take::<String>("--only")?.unwrap_or_default();
+        let phases = match flags.take::<String>("--phases")? {
+            Some(names) => names.split(',').map(parse_phase).collect::<Result<Vec<_>>>()?,
+            None => PHASES.map(|(_, phase)| phase).to_vec(),
+        };
+        let default_out = Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name("target/bench");
+        let out = flags.take::<PathBuf>("--out")?.unwrap_or(default_out);
+        let larch = flags.take::<String>("--larch")?;
+        let mut binaries = Vec::new();
+        for (name, flag) in [(BASELINE, "--baseline"), (PEER, "--victorialogs")] {
+            binaries.extend(flags.take::<String>(flag)?.map(|path| Binary { name, path }));
+        }
+        flags.finish()?;
+        binaries.insert(0, Binary { name: LARCH, path: larch.map_or_else(build_larch, Ok)? });
+        Ok(Self { recipes, binaries, runs, only, phases, out })
+    }
+}
+
+/// Returns both workloads, unless a flag names one.
+pub(super) fn take_recipes(flags: &mut Flags<'_>) -> Result<Vec<Recipe>> {
+    let bytes = parse_size(flags.take::<String>("--size")?.as_deref().unwrap_or("1GB"))?;
+    let seed = flags.take::<u64>("--seed")?.unwrap_or(1);
+    let workloads = match flags.take::<Workload>("--workload")? {
+        Some(workload) => vec![workload],
+        None => vec![Workload::Fleet, Workload::Dense],
+    };
+    Ok(workloads.into_iter().map(|workload| Recipe { workload, seed, bytes }).collect())
+}
+
+/// `1MB` is one MiB, and `1GB` is 1000 of them.
+fn parse_size(text: &str) -> Result<usize> {
+    for (unit, mib) in [("MB", 1_usize), ("GB", 1000)] {
+        if let Some(Ok(count @ 1..)) = text.strip_suffix(unit).map(str::parse::<u16>) {
+            return Ok((usize::from(count) * mib) << 20);
+        }
+    }
+    Err(format!("`{text}` is not a size such as 200MB or 4GB").into())
+}
+
+fn parse_phase(name: &str) -> Result<Phase> {
+    match PHASES.iter().find(|(own, _)| *own == name) {
+        Some((_, phase)) => Ok(*phase),
+        None => {
+            Err(format!("`{name}` is not one of the phases {}", PHASES.map(|(name, _)| name).join(","))
+                .into())
+        }
+    }
+}

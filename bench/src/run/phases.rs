@@ -1,0 +1,170 @@
+//! Takes one workload through the phases of the benchmark.
+
+use super::dataset::{Case, Dataset, Recipe, Workload};
+use super::ingest::IngestCost;
+use super::measurement::Measurement;
+use super::options::{Options, Phase};
+use super::plot::{Comparison, Panel};
+use super::progress::Progress;
+use super::queries::COLD;
+use super::report::{Cells, Report};
+use super::single::Timing;
+use super::slow_store::LATENCY;
+use super::system::{PEER, System};
+use super::{concurrent, ingest, single};
+use crate::Result;
+use crate::bodies::MIB;
+
+/// Larch flushes a tenant at 64 MiB, or at 48 MiB if the rows arrive as fast as here.
+const FRESH_BYTES: usize = 32 << 20;
+
+pub(super) struct Benchmark<'a> {
+    pub(super) options: &'a Options,
+    pub(super) recipe: Recipe,
+    pub(super) progress: &'a Progress,
+}
+
+impl Benchmark<'_> {
+    pub(super) fn run(&self, report: &mut Report) -> Result<()> {
+        let has = |phase: Phase| self.options.phases.contains(&phase);
+        let (workload, progress) = (self.recipe.workload, self.progress);
+        let [has_burst, has_dashboard] =
+            [Phase::Burst, Phase::Dashboard].map(|phase| has(phase) && workload == Workload::Fleet);
+        if has(Phase::Fresh) {
+            self.fresh(report)?;
+        }
+        if !(has(Phase::Stored) || has(Phase::Cold) || has_burst || has_dashboard) {
+            return Ok(());
+        }
+        let dataset = Dataset::generate(self.recipe, self.recipe.bytes, tempfile::tempfile()?, progress)?;
+        let (mut systems, mut costs) = (Vec::new(), Vec::new());
+        for binary in &self.options.binaries {
+            let system = System::start(binary)?;
+            costs.push(ingest::store(&system, workload, &dataset, progress)?);
+            systems.push(system);
+        }
+        let rows: Vec<Cells> = costs.iter().map(|cost| cost.cells.clone()).collect();
+        report.add_table(&self.title("pushes", &dataset), ingest::NOTE, &rows);
+        if has(Phase::Stored) {
+            let timings =
+                self.warm("stored rows", "Caches are warm after the first run.", &systems, &dataset, report)?;
+            report.panels.extend(self.panel(&dataset, &costs, &timings));
+        }
+        if has(Phase::Cold) {
+            self.cold(&systems, &dataset, report)?;
+        }
+        if has_burst {
+            concurrent::burst(&systems, &dataset, self.options.runs, progress, report)?;
+        }
+        if has_dashboard {
+            concurrent::dashboard(&systems, self.recipe, &dataset, progress, report)?;
+        }
+        Ok(())
+    }
+
+    /// Empty servers get only the end of the workload, so every answer comes from rows that Larch has not flushed.
+    fn fresh(&self, report: &mut Report) -> Result<()> {
+        let dataset = Dataset::generate(self.recipe, FRESH_BYTES, tempfile::tempfile()?, self.progress)?;
+        let mut systems = Vec::new();
+        for binary in &self.options.binaries {
+            let step =
+                self.progress.step(format!("push fresh rows to {}", binary.name), dataset.pushes.len());
+            let system = System::start(binary)?;
+            ingest::push(&system, self.recipe.workload, &dataset, &step)?;
+            if system.target.is_peer {
+                system.flush()?;
+            }
+            system.settle(&step)?;
+            systems.push(system);
+        }
+        let note = "The servers have only the newest rows, with needles of their own. Larch has not flushed them. \
+                    VictoriaLogs writes rows to its disk within seconds.";
+        self.warm("fresh rows", note, &systems, &dataset, report)?;
+        for system in &systems {
+            if system.metric("larch_ingester_flushes_total")? > 0.0 {
+                return Err(format!("{} has flushed rows that were meant to be fresh", system.name).into());
+            }
+        }
+        Ok(())
+    }
+
+    fn warm<'d>(
+        &self,
+        subject: &str,
+        note: &str,
+        systems: &[System],
+        dataset: &'d Dataset,
+        report: &mut Report,
+    ) -> Result<Vec<Timing<'d>>> {
+        let (title, cases, runs) = (self.title(subject, dataset), self.cases(dataset), self.options.runs);
+        let step =
+            self.progress.step(format!("query {subject} of {}", self.recipe.workload.name()), cases.len());
+        let mut timings = Vec::new();
+        for case in cases {
+            timings.push(single::warm(systems, case, &dataset.range, runs, &step)?);
+        }
+        let needles = single::needle_rows(&systems[0], dataset, &timings)?;
+        drop(step);
+        single::add_table(report, &title, &format!("{note} Medians of {runs} runs."), &timings);
+        report.add_table(
+            &format!("{title}: reads for needles"),
+            "Larch only. The shares are of all data.",
+            &needles,
+        );
+        Ok(timings)
+    }
+
+    fn cold(&self, systems: &[System], dataset: &Dataset, report: &mut Report) -> Result<()> {
+        let mut cases = self.cases(dataset);
+        if self.options.only.is_empty() {
+            cases.retain(|case| case.query.is_needle() || COLD.contains(&case.query.name.as_str()));
+        }
+        let step = self.progress.step(format!("query {} cold", self.recipe.workload.name()), cases.len());
+        let mut timings = Vec::new();
+        for case in cases {
+            let mut measurements = Vec::new();
+            for (binary, writer) in self.options.binaries.iter().zip(systems) {
+                if !writer.target.is_peer {
+                    measurements.push(single::cold(binary, writer, case, &dataset.range)?);
+                }
+            }
+            timings.push(Timing { case, measurements });
+            step.advance()?;
+        }
+        drop(step);
+        let note = format!(
+            "Each query runs once, in a new process with empty caches, behind an S3 store with a latency of {LATENCY:?}. \
+             Larch only, because {PEER} reads a local disk."
+        );
+        single::add_table(report, &self.title("cold", dataset), &note, &timings);
+        Ok(())
+    }
+
+    /// Returns `None` without the peer.
+    fn panel(&self, dataset: &Dataset, costs: &[IngestCost], timings: &[Timing<'_>]) -> Option<Panel> {
+        let peer = self.options.binaries.iter().position(|binary| binary.name == PEER)?;
+        let mut comparisons = Vec::new();
+        for Timing { case, measurements } in timings {
+            let [larch, peer] = [&measurements[0], &measurements[peer]].map(Measurement::median);
+            comparisons.push(Comparison { name: case.query.name.clone(), larch, peer });
+        }
+        let subject = match self.recipe.workload {
+            Workload::Fleet => "a week of a Kubernetes cluster",
+            Workload::Dense => "a day of 100 busy streams",
+        };
+        let note = format!(
+            "Pushes take {:.0} s of CPU in Larch and {:.0} s in {PEER}. Larch stores {:.0} MiB and {PEER} {:.0} MiB.",
+            costs[0].cpu_seconds, costs[peer].cpu_seconds, costs[0].stored_mib, costs[peer].stored_mib
+        );
+        Some(Panel { title: self.title(subject, dataset), note, comparisons })
+    }
+
+    fn cases<'d>(&self, dataset: &'d Dataset) -> Vec<&'d Case> {
+        dataset.cases.iter().filter(|case| case.query.name.contains(self.options.only.as_str())).collect()
+    }
+
+    fn title(&self, subject: &str, dataset: &Dataset) -> String {
+        let (mib, millions) = (dataset.bytes as f64 / MIB, dataset.rows as f64 / 1e6);
+        format!("{}: {subject} ({mib:.0} MiB, {millions:.2} million rows)", self.recipe.workload.name())
+    }
+}
