@@ -118,8 +118,10 @@ const PROGRAMS: [Program; 10] = [
         job: "k8s",
         prefix: "<I|I|I|W|E>1001 <clock>.<1000000>       <9> <word>.go:<900>] ",
         messages: &[
-            "\"Container status has changed\" pod=\"<word>/<word>-<hex10>\" event={\"ID\":\"<hex32>\",\"Type\":\"ContainerRunning\"}",
-            "\"Probe failed\" probeType=\"Liveness\" pod=\"<word>/<word>-<hex5>\" output=\"the endpoint returned the status <500|503>\"",
+            "\"Container status has changed\" pod=\"<word>/<word>-<hex10>\" \
+             event={\"ID\":\"<hex32>\",\"Type\":\"ContainerRunning\"}",
+            "\"Probe failed\" probeType=\"Liveness\" pod=\"<word>/<word>-<hex5>\" \
+             output=\"the endpoint returned the status <500|503>\"",
         ],
     },
     Program {

@@ -108,7 +108,7 @@ impl Benchmark<'_> {
         single::add_table(report, &title, &format!("{note} Medians of {runs} runs."), &timings);
         report.add_table(
             &format!("{title}: reads for needles"),
-            "Larch only. The shares are of all data.",
+            "Larch only. The shares are of all data. Rows that are not sealed yet count as rows, but not as chunks read.",
             &needles,
         );
         Ok(timings)
