@@ -108,7 +108,7 @@ impl Data {
             let labels: Labels =
                 format!("{{app=\"{}\", pod=\"p{number}\"}}", ["a", "b"][number % 2]).parse().unwrap();
             let stream = builder.stream(&labels).unwrap();
-            known.push(table.add(StreamId::of(&labels), labels));
+            known.push(table.add(StreamId::of(&labels), labels.canonical(), None));
             for row in 0..ROWS as i64 {
                 let line = line(kind, &mut state);
                 raw += line.len();
@@ -153,6 +153,10 @@ fn chunk_rows(segment: &Segment, known: &[Arc<KnownStream>]) -> Vec<ChunkRows> {
                 stream,
                 first_row: *first_row,
                 rows: span.rows,
+                first: span.first_time.nanos(),
+                last: span.last_time.nanos(),
+                is_cut: false,
+                line_bytes: None,
                 contested,
             });
             *first_row += span.rows;

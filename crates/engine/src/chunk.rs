@@ -19,6 +19,9 @@ use crate::query::MetricQuery;
 use crate::range::Accumulation;
 use crate::span::{RowSpan, count_rows, find_spans, list_rows, time_range};
 
+/// Parsing one line takes about as long as searching this many.
+const SEARCHES_PER_PARSE: usize = 16;
+
 impl MetricQuery {
     /// Adds the rows of a chunk to the accumulator, for some of the query's ranges. Returns the number of
     /// rows in the time range of the read, or `None` if the index was enough.
@@ -96,9 +99,11 @@ fn read(
     if !plan.reads_line {
         return reader.read_columns(spans, Some(&rows), out);
     }
-    let rows = reader.read_by_form(spans, rows, out)?;
+    let mut rows = reader.read_by_form(spans, rows, out)?;
     // Forms are cheaper than a search of the lines, and this search is cheaper than parsing them.
-    let pages = NeedlePages { lines: chunk, metadata: chunk };
-    let rows = plan.label_needles.select_planned(rows, reader.rows, pages, reader.decoder)?;
+    if rows.len() * SEARCHES_PER_PARSE >= chunk.rows() {
+        let pages = NeedlePages { lines: chunk, metadata: chunk };
+        rows = plan.label_needles.select_planned(rows, reader.rows, pages, reader.decoder)?;
+    }
     if rows.is_empty() { Ok(()) } else { reader.sample_rows(spans, &rows, out) }
 }

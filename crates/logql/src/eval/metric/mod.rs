@@ -33,7 +33,6 @@ pub struct MetricEvaluation {
     subqueries: Vec<SubquerySeries>,
     now: Timestamp,
     memory: Memory,
-    passed: u64,
 }
 
 impl MetricEvaluation {
@@ -71,7 +70,7 @@ impl MetricEvaluation {
         for range in program.ranges() {
             scans.push(RangeScan::new(range, steps)?);
         }
-        Ok(Self { program, scans, subqueries, now, memory: Memory::new(limits.max_memory), passed: 0 })
+        Ok(Self { program, scans, subqueries, now, memory: Memory::new(limits.max_memory) })
     }
 
     /// Also counts the memory in a shared budget.
@@ -99,16 +98,10 @@ impl MetricEvaluation {
         let mut work = Row::within(self.now, self.memory.budget());
         for row in rows {
             for scan in &mut self.scans {
-                let has_passed = scan.add(&row, &mut work, &mut self.memory)?;
-                self.passed += u64::from(has_passed);
+                scan.add(&row, &mut work, &mut self.memory)?;
             }
         }
         Ok(())
-    }
-
-    /// The number of samples, over all ranges.
-    pub fn passed(&self) -> u64 {
-        self.passed
     }
 
     pub fn finish(self) -> Result<MetricAnswer, EvalError> {

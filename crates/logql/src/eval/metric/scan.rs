@@ -49,19 +49,18 @@ impl RangeScan {
         })
     }
 
-    /// Adds the sample of a row if the row is in a window and passes the pipeline. Returns whether a sample
-    /// was added.
+    /// Adds the sample of a row if the row is in a window and passes the pipeline.
     pub(crate) fn add<'r>(
         &mut self,
         row: &InputRow<'r>,
         work: &mut Row<'r>,
         memory: &mut Memory,
-    ) -> Result<bool, EvalError> {
+    ) -> Result<(), EvalError> {
         if !self.is_seen(row.timestamp()) {
-            return Ok(false);
+            return Ok(());
         }
-        let Some(stream) = self.streams.place(row, memory)? else { return Ok(false) };
-        let Some((value, labels)) = self.sampler.sample(row, work)? else { return Ok(false) };
+        let Some(stream) = self.streams.place(row, memory)? else { return Ok(()) };
+        let Some((value, labels)) = self.sampler.sample(row, work)? else { return Ok(()) };
         let sample = RawSample {
             time: row.timestamp(),
             value,
@@ -71,7 +70,7 @@ impl RangeScan {
             identity: row.identity(),
         };
         self.samples.add(&labels, &[sample], memory)?;
-        Ok(true)
+        Ok(())
     }
 
     /// Sorts the samples. Call it after all rows were added.

@@ -118,7 +118,6 @@ fn a_metric_answer_can_be_stopped_between_steps() {
         let mut evaluation = MetricEvaluation::new(&metric, steps, NOW, &LIMITS).expect("an evaluation");
         let rows = rows(&[(1, "yes"), (2, "no"), (99, "yes")]);
         with_rows(&rows, |rows| evaluation.add(rows.iter().copied())).expect("rows");
-        assert_eq!(evaluation.passed(), 1);
         evaluation
     };
     let mut asked = 0;
