@@ -30,6 +30,6 @@ pub(crate) use reads::{RangeRead, Read, log_needles, log_read, metric_reads};
 pub(crate) use row::{InputRows, QueryRow};
 pub(crate) use source::rows_of_batch;
 pub(crate) use statistics::{RowTotals, SegmentTotals, nanos};
-pub(crate) use stream::{Stream, Streams, identify};
+pub(crate) use stream::{Stream, Streams, identify, invalid_stream};
 pub(crate) use tenants::{is_visible, rename_tenant_label};
 pub(crate) use warnings::Warnings;

@@ -63,7 +63,7 @@ pub(crate) fn identify(
     read().map_err(|error| invalid_stream(&error))
 }
 
-fn invalid_stream(error: &InvalidLabels) -> CallError {
+pub(crate) fn invalid_stream(error: &InvalidLabels) -> CallError {
     CallError::new(ErrorKind::Internal, format!("invalid labels of a stored stream: {error}"))
 }
 

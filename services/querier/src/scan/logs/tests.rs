@@ -82,7 +82,7 @@ fn works(count: usize, query: &LogQuery, totals: &SegmentTotals) -> Vec<ChunkWor
     let (bytes, entry) = segment(&labels);
     let opened = Segment::open(&bytes, bytes.len() as u64).unwrap();
     let (reader, entry) = (reader(totals), Arc::new(entry));
-    let known = StreamTable::default().add(StreamId::of(&labels), labels);
+    let known = StreamTable::default().add(StreamId::of(&labels), labels.canonical(), None);
     let pages: Vec<(PageRef, Bytes)> = opened
         .pages(0, Columns::ALL)
         .into_iter()
@@ -93,7 +93,16 @@ fn works(count: usize, query: &LogQuery, totals: &SegmentTotals) -> Vec<ChunkWor
         let encoded = opened.directory(0).encode();
         let directory = ChunkDirectory::decode(&encoded, bytes.len() as u64).unwrap();
         let stream = Arc::clone(&known);
-        let streams = vec![StreamRows { stream, first_row: 0, rows: ROWS, contested: Arc::default() }];
+        let streams = vec![StreamRows {
+            first: i64::MIN,
+            last: i64::MAX,
+            is_cut: false,
+            line_bytes: None,
+            stream,
+            first_row: 0,
+            rows: ROWS,
+            contested: Arc::default(),
+        }];
         let (start, end) = (Timestamp::EPOCH, Timestamp::from_secs(1000));
         let chunk = LogChunk {
             reader: Arc::clone(&reader),
