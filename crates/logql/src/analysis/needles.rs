@@ -6,6 +6,8 @@
 //! | json | user="ann"        the stream or the metadata has user=ann, or the line has the value ann
 //! ```
 
+use std::collections::BTreeSet;
+
 use larch_types::{MatchOp, Matcher, ORIGINAL_TENANT_LABEL};
 
 use crate::analysis::line_search::pattern_needles;
@@ -78,7 +80,7 @@ struct EarlierStages<'a> {
     /// The stage after which labels can have values that the stored row does not have.
     label_rewriter: Option<&'static str>,
     /// Labels that `label_format` has set.
-    formatted: Vec<&'a str>,
+    formatted: BTreeSet<&'a str>,
 }
 
 impl LabelNeedle {
@@ -230,7 +232,7 @@ fn of_matcher(matcher: &Matcher, earlier: &EarlierStages<'_>) -> Result<Vec<Labe
     if let Some(stage) = earlier.label_rewriter {
         return Err(NoNeedle::Rewritten(stage));
     }
-    if earlier.formatted.contains(&name) {
+    if earlier.formatted.contains(name) {
         return Err(NoNeedle::Rewritten("label_format"));
     }
     let (may_be_capture, may_be_field) = (earlier.has_captures, earlier.has_fields);
@@ -284,6 +286,7 @@ mod tests {
             (r#"| (a="1" and b="22") or c="3""#, "b=22|c=3"),
             (r#"| a="1" or b>2"#, "NoValue"),
             (r#"| a=~"xx|yy""#, "a=xx|a=yy"),
+            (r#"| a=~"(xx|yy)(-)(z)""#, "a=xx-z|a=yy-z"),
             (r#"| a=~"xx|""#, "NoValue"),
             (r#"| a=~"xx.*""#, "NoValue"),
             (r#"| a=~"(?i)xx""#, "NoValue"),

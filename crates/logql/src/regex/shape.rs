@@ -90,16 +90,23 @@ fn of_parts(parts: &[Ast]) -> Option<Shape> {
         if next.open_start || next.open_end || shape.literals.len() * next.literals.len() > MAX_LITERALS {
             return None;
         }
-        shape.literals = products(&shape.literals, &next.literals);
+        shape.literals = products(shape.literals, &next.literals);
     }
     shape.newlines = seen_newlines.unwrap_or(true);
     Some(shape)
 }
 
 /// `a`, `b` and `x`, `y` give `ax`, `ay`, `bx`, `by`.
-fn products(heads: &[Vec<u8>], tails: &[Vec<u8>]) -> Vec<Vec<u8>> {
+fn products(mut heads: Vec<Vec<u8>>, tails: &[Vec<u8>]) -> Vec<Vec<u8>> {
+    // Copying the heads for each part of `(a|b)(c)(d)…` would take quadratic time.
+    if let [tail] = tails {
+        for head in &mut heads {
+            head.extend_from_slice(tail);
+        }
+        return heads;
+    }
     let mut all = Vec::with_capacity(heads.len() * tails.len());
-    for head in heads {
+    for head in &heads {
         for tail in tails {
             all.push([head.as_slice(), tail].concat());
         }
