@@ -18,6 +18,10 @@ use crate::regex::{self, RequiredNeedles};
 /// name a few values.
 const MAX_VALUES: usize = 16;
 
+/// Limit for the name and the value or regex of a condition. Each needle of `a=~"(0|1|2)text"` has a copy of the name and
+/// of the text. Sixteen SHA-256 hashes need half of this.
+const MAX_CONDITION_BYTES: usize = 2 << 10;
+
 /// Further conditions on labels rule out few rows more.
 const MAX_GROUPS: usize = 4;
 
@@ -60,6 +64,8 @@ pub enum NoNeedle {
     NoValue,
     #[error("it accepts more than {} values; split the query", MAX_VALUES)]
     ManyValues,
+    #[error("it is longer than {} bytes; add a line filter for a part of the value", MAX_CONDITION_BYTES)]
+    Long,
     #[error("only the first {} conditions on labels are looked up; move the rarest to the front", MAX_GROUPS)]
     ManyFilters,
     #[error("it depends on the output of {0}; filter before that stage")]
@@ -214,9 +220,10 @@ fn rarest(groups: Vec<Vec<LabelNeedle>>) -> Vec<LabelNeedle> {
 fn of_matcher(matcher: &Matcher, earlier: &EarlierStages<'_>) -> Result<Vec<LabelNeedle>, NoNeedle> {
     let name = matcher.name.as_str();
     let values = match matcher.op {
+        MatchOp::NotEqual | MatchOp::NotRegex => return Err(NoNeedle::Negated),
+        _ if name.len() + matcher.value.len() > MAX_CONDITION_BYTES => return Err(NoNeedle::Long),
         MatchOp::Equal => vec![matcher.value.clone()],
         MatchOp::Regex => regex::literals(&matcher.value).ok_or(NoNeedle::NoValue)?,
-        MatchOp::NotEqual | MatchOp::NotRegex => return Err(NoNeedle::Negated),
     };
     // A missing label has the empty value.
     if values.is_empty() || values.iter().any(String::is_empty) {
@@ -274,6 +281,8 @@ mod tests {
 
     #[test]
     fn filters_have_needles_or_a_reason() {
+        let long = "x".repeat(MAX_CONDITION_BYTES);
+        let (long_name, long_regex) = (format!(r#"| {long}=~"xx|yy""#), format!(r#"| a=~"(xx|yy){long}""#));
         for (pipeline, want) in [
             (r#"|= "x""#, "line"),
             (r#"!= "x""#, "Negated"),
@@ -300,6 +309,8 @@ mod tests {
             (r#"| label_format a=b | a="1""#, r#"Rewritten("label_format")"#),
             (r#"| label_format c=b | a="1""#, "a=1"),
             (r#"| a="1" | b="1" | c="1" | d="1" | e="1""#, "ManyFilters"),
+            (long_name.as_str(), "Long"),
+            (long_regex.as_str(), "Long"),
         ] {
             assert_eq!(describe(pipeline), want, "{pipeline}");
         }
