@@ -76,6 +76,16 @@ impl NeedleGroup {
             Self::Labels(any_of) => any_of.iter().map(|needle| needle.value.len()).collect(),
         }
     }
+
+    /// Memory of the alternatives.
+    pub fn bytes(&self) -> usize {
+        match self {
+            Self::Line(any_of) => any_of.iter().map(|one| size_of_val(one) + one.text.len()).sum(),
+            Self::Labels(any_of) => {
+                any_of.iter().map(|one| size_of_val(one) + one.name.len() + one.value.len()).sum()
+            }
+        }
+    }
 }
 
 // === conversions ===

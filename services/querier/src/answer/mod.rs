@@ -16,7 +16,7 @@ mod volume;
 
 use std::time::Duration;
 
-use larch_proto::{AnswerPath, QueryStatistics, Question, ResultSummary};
+use larch_proto::{AnswerPath, NeedleGroup, QueryStatistics, Question, ResultSummary, Selector};
 use larch_rpc::CallError;
 use tracing::debug;
 
@@ -140,17 +140,20 @@ pub(crate) fn question_kind(question: &Question) -> &'static str {
     }
 }
 
-/// Size of the query or of the selectors.
+/// Size of the query, or of the selectors and needles.
 pub(crate) fn question_bytes(question: &Question) -> usize {
+    let selector_bytes = |any_of: &[Selector]| -> usize {
+        let matchers = any_of.iter().flat_map(|selector| &selector.matchers);
+        matchers.map(|matcher| matcher.name.len() + matcher.value.len()).sum()
+    };
     match question {
         Question::Logs { query, .. } | Question::Metric { query, .. } => query.len(),
         Question::Labels { any_of, .. }
         | Question::Volume { any_of, .. }
         | Question::Stats { any_of }
-        | Question::Estimate { any_of, .. }
-        | Question::Patterns { any_of, .. } => {
-            let matchers = any_of.iter().flat_map(|selector| &selector.matchers);
-            matchers.map(|matcher| matcher.name.len() + matcher.value.len()).sum()
+        | Question::Patterns { any_of, .. } => selector_bytes(any_of),
+        Question::Estimate { any_of, needles } => {
+            selector_bytes(any_of) + needles.iter().map(NeedleGroup::bytes).sum::<usize>()
         }
     }
 }

@@ -3,7 +3,7 @@
 use larch_logql::{
     Expr, LineOp, LineOperand, LogExpr, Scan, Stage, Steps, matcher_regex_bytes, pipeline_needles, scans,
 };
-use larch_proto::{Direction, LabelNeedle, NeedleGroup, Selector};
+use larch_proto::{Direction, NeedleGroup, Selector};
 use larch_store::needle_groups;
 use larch_types::{Span, Timestamp};
 
@@ -40,8 +40,7 @@ impl Read {
         let matchers = self.any_of.iter().flat_map(|selector| &selector.matchers);
         let texts: usize =
             matchers.clone().map(|one| size_of_val(one) + one.name.len() + one.value.len()).sum();
-        let needles = self.needles.iter().flat_map(NeedleGroup::lengths);
-        let needles: usize = needles.map(|len| size_of::<LabelNeedle>() + len).sum();
+        let needles: usize = self.needles.iter().map(NeedleGroup::bytes).sum();
         (CALL_BYTES + SELECTOR_COPIES * (texts + needles)) as u64 + matcher_regex_bytes(matchers)
     }
 }
@@ -224,5 +223,14 @@ mod tests {
         let read = &metric_reads(&expr, steps, (at(995), at(998)))[0].read;
         assert_eq!((read.start, read.end), (at(995), at(998)), "the piece bounds it");
         assert_eq!(metric_reads(&expr, steps, (at(0), at(5))), []);
+    }
+
+    #[test]
+    fn memory_includes_the_name_of_each_needle() {
+        let bytes = |name: &str| {
+            let log = parse_log(&format!(r#"{{a="1"}} | {name}=~"xx|yy""#)).unwrap();
+            log_needles(&log).iter().map(NeedleGroup::bytes).sum::<usize>()
+        };
+        assert_eq!(bytes(&"n".repeat(1001)) - bytes("n"), 2000);
     }
 }

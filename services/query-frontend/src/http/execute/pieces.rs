@@ -4,7 +4,7 @@
 use std::mem::size_of;
 
 use larch_logql::Memory;
-use larch_proto::{LabelsQuery, Piece, Question, Selector};
+use larch_proto::{LabelsQuery, NeedleGroup, Piece, Question, Selector};
 use larch_types::Matcher;
 
 use crate::error::ReadError;
@@ -45,10 +45,12 @@ fn text_bytes(piece: &Piece) -> usize {
         Question::Volume { any_of, target_labels, .. } => {
             selector_bytes(any_of) + target_labels.iter().map(|name| NAME_BYTES + name.len()).sum::<usize>()
         }
-        Question::Labels { any_of, .. }
-        | Question::Stats { any_of }
-        | Question::Estimate { any_of, .. }
-        | Question::Patterns { any_of, .. } => selector_bytes(any_of),
+        Question::Estimate { any_of, needles } => {
+            selector_bytes(any_of) + needles.iter().map(NeedleGroup::bytes).sum::<usize>()
+        }
+        Question::Labels { any_of, .. } | Question::Stats { any_of } | Question::Patterns { any_of, .. } => {
+            selector_bytes(any_of)
+        }
     };
     let tenants: usize = piece.tenants.iter().map(|one| NAME_BYTES + one.tenant.as_str().len()).sum();
     question + tenants + piece.query_tags.len()
