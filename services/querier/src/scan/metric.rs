@@ -85,7 +85,10 @@ pub(crate) async fn scan_metric(
                     add_counts(&task.cpu, Arc::clone(&target), counts, &mut scan.streams, thread.result);
                 thread.result = adding.await?;
                 scan.threads.put_back(thread, permit);
-                row_reads.extend(reads.into_iter().map(|read| (read, Arc::clone(&target))));
+                // The estimate that was checked against the limits leaves out chunks without the needles.
+                for part in reads {
+                    row_reads.push((Read { needles: read.needles.clone(), ..part }, Arc::clone(&target)));
+                }
                 heads.extend(counted_heads);
             }
             Err(reason) => {
