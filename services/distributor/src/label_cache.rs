@@ -22,7 +22,10 @@ const MAX_TEXT_BYTES: usize = 4 << 10;
 const ENTRY_OVERHEAD: usize = 320;
 const LABEL_OVERHEAD: usize = 48;
 
-/// Labels by their pushed text, for all tenants.
+/// Memory of a tenant besides its entries: its id, the smallest table, and the allocation of its limits.
+const TENANT_OVERHEAD: usize = 512 + size_of::<LimitsSettings>();
+
+/// Labels by tenant and pushed text.
 #[derive(Default)]
 pub(crate) struct LabelCache {
     entries: RwLock<CacheEntries>,
@@ -30,14 +33,13 @@ pub(crate) struct LabelCache {
 
 #[derive(Default)]
 struct CacheEntries {
-    by_text: HashMap<Box<[u8]>, CachedLabels>,
+    /// Tenants often push equal texts. They share no entry, so that response times do not reveal the labels of another.
+    by_tenant: HashMap<TenantId, HashMap<Box<[u8]>, CachedLabels>>,
     /// Includes entries that were replaced.
     bytes: usize,
 }
 
 struct CachedLabels {
-    /// Other tenants miss the entry, so that response times do not reveal it.
-    tenant: TenantId,
     /// The limits that chose `service_name`. The reference keeps their address unique after a reload.
     limits: Weak<LimitsSettings>,
     labels: Arc<StreamLabels>,
@@ -62,30 +64,29 @@ impl LabelCache {
         // A copy, because a slice would keep the whole body in memory.
         let key: Box<[u8]> = Box::from(&text[..]);
         let labels = Arc::new(parse(text)?);
-        let cached = CachedLabels {
-            tenant: tenant.clone(),
-            limits: Arc::downgrade(limits),
-            labels: Arc::clone(&labels),
-        };
-        self.insert(key, cached);
+        let cached = CachedLabels { limits: Arc::downgrade(limits), labels: Arc::clone(&labels) };
+        self.insert(tenant, key, cached);
         Ok(labels)
     }
 
     fn get(&self, tenant: &TenantId, limits: &Arc<LimitsSettings>, text: &[u8]) -> Option<Arc<StreamLabels>> {
         let entries = self.entries.read();
-        let cached = entries.by_text.get(text)?;
-        let is_valid = cached.tenant == *tenant && std::ptr::eq(cached.limits.as_ptr(), Arc::as_ptr(limits));
+        let cached = entries.by_tenant.get(tenant)?.get(text)?;
+        let is_valid = std::ptr::eq(cached.limits.as_ptr(), Arc::as_ptr(limits));
         is_valid.then(|| Arc::clone(&cached.labels))
     }
 
-    fn insert(&self, text: Box<[u8]>, cached: CachedLabels) {
+    fn insert(&self, tenant: &TenantId, text: Box<[u8]>, cached: CachedLabels) {
         // Labels are kept as pairs and as text.
-        let texts = text.len() + 2 * cached.labels.text.capacity() + cached.tenant.as_str().len();
+        let texts = text.len() + 2 * cached.labels.text.capacity();
         let bytes = texts + ENTRY_OVERHEAD + cached.labels.labels.len() * LABEL_OVERHEAD;
         let mut entries = self.entries.write();
         let evicted = (entries.bytes + bytes > MAX_BYTES).then(|| std::mem::take(&mut *entries));
+        if !entries.by_tenant.contains_key(tenant) {
+            entries.bytes += TENANT_OVERHEAD;
+        }
         entries.bytes += bytes;
-        entries.by_text.insert(text, cached);
+        entries.by_tenant.entry(tenant.clone()).or_default().insert(text, cached);
         // Freeing takes milliseconds, which other pushes must not wait for.
         drop(entries);
         drop(evicted);
@@ -114,8 +115,8 @@ mod tests {
         let limits = discovering("a");
         let first = get("one", &limits);
         assert_eq!(first.text, r#"{a="1", b="2", service_name="1"}"#);
-        assert!(Arc::ptr_eq(&first, &get("one", &limits)));
         assert!(!Arc::ptr_eq(&first, &get("two", &limits)));
+        assert!(Arc::ptr_eq(&first, &get("one", &limits)));
         drop(limits);
         assert_eq!(get("two", &discovering("b")).labels.get(SERVICE_NAME), Some("2"));
     }
@@ -129,13 +130,13 @@ mod tests {
             cache.get_or_parse(&tenant, &limits, text.into()).unwrap();
         };
         push(0, MAX_TEXT_BYTES);
-        assert!(cache.entries.read().by_text.is_empty());
+        assert!(cache.entries.read().by_tenant.is_empty());
         // An entry holds its text three times.
         let length = MAX_TEXT_BYTES - 100;
         let fitting = MAX_BYTES / (3 * length);
         for number in 0..=fitting {
             push(number, length);
         }
-        assert!((1..fitting).contains(&cache.entries.read().by_text.len()));
+        assert!((1..fitting).contains(&cache.entries.read().by_tenant[&tenant].len()));
     }
 }
