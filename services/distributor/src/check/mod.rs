@@ -65,7 +65,7 @@ pub(crate) struct CheckedPush {
     sanitized: u64,
 }
 
-/// Accepted rows with the same policy and retention.
+/// Rows with the same policy and retention.
 #[derive(Debug, Clone)]
 pub(crate) struct AcceptedVolume {
     pub(crate) policy: Option<Arc<str>>,

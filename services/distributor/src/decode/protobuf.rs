@@ -18,7 +18,7 @@ use super::message::Message;
 use super::{Allowance, DecodeError};
 use crate::pushed::{PushedEntry, PushedLabels, PushedPair, PushedStream, PushedTime};
 
-/// Most pairs that a row reserves memory for in advance. Rows of OpenTelemetry have 10 to 30.
+/// A row reserves memory for at most this many pairs. Rows of OpenTelemetry have 10 to 30.
 const MAX_RESERVED_PAIRS: usize = 32;
 
 /// Decodes a `PushRequest`.
