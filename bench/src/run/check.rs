@@ -68,8 +68,8 @@ pub(super) fn check(
     }
 }
 
-/// Checks the total of an answer of VictoriaLogs, unless it computes something else than Larch.
-pub(super) fn check_peer(query: &Query, expected: &Expected, body: &[u8]) -> Result<()> {
+/// Checks the total of an answer of VictoriaLogs. Returns `false` if the answer has no total to compare.
+pub(super) fn check_peer(query: &Query, expected: &Expected, body: &[u8]) -> Result<bool> {
     let lines: Vec<&str> = std::str::from_utf8(body)?.lines().collect();
     let sum = || -> Result<f64> {
         let mut sum = 0.0;
@@ -79,17 +79,18 @@ pub(super) fn check_peer(query: &Query, expected: &Expected, body: &[u8]) -> Res
         Ok(sum)
     };
     match query.kind {
-        Kind::Logs(_) => same("rows", &lines.len(), &expected.newest.len()),
-        Kind::Pods => same("values", &lines.len(), &expected.pods.len()),
+        Kind::Logs(_) => same("rows", &lines.len(), &expected.newest.len())?,
+        Kind::Pods => same("values", &lines.len(), &expected.pods.len())?,
         Kind::Count | Kind::Volume | Kind::VolumeRange | Kind::Stats => {
-            same("total", &sum()?, &(expected.rows as f64))
+            same("total", &sum()?, &(expected.rows as f64))?;
         }
         Kind::TopTen => {
             let wanted: f64 = largest(expected.samples().into_values().collect(), 10).iter().sum();
-            same("total", &sum()?, &wanted)
+            same("total", &sum()?, &wanted)?;
         }
-        Kind::P99(_) | Kind::DetectedFields | Kind::Patterns => Ok(()),
+        Kind::P99(_) | Kind::DetectedFields | Kind::Patterns => return Ok(false),
     }
+    Ok(true)
 }
 
 fn check_rows(query: &Query, expected: &Expected, streams: &Value) -> Result<()> {

@@ -95,7 +95,7 @@ pub(super) fn dashboard(
     }
     let note = format!(
         "{VIEWERS} clients refresh {} panels over six hours every {REFRESH:?}, while 2 MiB a second arrive. The panels \
-         include the new rows; samples before those are checked.",
+         include the new rows; Larch's samples before those are checked.",
         PANELS.len()
     );
     report.add_table("fleet: a dashboard during pushes", &note, &rows);

@@ -15,6 +15,8 @@ use super::target::{Answer, Target};
 pub(super) enum Verdict {
     #[default]
     Right,
+    /// The peer has answered, but its result cannot be compared.
+    Unchecked,
     /// The peer has another total. It searches words where Larch searches substrings.
     Differs(String),
     /// The endpoint is turned off by default.
@@ -50,24 +52,27 @@ impl Measurement {
     ) {
         let Case { query, expected } = case;
         let verdict = match answer.success() {
-            Err(_) if answer.status == 404 && query.kind == Kind::Patterns => Some(Verdict::NotAnswered),
-            Err(error) => Some(Verdict::Wrong(error.to_string())),
+            Err(_) if answer.status == 404 && query.kind == Kind::Patterns => Verdict::NotAnswered,
+            Err(error) => Verdict::Wrong(error.to_string()),
             // The total of the peer says nothing about a part of the times.
-            Ok(_) if target.is_peer && *times.start() > 0 => None,
-            Ok(body) if target.is_peer => {
-                check_peer(query, expected, body).err().map(|error| Verdict::Differs(error.to_string()))
-            }
-            Ok(body) => {
-                check(query, expected, body, times).err().map(|error| Verdict::Wrong(error.to_string()))
-            }
+            Ok(_) if target.is_peer && *times.start() > 0 => Verdict::Unchecked,
+            Ok(body) if target.is_peer => match check_peer(query, expected, body) {
+                Ok(true) => Verdict::Right,
+                Ok(false) => Verdict::Unchecked,
+                Err(error) => Verdict::Differs(error.to_string()),
+            },
+            Ok(body) => match check(query, expected, body, times) {
+                Ok(()) => Verdict::Right,
+                Err(error) => Verdict::Wrong(error.to_string()),
+            },
         };
-        self.verdict = self.verdict.clone().max(verdict.unwrap_or_default());
+        self.verdict = self.verdict.clone().max(verdict);
         self.last_body = answer.body.clone();
     }
 
     /// The median in milliseconds. A failure has no time.
     pub(super) fn median(&self) -> Option<f64> {
-        matches!(self.verdict, Verdict::Right | Verdict::Differs(_))
+        matches!(self.verdict, Verdict::Right | Verdict::Unchecked | Verdict::Differs(_))
             .then(|| quantile(self.millis.clone(), 0.5))
     }
 }

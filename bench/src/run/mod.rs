@@ -1,6 +1,7 @@
 //! `run` and `generate`: the benchmark of pushes and queries.
 //!
-//! It generates rows from a seed, computes the right result of each query from them, and compares each answer with it.
+//! It generates rows from a seed, computes the right result of each query from them, and compares Larch's answers with it.
+//! Of the answers of VictoriaLogs, it compares only the totals.
 //! All servers get the same pushes from the same client, and answer in turns.
 
 mod check;

@@ -50,6 +50,7 @@ impl Report {
         for Measurement { system, verdict, .. } in measurements {
             match verdict {
                 Verdict::Right => {}
+                Verdict::Unchecked => remarks.push(format!("{system}: not checked")),
                 Verdict::Differs(text) => remarks.push(format!("{system} differs: {text}")),
                 Verdict::NotAnswered => remarks.push(format!("{system}: not answered")),
                 Verdict::Wrong(text) => {
