@@ -2,11 +2,12 @@
 
 use super::dataset::{Case, Dataset, Recipe, Workload};
 use super::ingest::IngestCost;
-use super::measurement::Measurement;
+use super::measurement::{Measurement, Verdict};
 use super::options::{Options, Phase};
 use super::plot::{Comparison, Panel};
 use super::progress::Progress;
 use super::queries::COLD;
+use super::query::Kind;
 use super::report::{Cells, Report};
 use super::single::Timing;
 use super::slow_store::LATENCY;
@@ -145,8 +146,11 @@ impl Benchmark<'_> {
         let peer = self.options.binaries.iter().position(|binary| binary.name == PEER)?;
         let mut comparisons = Vec::new();
         for Timing { case, measurements } in timings {
+            let is_alike = measurements[peer].verdict == Verdict::Right
+                && !matches!(case.query.kind, Kind::Volume | Kind::VolumeRange | Kind::Stats);
+            let name = format!("{}{}", case.query.name, if is_alike { "" } else { " *" });
             let [larch, peer] = [&measurements[0], &measurements[peer]].map(Measurement::median);
-            comparisons.push(Comparison { name: case.query.name.clone(), larch, peer });
+            comparisons.push(Comparison { name, larch, peer });
         }
         let subject = match self.recipe.workload {
             Workload::Fleet => "a week of a Kubernetes cluster",

@@ -10,6 +10,9 @@ const ROW_HEIGHT: f64 = 18.0;
 /// Times that differ by a smaller factor are within the noise.
 const NOISE: f64 = 1.1;
 
+const FOOTNOTE: &str =
+    "* VictoriaLogs runs its closest query. The result is not the same, or cannot be compared.";
+
 /// Shapes differ as well as colours. The image has its own background, in case the page has another theme than the system.
 const STYLE: &str = "\
 svg{--back:#fff;--text:#1f2328;--faint:#59636e;--grid:#d8dee4;--larch:#0969da;--peer:#bc4c00}\
@@ -57,7 +60,8 @@ pub(super) fn draw(panels: &[Panel], footer: &[String]) -> String {
         }
     }
     let mut y = 26.0;
-    let mut body = text(MARGIN, y, "title", "Median time of a query. Further left is faster.");
+    let mut body =
+        text(MARGIN, y, "title", "Median time of a query, with warm caches. Further left is faster.");
     body.push_str(&larch_mark(AXIS_END - 30.0, y));
     body.push_str(&text(AXIS_END - 20.0, y, "larch", "Larch"));
     body.push_str(&peer_mark(AXIS_END + 50.0, y));
@@ -65,7 +69,8 @@ pub(super) fn draw(panels: &[Panel], footer: &[String]) -> String {
     for panel in panels {
         y = draw_panel(&mut body, panel, axis, y + 2.0 * ROW_HEIGHT);
     }
-    y += ROW_HEIGHT / 2.0;
+    y += 1.5 * ROW_HEIGHT;
+    body.push_str(&text(MARGIN, y, "faint", FOOTNOTE));
     for line in footer {
         y += ROW_HEIGHT;
         body.push_str(&text(MARGIN, y, "faint", line));
