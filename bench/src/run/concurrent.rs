@@ -70,7 +70,7 @@ pub(super) fn burst(
         ]);
     }
     let note = format!(
-        "{} queries at once, one for each field of the largest service. Medians of {runs} runs.",
+        "{} queries at once, one for each field of the largest service that has few values. Medians of {runs} runs.",
         dataset.burst.len()
     );
     report.add_table("fleet: Drilldown's burst", &note, &rows);

@@ -16,7 +16,8 @@ use crate::usage::count_files;
 const CLIENTS: usize = 4;
 
 pub(super) const NOTE: &str = "Four clients push at full speed. Wall time ends with the flush. CPU time and memory count \
-    until all rows are stored and the server is idle. Larch syncs a push to disk before it answers, and VictoriaLogs does not.";
+    until all rows are stored and the server is idle. Larch syncs a push to disk before it answers, and VictoriaLogs does not. \
+    The figures of VictoriaLogs include its merges. Those of Larch do not, because its compactor runs later.";
 
 pub(super) struct IngestCost {
     pub(super) cpu_seconds: f64,

@@ -157,7 +157,7 @@ impl Benchmark<'_> {
             Workload::Dense => "a day of 100 busy streams",
         };
         let note = format!(
-            "Pushes take {:.0} s of CPU in Larch and {:.0} s in {PEER}. Larch stores {:.0} MiB and {PEER} {:.0} MiB.",
+            "Pushes take {:.0} s of CPU in Larch (before merges) and {:.0} s in {PEER}. Larch stores {:.0} MiB and {PEER} {:.0} MiB.",
             costs[0].cpu_seconds, costs[peer].cpu_seconds, costs[0].stored_mib, costs[peer].stored_mib
         );
         Some(Panel { title: self.title(subject, dataset), note, comparisons })

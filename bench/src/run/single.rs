@@ -81,7 +81,8 @@ pub(super) fn add_table(report: &mut Report, title: &str, note: &str, timings: &
         row.push(report.result_cell(measurements));
         rows.push(row);
     }
-    let legend = "Columns with an initial belong to that server. Requests go to the object store, and are those of one run.";
+    let legend = "Columns with an initial belong to that server. Requests go to the object store, and are those of one run. \
+                  Peak memory includes mapped files, through which VictoriaLogs reads its data.";
     report.add_table(title, &format!("{note} {legend}"), &rows);
 }
 
