@@ -11,6 +11,7 @@ use super::dataset::{Dataset, Recipe, Workload};
 use super::expected::Expected;
 use super::plot::{Comparison, Panel, draw};
 use super::progress::Progress;
+use super::queries::{COLD, PANELS};
 use super::query::{Kind, Query, Selector};
 use super::row::Row;
 use super::slow_store::SlowStore;
@@ -41,6 +42,17 @@ fn each_query_of_the_fleet_finds_rows_and_needles_find_few() {
     for case in dataset.cases.iter().chain(&dataset.burst) {
         let max_rows = if case.query.is_needle() { 3 } else { u64::MAX };
         assert!((1..=max_rows).contains(&case.expected.rows), "{}: {}", case.query.name, case.expected.rows);
+    }
+}
+
+#[test]
+fn the_phases_name_existing_queries() {
+    let datasets = [Workload::Fleet, Workload::Dense].map(|workload| generate(workload, 1));
+    for name in PANELS.into_iter().chain(COLD) {
+        assert!(
+            datasets.iter().flat_map(|dataset| &dataset.cases).any(|case| case.query.name == name),
+            "{name}"
+        );
     }
 }
 
