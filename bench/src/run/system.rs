@@ -23,8 +23,10 @@ pub(super) const PEER: &str = "VictoriaLogs";
 /// The folder of a server that holds its stored data.
 pub(super) const STORE: &str = "store";
 
+/// By default, the compactor would begin to merge in the middle of a long run, and slow down whichever server has its turn.
 const SETTINGS: &str = "
 auth_enabled: true
+compactor: {compaction_interval: 24h}
 common: {path_prefix: ./data, replication_factor: 1, storage: STORAGE}";
 
 /// The peer must accept rows of any age, and gets as much time for a query as Larch.
