@@ -7,10 +7,11 @@
 #![expect(clippy::unwrap_used, reason = "a benchmark may panic")]
 
 use std::fs;
-use std::sync::Arc;
 
 use bytes::Bytes;
-use larch_engine::{ChunkRows, Deduplicator, KnownStream, MetricQuery, Overlaps, StreamRows, StreamTable};
+use larch_engine::{
+    ChunkRows, Deduplicator, KnownStream, MetricQuery, StreamLabels, StreamRows, StreamTable,
+};
 use larch_logql::{EvalLimits, Steps, parse_metric};
 use larch_segment::{Chunk, Columns, Decoder, Effort, Provenance, Row, RowStamp, Segment, SegmentBuilder};
 use larch_types::{ByteSize, Labels, NodeId, PushStamp, SegmentId, Span, StreamId, Timestamp};
@@ -108,7 +109,13 @@ impl Data {
             let labels: Labels =
                 format!("{{app=\"{}\", pod=\"p{number}\"}}", ["a", "b"][number % 2]).parse().unwrap();
             let stream = builder.stream(&labels).unwrap();
-            known.push(table.add(StreamId::of(&labels), labels.canonical(), None));
+            known.push(
+                table
+                    .find_or_add(StreamId::of(&labels), || {
+                        StreamLabels::new("t".parse().unwrap(), labels.canonical(), None)
+                    })
+                    .clone(),
+            );
             for row in 0..ROWS as i64 {
                 let line = line(kind, &mut state);
                 raw += line.len();
@@ -135,8 +142,7 @@ impl Data {
     }
 }
 
-fn chunk_rows(segment: &Segment, known: &[Arc<KnownStream>]) -> Vec<ChunkRows> {
-    let overlaps = Overlaps::of(Vec::new());
+fn chunk_rows(segment: &Segment, known: &[KnownStream]) -> Vec<ChunkRows> {
     let (start, end) = (Timestamp::EPOCH, Timestamp::from_secs(HOURS * 3600));
     let mut chunks: Vec<ChunkRows> = (0..segment.chunks().len() as u32)
         .map(|order| ChunkRows { streams: Vec::new(), order, start, end })
@@ -147,17 +153,15 @@ fn chunk_rows(segment: &Segment, known: &[Arc<KnownStream>]) -> Vec<ChunkRows> {
         let stream = known.iter().find(|stream| stream.id == id).unwrap();
         for span in segment.index().spans(ordinal).unwrap() {
             let (chunk, first_row) = (span.chunk as usize, &mut next[span.chunk as usize]);
-            let contested = overlaps.of_stream(stream.place);
-            let stream = Arc::clone(stream);
             chunks[chunk].streams.push(StreamRows {
-                stream,
+                stream: stream.clone(),
                 first_row: *first_row,
                 rows: span.rows,
                 first: span.first_time.nanos(),
                 last: span.last_time.nanos(),
                 is_cut: false,
                 line_bytes: None,
-                contested,
+                contested: None,
             });
             *first_row += span.rows;
         }

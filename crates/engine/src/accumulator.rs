@@ -31,6 +31,10 @@ pub(crate) struct RangeAccumulator {
     pub(crate) contested: Vec<ContestedSample>,
     /// Only for volumes: whether a stream has rows, by `KnownStream::place`.
     pub(crate) has_rows: Vec<bool>,
+    /// Scratch buffer of the column path. All counts are 0 between chunks.
+    pub(crate) run_counts: Vec<RowCount>,
+    /// See [`crate::MetricQuery::has_unexpected_error`].
+    pub(crate) has_unexpected_error: bool,
     pub(crate) outcomes: OutcomeCache,
     pub(crate) forms: FormCache,
     /// Rows that were evaluated by their form, without decoding the line.

@@ -241,7 +241,7 @@ impl PageScan<'_, '_> {
         let outcome = match small_key.and_then(|(table, slot)| out.forms.small_outcome(table, slot)) {
             Some(outcome) => outcome,
             None => {
-                let extras = has_extras.then(|| RowKey::new(row.run.class.into(), metadata, level).number());
+                let extras = has_extras.then(|| RowKey::new(row.run.class.into(), metadata, level).0);
                 let parts = KeyParts { group: plan.group, class: row.run.class, extras };
                 let key = self.page.key(plan, &parts);
                 let outcome = match out.forms.outcome(key) {

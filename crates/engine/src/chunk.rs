@@ -1,10 +1,9 @@
 //! Reads one chunk for a metric query, in the cheapest way that the query allows.
 //!
-//! | the query needs | way |
-//! |---|---|
-//! | streams, and each has all its rows in the same windows | sizes in the index |
-//! | streams, metadata or levels | columns, after line filters |
-//! | fields of lines | forms, or else the pipeline for each row |
+//! Line filters run first. If no later stage reads the line, the columns of metadata and levels decide. Otherwise the forms
+//! of the lines do, and the remaining rows pass through the pipeline one by one.
+
+use std::sync::atomic::Ordering;
 
 use larch_segment::{Chunk, Decoder};
 
@@ -24,10 +23,10 @@ const SEARCHES_PER_PARSE: usize = 16;
 
 impl MetricQuery {
     /// Adds the rows of a chunk to the accumulator, for some of the query's ranges. Returns the number of
-    /// rows in the time range of the read, or `None` if the index was enough.
+    /// rows in the time range of the read.
     ///
     /// Fails with [`larch_segment::ReadError::NotFetched`] if the query turns out to need a page that was not
-    /// fetched. The accumulator is unchanged then, and the caller repeats the call with more pages.
+    /// fetched. The accumulator is unchanged then, and the caller repeats the call with [more](Self::more_columns).
     pub fn read_chunk(
         &self,
         ranges: &[usize],
@@ -36,30 +35,19 @@ impl MetricQuery {
         decoder: &mut Decoder,
         accumulator: &mut MetricAccumulator,
         seen: &Deduplicator,
-    ) -> Result<Option<u64>, ReadFailure> {
-        let (mut indexed, mut reads) = (Vec::new(), Vec::new());
+    ) -> Result<u64, ReadFailure> {
+        let (times, (start, end)) = (chunk.times()?, time_range(rows));
+        let mut reads = Vec::with_capacity(ranges.len());
         for range in ranges {
             let plan = &self.ranges[*range];
             let uses = MetadataUse::new(plan, chunk, decoder)?;
-            if uses.is_none() && plan.counts_by_index(rows) {
-                indexed.push(*range);
-                continue;
-            }
             // These fail if a page is missing, before the accumulator changes.
-            chunk.times()?;
             uses.decode(chunk, decoder)?;
             if plan.accumulation == Accumulation::LineBytes && !plan.reads_line {
                 chunk.lengths(decoder)?;
             }
             reads.push((*range, uses));
         }
-        for range in indexed {
-            self.evaluator(range).add_index_sizes(rows, &mut accumulator.ranges[range])?;
-        }
-        if reads.is_empty() {
-            return Ok(None);
-        }
-        let (times, (start, end)) = (chunk.times()?, time_range(rows));
         for (range, uses) in reads {
             let (plan, budget, out) = (&self.ranges[range], &self.budget, &mut accumulator.ranges[range]);
             let (first, last) = plan.windows.bounds();
@@ -70,9 +58,12 @@ impl MetricQuery {
                 &spans,
                 out,
             )?;
+            if out.has_unexpected_error {
+                self.has_unexpected_error.store(true, Ordering::Relaxed);
+            }
             out.charge(budget)?;
         }
-        Ok(Some(count_rows(&find_spans(&rows.streams, times, (start, end))?)))
+        Ok(count_rows(&find_spans(&rows.streams, times, (start, end))?))
     }
 }
 

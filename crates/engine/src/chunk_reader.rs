@@ -76,7 +76,7 @@ impl<'a> ChunkReader<'a> {
 
     pub(crate) fn is_contested(&self, span: &RowSpan) -> bool {
         let (first, last) = (span.rows.start as usize, span.rows.end as usize - 1);
-        self.rows.streams[span.stream].contested.touches(self.times[first], self.times[last])
+        self.rows.streams[span.stream].is_contested_in(self.times[first], self.times[last])
     }
 
     /// Computes the identities of the contested rows.
@@ -84,10 +84,8 @@ impl<'a> ChunkReader<'a> {
         // Index in `rows` and stream of each contested row.
         let mut contested_rows: Vec<(usize, usize)> = Vec::new();
         for SpanRows { span, indexes, .. } in split_by_span(spans, rows) {
-            let contested = &self.rows.streams[span.stream].contested;
-            if !self.is_contested(span) {
-                continue;
-            }
+            let contested = self.rows.streams[span.stream].contested.as_ref();
+            let Some(contested) = contested.filter(|_| self.is_contested(span)) else { continue };
             let is_contested = |index: &usize| contested.holds(self.times[rows[*index] as usize]);
             contested_rows.extend(indexes.filter(is_contested).map(|index| (index, span.stream)));
         }

@@ -34,7 +34,7 @@ impl ChunkRows {
 /// The rows of one stream in a chunk. They are adjacent and sorted by time.
 #[derive(Debug, Clone)]
 pub struct StreamRows {
-    pub stream: Arc<KnownStream>,
+    pub stream: KnownStream,
     pub first_row: u32,
     pub rows: u32,
     /// Only rows with times from `first` to `last`, both inclusive, are read.
@@ -45,11 +45,16 @@ pub struct StreamRows {
     /// Bytes of the lines of all rows, if the index knows them.
     pub line_bytes: Option<u64>,
     /// Times at which another source may have a copy of a row.
-    pub contested: Arc<ContestedTimes>,
+    pub contested: Option<Arc<ContestedTimes>>,
 }
 
 impl StreamRows {
-    pub(crate) fn is_contested(&self) -> bool {
-        self.contested.touches(self.first, self.last)
+    pub fn is_contested(&self) -> bool {
+        self.is_contested_in(self.first, self.last)
+    }
+
+    /// Whether a time from `first` to `last`, both inclusive, is contested.
+    pub(crate) fn is_contested_in(&self, first: i64, last: i64) -> bool {
+        self.contested.as_ref().is_some_and(|contested| contested.touches(first, last))
     }
 }

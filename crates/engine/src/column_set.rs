@@ -1,6 +1,6 @@
 //! Chooses the pages of a chunk that a metric query fetches.
 
-use larch_segment::{ChunkDirectory, Column, Columns, PageRef};
+use larch_segment::{ChunkDirectory, Column, PageRef};
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ColumnSet {
@@ -9,7 +9,8 @@ pub struct ColumnSet {
     pub lengths: bool,
     /// The names of all metadata in the chunk. They tell whether the query needs the values.
     pub metadata_names: bool,
-    pub metadata: bool,
+    /// A bit for each column of metadata. The last one stands for all further values.
+    pub metadata: u64,
     pub levels: bool,
     pub stamps: bool,
 }
@@ -20,23 +21,24 @@ impl ColumnSet {
         lines: true,
         lengths: true,
         metadata_names: true,
-        metadata: true,
+        metadata: u64::MAX,
         levels: true,
         stamps: true,
     };
 
-    /// The columns to try if these were not enough. `None` if there are no more.
-    pub fn widened(self) -> Option<Self> {
-        let without_lines = self.union(Self { lines: false, stamps: false, ..Self::ALL });
-        [without_lines, Self::ALL].into_iter().find(|wider| *wider != self)
+    pub fn pages(self, directory: &ChunkDirectory<'_>) -> Vec<PageRef> {
+        // Older segments have no lengths.
+        let lacks_lengths = || directory.all_pages().all(|page| page.column != Column::Lengths);
+        let wanted = Self { lines: self.lines || (self.lengths && lacks_lengths()), ..self };
+        directory.all_pages().filter(|page| wanted.has(page.column)).collect()
     }
 
-    pub fn pages(self, directory: &ChunkDirectory<'_>) -> Vec<PageRef> {
-        let mut pages = directory.pages(Columns::ALL);
-        // Older segments have no lengths.
-        let lines = self.lines || (self.lengths && pages.iter().all(|page| page.column != Column::Lengths));
-        pages.retain(|page| Self { lines, ..self }.has(page.column));
-        pages
+    /// The bit of a column in [`ColumnSet::metadata`].
+    pub(crate) const fn metadata_bit(column: Column) -> u64 {
+        match column {
+            Column::Metadata(number @ ..63) => 1 << number,
+            _ => 1 << 63,
+        }
     }
 
     const fn has(self, column: Column) -> bool {
@@ -44,8 +46,8 @@ impl ColumnSet {
             Column::Times => self.times,
             // The index already assigns rows to streams.
             Column::Streams => false,
-            Column::Shapes => self.metadata || self.metadata_names,
-            Column::MetadataRest | Column::Metadata(_) => self.metadata,
+            Column::Shapes => self.metadata != 0 || self.metadata_names,
+            Column::MetadataRest | Column::Metadata(_) => self.metadata & Self::metadata_bit(column) != 0,
             Column::Levels => self.levels,
             Column::Lines => self.lines,
             Column::Lengths => self.lengths,
@@ -59,7 +61,7 @@ impl ColumnSet {
             lines: self.lines || other.lines,
             lengths: self.lengths || other.lengths,
             metadata_names: self.metadata_names || other.metadata_names,
-            metadata: self.metadata || other.metadata,
+            metadata: self.metadata | other.metadata,
             levels: self.levels || other.levels,
             stamps: self.stamps || other.stamps,
         }

@@ -1,7 +1,7 @@
 //! Evaluates rows by their columns, if no stage reads their lines.
 //!
-//! The rows of a stream are cut into runs that lie in the same windows. Within a run, rows are only counted by their
-//! [combination](Combinations) of metadata and level.
+//! The rows of a stream are cut into runs that lie in the same windows. Within a run, a table turns the
+//! [combination](Combinations) of each row's metadata and level into its series.
 
 use std::ops::Range;
 
@@ -14,7 +14,7 @@ use crate::combinations::Combinations;
 use crate::error::ReadFailure;
 use crate::metadata::{ChunkMetadata, MetadataUse};
 use crate::outcome::{Evaluator, RowLabels};
-use crate::outcome_cache::RowOutcome;
+use crate::outcome_cache::{RowKey, RowOutcome};
 use crate::range::Accumulation;
 use crate::span::{RowSpan, SpanRows, split_by_span};
 use crate::streams::KnownStream;
@@ -35,7 +35,7 @@ impl ChunkReader<'_> {
         let combinations = Combinations::new(&metadata, self.chunk.rows());
         let counts_bytes = self.plan.accumulation == Accumulation::LineBytes;
         let lengths = if counts_bytes { Some(self.chunk.lengths(self.decoder)?) } else { None };
-        let mut scan = ColumnScan::new(self, metadata, &combinations, lengths);
+        let mut scan = ColumnScan::new(self, metadata, combinations.as_ref(), lengths);
         match listed {
             None => {
                 for RowSpan { stream, rows } in spans {
@@ -48,7 +48,9 @@ impl ChunkReader<'_> {
                 }
             }
         }
-        if !scan.failed.is_empty() {
+        if !scan.failed.is_empty() && !self.plan.expects_errors {
+            out.has_unexpected_error = true;
+        } else if !scan.failed.is_empty() {
             // Errors are rare, so the remaining metadata is decoded only now.
             scan.metadata = MetadataUse::ALL.decode(self.chunk, self.decoder)?;
             scan.read_failed(out)?;
@@ -64,20 +66,26 @@ struct ColumnScan<'s, 'c> {
     /// Only if the range counts bytes.
     lengths: Option<&'c [u32]>,
     metadata: ChunkMetadata<'c>,
-    combinations: &'s Combinations<'c>,
-    class: u128,
-    /// Counts the changes of `class`, from 1.
-    class_number: u32,
-    /// By combination: its outcome, and the number of the class for which it holds.
-    outcomes: Vec<(u32, RowOutcome)>,
-    /// By combination: its rows in the current run.
-    counts: Vec<RowCount>,
-    /// The first row of each combination in the current run.
-    counted: Vec<usize>,
+    combinations: Option<&'s Combinations<'c>>,
+    /// The last stream, and its class.
+    class: Option<(&'c KnownStream, u128)>,
+    /// By combination: its outcome for that class, as `UNKNOWN`, `DROPPED`, `FAILED`, or `FIRST_SERIES` plus its series.
+    slots: Vec<u32>,
+    /// By combination: the value of its samples, if the range keeps them.
+    values: Vec<f64>,
+    /// The combinations whose slot is known.
+    known: Vec<usize>,
+    /// The slots with rows in the current run.
+    counted: Vec<u32>,
     failed: Vec<(Run<'c>, usize)>,
     /// Scratch buffer.
     pairs: Vec<(&'c str, &'c str)>,
 }
+
+const UNKNOWN: u32 = 0;
+const DROPPED: u32 = 1;
+const FAILED: u32 = 2;
+const FIRST_SERIES: u32 = 3;
 
 /// Rows of one stream that are in the windows of the same steps.
 #[derive(Clone, Copy)]
@@ -90,10 +98,10 @@ impl<'s, 'c> ColumnScan<'s, 'c> {
     fn new(
         reader: &ChunkReader<'c>,
         metadata: ChunkMetadata<'c>,
-        combinations: &'s Combinations<'c>,
+        combinations: Option<&'s Combinations<'c>>,
         lengths: Option<&'c [u32]>,
     ) -> Self {
-        let count = if let Combinations::Coded { count, .. } = combinations { *count } else { 1 };
+        let count = combinations.map_or(0, |combinations| combinations.count);
         Self {
             evaluator: reader.evaluator(),
             rows: reader.rows,
@@ -101,10 +109,10 @@ impl<'s, 'c> ColumnScan<'s, 'c> {
             lengths,
             metadata,
             combinations,
-            class: 0,
-            class_number: 1,
-            outcomes: vec![(0, RowOutcome::Dropped); count],
-            counts: vec![RowCount::default(); count],
+            class: None,
+            slots: vec![UNKNOWN; count],
+            values: vec![0.0; if reader.plan.accumulation.keeps_samples() { count } else { 0 }],
+            known: Vec::new(),
             counted: Vec::new(),
             failed: Vec::new(),
             pairs: Vec::new(),
@@ -119,9 +127,8 @@ impl<'s, 'c> ColumnScan<'s, 'c> {
         row_at: impl Fn(usize) -> usize + Copy,
         out: &mut RangeAccumulator,
     ) -> Result<(), EvalError> {
-        let (plan, times, stream) = (self.evaluator.plan, self.times, &*self.rows.streams[stream].stream);
-        let class = self.evaluator.class(stream);
-        self.class_number += u32::from(std::mem::replace(&mut self.class, class) != class);
+        let (plan, times, stream) = (self.evaluator.plan, self.times, &self.rows.streams[stream].stream);
+        self.start_stream(stream);
         while !indexes.is_empty() {
             let StepRange { steps, to, .. } = plan.windows.steps_at(times[row_at(indexes.start)]);
             let end = first_index(indexes.start + 1..indexes.end, |index| times[row_at(index)] > to);
@@ -130,15 +137,29 @@ impl<'s, 'c> ColumnScan<'s, 'c> {
             // A series without rows in any window must not count towards the series limit.
             let Some(steps) = steps else { continue };
             let run = Run { stream, steps };
-            match self.combinations {
-                _ if plan.accumulation.keeps_samples() => self.read_each(run, rows, out)?,
-                Combinations::Many => self.read_each(run, rows, out)?,
-                Combinations::One => self.count_alike(run, rows, out)?,
-                Combinations::Coded { codes, .. } => self.count_by_code(run, rows, codes, out)?,
+            match self
+                .combinations
+                .filter(|_| !plan.accumulation.keeps_samples())
+                .map(|all| all.codes.as_deref())
+            {
+                None => self.read_each(run, rows, out)?,
+                Some(None) => self.count_alike(run, rows, out)?,
+                Some(Some(codes)) => self.count_by_code(run, rows, codes, out)?,
             }
         }
         self.evaluator.budget.check()?;
         out.charge_large(self.evaluator.budget)
+    }
+
+    /// Forgets the slots if the class changes.
+    fn start_stream(&mut self, stream: &'c KnownStream) {
+        if self.class.is_some_and(|(last, _)| last.shares_labels(stream)) {
+            return;
+        }
+        let class = self.evaluator.class(stream);
+        if self.class.replace((stream, class)).is_some_and(|(_, last)| last != class) {
+            self.known.drain(..).for_each(|code| self.slots[code] = UNKNOWN);
+        }
     }
 
     fn count_alike(
@@ -166,33 +187,51 @@ impl<'s, 'c> ColumnScan<'s, 'c> {
         codes: &[u32],
         out: &mut RangeAccumulator,
     ) -> Result<(), EvalError> {
-        let counts = self.counts.as_mut_slice();
-        for row in rows.clone() {
-            let count = &mut counts[codes[row] as usize];
+        let mut rest = rows.clone();
+        while let Some(row) = self.count_known(&mut rest, codes, &mut out.run_counts) {
+            self.outcome(run, row, out)?;
+            let slots = out.run_counts.len().max(self.slots[codes[row] as usize] as usize + 1);
+            out.run_counts.resize(slots, RowCount::default());
+            self.count_known(&mut std::iter::once(row), codes, &mut out.run_counts);
+        }
+        if let Some(lengths) = self.lengths {
+            for row in rows.clone() {
+                out.run_counts[self.slots[codes[row] as usize] as usize].line_bytes +=
+                    u64::from(lengths[row]);
+            }
+        }
+        while let Some(slot) = self.counted.pop() {
+            let count = std::mem::take(&mut out.run_counts[slot as usize]);
+            if let Some(series) = slot.checked_sub(FIRST_SERIES) {
+                out.add_count(self.evaluator.plan, run.stream.place, series, run.steps, count);
+            } else if slot == FAILED {
+                let failed = rows.clone().filter(|row| self.slots[codes[*row] as usize] == FAILED);
+                self.failed.extend(failed.map(|row| (run, row)));
+            }
+        }
+        Ok(())
+    }
+
+    /// Counts rows by slot. Stops at a row whose slot is unknown, and returns it.
+    fn count_known(
+        &mut self,
+        rows: &mut impl Iterator<Item = usize>,
+        codes: &[u32],
+        counts: &mut [RowCount],
+    ) -> Option<usize> {
+        let slots = self.slots.as_slice();
+        for row in rows {
+            let slot = slots[codes[row] as usize];
+            let Some(count) = counts.get_mut(slot as usize) else { return Some(row) };
             if count.rows == 0 {
-                self.counted.push(row);
+                if slot == UNKNOWN {
+                    return Some(row);
+                }
+                self.counted.push(slot);
             }
             count.rows += 1;
         }
-        if let Some(lengths) = self.lengths {
-            rows.clone().for_each(|row| counts[codes[row] as usize].line_bytes += u64::from(lengths[row]));
-        }
-        let mut has_failed = false;
-        while let Some(row) = self.counted.pop() {
-            let count = std::mem::take(&mut self.counts[codes[row] as usize]);
-            match self.outcome(run, row, out)? {
-                RowOutcome::Dropped => {}
-                RowOutcome::Failed => has_failed = true,
-                RowOutcome::Sample { series, .. } => {
-                    out.add_count(self.evaluator.plan, run.stream.place, series, run.steps, count);
-                }
-            }
-        }
-        if has_failed {
-            let failed = rows.filter(|row| self.outcomes[codes[*row] as usize].1 == RowOutcome::Failed);
-            self.failed.extend(failed.map(|row| (run, row)));
-        }
-        Ok(())
+        None
     }
 
     fn read_each(
@@ -248,15 +287,37 @@ impl<'s, 'c> ColumnScan<'s, 'c> {
         row: usize,
         out: &mut RangeAccumulator,
     ) -> Result<RowOutcome, EvalError> {
-        let code = match self.combinations {
-            Combinations::One => 0,
-            Combinations::Coded { codes, .. } => codes[row] as usize,
-            Combinations::Many => return self.look_up(run, row, out),
+        let Some(code) = self.combinations.map(|all| all.code(row)) else {
+            return self.look_up(run, row, out);
         };
-        if self.outcomes[code].0 != self.class_number {
-            self.outcomes[code] = (self.class_number, self.look_up(run, row, out)?);
-        }
-        Ok(self.outcomes[code].1)
+        Ok(match self.slots[code] {
+            UNKNOWN => {
+                let outcome = self.look_up(run, row, out)?;
+                self.remember(code, outcome);
+                outcome
+            }
+            DROPPED => RowOutcome::Dropped,
+            FAILED => RowOutcome::Failed,
+            slot => RowOutcome::Sample {
+                series: slot - FIRST_SERIES,
+                value: self.values.get(code).copied().unwrap_or(0.0),
+            },
+        })
+    }
+
+    fn remember(&mut self, code: usize, outcome: RowOutcome) {
+        self.known.push(code);
+        self.slots[code] = match outcome {
+            RowOutcome::Dropped => DROPPED,
+            RowOutcome::Failed => FAILED,
+            RowOutcome::Sample { series, value } => {
+                if let Some(known) = self.values.get_mut(code) {
+                    *known = value;
+                }
+                // Memory runs out long before 2^32 series.
+                FIRST_SERIES + series
+            }
+        };
     }
 
     fn look_up(
@@ -265,12 +326,14 @@ impl<'s, 'c> ColumnScan<'s, 'c> {
         row: usize,
         out: &mut RangeAccumulator,
     ) -> Result<RowOutcome, EvalError> {
+        let class = self.class.map_or(0, |(_, class)| class);
+        let key = self.combinations.map(|all| all.key(class, row));
+        if let Some(known) = key.and_then(|key| out.outcomes.get(key)) {
+            return Ok(known);
+        }
         let level = self.metadata.read(row, &mut self.pairs);
-        self.evaluator.outcome(
-            self.class,
-            RowLabels { stream: run.stream, metadata: &self.pairs, level },
-            out,
-        )
+        let key = key.unwrap_or_else(|| RowKey::new(class, &self.pairs, level));
+        self.evaluator.outcome(key, RowLabels { stream: run.stream, metadata: &self.pairs, level }, out)
     }
 }
 

@@ -11,42 +11,75 @@ use std::borrow::Cow;
 use larch_segment::OptionalTexts;
 
 use crate::metadata::ChunkMetadata;
+use crate::outcome_cache::RowKey;
 
 /// Each combination needs an entry in a table. With more entries than this for each row, clearing the table takes longer
 /// than looking up every row.
 const MAX_PER_ROW: usize = 4;
 
-pub(crate) enum Combinations<'c> {
-    /// All rows have the same values.
-    One,
-    /// Rows with the same code have the same values. All codes are below `count`.
-    Coded { codes: Cow<'c, [u32]>, count: usize },
-    /// Too many for a table.
-    Many,
+/// Rows with the same code have the same values.
+pub(crate) struct Combinations<'c> {
+    /// `None` if all rows have code 0.
+    pub(crate) codes: Option<Cow<'c, [u32]>>,
+    /// All codes are below it.
+    pub(crate) count: usize,
+    columns: Vec<HashedColumn<'c>>,
+}
+
+struct HashedColumn<'c> {
+    codes: &'c [u32],
+    /// By code: a hash of name and value, or 0 for rows without a value. Codes differ between chunks, but hashes do not.
+    hashes: Vec<u128>,
 }
 
 impl<'c> Combinations<'c> {
-    pub(crate) fn new(metadata: &ChunkMetadata<'c>, rows: usize) -> Self {
-        let mut columns: Vec<&OptionalTexts> = metadata.levels.into_iter().collect();
-        if let Some(named) = &metadata.columns {
+    /// `None` if there are too many.
+    pub(crate) fn new(metadata: &ChunkMetadata<'c>, rows: usize) -> Option<Self> {
+        let mut named: Vec<(&str, &OptionalTexts)> =
+            metadata.levels.map(|levels| ("", levels)).into_iter().collect();
+        if let Some(columns) = &metadata.columns {
             // If the stream has `a`, then the later one of `a` and `a_extracted` wins. Columns do not tell the order.
-            let has_order = named.names().any(|name| name.ends_with("_extracted"));
-            let Some(named) = named.columns().filter(|_| !has_order) else { return Self::Many };
-            columns.extend(named);
+            named.extend(
+                columns.columns().filter(|_| !columns.names().any(|name| name.ends_with("_extracted")))?,
+            );
         }
-        columns.retain(|column| column.code_count() > 1);
-        let count = columns.iter().fold(1_usize, |count, column| count.saturating_mul(column.code_count()));
-        let Some((first, others)) = columns.split_first() else { return Self::One };
+        let count =
+            named.iter().fold(1_usize, |count, (_, column)| count.saturating_mul(column.code_count()));
         if count > MAX_PER_ROW * rows {
-            return Self::Many;
+            return None;
         }
-        let mut codes = Cow::Borrowed(first.codes());
-        for column in others {
-            let factor = column.code_count() as u32;
-            for (code, own) in codes.to_mut().iter_mut().zip(column.codes()) {
-                *code = *code * factor + own;
+        let (mut codes, mut columns): (Option<Cow<'c, [u32]>>, _) = (None, Vec::with_capacity(named.len()));
+        for (place, (name, column)) in named.iter().enumerate() {
+            match (&mut codes, column.code_count() as u32) {
+                (_, ..=1) => {}
+                (None, _) => codes = Some(Cow::Borrowed(column.codes())),
+                (Some(codes), factor) => {
+                    codes
+                        .to_mut()
+                        .iter_mut()
+                        .zip(column.codes())
+                        .for_each(|(code, own)| *code = *code * factor + own);
+                }
             }
+            // A row can have a name several times, and the last value wins.
+            let seed =
+                RowKey(1 + named[..place].iter().filter(|(earlier, _)| earlier == name).count() as u128);
+            let hash = |code| column.text_of(code).map_or(0, |value| seed.with_pair(name, value).0);
+            columns.push(HashedColumn {
+                codes: column.codes(),
+                hashes: (0..column.code_count()).map(hash).collect(),
+            });
         }
-        Self::Coded { codes, count }
+        Some(Self { codes, count, columns })
+    }
+
+    pub(crate) fn code(&self, row: usize) -> usize {
+        self.codes.as_ref().map_or(0, |codes| codes[row] as usize)
+    }
+
+    /// The key of a row with a stream of this class.
+    pub(crate) fn key(&self, class: u128, row: usize) -> RowKey {
+        let hashes = self.columns.iter().map(|column| column.hashes[column.codes[row] as usize]);
+        RowKey(hashes.fold(class, u128::wrapping_add))
     }
 }

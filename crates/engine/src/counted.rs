@@ -3,10 +3,12 @@
 use larch_logql::EvalError;
 
 use crate::accumulator::{MetricAccumulator, RangeAccumulator, RowCount};
-use crate::chunk_rows::ChunkRows;
+use crate::chunk_rows::{ChunkRows, StreamRows};
 use crate::outcome::{Evaluator, RowLabels};
-use crate::outcome_cache::RowOutcome;
+use crate::outcome_cache::{RowKey, RowOutcome};
 use crate::query::MetricQuery;
+use crate::range::{Accumulation, RangePlan};
+use crate::span::time_range;
 use crate::streams::KnownStream;
 use crate::windows::StepRange;
 
@@ -31,55 +33,92 @@ impl MetricQuery {
     ) -> Result<(), EvalError> {
         self.budget.check()?;
         for range in ranges {
-            let (labels, mut steps) = (RowLabels { stream, metadata: &[], level }, StepRange::INVALID);
-            self.evaluator(*range).add_counts(labels, counts, &mut steps, &mut accumulator.ranges[*range])?;
+            let (evaluator, out) = (self.evaluator(*range), &mut accumulator.ranges[*range]);
+            let (mut steps, mut known) = (StepRange::INVALID, None);
+            for count in counts {
+                evaluator.add_count(
+                    RowLabels { stream, metadata: &[], level },
+                    *count,
+                    &mut steps,
+                    &mut known,
+                    out,
+                )?;
+            }
+            out.charge_large(&self.budget)?;
         }
         Ok(())
+    }
+
+    /// Adds the rows of a chunk by their sizes in the index. Returns false if these are not enough, and adds nothing then.
+    pub fn read_index(
+        &self,
+        ranges: &[usize],
+        rows: &ChunkRows,
+        has_metadata: bool,
+        accumulator: &mut MetricAccumulator,
+    ) -> Result<bool, EvalError> {
+        if !ranges.iter().all(|range| is_index_enough(&self.ranges[*range], rows, has_metadata)) {
+            return Ok(false);
+        }
+        for range in ranges {
+            let (evaluator, out) = (self.evaluator(*range), &mut accumulator.ranges[*range]);
+            let mut steps = StepRange::INVALID;
+            for alike in rows.streams.chunk_by(|one, next| one.stream.shares_labels(&next.stream)) {
+                let mut known = None;
+                for StreamRows { stream, first, rows, line_bytes, .. } in alike {
+                    let count = CountedRows {
+                        time: *first,
+                        rows: (*rows).into(),
+                        line_bytes: line_bytes.unwrap_or(0),
+                    };
+                    let labels = RowLabels { stream, metadata: &[], level: None };
+                    evaluator.add_count(labels, count, &mut steps, &mut known, out)?;
+                }
+            }
+            out.charge_large(&self.budget)?;
+        }
+        Ok(true)
     }
 }
 
-impl Evaluator<'_> {
-    /// Adds a chunk for which [`RangePlan::counts_by_index`](crate::range::RangePlan::counts_by_index) holds.
-    pub(crate) fn add_index_sizes(
-        self,
-        rows: &ChunkRows,
-        out: &mut RangeAccumulator,
-    ) -> Result<(), EvalError> {
-        let mut steps = StepRange::INVALID;
-        for one in rows.streams.iter().filter(|one| one.rows > 0) {
-            let count = CountedRows {
-                time: one.first,
-                rows: one.rows.into(),
-                line_bytes: one.line_bytes.unwrap_or(0),
-            };
-            let labels = RowLabels { stream: &one.stream, metadata: &[], level: None };
-            self.add_counts(labels, &[count], &mut steps, out)?;
-        }
-        Ok(())
+/// The rows of each stream must all be in the same windows, and have no copies.
+fn is_index_enough(plan: &RangePlan, rows: &ChunkRows, has_metadata: bool) -> bool {
+    if !plan.only_counts() || (has_metadata && plan.volume.is_none()) {
+        return false;
     }
+    let ((start, end), mut steps) = (time_range(rows), StepRange::INVALID);
+    rows.streams.iter().all(|one| {
+        if !steps.is_valid_at(one.first) {
+            steps = plan.windows.steps_at(one.first);
+        }
+        let is_sized = plan.accumulation == Accumulation::Rows || one.line_bytes.is_some();
+        let is_inside = start <= one.first && one.last <= end.min(steps.to);
+        is_sized && is_inside && !one.is_cut && !one.is_contested()
+    })
+}
 
-    /// `steps` are those of the previous count.
-    fn add_counts(
+impl Evaluator<'_> {
+    /// `steps` are those of the previous count, and `known` is the outcome of these labels once it was needed.
+    fn add_count(
         self,
         labels: RowLabels<'_>,
-        counts: &[CountedRows],
+        CountedRows { time, rows, line_bytes }: CountedRows,
         steps: &mut StepRange,
+        known: &mut Option<RowOutcome>,
         out: &mut RangeAccumulator,
     ) -> Result<(), EvalError> {
-        let mut known = None;
-        for CountedRows { time, rows, line_bytes } in counts.iter().copied() {
-            if !steps.is_valid_at(time) {
-                *steps = self.plan.windows.steps_at(time);
-            }
-            // A series without rows in any window must not count towards the series limit.
-            let Some(steps) = steps.steps else { continue };
-            let outcome = match known {
-                Some(outcome) => outcome,
-                None => *known.insert(self.outcome(self.class(labels.stream), labels, out)?),
-            };
-            let RowOutcome::Sample { series, .. } = outcome else { break };
+        if !steps.is_valid_at(time) {
+            *steps = self.plan.windows.steps_at(time);
+        }
+        // A series without rows in any window must not count towards the series limit.
+        let Some(steps) = steps.steps.filter(|_| rows > 0) else { return Ok(()) };
+        if known.is_none() {
+            *known =
+                Some(self.outcome(RowKey::new(self.class(labels.stream), &[], labels.level), labels, out)?);
+        }
+        if let Some(RowOutcome::Sample { series, .. }) = *known {
             out.add_count(self.plan, labels.stream.place, series, steps, RowCount { rows, line_bytes });
         }
-        out.charge_large(self.budget)
+        Ok(())
     }
 }

@@ -86,6 +86,6 @@ pub use loose::LooseRow;
 pub use overlap::{ContestedTimes, Coverage, Overlaps};
 pub use query::MetricQuery;
 pub use range::VolumeLabels;
-pub use streams::{KnownStream, StreamTable};
+pub use streams::{KnownStream, StreamLabels, StreamTable};
 pub use ties::TieFinder;
 pub use volume::{Bucket, Volume, Volumes};

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use larch_logql::stage::Row;
-use larch_logql::{EvalError, InputRow, LabelNeed, QueryBudget, SeriesLabels};
+use larch_logql::{EvalError, InputRow, QueryBudget, SeriesLabels};
 use larch_types::{PushStamp, RowOrder, TENANT_LABEL, Timestamp};
 
 use crate::accumulator::RangeAccumulator;
@@ -34,35 +34,27 @@ pub(crate) struct RowLabels<'r> {
 impl Evaluator<'_> {
     /// A hash of the labels of the stream that can change the outcome of a row without an error.
     pub(crate) fn class(self, stream: &KnownStream) -> u128 {
-        let mut class = RowKey::new(0, &[], None);
-        match (&self.plan.volume, &self.plan.labels) {
-            (Some(volume), _) => stream.for_each_label(|name, value| {
-                if volume.keeps(name) {
-                    class = class.with_pair(name, if volume.omits_values { "" } else { &value });
-                }
-            }),
-            // Whether error details are shown depends on whether a stage has removed any label.
-            (None, LabelNeed::Only(names)) if !names.contains("__error_details__") => {
-                stream.for_each_label(|name, value| {
-                    if names.contains(name) {
-                        class = class.with_pair(name, &value);
-                    }
-                });
-            }
-            (None, _) => return stream.id.as_u128(),
+        let omits_values = self.plan.volume.as_ref().is_some_and(|volume| volume.omits_values);
+        let (names, mut class) = (self.plan.stream_labels(), RowKey(0));
+        if names.is_none() && !omits_values {
+            return stream.id.as_u128();
         }
+        stream.for_each_label(|name, value| {
+            if names.is_none_or(|names| names.contains(name)) {
+                class = class.with_pair(name, if omits_values { "" } else { &value });
+            }
+        });
         // Keys continue with metadata, which must not look like further labels of the stream.
-        !class.number()
+        !class.0
     }
 
-    /// The outcome of all rows of the class that have this metadata and level.
+    /// The outcome of all rows with this key, which stands for their class, metadata and level.
     pub(crate) fn outcome(
         self,
-        class: u128,
+        key: RowKey,
         labels: RowLabels<'_>,
         out: &mut RangeAccumulator,
     ) -> Result<RowOutcome, EvalError> {
-        let key = RowKey::new(class, labels.metadata, labels.level);
         if let Some(known) = out.outcomes.get(key) {
             return Ok(known);
         }

@@ -21,7 +21,7 @@ pub(crate) enum RowOutcome {
 
 /// A 128-bit hash of everything that decides the outcome. Collisions are too rare to matter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct RowKey(u128);
+pub(crate) struct RowKey(pub(crate) u128);
 
 impl std::hash::Hash for RowKey {
     fn hash<H: Hasher>(&self, state: &mut H) {
@@ -43,10 +43,6 @@ impl RowKey {
         let with_text =
             |key: u128, text: &str| key.rotate_left(64) ^ xxh3_128_with_seed(text.as_bytes(), key as u64);
         Self(with_text(with_text(self.0, name), value))
-    }
-
-    pub(crate) const fn number(self) -> u128 {
-        self.0
     }
 }
 

@@ -4,8 +4,6 @@
 
 use std::sync::Arc;
 
-use foldhash::HashMap;
-
 /// The time range in which a source has rows of a stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Coverage {
@@ -25,15 +23,11 @@ pub struct ContestedTimes(pub(crate) Vec<(i64, i64)>);
 /// The contested times of each stream.
 #[derive(Debug, Default)]
 pub struct Overlaps {
-    pub(crate) by_stream: HashMap<u32, Arc<ContestedTimes>>,
-    none: Arc<ContestedTimes>,
+    /// By `KnownStream::place`. It ends with the last stream that has such times.
+    by_stream: Vec<Option<Arc<ContestedTimes>>>,
 }
 
 impl ContestedTimes {
-    pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
     pub fn holds(&self, time: i64) -> bool {
         let next = self.0.partition_point(|(_, last)| *last < time);
         self.0.get(next).is_some_and(|(first, _)| *first <= time)
@@ -48,28 +42,37 @@ impl ContestedTimes {
 
 impl Overlaps {
     pub fn of(mut coverage: Vec<Coverage>) -> Self {
-        coverage.sort_unstable_by_key(|one| (one.stream, one.first, one.last, one.source));
-        let mut by_stream = HashMap::default();
-        for of_stream in coverage.chunk_by(|left, right| left.stream == right.stream) {
-            let contested = find_contested(of_stream);
-            if !contested.is_empty() {
-                by_stream.insert(of_stream[0].stream, Arc::new(contested));
-            }
+        // Sources mostly follow each other in time, so few streams need to be sorted.
+        let streams = coverage.iter().map(|one| one.stream as usize + 1).max().unwrap_or(0);
+        let (mut hulls, mut may_overlap) = (vec![(i64::MAX, i64::MIN); streams], vec![false; streams]);
+        for one in &coverage {
+            let (first, last) = &mut hulls[one.stream as usize];
+            may_overlap[one.stream as usize] |= one.first <= *last && *first <= one.last;
+            (*first, *last) = (one.first.min(*first), one.last.max(*last));
         }
-        Self { by_stream, none: Arc::default() }
+        coverage.retain(|one| may_overlap[one.stream as usize]);
+        coverage.sort_unstable_by_key(|one| (one.stream, one.first, one.last, one.source));
+        let mut overlaps = Self::default();
+        for of_stream in coverage.chunk_by(|left, right| left.stream == right.stream) {
+            overlaps.append(of_stream[0].stream, find_contested(of_stream));
+        }
+        overlaps
     }
 
     pub fn is_empty(&self) -> bool {
         self.by_stream.is_empty()
     }
 
-    /// Whether the stream has a contested time from `first` to `last`, both inclusive.
-    pub fn touches(&self, stream: u32, first: i64, last: i64) -> bool {
-        self.by_stream.get(&stream).is_some_and(|contested| contested.touches(first, last))
+    pub fn of_stream(&self, stream: u32) -> Option<&Arc<ContestedTimes>> {
+        self.by_stream.get(stream as usize)?.as_ref()
     }
 
-    pub fn of_stream(&self, stream: u32) -> Arc<ContestedTimes> {
-        Arc::clone(self.by_stream.get(&stream).unwrap_or(&self.none))
+    /// Adds times that are later than the known ones of the stream.
+    pub(crate) fn append(&mut self, stream: u32, mut times: ContestedTimes) {
+        if !times.0.is_empty() {
+            self.by_stream.resize(self.by_stream.len().max(stream as usize + 1), None);
+            Arc::make_mut(self.by_stream[stream as usize].get_or_insert_default()).0.append(&mut times.0);
+        }
     }
 }
 
@@ -130,7 +133,7 @@ mod tests {
                 .collect();
             let overlaps = Overlaps::of(coverage.clone());
             for stream in 0..2 {
-                let found = overlaps.of_stream(stream);
+                let found = overlaps.of_stream(stream).cloned().unwrap_or_default();
                 for time in -1..45 {
                     let mut sources: Vec<u32> = coverage
                         .iter()

@@ -1,8 +1,11 @@
 //! A metric query, ready to read chunks.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use larch_logql::{EvalError, EvalLimits, MetricExpr, MetricProgram, QueryBudget, Steps};
+use larch_logql::{EvalError, EvalLimits, LabelNeed, MetricExpr, MetricProgram, QueryBudget, Steps};
+use larch_segment::{Chunk, Decoder};
 use larch_types::Timestamp;
 
 use crate::accumulator::MetricAccumulator;
@@ -23,6 +26,9 @@ pub struct MetricQuery {
     pub(crate) now: Timestamp,
     /// The memory limit of all threads together.
     pub(crate) budget: Arc<QueryBudget>,
+    /// The columns of metadata that earlier chunks needed, as in [`ColumnSet::metadata`]. Most chunks number them alike.
+    needed_metadata: AtomicU64,
+    pub(crate) has_unexpected_error: AtomicBool,
 }
 
 impl MetricQuery {
@@ -39,7 +45,15 @@ impl MetricQuery {
         for range in program.ranges() {
             ranges.push(RangePlan::new(range, steps, max_series)?);
         }
-        Ok(Self { program, ranges, steps, now, budget: QueryBudget::new(limits.max_memory) })
+        Ok(Self {
+            program,
+            ranges,
+            steps,
+            now,
+            budget: QueryBudget::new(limits.max_memory),
+            needed_metadata: AtomicU64::new(0),
+            has_unexpected_error: AtomicBool::new(false),
+        })
     }
 
     /// Replaces the memory budget, so that several queries can share one.
@@ -47,6 +61,32 @@ impl MetricQuery {
     pub fn within(mut self, budget: &Arc<QueryBudget>) -> Self {
         self.budget = Arc::clone(budget);
         self
+    }
+
+    /// Makes the query read all labels of streams and rows, because a row with an error keeps them all.
+    #[must_use]
+    pub fn expecting_errors(mut self) -> Self {
+        self.ranges.iter_mut().for_each(|plan| plan.expects_errors = true);
+        self
+    }
+
+    /// Whether a row had an error and its other labels were not read. The accumulators are then incomplete, and the caller
+    /// must start again with a query that is [`expecting_errors`](Self::expecting_errors).
+    pub fn has_unexpected_error(&self) -> bool {
+        self.has_unexpected_error.load(Ordering::Relaxed)
+    }
+
+    /// The labels that streams need to have. The order of samples depends on all labels.
+    pub fn labels_to_read(&self) -> LabelNeed {
+        let mut all = BTreeSet::new();
+        for plan in &self.ranges {
+            match plan.stream_labels().filter(|_| !plan.expects_errors && !plan.accumulation.keeps_samples())
+            {
+                Some(names) => all.extend(names.iter().cloned()),
+                None => return LabelNeed::All,
+            }
+        }
+        LabelNeed::Only(all)
     }
 
     /// Creates the accumulator of one thread.
@@ -65,10 +105,28 @@ impl MetricQuery {
 
     /// The columns to fetch for these ranges and rows of a chunk.
     pub fn columns_to_read(&self, ranges: &[usize], rows: &ChunkRows) -> ColumnSet {
-        let mut columns = ColumnSet::default();
+        let mut columns =
+            ColumnSet { metadata: self.needed_metadata.load(Ordering::Relaxed), ..ColumnSet::default() };
         for range in ranges {
             columns = columns.union(self.ranges[*range].columns(rows));
         }
         columns
+    }
+
+    /// The columns to fetch if `fetched` were not enough for the chunk. `None` if there are no more.
+    pub fn more_columns(
+        &self,
+        ranges: &[usize],
+        fetched: ColumnSet,
+        chunk: &Chunk,
+        decoder: &mut Decoder,
+    ) -> Option<ColumnSet> {
+        let is_needed = |name: &str| ranges.iter().any(|range| self.ranges[*range].needs_metadata(name));
+        // If the names are unreadable, the next read reports it.
+        let columns = chunk.metadata_columns(is_needed, decoder).unwrap_or_default();
+        let metadata = columns.into_iter().fold(0, |bits, column| bits | ColumnSet::metadata_bit(column));
+        self.needed_metadata.fetch_or(metadata, Ordering::Relaxed);
+        let with_metadata = fetched.union(ColumnSet { metadata, ..ColumnSet::default() });
+        [with_metadata, ColumnSet::ALL].into_iter().find(|more| *more != fetched)
     }
 }

@@ -14,8 +14,7 @@ use crate::chunk_rows::ChunkRows;
 use crate::column_set::ColumnSet;
 use crate::filter::LineFilters;
 use crate::label_needles::LabelNeedles;
-use crate::span::time_range;
-use crate::windows::{StepRange, Windows};
+use crate::windows::Windows;
 
 #[derive(Debug)]
 pub(crate) struct RangePlan {
@@ -41,6 +40,8 @@ pub(crate) struct RangePlan {
     pub(crate) reads_line: bool,
     /// Whether a stage can add an error to a row. Such a row keeps all its labels.
     pub(crate) may_fail: bool,
+    /// Whether all labels are read in case a row has an error. If not, such a row is left out, and the query must be repeated.
+    pub(crate) expects_errors: bool,
     /// The query fails as soon as the range has more series.
     pub(crate) max_series: usize,
 }
@@ -119,6 +120,7 @@ impl RangePlan {
             accumulation,
             reads_line,
             may_fail,
+            expects_errors: reads_line,
             max_series,
         })
     }
@@ -130,47 +132,51 @@ impl RangePlan {
 
     /// The columns to fetch first. The names of the metadata may then show that more are needed.
     pub(crate) fn columns(&self, rows: &ChunkRows) -> ColumnSet {
-        let metadata_names = self.volume.is_none();
-        if self.counts_by_index(rows) {
-            return ColumnSet { metadata_names, ..ColumnSet::default() };
-        }
         // Identities are hashes of the whole row, and the order of pushes decides which copy of a sample remains.
         let is_contested = rows.is_contested();
+        let may_show_all = self.may_fail && self.expects_errors;
         ColumnSet {
             times: true,
             lines: self.needs_lines() || is_contested,
             lengths: self.accumulation == Accumulation::LineBytes && !self.reads_line,
-            metadata_names,
-            metadata: self.labels == LabelNeed::All || self.may_fail || is_contested,
-            levels: self.may_fail || self.needs_metadata("detected_level"),
+            metadata_names: self.volume.is_none(),
+            metadata: if self.labels == LabelNeed::All || may_show_all || is_contested {
+                u64::MAX
+            } else {
+                0
+            },
+            levels: may_show_all || self.needs_metadata("detected_level") || is_contested,
             stamps: is_contested && self.accumulation.keeps_samples(),
         }
     }
 
-    /// Whether the sizes in the index are enough, unless the chunk has metadata that the range needs. The rows of each
-    /// stream must all be in the same windows.
-    pub(crate) fn counts_by_index(&self, rows: &ChunkRows) -> bool {
-        let needs_rows = self.needs_lines() || self.may_fail || self.needs_metadata("detected_level");
-        if needs_rows || self.accumulation.keeps_samples() {
-            return false;
-        }
-        let ((start, end), mut steps) = (time_range(rows), StepRange::INVALID);
-        rows.streams.iter().all(|one| {
-            if !steps.is_valid_at(one.first) {
-                steps = self.windows.steps_at(one.first);
+    /// The labels of streams that can change the outcome of a row without an error. `None` means all.
+    pub(crate) fn stream_labels(&self) -> Option<&BTreeSet<String>> {
+        match (&self.volume, &self.labels) {
+            (Some(volume), _) => volume.names.as_ref(),
+            // Whether error details are shown depends on whether a stage has removed any label.
+            (None, LabelNeed::Only(names)) => {
+                Some(names).filter(|names| !names.contains("__error_details__"))
             }
-            let is_sized = self.accumulation == Accumulation::Rows || one.line_bytes.is_some();
-            let is_inside = start <= one.first && one.last <= end.min(steps.to);
-            is_sized && is_inside && !one.is_cut && !one.is_contested()
-        })
+            (None, LabelNeed::All) => None,
+        }
+    }
+
+    /// Whether rows without metadata only need to be counted.
+    pub(crate) fn only_counts(&self) -> bool {
+        let needs_rows = self.needs_lines() || self.may_fail || self.needs_metadata("detected_level");
+        !needs_rows && !self.accumulation.keeps_samples()
     }
 
     /// Whether metadata with this name can change the answer.
     pub(crate) fn needs_metadata(&self, name: &str) -> bool {
         let LabelNeed::Only(names) = &self.labels else { return true };
         let is_error = is_error_label(name) && self.volume.is_none();
-        // Whether error details are shown depends on whether the row has any metadata. For `a_extracted`, the names have `a` too.
-        is_error || names.contains("__error_details__") || names.contains(name)
+        // Whether error details are shown depends on whether the row has any metadata.
+        is_error
+            || names.contains("__error_details__")
+            || names.contains(name)
+            || names.iter().any(|needed| needed.strip_suffix("_extracted") == Some(name))
     }
 }
 

@@ -29,11 +29,11 @@ impl TieFinder {
         Self { times: Vec::new(), memory: Memory::of(budget) }
     }
 
-    /// Adds a contested row outside of chunks.
-    pub fn add_row(&mut self, stream: u32, time: i64) -> Result<(), EvalError> {
-        self.memory.take(TIME_BYTES)?;
-        self.times.push((stream, time));
-        Ok(())
+    /// Adds contested rows outside of chunks, by their streams and times.
+    pub fn add_rows(&mut self, rows: impl Iterator<Item = (u32, i64)>) -> Result<(), EvalError> {
+        let before = self.times.len();
+        self.times.extend(rows);
+        Ok(self.memory.take((self.times.len() - before) * TIME_BYTES)?)
     }
 
     /// Adds the contested rows of a chunk. It needs only its times.
@@ -41,9 +41,10 @@ impl TieFinder {
         let (times, before) = (chunk.times()?, self.times.len());
         for span in find_spans(&rows.streams, times, time_range(rows))? {
             let one = &rows.streams[span.stream];
+            let Some(contested) = &one.contested else { continue };
             let mut rest = &times[span.rows.start as usize..span.rows.end as usize];
             for (first, last) in
-                one.contested.0.iter().filter(|(first, last)| *first <= one.last && one.first <= *last)
+                contested.0.iter().filter(|(first, last)| *first <= one.last && one.first <= *last)
             {
                 rest = &rest[rest.partition_point(|time| time < first)..];
                 let contested = &rest[..rest.partition_point(|time| time <= last)];
@@ -54,22 +55,21 @@ impl TieFinder {
         Ok(self.memory.take((self.times.len() - before) * TIME_BYTES).map_err(EvalError::from)?)
     }
 
-    /// Keeps the contested times that several sources have.
-    pub fn narrow(finders: Vec<Self>, overlaps: &Overlaps) -> Overlaps {
-        let mut times: Vec<(u32, i64)> = Vec::new();
-        for mut finder in finders {
-            times.append(&mut finder.times);
+    /// Adds those times of `overlaps` to `tied` that several sources have. They must be later than those in `tied`.
+    pub fn find(mut finders: Vec<Self>, overlaps: &Overlaps, tied: &mut Overlaps) {
+        let mut times: Vec<(u32, i64)> = Vec::with_capacity(finders.iter().map(|one| one.times.len()).sum());
+        // The finders stay, because they hold the budget for this memory.
+        for finder in &mut finders {
+            times.extend(std::mem::take(&mut finder.times));
         }
         // The stable sort merges ascending runs.
         times.sort();
-        let mut narrowed = Overlaps::default();
         for of_stream in times.chunk_by(|one, next| one.0 == next.0) {
-            let tied = find_ties(of_stream, &overlaps.of_stream(of_stream[0].0));
-            if !tied.is_empty() {
-                narrowed.by_stream.insert(of_stream[0].0, Arc::new(tied));
+            let stream = of_stream[0].0;
+            if let Some(contested) = overlaps.of_stream(stream) {
+                tied.append(stream, find_ties(of_stream, contested));
             }
         }
-        narrowed
     }
 }
 

@@ -4,9 +4,11 @@ use std::num::{NonZeroU32, NonZeroU64};
 use std::time::Duration;
 
 use bytes::Bytes;
-use larch_types::{DeleteRequestId, Timestamp, for_each_canonical_pair};
+use larch_types::{DeleteRequestId, StreamId, Timestamp, for_each_canonical_pair};
 
-use crate::check::{delete_ids, list, minutes_per_cell, required, to_delete_ids, to_list, to_nanos};
+use crate::check::{
+    delete_ids, id, list, minutes_per_cell, required, to_delete_ids, to_id, to_list, to_nanos,
+};
 use crate::matching::{direction, to_direction};
 use crate::{
     CountedLabels, Direction, InvalidMessage, LabelsQuery, NeedleGroup, PlannedDelete, SegmentEntry,
@@ -29,6 +31,8 @@ pub struct PlanRequest {
     /// Groups of alternatives. A line must match every group.
     pub needles: Vec<NeedleGroup>,
     pub of: PlanTarget,
+    /// The labels of streams that the caller needs. The plan may have more.
+    pub labels: CountedLabels,
 }
 
 /// Extent of a plan. The planner may return more.
@@ -89,6 +93,7 @@ pub struct PlanHead {
 pub struct ChunkStream {
     /// Index into the segment's streams.
     pub stream: u32,
+    pub id: StreamId,
     pub first_row: u32,
     pub rows: u32,
     /// No row is outside of these times. Both are inclusive.
@@ -126,7 +131,8 @@ pub struct PlannedChunk {
 pub struct PlannedSegment {
     pub entry: SegmentEntry,
     pub format_version: u32,
-    /// Canonical label texts of the selected streams.
+    /// Canonical label texts of the selected streams. If the request names labels, streams may share a text that has only
+    /// those.
     pub streams: Vec<String>,
     pub chunks: Vec<PlannedChunk>,
 }
@@ -176,6 +182,7 @@ impl From<PlanRequest> for wire::plan::PlanRequest {
             limit,
             direction,
             only_segments: request.of == PlanTarget::Segments,
+            labels: Some(request.labels.into()),
         }
     }
 }
@@ -191,7 +198,12 @@ impl TryFrom<wire::plan::PlanRequest> for PlanRequest {
             }
             None => PlanTarget::AllRows,
         };
-        Ok(Self { scope: required("scope", request.scope)?, needles: list("needles", request.needles)?, of })
+        Ok(Self {
+            scope: required("scope", request.scope)?,
+            needles: list("needles", request.needles)?,
+            of,
+            labels: request.labels.map_or(CountedLabels::All, Into::into),
+        })
     }
 }
 
@@ -278,6 +290,7 @@ impl TryFrom<wire::plan::PlanHead> for PlanHead {
 fn to_chunk(chunk: PlannedChunk) -> wire::plan::PlannedChunk {
     let to_stream = |rows: ChunkStream| wire::plan::ChunkStream {
         stream: rows.stream,
+        id: to_id(rows.id.as_u128()),
         first_row: rows.first_row,
         rows: rows.rows,
         first_ns: Some(rows.first.nanos()),
@@ -304,7 +317,7 @@ fn to_chunk(chunk: PlannedChunk) -> wire::plan::PlannedChunk {
 /// safely.
 fn chunk(
     chunk: wire::plan::PlannedChunk,
-    streams: usize,
+    streams: &[String],
     object_bytes: u64,
 ) -> Result<PlannedChunk, InvalidMessage> {
     let mut checked = PlannedChunk {
@@ -321,16 +334,22 @@ fn chunk(
     }
     for (index, rows) in chunk.streams.into_iter().enumerate() {
         let invalid = |problem: &str| InvalidMessage::new(&format!("streams[{index}]"), problem);
-        if rows.stream as usize >= streams {
-            return Err(invalid(&format!("index {} in a list of {streams}", rows.stream)));
-        }
+        let Some(text) = streams.get(rows.stream as usize) else {
+            return Err(invalid(&format!("index {} in a list of {}", rows.stream, streams.len())));
+        };
+        // Older planners send no ids, and always all labels.
+        let id = if rows.id.is_empty() {
+            StreamId::of_canonical(text)
+        } else {
+            StreamId::from_u128(id("id", &rows.id)?)
+        };
         if rows.first_row.checked_add(rows.rows).is_none_or(|end| end > checked.rows) {
             return Err(invalid("rows exceed the chunk"));
         }
         let first = rows.first_ns.map_or(checked.first, Timestamp::from_nanos);
         let last = rows.last_ns.map_or(checked.last, Timestamp::from_nanos);
         let wire::plan::ChunkStream { stream, first_row, rows, line_bytes, .. } = rows;
-        checked.streams.push(ChunkStream { stream, first_row, rows, first, last, line_bytes });
+        checked.streams.push(ChunkStream { stream, id, first_row, rows, first, last, line_bytes });
     }
     for (index, page) in chunk.pages.into_iter().enumerate() {
         if page.offset.checked_add(page.bytes.into()).is_none_or(|end| end > object_bytes) {
@@ -363,7 +382,7 @@ impl TryFrom<wire::plan::PlannedSegment> for PlannedSegment {
         }
         let mut chunks = Vec::with_capacity(segment.chunks.len());
         for (index, one) in segment.chunks.into_iter().enumerate() {
-            let one = chunk(one, segment.streams.len(), entry.object_bytes);
+            let one = chunk(one, &segment.streams, entry.object_bytes);
             chunks.push(one.map_err(|error| error.inside(&format!("chunks[{index}]")))?);
         }
         Ok(Self { entry, format_version: segment.format_version, streams: segment.streams, chunks })

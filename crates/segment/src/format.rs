@@ -3,6 +3,7 @@
 
 use std::ops::Range;
 
+use bytes::Bytes;
 use larch_types::Timestamp;
 
 use crate::error::{Corrupt, Section};
@@ -139,6 +140,8 @@ pub(crate) struct ChunkEntry {
     pub(crate) first_stream: u32,
     pub(crate) last_stream: u32,
     pub(crate) pages: Vec<PageEntry>,
+    /// The entry as it was read. Empty while it is written.
+    pub(crate) encoded: Bytes,
 }
 
 pub(crate) fn put_directory(chunks: &[ChunkEntry]) -> Vec<u8> {
@@ -150,7 +153,7 @@ pub(crate) fn put_directory(chunks: &[ChunkEntry]) -> Vec<u8> {
     out
 }
 
-pub(crate) fn put_chunk(out: &mut Vec<u8>, chunk: &ChunkEntry) {
+fn put_chunk(out: &mut Vec<u8>, chunk: &ChunkEntry) {
     put_varint(out, u64::from(chunk.rows));
     put_varint(out, chunk.raw_bytes);
     put_signed(out, chunk.first_time.nanos());
@@ -167,12 +170,18 @@ pub(crate) fn put_chunk(out: &mut Vec<u8>, chunk: &ChunkEntry) {
 }
 
 /// Decodes the directory. All pages must lie within the first `pages_end` bytes of the object.
-pub(crate) fn read_directory(bytes: &[u8], streams: u32, pages_end: u64) -> Result<Vec<ChunkEntry>, Corrupt> {
+pub(crate) fn read_directory(
+    bytes: &Bytes,
+    streams: u32,
+    pages_end: u64,
+) -> Result<Vec<ChunkEntry>, Corrupt> {
     let mut cursor = Cursor::new(bytes, Section::Directory);
     let count = cursor.count()?;
     let mut chunks = Vec::with_capacity(count.min(cursor.remaining() / 8));
     for _ in 0..count {
-        chunks.push(read_chunk(&mut cursor, streams, pages_end)?);
+        let start = bytes.len() - cursor.remaining();
+        let chunk = read_chunk(&mut cursor, streams, pages_end)?;
+        chunks.push(ChunkEntry { encoded: bytes.slice(start..bytes.len() - cursor.remaining()), ..chunk });
     }
     cursor.finish()?;
     Ok(chunks)
@@ -206,6 +215,7 @@ pub(crate) fn read_chunk(
         first_stream,
         last_stream,
         pages,
+        encoded: Bytes::new(),
     })
 }
 

@@ -80,8 +80,8 @@ fn read_as_page(page: &[u8], rows: usize) -> Result<(), Corrupt> {
 
 fn read_as_footer(bytes: &[u8]) -> Result<(), Corrupt> {
     drop(read_directory(bytes, u32::MAX, u64::MAX));
-    if let Ok(entry) = ChunkDirectory::decode(bytes, u64::MAX) {
-        assert!(ChunkDirectory::decode(&entry.encode(), u64::MAX) == Ok(entry));
+    if let Ok(entry) = ChunkDirectory::decode(&Bytes::copy_from_slice(bytes), u64::MAX) {
+        assert!(ChunkDirectory::decode(&entry.encoded(), u64::MAX) == Ok(entry));
     }
     let footer = Footer::decode(bytes, u64::MAX)?;
     let again = footer.encode(0, 0);

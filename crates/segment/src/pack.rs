@@ -49,22 +49,38 @@ pub(crate) fn unpack(bytes: &[u8], width: u32, count: usize, mut each: impl FnMu
 /// Like [`unpack`], but faster for many values.
 pub(crate) fn unpack_into(bytes: &[u8], width: u32, values: &mut [u64]) {
     let mask = u64::MAX.unbounded_shr(64 - width);
-    let (mut done, step) = (0, width as usize);
-    // Eight values end at a byte boundary, so all groups of eight have the same offsets and shifts.
-    // Up to this width, one load of eight bytes has all bits of a value.
-    if width <= 57 {
-        for (number, group) in values.as_chunks_mut::<8>().0.iter_mut().enumerate() {
-            let Some(window) = bytes.get(number * step..).and_then(<[u8]>::first_chunk::<72>) else { break };
-            for (place, value) in group.iter_mut().enumerate() {
-                let bit = place * step;
-                *value = scan::load(window, bit / 8 % 64) >> (bit % 8) & mask;
-            }
-            done += 8;
-        }
-    }
+    let step = width as usize;
+    let done = UNPACKERS.get(step).map_or(0, |unpack| 8 * unpack(bytes, values.as_chunks_mut().0));
     for (index, value) in values.iter_mut().enumerate().skip(done) {
         *value = if width == 0 { 0 } else { read_at(bytes, index * step, width) & mask };
     }
+}
+
+type Unpacker = fn(&[u8], &mut [[u64; 8]]) -> usize;
+
+macro_rules! unpackers {
+    ($($width:literal)*) => { &[$(unpack_groups::<$width>),*] };
+}
+
+/// By width. Constant shifts make them twice as fast. Differences of 48 bits are three days in nanoseconds.
+const UNPACKERS: &[Unpacker] = unpackers!(
+    0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24
+    25 26 27 28 29 30 31 32 33 34 35 36 37 38 39 40 41 42 43 44 45 46 47 48
+);
+
+/// Eight values end at a byte boundary, so all groups have the same offsets and shifts. Returns the number of groups
+/// that it has unpacked: it leaves those near the end of the bytes.
+fn unpack_groups<const WIDTH: usize>(bytes: &[u8], groups: &mut [[u64; 8]]) -> usize {
+    for (number, group) in groups.iter_mut().enumerate() {
+        let Some(window) = bytes.get(number * WIDTH..).and_then(<[u8]>::first_chunk::<56>) else {
+            return number;
+        };
+        for (place, value) in group.iter_mut().enumerate() {
+            let bit = place * WIDTH;
+            *value = scan::load(window, bit / 8) >> (bit % 8) & ((1 << WIDTH) - 1);
+        }
+    }
+    groups.len()
 }
 
 /// Unpacks values of at most eight bits.

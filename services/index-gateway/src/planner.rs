@@ -6,8 +6,8 @@ use async_trait::async_trait;
 use futures_util::stream::{StreamExt, iter};
 use larch_engine::HiddenRows;
 use larch_proto::{
-    Estimate, HistogramBatch, PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest,
-    PlanRequest, PlanScope, PlanTarget, PlannedSegment, TextBatch,
+    CountedLabels, Estimate, HistogramBatch, PlanEstimateRequest, PlanHead, PlanHistogramRequest,
+    PlanLabelsRequest, PlanRequest, PlanScope, PlanTarget, PlannedSegment, TextBatch,
 };
 use larch_role::TenantLimits;
 use larch_rpc::{CallError, Planner, StreamResponse, TenantContext};
@@ -161,7 +161,10 @@ impl GatewayPlanner {
             }
             of => of,
         };
-        let plans = plan::read(self.reader(tenant, &selection), &live.segments, &request.needles, of).await?;
+        // The querier matches delete requests against all labels.
+        let labels = if live.delete_requests.is_empty() { &request.labels } else { &CountedLabels::All };
+        let plans =
+            plan::read(self.reader(tenant, &selection), &live.segments, &request.needles, of, labels).await?;
         let (planned, ruled_out) = (plans.chunks(), plans.chunks_in_range - plans.chunks());
         self.metrics.chunks.with(["planned"]).add(planned);
         self.metrics.chunks.with(["ruled_out"]).add(ruled_out);

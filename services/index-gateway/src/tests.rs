@@ -129,7 +129,12 @@ impl Fixture {
                 ignore_case: false,
             }])
         };
-        let request = PlanRequest { scope, needles: needles.iter().map(group).collect(), of };
+        let request = PlanRequest {
+            scope,
+            needles: needles.iter().map(group).collect(),
+            of,
+            labels: CountedLabels::All,
+        };
         let answer = self.planner.plan(context(), request).await?;
         let head = answer.head;
         assert!(head.view_age <= Duration::from_secs(300) && head.deletes.is_empty());
@@ -381,8 +386,12 @@ async fn a_deleted_object_of_the_catalog_is_a_warning() {
     let deletes = Deletes::new(fixture.store.clone(), Env::system());
     let metrics = Metrics::new(&Registry::default());
     let planner = GatewayPlanner::new(Env::system(), segments, limits(), deletes, metrics);
-    let request =
-        PlanRequest { scope: scope(r#"{app="a"}"#, 0, 100), needles: Vec::new(), of: PlanTarget::AllRows };
+    let request = PlanRequest {
+        scope: scope(r#"{app="a"}"#, 0, 100),
+        needles: Vec::new(),
+        of: PlanTarget::AllRows,
+        labels: CountedLabels::All,
+    };
     let head = planner.plan(context(), request).await.unwrap().head;
     assert_eq!(head.segments_in_range, 2);
     let want = "rows of 19700101 may be missing: catalog objects were deleted from object storage (1)";
@@ -462,7 +471,10 @@ async fn deletes_are_named_while_segments_have_their_rows() {
         let announced = vec![entry.clone()];
         let scope = PlanScope { announced, deletes_known: known, ..scope(selector, 0, 50) };
         let of = PlanTarget::AllRows;
-        let plan = fixture.planner.plan(context(), PlanRequest { scope, needles: Vec::new(), of }).await;
+        let plan = fixture
+            .planner
+            .plan(context(), PlanRequest { scope, needles: Vec::new(), of, labels: CountedLabels::All })
+            .await;
         plan.map(|plan| plan.head.deletes.len()).map_err(|error| error.kind())
     };
     assert_eq!(heads(r#"{app="a"}"#, &entry, Vec::new()).await, Ok(0));

@@ -18,6 +18,7 @@ use crate::metrics::Metrics;
 use crate::priority::LowPriority;
 use crate::settings::Config;
 use crate::suspects::Suspects;
+use crate::untied::Untied;
 
 pub(crate) struct Deps {
     pub(crate) env: Env,
@@ -36,6 +37,7 @@ pub(crate) struct Deps {
     pub(crate) chunks_ahead: usize,
     pub(crate) shared_threads: Arc<Semaphore>,
     pub(crate) low_priority: LowPriority,
+    pub(crate) untied: Untied,
     /// Memory of all queries and tails together.
     pub(crate) memory: Arc<MemoryPool>,
     pub(crate) metrics: Metrics,
@@ -57,6 +59,7 @@ impl Deps {
             chunks_ahead: host.settings.storage.max_chunk_batch_size as usize,
             shared_threads: shared_threads(),
             low_priority: LowPriority::default(),
+            untied: Untied::default(),
             memory: query_memory(&config),
             metrics: Metrics::new(&host.metrics),
             config,

@@ -26,6 +26,7 @@ mod slots;
 mod suspects;
 mod tail;
 mod task;
+mod untied;
 mod worker;
 
 #[cfg(test)]

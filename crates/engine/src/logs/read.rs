@@ -154,7 +154,7 @@ fn stream_of(rows: &ChunkRows, row: u32) -> usize {
 fn needs_stamps(rows: &ChunkRows, times: &[i64], ranked: &[RankedRow]) -> bool {
     let is_contested = |row: u32| {
         let contested = &rows.streams[stream_of(rows, row)].contested;
-        !contested.is_empty() && contested.holds(times[row as usize])
+        contested.as_ref().is_some_and(|contested| contested.holds(times[row as usize]))
     };
     // Rows with the same stream and time are adjacent. A deleted row between them splits their stream into two entries.
     let id_of = |row: u32| rows.streams[stream_of(rows, row)].stream.id;

@@ -1,19 +1,18 @@
 //! Spreads test rows over segments and a list of loose rows, then runs queries over all of them.
 
 use std::collections::HashMap;
-use std::sync::Arc;
 
 use bytes::Bytes;
 use larch_engine::{
     ChunkPages, ChunkRows, ColumnSet, Coverage, Deduplicator, KnownStream, LogQuery, LooseRow, MetricQuery,
-    Overlaps, ReadFailure, StreamRows, StreamTable, TieFinder,
+    Overlaps, ReadFailure, StreamLabels, StreamRows, StreamTable, TieFinder,
 };
-use larch_logql::{Direction, EvalError, LogEvaluation, MetricAnswer, QueryBudget};
+use larch_logql::{Direction, EvalError, LabelNeed, LogEvaluation, MetricAnswer, QueryBudget};
 use larch_segment::{
     Chunk, Column, Columns, Decoder, Effort, Provenance, ReadError, Row, RowFinder, RowStamp, Segment,
     SegmentBuilder, SeriesSpan, SpanPlace,
 };
-use larch_types::{ByteSize, NodeId, PushStamp, SegmentId, StreamId, Timestamp};
+use larch_types::{ByteSize, Labels, NodeId, PushStamp, SegmentId, StreamId, Timestamp};
 
 use crate::rows::{HOLDERS, HeldRow};
 
@@ -55,16 +54,14 @@ impl<'r> Layout<'r> {
         ranges: &[usize],
         threads: usize,
     ) -> Result<(MetricAnswer, u64), ReadFailure> {
-        let mut streams = Streams::default();
+        let mut streams = Streams { table: StreamTable::default(), needed: query.labels_to_read() };
         let seen = Deduplicator::default();
         let mut accumulators: Vec<_> = (0..threads).map(|_| query.new_accumulator()).collect();
         let covered = self.covered(&mut streams);
         let mut ties = TieFinder::new(&QueryBudget::new(ByteSize::mib(1)));
-        for (stream, time) in
-            self.read_loose(query, ranges, &covered, &mut streams, &mut accumulators[0], &seen)?
-        {
-            ties.add_row(stream, time)?;
-        }
+        ties.add_rows(
+            self.read_loose(query, ranges, &covered, &mut streams, &mut accumulators[0], &seen)?.into_iter(),
+        )?;
         let mut all = covered;
         for (row, _) in &self.loose {
             let (stream, time) = (streams.of(row.stream, &row.labels).place, row.time.nanos());
@@ -77,7 +74,8 @@ impl<'r> Layout<'r> {
                 let times = fetch_if(segment, bytes, number, |column| column == Column::Times);
                 ties.add_chunk(&self.chunk_rows(segment, number, &mut streams, &overlaps), &times)?;
             }
-            overlaps = TieFinder::narrow(vec![ties], &overlaps);
+            let all = std::mem::take(&mut overlaps);
+            TieFinder::find(vec![ties], &all, &mut overlaps);
         }
         let mut decoder = Decoder::new();
         let mut turn = 0;
@@ -87,12 +85,19 @@ impl<'r> Layout<'r> {
                 let rows = self.chunk_rows(segment, number, &mut streams, &overlaps);
                 let (out, mut needed) =
                     (&mut accumulators[turn % threads], query.columns_to_read(ranges, &rows));
+                let has_metadata =
+                    segment.directory(number).all_pages().any(|page| page.column == Column::Shapes);
+                if query.read_index(ranges, &rows, has_metadata, out)? {
+                    continue;
+                }
                 loop {
                     let chunk = fetch(segment, bytes, number, needed);
                     match query.read_chunk(ranges, &rows, &chunk, &mut decoder, out, &seen) {
                         Ok(_) => break,
                         Err(ReadFailure::Chunk(ReadError::NotFetched(_))) => {
-                            needed = needed.widened().expect("more columns")
+                            needed = query
+                                .more_columns(ranges, needed, &chunk, &mut decoder)
+                                .expect("more columns")
                         }
                         Err(failure) => return Err(failure),
                     }
@@ -111,7 +116,7 @@ impl<'r> Layout<'r> {
         direction: Direction,
         threads: usize,
     ) -> Result<(LogEvaluation, usize), ReadFailure> {
-        let mut streams = Streams::default();
+        let mut streams = Streams { table: StreamTable::default(), needed: LabelNeed::All };
         let mut decoder = Decoder::new();
         let mut accumulators: Vec<_> = (0..threads).map(|_| query.entries()).collect();
         let pairs: Vec<_> = self.loose.iter().map(|(row, _)| row.pairs()).collect();
@@ -142,7 +147,8 @@ impl<'r> Layout<'r> {
                 continue;
             }
             let out = &mut accumulators[turn % threads];
-            let mut needed = ColumnSet { times: true, metadata: true, levels: true, ..ColumnSet::default() };
+            let mut needed =
+                ColumnSet { times: true, metadata: u64::MAX, levels: true, ..ColumnSet::default() };
             let mut rest = fetch(segment, bytes, number, needed);
             let pages = ChunkPages { first: &first, rest: &rest };
             let mut taken = query.read_survivors(&rows, &survivors, pages, &mut decoder, out);
@@ -235,7 +241,7 @@ impl<'r> Layout<'r> {
             let labels = segment.index().labels(ordinal).expect("labels");
             let stream = streams.of(StreamId::of(&labels), &labels);
             let SpanPlace { first_row, line_bytes } = finder.place(ordinal, &span).expect("a place");
-            let (contested, rows) = (overlaps.of_stream(stream.place), span.rows);
+            let (contested, rows) = (overlaps.of_stream(stream.place).cloned(), span.rows);
             let (first, last) = (span.first_time.nanos(), span.last_time.nanos());
             of_streams.push(StreamRows {
                 stream,
@@ -303,13 +309,21 @@ fn build(id: u8, rows: &[(&HeldRow, u128)]) -> (Segment, Bytes) {
     (Segment::open(&bytes, bytes.len() as u64).expect("a valid segment"), bytes)
 }
 
-#[derive(Default)]
 struct Streams {
     table: StreamTable,
+    /// Plans leave out the other labels.
+    needed: LabelNeed,
 }
 
 impl Streams {
-    fn of(&mut self, id: StreamId, labels: &larch_types::Labels) -> Arc<KnownStream> {
-        self.table.add(id, labels.canonical(), None)
+    fn of(&mut self, id: StreamId, labels: &Labels) -> KnownStream {
+        let is_needed = |name: &str| match &self.needed {
+            LabelNeed::All => true,
+            LabelNeed::Only(names) => names.contains(name),
+        };
+        let needed =
+            labels.iter().map(|label| (&*label.name, &*label.value)).filter(|(name, _)| is_needed(name));
+        let text = Labels::from_pairs(needed).expect("labels").canonical();
+        self.table.find_or_add(id, || StreamLabels::new("t".parse().expect("a tenant"), text, None)).clone()
     }
 }

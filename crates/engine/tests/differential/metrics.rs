@@ -203,7 +203,12 @@ fn check_within(
         Err(error) => Err(error.to_string()),
         Ok(query) => {
             let ranges: Vec<usize> = (0..selectors.len()).collect();
-            let answer = Layout::new(&selected, range).answer(&query, &ranges, threads);
+            let layout = Layout::new(&selected, range);
+            let mut answer = layout.answer(&query, &ranges, threads);
+            if query.has_unexpected_error() {
+                let again = MetricQuery::new(&metric, steps, Timestamp::EPOCH, limits).expect("a query");
+                answer = layout.answer(&again.expecting_errors(), &ranges, threads);
+            }
             let answer = answer.map(|(answer, rows)| {
                 by_form = rows;
                 answer

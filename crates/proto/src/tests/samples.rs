@@ -369,7 +369,12 @@ pub(super) fn plan_request(random: &mut Random<'_>) -> PlanRequest {
         },
         _ => PlanTarget::Segments,
     };
-    PlanRequest { scope: plan_scope(random), needles: needles(random), of }
+    PlanRequest {
+        scope: plan_scope(random),
+        needles: needles(random),
+        of,
+        labels: CountedLabels::Only(random.list(Random::text).into_iter().collect()),
+    }
 }
 
 pub(super) fn plan_labels_request(random: &mut Random<'_>) -> PlanLabelsRequest {
@@ -403,7 +408,8 @@ pub(super) fn plan_head(random: &mut Random<'_>) -> PlanHead {
 
 pub(super) fn planned_segment(random: &mut Random<'_>) -> PlannedSegment {
     let entry = segment_entry(random);
-    let streams = random.list_of_one_or_more(Random::text);
+    let streams =
+        random.list_of_one_or_more(|random| format!("{{app={}}}", larch_types::quoted(&random.text())));
     let chunks = random.list(|random| {
         let (first, last) = range(random);
         let rows = 1 + random.u32() / 2;
@@ -417,6 +423,7 @@ pub(super) fn planned_segment(random: &mut Random<'_>) -> PlannedSegment {
                 let first_row = random.u32() % rows;
                 ChunkStream {
                     line_bytes: Some(300),
+                    id: larch_types::StreamId::from_u128(random.u32().into()),
                     stream: random.place(&streams),
                     first_row,
                     rows: rows - first_row,

@@ -138,7 +138,12 @@ pub(crate) fn plan_scope() -> PlanScope {
 }
 
 pub(crate) fn plan() -> larch_proto::PlanRequest {
-    larch_proto::PlanRequest { scope: plan_scope(), needles: needles(), of: larch_proto::PlanTarget::AllRows }
+    larch_proto::PlanRequest {
+        scope: plan_scope(),
+        needles: needles(),
+        of: larch_proto::PlanTarget::AllRows,
+        labels: larch_proto::CountedLabels::All,
+    }
 }
 
 pub(crate) fn subscribe() -> SubscribeRequest {

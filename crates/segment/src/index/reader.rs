@@ -86,6 +86,17 @@ impl Index {
         self.postings.names().map(|name| self.symbols.get(name)).collect()
     }
 
+    /// The symbols of the label names that pass a test.
+    pub fn names_where(&self, is_wanted: impl Fn(&str) -> bool) -> Result<OrdinalSet, Corrupt> {
+        let (mut names, mut walk) = (OrdinalSet::none(self.symbols.len() as u32), self.symbols.walk());
+        for name in self.postings.names() {
+            if is_wanted(walk.get(name)?) {
+                names.insert(name);
+            }
+        }
+        Ok(names)
+    }
+
     /// All values of a label, sorted.
     pub fn label_values(&self, name: &str) -> Result<Vec<String>, Corrupt> {
         let Some(table) = self.value_table(name)? else { return Ok(Vec::new()) };

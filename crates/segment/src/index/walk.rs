@@ -1,24 +1,24 @@
 //! Reader for the labels and chunks of many streams.
 
-use larch_types::write_canonical;
+use larch_types::{Labels, write_canonical};
 
 use crate::error::{Corrupt, Section};
 use crate::index::series::{Series, SeriesSpan, SeriesWalk};
 use crate::index::symbols::Symbols;
+use crate::set::OrdinalSet;
 
-/// Factor that decides when to decode the whole symbol table: once 1/64 as many streams were read as there
-/// are symbols, decoding blocks again and again has cost as much.
-const SYMBOLS_A_TEXT: usize = 64;
+/// Looking up the name and value of one label decodes about this many symbols. Once that adds up to the whole table, it
+/// is decoded and kept.
+const SYMBOLS_PER_LABEL: usize = 16;
 
 /// Reads streams one after the other. If ordinals ascend, nothing is read twice.
 pub struct StreamWalk<'a> {
-    series: &'a Series,
     symbols: &'a Symbols,
     chunks: u32,
     records: SeriesWalk<'a>,
     pairs: Vec<(u32, u32)>,
-    /// Number of label sets that were formatted.
-    texts: usize,
+    /// Number of labels that were formatted.
+    labels_read: usize,
     decoded: Option<SymbolTexts>,
 }
 
@@ -30,7 +30,7 @@ struct SymbolTexts {
 
 impl<'a> StreamWalk<'a> {
     pub(super) const fn new(series: &'a Series, symbols: &'a Symbols, chunks: u32) -> Self {
-        Self { series, symbols, chunks, records: series.walk(), pairs: Vec::new(), texts: 0, decoded: None }
+        Self { symbols, chunks, records: series.walk(), pairs: Vec::new(), labels_read: 0, decoded: None }
     }
 
     /// Replaces the contents of `spans` by the chunks that contain rows of the stream.
@@ -40,27 +40,52 @@ impl<'a> StreamWalk<'a> {
 
     /// Canonical text of the stream's labels.
     pub fn canonical(&mut self, ordinal: u32) -> Result<String, Corrupt> {
-        let symbols = self.symbols;
-        self.texts += 1;
-        if self.decoded.is_none() && self.texts.saturating_mul(SYMBOLS_A_TEXT) >= symbols.len() {
-            self.decoded = Some(SymbolTexts::of(symbols)?);
-        }
-        let Some(texts) = &self.decoded else { return Ok(self.series.labels(ordinal, symbols)?.canonical()) };
+        self.select_labels(ordinal, None)?;
+        self.selected_text()
+    }
+
+    /// Selects the labels of a stream with these names, which come from [`Index::names_where`](super::Index::names_where).
+    /// `None` selects all. Returns their symbols: within a segment, equal symbols mean equal labels.
+    pub fn select_labels(
+        &mut self,
+        ordinal: u32,
+        names: Option<&OrdinalSet>,
+    ) -> Result<&[(u32, u32)], Corrupt> {
         let pairs = &mut self.pairs;
         pairs.clear();
-        self.records.labels(ordinal, |name, value| pairs.push((name, value)))?;
+        self.records.labels(ordinal, |name, value| {
+            if names.is_none_or(|names| names.contains(name)) {
+                pairs.push((name, value));
+            }
+        })?;
+        Ok(pairs)
+    }
+
+    /// Canonical text of the labels that were selected last.
+    pub fn selected_text(&mut self) -> Result<String, Corrupt> {
+        let (symbols, invalid) = (self.symbols, Corrupt::new(Section::Series, "invalid labels"));
+        self.labels_read += self.pairs.len();
+        if self.decoded.is_none() && self.labels_read.saturating_mul(SYMBOLS_PER_LABEL) >= symbols.len() {
+            self.decoded = Some(SymbolTexts::of(symbols)?);
+        }
+        let Some(texts) = &self.decoded else {
+            let pairs =
+                self.pairs.iter().map(|(name, value)| Ok((symbols.get(*name)?, symbols.get(*value)?)));
+            let labels = Labels::from_pairs(pairs.collect::<Result<Vec<_>, Corrupt>>()?);
+            return labels.map(|labels| labels.canonical()).map_err(|_| invalid);
+        };
         let (mut last, mut bytes) = ("", 0);
-        for (name, value) in pairs.iter() {
+        for (name, value) in &self.pairs {
             let (name, value) = (texts.get(*name)?, texts.get(*value)?);
             if name <= last || value.is_empty() {
-                return Err(Corrupt::new(Section::Series, "invalid labels"));
+                return Err(invalid);
             }
             last = name;
             bytes += name.len() + value.len() + r#"="", "#.len();
         }
         let text = |symbol: u32| texts.get(symbol).unwrap_or_default();
         let mut out = String::with_capacity(bytes);
-        write_canonical(&mut out, pairs.iter().map(|(name, value)| (text(*name), text(*value))));
+        write_canonical(&mut out, self.pairs.iter().map(|(name, value)| (text(*name), text(*value))));
         Ok(out)
     }
 }

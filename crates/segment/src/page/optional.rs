@@ -24,7 +24,11 @@ const NONE: u32 = u32::MAX;
 impl OptionalTexts {
     /// Panics if the row does not exist.
     pub fn get(&self, row: usize) -> Option<&str> {
-        let code = self.codes[row] as usize;
+        self.text_of(self.codes[row] as usize)
+    }
+
+    /// The text of the rows with this code.
+    pub fn text_of(&self, code: usize) -> Option<&str> {
         (code < self.texts.entries()).then(|| self.texts.entry(code))
     }
 

@@ -181,6 +181,18 @@ impl Chunk {
         Ok(&self.shapes(decoder)?.names)
     }
 
+    /// The columns that [`Chunk::metadata`] may need for these names.
+    pub fn metadata_columns(
+        &self,
+        is_wanted: impl Fn(&str) -> bool,
+        decoder: &mut Decoder,
+    ) -> Result<Vec<Column>, ReadError> {
+        let shapes = self.shapes(decoder)?;
+        let wanted = (0..).zip(&shapes.columns).filter(|(_, name)| is_wanted(&shapes.names[**name as usize]));
+        let rest = shapes.has_rest.then_some(Column::MetadataRest);
+        Ok(wanted.map(|(number, _)| Column::Metadata(number)).chain(rest).collect())
+    }
+
     /// Decodes the metadata with the wanted names, and no other.
     pub fn metadata(
         &self,

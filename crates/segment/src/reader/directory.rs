@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use bytes::Bytes;
 
 use crate::error::{Corrupt, Section};
-use crate::format::{ChunkEntry, PageRef, put_chunk, read_chunk};
+use crate::format::{ChunkEntry, PageEntry, PageRef, read_chunk};
 use crate::reader::Columns;
 use crate::reader::chunk::{Chunk, ChunkInfo};
 use crate::wire::Cursor;
@@ -19,11 +19,9 @@ impl<'a> ChunkDirectory<'a> {
         Self(Cow::Borrowed(entry))
     }
 
-    /// Encodes the entry as in the directory section.
-    pub fn encode(&self) -> Bytes {
-        let mut out = Vec::new();
-        put_chunk(&mut out, &self.0);
-        out.into()
+    /// The entry as in the directory section.
+    pub fn encoded(&self) -> Bytes {
+        self.0.encoded.clone()
     }
 
     pub fn info(&self) -> ChunkInfo {
@@ -32,14 +30,18 @@ impl<'a> ChunkDirectory<'a> {
 
     /// Pages to fetch for these columns.
     pub fn pages(&self, columns: Columns) -> Vec<PageRef> {
-        let wanted = self.0.pages.iter().filter(|page| columns.has(page.column));
-        wanted
-            .map(|page| PageRef {
-                column: page.column,
-                range: page.offset..page.offset + page.len,
-                checksum: None,
-            })
-            .collect()
+        let mut pages = Vec::with_capacity(self.0.pages.len());
+        pages.extend(self.all_pages().filter(|page| columns.has(page.column)));
+        pages
+    }
+
+    pub fn all_pages(&self) -> impl ExactSizeIterator<Item = PageRef> {
+        let to_ref = |page: &PageEntry| PageRef {
+            column: page.column,
+            range: page.offset..page.offset + page.len,
+            checksum: None,
+        };
+        self.0.pages.iter().map(to_ref)
     }
 
     /// Creates the chunk from fetched pages.
@@ -50,10 +52,10 @@ impl<'a> ChunkDirectory<'a> {
 
 impl ChunkDirectory<'static> {
     /// Decodes an entry of a segment with `object_len` bytes.
-    pub fn decode(bytes: &[u8], object_len: u64) -> Result<Self, Corrupt> {
+    pub fn decode(bytes: &Bytes, object_len: u64) -> Result<Self, Corrupt> {
         let mut cursor = Cursor::new(bytes, Section::Directory);
         let entry = read_chunk(&mut cursor, u32::MAX, object_len)?;
         cursor.finish()?;
-        Ok(Self(Cow::Owned(entry)))
+        Ok(Self(Cow::Owned(ChunkEntry { encoded: bytes.clone(), ..entry })))
     }
 }

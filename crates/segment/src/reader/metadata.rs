@@ -33,9 +33,12 @@ impl<'c> MetadataColumns<'c> {
             .map(|(name, _)| &**name)
     }
 
-    /// The columns that hold all wanted values. `None` if some are stored row by row.
-    pub fn columns(&self) -> Option<impl Iterator<Item = &'c OptionalTexts>> {
-        self.rest.is_none().then(|| self.columns.iter().flatten().copied())
+    /// The columns that hold all wanted values, with their names. `None` if some values are stored row by row.
+    pub fn columns(&self) -> Option<impl Iterator<Item = (&'c str, &'c OptionalTexts)>> {
+        let named = self.shapes.columns.iter().zip(&self.columns);
+        let wanted =
+            named.filter_map(|(name, column)| Some((&*self.shapes.names[*name as usize], (*column)?)));
+        self.rest.is_none().then_some(wanted)
     }
 
     /// Appends the wanted pairs of a row, in the order in which they were pushed. Panics if the row does not exist.

@@ -171,7 +171,7 @@ fn chunks_can_be_read_from_their_directory_entries() {
     let mut decoder = Decoder::new();
     for number in 0..segment.chunks.len() as u32 {
         let directory =
-            ChunkDirectory::decode(&segment.directory(number).encode(), object.len() as u64).unwrap();
+            ChunkDirectory::decode(&segment.directory(number).encoded(), object.len() as u64).unwrap();
         assert_eq!(directory.info(), ChunkInfo::of_entry(&segment.chunks[number as usize]));
         let pages = directory.pages(Columns::ALL);
         assert_eq!(pages, segment.pages(number, Columns::ALL));
@@ -184,7 +184,7 @@ fn chunks_can_be_read_from_their_directory_entries() {
         assert_eq!(rows, want);
         assert_eq!(finder.rows(number, &streams[1..]).unwrap(), want[1..]);
     }
-    assert!(ChunkDirectory::decode(&segment.directory(0).encode(), 100).is_err(), "pages past the end");
+    assert!(ChunkDirectory::decode(&segment.directory(0).encoded(), 100).is_err(), "pages past the end");
 }
 
 /// Streams reported as present have rows in the range, and all others are absent or undecided.

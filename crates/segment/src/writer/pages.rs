@@ -5,6 +5,7 @@
 //! times 0 | times 1 | times 2 | streams 0 | streams 1 | streams 2 | ... | lines 0 | lines 1 | lines 2
 //! ```
 
+use bytes::Bytes;
 use larch_types::Timestamp;
 
 use crate::batch::Batch;
@@ -58,6 +59,7 @@ impl PageWriter {
             first_stream: batch.stream(0),
             last_stream: batch.stream(batch.len() - 1),
             pages: Vec::new(),
+            encoded: Bytes::new(),
         });
         let (pages, names) = chunk::encode(batch, with);
         self.names.add_chunk(&names);

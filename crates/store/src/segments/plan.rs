@@ -1,10 +1,9 @@
 //! Plans one segment from its footer.
 
-use std::collections::BTreeMap;
-
-use larch_proto::{ChunkStream, PageRange, PlannedChunk, PlannedSegment, SegmentEntry};
+use foldhash::HashMap;
+use larch_proto::{ChunkStream, CountedLabels, PageRange, PlannedChunk, PlannedSegment, SegmentEntry};
 use larch_segment::{
-    Columns, Corrupt, FORMAT_VERSION, OrdinalSet, RowFinder, Segment, SeriesSpan, SpanPlace, StreamWalk,
+    Corrupt, FORMAT_VERSION, OrdinalSet, RowFinder, Segment, SeriesSpan, SpanPlace, StreamWalk,
 };
 use larch_types::{TenantId, Timestamp};
 
@@ -15,13 +14,13 @@ use crate::catalog::SegmentPlace;
 const PART_BYTES: usize = 1 << 20;
 
 /// Message sizes of a stream and of a page.
-const ITEM_BYTES: usize = 32;
+const ITEM_BYTES: usize = 48;
 
 /// Parts of selected streams that may have rows in a time range. Only the rows at the borders tell for certain.
 pub struct Overlap<'a> {
     segment: &'a Segment,
-    /// By chunk, with sorted streams.
-    by_chunk: BTreeMap<u32, Vec<(u32, SeriesSpan)>>,
+    /// Sorted by stream and chunk, and therefore also by chunk.
+    spans: Vec<(u32, SeriesSpan)>,
 }
 
 impl<'a> Overlap<'a> {
@@ -31,44 +30,46 @@ impl<'a> Overlap<'a> {
         streams: &OrdinalSet,
         (start, end): (Timestamp, Timestamp),
     ) -> Result<Self, Corrupt> {
-        let mut by_chunk: BTreeMap<u32, Vec<(u32, SeriesSpan)>> = BTreeMap::new();
+        let mut found = Vec::with_capacity(streams.len());
         let (mut walk, mut spans) = (segment.index().walk(), Vec::new());
         for stream in streams.iter() {
             walk.spans(stream, &mut spans)?;
-            for span in &spans {
-                if span.first_time < end && span.last_time >= start {
-                    by_chunk.entry(span.chunk).or_default().push((stream, *span));
-                }
-            }
+            let in_range = spans.iter().filter(|span| span.first_time < end && span.last_time >= start);
+            found.extend(in_range.map(|span| (stream, *span)));
         }
-        Ok(Self { segment, by_chunk })
+        Ok(Self { segment, spans: found })
     }
 
     /// The chunks with their streams and parts.
-    pub fn chunks(&self) -> impl ExactSizeIterator<Item = (u32, &[(u32, SeriesSpan)])> {
-        self.by_chunk.iter().map(|(chunk, spans)| (*chunk, spans.as_slice()))
+    pub fn chunks(&self) -> impl Iterator<Item = (u32, &[(u32, SeriesSpan)])> {
+        self.spans.chunk_by(|one, next| one.1.chunk == next.1.chunk).map(|spans| (spans[0].1.chunk, spans))
     }
 
-    /// Plans the given chunks, in messages of limited size.
+    /// Plans the given chunks, in messages of limited size. The texts of streams have only these labels.
     pub fn plan(
         &self,
         tenant: &TenantId,
         entry: &SegmentEntry,
         possible: &OrdinalSet,
+        labels: &CountedLabels,
     ) -> Result<Vec<PlannedSegment>, SegmentError> {
         let place = SegmentPlace::of(tenant, entry);
         let named = named(place.key.as_str());
         let (mut parts, mut part) = (Vec::new(), Part::default());
-        let (mut finder, mut walk) = (RowFinder::new(self.segment), self.segment.index().walk());
-        for (number, spans) in self.by_chunk.iter().filter(|(number, _)| possible.contains(**number)) {
+        let index = self.segment.index();
+        let names = (*labels != CountedLabels::All).then(|| index.names_where(|name| labels.has(name)));
+        let names = names.transpose().map_err(&named)?;
+        let (mut finder, mut walk) = (RowFinder::new(self.segment), index.walk());
+        for (number, spans) in self.chunks().filter(|(number, _)| possible.contains(*number)) {
             let mut streams = Vec::with_capacity(spans.len());
             for (ordinal, span) in spans {
                 let SpanPlace { first_row, line_bytes } = finder.place(*ordinal, span).map_err(&named)?;
-                let stream = part.stream(*ordinal, &mut walk).map_err(&named)?;
+                let stream = part.stream(*ordinal, names.as_ref(), &mut walk).map_err(&named)?;
+                let id = index.stream_id(*ordinal).map_err(&named)?;
                 let (rows, first, last) = (span.rows, span.first_time, span.last_time);
-                streams.push(ChunkStream { stream, first_row, rows, first, last, line_bytes });
+                streams.push(ChunkStream { stream, id, first_row, rows, first, last, line_bytes });
             }
-            part.add(self.chunk(*number, spans, streams));
+            part.add(self.chunk(number, spans, streams));
             if part.bytes >= PART_BYTES {
                 parts.push(std::mem::take(&mut part).finish(entry));
             }
@@ -84,8 +85,8 @@ impl<'a> Overlap<'a> {
         let info = directory.info();
         let first = spans.iter().map(|(_, span)| span.first_time).min();
         let last = spans.iter().map(|(_, span)| span.last_time).max();
-        let mut pages = Vec::new();
-        for page in directory.pages(Columns::ALL) {
+        let mut pages = Vec::with_capacity(directory.all_pages().len());
+        for page in directory.all_pages() {
             pages.push(PageRange {
                 column: u32::try_from(page.column.code()).unwrap_or(u32::MAX),
                 offset: page.range.start,
@@ -99,7 +100,7 @@ impl<'a> Overlap<'a> {
             rows: info.rows as u32,
             first: first.unwrap_or(info.first_time),
             last: last.unwrap_or(info.last_time),
-            directory: directory.encode(),
+            directory: directory.encoded(),
             streams,
             pages,
         }
@@ -110,22 +111,37 @@ impl<'a> Overlap<'a> {
 #[derive(Default)]
 struct Part {
     streams: Vec<String>,
-    /// Ordinal of the last stream. Rows are sorted by stream, so only that one can continue in the next chunk.
-    last: Option<u32>,
+    /// Symbols and index of the last text. Neighbouring streams mostly share it.
+    last: Option<(Vec<(u32, u32)>, u32)>,
+    /// Indexes by symbols, if the texts lack some labels. With all labels, only the last stream can appear again.
+    places: HashMap<Vec<(u32, u32)>, u32>,
     chunks: Vec<PlannedChunk>,
     bytes: usize,
 }
 
 impl Part {
-    /// Index of the stream in this part.
-    fn stream(&mut self, ordinal: u32, walk: &mut StreamWalk<'_>) -> Result<u32, Corrupt> {
-        if self.last.replace(ordinal) != Some(ordinal) {
-            let text = walk.canonical(ordinal)?;
+    /// Index of the stream's text in this part.
+    fn stream(
+        &mut self,
+        ordinal: u32,
+        names: Option<&OrdinalSet>,
+        walk: &mut StreamWalk<'_>,
+    ) -> Result<u32, Corrupt> {
+        let selected = walk.select_labels(ordinal, names)?;
+        if let Some((_, place)) = self.last.as_ref().filter(|(symbols, _)| symbols == selected) {
+            return Ok(*place);
+        }
+        // Cannot exceed the number of streams in the segment.
+        let next = self.streams.len() as u32;
+        let (symbols, place) = self.last.get_or_insert_default();
+        selected.clone_into(symbols);
+        *place = if names.is_some() { *self.places.entry(symbols.clone()).or_insert(next) } else { next };
+        if *place == next {
+            let text = walk.selected_text()?;
             self.bytes += text.len();
             self.streams.push(text);
         }
-        // Cannot exceed the number of streams in the segment.
-        Ok(self.streams.len() as u32 - 1)
+        Ok(*place)
     }
 
     fn add(&mut self, chunk: PlannedChunk) {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use foldhash::quality::RandomState;
 use futures_util::future::BoxFuture;
 use larch_proto::SegmentEntry;
 use larch_runtime::Scope;
@@ -37,8 +38,8 @@ pub struct Segments(Arc<SegmentCaches>);
 
 struct SegmentCaches {
     catalog: Catalog,
-    footers: Cache<SegmentKey, Arc<Segment>>,
-    pages: Cache<PageKey, CachedPage>,
+    footers: Cache<SegmentKey, Arc<Segment>, RandomState>,
+    pages: Cache<PageKey, CachedPage, RandomState>,
     /// Pages are cached before they are verified. If one is damaged, the caches may hold more, even after a repair.
     distrusted: Cache<SegmentKey, ()>,
     disk: DiskCache,
@@ -238,7 +239,7 @@ fn cache_of<K, V>(
     bound: CacheBound,
     ttl: Option<Duration>,
     bytes: impl Fn(&V) -> u64 + Send + Sync + 'static,
-) -> Cache<K, V>
+) -> Cache<K, V, RandomState>
 where
     K: std::hash::Hash + Eq + Send + Sync + 'static,
     V: Clone + Send + Sync + 'static,
@@ -246,8 +247,8 @@ where
     let builder =
         Cache::builder().max_capacity(bound.capacity()).weigher(move |_, value| bound.weight(bytes(value)));
     match ttl {
-        Some(ttl) => builder.time_to_live(ttl).build(),
-        None => builder.build(),
+        Some(ttl) => builder.time_to_live(ttl).build_with_hasher(RandomState::default()),
+        None => builder.build_with_hasher(RandomState::default()),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Plans which chunks a query must read.
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use larch_proto::{NeedleGroup, PlanTarget, PlannedSegment, SegmentEntry};
+use larch_proto::{CountedLabels, NeedleGroup, PlanTarget, PlannedSegment, SegmentEntry};
 use larch_rpc::CallError;
 use larch_segment::FORMAT_VERSION;
 use larch_store::Overlap;
@@ -58,6 +58,7 @@ pub(crate) async fn read(
     entries: &[SegmentEntry],
     needles: &[NeedleGroup],
     of: PlanTarget,
+    labels: &CountedLabels,
 ) -> Result<QueryPlan, CallError> {
     match of {
         PlanTarget::Segments => {
@@ -67,12 +68,13 @@ pub(crate) async fn read(
             let found = first_rows::find(reader, entries, direction, limit).await?;
             let mut plans = QueryPlan::default();
             for open in &found.segments {
-                plans.add(plan_segment(reader, open, found.range, &[]).await?)?;
+                plans.add(plan_segment(reader, open, found.range, &[], labels).await?)?;
             }
             Ok(plans)
         }
         PlanTarget::FirstRows { .. } | PlanTarget::AllRows => {
-            let calls: Vec<_> = entries.iter().map(|entry| open_and_plan(reader, entry, needles)).collect();
+            let calls: Vec<_> =
+                entries.iter().map(|entry| open_and_plan(reader, entry, needles, labels)).collect();
             let mut found = stream::iter(calls).buffered(PARALLEL_SEGMENTS);
             let mut plans = QueryPlan::default();
             while let Some(segment) = found.try_next().await? {
@@ -96,8 +98,9 @@ async fn open_and_plan(
     reader: SegmentReader<'_>,
     entry: &SegmentEntry,
     needles: &[NeedleGroup],
+    labels: &CountedLabels,
 ) -> Result<SegmentPlan, CallError> {
-    plan_segment(reader, &reader.open(entry).await?, reader.selection.range(), needles).await
+    plan_segment(reader, &reader.open(entry).await?, reader.selection.range(), needles, labels).await
 }
 
 async fn plan_segment(
@@ -105,6 +108,7 @@ async fn plan_segment(
     open: &OpenSegment<'_>,
     (start, end): (Timestamp, Timestamp),
     needles: &[NeedleGroup],
+    labels: &CountedLabels,
 ) -> Result<SegmentPlan, CallError> {
     let OpenSegment { entry, segment, .. } = open;
     let possible = reader.possible_chunks(open, needles).await?;
@@ -115,7 +119,7 @@ async fn plan_segment(
     let parts = if possible.streams.is_empty() {
         Vec::new()
     } else {
-        overlap.plan(reader.tenant, entry, &possible.chunks).map_err(|error| failed(&error))?
+        overlap.plan(reader.tenant, entry, &possible.chunks, labels).map_err(|error| failed(&error))?
     };
     let planned: u64 = parts.iter().map(|part| part.chunks.len() as u64).sum();
     Ok(SegmentPlan { parts, in_range: planned + possible.ruled_out, chunks, in_time })

@@ -1,7 +1,7 @@
 //! Sends encoded chunks instead of rows, so that the querier reads recent rows as fast as stored ones.
 
 use futures_util::stream::{StreamExt, iter};
-use larch_proto::{ChunkBatch, PlannedSegment, ReadBatch, ReadRequest};
+use larch_proto::{ChunkBatch, CountedLabels, PlannedSegment, ReadBatch, ReadRequest};
 use larch_rpc::{CallError, CallStream};
 use larch_segment::{Columns, FORMAT_VERSION, OrdinalSet};
 use larch_store::{Overlap, PossibleChunks};
@@ -67,7 +67,11 @@ async fn plan(
                 .map(|page| page.range.end - page.range.start)
                 .sum::<u64>();
         }
-        plans.extend(overlap.plan(tenant, &local.entry(), &group).map_err(|error| local.unreadable(error))?);
+        plans.extend(
+            overlap
+                .plan(tenant, &local.entry(), &group, &CountedLabels::All)
+                .map_err(|error| local.unreadable(error))?,
+        );
     }
     Ok(plans)
 }

@@ -5,14 +5,12 @@
 
 use futures_util::StreamExt;
 use larch_logql::{Expr, Steps, parse, parse_log};
-use larch_proto::{PieceTenant, PlanRequest, PlanTarget, Question, ReadBatch, ReadHead};
+use larch_proto::{CountedLabels, PieceTenant, PlanRequest, PlanTarget, Question, ReadBatch, ReadHead};
 use larch_rpc::{CallError, StreamResponse};
 use larch_types::SegmentId;
 use xxhash_rust::xxh3::Xxh3Default;
 
-use crate::rows::{
-    Read, ReadAnswer, fetch_plan, log_read, may_expire, metric_reads, needs_new_plan, plan_scope,
-};
+use crate::rows::{Expiry, Read, ReadAnswer, fetch_plan, log_read, metric_reads, needs_new_plan, plan_scope};
 use crate::task::Task;
 
 /// Returns `None` if the answer must not be cached.
@@ -79,7 +77,7 @@ async fn hash_read(
         return Ok(true);
     };
     // Rows of this range expire while the answer is cached.
-    if may_expire(context, &tenant.tenant, read.start) {
+    if Expiry::now(context, &tenant.tenant).reaches(read.start) {
         return Ok(false);
     }
     let mut answers = context
@@ -93,7 +91,12 @@ async fn hash_read(
     let heads = answers.iter().map(|answer: &ReadAnswer| &answer.answer.head);
     // The heads name segments that ingesters have just handed over.
     let scope = plan_scope(context, selection, heads);
-    let request = PlanRequest { scope, needles: read.needles.clone(), of: PlanTarget::Segments };
+    let request = PlanRequest {
+        scope,
+        needles: read.needles.clone(),
+        of: PlanTarget::Segments,
+        labels: CountedLabels::All,
+    };
     let (head, segments) = fetch_plan(context, &tenant.tenant, &request).await?;
     let mut deletes: Vec<u128> = head.deletes.iter().map(|one| one.id.as_u128()).collect();
     let mut ids: Vec<SegmentId> = segments.iter().map(|segment| segment.entry.id).collect();

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use bytes::Bytes;
-use larch_engine::LogQuery;
+use larch_engine::{LogQuery, StreamLabels};
 use larch_logql::{Direction as Order, EntryLabels, LogParams, LogRow, Origin, parse_log};
 use larch_proto::{AnswerPath, Direction, EntryBatch, ResultEntry, ResultLabels, ResultPart, ResultStream};
 use larch_rpc::CallError;
@@ -95,9 +95,11 @@ impl PartialBatch {
     }
 
     fn add_stream(&mut self, id: StreamId, streams: &KnownStreams) -> Result<u32, CallError> {
-        let (tenant, text) = streams
+        let stream = streams
+            .table
             .find(id)
             .ok_or_else(|| CallError::new(ErrorKind::Internal, "entry of an unknown stream"))?;
+        let StreamLabels { tenant, text, .. } = &*stream.stored;
         self.bytes += text.len();
         // A batch has at most as many streams as entries.
         let place = self.batch.streams.len() as u32;

@@ -9,13 +9,16 @@ use larch_types::{ErrorKind, Span, Timestamp};
 use super::output::Output;
 use super::{Execution, invalid_stage, samples, statistics, unused_needles};
 use crate::counts::{Borders, CountQuery, CountRefusal};
-use crate::rows::{RangeRead, Read, metric_reads, nanos};
+use crate::rows::{RangeRead, Read, metric_reads, nanos, to_call_error};
 use crate::scan::{MetricRead, scan_metric};
 use crate::task::Task;
 
 /// Length of a span id, the shortest common id. Histograms cannot tell rows apart by metadata, so they would leave all
 /// rows with that name to be read.
 const MIN_ID_BYTES: usize = 16;
+
+/// Each read asks for its histograms by itself, and keeps a list of its windows. Most queries have one or two.
+const MAX_COUNTED_READS: usize = 8;
 
 /// A step of zero means an instant query at `start`.
 pub(super) async fn answer(
@@ -44,15 +47,26 @@ pub(super) async fn answer(
         }
     };
     let (scans, countable) = (scans(&expr), countable(metric));
-    let with_count = |read| MetricRead { count: count_query(&read, &scans, countable.as_ref(), steps), read };
+    let count = |read: &RangeRead| match reads.len() {
+        ..=MAX_COUNTED_READS => count_query(read, &scans, countable.as_ref(), steps),
+        _ => Err(CountRefusal::Selectors),
+    };
+    let with_counts =
+        || reads.iter().map(|read| MetricRead { read: read.clone(), count: count(read) }).collect();
     // Without reads, as for `vector(1)`, this asks no other node.
-    let mut scanned = scan_metric(task, engine, reads.into_iter().map(with_count).collect()).await?;
+    let mut scanned = scan_metric(task, engine, with_counts()).await?;
+    if scanned.query.has_unexpected_error() {
+        drop(scanned);
+        let engine = task.build_metric(metric, steps).await?.map_err(|error| to_call_error(&error))?;
+        scanned =
+            scan_metric(task, engine.within(&task.context.memory).expecting_errors(), with_counts()).await?;
+    }
     let clock = &*task.context.deps.env.clock;
     let begun = clock.monotonic();
     let passed = scanned.accumulators.iter().map(MetricAccumulator::sample_count).sum();
     let accumulators = std::mem::take(&mut scanned.accumulators);
     let (finished, scanned) = task
-        .scan(scanned.segments.decompressed_bytes(), move |stop| {
+        .scan(scanned.rows.line_bytes, move |stop| {
             let goes_on = || !stop.is_set();
             let answer = scanned.query.finish(accumulators, &scanned.streams.table, goes_on);
             (answer, scanned)

@@ -18,9 +18,14 @@ pub(super) async fn answer(
     output: &Output,
 ) -> Result<QueryStatistics, CallError> {
     let labels = VolumeLabels { names: Some(BTreeSet::new()), ..VolumeLabels::default() };
-    let VolumeScan { volumes, statistics, heads } = scan_volumes(task, any_of, labels, Span::ZERO).await?;
+    let VolumeScan { volumes, statistics, heads, is_planned } =
+        scan_volumes(task, any_of, labels, Span::ZERO).await?;
     // Copies of chunks count, too.
-    let chunks = estimate(task, any_of, &[], &heads).await?.0.chunks;
+    let chunks = if is_planned {
+        statistics.chunks_planned
+    } else {
+        estimate(task, any_of, &[], &heads).await?.0.chunks
+    };
     let mut stats = Estimate { streams: volumes.streams, chunks, ..Estimate::default() };
     for bucket in volumes.series.iter().flat_map(|volume| &volume.buckets) {
         stats.rows += bucket.rows;

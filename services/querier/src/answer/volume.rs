@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use larch_engine::{MetricQuery, Volume, VolumeLabels, Volumes};
+use larch_engine::{MetricAccumulator, MetricQuery, Volume, VolumeLabels, Volumes};
 use larch_logql::{EvalLimits, LabelSet};
 use larch_proto::{QueryStatistics, SampleSeries, Selector};
 use larch_rpc::CallError;
@@ -29,6 +29,8 @@ pub(super) struct VolumeScan {
     pub(super) volumes: Volumes,
     pub(super) statistics: QueryStatistics,
     pub(super) heads: Vec<AnswerHead>,
+    /// Whether all rows were in planned chunks.
+    pub(super) is_planned: bool,
 }
 
 pub(super) async fn answer(
@@ -65,9 +67,11 @@ pub(super) async fn scan_volumes(
     let read = RangeRead { read: Read::all(any_of.to_vec(), task.range), ranges: vec![0] };
     let count = Ok(CountQuery::of_buckets(any_of, width, task.range));
     let scanned = scan_metric(task, query, vec![MetricRead { read, count }]).await?;
-    let statistics = statistics::of_metric_scan(&scanned, scanned.rows.rows, 0);
+    let passed = scanned.accumulators.iter().map(MetricAccumulator::sample_count).sum();
+    let statistics = statistics::of_metric_scan(&scanned, passed, 0);
+    let is_planned = scanned.refusal.is_some() && statistics.ingester_rows == 0;
     let volumes = task.cpu.run(move |_| Volumes::of(scanned.accumulators)).await?;
-    Ok(VolumeScan { volumes, statistics, heads: scanned.heads })
+    Ok(VolumeScan { volumes, statistics, heads: scanned.heads, is_planned })
 }
 
 /// Memory of one sum.

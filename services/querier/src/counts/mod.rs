@@ -53,7 +53,7 @@ pub(crate) struct CountedStream {
     /// Canonical labels, as stored.
     pub(crate) text: String,
     /// Hash of the labels in the result.
-    id: StreamId,
+    pub(crate) id: StreamId,
 }
 
 /// Count of one stream and level.
@@ -77,6 +77,8 @@ pub(crate) enum CountRefusal {
     Query,
     #[error("the query searches for an id, so it reads only the chunks that can have it")]
     Id,
+    #[error("the query has too many selectors")]
+    Selectors,
     #[error("too many windows of the query start or end within a minute")]
     Borders,
     #[error("most streams have too few rows for histograms, or some rows are deleted or have expired")]
@@ -100,7 +102,7 @@ pub(crate) async fn count(
         return Ok(Err(CountRefusal::Gaps { total: counted.saturating_add(gap_rows), uncounted: gap_rows }));
     }
     let (counts, gaps) = table.finish();
-    let reads = uncounted::plan_reads(&query.any_of, &cells.partial, &gaps);
+    let reads = uncounted::plan_reads(&query.any_of, &cells.partial, &gaps, counted);
     Ok(Ok(CountResult { counts, reads, uncounted: UncountedRanges::new(cells.partial, gaps), heads }))
 }
 

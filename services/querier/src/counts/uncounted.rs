@@ -16,8 +16,14 @@ const MAX_SELECTED: usize = 32;
 /// Merges reads that are closer than this, because their rows are in the same chunks.
 const NEAR: i64 = 10 * NANOS_PER_MINUTE;
 
-/// Maximum number of reads. Each of them calls every ingester and a planner.
-const MAX_READS: usize = 16;
+/// Each read calls every ingester and a planner, so reads are merged until there are at most this many.
+const FEW_READS: usize = 16;
+
+/// A merged read also plans the counted rows between its parts. One more call is cheaper than planning this many.
+const ROWS_PER_READ: u64 = 1 << 20;
+
+/// Each read keeps a copy of the selectors.
+const MAX_READS: usize = 256;
 
 /// Time ranges whose rows are in no count. Each range excludes its start and includes its end.
 #[derive(Debug, Default)]
@@ -45,23 +51,29 @@ impl UncountedRanges {
             let touching = later.iter().take_while(|(start, _)| *start < last);
             found.extend(touching.map(|(start, end)| (first.max(start + 1), last.min(*end))));
         }
-        found.sort_unstable();
-        found.dedup_by(|next, one| {
-            let overlaps = next.0 <= one.1;
-            if overlaps {
-                one.1 = one.1.max(next.1);
-            }
-            overlaps
-        });
-        found
+        merge_near_ranges(found, 0)
     }
 }
 
 /// Returns reads that cover all uncounted rows, and have no time in common. They may also return counted rows.
-pub(super) fn plan_reads(any_of: &[Selector], partial: &[(i64, i64)], gaps: &[StreamGaps]) -> Vec<Read> {
+pub(super) fn plan_reads(
+    any_of: &[Selector],
+    partial: &[(i64, i64)],
+    gaps: &[StreamGaps],
+    counted_rows: u64,
+) -> Vec<Read> {
     let of_gaps = (gaps.len() <= MAX_SELECTED).then(|| select_streams(gaps));
+    let max_reads =
+        usize::try_from(counted_rows / ROWS_PER_READ).unwrap_or(usize::MAX).clamp(FEW_READS, MAX_READS);
+    let mut ranges =
+        merge_near_ranges(gaps.iter().flat_map(|gaps| gaps.ranges.iter().copied()).collect(), NEAR);
+    ranges.extend(partial);
+    let (mut ranges, mut near) = (merge_near_ranges(ranges, 0), NANOS_PER_MINUTE);
+    while ranges.len() > max_reads {
+        (ranges, near) = (merge_near_ranges(ranges, near), near.saturating_mul(2));
+    }
     let mut reads = Vec::new();
-    for (start, end) in merge_near_ranges(gaps.iter().flat_map(|gaps| &gaps.ranges).chain(partial).copied()) {
+    for (start, end) in ranges {
         let next = partial.get(partial.partition_point(|(_, to)| *to <= start));
         let has_all_streams = next.is_some_and(|(from, _)| *from < end);
         let selectors = of_gaps.as_deref().filter(|_| !has_all_streams).unwrap_or(any_of);
@@ -92,22 +104,14 @@ fn selector_for(text: &str) -> Selector {
     Selector { matchers: labels.iter().map(matcher).collect() }
 }
 
-fn merge_near_ranges(ranges: impl Iterator<Item = (i64, i64)>) -> Vec<(i64, i64)> {
-    let mut ranges: Vec<(i64, i64)> = ranges.collect();
+fn merge_near_ranges(mut ranges: Vec<(i64, i64)>, near: i64) -> Vec<(i64, i64)> {
     ranges.sort_unstable();
-    let mut near = NEAR;
-    loop {
-        let mut merged: Vec<(i64, i64)> = Vec::new();
-        for (start, end) in &ranges {
-            match merged.last_mut() {
-                Some(last) if start.saturating_sub(last.1) <= near => last.1 = last.1.max(*end),
-                _ => merged.push((*start, *end)),
-            }
+    ranges.dedup_by(|next, one| {
+        let is_near = next.0.saturating_sub(one.1) <= near;
+        if is_near {
+            one.1 = one.1.max(next.1);
         }
-        if merged.len() <= MAX_READS {
-            return merged;
-        }
-        near = near.saturating_mul(2);
-        ranges = merged;
-    }
+        is_near
+    });
+    ranges
 }

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_engine::{DeletedRows, HiddenRows, ReadFailure, RowHider, StreamVisibility};
+use larch_limits::Retention;
 use larch_logql::{EvalError, QueryBudget};
 use larch_proto::{ChunkStream, PlannedChunk, PlannedDelete, PlannedSegment, SegmentEntry};
 use larch_rpc::CallError;
@@ -25,14 +26,25 @@ use super::reads::Read;
 /// Chunks whose pages are fetched in parallel.
 const CHUNKS_AHEAD: usize = 8;
 
-/// Whether rows from this time on can have expired. Invalid settings expire nothing.
-pub(crate) fn may_expire(context: &QueryContext, tenant: &TenantId, start: Timestamp) -> bool {
-    hidden_rows(context, tenant, Vec::new()).may_expire(start)
+/// The retention of a tenant at one moment.
+pub(crate) struct Expiry {
+    retention: Option<Retention>,
+    now: Timestamp,
 }
 
-fn hidden_rows(context: &QueryContext, tenant: &TenantId, deletes: Vec<DeletedRows>) -> HiddenRows {
-    let retention = context.deps.limits.retention(tenant).unwrap_or_default();
-    HiddenRows::new(retention, context.deps.env.clock.now(), deletes)
+impl Expiry {
+    /// Invalid settings expire nothing.
+    pub(crate) fn now(context: &QueryContext, tenant: &TenantId) -> Self {
+        Self {
+            retention: context.deps.limits.retention(tenant).unwrap_or_default(),
+            now: context.deps.env.clock.now(),
+        }
+    }
+
+    /// Whether rows from this time on can have expired.
+    pub(crate) fn reaches(&self, start: Timestamp) -> bool {
+        HiddenRows::new(self.retention.clone(), self.now, Vec::new()).may_expire(start)
+    }
 }
 
 /// Removes expired and deleted rows from the plan.
@@ -40,6 +52,7 @@ pub(super) async fn hide_rows(
     context: &QueryContext,
     tenant: &TenantId,
     read: &Read,
+    expiry: Expiry,
     requests: &[PlannedDelete],
     plan: Vec<PlannedSegment>,
 ) -> Result<Vec<PlannedSegment>, CallError> {
@@ -53,7 +66,7 @@ pub(super) async fn hide_rows(
     for (delete, filter) in requests.iter().zip(filters) {
         deletes.push(DeletedRows::of(delete.id, filter, (delete.start, delete.end)));
     }
-    let hidden = hidden_rows(context, tenant, deletes);
+    let hidden = HiddenRows::new(expiry.retention, expiry.now, deletes);
     if !hidden.touches(read.start, read.end.minus(Span::from_nanos(1))) {
         return Ok(plan);
     }
@@ -144,7 +157,7 @@ impl SegmentPart<'_> {
         if !is_touched {
             return Ok((chunk, None));
         }
-        let place = ChunkPlace::of(&self.entry, &chunk)?;
+        let place = ChunkPlace::of(&self.entry, &chunk.directory)?;
         let columns = if self.hidden.may_be_deleted(first, last) {
             Columns { stamps: false, ..Columns::ALL }
         } else {

@@ -20,9 +20,9 @@ mod tenants;
 mod warnings;
 
 pub(crate) use budget::{Budget, to_call_error};
-pub(crate) use chunks::{ChunkPlace, Pages, PlannedUnits, Reader, Unit, group_chunks, invalid_plan};
+pub(crate) use chunks::{ChunkPlace, Pages, Reader, check_format, invalid_plan, is_unit_full};
 pub(crate) use context::{OPEN_AT_ONCE, QueryContext};
-pub(crate) use hide::may_expire;
+pub(crate) use hide::Expiry;
 pub(crate) use merge::{MergedRows, refuse_bytes};
 pub(crate) use open::{AnswerHead, OpenRows, OpenSources, ReadAnswer, ReadSources, TenantSegments};
 pub(crate) use planner::{ask_planner, explain_missing_segment, fetch_plan, needs_new_plan, plan_scope};

@@ -8,13 +8,14 @@ use std::sync::Arc;
 use futures_util::TryStreamExt;
 use larch_membership::ServiceKind;
 use larch_proto::{
-    PlanHead, PlanRequest, PlanScope, PlanTarget, PlannedSegment, ReadHead, SegmentEntry, Selection,
+    CountedLabels, PlanHead, PlanRequest, PlanScope, PlanTarget, PlannedSegment, ReadHead, SegmentEntry,
+    Selection,
 };
 use larch_rpc::{CallError, Planner, TenantContext, name_wait};
 use larch_types::{ErrorKind, SegmentId, StreamId, TenantId};
 
 use super::context::QueryContext;
-use super::hide::hide_rows;
+use super::hide::{Expiry, hide_rows};
 use super::reads::Read;
 use super::statistics::PlanExtent;
 
@@ -102,9 +103,13 @@ pub(super) async fn plan(
         Some(limit) => PlanTarget::FirstRows { direction: read.direction, limit },
         None => PlanTarget::AllRows,
     };
-    let request = PlanRequest { scope, needles: read.needles.clone(), of };
+    // Retention and the ids of several tenants' streams need all labels.
+    let expiry = Expiry::now(context, tenant);
+    let needs_all = context.has_several_tenants() || expiry.reaches(read.start);
+    let labels = if needs_all { CountedLabels::All } else { CountedLabels::clone(&read.labels) };
+    let request = PlanRequest { scope, needles: read.needles.clone(), of, labels };
     let (head, segments) = fetch_plan(context, tenant, &request).await?;
-    let segments = hide_rows(context, tenant, read, &head.deletes, segments).await?;
+    let segments = hide_rows(context, tenant, read, expiry, &head.deletes, segments).await?;
     refuse_too_many(context.deps.limits.limits(tenant).max_chunks_per_query, &segments)?;
     let extent = PlanExtent {
         segments: head.segments_in_range,

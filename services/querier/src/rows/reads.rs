@@ -1,9 +1,11 @@
 //! Derives from a query which rows it needs: streams, time range and needles.
 
+use std::sync::Arc;
+
 use larch_logql::{
     Expr, LineOp, LineOperand, LogExpr, Scan, Stage, Steps, matcher_regex_bytes, pipeline_needles, scans,
 };
-use larch_proto::{Direction, NeedleGroup, Selector};
+use larch_proto::{CountedLabels, Direction, NeedleGroup, Selector};
 use larch_store::needle_groups;
 use larch_types::{Span, Timestamp};
 
@@ -21,6 +23,8 @@ pub(crate) struct Read {
     pub(crate) direction: Direction,
     /// 0 means all rows.
     pub(crate) limit: u64,
+    /// The labels that planned streams need to have.
+    pub(crate) labels: Arc<CountedLabels>,
 }
 
 /// Memory of an open call without its selectors.
@@ -32,7 +36,15 @@ const SELECTOR_COPIES: usize = 3;
 impl Read {
     /// All rows of the streams in a time range, oldest first.
     pub(crate) fn all(any_of: Vec<Selector>, (start, end): (Timestamp, Timestamp)) -> Self {
-        Self { any_of, start, end, needles: Vec::new(), direction: Direction::Forward, limit: 0 }
+        Self {
+            any_of,
+            start,
+            end,
+            needles: Vec::new(),
+            direction: Direction::Forward,
+            limit: 0,
+            labels: Arc::new(CountedLabels::All),
+        }
     }
 
     /// Memory of the read while it is open, without rows. Each tenant of a query has its own copy, also of the regexes.
@@ -60,6 +72,7 @@ pub(crate) fn log_read(
         needles: log_needles(log),
         direction,
         limit,
+        labels: Arc::new(CountedLabels::All),
     }
 }
 
@@ -149,6 +162,7 @@ fn window_read(scan: &Scan<'_>, steps: Steps) -> Read {
         needles: needle_groups(&scan.needles, &scan.label_needles),
         direction: Direction::Forward,
         limit: 0,
+        labels: Arc::new(CountedLabels::All),
     }
 }
 

@@ -88,10 +88,6 @@ impl PlanExtent {
 }
 
 impl SegmentTotals {
-    pub(crate) fn decompressed_bytes(&self) -> u64 {
-        self.counters.decompressed_bytes.load(Ordering::Relaxed)
-    }
-
     /// Adds the totals of reads that have ended.
     pub(crate) fn add(&mut self, other: &Self) {
         self.segments += other.segments;

@@ -6,7 +6,7 @@ use larch_engine::{CountedRows, MetricAccumulator};
 use larch_rpc::CallError;
 
 use super::ingester_rows::RowTarget;
-use super::plan::KnownStreams;
+use super::streams::{KnownStreams, Texts};
 use crate::counts::{CountedStream, Counts};
 use crate::cpu::Cpu;
 use crate::rows::to_call_error;
@@ -19,14 +19,10 @@ pub(super) async fn add_counts(
     mut accumulator: MetricAccumulator,
 ) -> Result<MetricAccumulator, CallError> {
     let mut known = Vec::with_capacity(counts.streams.len());
-    let mut counted = counts.streams.into_iter().peekable();
-    while let Some(CountedStream { tenant, text, .. }) = counted.next() {
-        let mut texts = vec![text];
-        while let Some(next) = counted.next_if(|next| next.tenant == tenant) {
-            texts.push(next.text);
-        }
-        known.extend(streams.add_all(&tenant, texts)?);
+    for CountedStream { tenant, text, id } in counts.streams {
+        known.push(streams.of_text(id, &mut Texts::new(&tenant, vec![text]), 0)?.clone());
     }
+    streams.charge()?;
     let cells = counts.cells;
     let step = move |_: &_| {
         let mut rows: Vec<CountedRows> = Vec::new();

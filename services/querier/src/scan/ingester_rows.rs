@@ -3,10 +3,11 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use larch_engine::{Coverage, Deduplicator, LooseRow, MetricAccumulator, MetricQuery, TieFinder};
+use larch_engine::{Coverage, Deduplicator, LooseRow, MetricAccumulator, MetricQuery};
 use larch_rpc::CallError;
 
-use super::plan::{INGESTERS, KnownStreams};
+use super::plan::INGESTERS;
+use super::streams::KnownStreams;
 use crate::counts::UncountedRanges;
 use crate::cpu::Cpu;
 use crate::rows::{InputRows, MergedRows, QueryRow, to_call_error};
@@ -22,14 +23,14 @@ pub(super) struct RowTarget {
 }
 
 /// Adds all rows, and adds the streams and times of the rows to `covered`. It must already have those of all
-/// segments, so that the engine knows which rows may have copies there. These rows also go to `ties`.
+/// segments, so that the engine knows which rows may have copies there. Their streams and times go to `contested`.
 pub(super) async fn add_all(
     cpu: &Cpu,
     target: &Arc<RowTarget>,
     rows: &mut MergedRows,
     streams: &mut KnownStreams,
     covered: &mut Vec<Coverage>,
-    mut ties: Option<&mut TieFinder>,
+    contested: &mut Vec<(u32, i64)>,
     mut accumulator: MetricAccumulator,
 ) -> Result<MetricAccumulator, CallError> {
     // Most reads of older times have no such rows.
@@ -42,16 +43,14 @@ pub(super) async fn add_all(
         let times_by_stream = times_by_stream.get_or_insert_with(|| covered_times(covered));
         let mut flags = Vec::with_capacity(batch.len());
         for (number, row) in batch.iter().enumerate() {
-            let stream = streams.find_or_add(&row.stream).place;
+            let stream = streams.of_rows(&row.stream).place;
             let time = row.timestamp.nanos();
             let known = spans.entry(stream);
             let span = known.or_insert(Coverage { stream, source: INGESTERS, first: time, last: time });
             (span.first, span.last) = (span.first.min(time), span.last.max(time));
             let has_time = |(first, last): &(i64, i64)| *first <= time && time <= *last;
             let is_contested = times_by_stream.get(&stream).is_some_and(|times| times.iter().any(has_time));
-            if let Some(ties) = ties.as_mut().filter(|_| is_contested) {
-                ties.add_row(stream, time).map_err(|error| to_call_error(&error))?;
-            }
+            contested.extend(is_contested.then_some((stream, time)));
             flags.push((stream, is_contested, is_tied(&batch, number)));
         }
         let target = Arc::clone(target);

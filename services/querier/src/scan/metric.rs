@@ -4,20 +4,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use larch_engine::{
-    ChunkRows, ColumnSet, Deduplicator, MetricAccumulator, MetricQuery, Overlaps, ReadFailure, TieFinder,
-};
-use larch_logql::StopFlag;
+use larch_engine::{Deduplicator, MetricAccumulator, MetricQuery, Overlaps, ReadFailure};
+use larch_logql::{LabelNeed, StopFlag};
+use larch_proto::CountedLabels;
 use larch_rpc::CallError;
-use larch_segment::ReadError;
-use larch_types::Timestamp;
+use larch_segment::{Column, ReadError};
 
 use super::counted::add_counts;
 use super::ingester_rows::{RowTarget, add_all};
-use super::plan::{KnownStreams, PlannedUnit, ReadPlan};
+use super::plan::{PlanPart, ReadPlan, SourceUnit};
+use super::streams::KnownStreams;
 use super::threads::{Thread, Threads};
-use super::ties::{self, ContestedUnit};
+use super::ties;
 use super::totals::ChunkTotals;
+use super::units::{ChunkWork, Unit, keep_uncounted, prepare};
 use crate::counts::{CountQuery, CountRefusal, CountResult, UncountedRanges, count};
 use crate::rows::{
     AnswerHead, ChunkPlace, Pages, RangeRead, Read, ReadSources, Reader, RowTotals, SegmentTotals, nanos,
@@ -29,7 +29,10 @@ use crate::task::Task;
 const PREFETCHED_UNITS: usize = 2;
 
 /// Without lines, a unit mostly has a tenth of the bytes, and takes less time to scan than to fetch.
-const PREFETCHED_WITHOUT_LINES: usize = 14;
+const PREFETCHED_WITHOUT_LINES: usize = 8;
+
+/// Preparing this many chunks takes about half a millisecond.
+const CHUNKS_PER_STEP: usize = 512;
 
 /// Reads that are open at the same time. Ingesters hold decoded chunks for each, and a query can have a thousand selectors.
 /// Most have one or two.
@@ -61,6 +64,10 @@ pub(crate) async fn scan_metric(
     reads: Vec<MetricRead>,
 ) -> Result<MetricScan, CallError> {
     let clock = &task.context.deps.env.clock;
+    let labels = Arc::new(match query.labels_to_read() {
+        LabelNeed::All => CountedLabels::All,
+        LabelNeed::Only(names) => CountedLabels::Only(names),
+    });
     let mut scan = Scan {
         task,
         threads: Arc::new(Threads::new(&task.context.deps.shared_threads, || query.new_accumulator())),
@@ -99,7 +106,8 @@ pub(crate) async fn scan_metric(
     }
     let mut fetching = Duration::ZERO;
     for group in row_reads.chunks(OPEN_READS) {
-        let reads: Vec<Read> = group.iter().map(|(read, _)| read.clone()).collect();
+        let reads: Vec<Read> =
+            group.iter().map(|(read, _)| Read { labels: Arc::clone(&labels), ..read.clone() }).collect();
         let open = task.context.open_sources(&reads).await?;
         let begun = clock.monotonic();
         for ((read, target), sources) in group.iter().zip(open.reads) {
@@ -127,13 +135,6 @@ struct Scan<'a> {
     chunk_totals: Arc<ChunkTotals>,
 }
 
-/// A chunk, and the columns that the query needs of it.
-struct ChunkWork {
-    place: Arc<ChunkPlace>,
-    rows: ChunkRows,
-    needed: ColumnSet,
-}
-
 impl Scan<'_> {
     fn target(&self, ranges: Vec<usize>, only: Option<UncountedRanges>) -> Arc<RowTarget> {
         let (query, deduplicator) = (Arc::clone(&self.query), Arc::clone(&self.deduplicator));
@@ -147,26 +148,28 @@ impl Scan<'_> {
         sources: ReadSources,
     ) -> Result<(), CallError> {
         let ReadSources { mut rows, segments } = sources;
-        let mut plan = ReadPlan::default();
-        for planned in segments {
-            plan.add(planned, &mut self.streams)?;
-        }
-        // Comparing times first pays only if the lines are not read anyway.
-        let needs_lines = self.query.needs_lines(&target.ranges);
-        let mut loose = (!needs_lines).then(|| TieFinder::new(&self.task.context.memory));
+        let ReadPlan { mut parts, mut covered } =
+            ReadPlan::new(segments, read, SourceUnit::Segment, &mut self.streams)?;
         let (mut thread, permit) = self.threads.take().await?;
-        let (cpu, streams, covered) = (&self.task.cpu, &mut self.streams, &mut plan.covered);
-        thread.result =
-            add_all(cpu, target, &mut rows, streams, covered, loose.as_mut(), thread.result).await?;
+        let (streams, mut contested) = (&mut self.streams, Vec::new());
+        let adding =
+            add_all(&self.task.cpu, target, &mut rows, streams, &mut covered, &mut contested, thread.result);
+        thread.result = adding.await?;
         self.threads.put_back(thread, permit);
         self.ingester_totals.add(rows.totals());
-        let (mut overlaps, window) = (Overlaps::of(plan.covered), (read.start, read.end));
-        if let Some(loose) = loose.filter(|_| !overlaps.is_empty()) {
-            let units = contested_units(&plan.units, target, &overlaps, window)?;
-            overlaps = ties::narrow(self.task, units, loose, overlaps).await?;
+        let mut budget = self.task.context.budget();
+        if let Some(only) = &target.only {
+            parts.iter_mut().try_for_each(|part| keep_uncounted(part, only, &mut budget))?;
         }
+        let (mut overlaps, needs_lines) = (Overlaps::of(covered), self.query.needs_lines(&target.ranges));
+        // Comparing times first pays only if the lines are not read anyway.
+        if !overlaps.is_empty() && !needs_lines {
+            parts.iter_mut().for_each(|part| part.set_contested(&overlaps));
+            overlaps = ties::narrow(self.task, read, &parts, &contested, overlaps).await?;
+        }
+        let units = self.prepare_units(parts, target, overlaps).await?;
         let prefetched = if needs_lines { PREFETCHED_UNITS } else { PREFETCHED_WITHOUT_LINES };
-        let units = plan.units.into_iter().map(|unit| self.read_unit(unit, target, &overlaps, window));
+        let units = units.into_iter().map(|unit| self.read_unit(unit, target));
         let mut running = stream::iter(units).buffer_unordered(self.threads.count + prefetched);
         while running.try_next().await?.is_some() {
             let bytes = self.ingester_totals.line_bytes + self.chunk_totals.bytes();
@@ -175,30 +178,56 @@ impl Scan<'_> {
         Ok(())
     }
 
-    /// Fetches the pages of a unit, and scans them when a thread is free.
-    async fn read_unit(
+    /// Counts the chunks for which the index is enough, and returns the others.
+    async fn prepare_units(
         &self,
-        planned: PlannedUnit,
+        mut parts: Vec<PlanPart>,
         target: &Arc<RowTarget>,
-        overlaps: &Overlaps,
-        window: (Timestamp, Timestamp),
-    ) -> Result<(), CallError> {
-        let mut chunks = Vec::with_capacity(planned.unit.chunks.len());
-        for (place, chunk) in &planned.unit.chunks {
-            let rows = planned.rows(chunk, overlaps, window, target.only.as_ref())?;
-            if !rows.streams.is_empty() {
-                let needed = self.query.columns_to_read(&target.ranges, &rows);
-                chunks.push(ChunkWork { place: Arc::clone(place), rows, needed });
-            }
+        overlaps: Overlaps,
+    ) -> Result<Vec<Unit>, CallError> {
+        let overlaps = Arc::new(overlaps);
+        let mut steps = Vec::new();
+        while !parts.is_empty() {
+            let mut chunks = 0;
+            let is_full = |part: &PlanPart| {
+                chunks += part.chunks.len();
+                chunks >= CHUNKS_PER_STEP
+            };
+            let taken = parts.iter().position(is_full).map_or(parts.len(), |last| last + 1);
+            let (parts, target, overlaps) =
+                (parts.drain(..taken).collect::<Vec<_>>(), Arc::clone(target), Arc::clone(&overlaps));
+            steps.push(async move {
+                let (mut thread, permit) = self.threads.take().await?;
+                let step = self.task.cpu.run(move |_| {
+                    let mut units = Vec::new();
+                    for mut part in parts {
+                        part.set_contested(&overlaps);
+                        prepare(part, &target, &mut thread.result, &mut units)?;
+                    }
+                    Ok::<_, CallError>((thread, units))
+                });
+                let (thread, units) = step.await??;
+                self.threads.put_back(thread, permit);
+                Ok::<_, CallError>(units)
+            });
         }
-        while !chunks.is_empty() {
+        stream::iter(steps).buffered(self.threads.count).try_concat().await
+    }
+
+    /// Fetches the pages of a unit, and scans them when a thread is free.
+    async fn read_unit(&self, unit: Unit, target: &Arc<RowTarget>) -> Result<(), CallError> {
+        let Unit { reader, mut chunks } = unit;
+        for chunk in &mut chunks {
+            chunk.needed = self.query.columns_to_read(&target.ranges, &chunk.rows);
+        }
+        // After an unexpected error, the query starts again.
+        while let Some(first) = chunks.first().filter(|_| !self.query.has_unexpected_error()) {
             let pages = chunks.iter().map(|chunk| chunk.needed.pages(&chunk.place.directory)).collect();
-            let Some(entry) = chunks.first().map(|chunk| Arc::clone(&chunk.place.entry)) else { break };
-            let pages = planned.reader.fetch(&entry, pages).await?;
+            let pages = reader.fetch(&first.place.entry, pages).await?;
             let fetched = FetchedChunks {
                 chunks: chunks.into_iter().zip(pages).collect(),
                 target: Arc::clone(target),
-                reader: Arc::clone(&planned.reader),
+                reader: Arc::clone(&reader),
                 totals: Arc::clone(&self.chunk_totals),
             };
             chunks = self.scan_chunks(fetched).await?;
@@ -210,8 +239,7 @@ impl Scan<'_> {
     async fn scan_chunks(&self, fetched: FetchedChunks) -> Result<Vec<ChunkWork>, CallError> {
         let (mut thread, permit) = self.threads.take().await?;
         let reader = Arc::clone(&fetched.reader);
-        let with_lines = fetched.chunks.iter().filter(|(work, _)| work.needed.lines);
-        let raw_bytes = with_lines.map(|(work, _)| work.place.directory.info().raw_bytes).sum();
+        let raw_bytes = fetched.chunks.iter().map(|(work, _)| work.place.directory.info().raw_bytes).sum();
         let step = self.task.scan(raw_bytes, move |stop| {
             fetched.scan(&mut thread, stop).map(|incomplete| (thread, incomplete))
         });
@@ -223,28 +251,6 @@ impl Scan<'_> {
             Err((place, failure)) => Err(reader.report(&place, failure).await),
         }
     }
-}
-
-fn contested_units(
-    units: &[PlannedUnit],
-    target: &RowTarget,
-    overlaps: &Overlaps,
-    window: (Timestamp, Timestamp),
-) -> Result<Vec<ContestedUnit>, CallError> {
-    let mut contested = Vec::new();
-    for planned in units {
-        let mut chunks = Vec::new();
-        for (place, chunk) in
-            planned.unit.chunks.iter().filter(|(_, chunk)| planned.is_contested(chunk, overlaps))
-        {
-            chunks.push((Arc::clone(place), planned.rows(chunk, overlaps, window, target.only.as_ref())?));
-        }
-        chunks.retain(|(_, rows)| rows.is_contested());
-        if !chunks.is_empty() {
-            contested.push(ContestedUnit { reader: Arc::clone(&planned.reader), chunks });
-        }
-    }
-    Ok(contested)
 }
 
 /// Chunks with their pages: the work of one step on a thread.
@@ -270,18 +276,20 @@ impl FetchedChunks {
             if stop.is_set() {
                 break;
             }
+            let has_lines = pages.iter().any(|(page, _)| page.column == Column::Lines);
             let chunk = work.place.directory.chunk(pages);
             match query.read_chunk(ranges, &work.rows, &chunk, decoder, result, deduplicator) {
-                Ok(None) => {}
-                Ok(Some(rows)) => {
+                Ok(rows) => {
                     self.reader.count_chunk();
-                    if work.needed.lines {
+                    if has_lines {
                         self.reader.count_decompressed(chunk.info().raw_bytes);
                     }
                     self.totals.add(&chunk, rows);
                 }
                 Err(failure @ ReadFailure::Chunk(ReadError::NotFetched(_))) => {
-                    work.needed = work.needed.widened().ok_or_else(|| (Arc::clone(&work.place), failure))?;
+                    work.needed = query
+                        .more_columns(ranges, work.needed, &chunk, decoder)
+                        .ok_or_else(|| (Arc::clone(&work.place), failure))?;
                     incomplete.push(work);
                 }
                 Err(failure) => return Err((work.place, failure)),

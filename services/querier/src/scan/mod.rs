@@ -8,10 +8,12 @@ mod ingester_rows;
 mod logs;
 mod metric;
 mod plan;
+mod streams;
 mod threads;
 mod ties;
 mod totals;
+mod units;
 
 pub(crate) use logs::{LogScan, scan_logs};
 pub(crate) use metric::{MetricRead, MetricScan, scan_metric};
-pub(crate) use plan::KnownStreams;
+pub(crate) use streams::KnownStreams;

@@ -61,6 +61,7 @@ impl Harness {
             chunks_ahead: 3,
             shared_threads: shared_threads(),
             low_priority: Default::default(),
+            untied: crate::untied::Untied::default(),
             memory: query_memory(&config),
             metrics: Metrics::new(&registry),
             config,

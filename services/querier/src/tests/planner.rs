@@ -114,7 +114,7 @@ impl FakePlanner {
             let selected = SelectedRows { segment: &segment, streams: &streams, range: selection.range() };
             let possible = possible_chunks(selected, needles, resolve, |error: Corrupt| error).await.unwrap();
             let overlap = Overlap::new(&segment, &possible.streams, selection.range()).unwrap();
-            plans.extend(overlap.plan(tenant, entry, &possible.chunks).map_err(failed)?);
+            plans.extend(overlap.plan(tenant, entry, &possible.chunks, &request.labels).map_err(failed)?);
         }
         Ok(plans)
     }

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 use futures_util::TryFutureExt;
 use larch_engine::ReadFailure;
-use larch_proto::{Direction, PlannedChunk, SegmentEntry};
+use larch_proto::{Direction, SegmentEntry};
 use larch_rpc::{CallError, Deadline};
 use larch_segment::{ChunkDirectory, Column, Columns, PageRef, ReadError};
 use larch_store::{FetchedPages, Needles, SegmentError, Segments};
@@ -42,8 +42,8 @@ pub(crate) struct ChunkPlace {
 }
 
 impl ChunkPlace {
-    pub(crate) fn of(entry: &Arc<SegmentEntry>, chunk: &PlannedChunk) -> Result<Arc<Self>, CallError> {
-        let directory = ChunkDirectory::decode(&chunk.directory, entry.object_bytes)
+    pub(crate) fn of(entry: &Arc<SegmentEntry>, directory: &Bytes) -> Result<Arc<Self>, CallError> {
+        let directory = ChunkDirectory::decode(directory, entry.object_bytes)
             .map_err(|error| CallError::new(error.kind(), format!("segment {}: {error}", entry.id)))?;
         Ok(Arc::new(Self { entry: Arc::clone(entry), directory }))
     }

@@ -38,20 +38,16 @@ pub(crate) fn group_chunks(
 ) -> Result<PlannedUnits, CallError> {
     let (mut streams, mut units) = (Vec::with_capacity(segments.len()), Vec::new());
     for (number, segment) in segments.into_iter().enumerate() {
-        if segment.format_version != u32::from(FORMAT_VERSION) {
-            let text = format!(
-                "segment {} has format {}, but this querier can only read {FORMAT_VERSION}",
-                segment.entry.id, segment.format_version
-            );
-            return Err(CallError::new(ErrorKind::Unprocessable, text));
-        }
+        check_format(&segment)?;
         let entry = Arc::new(segment.entry);
         let mut unit: Option<Unit> = None;
         for chunk in segment.chunks {
-            let place = ChunkPlace::of(&entry, &chunk)?;
+            let place = ChunkPlace::of(&entry, &chunk.directory)?;
             let bytes: u64 = chunk.pages.iter().map(|page| u64::from(page.bytes)).sum();
             match &mut unit {
-                Some(unit) if unit.has_room_for(bytes) => unit.add(place, chunk, bytes),
+                Some(unit) if !is_unit_full(unit.chunks.len(), unit.bytes + bytes) => {
+                    unit.add(place, chunk, bytes)
+                }
                 _ => units.extend(unit.replace(Unit::new(number, place, chunk, bytes))),
             }
         }
@@ -65,14 +61,26 @@ pub(crate) fn group_chunks(
     Ok(PlannedUnits { streams, units })
 }
 
+pub(crate) fn check_format(segment: &PlannedSegment) -> Result<(), CallError> {
+    if segment.format_version == u32::from(FORMAT_VERSION) {
+        return Ok(());
+    }
+    let text = format!(
+        "segment {} has format {}, but this querier can only read {FORMAT_VERSION}",
+        segment.entry.id, segment.format_version
+    );
+    Err(CallError::new(ErrorKind::Unprocessable, text))
+}
+
+/// Whether a unit with this many chunks must end before the next one, with which it would have these bytes.
+pub(crate) const fn is_unit_full(chunks: usize, bytes: u64) -> bool {
+    chunks >= UNIT_CHUNKS || bytes > UNIT_BYTES
+}
+
 impl Unit {
     fn new(segment: usize, place: Arc<ChunkPlace>, chunk: PlannedChunk, bytes: u64) -> Self {
         let (first, last) = (chunk.first, chunk.last);
         Self { segment, chunks: vec![(place, chunk)], first, last, bytes }
-    }
-
-    fn has_room_for(&self, bytes: u64) -> bool {
-        self.bytes + bytes <= UNIT_BYTES && self.chunks.len() < UNIT_CHUNKS
     }
 
     fn add(&mut self, place: Arc<ChunkPlace>, chunk: PlannedChunk, bytes: u64) {

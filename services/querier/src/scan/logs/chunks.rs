@@ -8,7 +8,7 @@ use larch_rpc::CallError;
 use larch_types::Timestamp;
 
 use crate::rows::{ChunkPlace, Reader};
-use crate::scan::plan::PlannedUnit;
+use crate::scan::plan::PlanPart;
 
 pub(super) struct LogChunk {
     pub(super) reader: Arc<Reader>,
@@ -24,17 +24,22 @@ pub(super) struct LogChunks(Vec<LogChunk>);
 
 impl LogChunks {
     pub(super) fn new(
-        units: Vec<PlannedUnit>,
+        parts: Vec<PlanPart>,
         overlaps: &Overlaps,
-        window: (Timestamp, Timestamp),
         direction: Direction,
     ) -> Result<Self, CallError> {
         let mut chunks = Vec::new();
-        for planned in units {
-            for (place, chunk) in &planned.unit.chunks {
-                let rows = planned.rows(chunk, overlaps, window, None)?;
-                let (reader, place) = (Arc::clone(&planned.reader), Arc::clone(place));
-                chunks.push(LogChunk { reader, place, rows, first: chunk.first, last: chunk.last });
+        for mut part in parts {
+            part.set_contested(overlaps);
+            for chunk in part.chunks {
+                let (reader, place) = (Arc::clone(&part.reader), chunk.place(&part.entry)?);
+                chunks.push(LogChunk {
+                    reader,
+                    place,
+                    rows: chunk.rows,
+                    first: chunk.first,
+                    last: chunk.last,
+                });
             }
         }
         // Chunks with the same time stay in the order of their pages, so that they are fetched together.

@@ -9,7 +9,8 @@ use larch_types::{StreamId, Timestamp};
 
 use crate::feed::Evaluation;
 use crate::rows::{InputRows, Streams};
-use crate::scan::plan::{INGESTERS, KnownStreams};
+use crate::scan::plan::INGESTERS;
+use crate::scan::streams::KnownStreams;
 
 pub(super) struct IngesterEntries {
     query: Arc<LogQuery>,
@@ -28,7 +29,7 @@ impl IngesterEntries {
         let mut covered = Vec::with_capacity(self.spans.len());
         for (id, (first, last)) in &self.spans {
             if let Some(stream) = streams.find(*id) {
-                let stream = known.find_or_add(stream).place;
+                let stream = known.of_rows(stream).place;
                 covered.push(Coverage { stream, source: INGESTERS, first: *first, last: *last });
             }
         }

@@ -17,7 +17,8 @@ use larch_logql::{LogRow, Origin};
 use larch_rpc::CallError;
 use larch_types::SegmentId;
 
-use super::plan::{KnownStreams, ReadPlan, SourceUnit};
+use super::plan::{ReadPlan, SourceUnit};
+use super::streams::KnownStreams;
 use super::threads::Threads;
 use super::totals::ChunkTotals;
 use crate::feed::feed;
@@ -91,10 +92,7 @@ struct Scan<'a> {
 impl Scan<'_> {
     async fn read(&mut self, sources: ReadSources) -> Result<RowTotals, CallError> {
         let ReadSources { mut rows, segments } = sources;
-        let mut plan = ReadPlan::new(SourceUnit::Chunk);
-        for planned in segments {
-            plan.add(planned, &mut self.streams)?;
-        }
+        let mut plan = ReadPlan::new(segments, self.read, SourceUnit::Chunk, &mut self.streams)?;
         let (mut thread, permit) = self.threads.take().await?;
         let entries = IngesterEntries::new(&self.query, thread.result);
         let entries = feed(&self.task.cpu, &mut rows, entries).await?;
@@ -102,8 +100,7 @@ impl Scan<'_> {
         thread.result = entries.into_entries();
         self.threads.put_back(thread, permit);
         let overlaps = Overlaps::of(plan.covered);
-        let window = (self.read.start, self.read.end);
-        self.read_chunks(LogChunks::new(plan.units, &overlaps, window, self.read.direction)?).await?;
+        self.read_chunks(LogChunks::new(plan.parts, &overlaps, self.read.direction)?).await?;
         Ok(rows.totals())
     }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use larch_engine::{ChunkRows, LogQuery, StreamRows, StreamTable};
+use larch_engine::{ChunkRows, KnownStream, LogQuery, StreamLabels, StreamRows};
 use larch_logql::{Direction as Order, EvalLimits, LogParams, parse_log};
 use larch_proto::{Direction, Partition, SegmentEntry};
 use larch_runtime::Env;
@@ -61,6 +61,7 @@ fn reader(totals: &SegmentTotals) -> Arc<Reader> {
     let catalog = Catalog::new(store, env.clone(), &registry);
     let segments = Segments::new(catalog, &ChunkStoreSettings::default(), &registry);
     let read = Read {
+        labels: Arc::new(larch_proto::CountedLabels::All),
         any_of: Vec::new(),
         start: Timestamp::EPOCH,
         end: Timestamp::from_secs(1000),
@@ -82,7 +83,8 @@ fn works(count: usize, query: &LogQuery, totals: &SegmentTotals) -> Vec<ChunkWor
     let (bytes, entry) = segment(&labels);
     let opened = Segment::open(&bytes, bytes.len() as u64).unwrap();
     let (reader, entry) = (reader(totals), Arc::new(entry));
-    let known = StreamTable::default().add(StreamId::of(&labels), labels.canonical(), None);
+    let stored = StreamLabels::new("t".parse().unwrap(), labels.canonical(), None);
+    let known = KnownStream { place: 0, id: StreamId::of(&labels), stored };
     let pages: Vec<(PageRef, Bytes)> = opened
         .pages(0, Columns::ALL)
         .into_iter()
@@ -90,9 +92,9 @@ fn works(count: usize, query: &LogQuery, totals: &SegmentTotals) -> Vec<ChunkWor
         .collect();
     let mut works = Vec::new();
     for _ in 0..count {
-        let encoded = opened.directory(0).encode();
+        let encoded = opened.directory(0).encoded();
         let directory = ChunkDirectory::decode(&encoded, bytes.len() as u64).unwrap();
-        let stream = Arc::clone(&known);
+        let stream = known.clone();
         let streams = vec![StreamRows {
             first: i64::MIN,
             last: i64::MAX,
@@ -101,7 +103,7 @@ fn works(count: usize, query: &LogQuery, totals: &SegmentTotals) -> Vec<ChunkWor
             stream,
             first_row: 0,
             rows: ROWS,
-            contested: Arc::default(),
+            contested: None,
         }];
         let (start, end) = (Timestamp::EPOCH, Timestamp::from_secs(1000));
         let chunk = LogChunk {
