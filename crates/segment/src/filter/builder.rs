@@ -1,7 +1,7 @@
 //! Builds the filter of a segment while its chunks are written.
 
 use larch_types::SegmentId;
-use memchr::memchr2_iter;
+use memchr::{memchr, memchr2_iter};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::batch::Batch;
@@ -9,8 +9,9 @@ use crate::filter::decode::{for_each_decoded, may_be_encoded};
 use crate::filter::map::{self, Shape};
 use crate::filter::words::{
     DIGIT, HEX_LETTER, Hasher, LONG_WORD, OTHER, TRIPLES, Triple, UUID_LAST, Word, WordTable, core_around,
-    for_each_triple, for_each_word, is_mapped, uuid_around, word_around,
+    for_each_local_part, for_each_triple, for_each_word, is_mapped, uuid_around, word_around,
 };
+use crate::format::MAX_CHUNK_ROWS;
 use crate::page::lines::Lines;
 use crate::page::templates::{SlotSpan, SlotWord, Split, is_mark};
 use crate::wire::put_varint;
@@ -26,18 +27,22 @@ const MAX_SAMPLED_WORD: usize = 64 << 10;
 /// chunk with more holds encoded data, in which nearly every triple occurs.
 const MAX_TRIPLES: usize = 4096;
 
+/// Maximum number of local parts of a chunk in the map: a sender and a recipient for each row of a full chunk.
+pub(super) const MAX_LOCAL_PARTS: usize = 2 * MAX_CHUNK_ROWS;
+
 /// Size of the cache of recent hashes, which keeps repeated words from being collected again. It fits into
 /// the L1 cache together with the lines.
 const RECENT: usize = 1 << 11;
 
 /// Flags of a chunk: samples of long words are missing; a line contains `ſ` or the Kelvin sign, which match
 /// `s` and `k` if case is ignored; all letter triples are in the map; so are the words of decoded
-/// lines; so are the cores of addresses.
+/// lines; so are the cores of IPv4 addresses; so are the local parts of email addresses.
 pub(super) const UNSAMPLED: u8 = 1;
 pub(super) const HAS_FOLD_VARIANTS: u8 = 2;
 pub(super) const HAS_TRIPLES: u8 = 4;
 pub(super) const HAS_DECODED: u8 = 8;
 pub(super) const HAS_CORES: u8 = 16;
+pub(super) const HAS_LOCAL_PARTS: u8 = 32;
 
 /// Encoded filter: its directory and the pages of its map.
 pub(crate) struct FilterSections {
@@ -70,7 +75,7 @@ impl FilterBuilder {
     pub(crate) fn next_chunk(&mut self, batch: &Batch) -> ChunkWords<'_> {
         self.recent.fill(0);
         self.triples.fill(0);
-        ChunkWords {
+        let mut words = ChunkWords {
             hasher: self.hasher,
             chunk: self.chunks.len() as u32,
             recent: &mut self.recent,
@@ -83,7 +88,13 @@ impl FilterBuilder {
             hides_uuids: Vec::new(),
             triples: &mut self.triples,
             triple_count: 0,
+            local_part_count: 0,
+        };
+        // Local parts span templates and slots, so they come from whole lines.
+        if memchr(b'@', batch.lines().buffer()).is_some() {
+            batch.lines().iter().for_each(|line| words.add_local_parts(line));
         }
+        words
     }
 
     /// Returns `None` if there are no chunks, or more than an entry can number.
@@ -142,6 +153,7 @@ pub(crate) struct ChunkWords<'a> {
     hides_uuids: Vec<bool>,
     triples: &'a mut [u64],
     triple_count: usize,
+    local_part_count: usize,
 }
 
 impl ChunkWords<'_> {
@@ -154,7 +166,11 @@ impl ChunkWords<'_> {
         if may_be_encoded(lines.buffer()) {
             let mut buffer = Vec::new();
             for line in lines.iter() {
-                if for_each_decoded(line, &mut buffer, |decoded| self.add_line(decoded)).is_err() {
+                let outcome = for_each_decoded(line, &mut buffer, |decoded| {
+                    self.add_line(decoded);
+                    self.add_local_parts(decoded);
+                });
+                if outcome.is_err() {
                     return;
                 }
             }
@@ -242,6 +258,15 @@ impl ChunkWords<'_> {
         }
     }
 
+    fn add_local_parts(&mut self, line: &[u8]) {
+        for_each_local_part(line, |part| {
+            if self.local_part_count <= MAX_LOCAL_PARTS {
+                let is_new = self.put(self.hasher.local_part(&line[part]));
+                self.local_part_count += usize::from(is_new);
+            }
+        });
+    }
+
     fn add_triples(&mut self, word: &[u8]) {
         if self.triple_count > MAX_TRIPLES {
             return;
@@ -293,6 +318,9 @@ impl ChunkWords<'_> {
                     bits &= bits - 1;
                 }
             }
+        }
+        if self.local_part_count <= MAX_LOCAL_PARTS {
+            self.flags |= HAS_LOCAL_PARTS;
         }
         self.chunks.push((self.table, self.flags | HAS_CORES));
     }

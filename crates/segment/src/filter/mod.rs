@@ -5,7 +5,7 @@
 //!
 //! For each chunk it stores the length of the longest words by character class (digits, hex letters, others),
 //! and in one map for the segment the hashes of words, of parts of long words, of letter triples, of
-//! addresses and of metadata. A search text is split into words, and each must fit both:
+//! IPv4 and email addresses and of metadata. A search text is split into words, and each must fit both:
 //!
 //! ```text
 //! needle   user=alice0042 failed

@@ -1,13 +1,17 @@
 //! Splits a search text into words and derives what a chunk must contain to match.
 
 use crate::filter::words::{
-    Hasher, MIN_SAMPLED, Triple, UUID_LAST, WordTable, core_around, for_each_triple, for_each_word,
-    is_mapped, uuid_around,
+    Hasher, MIN_SAMPLED, Triple, UUID_LAST, Word, WordTable, core_around, for_each_local_part,
+    for_each_triple, for_each_word, is_mapped, uuid_around,
 };
 
 /// Number of letter triples that are looked up, per piece and in all. Only the rarest are: text that is no
 /// word of a language nearly always has a triple that few chunks contain.
 pub(super) const MAX_TRIPLE_LOOKUPS: usize = 4;
+
+/// Maximum number of pieces, of samples of a piece, and of each other kind of part of a needle. Each is checked against
+/// every chunk, so a needle must not have thousands. A whole sentence fits, and more would rule out few chunks more.
+const MAX_PARTS: usize = 16;
 
 /// Word, or part of a word, of the needle.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -53,8 +57,10 @@ pub(super) struct NeedleParts {
     pub(super) pieces: Vec<Piece>,
     /// Hashes of complete UUIDs. The map has them wherever they stand in a line.
     pub(super) uuids: Vec<u64>,
-    /// Hashes of the cores of addresses.
+    /// Hashes of the cores of IPv4 addresses.
     pub(super) cores: Vec<u64>,
+    /// Hashes of the local parts of email addresses that cannot begin earlier in the line.
+    pub(super) local_parts: Vec<u64>,
 }
 
 /// Whether the map can have an entry for a part of the text. If not, the text rules out hardly any chunk.
@@ -64,39 +70,96 @@ pub fn is_indexed(text: &[u8]) -> bool {
         has_entry |= is_mapped(word.end - word.start, word.mask) || core_around(text, word).is_some();
         for_each_triple(&text[word.start..word.end], |_| has_entry = true);
     });
+    for_each_local_part(text, |_| has_entry = true);
     has_entry
 }
 
-/// Splits a needle at all bytes that are not part of words.
+/// Splits a needle at all bytes that are not part of words. Leaving out parts only adds false positives.
 pub(super) fn split_needle(needle: &[u8], occurrence: Occurrence, hasher: &Hasher) -> NeedleParts {
-    let mut all = NeedleParts { pieces: Vec::new(), uuids: Vec::new(), cores: Vec::new() };
+    let is_field = occurrence == Occurrence::Field;
+    let (mut words, mut uuids, mut cores, mut local_parts) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
     for_each_word(needle, |word| {
-        let text = &needle[word.start..word.end];
+        let is_bounded = is_field || (word.start > 0 && word.end < needle.len());
+        keep_rarest(&mut words, NeedleWord::new(needle, word, is_bounded));
+        if word.end - word.start >= UUID_LAST
+            && let Some(uuid) = uuid_around(needle, word.start)
+        {
+            keep_first(&mut uuids, hasher.uuid(uuid));
+        }
+        if let Some(core) = core_around(needle, word) {
+            keep_first(&mut cores, hasher.core(core));
+        }
+    });
+    for_each_local_part(needle, |part| {
+        // The line `mary.ann.lee@` contains `ann.lee@`. A value of a field follows a blank or one of `"=:,[`.
+        if is_field || part.start > 0 {
+            keep_first(&mut local_parts, hasher.local_part(&needle[part]));
+        }
+    });
+    let pieces = words.into_iter().map(|word| Piece::new(word, hasher)).collect();
+    NeedleParts { pieces, uuids, cores, local_parts }
+}
+
+/// Candidate for a [`Piece`], which is expensive to make.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct NeedleWord<'a> {
+    text: &'a [u8],
+    mask: u8,
+    is_bounded: bool,
+}
+
+impl<'a> NeedleWord<'a> {
+    fn new(needle: &'a [u8], word: Word, is_bounded: bool) -> Self {
+        Self { text: &needle[word.start..word.end], mask: word.mask, is_bounded }
+    }
+
+    /// Words of the map rank above all others.
+    fn rank(&self) -> (bool, usize) {
+        (is_mapped(self.text.len(), self.mask), rarity(self.text.len(), self.mask))
+    }
+}
+
+/// Keeps the distinct words with the highest ranks, in descending order.
+fn keep_rarest<'a>(kept: &mut Vec<NeedleWord<'a>>, word: NeedleWord<'a>) {
+    let place = kept.partition_point(|other| other.rank() >= word.rank());
+    if place < MAX_PARTS && !kept.contains(&word) {
+        kept.insert(place, word);
+        kept.truncate(MAX_PARTS);
+    }
+}
+
+fn keep_first(kept: &mut Vec<u64>, hash: u64) {
+    if kept.len() < MAX_PARTS && !kept.contains(&hash) {
+        kept.push(hash);
+    }
+}
+
+/// Long words with several character classes are rare and rule out most chunks.
+const fn rarity(len: usize, mask: u8) -> usize {
+    len * mask.count_ones() as usize
+}
+
+impl Piece {
+    fn new(word: NeedleWord<'_>, hasher: &Hasher) -> Self {
+        let NeedleWord { text, mask, is_bounded } = word;
         let mut triples = Vec::new();
         for_each_triple(text, |triple| triples.push(triple));
         triples.sort_unstable_by_key(|triple| (std::cmp::Reverse(triple.rarity()), *triple));
         triples.dedup();
         triples.truncate(MAX_TRIPLE_LOOKUPS);
-        all.pieces.push(Piece {
+        let mut samples = if text.len() >= MIN_SAMPLED { hasher.samples(text) } else { Vec::new() };
+        samples.truncate(MAX_PARTS);
+        Self {
             len: text.len(),
-            mask: word.mask,
-            is_bounded: occurrence == Occurrence::Field || (word.start > 0 && word.end < needle.len()),
+            mask,
+            is_bounded,
             has_fold_variants: text.iter().any(|byte| matches!(byte, b'k' | b'K' | b's' | b'S')),
             hash: hasher.word(text),
-            samples: if text.len() >= MIN_SAMPLED { hasher.samples(text) } else { Vec::new() },
+            samples,
             triples,
-        });
-        if text.len() >= UUID_LAST
-            && let Some(uuid) = uuid_around(needle, word.start)
-        {
-            all.uuids.push(hasher.uuid(uuid));
         }
-        all.cores.extend(core_around(needle, word).map(|core| hasher.core(core)));
-    });
-    all
-}
+    }
 
-impl Piece {
     pub(super) fn verdict(&self, table: &WordTable, is_sampled: bool) -> Verdict {
         let (longest, longest_short) = table.longest_with(self.mask);
         if longest < self.len {
@@ -130,8 +193,41 @@ impl Piece {
         &self.triples
     }
 
-    /// Lookup priority. Long pieces with several character classes are rare and rule out most chunks.
+    /// Lookup priority.
     pub(super) const fn rarity(&self) -> usize {
-        self.len * self.mask.count_ones() as usize
+        rarity(self.len, self.mask)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use larch_types::SegmentId;
+
+    use super::*;
+
+    #[test]
+    fn long_needles_keep_their_rarest_parts() {
+        let hasher = Hasher::new(SegmentId::from_u128(1));
+        let repeat = |part: fn(usize) -> String| (0..1000).map(part).collect::<String>();
+        let cases = [
+            "a ".repeat(64_000),
+            "a_long_word_of_3_classes ".repeat(1000),
+            repeat(|number| format!("{} ", 100_000 + number)),
+            repeat(|number| format!("1.{number}.3.4 a.{number}@ ")),
+            repeat(|number| format!("01234567-89ab-4def-8123-{number:012} ")),
+            repeat(|number| format!("x{number}")),
+        ];
+        for (number, filler) in cases.iter().enumerate() {
+            let needle = format!("{filler} alice0042 {filler}");
+            let parts = split_needle(needle.as_bytes(), Occurrence::Substring, &hasher);
+            let mut counts =
+                vec![parts.pieces.len(), parts.uuids.len(), parts.cores.len(), parts.local_parts.len()];
+            counts.extend(parts.pieces.iter().map(|piece| piece.samples().len()));
+            assert!(counts.iter().all(|count| *count <= MAX_PARTS), "case {number}: {counts:?}");
+            assert!(
+                parts.pieces.iter().any(|piece| piece.hash() == hasher.word(b"alice0042")),
+                "case {number}"
+            );
+        }
     }
 }

@@ -8,7 +8,9 @@ use larch_types::SegmentId;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::error::{Corrupt, Section};
-use crate::filter::builder::{HAS_CORES, HAS_DECODED, HAS_FOLD_VARIANTS, HAS_TRIPLES, UNSAMPLED};
+use crate::filter::builder::{
+    HAS_CORES, HAS_DECODED, HAS_FOLD_VARIANTS, HAS_LOCAL_PARTS, HAS_TRIPLES, UNSAMPLED,
+};
 use crate::filter::map::{self, Shape};
 use crate::filter::needle::{MAX_TRIPLE_LOOKUPS, Occurrence, Verdict, split_needle};
 use crate::filter::words::{Hasher, MASKS, Triple, WordTable};
@@ -36,6 +38,7 @@ struct ChunkFilter {
     has_triples: bool,
     has_decoded: bool,
     has_cores: bool,
+    has_local_parts: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -80,6 +83,7 @@ impl Filter {
                 has_triples: flags & HAS_TRIPLES != 0,
                 has_decoded: flags & HAS_DECODED != 0,
                 has_cores: flags & HAS_CORES != 0,
+                has_local_parts: flags & HAS_LOCAL_PARTS != 0,
             });
         }
         // An entry has at least eight bits.
@@ -135,6 +139,12 @@ impl Filter {
         for hash in split.cores {
             let with_cores = self.chunks_where(|filter| is_covered(filter) && filter.has_cores);
             lookups.push((usize::MAX, Lookup::of_whole(hash, with_cores)));
+        }
+        for hash in split.local_parts {
+            let with_local_parts = self.chunks_where(|filter| {
+                is_covered(filter) && filter.has_local_parts && (has_case || !filter.has_fold_variants)
+            });
+            lookups.push((usize::MAX, Lookup::of_whole(hash, with_local_parts)));
         }
         let mut triples: Vec<(Triple, OrdinalSet)> = Vec::new();
         for piece in &split.pieces {

@@ -3,6 +3,7 @@
 use larch_types::Labels;
 use memchr::memmem;
 
+use crate::filter::builder::MAX_LOCAL_PARTS;
 use crate::testing::{OwnedRow, Rng, build, labels, provenance};
 use crate::{Columns, Decoder, Effort, OrdinalSet, Probe, Segment, SegmentBuilder};
 use bytes::Bytes;
@@ -16,7 +17,7 @@ fn line(rng: &mut Rng) -> Vec<u8> {
         let text = format!("{:016x}{:016x}{:016x}{:016x}", rng.next(), rng.next(), rng.next(), rng.next());
         text[..digits].to_owned()
     };
-    match rng.below(8) {
+    match rng.below(9) {
         0 => format!(r#"{{"level":"{}","trace_id":"{}","n":{}}}"#, word(rng), hex(rng, 32), rng.next()),
         1 => {
             let h = hex(rng, 32);
@@ -31,6 +32,11 @@ fn line(rng: &mut Rng) -> Vec<u8> {
         4 => format!("blk_{} from 10.{}.{}.7", rng.next() % 1_000_000_000, rng.below(256), rng.below(256)),
         5 => return (0..rng.below(40)).map(|_| rng.next() as u8).collect(),
         6 => format!("span={} {}", hex(rng, 16).to_uppercase(), "xyz_".repeat(rng.below(20))),
+        7 => {
+            let before = ["", "to=", "<", "-", "x.", "a@", "\\n"][rng.below(7)];
+            let digits = 1 + rng.below(60);
+            format!("{before}{}.{}+{}@example.org", word(rng), hex(rng, digits), word(rng))
+        }
         _ => format!("{} {}={} {}", word(rng), word(rng), rng.below(100_000_000), hex(rng, 8)),
     }
     .into_bytes()
@@ -321,6 +327,55 @@ fn addresses_rule_out_chunks() {
     }
     assert_eq!(corpus.check(b"2.3.4.5"), corpus.chunks.len(), "overlaps another core");
     assert!(corpus.check(b"10.200.30.4") <= 1);
+}
+
+/// Every chunk has all words of the address, so only its local part can rule one out.
+#[test]
+fn local_parts_rule_out_chunks() {
+    const OTHERS: &str = "cc=ann.kim313@example.org cc=chen.lee7@example.org";
+    let values: [&[u8]; 8] = [
+        b"chen.kim313@",
+        br"chen\u002ekim313\u0040",
+        br"x\nchen.kim313@",
+        b"x\xffchen.kim313@",
+        b"li.chen.kim313@",
+        b"CHEN.KIM313@",
+        "chen.\u{212a}im313@".as_bytes(),
+        b"nobody@",
+    ];
+    let corpus = corpus(|_, number| {
+        let value = values[number.min(values.len() - 1)];
+        [OTHERS.as_bytes(), b" to=\"".as_slice(), value, b"example.org\"".as_slice()].concat()
+    });
+    let filter = corpus.segment.filter().unwrap();
+    let cases: [(Probe, &[usize]); 5] = [
+        (filter.field(b"chen.kim313@example.org"), &[0, 1]),
+        (filter.field(b"x\nchen.kim313@example.org"), &[2]),
+        (filter.field(b"x chen.kim313@example.org"), &[3]),
+        (filter.substring(b"\"chen.kim313@"), &[0]),
+        (filter.substring_without_case(b"\"Chen.Kim313@").unwrap(), &[0, 5, 6]),
+    ];
+    for (probe, holders) in cases {
+        let found = corpus.resolve(&probe);
+        for holder in holders {
+            let chunks = corpus.holders(&[b"\"".as_slice(), values[*holder]].concat());
+            assert!(!chunks.is_empty() && chunks.iter().all(|chunk| found.contains(*chunk)), "{holder}");
+        }
+        assert!(found.len() * 2 < corpus.chunks.len(), "{holders:?}: {}", found.len());
+    }
+    assert_eq!(corpus.check(b"chen.kim313@"), corpus.chunks.len(), "may be the end of a local part");
+}
+
+#[test]
+fn chunks_with_too_many_local_parts_are_not_missed() {
+    let line: String = (0..2 * MAX_LOCAL_PARTS).map(|number| format!(" a.{number}@")).collect();
+    let object = build(&[(labels(&[("app", "a")]), OwnedRow::new(0, line.into_bytes()))], Effort::Fresh);
+    let segment = Segment::open(&object, object.len() as u64).unwrap();
+    let corpus = Corpus { object, segment, chunks: Vec::new() };
+    for number in [0, 2 * MAX_LOCAL_PARTS - 1] {
+        assert!(corpus.candidates(format!(" a.{number}@").as_bytes()).contains(0), "{number}");
+    }
+    assert!(corpus.candidates(b" b.1@").contains(0), "the map lacks some local parts, so it does not decide");
 }
 
 #[test]

@@ -1,7 +1,10 @@
 //! Splits text into words, and hashes words, samples of long words, UUIDs, addresses, metadata and letter
 //! triples. The builder and the reader of a filter must agree on all of this.
 
+use std::ops::Range;
+
 use larch_types::SegmentId;
+use memchr::memchr_iter;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// Character classes of word bytes.
@@ -111,6 +114,7 @@ const GRAM_KEY: u64 = 0x9e37_79b9_7f4a_7c15;
 const UUID_KEY: u64 = 0xc2b2_ae3d_27d4_eb4f;
 const METADATA_KEY: u64 = 0x1656_67b1_9e37_79f9;
 const CORE_KEY: u64 = 0x85eb_ca77_c2b2_ae63;
+const LOCAL_PART_KEY: u64 = 0xff51_afd7_ed55_8ccd;
 const TRIPLE_KEY: u64 = 0x27d4_eb2f_1656_67c5;
 
 impl Hasher {
@@ -128,6 +132,10 @@ impl Hasher {
 
     pub(super) fn core(&self, core: &[u8]) -> u64 {
         hash_folded(core, self.key ^ CORE_KEY)
+    }
+
+    pub(super) fn local_part(&self, local_part: &[u8]) -> u64 {
+        hash_folded(local_part, self.key ^ LOCAL_PART_KEY)
     }
 
     pub(super) fn metadata(&self, name: &str, value: &str) -> u64 {
@@ -270,6 +278,26 @@ pub(super) fn core_around(text: &[u8], word: Word) -> Option<&[u8]> {
     let end = third + digits + 2;
     let core = text.get(start..end)?;
     (digits > 0 && matches!(core, [.., b'.', b'0'..=b'9'])).then_some(core)
+}
+
+/// RFC 5321 allows no longer local part.
+const MAX_LOCAL_PART: usize = 64;
+
+/// Finds the *local parts* of email addresses that have several words: `ann.lee+shop` in `to=ann.lee+shop@example.org`.
+///
+/// Each of the words is common, but their combination is rare. A local part is the whole run of word bytes, `.`, `+` and
+/// `-` before an `@`.
+pub(super) fn for_each_local_part(text: &[u8], mut each: impl FnMut(Range<usize>)) {
+    let is_local = |byte: u8| KINDS[usize::from(byte)] != 0 || matches!(byte, b'.' | b'+' | b'-');
+    for end in memchr_iter(b'@', text) {
+        let len =
+            text[..end].iter().rev().take(MAX_LOCAL_PART + 1).take_while(|byte| is_local(**byte)).count();
+        let mut words = 0;
+        for_each_word(&text[end - len..end], |_| words += 1);
+        if words > 1 && len <= MAX_LOCAL_PART {
+            each(end - len..end);
+        }
+    }
 }
 
 /// Length of the longest word for each set of classes. Lengths above 255 are stored as 255.

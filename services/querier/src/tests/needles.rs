@@ -20,7 +20,7 @@ const QUERIES: u64 = 1000;
 const NAMES: [&str; 5] = ["user", "user", "user_extracted", "id", "detected_level"];
 
 /// Values, and ways to write them in a line. Some are near misses. The first two have half a surrogate pair.
-const VALUES: [(&str, &[&[u8]]); 14] = [
+const VALUES: [(&str, &[&[u8]]); 15] = [
     ("lonely half", &[br"lonely\ud800half", br"lonely\udfff\udfffhalf"]),
     ("smile\u{10400}", &[br"smile\ud800\ue000"]),
     ("alice77", &[b"alice77", br"\u0061lice77", br"alic\u006577", b"malice777", br"x\nalice77"]),
@@ -37,6 +37,15 @@ const VALUES: [(&str, &[&[u8]]); 14] = [
     (
         "01234567-89ab-4def-8123-456789abcdef",
         &[b"01234567-89ab-4def-8123-456789abcdef", br"01234567\u002d89ab-4def-8123-456789abcde\u0066"],
+    ),
+    (
+        "chen.kim313@a.org;li+wu@b.io",
+        &[
+            b"chen.kim313@a.org;li+wu@b.io",
+            br"chen\u002ekim313\u0040a.org\u003bli+wu@b.io",
+            b"x.chen.kim313@a.org;li+wu@b.io",
+            br"\nchen.kim313@a.org;li+wu@b.io",
+        ],
     ),
     ("12345678", &[b"12345678", b"912345678", br"1234567\u0038", b"12345678.0"]),
     ("colored", &[b"colored", b"col\x1b[31mored"]),
