@@ -79,10 +79,11 @@ fn read_as_page(page: &[u8], rows: usize) -> Result<(), Corrupt> {
 }
 
 fn read_as_footer(bytes: &[u8]) -> Result<(), Corrupt> {
-    drop(read_directory(bytes, u32::MAX, u64::MAX));
-    if let Ok(entry) = ChunkDirectory::decode(&Bytes::copy_from_slice(bytes), u64::MAX) {
-        assert!(ChunkDirectory::decode(&entry.encoded(), u64::MAX) == Ok(entry));
+    let shared = Bytes::copy_from_slice(bytes);
+    for entry in read_directory(&shared, u32::MAX, u64::MAX).unwrap_or_default() {
+        assert!(ChunkDirectory::decode(&entry.encoded, u64::MAX) == Ok(ChunkDirectory::of(&entry)));
     }
+    drop(ChunkDirectory::decode(&shared, u64::MAX));
     let footer = Footer::decode(bytes, u64::MAX)?;
     let again = footer.encode(0, 0);
     assert!(Footer::decode(&again[..again.len() - crate::format::TRAILER_LEN], u64::MAX)? == footer);

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures_util::TryStreamExt;
 use larch_limits::{LimitsSettings, StreamRetention};
 use larch_proto::{
-    Direction, LabelSummary, LabelsQuery, Needle, NeedleGroup, Partition, PlanEstimateRequest,
+    CountedLabels, Direction, LabelSummary, LabelsQuery, Needle, NeedleGroup, Partition, PlanEstimateRequest,
     PlanLabelsRequest, PlanRequest, PlanScope, PlanTarget, PlannedSegment, SegmentEntry, Selection, Selector,
 };
 use larch_role::TenantLimits;

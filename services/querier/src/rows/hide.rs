@@ -43,7 +43,10 @@ impl Expiry {
 
     /// Whether rows from this time on can have expired.
     pub(crate) fn reaches(&self, start: Timestamp) -> bool {
-        HiddenRows::new(self.retention.clone(), self.now, Vec::new()).may_expire(start)
+        self.retention
+            .as_ref()
+            .and_then(Retention::shortest)
+            .is_some_and(|shortest| start < self.now.minus(shortest))
     }
 }
 

@@ -9,8 +9,8 @@ use futures_util::StreamExt;
 use futures_util::stream::iter;
 use larch_logql::QueryBudget;
 use larch_proto::{
-    Estimate, HistogramBatch, LabelsQuery, NeedleGroup, Partition, PlanEstimateRequest, PlanHead,
-    PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlanScope, PlannedDelete, PlannedSegment,
+    CountedLabels, Estimate, HistogramBatch, LabelsQuery, NeedleGroup, Partition, PlanEstimateRequest,
+    PlanHead, PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlanScope, PlannedDelete, PlannedSegment,
     SegmentEntry, TextBatch, wire,
 };
 use larch_rpc::{CallError, Planner, StreamResponse, TenantContext};
@@ -99,7 +99,9 @@ impl FakePlanner {
         tenant: &TenantId,
         scope: &PlanScope,
         needles: &[NeedleGroup],
+        labels: &CountedLabels,
     ) -> Result<Vec<PlannedSegment>, CallError> {
+        let labels = if self.deletes.lock().is_empty() { labels } else { &CountedLabels::All };
         let failed = |error: SegmentError| CallError::new(error.kind(), error.to_string());
         let selection = StreamSelection::new(&scope.selection).unwrap();
         let mut plans = Vec::new();
@@ -114,7 +116,7 @@ impl FakePlanner {
             let selected = SelectedRows { segment: &segment, streams: &streams, range: selection.range() };
             let possible = possible_chunks(selected, needles, resolve, |error: Corrupt| error).await.unwrap();
             let overlap = Overlap::new(&segment, &possible.streams, selection.range()).unwrap();
-            plans.extend(overlap.plan(tenant, entry, &possible.chunks, &request.labels).map_err(failed)?);
+            plans.extend(overlap.plan(tenant, entry, &possible.chunks, labels).map_err(failed)?);
         }
         Ok(plans)
     }
@@ -171,7 +173,7 @@ impl Planner for FakePlanner {
                 needles.push(NeedleGroup::try_from(wire::types::NeedleGroup::from(group)).unwrap());
             }
         }
-        let plans = self.plans(&context.tenant, &request.scope, &needles).await?;
+        let plans = self.plans(&context.tenant, &request.scope, &needles, &request.labels).await?;
         Ok(StreamResponse { head: self.head(plans.len()), body: iter(plans).map(Ok).boxed() })
     }
 
@@ -181,7 +183,7 @@ impl Planner for FakePlanner {
         request: PlanLabelsRequest,
     ) -> Result<StreamResponse<PlanHead, TextBatch>, CallError> {
         let mut texts = BTreeSet::new();
-        let plans = self.plans(&context.tenant, &request.scope, &[]).await?;
+        let plans = self.plans(&context.tenant, &request.scope, &[], &CountedLabels::All).await?;
         for text in plans.iter().flat_map(|plan| &plan.streams) {
             let labels: larch_types::Labels = text.parse().unwrap();
             match &request.query {
@@ -218,7 +220,7 @@ impl Planner for FakePlanner {
         context: TenantContext,
         request: PlanEstimateRequest,
     ) -> Result<Estimate, CallError> {
-        let plans = self.plans(&context.tenant, &request.scope, &[]).await?;
+        let plans = self.plans(&context.tenant, &request.scope, &[], &CountedLabels::All).await?;
         let chunks = plans.iter().map(|plan| plan.chunks.len() as u64).sum();
         Ok(Estimate { chunks, ..Estimate::default() })
     }
