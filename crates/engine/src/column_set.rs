@@ -27,10 +27,18 @@ impl ColumnSet {
     };
 
     pub fn pages(self, directory: &ChunkDirectory<'_>) -> Vec<PageRef> {
-        // Older segments have no lengths.
-        let lacks_lengths = || directory.all_pages().all(|page| page.column != Column::Lengths);
-        let wanted = Self { lines: self.lines || (self.lengths && lacks_lengths()), ..self };
+        let wanted = Self { lines: self.needs_lines(directory), ..self };
         directory.all_pages().filter(|page| wanted.has(page.column)).collect()
+    }
+
+    /// Whether the pages are a small part of the chunk.
+    pub fn is_light(self, directory: &ChunkDirectory<'_>) -> bool {
+        self.metadata != u64::MAX && !self.needs_lines(directory)
+    }
+
+    /// Older segments have no lengths.
+    fn needs_lines(self, directory: &ChunkDirectory<'_>) -> bool {
+        self.lines || (self.lengths && directory.all_pages().all(|page| page.column != Column::Lengths))
     }
 
     /// The bit of a column in [`ColumnSet::metadata`].

@@ -105,12 +105,19 @@ impl MetricQuery {
 
     /// The columns to fetch for these ranges and rows of a chunk.
     pub fn columns_to_read(&self, ranges: &[usize], rows: &ChunkRows) -> ColumnSet {
-        let mut columns =
-            ColumnSet { metadata: self.needed_metadata.load(Ordering::Relaxed), ..ColumnSet::default() };
+        let mut columns = ColumnSet::default();
         for range in ranges {
             columns = columns.union(self.ranges[*range].columns(rows));
         }
         columns
+    }
+
+    /// Adds the columns of metadata that earlier chunks turned out to need.
+    pub fn with_known_columns(&self, columns: ColumnSet) -> ColumnSet {
+        columns.union(ColumnSet {
+            metadata: self.needed_metadata.load(Ordering::Relaxed),
+            ..ColumnSet::default()
+        })
     }
 
     /// The columns to fetch if `fetched` were not enough for the chunk. `None` if there are no more.
@@ -126,7 +133,9 @@ impl MetricQuery {
         let columns = chunk.metadata_columns(is_needed, decoder).unwrap_or_default();
         let metadata = columns.into_iter().fold(0, |bits, column| bits | ColumnSet::metadata_bit(column));
         self.needed_metadata.fetch_or(metadata, Ordering::Relaxed);
+        let without_lines =
+            fetched.union(ColumnSet { metadata: u64::MAX, levels: true, ..ColumnSet::default() });
         let with_metadata = fetched.union(ColumnSet { metadata, ..ColumnSet::default() });
-        [with_metadata, ColumnSet::ALL].into_iter().find(|more| *more != fetched)
+        [with_metadata, without_lines, ColumnSet::ALL].into_iter().find(|more| *more != fetched)
     }
 }

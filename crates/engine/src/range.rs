@@ -156,7 +156,13 @@ impl RangePlan {
             (Some(volume), _) => volume.names.as_ref(),
             // Whether error details are shown depends on whether a stage has removed any label.
             (None, LabelNeed::Only(names)) => {
-                Some(names).filter(|names| !names.contains("__error_details__"))
+                let has_stems = || {
+                    names
+                        .iter()
+                        .filter_map(|name| name.strip_suffix("_extracted"))
+                        .all(|stem| names.contains(stem))
+                };
+                Some(names).filter(|names| !names.contains("__error_details__") && has_stems())
             }
             (None, LabelNeed::All) => None,
         }
@@ -172,7 +178,8 @@ impl RangePlan {
     pub(crate) fn needs_metadata(&self, name: &str) -> bool {
         let LabelNeed::Only(names) = &self.labels else { return true };
         let is_error = is_error_label(name) && self.volume.is_none();
-        // Whether error details are shown depends on whether the row has any metadata.
+        // Whether error details are shown depends on whether the row has any metadata. The last
+        // test is for `a_extracted_extracted`: the names then have `a_extracted`, but not `a`.
         is_error
             || names.contains("__error_details__")
             || names.contains(name)

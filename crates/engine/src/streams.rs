@@ -72,6 +72,12 @@ impl StreamTable {
         &self.streams[place as usize]
     }
 
+    /// Prepares for this many more streams.
+    pub fn reserve(&mut self, streams: usize) {
+        self.streams.reserve(streams);
+        self.places.reserve(streams);
+    }
+
     pub fn len(&self) -> usize {
         self.streams.len()
     }

@@ -95,6 +95,19 @@ impl<'a> Cursor<'a> {
     }
 
     fn long_varint(&mut self) -> Result<u64, Corrupt> {
+        // The index has many times of nine bytes. This reads up to nine without a branch for each.
+        if let Some((low, [ninth, ..])) = self.bytes.split_first_chunk::<8>() {
+            let low = u64::from_le_bytes(*low);
+            let ends = !low & 0x8080_8080_8080_8080;
+            if ends != 0 || *ninth < 0x80 {
+                let sevens = low & (ends ^ ends.wrapping_sub(1)) & 0x7f7f_7f7f_7f7f_7f7f;
+                let fourteens = sevens & 0x007f_007f_007f_007f | (sevens & 0x7f00_7f00_7f00_7f00) >> 1;
+                let halves = fourteens & 0x0000_3fff_0000_3fff | (fourteens & 0x3fff_0000_3fff_0000) >> 2;
+                let high = if ends == 0 { u64::from(*ninth) << 56 } else { 0 };
+                self.bytes = &self.bytes[ends.trailing_zeros() as usize / 8 + 1..];
+                return Ok(halves & 0x0fff_ffff | halves >> 32 << 28 | high);
+            }
+        }
         let mut value = 0_u64;
         for (index, byte) in self.bytes.iter().take(10).enumerate() {
             let low = u64::from(byte & 0x7f);

@@ -162,9 +162,14 @@ impl GatewayPlanner {
             of => of,
         };
         // The querier matches delete requests against all labels.
-        let labels = if live.delete_requests.is_empty() { &request.labels } else { &CountedLabels::All };
+        let labels = Arc::new(if live.delete_requests.is_empty() {
+            request.labels.clone()
+        } else {
+            CountedLabels::All
+        });
         let plans =
-            plan::read(self.reader(tenant, &selection), &live.segments, &request.needles, of, labels).await?;
+            plan::read(self.reader(tenant, &selection), &live.segments, &request.needles, of, &labels)
+                .await?;
         let (planned, ruled_out) = (plans.chunks(), plans.chunks_in_range - plans.chunks());
         self.metrics.chunks.with(["planned"]).add(planned);
         self.metrics.chunks.with(["ruled_out"]).add(ruled_out);

@@ -14,10 +14,10 @@ const MAX_KEYS: usize = 200_000;
 pub(crate) struct Untied(Mutex<HashSet<u128>>);
 
 impl Untied {
-    /// Keeps the items whose keys are not known.
-    pub(crate) fn keep_unknown<T>(&self, items: &mut Vec<(T, u128)>) {
+    /// Removes the items that have a known key.
+    pub(crate) fn remove_known<T>(&self, items: &mut Vec<T>, key: impl Fn(&T) -> Option<u128>) {
         let known = self.0.lock();
-        items.retain(|(_, key)| !known.contains(key));
+        items.retain(|item| !key(item).is_some_and(|key| known.contains(&key)));
     }
 
     pub(crate) fn add(&self, keys: impl Iterator<Item = u128>) {

@@ -118,6 +118,11 @@ pub(super) struct Walk<'a> {
 
 impl Walk<'_> {
     pub(super) fn get(&mut self, symbol: u32) -> Result<&str, Corrupt> {
+        str::from_utf8(self.bytes(symbol)?)
+            .map_err(|_| Corrupt::new(Section::Symbols, "text is not valid UTF-8"))
+    }
+
+    pub(super) fn bytes(&mut self, symbol: u32) -> Result<&[u8], Corrupt> {
         let symbol = symbol as usize;
         if symbol >= self.symbols.count {
             return Err(Corrupt::new(Section::Symbols, "symbol out of range"));
@@ -138,7 +143,7 @@ impl Walk<'_> {
             current += 1;
         }
         self.at = Some((current, cursor));
-        std::str::from_utf8(&self.text).map_err(|_| Corrupt::new(Section::Symbols, "text is not valid UTF-8"))
+        Ok(&self.text)
     }
 }
 

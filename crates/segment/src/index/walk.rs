@@ -38,6 +38,11 @@ impl<'a> StreamWalk<'a> {
         self.records.spans(ordinal, self.chunks, spans)
     }
 
+    /// Announces that the labels of this many streams will be formatted.
+    pub const fn expect_streams(&mut self, streams: usize) {
+        self.labels_read = streams;
+    }
+
     /// Canonical text of the stream's labels.
     pub fn canonical(&mut self, ordinal: u32) -> Result<String, Corrupt> {
         self.select_labels(ordinal, None)?;
@@ -92,12 +97,14 @@ impl<'a> StreamWalk<'a> {
 
 impl SymbolTexts {
     fn of(symbols: &Symbols) -> Result<Self, Corrupt> {
-        let (mut texts, mut ends) = (String::new(), Vec::with_capacity(symbols.len()));
+        let (mut bytes, mut ends) = (Vec::new(), Vec::with_capacity(symbols.len()));
         let mut walk = symbols.walk();
         for symbol in 0..symbols.len() as u32 {
-            texts.push_str(walk.get(symbol)?);
-            ends.push(texts.len());
+            bytes.extend_from_slice(walk.bytes(symbol)?);
+            ends.push(bytes.len());
         }
+        let texts = String::from_utf8(bytes)
+            .map_err(|_| Corrupt::new(Section::Symbols, "text is not valid UTF-8"))?;
         Ok(Self { texts, ends })
     }
 

@@ -17,8 +17,6 @@
 //! `codec · blob(names varint · (length · text)* · shapes varint · (pairs varint · name varint*)* · shape of
 //! each row, bit-packed)`.
 
-use std::collections::HashMap;
-
 use crate::compress::{Decoder, Encoder};
 use crate::error::{Corrupt, Section};
 use crate::pack::{pack, packed_len, unpack, width_of};
@@ -108,32 +106,28 @@ impl Shapes {
     }
 
     fn from_names(names: Vec<Box<str>>, shapes: &[Vec<u32>], rows: Vec<u32>) -> Self {
-        let mut columns: HashMap<(u32, u32), usize> = HashMap::new();
         let mut uses = vec![0; shapes.len()];
         match &mut uses[..] {
             [only] => *only = rows.len(),
             uses => rows.iter().for_each(|shape| uses[*shape as usize] += 1),
         }
+        // By name: its columns, and how often the current shape had it.
+        let (mut columns, mut seen) = (vec![Vec::new(); names.len()], vec![0; names.len()]);
         let mut all = Self { names, shapes: Vec::new(), rows, uses, columns: Vec::new(), has_rest: false };
-        let mut seen: HashMap<u32, u32> = HashMap::new();
         for shape in shapes {
-            seen.clear();
             let mut pairs = Vec::with_capacity(shape.len());
             for name in shape {
-                let before = seen.entry(*name).or_default();
-                let place = match columns.get(&(*name, *before)) {
-                    Some(column) => Place::Column(*column),
-                    None if columns.len() < MAX_COLUMNS => {
-                        columns.insert((*name, *before), columns.len());
-                        all.columns.push(*name);
-                        Place::Column(columns.len() - 1)
-                    }
-                    None => Place::Rest,
-                };
+                let (of_name, before) = (&mut columns[*name as usize], &mut seen[*name as usize]);
+                if *before == of_name.len() && all.columns.len() < MAX_COLUMNS {
+                    of_name.push(all.columns.len());
+                    all.columns.push(*name);
+                }
+                let place = of_name.get(*before).map_or(Place::Rest, |column| Place::Column(*column));
                 *before += 1;
                 all.has_rest |= place == Place::Rest;
                 pairs.push(Pair { name: *name, place });
             }
+            shape.iter().for_each(|name| seen[*name as usize] = 0);
             all.shapes.push(pairs);
         }
         all
@@ -251,7 +245,7 @@ pub(crate) fn decode(page: &[u8], rows: usize, decoder: &mut Decoder) -> Result<
         unpack(packed, width, rows, |shape| row_shapes.push(shape as u32));
     }
     row_shapes.resize(rows, 0);
-    if row_shapes.iter().copied().max().is_some_and(|last| last as usize >= shapes.len()) {
+    if rows > 0 && row_shapes.iter().fold(0, |last, shape| last.max(*shape)) as usize >= shapes.len() {
         return Err(cursor.corrupt("shape out of range"));
     }
     let all = Shapes::from_names(names, &shapes, row_shapes);

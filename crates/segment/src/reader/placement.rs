@@ -26,6 +26,7 @@ struct Position {
     row: u32,
     /// Number of earlier streams with rows in the chunk.
     spans: usize,
+    has_metadata: bool,
 }
 
 /// Location and size of the rows of one stream in a chunk.
@@ -58,8 +59,7 @@ impl<'a> RowFinder<'a> {
     pub fn place(&mut self, stream: u32, span: &SeriesSpan) -> Result<SpanPlace, Corrupt> {
         let start = self.seek(span.chunk, stream)?;
         self.pass(start, span.rows)?;
-        let pages = &self.segment.chunks[span.chunk as usize].pages;
-        let line_bytes = if pages.iter().any(|page| page.column == Column::Shapes) {
+        let line_bytes = if start.has_metadata {
             let recorded = self.segment.line_bytes.as_ref();
             recorded.and_then(|all| all.of_chunk(span.chunk).get(start.spans)).map(|bytes| u64::from(*bytes))
         } else {
@@ -70,9 +70,12 @@ impl<'a> RowFinder<'a> {
 
     /// Rows are sorted by stream, so this counts the rows of all earlier streams.
     fn seek(&mut self, chunk: u32, stream: u32) -> Result<Position, Corrupt> {
-        let first =
-            Position { chunk, stream: self.segment.chunks[chunk as usize].first_stream, row: 0, spans: 0 };
-        let mut at = self.next.filter(|next| next.chunk == chunk && next.stream <= stream).unwrap_or(first);
+        let mut at =
+            self.next.filter(|next| next.chunk == chunk && next.stream <= stream).unwrap_or_else(|| {
+                let entry = &self.segment.chunks[chunk as usize];
+                let has_metadata = entry.pages.iter().any(|page| page.column == Column::Shapes);
+                Position { chunk, stream: entry.first_stream, row: 0, spans: 0, has_metadata }
+            });
         while at.stream < stream {
             let rows = self.rows_of(at.stream, chunk)?;
             at = self.pass(at, rows)?;

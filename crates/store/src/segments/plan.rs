@@ -60,6 +60,7 @@ impl<'a> Overlap<'a> {
         let names = (*labels != CountedLabels::All).then(|| index.names_where(|name| labels.has(name)));
         let names = names.transpose().map_err(&named)?;
         let (mut finder, mut walk) = (RowFinder::new(self.segment), index.walk());
+        walk.expect_streams(self.spans.iter().filter(|(_, span)| possible.contains(span.chunk)).count());
         for (number, spans) in self.chunks().filter(|(number, _)| possible.contains(*number)) {
             let mut streams = Vec::with_capacity(spans.len());
             for (ordinal, span) in spans {

@@ -1,11 +1,13 @@
 //! Plans which chunks a query must read.
 
+use std::sync::Arc;
+
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_proto::{CountedLabels, NeedleGroup, PlanTarget, PlannedSegment, SegmentEntry};
 use larch_rpc::CallError;
-use larch_segment::FORMAT_VERSION;
-use larch_store::Overlap;
-use larch_types::{ErrorKind, Timestamp};
+use larch_segment::{FORMAT_VERSION, Segment};
+use larch_store::{Overlap, PossibleChunks, SegmentError};
+use larch_types::{ErrorKind, TenantId, Timestamp};
 
 use super::first_rows;
 use crate::failure::failed;
@@ -13,6 +15,15 @@ use crate::reader::{OpenSegment, PARALLEL_SEGMENTS, SegmentReader};
 
 /// Limit for one plan. Each chunk takes about a kilobyte in the plan and a megabyte to read.
 const MAX_CHUNKS: u64 = 200_000;
+
+/// A stream takes about 0.3 µs to plan. More streams leave the async threads, and can then use several cores.
+const MAX_CHEAP_STREAMS: usize = 1000;
+
+/// Segments are planned in groups, because a change of thread takes as long as planning some hundred streams.
+const SEGMENTS_PER_STEP: usize = 4;
+
+/// With `SEGMENTS_PER_STEP`, this keeps as many segments in memory as opening them does.
+const PARALLEL_STEPS: usize = 4;
 
 #[derive(Debug, Default)]
 pub(crate) struct QueryPlan {
@@ -25,12 +36,11 @@ pub(crate) struct QueryPlan {
     pub(crate) chunks_in_time: u64,
 }
 
-/// Plan for one segment.
-struct SegmentPlan {
-    parts: Vec<PlannedSegment>,
-    in_range: u64,
-    chunks: u64,
-    in_time: u64,
+/// A segment, and its chunks and streams that the needles leave.
+struct ProbedSegment {
+    entry: SegmentEntry,
+    segment: Arc<Segment>,
+    possible: PossibleChunks,
 }
 
 impl QueryPlan {
@@ -38,11 +48,11 @@ impl QueryPlan {
         self.segments.iter().map(|segment| segment.chunks.len() as u64).sum()
     }
 
-    fn add(&mut self, segment: SegmentPlan) -> Result<(), CallError> {
-        self.segments.extend(segment.parts);
-        self.chunks_in_range += segment.in_range;
-        self.chunks_of_segments += segment.chunks;
-        self.chunks_in_time += segment.in_time;
+    fn add(&mut self, other: Self) -> Result<(), CallError> {
+        self.segments.extend(other.segments);
+        self.chunks_in_range += other.chunks_in_range;
+        self.chunks_of_segments += other.chunks_of_segments;
+        self.chunks_in_time += other.chunks_in_time;
         if self.chunks() > MAX_CHUNKS {
             let text = format!(
                 "the query would read more than {MAX_CHUNKS} chunks; use a shorter time range or a more specific selector"
@@ -58,7 +68,7 @@ pub(crate) async fn read(
     entries: &[SegmentEntry],
     needles: &[NeedleGroup],
     of: PlanTarget,
-    labels: &CountedLabels,
+    labels: &Arc<CountedLabels>,
 ) -> Result<QueryPlan, CallError> {
     match of {
         PlanTarget::Segments => {
@@ -67,18 +77,21 @@ pub(crate) async fn read(
         PlanTarget::FirstRows { direction, limit } if needles.is_empty() => {
             let found = first_rows::find(reader, entries, direction, limit).await?;
             let mut plans = QueryPlan::default();
-            for open in &found.segments {
-                plans.add(plan_segment(reader, open, found.range, &[], labels).await?)?;
+            for open in found.segments {
+                let probed = ProbedSegment::new(reader, open, &[]).await?;
+                plans.add(plan_segments(reader, vec![probed], found.range, labels).await?)?;
             }
             Ok(plans)
         }
         PlanTarget::FirstRows { .. } | PlanTarget::AllRows => {
-            let calls: Vec<_> =
-                entries.iter().map(|entry| open_and_plan(reader, entry, needles, labels)).collect();
-            let mut found = stream::iter(calls).buffered(PARALLEL_SEGMENTS);
-            let mut plans = QueryPlan::default();
-            while let Some(segment) = found.try_next().await? {
-                plans.add(segment)?;
+            let probe = async |entry| ProbedSegment::new(reader, reader.open(entry).await?, needles).await;
+            let probed =
+                stream::iter(entries.iter().map(probe).collect::<Vec<_>>()).buffered(PARALLEL_SEGMENTS);
+            let groups = probed.try_chunks(SEGMENTS_PER_STEP).map_err(|failed| failed.1);
+            let steps = groups.map_ok(|group| plan_segments(reader, group, reader.selection.range(), labels));
+            let (mut found, mut plans) = (steps.try_buffered(PARALLEL_STEPS).boxed(), QueryPlan::default());
+            while let Some(segments) = found.try_next().await? {
+                plans.add(segments)?;
             }
             Ok(plans)
         }
@@ -94,33 +107,53 @@ fn without_chunks(entry: &SegmentEntry) -> PlannedSegment {
     }
 }
 
-async fn open_and_plan(
-    reader: SegmentReader<'_>,
-    entry: &SegmentEntry,
-    needles: &[NeedleGroup],
-    labels: &CountedLabels,
-) -> Result<SegmentPlan, CallError> {
-    plan_segment(reader, &reader.open(entry).await?, reader.selection.range(), needles, labels).await
+impl ProbedSegment {
+    async fn new(
+        reader: SegmentReader<'_>,
+        open: OpenSegment<'_>,
+        needles: &[NeedleGroup],
+    ) -> Result<Self, CallError> {
+        let possible = reader.possible_chunks(&open, needles).await?;
+        Ok(Self { entry: open.entry.clone(), segment: open.segment, possible })
+    }
 }
 
-async fn plan_segment(
+async fn plan_segments(
     reader: SegmentReader<'_>,
-    open: &OpenSegment<'_>,
+    segments: Vec<ProbedSegment>,
+    range: (Timestamp, Timestamp),
+    labels: &Arc<CountedLabels>,
+) -> Result<QueryPlan, CallError> {
+    let is_large = segments.iter().map(|one| one.possible.streams.len()).sum::<usize>() > MAX_CHEAP_STREAMS;
+    let (tenant, labels) = (reader.tenant.clone(), Arc::clone(labels));
+    let step = reader.selection.run_if(is_large, move |_, _| {
+        let mut plans = QueryPlan::default();
+        for segment in &segments {
+            plans.add(plan_segment(&tenant, segment, range, &labels).map_err(|error| failed(&error))?)?;
+        }
+        Ok(plans)
+    });
+    step.await?
+}
+
+fn plan_segment(
+    tenant: &TenantId,
+    ProbedSegment { entry, segment, possible }: &ProbedSegment,
     (start, end): (Timestamp, Timestamp),
-    needles: &[NeedleGroup],
     labels: &CountedLabels,
-) -> Result<SegmentPlan, CallError> {
-    let OpenSegment { entry, segment, .. } = open;
-    let possible = reader.possible_chunks(open, needles).await?;
-    let overlap = Overlap::new(segment, &possible.streams, (start, end))
-        .map_err(|error| reader.corrupt(entry, error))?;
-    let touches = segment.chunks().filter(|chunk| chunk.first_time < end && chunk.last_time >= start).count();
-    let (chunks, in_time) = (segment.chunks().len() as u64, touches as u64);
-    let parts = if possible.streams.is_empty() {
-        Vec::new()
-    } else {
-        overlap.plan(reader.tenant, entry, &possible.chunks, labels).map_err(|error| failed(&error))?
+) -> Result<QueryPlan, SegmentError> {
+    let in_time = segment.chunks().filter(|chunk| chunk.first_time < end && chunk.last_time >= start).count();
+    let mut plan = QueryPlan {
+        segments: Vec::new(),
+        chunks_in_range: possible.ruled_out,
+        chunks_of_segments: segment.chunks().len() as u64,
+        chunks_in_time: in_time as u64,
     };
-    let planned: u64 = parts.iter().map(|part| part.chunks.len() as u64).sum();
-    Ok(SegmentPlan { parts, in_range: planned + possible.ruled_out, chunks, in_time })
+    if !possible.streams.is_empty() {
+        let overlap = Overlap::new(segment, &possible.streams, (start, end));
+        let overlap = overlap.map_err(|error| SegmentError::in_page(tenant, entry, error))?;
+        plan.segments = overlap.plan(tenant, entry, &possible.chunks, labels)?;
+        plan.chunks_in_range += plan.chunks();
+    }
+    Ok(plan)
 }

@@ -20,7 +20,7 @@ pub(super) async fn answer(
     let labels = VolumeLabels { names: Some(BTreeSet::new()), ..VolumeLabels::default() };
     let VolumeScan { volumes, statistics, heads, is_planned } =
         scan_volumes(task, any_of, labels, Span::ZERO).await?;
-    // Copies of chunks count, too.
+    // Chunks that hold only copies of rows count too.
     let chunks = if is_planned {
         statistics.chunks_planned
     } else {

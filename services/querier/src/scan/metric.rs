@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::try_join_all;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_engine::{Deduplicator, MetricAccumulator, MetricQuery, Overlaps, ReadFailure};
 use larch_logql::{LabelNeed, StopFlag};
@@ -17,7 +18,7 @@ use super::streams::KnownStreams;
 use super::threads::{Thread, Threads};
 use super::ties;
 use super::totals::ChunkTotals;
-use super::units::{ChunkWork, Unit, keep_uncounted, prepare};
+use super::units::{ChunkWork, Unit, batch_units, keep_uncounted, prepare};
 use crate::counts::{CountQuery, CountRefusal, CountResult, UncountedRanges, count};
 use crate::rows::{
     AnswerHead, ChunkPlace, Pages, RangeRead, Read, ReadSources, Reader, RowTotals, SegmentTotals, nanos,
@@ -25,11 +26,8 @@ use crate::rows::{
 };
 use crate::task::Task;
 
-/// How many units are fetched while all threads are busy.
-const PREFETCHED_UNITS: usize = 2;
-
-/// Without lines, a unit mostly has a tenth of the bytes, and takes less time to scan than to fetch.
-const PREFETCHED_WITHOUT_LINES: usize = 8;
+/// How many batches are fetched while all threads are busy.
+const PREFETCHED_BATCHES: usize = 2;
 
 /// Preparing this many chunks takes about half a millisecond.
 const CHUNKS_PER_STEP: usize = 512;
@@ -106,6 +104,9 @@ pub(crate) async fn scan_metric(
     }
     let mut fetching = Duration::ZERO;
     for group in row_reads.chunks(OPEN_READS) {
+        if scan.query.has_unexpected_error() {
+            break;
+        }
         let reads: Vec<Read> =
             group.iter().map(|(read, _)| Read { labels: Arc::clone(&labels), ..read.clone() }).collect();
         let open = task.context.open_sources(&reads).await?;
@@ -148,8 +149,13 @@ impl Scan<'_> {
         sources: ReadSources,
     ) -> Result<(), CallError> {
         let ReadSources { mut rows, segments } = sources;
-        let ReadPlan { mut parts, mut covered } =
-            ReadPlan::new(segments, read, SourceUnit::Segment, &mut self.streams)?;
+        let ReadPlan { mut parts, mut covered, mut budget } = ReadPlan::new(
+            segments,
+            read,
+            SourceUnit::Segment,
+            &mut self.streams,
+            self.task.context.budget(),
+        )?;
         let (mut thread, permit) = self.threads.take().await?;
         let (streams, mut contested) = (&mut self.streams, Vec::new());
         let adding =
@@ -157,7 +163,7 @@ impl Scan<'_> {
         thread.result = adding.await?;
         self.threads.put_back(thread, permit);
         self.ingester_totals.add(rows.totals());
-        let mut budget = self.task.context.budget();
+        budget.take(size_of_val(contested.as_slice()))?;
         if let Some(only) = &target.only {
             parts.iter_mut().try_for_each(|part| keep_uncounted(part, only, &mut budget))?;
         }
@@ -168,9 +174,9 @@ impl Scan<'_> {
             overlaps = ties::narrow(self.task, read, &parts, &contested, overlaps).await?;
         }
         let units = self.prepare_units(parts, target, overlaps).await?;
-        let prefetched = if needs_lines { PREFETCHED_UNITS } else { PREFETCHED_WITHOUT_LINES };
-        let units = units.into_iter().map(|unit| self.read_unit(unit, target));
-        let mut running = stream::iter(units).buffer_unordered(self.threads.count + prefetched);
+        let batches =
+            batch_units(units, self.threads.count).into_iter().map(|batch| self.read_batch(batch, target));
+        let mut running = stream::iter(batches).buffer_unordered(self.threads.count + PREFETCHED_BATCHES);
         while running.try_next().await?.is_some() {
             let bytes = self.ingester_totals.line_bytes + self.chunk_totals.bytes();
             refuse_bytes(bytes, self.task.context.max_bytes)?;
@@ -214,46 +220,54 @@ impl Scan<'_> {
         stream::iter(steps).buffered(self.threads.count).try_concat().await
     }
 
-    /// Fetches the pages of a unit, and scans them when a thread is free.
-    async fn read_unit(&self, unit: Unit, target: &Arc<RowTarget>) -> Result<(), CallError> {
-        let Unit { reader, mut chunks } = unit;
-        for chunk in &mut chunks {
-            chunk.needed = self.query.columns_to_read(&target.ranges, &chunk.rows);
-        }
+    /// Fetches the pages of some units, and scans them when a thread is free.
+    async fn read_batch(&self, mut units: Vec<Unit>, target: &Arc<RowTarget>) -> Result<(), CallError> {
         // After an unexpected error, the query starts again.
-        while let Some(first) = chunks.first().filter(|_| !self.query.has_unexpected_error()) {
-            let pages = chunks.iter().map(|chunk| chunk.needed.pages(&chunk.place.directory)).collect();
-            let pages = reader.fetch(&first.place.entry, pages).await?;
-            let fetched = FetchedChunks {
-                chunks: chunks.into_iter().zip(pages).collect(),
-                target: Arc::clone(target),
-                reader: Arc::clone(&reader),
-                totals: Arc::clone(&self.chunk_totals),
-            };
-            chunks = self.scan_chunks(fetched).await?;
+        while !units.is_empty() && !self.query.has_unexpected_error() {
+            let fetched = try_join_all(units.into_iter().map(|unit| self.fetch(unit, target))).await?;
+            units = self.scan_chunks(fetched).await?;
         }
         Ok(())
     }
 
+    /// The unit must not be empty.
+    async fn fetch(&self, unit: Unit, target: &Arc<RowTarget>) -> Result<FetchedChunks, CallError> {
+        let Unit { reader, mut chunks } = unit;
+        chunks.iter_mut().for_each(|chunk| chunk.needed = self.query.with_known_columns(chunk.needed));
+        let pages = chunks.iter().map(|chunk| chunk.needed.pages(&chunk.place.directory)).collect();
+        let pages = reader.fetch(&chunks[0].place.entry, pages).await?;
+        let (target, totals) = (Arc::clone(target), Arc::clone(&self.chunk_totals));
+        Ok(FetchedChunks { chunks: chunks.into_iter().zip(pages).collect(), target, reader, totals })
+    }
+
     /// Returns the chunks that need more columns.
-    async fn scan_chunks(&self, fetched: FetchedChunks) -> Result<Vec<ChunkWork>, CallError> {
+    async fn scan_chunks(&self, fetched: Vec<FetchedChunks>) -> Result<Vec<Unit>, CallError> {
         let (mut thread, permit) = self.threads.take().await?;
-        let reader = Arc::clone(&fetched.reader);
-        let raw_bytes = fetched.chunks.iter().map(|(work, _)| work.place.directory.info().raw_bytes).sum();
+        let works = fetched.iter().flat_map(|unit| &unit.chunks);
+        let raw_bytes = works.map(|(work, _)| work.place.directory.info().raw_bytes).sum();
         let step = self.task.scan(raw_bytes, move |stop| {
-            fetched.scan(&mut thread, stop).map(|incomplete| (thread, incomplete))
+            let mut incomplete = Vec::new();
+            for unit in fetched {
+                let reader = Arc::clone(&unit.reader);
+                match unit.scan(&mut thread, stop) {
+                    Ok(chunks) if chunks.is_empty() => {}
+                    Ok(chunks) => incomplete.push(Unit { reader, chunks }),
+                    Err((place, failure)) => return Err((reader, place, failure)),
+                }
+            }
+            Ok((thread, incomplete))
         });
         match step.await? {
             Ok((thread, incomplete)) => {
                 self.threads.put_back(thread, permit);
                 Ok(incomplete)
             }
-            Err((place, failure)) => Err(reader.report(&place, failure).await),
+            Err((reader, place, failure)) => Err(reader.report(&place, failure).await),
         }
     }
 }
 
-/// Chunks with their pages: the work of one step on a thread.
+/// A unit with its pages.
 struct FetchedChunks {
     chunks: Vec<(ChunkWork, Pages)>,
     target: Arc<RowTarget>,

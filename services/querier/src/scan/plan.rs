@@ -5,16 +5,19 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use larch_engine::{ChunkRows, Coverage, Overlaps, StreamRows};
-use larch_proto::{ChunkStream, PlannedChunk, SegmentEntry};
+use larch_proto::{ChunkStream, PlannedChunk, PlannedSegment, SegmentEntry};
 use larch_rpc::CallError;
 use larch_segment::Column;
 use larch_types::{SegmentId, Timestamp};
 
 use super::streams::{KnownStreams, Texts};
-use crate::rows::{ChunkPlace, Read, Reader, TenantSegments, check_format};
+use crate::rows::{Budget, ChunkPlace, Read, Reader, TenantSegments, check_format};
 
 /// Source number of the rows of ingesters. Segments and chunks count up from 0.
 pub(super) const INGESTERS: u32 = u32::MAX;
+
+/// A larger table of streams grows as needed, because many spans may belong to few streams.
+const MAX_RESERVED: usize = 14_000;
 
 /// Which unit counts as one source. Rows of different sources may be copies of each other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,6 +32,8 @@ pub(super) enum SourceUnit {
 pub(super) struct ReadPlan {
     pub(super) parts: Vec<PlanPart>,
     pub(super) covered: Vec<Coverage>,
+    /// Holds the memory of the rows in the parts.
+    pub(super) budget: Budget,
 }
 
 /// Planned chunks of one segment, in their order.
@@ -56,14 +61,19 @@ impl ReadPlan {
         read: &Read,
         unit: SourceUnit,
         streams: &mut KnownStreams,
+        budget: Budget,
     ) -> Result<Self, CallError> {
-        let mut plan = Self { parts: Vec::new(), covered: Vec::new() };
+        let mut plan = Self { parts: Vec::new(), covered: Vec::new(), budget };
         let mut sources: BTreeMap<SegmentId, u32> = BTreeMap::new();
         let mut next_source = 0;
         for TenantSegments { tenant, reader, segments } in planned {
             let reader = Arc::new(reader);
-            plan.covered
-                .reserve(segments.iter().flat_map(|one| &one.chunks).map(|one| one.streams.len()).sum());
+            let spans =
+                |segment: &PlannedSegment| segment.chunks.iter().map(|one| one.streams.len()).sum::<usize>();
+            let all_spans: usize = segments.iter().map(spans).sum();
+            plan.budget.take(all_spans * size_of::<StreamRows>())?;
+            plan.covered.reserve(all_spans);
+            streams.table.reserve(all_spans.min(MAX_RESERVED));
             for segment in segments {
                 check_format(&segment)?;
                 let (mut texts, mut chunks) = (Texts::new(&tenant, segment.streams), Vec::new());

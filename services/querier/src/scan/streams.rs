@@ -26,11 +26,13 @@ pub(super) struct Texts<'a> {
     tenant: &'a TenantId,
     texts: Vec<String>,
     used: Vec<Option<Arc<StreamLabels>>>,
+    /// With several tenants: the ids of the streams in the result.
+    ids: Vec<Option<StreamId>>,
 }
 
 impl<'a> Texts<'a> {
     pub(super) fn new(tenant: &'a TenantId, texts: Vec<String>) -> Self {
-        Self { tenant, used: vec![None; texts.len()], texts }
+        Self { tenant, used: vec![None; texts.len()], ids: Vec::new(), texts }
     }
 }
 
@@ -57,11 +59,16 @@ impl KnownStreams {
     ) -> Result<&KnownStream, CallError> {
         let (text, used) =
             texts.texts.get_mut(index).zip(texts.used.get_mut(index)).ok_or_else(invalid_plan)?;
+        let (mut id, mut labels) = (id, None);
         // The labels in the result include the tenant, and so does the id.
-        let (id, labels) = match used.as_ref().map_or(text.as_str(), |used| &used.text) {
-            text if self.has_several_tenants => identify(true, texts.tenant, text)?,
-            _ => (id, None),
-        };
+        if self.has_several_tenants {
+            texts.ids.resize(texts.ids.len().max(index + 1), None);
+            (id, labels) = match texts.ids[index] {
+                Some(known) => (known, None),
+                None => identify(true, texts.tenant, text)?,
+            };
+            texts.ids[index] = Some(id);
+        }
         Ok(self.table.find_or_add(id, || {
             self.new_bytes += STREAM_BYTES;
             Arc::clone(used.get_or_insert_with(|| {

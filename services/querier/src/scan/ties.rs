@@ -1,6 +1,6 @@
 //! Compares the times of overlapping sources, so that only true ties need their lines.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -16,8 +16,16 @@ use crate::task::Task;
 /// Units that are fetched at the same time. The times of a unit take some 200 kB.
 const UNITS_AHEAD: usize = 16;
 
-/// Times are compared in slices with about this many rows. Each takes at most 32 MB.
+/// Times are compared for about this many rows at once. They take 32 MB.
 const SLICE_ROWS: u64 = 1 << 20;
+
+/// The stored rows of one stream that lie in contested times.
+struct ContestedStream {
+    place: u32,
+    rows: u64,
+    /// A hash of everything that decides whether they have ties.
+    key: u128,
+}
 
 /// A chunk with only its contested rows.
 #[derive(Clone)]
@@ -40,38 +48,56 @@ pub(super) async fn narrow(
     overlaps: Overlaps,
 ) -> Result<Overlaps, CallError> {
     let untied = &task.context.deps.untied;
-    let mut of_ingesters: BTreeSet<u32> = loose.iter().map(|(stream, _)| *stream).collect();
-    let mut unknown = keys(parts, read);
-    unknown.retain(|(stream, _)| !of_ingesters.contains(stream));
-    untied.keep_unknown(&mut unknown);
-    let mut streams: BTreeSet<u32> = unknown.iter().map(|(stream, _)| *stream).collect();
-    streams.append(&mut of_ingesters);
-    let chunks = contested_chunks(parts, &streams)?;
+    let of_ingesters: BTreeSet<u32> = loose.iter().map(|(stream, _)| *stream).collect();
+    let mut streams = contested_streams(parts, read);
+    untied.remove_known(&mut streams, |one| (!of_ingesters.contains(&one.place)).then_some(one.key));
     let (overlaps, mut tied) = (Arc::new(overlaps), Overlaps::default());
-    for (start, end) in slices(&chunks, read) {
-        let calls: Vec<_> =
-            units(&chunks, (start, end)).into_iter().map(|unit| read_times(task, unit)).collect();
-        let mut finders: Vec<TieFinder> =
-            stream::iter(calls).buffer_unordered(UNITS_AHEAD).try_collect().await?;
-        let mut finder = TieFinder::new(&task.context.memory);
-        let in_slice = loose.iter().copied().filter(|(_, time)| (start.nanos()..end.nanos()).contains(time));
-        finder.add_rows(in_slice).map_err(|error| to_call_error(&error))?;
-        finders.push(finder);
-        let overlaps = Arc::clone(&overlaps);
-        let step = move |_: &_| {
-            TieFinder::find(finders, &overlaps, &mut tied);
-            tied
-        };
-        tied = task.cpu.run(step).await?;
+    for group in group_streams(&streams) {
+        let chunks = contested_chunks(parts, &group)?;
+        for (start, end) in slices(&chunks, read) {
+            let calls: Vec<_> =
+                units(&chunks, (start, end)).into_iter().map(|unit| read_times(task, unit)).collect();
+            let mut finders: Vec<TieFinder> =
+                stream::iter(calls).buffer_unordered(UNITS_AHEAD).try_collect().await?;
+            let mut finder = TieFinder::new(&task.context.memory);
+            let is_inside = |(stream, time): &(u32, i64)| {
+                (start.nanos()..end.nanos()).contains(time) && group.contains(stream)
+            };
+            finder
+                .add_rows(loose.iter().copied().filter(is_inside))
+                .map_err(|error| to_call_error(&error))?;
+            finders.push(finder);
+            let overlaps = Arc::clone(&overlaps);
+            let step = move |_: &_| {
+                TieFinder::find(finders, &overlaps, &mut tied);
+                tied
+            };
+            tied = task.cpu.run(step).await?;
+        }
     }
-    untied
-        .add(unknown.into_iter().filter(|(stream, _)| tied.of_stream(*stream).is_none()).map(|(_, key)| key));
+    untied.add(streams.iter().filter(|one| tied.of_stream(one.place).is_none()).map(|one| one.key));
     Ok(tied)
 }
 
-/// For each contested stream, a hash of everything that decides whether its stored rows have ties.
-fn keys(parts: &[PlanPart], read: &Read) -> Vec<(u32, u128)> {
-    let mut keys: BTreeMap<u32, u128> = BTreeMap::new();
+/// Groups streams whose rows fit into memory together. Neighbours share chunks, so most chunks are read only once.
+fn group_streams(streams: &[ContestedStream]) -> Vec<BTreeSet<u32>> {
+    let (mut groups, mut rows): (Vec<BTreeSet<u32>>, u64) = (Vec::new(), 0);
+    for stream in streams {
+        rows += stream.rows;
+        match groups.last_mut().filter(|_| rows <= SLICE_ROWS) {
+            Some(group) => group.extend([stream.place]),
+            None => {
+                groups.push(BTreeSet::from([stream.place]));
+                rows = stream.rows;
+            }
+        }
+    }
+    groups
+}
+
+/// Sorted by place.
+fn contested_streams(parts: &[PlanPart], read: &Read) -> Vec<ContestedStream> {
+    let mut streams = Vec::new();
     for part in parts {
         for chunk in &part.chunks {
             for one in chunk.rows.streams.iter().filter(|one| one.is_contested()) {
@@ -83,17 +109,25 @@ fn keys(parts: &[PlanPart], read: &Read) -> Vec<(u32, u128)> {
                 let times = u128::from(first.cast_unsigned()) << 64 | u128::from(last.cast_unsigned());
                 let fields =
                     [one.stream.id.as_u128(), part.entry.id.as_u128(), place, times].map(u128::to_le_bytes);
-                let key = keys.entry(one.stream.place).or_default();
-                *key = key.wrapping_add(xxh3_128(fields.as_flattened()));
+                let key = xxh3_128(fields.as_flattened());
+                streams.push(ContestedStream { place: one.stream.place, rows: one.rows.into(), key });
             }
         }
     }
-    keys.into_iter().collect()
+    streams.sort_by_key(|one| one.place);
+    streams.dedup_by(|next, one| {
+        let is_same = next.place == one.place;
+        if is_same {
+            (one.rows, one.key) = (one.rows + next.rows, one.key.wrapping_add(next.key));
+        }
+        is_same
+    });
+    streams
 }
 
 fn contested_chunks(parts: &[PlanPart], streams: &BTreeSet<u32>) -> Result<Vec<ContestedChunk>, CallError> {
     let mut found = Vec::new();
-    for part in parts.iter().filter(|_| !streams.is_empty()) {
+    for part in parts {
         for chunk in &part.chunks {
             let is_wanted = |one: &&StreamRows| one.is_contested() && streams.contains(&one.stream.place);
             let streams: Vec<StreamRows> = chunk.rows.streams.iter().filter(is_wanted).cloned().collect();
@@ -112,7 +146,8 @@ fn contested_chunks(parts: &[PlanPart], streams: &BTreeSet<u32>) -> Result<Vec<C
     Ok(found)
 }
 
-/// Splits the time range of the read where enough chunks have begun. Each slice excludes its end.
+/// Splits the time range of the read where enough chunks have begun. Only a single large stream has that many, and its chunks
+/// follow each other in time. Each slice excludes its end.
 fn slices(chunks: &[ContestedChunk], read: &Read) -> Vec<(Timestamp, Timestamp)> {
     let rows_of = |chunk: &ContestedChunk| chunk.rows.streams.iter().map(|one| u64::from(one.rows)).sum();
     let mut begins: Vec<(i64, u64)> = chunks.iter().map(|chunk| (chunk.first, rows_of(chunk))).collect();

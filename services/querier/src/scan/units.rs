@@ -11,6 +11,12 @@ use super::plan::PlanPart;
 use crate::counts::UncountedRanges;
 use crate::rows::{Budget, ChunkPlace, Reader, is_unit_full, to_call_error};
 
+/// With fewer batches, one thread would often finish long before the other.
+const BATCHES_PER_THREAD: usize = 4;
+
+/// Times, lengths and levels of this many units take about as many bytes as the lines of one.
+const MAX_BATCH_UNITS: usize = 8;
+
 /// Neighbouring chunks of one segment.
 pub(super) struct Unit {
     pub(super) reader: Arc<Reader>,
@@ -69,14 +75,27 @@ pub(super) fn prepare(
             units.push(Unit { reader: Arc::clone(&part.reader), chunks: std::mem::take(&mut chunks) });
             bytes = chunk.bytes;
         }
-        chunks.push(ChunkWork {
-            place: chunk.place(&part.entry)?,
-            rows: chunk.rows,
-            needed: ColumnSet::default(),
-        });
+        let needed = query.columns_to_read(ranges, &chunk.rows);
+        chunks.push(ChunkWork { place: chunk.place(&part.entry)?, rows: chunk.rows, needed });
     }
     if !chunks.is_empty() {
         units.push(Unit { reader: part.reader, chunks });
     }
     Ok(())
+}
+
+/// Groups units into the batches that one thread scans at a time. Without lines, a unit takes hardly longer than a change
+/// of thread.
+pub(super) fn batch_units(units: Vec<Unit>, threads: usize) -> Vec<Vec<Unit>> {
+    let max_units = (units.len() / (BATCHES_PER_THREAD * threads)).clamp(1, MAX_BATCH_UNITS);
+    let (mut batches, mut is_open): (Vec<Vec<Unit>>, bool) = (Vec::new(), false);
+    for unit in units {
+        let is_light = unit.chunks.iter().all(|chunk| chunk.needed.is_light(&chunk.place.directory));
+        match batches.last_mut() {
+            Some(batch) if is_open && is_light && batch.len() < max_units => batch.push(unit),
+            _ => batches.push(vec![unit]),
+        }
+        is_open = is_light;
+    }
+    batches
 }

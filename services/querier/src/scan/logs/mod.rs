@@ -92,7 +92,13 @@ struct Scan<'a> {
 impl Scan<'_> {
     async fn read(&mut self, sources: ReadSources) -> Result<RowTotals, CallError> {
         let ReadSources { mut rows, segments } = sources;
-        let mut plan = ReadPlan::new(segments, self.read, SourceUnit::Chunk, &mut self.streams)?;
+        let mut plan = ReadPlan::new(
+            segments,
+            self.read,
+            SourceUnit::Chunk,
+            &mut self.streams,
+            self.task.context.budget(),
+        )?;
         let (mut thread, permit) = self.threads.take().await?;
         let entries = IngesterEntries::new(&self.query, thread.result);
         let entries = feed(&self.task.cpu, &mut rows, entries).await?;
