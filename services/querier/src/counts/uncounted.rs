@@ -115,3 +115,64 @@ fn merge_near_ranges(mut ranges: Vec<(i64, i64)>, near: i64) -> Vec<(i64, i64)> 
     });
     ranges
 }
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// Up to `most` ascending, disjoint ranges within 200 units.
+    fn ranges(most: usize, unit: i64) -> impl Strategy<Value = Vec<(i64, i64)>> {
+        prop::collection::btree_set(0_i64..200, 0..=2 * most).prop_map(move |times| {
+            let times: Vec<i64> = times.into_iter().map(|time| time * unit).collect();
+            (1..times.len()).step_by(2).map(|end| (times[end - 1], times[end])).collect()
+        })
+    }
+
+    fn stream_gaps((number, ranges): (u128, Vec<(i64, i64)>)) -> StreamGaps {
+        StreamGaps { id: StreamId::from_u128(number), text: format!(r#"{{pod="{number}"}}"#), ranges }
+    }
+
+    proptest! {
+        #[test]
+        fn within_lists_each_uncounted_time_once(
+            partial in ranges(8, 1), gaps in ranges(8, 1), first in -5_i64..200, length in 0_i64..100,
+        ) {
+            let uncounted = UncountedRanges::new(partial, vec![stream_gaps((0, gaps))]);
+            for stream in [0, 1].map(StreamId::from_u128) {
+                let found = uncounted.within(stream, (first, first + length));
+                prop_assert!(found.iter().all(|(first, last)| first <= last));
+                let times: Vec<i64> = found.into_iter().flat_map(|(first, last)| first..=last).collect();
+                let is_uncounted = |time: &i64| uncounted.contains(stream, Timestamp::from_nanos(*time));
+                prop_assert_eq!(times, (first..=first + length).filter(is_uncounted).collect::<Vec<i64>>());
+            }
+        }
+
+        #[test]
+        fn reads_are_disjoint_and_cover_all_uncounted_rows(
+            partial in ranges(2 * FEW_READS, 4 * NANOS_PER_MINUTE),
+            gaps in prop_oneof![
+                prop::collection::vec(ranges(12, 4 * NANOS_PER_MINUTE), 0..3),
+                prop::collection::vec(ranges(1, 4 * NANOS_PER_MINUTE), MAX_SELECTED..MAX_SELECTED + 2),
+            ],
+        ) {
+            let gaps: Vec<StreamGaps> = (0..).zip(gaps).map(stream_gaps).collect();
+            let any_of = vec![selector_for(r#"{app="a"}"#)];
+            let reads = plan_reads(&any_of, &partial, &gaps, 0);
+            prop_assert!(reads.len() <= FEW_READS && reads.windows(2).all(|pair| pair[0].end <= pair[1].start));
+            let covering = |(start, end): (i64, i64)| {
+                reads.iter().find(|read| (read.start.nanos()..read.end.nanos()).contains(&(start + 1)) && end < read.end.nanos()).unwrap()
+            };
+            for range in &partial {
+                prop_assert_eq!(&covering(*range).any_of, &any_of);
+            }
+            for stream in &gaps {
+                for range in &stream.ranges {
+                    let selectors = &covering(*range).any_of;
+                    prop_assert!(*selectors == any_of || selectors.contains(&selector_for(&stream.text)));
+                }
+            }
+        }
+    }
+}

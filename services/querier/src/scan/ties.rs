@@ -164,3 +164,49 @@ async fn read_times(task: &Task, unit: Vec<ContestedChunk>) -> Result<TieFinder,
         Err((place, failure)) => Err(reader.report(&place, failure).await),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use larch_engine::{StreamLabels, StreamTable};
+    use larch_types::StreamId;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn slices_cover_the_read_and_end_where_chunks_begin() {
+        let read = Read::all(Vec::new(), (Timestamp::from_nanos(10), Timestamp::from_nanos(100)));
+        let (reader, place) = crate::tests::any_chunk(&read);
+        let labels = || StreamLabels::new("t".parse().unwrap(), r#"{app="a"}"#.to_owned(), None);
+        let stream = StreamTable::default().find_or_add(StreamId::from_u128(1), labels).clone();
+        let chunk = |&(first, rows): &(i64, u32)| {
+            let (stream, last) = (stream.clone(), 200);
+            let one = StreamRows {
+                stream,
+                first_row: 0,
+                rows,
+                first,
+                last,
+                is_cut: false,
+                line_bytes: None,
+                contested: None,
+            };
+            let rows = ChunkRows { streams: vec![one], order: 0, start: read.start, end: read.end };
+            ContestedChunk { reader: Arc::clone(&reader), place: Arc::clone(&place), rows, first, last }
+        };
+        let full = SLICE_ROWS as u32;
+        for (begins, want) in [
+            (&[][..], &[][..]),
+            (&[(20, full - 1), (30, 1)], &[(10, 100)]),
+            (&[(40, 1), (30, 1), (20, full - 1)], &[(10, 40), (40, 100)]),
+            (&[(20, full), (30, full), (30, full), (50, 1)], &[(10, 30), (30, 50), (50, 100)]),
+            // No slice is empty or outside of the read.
+            (&[(0, full), (5, full), (10, full), (100, 1)], &[(10, 100)]),
+        ] {
+            let chunks: Vec<ContestedChunk> = begins.iter().map(chunk).collect();
+            let found: Vec<(i64, i64)> =
+                slices(&chunks, &read).into_iter().map(|(start, end)| (start.nanos(), end.nanos())).collect();
+            let want: &[(i64, i64)] = want;
+            assert_eq!(found, want, "{begins:?}");
+        }
+    }
+}

@@ -7,6 +7,7 @@ mod copies;
 mod counts;
 mod fakes;
 mod harness;
+mod needed_labels;
 mod needles;
 mod planner;
 mod questions;
@@ -14,3 +15,6 @@ mod recorded;
 mod refusals;
 mod segments;
 mod tail;
+mod ties;
+
+pub(crate) use ties::any_chunk;

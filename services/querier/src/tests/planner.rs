@@ -19,7 +19,7 @@ use larch_store::{
     Key, Overlap, SegmentCounter, SegmentError, Segments, SelectedRows, Store, StreamSelection,
     possible_chunks,
 };
-use larch_types::{ByteSize, NodeId, SegmentId, TenantId};
+use larch_types::{ByteSize, ErrorKind, NodeId, SegmentId, TenantId};
 use parking_lot::Mutex;
 
 use super::fakes::PushedRow;
@@ -34,13 +34,16 @@ pub(super) struct FakePlanner {
     pub(super) scopes: Mutex<Vec<PlanScope>>,
     pub(super) warnings: Mutex<Vec<String>>,
     pub(super) uses_needles: AtomicBool,
+    /// As a planner does for sparse streams and for expired rows.
+    pub(super) refuses_histograms: AtomicBool,
 }
 
 impl FakePlanner {
     pub(super) fn new(store: Store, segments: Segments) -> Self {
         let (live, fresh, scopes) = (Mutex::default(), Mutex::default(), Mutex::default());
         let (deletes, warnings) = (Mutex::default(), Mutex::default());
-        Self { store, segments, live, fresh, deletes, scopes, warnings, uses_needles: AtomicBool::new(false) }
+        let (uses_needles, refuses_histograms) = (AtomicBool::new(false), AtomicBool::new(false));
+        Self { store, segments, live, fresh, deletes, scopes, warnings, uses_needles, refuses_histograms }
     }
 
     /// Uploads rows of one tenant as a segment, without adding it to the catalog.
@@ -201,6 +204,9 @@ impl Planner for FakePlanner {
         context: TenantContext,
         request: PlanHistogramRequest,
     ) -> Result<StreamResponse<PlanHead, HistogramBatch>, CallError> {
+        if self.refuses_histograms.load(Ordering::Relaxed) {
+            return Err(CallError::new(ErrorKind::Unprocessable, "read the rows instead"));
+        }
         let failed = |error: SegmentError| CallError::new(error.kind(), error.to_string());
         let selection = StreamSelection::new(&request.scope.selection).unwrap();
         let mut counting =
