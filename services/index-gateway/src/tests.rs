@@ -1,5 +1,7 @@
 //! Tests of the planner with an in-memory catalog.
 
+mod counts;
+
 use std::num::NonZeroU64;
 use std::time::Duration;
 
