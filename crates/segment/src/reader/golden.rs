@@ -4,10 +4,10 @@
 use std::fs;
 use std::path::PathBuf;
 
-use crate::Effort;
-use crate::format::{OLDEST_VERSION, VERSION};
+use crate::format::{Column, OLDEST_VERSION, VERSION};
 use crate::reader::verify::verify;
 use crate::testing::{build, golden_rows, model, read};
+use crate::{Columns, Decoder, Effort, ReadError, RowFinder, SpanPlace};
 
 /// The files with `triples` in their names have letter triples in their filters, which older writers did not
 /// add. Those with `fields` also have decoded words and the cores of addresses.
@@ -53,4 +53,39 @@ fn older_filters_keep_all_chunks_for_fields_and_addresses() {
         assert_eq!(probe.ranges().count(), 0);
     }
     assert_eq!(filter.field(&[b'z'; 200]).possible().len(), segment.chunks().len());
+}
+
+/// The old file has neither pages of lengths nor a section of line bytes.
+#[test]
+fn sizes_of_lines_are_right_or_unknown() {
+    let old: bytes::Bytes = fs::read(path(1, "fresh.seg")).unwrap().into();
+    for (object, is_old) in [(old, true), (build(&golden_rows(), Effort::Fresh), false)] {
+        let segment = verify(&object).unwrap();
+        let (mut finder, mut decoder, mut has_unknown) = (RowFinder::new(&segment), Decoder::new(), false);
+        for number in 0..segment.chunks().len() as u32 {
+            let chunk = segment.chunk_of(&object, number, Columns::ALL).unwrap();
+            let want: Vec<u32> =
+                chunk.lines(&mut decoder).unwrap().iter().map(|line| line.len() as u32).collect();
+            assert_eq!(chunk.lengths(&mut decoder).unwrap(), want);
+            let without_lines =
+                segment.chunk_of(&object, number, Columns { lengths: true, ..Columns::default() }).unwrap();
+            let lengths =
+                if is_old { Err(ReadError::NotFetched(Column::Lines.section())) } else { Ok(&want[..]) };
+            assert_eq!(without_lines.lengths(&mut decoder), lengths);
+            let has_metadata = !chunk.metadata_names(&mut decoder).unwrap().is_empty();
+            // Backwards, so that the finder cannot continue at the previous stream.
+            for run in chunk.streams(&mut decoder).unwrap().iter().rev() {
+                let spans = segment.index().spans(run.stream).unwrap();
+                let span = spans.iter().find(|span| span.chunk == number).unwrap();
+                let sum: u64 = want[run.range()].iter().copied().map(u64::from).sum();
+                let line_bytes = if is_old && has_metadata { None } else { Some(sum) };
+                assert_eq!(
+                    finder.place(run.stream, span).unwrap(),
+                    SpanPlace { first_row: run.start, line_bytes }
+                );
+                has_unknown |= line_bytes.is_none();
+            }
+        }
+        assert_eq!(has_unknown, is_old);
+    }
 }

@@ -139,6 +139,27 @@ fn with_footer(object: &Bytes, change: impl FnOnce(&mut Footer)) -> Bytes {
     bytes.into()
 }
 
+/// A mistake of the writer, so all checksums match.
+#[test]
+fn wrong_lengths_are_detected() {
+    let object = build(&rows(), Effort::Fresh);
+    let segment = verify(&object).unwrap();
+    let page = segment.chunks[0].pages.iter().find(|page| page.column == Column::Lengths).unwrap();
+    let (mut bytes, range) = (object.to_vec(), page.offset as usize..(page.offset + page.len) as usize);
+    // The least length follows the codec.
+    bytes[range.start + 1] += 1;
+    let checksum = xxh3_64(&bytes[range]);
+    let at = bytes.windows(8).position(|found| found == page.checksum.to_le_bytes()).unwrap();
+    bytes[at..at + 8].copy_from_slice(&checksum.to_le_bytes());
+    let bytes = Bytes::from(bytes);
+    let changed = with_footer(&bytes, |footer| {
+        let entry = footer.sections.iter_mut().find(|entry| entry.code == section::DIRECTORY).unwrap();
+        entry.checksum = xxh3_64(&bytes[entry.offset as usize..(entry.offset + entry.len) as usize]);
+    });
+    crate::verify_checksums(&changed).unwrap();
+    assert_eq!(corrupt_section(verify(&changed)), Some(Section::Lengths));
+}
+
 /// Wrong totals, offsets and lengths under a valid checksum.
 #[test]
 fn inconsistent_footers_are_refused() {
