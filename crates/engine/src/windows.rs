@@ -152,4 +152,29 @@ mod tests {
             assert_eq!(windows.steps_at(time).steps, Some((0, 0)));
         }
     }
+
+    #[test]
+    fn buckets_accept_extreme_times() {
+        let (min, max) = (i64::MIN, i64::MAX);
+        for (width, (start, end), buckets) in [
+            (10, (-15, 15), &[(-15, Some(0)), (-11, Some(0)), (-10, Some(1)), (14, Some(3)), (20, None)][..]),
+            (10, (max - 3, max), &[(max - 3, Some(0)), (max - 1, Some(0)), (min, None)]),
+            (1, (min, max), &[(min, Some(0)), (min + 5, Some(5))]),
+            (
+                max,
+                (min, max),
+                &[(min, Some(0)), (min + 1, Some(1)), (-1, Some(1)), (0, Some(2)), (max, None)],
+            ),
+            (0, (min, max), &[(min, Some(0)), (max - 1, Some(0)), (max, None)]),
+            (0, (5, 5), &[(4, None), (5, None)]),
+        ] {
+            let range = (Timestamp::from_nanos(start), Timestamp::from_nanos(end));
+            let windows = Windows::of_buckets(Span::from_nanos(width), range);
+            for &(time, bucket) in buckets {
+                let found = windows.steps_at(time);
+                assert_eq!(found.steps, bucket.map(|bucket: u32| (bucket, bucket)), "{time} of {windows:?}");
+                assert!(found.is_valid_at(time), "{time} of {windows:?}: {found:?}");
+            }
+        }
+    }
 }
