@@ -8,6 +8,11 @@
 //! pages of lines, and only the remaining rows are decoded and pass through the other stages. Results equal
 //! those of the reference evaluator in `larch-logql`, whose stages and arithmetic also run here.
 //!
+//! A metric query that needs no lines takes the cheapest exact source: counts of histograms
+//! ([`MetricQuery::add_counted`]), sizes in the index ([`MetricQuery::read_index`]), or the columns of times, lengths,
+//! levels and metadata ([`MetricQuery::read_chunk`]). [`Volumes`] are the result of such a query. Where sources overlap,
+//! [`TieFinder`] compares their times, so that only rows with equal times need their lines to find copies.
+//!
 //! This crate does no I/O and reads no clock. Callers fetch the pages.
 //!
 //! The example reads rows that are not in a chunk yet. [`LogQuery::survivors`] and
