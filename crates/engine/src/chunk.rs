@@ -36,7 +36,6 @@ impl MetricQuery {
         accumulator: &mut MetricAccumulator,
         seen: &Deduplicator,
     ) -> Result<u64, ReadFailure> {
-        let (times, (start, end)) = (chunk.times()?, time_range(rows));
         let mut reads = Vec::with_capacity(ranges.len());
         for range in ranges {
             let plan = &self.ranges[*range];
@@ -48,6 +47,7 @@ impl MetricQuery {
             }
             reads.push((*range, uses));
         }
+        let (times, (start, end)) = (chunk.times()?, time_range(rows));
         for (range, uses) in reads {
             let (plan, budget, out) = (&self.ranges[range], &self.budget, &mut accumulator.ranges[range]);
             let (first, last) = plan.windows.bounds();

@@ -195,8 +195,8 @@ pub(crate) fn is_error_label(name: &str) -> bool {
 fn reads_line(stage: &Stage, skips_parsers: bool) -> bool {
     match stage {
         Stage::Json(_) | Stage::Logfmt(_) | Stage::Pattern(_) => !skips_parsers,
-        Stage::LineFilter(_)
-        | Stage::Regexp(_)
+        Stage::LineFilter(filter) => !filter.keeps_all(),
+        Stage::Regexp(_)
         | Stage::Unpack
         | Stage::LineFormat(_)
         | Stage::Decolorize => true,

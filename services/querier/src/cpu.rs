@@ -1,7 +1,7 @@
 //! Runs CPU-bound work outside the async runtime, in bounded steps that can be cancelled.
 
 use std::num::NonZeroUsize;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use larch_logql::StopFlag;
 use larch_rpc::CallError;
@@ -94,5 +94,7 @@ pub(crate) fn shared_threads() -> Arc<Semaphore> {
 }
 
 pub(crate) fn cores() -> usize {
-    std::thread::available_parallelism().map_or(1, NonZeroUsize::get)
+    // Asking the system reads several files.
+    static CORES: LazyLock<usize> = LazyLock::new(|| std::thread::available_parallelism().map_or(1, NonZeroUsize::get));
+    *CORES
 }

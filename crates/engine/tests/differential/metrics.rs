@@ -15,7 +15,8 @@ use crate::rows::{HeldRow, SECONDS, rows, select_rows};
 pub(crate) const LIMITS: EvalLimits =
     EvalLimits { max_series: 500, max_range: None, max_memory: ByteSize::mib(64) };
 
-pub(crate) const FILTERS: [&str; 16] = [
+pub(crate) const FILTERS: [&str; 17] = [
+    r#"|= """#,
     "",
     "",
     r#"|= "status""#,
@@ -34,7 +35,8 @@ pub(crate) const FILTERS: [&str; 16] = [
     r#"|~ "level.*,\"status\":1" |= "9""#,
 ];
 
-pub(crate) const STAGES: [&str; 46] = [
+pub(crate) const STAGES: [&str; 47] = [
+    "| user=\"2\" |= \"\"",
     "| status >= 3",
     "| user > 2 | __error__=\"\"",
     "| took > 1 or user=\"3\" | drop __error__",
@@ -84,7 +86,8 @@ pub(crate) const STAGES: [&str; 46] = [
 ];
 
 /// `{}` is the selector with its pipeline.
-pub(crate) const SHAPES: [&str; 28] = [
+pub(crate) const SHAPES: [&str; 29] = [
+    "sum(count_over_time({}[10s])) + sum(sum by (trace) (count_over_time({}[10s])))",
     "sum by (env) (count_over_time({}[2m]))",
     "sum by (user) (bytes_over_time({}[2m]))",
     "count_over_time({}[20s])",

@@ -44,6 +44,7 @@ fn only_counts(aggregation: &RangeAggregation) -> bool {
 fn sees_labels_only(stage: &Stage) -> bool {
     match stage {
         Stage::Drop(_) | Stage::Keep(_) => true,
+        Stage::LineFilter(filter) => filter.keeps_all(),
         Stage::LabelFilter(filter) => {
             let mut is_text = true;
             filter.for_each_leaf(&mut |leaf| is_text &= matches!(leaf, LabelFilter::Text(_)));
@@ -63,6 +64,7 @@ mod tests {
         for (query, labels) in [
             (r#"count_over_time({a="1"}[5m])"#, None),
             (r#"sum(rate({a="1"}[5m]))"#, Some("")),
+            (r#"sum(rate({a="1"} |= "" [5m]))"#, Some("")),
             (r#"sum by (job) (bytes_rate({a="1"}[5m]))"#, Some("job")),
             (r#"sum by (job_extracted) (rate({a="1"}[5m]))"#, Some("job job_extracted")),
             (r#"sum without (job) (rate({a="1"}[5m]))"#, None),

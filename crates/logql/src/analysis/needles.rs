@@ -102,6 +102,7 @@ pub fn filter_needles(pipeline: &[Stage]) -> Vec<FilterNeedles<'_>> {
     let mut groups_left = MAX_GROUPS;
     for stage in pipeline {
         let needles = match stage {
+            Stage::LineFilter(filter) if filter.keeps_all() => continue,
             Stage::LineFilter(filter) => of_line_filter(filter, &earlier).map(NeedleKind::Line),
             Stage::LabelFilter(filter) => match of_label_filter(filter, &earlier) {
                 Ok(_) if groups_left == 0 => Err(NoNeedle::ManyFilters),

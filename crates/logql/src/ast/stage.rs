@@ -35,6 +35,13 @@ pub struct LineFilter {
     pub operands: Vec<LineOperand>,
 }
 
+impl LineFilter {
+    /// Whether this is `|= ""`, which Grafana's query builder adds to every query.
+    pub fn keeps_all(&self) -> bool {
+        self.op == LineOp::Contains && matches!(&self.operands[..], [LineOperand::Text(text)] if text.as_bytes().is_empty())
+    }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum LineOp {
     Contains,

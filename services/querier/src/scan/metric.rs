@@ -290,6 +290,12 @@ impl FetchedChunks {
             if stop.is_set() {
                 break;
             }
+            // Another chunk has shown that more metadata is needed, and this one would most likely fail too.
+            let known = query.with_known_columns(work.needed);
+            if known != work.needed && pages.iter().any(|(page, _)| page.column == Column::Shapes) {
+                incomplete.push(ChunkWork { needed: known, ..work });
+                continue;
+            }
             let has_lines = pages.iter().any(|(page, _)| page.column == Column::Lines);
             let chunk = work.place.directory.chunk(pages);
             match query.read_chunk(ranges, &work.rows, &chunk, decoder, result, deduplicator) {
