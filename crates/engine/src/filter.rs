@@ -43,7 +43,9 @@ impl LineFilters {
         let stages = run_order(&log.pipeline);
         let mut filters = Vec::new();
         for stage in &stages[..front_filters(&stages)] {
-            if let Stage::LineFilter(written) = stage && !written.keeps_all() {
+            if let Stage::LineFilter(written) = stage
+                && !written.keeps_all()
+            {
                 filters.push(Filter::new(written)?);
             }
         }

@@ -196,10 +196,7 @@ fn reads_line(stage: &Stage, skips_parsers: bool) -> bool {
     match stage {
         Stage::Json(_) | Stage::Logfmt(_) | Stage::Pattern(_) => !skips_parsers,
         Stage::LineFilter(filter) => !filter.keeps_all(),
-        Stage::Regexp(_)
-        | Stage::Unpack
-        | Stage::LineFormat(_)
-        | Stage::Decolorize => true,
+        Stage::Regexp(_) | Stage::Unpack | Stage::LineFormat(_) | Stage::Decolorize => true,
         // A template can use the line and the time.
         Stage::LabelFormat(formats) => {
             formats.iter().any(|format| matches!(format.value, FormatValue::Template(_)))

@@ -95,6 +95,7 @@ pub(crate) fn shared_threads() -> Arc<Semaphore> {
 
 pub(crate) fn cores() -> usize {
     // Asking the system reads several files.
-    static CORES: LazyLock<usize> = LazyLock::new(|| std::thread::available_parallelism().map_or(1, NonZeroUsize::get));
+    static CORES: LazyLock<usize> =
+        LazyLock::new(|| std::thread::available_parallelism().map_or(1, NonZeroUsize::get));
     *CORES
 }

@@ -38,7 +38,8 @@ pub struct LineFilter {
 impl LineFilter {
     /// Whether this is `|= ""`, which Grafana's query builder adds to every query.
     pub fn keeps_all(&self) -> bool {
-        self.op == LineOp::Contains && matches!(&self.operands[..], [LineOperand::Text(text)] if text.as_bytes().is_empty())
+        self.op == LineOp::Contains
+            && matches!(&self.operands[..], [LineOperand::Text(text)] if text.as_bytes().is_empty())
     }
 }
 

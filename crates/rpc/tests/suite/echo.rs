@@ -310,7 +310,7 @@ impl Planner for Echo {
         let segment = PlannedSegment {
             entry: segment_entry(),
             format_version: 1,
-            streams: vec![text.clone()],
+            streams: vec![format!("{{request={}}}", larch_types::quoted(&text))],
             chunks: Vec::new(),
         };
         Ok(StreamResponse { head: plan_head(&text), body: self.body(vec![segment.clone(), segment]) })

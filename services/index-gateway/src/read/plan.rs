@@ -16,8 +16,8 @@ use crate::reader::{OpenSegment, PARALLEL_SEGMENTS, SegmentReader};
 /// Limit for one plan. Each chunk takes about a kilobyte in the plan and a megabyte to read.
 const MAX_CHUNKS: u64 = 200_000;
 
-/// A stream takes about 0.3 µs to plan. More streams leave the async threads, and can then use several cores.
-const MAX_CHEAP_STREAMS: usize = 1000;
+/// Planning this many streams takes about a millisecond. More leave the async threads.
+const MAX_CHEAP_STREAMS: usize = 4000;
 
 /// Segments are planned in groups, because a change of thread takes as long as planning some hundred streams.
 const SEGMENTS_PER_STEP: usize = 4;

@@ -166,8 +166,9 @@ async fn a_large_regex_is_not_read_minute_by_minute() {
     let query = r#"sum(count_over_time({app="a", x!~`\pL{100}`}[6001s]))"#.to_owned();
     let (start, end) = (Timestamp::from_secs(6001), Timestamp::from_secs(6001 * 100));
     let question = Question::Metric { query, start, end, step: Span::from_secs(6001) };
-    let reasons = harness.ask(piece(0, &["t"], question)).await.1.unwrap().reasons;
-    assert!(reasons.iter().any(|reason| reason.contains("too many windows")), "{reasons:?}");
+    harness.ask(piece(0, &["t"], question)).await.1.unwrap();
+    let reads = harness.ingesters[0].requests.lock().len();
+    assert!((1..=16).contains(&reads), "{reads}");
     harness.stop().await;
 }
 

@@ -177,7 +177,8 @@ impl Fixture {
     /// Returns `None` if metadata named `__error__` fails the query.
     async fn check_metric(&mut self, query: &str, steps: (i64, i64, i64)) -> Option<ResultSummary> {
         let (counted, end) = self.ask(metric(&query.replace("FILTER", ""), steps), 100).await;
-        let (read, read_end) = self.ask(metric(&query.replace("FILTER", r#"!= "in no line""#), steps), 100).await;
+        let (read, read_end) =
+            self.ask(metric(&query.replace("FILTER", r#"!= "in no line""#), steps), 100).await;
         assert_eq!((counted, end.is_ok()), (read, read_end.is_ok()), "{query}");
         end.inspect_err(|error| assert!(error.text().contains("pipeline error"), "{error}")).ok()
     }

@@ -16,20 +16,26 @@ const HALF_MINUTE: i64 = NANOS_PER_MINUTE / 2;
 /// Stream, half minute, rows of that time, and whether they have metadata.
 type TestRow = (usize, i64, u8, bool);
 
-fn line(row: &TestRow) -> String {
-    // Stream 1 has long rows, so few rows already have a histogram. The index alone counts other streams.
-    format!("{} {}", row.2, "x".repeat(if row.0 == 1 { 20_000 } else { 2 }))
+/// How many rows a [`TestRow`] stands for. Stream 1 gets a histogram. The index alone counts other streams.
+fn repeats(row: &TestRow) -> u64 {
+    if row.0 == 1 { 64 } else { 1 }
 }
+
+/// Bytes of each line.
+const LINE_BYTES: u64 = 4;
 
 fn segment(id: u128, rows: &BTreeSet<TestRow>) -> (Segment, SegmentEntry) {
     let mut builder = SegmentBuilder::new();
     for row in rows {
         let stream = builder.stream(&STREAMS[row.0].parse().unwrap()).unwrap();
-        let (line, pairs) = (line(row), [("pod", "1")]);
+        let pairs = [("pod", "1")];
         let timestamp = Timestamp::from_nanos(row.1 * HALF_MINUTE);
         let metadata = if row.3 { &pairs[..] } else { &[] };
         let level = Some(if row.2 == 0 { "info" } else { "error" });
-        builder.push(stream, &Row { timestamp, line: line.as_bytes(), metadata, level }, None).unwrap();
+        for repeat in 0..repeats(row) {
+            let line = format!("{} {repeat:02}", row.2);
+            builder.push(stream, &Row { timestamp, line: line.as_bytes(), metadata, level }, None).unwrap();
+        }
     }
     let (id, uploader) = (SegmentId::from_u128(id), NodeId::from_u128(id));
     let provenance = Provenance::fresh(id, uploader);
@@ -89,7 +95,8 @@ proptest! {
                 continue;
             }
             let cell = want.entry((STREAMS[row.0].to_owned(), end)).or_default();
-            *cell = (cell.0 + 1, cell.1 + line(row).len() as u64, cell.2 + u64::from(row.2 == 1));
+            let rows = repeats(row);
+            *cell = (cell.0 + rows, cell.1 + rows * LINE_BYTES, cell.2 + rows * u64::from(row.2 == 1));
             if row.3 {
                 with_metadata.insert((STREAMS[row.0].to_owned(), end));
             }
@@ -166,5 +173,5 @@ fn a_flush_leaves_no_gap() {
     }
     let parts: Vec<HistogramBatch> = counting.finish().collect();
     let cells: Vec<u64> = parts.iter().flat_map(|part| &part.cells).map(|cell| cell.rows).collect();
-    assert_eq!((cells.as_slice(), parts[0].gaps.len()), (&[2, 2, 2, 2, 2, 1][..], 0));
+    assert_eq!((cells.as_slice(), parts[0].gaps.len()), (&[128, 128, 128, 128, 128, 64][..], 0));
 }
