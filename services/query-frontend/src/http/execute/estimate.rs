@@ -91,7 +91,7 @@ impl Execution<'_> {
 }
 
 /// Needles that may rule out most chunks, if all reads have the same. A search for an id then runs as one piece.
-fn rare_needles(scans: &[Scan<'_>]) -> Vec<NeedleGroup> {
+pub(super) fn rare_needles(scans: &[Scan<'_>]) -> Vec<NeedleGroup> {
     let Some((first, others)) = scans.split_first() else { return Vec::new() };
     if others.iter().any(|scan| scan.needles != first.needles || scan.label_needles != first.label_needles) {
         return Vec::new();

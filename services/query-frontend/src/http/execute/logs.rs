@@ -1,10 +1,11 @@
 //! Runs log queries range by range until there are enough rows.
 
 use larch_api::Bounds;
-use larch_logql::{Expr, reads_clock};
+use larch_logql::{Expr, reads_clock, scans};
 use larch_proto::{Direction, Piece, PieceTenant, Question};
 use larch_types::{Span, Timestamp};
 
+use super::estimate::rare_needles;
 use super::{Execution, PieceCounts, QueryResult};
 use crate::check::{check_query, query_type_of};
 use crate::error::ReadError;
@@ -24,6 +25,9 @@ pub(in crate::http) struct LogParams {
     /// Minimum time between returned rows; zero returns all.
     pub(in crate::http) interval: Span,
 }
+
+/// Needles count as rare if they leave less than this share of a piece: about 50 chunks by default.
+const RARE_SHARE: u64 = 16;
 
 /// A log query for the selected tenants.
 struct LogQuery {
@@ -105,7 +109,9 @@ impl Execution<'_> {
             return Ok((split_growing(query.range, interval, query.direction, None), None));
         }
         let extent = self.estimate_extent(&query.tenants, &query.expr, query.range, true).await?;
-        if extent.bytes <= self.limits.shard_bytes {
+        // If needles leave much, the first range probably has enough rows, and the others are not even planned.
+        let share = if rare_needles(&scans(&query.expr)).is_empty() { 1 } else { RARE_SHARE };
+        if extent.bytes <= self.limits.shard_bytes / share {
             self.check_pieces(&extent, 1, 1)?;
             return Ok((vec![query.range], Some(extent)));
         }
