@@ -91,6 +91,7 @@ impl<'r> Layout<'r> {
                     continue;
                 }
                 loop {
+                    needed = query.with_known_columns(needed);
                     let chunk = fetch(segment, bytes, number, needed);
                     match query.read_chunk(ranges, &rows, &chunk, &mut decoder, out, &seen) {
                         Ok(_) => break,

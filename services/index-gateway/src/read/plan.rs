@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::try_join_all;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_proto::{CountedLabels, NeedleGroup, PlanTarget, PlannedSegment, SegmentEntry};
 use larch_rpc::CallError;
@@ -22,8 +23,8 @@ const MAX_CHEAP_STREAMS: usize = 4000;
 /// Segments are planned in groups, because a change of thread takes as long as planning some hundred streams.
 const SEGMENTS_PER_STEP: usize = 4;
 
-/// With `SEGMENTS_PER_STEP`, this keeps as many segments in memory as opening them does.
-const PARALLEL_STEPS: usize = 4;
+/// Keeps as many segments in memory as other reads do.
+const PARALLEL_STEPS: usize = PARALLEL_SEGMENTS / SEGMENTS_PER_STEP;
 
 #[derive(Debug, Default)]
 pub(crate) struct QueryPlan {
@@ -84,18 +85,30 @@ pub(crate) async fn read(
             Ok(plans)
         }
         PlanTarget::FirstRows { .. } | PlanTarget::AllRows => {
-            let probe = async |entry| ProbedSegment::new(reader, reader.open(entry).await?, needles).await;
-            let probed =
-                stream::iter(entries.iter().map(probe).collect::<Vec<_>>()).buffered(PARALLEL_SEGMENTS);
-            let groups = probed.try_chunks(SEGMENTS_PER_STEP).map_err(|failed| failed.1);
-            let steps = groups.map_ok(|group| plan_segments(reader, group, reader.selection.range(), labels));
-            let (mut found, mut plans) = (steps.try_buffered(PARALLEL_STEPS).boxed(), QueryPlan::default());
+            // Only one buffer: both halves of a step wait for the tenant's turn, and a waiting future that a second buffer
+            // stops polling would block all behind it.
+            let steps: Vec<_> = entries
+                .chunks(SEGMENTS_PER_STEP)
+                .map(|group| plan_group(reader, group, needles, labels))
+                .collect();
+            let (mut found, mut plans) = (stream::iter(steps).buffered(PARALLEL_STEPS), QueryPlan::default());
             while let Some(segments) = found.try_next().await? {
                 plans.add(segments)?;
             }
             Ok(plans)
         }
     }
+}
+
+async fn plan_group(
+    reader: SegmentReader<'_>,
+    entries: &[SegmentEntry],
+    needles: &[NeedleGroup],
+    labels: &Arc<CountedLabels>,
+) -> Result<QueryPlan, CallError> {
+    let probe = async |entry| ProbedSegment::new(reader, reader.open(entry).await?, needles).await;
+    let probed = try_join_all(entries.iter().map(probe).collect::<Vec<_>>()).await?;
+    plan_segments(reader, probed, reader.selection.range(), labels).await
 }
 
 fn without_chunks(entry: &SegmentEntry) -> PlannedSegment {
@@ -126,9 +139,10 @@ async fn plan_segments(
 ) -> Result<QueryPlan, CallError> {
     let is_large = segments.iter().map(|one| one.possible.streams.len()).sum::<usize>() > MAX_CHEAP_STREAMS;
     let (tenant, labels) = (reader.tenant.clone(), Arc::clone(labels));
-    let step = reader.selection.run_if(is_large, move |_, _| {
+    let step = reader.selection.run_if(is_large, move |_, budget| {
         let mut plans = QueryPlan::default();
         for segment in &segments {
+            budget.check().map_err(|error| CallError::new(error.kind(), error.to_string()))?;
             plans.add(plan_segment(&tenant, segment, range, &labels).map_err(|error| failed(&error))?)?;
         }
         Ok(plans)

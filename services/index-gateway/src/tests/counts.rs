@@ -70,3 +70,23 @@ async fn plans_have_only_the_asked_labels_unless_rows_are_deleted() {
     Deletes::new(fixture.store.clone(), Env::system()).create(&tenant(), id, new).await.unwrap();
     check("app", vec![id], all).await;
 }
+
+/// Selecting and planning wait in the same queue. If either is left waiting without being polled, it blocks the other.
+#[tokio::test]
+async fn large_plans_with_a_costly_selector_finish() {
+    let pods: Vec<String> = (0..1100).map(|pod| format!(r#"{{app="a", pod="{pod}"}}"#)).collect();
+    let lines: Vec<Line<'_>> = pods.iter().map(|pod| (pod.as_str(), 5, "line")).collect();
+    let (fixture, mut announced) = (Fixture::new(), Vec::new());
+    for id in 1..=40 {
+        announced.push(fixture.put(id, day(0), &lines).await);
+    }
+    let scope = PlanScope { announced, ..scope(r#"{pod=~"\\d+x?"}"#, 0, 60) };
+    assert!(larch_store::is_costly(&scope.selection, &[]));
+    let plans = (0..8).map(|_| fixture.ids(scope.clone()));
+    let plans = tokio::time::timeout(Duration::from_secs(60), futures_util::future::join_all(plans)).await;
+    for mut ids in plans.expect("the plans wait for each other") {
+        ids.sort_unstable();
+        ids.dedup();
+        assert_eq!(ids, (1..=40).collect::<Vec<u128>>());
+    }
+}

@@ -224,16 +224,20 @@ impl Scan<'_> {
     async fn read_batch(&self, mut units: Vec<Unit>, target: &Arc<RowTarget>) -> Result<(), CallError> {
         // After an unexpected error, the query starts again.
         while !units.is_empty() && !self.query.has_unexpected_error() {
-            let fetched = try_join_all(units.into_iter().map(|unit| self.fetch(unit, target))).await?;
-            units = self.scan_chunks(fetched).await?;
+            for chunk in units.iter_mut().flat_map(|unit| &mut unit.chunks) {
+                chunk.needed = self.query.with_known_columns(chunk.needed);
+            }
+            // Units that turn out to need large columns would not fit into memory together.
+            let taken = if units.iter().all(Unit::is_light) { units.len() } else { 1 };
+            let fetched = try_join_all(units.drain(..taken).map(|unit| self.fetch(unit, target))).await?;
+            units.extend(self.scan_chunks(fetched).await?);
         }
         Ok(())
     }
 
     /// The unit must not be empty.
     async fn fetch(&self, unit: Unit, target: &Arc<RowTarget>) -> Result<FetchedChunks, CallError> {
-        let Unit { reader, mut chunks } = unit;
-        chunks.iter_mut().for_each(|chunk| chunk.needed = self.query.with_known_columns(chunk.needed));
+        let Unit { reader, chunks } = unit;
         let pages = chunks.iter().map(|chunk| chunk.needed.pages(&chunk.place.directory)).collect();
         let pages = reader.fetch(&chunks[0].place.entry, pages).await?;
         let (target, totals) = (Arc::clone(target), Arc::clone(&self.chunk_totals));

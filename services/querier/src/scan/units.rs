@@ -23,6 +23,12 @@ pub(super) struct Unit {
     pub(super) chunks: Vec<ChunkWork>,
 }
 
+impl Unit {
+    pub(super) fn is_light(&self) -> bool {
+        self.chunks.iter().all(|chunk| chunk.needed.is_light(&chunk.place.directory))
+    }
+}
+
 /// A chunk, and the columns that the query needs of it.
 pub(super) struct ChunkWork {
     pub(super) place: Arc<ChunkPlace>,
@@ -90,7 +96,7 @@ pub(super) fn batch_units(units: Vec<Unit>, threads: usize) -> Vec<Vec<Unit>> {
     let max_units = (units.len() / (BATCHES_PER_THREAD * threads)).clamp(1, MAX_BATCH_UNITS);
     let (mut batches, mut is_open): (Vec<Vec<Unit>>, bool) = (Vec::new(), false);
     for unit in units {
-        let is_light = unit.chunks.iter().all(|chunk| chunk.needed.is_light(&chunk.place.directory));
+        let is_light = unit.is_light();
         match batches.last_mut() {
             Some(batch) if is_open && is_light && batch.len() < max_units => batch.push(unit),
             _ => batches.push(vec![unit]),
