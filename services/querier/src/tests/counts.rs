@@ -179,7 +179,9 @@ impl Fixture {
         let (counted, end) = self.ask(metric(&query.replace("FILTER", ""), steps), 100).await;
         let (read, read_end) =
             self.ask(metric(&query.replace("FILTER", r#"!= "in no line""#), steps), 100).await;
-        assert_eq!((counted, end.is_ok()), (read, read_end.is_ok()), "{query}");
+        // As text, because a division can give NaN, which differs from itself.
+        assert_eq!(format!("{counted:?}"), format!("{read:?}"), "{query}");
+        assert_eq!(end.is_ok(), read_end.is_ok(), "{query}");
         end.inspect_err(|error| assert!(error.text().contains("pipeline error"), "{error}")).ok()
     }
 
