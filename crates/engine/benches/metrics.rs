@@ -58,7 +58,7 @@ const QUERIES: [(&str, &str, &str); 9] = [
 
 fn main() {
     let rounds = std::env::args().skip(1).find_map(|arg| arg.parse().ok()).unwrap_or(5);
-    println!("{:<26} {:>9} {:>9} {:>12}", "query", "ns/row", "MB/s raw", "by form");
+    println!("{:<26} {:>9} {:>9} {:>12}", "query", "ns/row", "MB/s raw", "by columns");
     for kind in ["json", "logfmt", "text"] {
         let data = Data::new(kind);
         for (name, _, query) in QUERIES.iter().filter(|(_, of, _)| *of == kind) {
@@ -72,7 +72,7 @@ fn measure(name: &str, text: &str, data: &Data, rounds: usize) {
     let start = Timestamp::from_secs(0);
     let steps = Steps::range(start, start.plus(Span::from_hours(HOURS)), Span::from_hours(1)).unwrap();
     let limits = EvalLimits { max_series: 100_000, max_range: None, max_memory: ByteSize::mib(1024) };
-    let (mut best, mut by_form) = (f64::INFINITY, 0);
+    let (mut best, mut by_columns) = (f64::INFINITY, 0);
     for _ in 0..rounds {
         let query = MetricQuery::new(&metric, steps, start, &limits).unwrap();
         let seen = Deduplicator::default();
@@ -83,13 +83,17 @@ fn measure(name: &str, text: &str, data: &Data, rounds: usize) {
             query.read_chunk(&[0], rows, &chunk, &mut decoder, &mut accumulator, &seen).unwrap();
             chunk.recycle(&mut decoder);
         }
-        by_form = accumulator.rows_by_form();
+        by_columns = accumulator.rows_by_columns();
         query.finish(vec![accumulator], &data.table, || true).unwrap().unwrap();
         best = best.min(cpu_seconds() - start);
     }
     let rows = (STREAMS * ROWS) as f64;
-    let by_form = 100.0 * by_form as f64 / rows;
-    println!("{name:<26} {:>9.1} {:>9.0} {by_form:>10.0} %", best * 1e9 / rows, data.raw as f64 / best / 1e6);
+    let by_columns = 100.0 * by_columns as f64 / rows;
+    println!(
+        "{name:<26} {:>9.1} {:>9.0} {by_columns:>10.0} %",
+        best * 1e9 / rows,
+        data.raw as f64 / best / 1e6
+    );
 }
 
 /// One segment.

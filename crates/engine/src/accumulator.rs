@@ -3,9 +3,9 @@
 use larch_logql::{EvalError, Identity, QueryBudget, SeriesLabels};
 use larch_types::{PushStamp, Timestamp};
 
+use crate::columns::reading::Readings;
 use crate::counts::{CHANGE_BYTES, StepCounts};
-use crate::form_cache::FormCache;
-use crate::outcome_cache::OutcomeCache;
+use crate::outcome_key::{RowKey, RowOutcome};
 use crate::range::{Accumulation, RangePlan};
 use crate::series::{SeriesEntry, SeriesTable};
 use crate::values::StepValues;
@@ -32,13 +32,13 @@ pub(crate) struct RangeAccumulator {
     /// Only for volumes: whether a stream has rows, by `KnownStream::place`.
     pub(crate) has_rows: Vec<bool>,
     /// Scratch buffer of the column path. All counts are 0 between chunks.
-    pub(crate) run_counts: Vec<RowCount>,
+    pub(crate) run_counts: Vec<u32>,
     /// See [`crate::MetricQuery::has_unexpected_error`].
     pub(crate) has_unexpected_error: bool,
-    pub(crate) outcomes: OutcomeCache,
-    pub(crate) forms: FormCache,
-    /// Rows that were evaluated by their form, without decoding the line.
-    pub(crate) rows_by_form: u64,
+    /// The outcomes that earlier chunks have found. Running the pipeline takes twenty times as long as looking one up.
+    outcomes: foldhash::HashMap<RowKey, RowOutcome>,
+    pub(crate) readings: Readings,
+    pub(crate) rows_by_columns: u64,
     pub(crate) samples: u64,
     /// Approximate memory in use.
     used_bytes: u64,
@@ -48,6 +48,9 @@ pub(crate) struct RangeAccumulator {
     /// are dropped.
     valid_series: usize,
 }
+
+/// With this many, the known outcomes take about 4 MB and are forgotten.
+const MAX_OUTCOMES: usize = 1 << 16;
 
 /// Memory is taken from the shared budget in steps of this size, because threads contend for it.
 const CHARGE_STEP: u64 = 64 << 10;
@@ -101,16 +104,34 @@ impl MetricAccumulator {
 
     /// Samples of all ranges. A row counts once for each range that it is in.
     pub fn sample_count(&self) -> u64 {
-        self.ranges.iter().map(|range| range.samples + range.forms.counted_samples()).sum()
+        self.ranges.iter().map(|range| range.samples).sum()
     }
 
-    /// Rows that were evaluated by their form, without decoding the line.
-    pub fn rows_by_form(&self) -> u64 {
-        self.ranges.iter().map(|range| range.rows_by_form).sum()
+    /// Rows that the column path has decided.
+    pub fn rows_by_columns(&self) -> u64 {
+        self.ranges.iter().map(|range| range.rows_by_columns).sum()
     }
 }
 
 impl RangeAccumulator {
+    /// The outcome of all rows with this key.
+    #[inline]
+    pub(crate) fn outcome(
+        &mut self,
+        key: RowKey,
+        evaluate: impl FnOnce(&mut Self) -> Result<RowOutcome, EvalError>,
+    ) -> Result<RowOutcome, EvalError> {
+        if let Some(known) = self.outcomes.get(&key) {
+            return Ok(*known);
+        }
+        let outcome = evaluate(self)?;
+        if self.outcomes.len() == MAX_OUTCOMES {
+            self.outcomes.clear();
+        }
+        self.outcomes.insert(key, outcome);
+        Ok(outcome)
+    }
+
     /// Returns the number of the series with these labels, which is added if it is new.
     pub(crate) fn find_or_add_series(&mut self, labels: &SeriesLabels<'_>) -> u32 {
         let SeriesEntry { number, new_bytes } = self.series.find_or_add(labels);
@@ -173,9 +194,12 @@ impl RangeAccumulator {
     }
 
     /// Like `add_rows` for one row, but batched in `pending`.
-    pub(crate) fn add_row(&mut self, series: u32, steps: Option<(u32, u32)>) {
+    fn add_row(&mut self, series: u32, steps: Option<(u32, u32)>) {
         let Some(steps) = steps else { return };
-        self.set_steps(steps);
+        if self.pending.steps != steps {
+            self.flush_pending();
+            self.pending.steps = steps;
+        }
         self.samples += 1;
         let count = entry(&mut self.pending.counts, series);
         if *count == 0 {
@@ -184,19 +208,8 @@ impl RangeAccumulator {
         *count += 1;
     }
 
-    /// Sets the steps of the rows that are batched from now on, here and in [`FormCache::count_known`].
-    pub(crate) fn set_steps(&mut self, steps: (u32, u32)) {
-        if self.pending.steps != steps {
-            self.flush_pending();
-            self.pending.steps = steps;
-        }
-    }
-
     /// Must run before `rows` is read.
     pub(crate) fn flush_pending(&mut self) {
-        while let Some((series, rows)) = self.forms.take_count() {
-            self.add_rows(series, Some(self.pending.steps), rows);
-        }
         let mut counted = std::mem::take(&mut self.pending.counted);
         for series in counted.drain(..) {
             let rows = std::mem::take(&mut self.pending.counts[series as usize]);

@@ -1,7 +1,7 @@
-//! Reads one chunk for a metric query, in the cheapest way that the query allows.
+//! Reads one chunk for a metric query.
 //!
-//! Line filters run first. If no later stage reads the line, the columns of metadata and levels decide. Otherwise the forms
-//! of the lines do, and the remaining rows pass through the pipeline one by one.
+//! Line filters run first. Then the columns decide as many rows as they can. The remaining rows are rebuilt, and pass through
+//! the pipeline one by one.
 
 use std::sync::atomic::Ordering;
 
@@ -10,23 +10,30 @@ use larch_segment::{Chunk, Decoder};
 use crate::accumulator::{MetricAccumulator, RangeAccumulator};
 use crate::chunk_reader::ChunkReader;
 use crate::chunk_rows::ChunkRows;
+use crate::columns::sample::ColumnSamples;
 use crate::dedup::Deduplicator;
 use crate::error::ReadFailure;
 use crate::label_needles::NeedlePages;
-use crate::metadata::MetadataUse;
 use crate::query::MetricQuery;
-use crate::range::Accumulation;
 use crate::span::{RowSpan, count_rows, find_spans, list_rows, time_range};
 
 /// Parsing one line takes about as long as searching this many.
 const SEARCHES_PER_PARSE: usize = 16;
+
+/// The rows that one range is about to add.
+struct Selection<'c> {
+    reader: ChunkReader<'c>,
+    spans: Vec<RowSpan>,
+    by_columns: Option<ColumnSamples<'c>>,
+    by_rows: Vec<u32>,
+}
 
 impl MetricQuery {
     /// Adds the rows of a chunk to the accumulator, for some of the query's ranges. Returns the number of
     /// rows in the time range of the read.
     ///
     /// Fails with [`larch_segment::ReadError::NotFetched`] if the query turns out to need a page that was not
-    /// fetched. The accumulator is unchanged then, and the caller repeats the call with [more](Self::more_columns).
+    /// fetched. No row has been added then, and the caller repeats the call with [more](Self::more_columns).
     pub fn read_chunk(
         &self,
         ranges: &[usize],
@@ -36,65 +43,59 @@ impl MetricQuery {
         accumulator: &mut MetricAccumulator,
         seen: &Deduplicator,
     ) -> Result<u64, ReadFailure> {
-        let mut reads = Vec::with_capacity(ranges.len());
-        for range in ranges {
-            let plan = &self.ranges[*range];
-            let uses = MetadataUse::new(plan, chunk, decoder)?;
-            // These fail if a page is missing, before the accumulator changes.
-            uses.decode(chunk, decoder)?;
-            if plan.accumulation == Accumulation::LineBytes && !plan.reads_line {
-                chunk.lengths(decoder)?;
-            }
-            reads.push((*range, uses));
-        }
         let (times, (start, end)) = (chunk.times()?, time_range(rows));
-        for (range, uses) in reads {
-            let (plan, budget, out) = (&self.ranges[range], &self.budget, &mut accumulator.ranges[range]);
+        let mut selections = Vec::with_capacity(ranges.len());
+        for range in ranges {
+            let (plan, budget, out) = (&self.ranges[*range], &self.budget, &mut accumulator.ranges[*range]);
             let (first, last) = plan.windows.bounds();
             let spans = find_spans(&rows.streams, times, (first.max(start), last.min(end)))?;
-            let (range, now, decoder) = (range as u32, self.now, &mut *decoder);
-            read(
-                ChunkReader { plan, range, now, rows, chunk, times, uses, decoder, budget, seen },
-                &spans,
-                out,
-            )?;
+            let (range, now, uses) = (*range as u32, self.now, plan.metadata_use(chunk, decoder)?);
+            let reader = ChunkReader { plan, range, now, rows, chunk, times, uses, budget, seen };
+            selections.push(select(reader, spans, decoder, out)?);
+        }
+        for Selection { reader, spans, by_columns, by_rows } in selections {
+            let out = &mut accumulator.ranges[reader.range as usize];
+            if let Some(found) = by_columns {
+                reader.add_columns(&found, out)?;
+            }
+            if !by_rows.is_empty() {
+                reader.sample_rows(&spans, &by_rows, decoder, out)?;
+            }
             if out.has_unexpected_error {
                 self.has_unexpected_error.store(true, Ordering::Relaxed);
             }
-            out.charge(budget)?;
+            out.charge(&self.budget)?;
         }
         Ok(count_rows(&find_spans(&rows.streams, times, (start, end))?))
     }
 }
 
-fn read(
-    mut reader: ChunkReader<'_>,
-    spans: &[RowSpan],
+/// Does everything that can fail for lack of a page. It adds only contested rows, for which all pages are fetched.
+fn select<'c>(
+    reader: ChunkReader<'c>,
+    spans: Vec<RowSpan>,
+    decoder: &mut Decoder,
     out: &mut RangeAccumulator,
-) -> Result<(), ReadFailure> {
-    let (plan, chunk) = (reader.plan, reader.chunk);
+) -> Result<Selection<'c>, ReadFailure> {
+    let (plan, chunk, mut listed) = (reader.plan, reader.chunk, None);
     if spans.is_empty() {
-        return Ok(());
+        listed = Some(Vec::new());
+    } else if !plan.filters.is_empty() || spans.iter().any(|span| reader.is_contested(span)) {
+        let rows = plan.filters.select_rows(&spans, chunk, decoder, reader.budget)?;
+        listed = Some(reader.read_contested(&spans, rows, decoder, out)?);
     }
-    if !plan.needs_lines() && !spans.iter().any(|span| reader.is_contested(span)) {
-        return reader.read_columns(spans, None, out);
-    }
-    let mut rows = if plan.filters.is_empty() {
-        list_rows(spans)
-    } else {
-        plan.filters.select_rows(spans, chunk, reader.decoder, reader.budget)?
+    let is_empty = listed.as_ref().is_some_and(Vec::is_empty);
+    let by_columns = if is_empty { None } else { reader.read_columns(&spans, &mut listed, decoder, out)? };
+    let mut by_rows = match &by_columns {
+        Some(found) => found.remaining.clone(),
+        None => listed.unwrap_or_else(|| list_rows(&spans)),
     };
-    if !rows.is_empty() {
-        rows = reader.read_contested(spans, rows, out)?;
-    }
-    if !plan.reads_line {
-        return reader.read_columns(spans, Some(&rows), out);
-    }
-    let mut rows = reader.read_by_form(spans, rows, out)?;
-    // Forms are cheaper than a search of the lines, and this search is cheaper than parsing them.
-    if rows.len() * SEARCHES_PER_PARSE >= chunk.rows() {
+    if plan.reads_line && by_rows.len() * SEARCHES_PER_PARSE >= chunk.rows() {
         let pages = NeedlePages { lines: chunk, metadata: chunk };
-        rows = plan.label_needles.select_planned(rows, reader.rows, pages, reader.decoder)?;
+        by_rows = plan.label_needles.select_planned(by_rows, reader.rows, pages, decoder)?;
     }
-    if rows.is_empty() { Ok(()) } else { reader.sample_rows(spans, &rows, out) }
+    if !by_rows.is_empty() {
+        reader.require_pages(decoder)?;
+    }
+    Ok(Selection { reader, spans, by_columns, by_rows })
 }

@@ -1,19 +1,19 @@
-//! Decodes rows of a chunk and runs them through the pipeline of a metric query. Also removes copies of rows.
+//! The row path: rebuilds rows of a chunk and runs them through the pipeline of a metric query. Also removes copies of rows.
 
 use std::sync::Arc;
 
 use larch_logql::stage::Row;
 use larch_logql::{EvalError, Identity, InputRow, QueryBudget};
-use larch_segment::{Chunk, Decoder, PickedLines, RowStamp, Stamps};
+use larch_segment::{Chunk, Column, Decoder, PickedLines, RowStamp, Stamps};
 use larch_types::{PushStamp, Timestamp};
 
 use crate::accumulator::{ContestedSample, RangeAccumulator, UniqueSample};
 use crate::chunk_rows::ChunkRows;
 use crate::dedup::Deduplicator;
 use crate::error::ReadFailure;
-use crate::metadata::{MetadataNames, MetadataUse, RowsMetadata};
+use crate::metadata::{ChunkMetadata, MetadataNames, MetadataUse, RowsMetadata};
 use crate::outcome::{Evaluator, input_row};
-use crate::range::RangePlan;
+use crate::range::{Accumulation, RangePlan};
 use crate::span::{RowSpan, SpanRows, split_by_span};
 use crate::windows::StepRange;
 
@@ -26,7 +26,6 @@ pub(crate) struct ChunkReader<'a> {
     pub(crate) chunk: &'a Chunk,
     pub(crate) times: &'a [i64],
     pub(crate) uses: MetadataUse<'a>,
-    pub(crate) decoder: &'a mut Decoder,
     pub(crate) budget: &'a Arc<QueryBudget>,
     pub(crate) seen: &'a Deduplicator,
 }
@@ -34,10 +33,13 @@ pub(crate) struct ChunkReader<'a> {
 /// Decoded columns of the rows that go through the pipeline.
 struct DecodedRows<'l> {
     rows: &'l [u32],
-    lines: PickedLines<'l>,
+    /// Only if a stage reads them.
+    lines: Option<PickedLines<'l>>,
+    /// By row. Only if the range counts bytes without reading lines.
+    lengths: Option<&'l [u32]>,
     metadata: RowsMetadata<'l>,
     /// The contested rows, sorted by index.
-    identities: Vec<RowIdentity>,
+    identities: &'l [RowIdentity],
     /// Only if there are contested rows.
     stamps: Option<&'l Stamps>,
 }
@@ -58,17 +60,18 @@ impl<'a> ChunkReader<'a> {
     /// Removes the rows that another source has counted. If the range keeps samples, this adds those of all contested
     /// rows instead, because only they need stamps and identities. Returns the remaining rows.
     pub(crate) fn read_contested(
-        &mut self,
+        &self,
         spans: &[RowSpan],
         rows: Vec<u32>,
+        decoder: &mut Decoder,
         out: &mut RangeAccumulator,
     ) -> Result<Vec<u32>, ReadFailure> {
-        let mut identities = self.read_identities(spans, &rows)?;
+        let mut identities = self.read_identities(spans, &rows, decoder)?;
         let mut rows = self.remove_copies(rows, &identities)?;
         if self.plan.accumulation.keeps_samples() && !identities.is_empty() {
             let contested: Vec<u32> = identities.iter().map(|row| rows[row.index]).collect();
             identities.iter_mut().enumerate().for_each(|(index, row)| row.index = index);
-            self.sample_identified(spans, &contested, identities, out)?;
+            self.sample_identified(spans, &contested, &identities, decoder, out)?;
             rows.retain(|row| contested.binary_search(row).is_err());
         }
         Ok(rows)
@@ -80,10 +83,15 @@ impl<'a> ChunkReader<'a> {
     }
 
     /// Computes the identities of the contested rows.
-    fn read_identities(&mut self, spans: &[RowSpan], rows: &[u32]) -> Result<Vec<RowIdentity>, ReadFailure> {
+    fn read_identities(
+        &self,
+        spans: &[RowSpan],
+        rows: &[u32],
+        decoder: &mut Decoder,
+    ) -> Result<Vec<RowIdentity>, ReadFailure> {
         // Index in `rows` and stream of each contested row.
         let mut contested_rows: Vec<(usize, usize)> = Vec::new();
-        for SpanRows { span, indexes, .. } in split_by_span(spans, rows) {
+        for SpanRows { span, indexes } in split_by_span(spans, rows) {
             let contested = self.rows.streams[span.stream].contested.as_ref();
             let Some(contested) = contested.filter(|_| self.is_contested(span)) else { continue };
             let is_contested = |index: &usize| contested.holds(self.times[rows[*index] as usize]);
@@ -93,9 +101,10 @@ impl<'a> ChunkReader<'a> {
             return Ok(Vec::new());
         }
         let numbers: Vec<u32> = contested_rows.iter().map(|(index, _)| rows[*index]).collect();
-        let lines = self.chunk.lines(self.decoder)?.pick(&numbers);
+        let lines = self.chunk.pick_lines(&numbers, decoder)?;
         let uses = MetadataUse { names: MetadataNames::All, level: false };
-        let metadata = RowsMetadata::read(self.chunk, &numbers, uses, self.decoder)?;
+        let columns = uses.decode(self.chunk, Some(&numbers), decoder)?;
+        let metadata = RowsMetadata::of(&columns, &numbers);
         let mut identities = Vec::with_capacity(contested_rows.len());
         for (place, (index, stream)) in contested_rows.into_iter().enumerate() {
             let stream = &self.rows.streams[stream].stream;
@@ -122,59 +131,73 @@ impl<'a> ChunkReader<'a> {
         Ok(rows.into_iter().enumerate().filter_map(is_kept).collect())
     }
 
+    /// Fails unless the pages for [`ChunkReader::sample_rows`] were fetched.
+    pub(crate) fn require_pages(&self, decoder: &mut Decoder) -> Result<(), ReadFailure> {
+        self.uses.decode(self.chunk, Some(&[]), decoder)?;
+        self.lengths(decoder)?;
+        Ok(self.chunk.require(|column: Column| self.plan.reads_line && column.is_of_lines())?)
+    }
+
     /// Decodes rows without copies and runs them through the pipeline.
     pub(crate) fn sample_rows(
-        &mut self,
+        &self,
         spans: &[RowSpan],
         rows: &[u32],
+        decoder: &mut Decoder,
         out: &mut RangeAccumulator,
     ) -> Result<(), ReadFailure> {
-        self.sample_identified(spans, rows, Vec::new(), out)
+        self.sample_identified(spans, rows, &[], decoder, out)
     }
 
     fn sample_identified(
-        &mut self,
+        &self,
         spans: &[RowSpan],
         rows: &[u32],
-        identities: Vec<RowIdentity>,
+        identities: &[RowIdentity],
+        decoder: &mut Decoder,
         out: &mut RangeAccumulator,
     ) -> Result<(), ReadFailure> {
-        let decoded = self.decode(rows, identities, self.uses)?;
-        // A row with an error keeps all its labels. Errors are rare, so the remaining metadata is read only
-        // for these rows.
-        let is_partial = self.plan.may_fail && !self.uses.is_all();
-        let failed = self.sample(spans, &decoded, is_partial, out)?;
-        if failed.is_empty() {
+        // A row with an error keeps all its labels. Errors are rare, so the others are read only for these rows.
+        let has_all_labels = self.plan.expects_errors && self.uses.is_all();
+        let is_partial = (self.plan.may_fail || self.uses.is_all()) && !has_all_labels;
+        let columns = self.uses.decode(self.chunk, Some(rows), decoder)?;
+        let failed =
+            self.sample(spans, &self.decode(rows, identities, &columns, decoder)?, is_partial, out)?;
+        out.has_unexpected_error |= !failed.is_empty() && !self.plan.expects_errors;
+        if failed.is_empty() || !self.plan.expects_errors {
             return Ok(());
         }
         let new_index = |row: &RowIdentity| {
             let index = failed.binary_search(&row.index).ok()?;
             Some(RowIdentity { index, identity: row.identity })
         };
-        let identities = decoded.identities.iter().filter_map(new_index).collect();
+        let identities: Vec<RowIdentity> = identities.iter().filter_map(new_index).collect();
         let rows: Vec<u32> = failed.iter().map(|index| rows[*index]).collect();
-        let decoded = self.decode(&rows, identities, MetadataUse::ALL)?;
-        self.sample(spans, &decoded, false, out)?;
+        let columns = MetadataUse::ALL.decode(self.chunk, Some(&rows), decoder)?;
+        self.sample(spans, &self.decode(&rows, &identities, &columns, decoder)?, false, out)?;
         Ok(())
     }
 
     fn decode<'l>(
-        &mut self,
+        &'l self,
         rows: &'l [u32],
-        identities: Vec<RowIdentity>,
-        uses: MetadataUse<'_>,
-    ) -> Result<DecodedRows<'l>, ReadFailure>
-    where
-        'a: 'l,
-    {
-        let chunk = self.chunk;
+        identities: &'l [RowIdentity],
+        columns: &'l ChunkMetadata<'l>,
+        decoder: &mut Decoder,
+    ) -> Result<DecodedRows<'l>, ReadFailure> {
         Ok(DecodedRows {
-            lines: chunk.lines(self.decoder)?.pick(rows),
-            metadata: RowsMetadata::read(chunk, rows, uses, self.decoder)?,
-            stamps: if identities.is_empty() { None } else { Some(chunk.stamps(self.decoder)?) },
+            lines: if self.plan.reads_line { Some(self.chunk.pick_lines(rows, decoder)?) } else { None },
+            lengths: self.lengths(decoder)?,
+            metadata: RowsMetadata::of(columns, rows),
+            stamps: if identities.is_empty() { None } else { Some(self.chunk.stamps(decoder)?) },
             identities,
             rows,
         })
+    }
+
+    fn lengths(&self, decoder: &mut Decoder) -> Result<Option<&'a [u32]>, ReadFailure> {
+        let is_needed = self.plan.accumulation == Accumulation::LineBytes && !self.plan.reads_line;
+        Ok(if is_needed { Some(self.chunk.lengths(decoder)?) } else { None })
     }
 
     /// Adds the samples of rows. If the metadata is partial, rows with an error are skipped, and their
@@ -189,7 +212,7 @@ impl<'a> ChunkReader<'a> {
         let mut failed = Vec::new();
         let mut scratch = Row::within(self.now, self.budget);
         let mut steps = StepRange::INVALID;
-        for SpanRows { span, indexes, .. } in split_by_span(spans, decoded.rows) {
+        for SpanRows { span, indexes } in split_by_span(spans, decoded.rows) {
             for index in indexes {
                 let time = self.times[decoded.rows[index] as usize];
                 if !steps.is_valid_at(time) {
@@ -227,7 +250,8 @@ impl<'a> ChunkReader<'a> {
         }
         let series = out.find_or_add_series(&labels);
         if !accumulation.keeps_samples() {
-            out.add_counted_row(accumulation, series, row.steps, value);
+            let length = decoded.lengths.map(|lengths| lengths[decoded.rows[row.index] as usize].into());
+            out.add_counted_row(accumulation, series, row.steps, length.unwrap_or(value));
             return Ok(true);
         }
         let stream = self.rows.streams[row.stream].stream.place;
@@ -250,7 +274,7 @@ impl<'a> ChunkReader<'a> {
 
     fn input<'r>(&'r self, row: SampledRow, decoded: &'r DecodedRows<'_>) -> InputRow<'r> {
         let stream = &self.rows.streams[row.stream].stream;
-        let line = decoded.lines.get(row.index);
+        let line = decoded.lines.as_ref().map_or(&[][..], |lines| lines.get(row.index));
         let (metadata, level) = (decoded.metadata.pairs(row.index), decoded.metadata.level(row.index));
         input_row(stream, Timestamp::from_nanos(row.time), line, metadata, level)
     }

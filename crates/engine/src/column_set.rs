@@ -5,7 +5,9 @@ use larch_segment::{ChunkDirectory, Column, PageRef};
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ColumnSet {
     pub times: bool,
+    /// The lines, except for the wide page of their fields.
     pub lines: bool,
+    pub wide: bool,
     pub lengths: bool,
     /// The names of all metadata in the chunk. They tell whether the query needs the values.
     pub metadata_names: bool,
@@ -19,6 +21,7 @@ impl ColumnSet {
     pub const ALL: Self = Self {
         times: true,
         lines: true,
+        wide: true,
         lengths: true,
         metadata_names: true,
         metadata: u64::MAX,
@@ -33,7 +36,9 @@ impl ColumnSet {
 
     /// Whether the pages are a small part of the chunk.
     pub fn is_light(self, directory: &ChunkDirectory<'_>) -> bool {
-        self.metadata != u64::MAX && !self.needs_lines(directory)
+        let has_lines =
+            self.needs_lines(directory) && directory.all_pages().any(|page| page.column == Column::Lines);
+        self.metadata != u64::MAX && !self.wide && !has_lines
     }
 
     /// Older segments have no lengths.
@@ -57,7 +62,8 @@ impl ColumnSet {
             Column::Shapes => self.metadata != 0 || self.metadata_names,
             Column::MetadataRest | Column::Metadata(_) => self.metadata & Self::metadata_bit(column) != 0,
             Column::Levels => self.levels,
-            Column::Lines => self.lines,
+            Column::Lines | Column::Head | Column::Narrow => self.lines,
+            Column::Wide => self.wide,
             Column::Lengths => self.lengths,
             Column::Stamps => self.stamps,
         }
@@ -67,6 +73,7 @@ impl ColumnSet {
         Self {
             times: self.times || other.times,
             lines: self.lines || other.lines,
+            wide: self.wide || other.wide,
             lengths: self.lengths || other.lengths,
             metadata_names: self.metadata_names || other.metadata_names,
             metadata: self.metadata | other.metadata,

@@ -4,8 +4,8 @@ use larch_logql::EvalError;
 
 use crate::accumulator::{MetricAccumulator, RangeAccumulator, RowCount};
 use crate::chunk_rows::{ChunkRows, StreamRows};
-use crate::outcome::{Evaluator, RowLabels};
-use crate::outcome_cache::{RowKey, RowOutcome};
+use crate::outcome::{Evaluator, RowInput};
+use crate::outcome_key::{RowKey, RowOutcome};
 use crate::query::MetricQuery;
 use crate::range::{Accumulation, RangePlan};
 use crate::span::time_range;
@@ -37,7 +37,7 @@ impl MetricQuery {
             let (mut steps, mut known) = (StepRange::INVALID, None);
             for count in counts {
                 evaluator.add_count(
-                    RowLabels { stream, metadata: &[], level },
+                    RowInput { stream, line: &[], metadata: &[], level },
                     *count,
                     &mut steps,
                     &mut known,
@@ -71,7 +71,7 @@ impl MetricQuery {
                         rows: (*rows).into(),
                         line_bytes: line_bytes.unwrap_or(0),
                     };
-                    let labels = RowLabels { stream, metadata: &[], level: None };
+                    let labels = RowInput { stream, line: &[], metadata: &[], level: None };
                     evaluator.add_count(labels, count, &mut steps, &mut known, out)?;
                 }
             }
@@ -101,7 +101,7 @@ impl Evaluator<'_> {
     /// `steps` are those of the previous count, and `known` is the outcome of these labels once it was needed.
     fn add_count(
         self,
-        labels: RowLabels<'_>,
+        labels: RowInput<'_>,
         CountedRows { time, rows, line_bytes }: CountedRows,
         steps: &mut StepRange,
         known: &mut Option<RowOutcome>,
@@ -113,8 +113,9 @@ impl Evaluator<'_> {
         // A series without rows in any window must not count towards the series limit.
         let Some(steps) = steps.steps.filter(|_| rows > 0) else { return Ok(()) };
         if known.is_none() {
-            *known =
-                Some(self.outcome(RowKey::new(self.class(labels.stream), &[], labels.level), labels, out)?);
+            let class = RowKey(self.class(labels.stream));
+            let key = labels.level.map_or(class, |level| class.with(level.as_bytes()));
+            *known = Some(out.outcome(key, |out| self.evaluate(labels, out))?);
         }
         if let Some(RowOutcome::Sample { series, .. }) = *known {
             out.add_count(self.plan, labels.stream.place, series, steps, RowCount { rows, line_bytes });

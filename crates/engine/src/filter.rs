@@ -1,6 +1,6 @@
-//! Runs line filters over whole pages of lines.
+//! Runs line filters over all lines of a chunk.
 //!
-//! Substrings that a filter needs are searched in the encoded page. For `|~ "error \d+"` that is `error `.
+//! Substrings that a filter needs are searched in the columns. For `|~ "error \d+"` that is `error `.
 //! Only lines with a hit are decoded and tested with the regex.
 
 use larch_logql::stage::LineFilter as LineTest;
@@ -8,8 +8,7 @@ use larch_logql::{
     AnyOf, EvalError, LineFilter, LineSearch, LogExpr, Needle, QueryBudget, Stage, build_line_filter,
     front_filters, line_search, run_order,
 };
-use larch_segment::{Chunk, Decoder, ReadError};
-use memchr::memmem::Finder;
+use larch_segment::{Chunk, Decoder, ReadError, Substring};
 
 use crate::error::ReadFailure;
 use crate::span::{RowSpan, list_rows};
@@ -21,18 +20,11 @@ pub(crate) struct LineFilters(Vec<Filter>);
 #[derive(Debug)]
 struct Filter {
     /// A matching line contains at least one needle from every group.
-    groups: Vec<Vec<Search>>,
+    groups: Vec<Vec<Substring>>,
     /// Whether every line with these needles matches, so that `test` need not run.
     is_exact: bool,
     negated: bool,
     test: LineTest,
-}
-
-#[derive(Debug)]
-pub(crate) enum Search {
-    Exact(Box<Finder<'static>>),
-    /// The needle is in lower case.
-    AnyCase(Box<[u8]>),
 }
 
 /// Groups with more needles are ignored: each needle costs a search of the page.
@@ -83,7 +75,7 @@ impl Filter {
         let is_few = |any: &AnyOf| any.0.len() <= MAX_SEARCHES;
         let is_exact = is_whole && required.0.iter().all(is_few);
         let groups = required.0.iter().filter(|any| is_few(any));
-        let groups = groups.map(|any| any.0.iter().map(Search::new).collect()).collect();
+        let groups = groups.map(|any| any.0.iter().map(substring).collect()).collect();
         Ok(Self { groups, is_exact, negated, test: build_line_filter(written)? })
     }
 
@@ -143,7 +135,7 @@ impl Filter {
         if self.is_exact {
             return Ok(candidates);
         }
-        let picked = chunk.lines(decoder)?.pick(&candidates);
+        let picked = chunk.pick_lines(&candidates, decoder)?;
         let mut kept = Vec::new();
         for (index, row) in candidates.iter().enumerate() {
             // A regex can take long for a single line, so check for cancellation before each one.
@@ -156,43 +148,21 @@ impl Filter {
     }
 }
 
-impl Search {
-    fn new(needle: &Needle) -> Self {
-        if needle.ignore_ascii_case {
-            Self::AnyCase(needle.bytes.clone())
-        } else {
-            Self::exact(&needle.bytes)
-        }
-    }
-
-    pub(crate) fn exact(text: &[u8]) -> Self {
-        Self::Exact(Box::new(Finder::new(text).into_owned()))
-    }
-
-    /// Returns the rows of the page that contain the needle, ascending.
-    pub(crate) fn rows(&self, chunk: &Chunk, decoder: &mut Decoder) -> Result<Vec<u32>, ReadError> {
-        let by_outline = chunk.templates(decoder)?.and_then(|outline| match self {
-            Self::Exact(finder) => outline.rows_with(finder),
-            Self::AnyCase(needle) => outline.rows_with_any_case(needle),
-        });
-        Ok(match (by_outline, self) {
-            (Some(rows), _) => rows,
-            (None, Self::Exact(finder)) => chunk.lines(decoder)?.rows_with(finder),
-            (None, Self::AnyCase(needle)) => chunk.lines(decoder)?.rows_with_any_case(needle),
-        })
-    }
+fn substring(needle: &Needle) -> Substring {
+    if needle.ignore_ascii_case { Substring::any_case(&needle.bytes) } else { Substring::new(&needle.bytes) }
 }
 
 /// Returns the rows of the page that contain any needle of the group.
-fn search_group(group: &[Search], chunk: &Chunk, decoder: &mut Decoder) -> Result<Vec<u32>, ReadError> {
+fn search_group(group: &[Substring], chunk: &Chunk, decoder: &mut Decoder) -> Result<Vec<u32>, ReadError> {
     if let [only] = group {
-        return only.rows(chunk, decoder);
+        return chunk.rows_with(only, decoder);
     }
     let mut rows = Vec::new();
     for search in group {
-        rows.extend(search.rows(chunk, decoder)?);
+        rows.extend(chunk.rows_with(search, decoder)?);
     }
-    rows.sort_unstable();
+    // The stable sort merges ascending runs.
+    rows.sort();
     rows.dedup();
     Ok(rows)
 }

@@ -6,10 +6,10 @@
 use std::ops::Range;
 
 use larch_logql::LabelNeedle;
-use larch_segment::{Chunk, Decoder, ReadError};
+use larch_segment::{Chunk, Decoder, ReadError, Substring};
 
 use crate::chunk_rows::ChunkRows;
-use crate::filter::{Search, intersect};
+use crate::filter::intersect;
 
 /// A row must have one value of every group.
 #[derive(Debug)]
@@ -28,7 +28,7 @@ pub struct NeedlePages<'a> {
 struct ValueSearch {
     needle: LabelNeedle,
     /// A line that has the value contains one of these texts.
-    in_line: Vec<Search>,
+    in_line: Vec<Substring>,
 }
 
 impl LabelNeedles {
@@ -64,7 +64,7 @@ impl LabelNeedles {
                     found.extend(pages.metadata.rows_with_metadata(name, &needle.value, decoder)?);
                 }
                 for search in in_line {
-                    found.extend(search.rows(pages.lines, decoder)?);
+                    found.extend(pages.lines.rows_with(search, decoder)?);
                 }
             }
             // The stable sort merges ascending runs.
@@ -102,14 +102,14 @@ impl ValueSearch {
         let part = needle.value.split(' ').max_by_key(|part| part.len()).unwrap_or_default();
         let mut in_line = Vec::new();
         if needle.may_be_capture || needle.may_be_field {
-            in_line.push(Search::exact(part.as_bytes()));
+            in_line.push(Substring::new(part.as_bytes()));
         }
         if needle.may_be_field {
             // Most escapes in lines are `\"` and `\n`, and most values have neither.
             let has_short_escape =
                 part.bytes().any(|byte| byte < b' ' || matches!(byte, b'"' | b'\'' | b'/'));
             let escape = if has_short_escape { "\\" } else { "\\u" };
-            in_line.push(Search::exact(escape.as_bytes()));
+            in_line.push(Substring::new(escape.as_bytes()));
         }
         Self { needle, in_line }
     }

@@ -4,9 +4,10 @@
 //! any number of threads read chunks in parallel, each into an accumulator of its own. The query then merges
 //! the accumulators into the answer.
 //!
-//! A chunk is read in three steps: timestamps select the rows in the time range, line filters search whole
-//! pages of lines, and only the remaining rows are decoded and pass through the other stages. Results equal
-//! those of the reference evaluator in `larch-logql`, whose stages and arithmetic also run here.
+//! Timestamps select the rows in the time range, and line filters search the columns of the lines. Then there are two paths.
+//! The *column path* runs the other stages once for each combination of the needed fields and metadata. The *row path* rebuilds
+//! the lines that are left and runs the stages on each. Results equal those of the reference evaluator in `larch-logql`,
+//! whose stages and arithmetic also run here.
 //!
 //! A metric query that needs no lines takes the cheapest exact source: counts of histograms
 //! ([`MetricQuery::add_counted`]), sizes in the index ([`MetricQuery::read_index`]), or the columns of times, lengths,
@@ -44,29 +45,24 @@
 //! ```
 
 mod accumulator;
-mod by_form;
 mod chunk;
 mod chunk_reader;
 mod chunk_rows;
 mod column_set;
 mod columns;
-mod combinations;
 mod counted;
 mod counts;
 mod dedup;
 mod error;
 mod filter;
 mod finish;
-mod form_cache;
-mod form_page;
-mod form_value;
 mod hidden;
 mod label_needles;
 mod logs;
 mod loose;
 mod metadata;
 mod outcome;
-mod outcome_cache;
+mod outcome_key;
 mod overlap;
 mod query;
 mod range;

@@ -9,7 +9,7 @@ use larch_types::Timestamp;
 use crate::accumulator::{ContestedSample, MetricAccumulator, RangeAccumulator, RowCount, UniqueSample};
 use crate::dedup::Deduplicator;
 use crate::outcome::Evaluator;
-use crate::outcome_cache::RowOutcome;
+use crate::outcome_key::RowOutcome;
 use crate::query::MetricQuery;
 use crate::range::{RangePlan, VolumeLabels};
 

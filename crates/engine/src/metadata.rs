@@ -1,8 +1,7 @@
 //! Reads the structured metadata and levels of rows, as far as a query needs them.
 
+use larch_logql::LabelNeed;
 use larch_segment::{Chunk, Decoder, MetadataColumns, OptionalTexts, ReadError};
-
-use crate::range::{RangePlan, is_error_label};
 
 /// Which columns besides the line a range reads from a chunk.
 #[derive(Debug, Clone, Copy)]
@@ -14,45 +13,47 @@ pub(crate) struct MetadataUse<'p> {
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum MetadataNames<'p> {
     None,
-    NeededBy(&'p RangePlan),
+    /// Those that can change these labels.
+    For(&'p LabelNeed),
     All,
 }
 
-impl<'p> MetadataUse<'p> {
+/// Whether metadata with this name can change the labels.
+pub(crate) fn is_needed(labels: &LabelNeed, name: &str) -> bool {
+    let LabelNeed::Only(names) = labels else { return true };
+    // Whether error details are shown depends on whether the row has any metadata. The last
+    // test is for `a_extracted_extracted`: the names then have `a_extracted`, but not `a`.
+    is_error_label(name)
+        || names.contains("__error_details__")
+        || names.contains(name)
+        || names.iter().any(|needed| needed.strip_suffix("_extracted") == Some(name))
+}
+
+/// Clients can push metadata with these names, and it acts like an error of the pipeline.
+pub(crate) fn is_error_label(name: &str) -> bool {
+    matches!(name, "__error__" | "__error_details__")
+}
+
+impl MetadataUse<'_> {
     pub(crate) const ALL: Self = Self { names: MetadataNames::All, level: true };
-
-    pub(crate) fn new(plan: &'p RangePlan, chunk: &Chunk, decoder: &mut Decoder) -> Result<Self, ReadError> {
-        let names = if plan.volume.is_some() { &[] } else { chunk.metadata_names(decoder)? };
-        if names.iter().any(|name| is_error_label(name)) {
-            return Ok(Self::ALL);
-        }
-        let needs_any = names.iter().any(|name| plan.needs_metadata(name));
-        let names = if needs_any { MetadataNames::NeededBy(plan) } else { MetadataNames::None };
-        Ok(Self { names, level: plan.needs_metadata("detected_level") })
-    }
-
-    pub(crate) const fn has_metadata(self) -> bool {
-        !matches!(self.names, MetadataNames::None)
-    }
-
-    pub(crate) const fn is_none(self) -> bool {
-        !self.has_metadata() && !self.level
-    }
 
     pub(crate) const fn is_all(self) -> bool {
         matches!(self.names, MetadataNames::All) && self.level
     }
 
-    /// Decodes these columns.
+    /// Decodes these columns, at least for the ascending `rows`.
     pub(crate) fn decode<'c>(
         self,
         chunk: &'c Chunk,
+        rows: Option<&[u32]>,
         decoder: &mut Decoder,
     ) -> Result<ChunkMetadata<'c>, ReadError> {
         let columns = match self.names {
             MetadataNames::None => None,
-            MetadataNames::NeededBy(plan) => Some(chunk.metadata(|name| plan.needs_metadata(name), decoder)?),
-            MetadataNames::All => Some(chunk.metadata(|_| true, decoder)?),
+            MetadataNames::For(labels) => {
+                Some(chunk.metadata(|name| is_needed(labels, name), rows, decoder)?)
+            }
+            MetadataNames::All => Some(chunk.metadata(|_| true, rows, decoder)?),
         };
         Ok(ChunkMetadata { columns, levels: if self.level { Some(chunk.levels(decoder)?) } else { None } })
     }
@@ -62,17 +63,6 @@ impl<'p> MetadataUse<'p> {
 pub(crate) struct ChunkMetadata<'c> {
     pub(crate) columns: Option<MetadataColumns<'c>>,
     pub(crate) levels: Option<&'c OptionalTexts>,
-}
-
-impl<'c> ChunkMetadata<'c> {
-    /// Replaces `pairs` by the metadata of the row, and returns its level.
-    pub(crate) fn read(&self, row: usize, pairs: &mut Vec<(&'c str, &'c str)>) -> Option<&'c str> {
-        pairs.clear();
-        if let Some(columns) = &self.columns {
-            columns.add_pairs(row, pairs);
-        }
-        self.levels?.get(row)
-    }
 }
 
 /// The metadata and levels of a list of rows. Methods take an index into that list.
@@ -85,14 +75,9 @@ pub(crate) struct RowsMetadata<'c> {
 }
 
 impl<'c> RowsMetadata<'c> {
-    pub(crate) fn read(
-        chunk: &'c Chunk,
-        rows: &[u32],
-        uses: MetadataUse<'_>,
-        decoder: &mut Decoder,
-    ) -> Result<Self, ReadError> {
-        let (mut read, ChunkMetadata { columns, levels }) = (Self::default(), uses.decode(chunk, decoder)?);
-        if let Some(columns) = columns.filter(|columns| columns.names().next().is_some()) {
+    pub(crate) fn of(ChunkMetadata { columns, levels }: &'c ChunkMetadata<'c>, rows: &[u32]) -> Self {
+        let mut read = Self::default();
+        if let Some(columns) = columns.as_ref().filter(|columns| columns.names().next().is_some()) {
             for row in rows {
                 read.starts.push(read.pairs.len() as u32);
                 columns.add_pairs(*row as usize, &mut read.pairs);
@@ -102,7 +87,7 @@ impl<'c> RowsMetadata<'c> {
         if let Some(levels) = levels {
             read.levels.extend(rows.iter().map(|row| levels.get(*row as usize)));
         }
-        Ok(read)
+        read
     }
 
     pub(crate) fn pairs(&self, index: usize) -> &[(&'c str, &'c str)] {

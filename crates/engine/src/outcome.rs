@@ -1,7 +1,4 @@
-//! Finds the series of rows whose lines do not matter.
-//!
-//! A *class* is a set of streams that agree in the labels that a range uses. For `sum by (app) (…)`, all pods of an app are
-//! one class. The pipeline runs once for each class and combination of metadata.
+//! Runs the pipeline for one row that stands for many.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -11,7 +8,7 @@ use larch_logql::{EvalError, InputRow, QueryBudget, SeriesLabels};
 use larch_types::{PushStamp, RowOrder, TENANT_LABEL, Timestamp};
 
 use crate::accumulator::RangeAccumulator;
-use crate::outcome_cache::{RowKey, RowOutcome};
+use crate::outcome_key::{RowKey, RowOutcome};
 use crate::range::{RangePlan, VolumeLabels};
 use crate::streams::KnownStream;
 
@@ -23,10 +20,11 @@ pub(crate) struct Evaluator<'a> {
     pub(crate) budget: &'a Arc<QueryBudget>,
 }
 
-/// All labels of a row.
+/// A row without its time.
 #[derive(Clone, Copy)]
-pub(crate) struct RowLabels<'r> {
+pub(crate) struct RowInput<'r> {
     pub(crate) stream: &'r KnownStream,
+    pub(crate) line: &'r [u8],
     pub(crate) metadata: &'r [(&'r str, &'r str)],
     pub(crate) level: Option<&'r str>,
 }
@@ -35,60 +33,31 @@ impl Evaluator<'_> {
     /// A hash of the labels of the stream that can change the outcome of a row without an error.
     pub(crate) fn class(self, stream: &KnownStream) -> u128 {
         let omits_values = self.plan.volume.as_ref().is_some_and(|volume| volume.omits_values);
-        let (names, mut class) = (self.plan.stream_labels(), RowKey(0));
+        let names = self.plan.stream_labels();
         if names.is_none() && !omits_values {
             return stream.id.as_u128();
         }
-        stream.for_each_label(|name, value| {
-            if names.is_none_or(|names| names.contains(name)) {
-                class = class.with_pair(name, if omits_values { "" } else { &value });
-            }
-        });
-        // Keys continue with metadata, which must not look like further labels of the stream.
-        !class.0
+        RowKey::of_stream(stream, |name, value| {
+            names.is_none_or(|names| names.contains(name)).then_some(if omits_values { "" } else { value })
+        })
     }
 
-    /// The outcome of all rows with this key, which stands for their class, metadata and level.
-    pub(crate) fn outcome(
+    pub(crate) fn evaluate(
         self,
-        key: RowKey,
-        labels: RowLabels<'_>,
-        out: &mut RangeAccumulator,
-    ) -> Result<RowOutcome, EvalError> {
-        if let Some(known) = out.outcomes.get(key) {
-            return Ok(known);
-        }
-        let may_fail = self.plan.may_fail || labels.metadata.iter().any(|(name, _)| *name == "__error__");
-        let outcome = self.evaluate(labels, may_fail, out)?;
-        out.outcomes.insert(key, outcome);
-        Ok(outcome)
-    }
-
-    /// The outcome of one row that has [`RowOutcome::Failed`]. It needs all metadata.
-    pub(crate) fn outcome_with_error(
-        self,
-        labels: RowLabels<'_>,
-        out: &mut RangeAccumulator,
-    ) -> Result<RowOutcome, EvalError> {
-        self.evaluate(labels, false, out)
-    }
-
-    fn evaluate(
-        self,
-        labels: RowLabels<'_>,
-        reports_errors: bool,
+        input: RowInput<'_>,
         out: &mut RangeAccumulator,
     ) -> Result<RowOutcome, EvalError> {
         if let Some(volume) = &self.plan.volume {
             let mut series = SeriesLabels::new();
-            labels.stream.for_each_label(|name, value| series.push((name, value)));
+            input.stream.for_each_label(|name, value| series.push((name, value)));
             return self.volume_outcome(volume, series, out);
         }
-        let row = input_row(labels.stream, Timestamp::EPOCH, &[], labels.metadata, labels.level);
+        let may_fail = self.plan.may_fail || input.metadata.iter().any(|(name, _)| *name == "__error__");
+        let row = input_row(input.stream, Timestamp::EPOCH, input.line, input.metadata, input.level);
         let mut scratch = Row::within(self.now, self.budget);
         let outcome = match self.plan.sampler.sample_filtered(&row, &mut scratch)? {
             None => RowOutcome::Dropped,
-            Some((_, series)) if reports_errors && series.iter().any(|(name, _)| *name == "__error__") => {
+            Some((_, series)) if may_fail && series.iter().any(|(name, _)| *name == "__error__") => {
                 RowOutcome::Failed
             }
             Some((value, series)) => RowOutcome::Sample { series: out.find_or_add_series(&series), value },

@@ -28,6 +28,8 @@ pub struct MetricQuery {
     pub(crate) budget: Arc<QueryBudget>,
     /// The columns of metadata that earlier chunks needed, as in [`ColumnSet::metadata`]. Most chunks number them alike.
     needed_metadata: AtomicU64,
+    /// Whether an earlier chunk needed its wide page.
+    needs_wide: AtomicBool,
     pub(crate) has_unexpected_error: AtomicBool,
 }
 
@@ -52,6 +54,7 @@ impl MetricQuery {
             now,
             budget: QueryBudget::new(limits.max_memory),
             needed_metadata: AtomicU64::new(0),
+            needs_wide: AtomicBool::new(false),
             has_unexpected_error: AtomicBool::new(false),
         })
     }
@@ -112,10 +115,11 @@ impl MetricQuery {
         columns
     }
 
-    /// Adds the columns of metadata that earlier chunks turned out to need.
+    /// Adds the columns that earlier chunks turned out to need.
     pub fn with_known_columns(&self, columns: ColumnSet) -> ColumnSet {
         columns.union(ColumnSet {
             metadata: self.needed_metadata.load(Ordering::Relaxed),
+            wide: columns.lines && self.needs_wide.load(Ordering::Relaxed),
             ..ColumnSet::default()
         })
     }
@@ -136,6 +140,8 @@ impl MetricQuery {
         let without_lines =
             fetched.union(ColumnSet { metadata: u64::MAX, levels: true, ..ColumnSet::default() });
         let with_metadata = fetched.union(ColumnSet { metadata, ..ColumnSet::default() });
-        [with_metadata, without_lines, ColumnSet::ALL].into_iter().find(|more| *more != fetched)
+        let with_wide = ColumnSet { wide: fetched.lines, ..fetched };
+        self.needs_wide.fetch_or(with_metadata == fetched && with_wide != fetched, Ordering::Relaxed);
+        [with_metadata, with_wide, without_lines, ColumnSet::ALL].into_iter().find(|more| *more != fetched)
     }
 }

@@ -5,15 +5,17 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use larch_logql::{
-    EvalError, FormReader, FormatValue, LabelFilter, LabelMatcher, LabelNeed, LabelSet, ParseError, RangeOp,
-    RangeQuery, Sampler, Scan, SemanticError, Stage, Steps, front_filters, range_scan, run_order,
+    EvalError, FieldPlan, FormatValue, LabelFilter, LabelMatcher, LabelNeed, LabelSet, ParseError, RangeOp,
+    RangeQuery, Sampler, Scan, SemanticError, Stage, Steps, range_scan, run_order,
 };
+use larch_segment::{Chunk, Decoder, ReadError};
 use larch_types::Span;
 
 use crate::chunk_rows::ChunkRows;
 use crate::column_set::ColumnSet;
 use crate::filter::LineFilters;
 use crate::label_needles::LabelNeedles;
+use crate::metadata::{MetadataNames, MetadataUse, is_error_label, is_needed};
 use crate::windows::Windows;
 
 #[derive(Debug)]
@@ -31,12 +33,11 @@ pub(crate) struct RangePlan {
     pub(crate) sampler: Sampler,
     /// For volumes, these labels of the stream replace the sampler.
     pub(crate) volume: Option<VolumeLabels>,
-    /// Computes samples from line forms, without decoding the lines. `None` if the query does not allow it.
-    pub(crate) forms: Option<FormReader>,
+    /// `None` if all rows must take the row path.
+    pub(crate) fields: Option<FieldPlan>,
     pub(crate) labels: LabelNeed,
     pub(crate) accumulation: Accumulation,
-    /// Whether a stage after the filters reads the line or the timestamp. If not, rows with the same stream
-    /// and metadata have the same outcome.
+    /// Whether a stage after the filters reads the line or the timestamp.
     pub(crate) reads_line: bool,
     /// Whether a stage can add an error to a row. Such a row keeps all its labels.
     pub(crate) may_fail: bool,
@@ -89,9 +90,8 @@ impl RangePlan {
         }
         let Scan { labels, label_needles, .. } = range_scan(aggregation, query.pushed.as_ref());
         let stages = run_order(&log.pipeline);
-        let skips_parsers = labels == LabelNeed::Only(BTreeSet::new());
-        let reads_line =
-            stages[front_filters(&stages)..].iter().any(|stage| reads_line(stage, skips_parsers));
+        let fields = FieldPlan::of_range(query)?;
+        let reads_line = fields.as_ref().is_none_or(|plan| !plan.parsers.is_empty());
         let may_fail = aggregation.range.unwrap.is_some() || stages.iter().any(|stage| may_fail(stage));
         let (range, offset) = (aggregation.range.range, aggregation.range.offset);
         let windows = Windows::new(steps, range, offset);
@@ -102,8 +102,6 @@ impl RangePlan {
             RangeOp::CountOverTime | RangeOp::Rate | RangeOp::AbsentOverTime => Accumulation::Rows,
             _ => Accumulation::Points,
         };
-        // A form does not tell the length of a line.
-        let forms = if accumulation == Accumulation::LineBytes { None } else { FormReader::new(query)? };
         Ok(Self {
             op: aggregation.op,
             quantile: aggregation.quantile.unwrap_or(f64::NAN),
@@ -115,12 +113,12 @@ impl RangePlan {
             label_needles: LabelNeedles::new(label_needles),
             sampler: Sampler::new(query)?,
             volume: None,
-            forms,
+            fields,
+            expects_errors: labels == LabelNeed::All,
             labels,
             accumulation,
             reads_line,
             may_fail,
-            expects_errors: reads_line,
             max_series,
         })
     }
@@ -138,7 +136,8 @@ impl RangePlan {
         ColumnSet {
             times: true,
             lines: self.needs_lines() || is_contested,
-            lengths: self.accumulation == Accumulation::LineBytes && !self.reads_line,
+            wide: self.fields.is_none() || !self.filters.is_empty() || is_contested,
+            lengths: self.accumulation == Accumulation::LineBytes && self.fields.is_some(),
             metadata_names: self.volume.is_none(),
             metadata: if self.labels == LabelNeed::All || may_show_all || is_contested {
                 u64::MAX
@@ -176,32 +175,21 @@ impl RangePlan {
 
     /// Whether metadata with this name can change the answer.
     pub(crate) fn needs_metadata(&self, name: &str) -> bool {
-        let LabelNeed::Only(names) = &self.labels else { return true };
-        let is_error = is_error_label(name) && self.volume.is_none();
-        // Whether error details are shown depends on whether the row has any metadata. The last
-        // test is for `a_extracted_extracted`: the names then have `a_extracted`, but not `a`.
-        is_error
-            || names.contains("__error_details__")
-            || names.contains(name)
-            || names.iter().any(|needed| needed.strip_suffix("_extracted") == Some(name))
+        self.volume.is_none() && is_needed(&self.labels, name)
     }
-}
 
-/// Clients can push metadata with these names, and it acts like an error of the pipeline.
-pub(crate) fn is_error_label(name: &str) -> bool {
-    matches!(name, "__error__" | "__error_details__")
-}
-
-fn reads_line(stage: &Stage, skips_parsers: bool) -> bool {
-    match stage {
-        Stage::Json(_) | Stage::Logfmt(_) | Stage::Pattern(_) => !skips_parsers,
-        Stage::LineFilter(filter) => !filter.keeps_all(),
-        Stage::Regexp(_) | Stage::Unpack | Stage::LineFormat(_) | Stage::Decolorize => true,
-        // A template can use the line and the time.
-        Stage::LabelFormat(formats) => {
-            formats.iter().any(|format| matches!(format.value, FormatValue::Template(_)))
+    pub(crate) fn metadata_use(
+        &self,
+        chunk: &Chunk,
+        decoder: &mut Decoder,
+    ) -> Result<MetadataUse<'_>, ReadError> {
+        let names = if self.volume.is_some() { &[] } else { chunk.metadata_names(decoder)? };
+        if names.iter().any(|name| is_error_label(name)) {
+            return Ok(MetadataUse::ALL);
         }
-        Stage::LabelFilter(_) | Stage::Drop(_) | Stage::Keep(_) => false,
+        let needs_any = names.iter().any(|name| self.needs_metadata(name));
+        let names = if needs_any { MetadataNames::For(&self.labels) } else { MetadataNames::None };
+        Ok(MetadataUse { names, level: self.needs_metadata("detected_level") })
     }
 }
 

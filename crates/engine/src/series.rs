@@ -1,12 +1,10 @@
 //! Numbers series by their labels.
 
-use std::collections::HashMap;
-use std::hash::{BuildHasher, BuildHasherDefault, RandomState};
+use std::hash::{BuildHasher, RandomState};
 
+use foldhash::HashMap;
 use larch_logql::{LabelSet, SeriesLabels};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
-
-use crate::outcome_cache::PrehashedHasher;
 
 /// Approximate memory of a series in addition to its labels.
 const SERIES_BYTES: usize = 160;
@@ -14,7 +12,7 @@ const SERIES_BYTES: usize = 160;
 #[derive(Debug)]
 pub(crate) struct SeriesTable {
     /// Series numbers by the hash of the labels. If a hash is taken, the series uses the next free one.
-    numbers: HashMap<u64, u32, BuildHasherDefault<PrehashedHasher>>,
+    numbers: HashMap<u64, u32>,
     seed: u64,
     series: Vec<LabelSet>,
 }

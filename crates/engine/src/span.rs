@@ -56,23 +56,19 @@ pub(crate) fn list_rows(spans: &[RowSpan]) -> Vec<u32> {
 }
 
 /// The selected rows of one span.
-pub(crate) struct SpanRows<'s, 'r> {
+pub(crate) struct SpanRows<'s> {
     pub(crate) span: &'s RowSpan,
     /// Where the rows are in the list that was split.
     pub(crate) indexes: Range<usize>,
-    pub(crate) rows: &'r [u32],
 }
 
 /// Splits a list of rows by span. `rows` must be sorted and contain only rows of the spans.
-pub(crate) fn split_by_span<'s, 'r>(
-    spans: &'s [RowSpan],
-    rows: &'r [u32],
-) -> impl Iterator<Item = SpanRows<'s, 'r>> {
+pub(crate) fn split_by_span<'s>(spans: &'s [RowSpan], rows: &[u32]) -> impl Iterator<Item = SpanRows<'s>> {
     let mut start = 0;
     spans.iter().filter_map(move |span| {
         let count = rows[start..].partition_point(|row| *row < span.rows.end);
         let indexes = start..start + count;
         start = indexes.end;
-        (count > 0).then(|| SpanRows { span, rows: &rows[indexes.clone()], indexes })
+        (count > 0).then_some(SpanRows { span, indexes })
     })
 }

@@ -34,11 +34,13 @@ pub fn build_line_filter(written: &LineFilter) -> Result<stage::LineFilter, Pars
 
 /// Builds the conversion of a label to a sample, and the filters behind it, which see its errors.
 pub(crate) fn unwrap(unwrap: &Unwrap) -> Result<(stage::Unwrap, Vec<stage::LabelFilter>), ParseError> {
-    let mut filters = Vec::with_capacity(unwrap.filters.len());
-    for filter in &unwrap.filters {
-        filters.push(label_filter(filter).map_err(|error| refused(format!("| {filter}"), &error))?);
-    }
+    let filters = unwrap.filters.iter().map(filter).collect::<Result<_, _>>()?;
     Ok((stage::Unwrap::new(&unwrap.label, unwrap.conversion), filters))
+}
+
+/// Builds a single label filter.
+pub(crate) fn filter(written: &LabelFilter) -> Result<stage::LabelFilter, ParseError> {
+    label_filter(written).map_err(|error| refused(format!("| {written}"), &error))
 }
 
 fn refused(stage: String, error: &StageError) -> ParseError {

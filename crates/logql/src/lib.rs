@@ -36,8 +36,8 @@ mod compile;
 mod discover;
 mod error;
 mod eval;
+mod fields;
 mod float;
-mod forms;
 mod fuzz;
 mod lex;
 mod order;
@@ -74,7 +74,7 @@ pub use eval::{
     LogParams, LogRow, MetricAnswer, MetricEvaluation, MetricProgram, Origin, Point, RangeQuery, Sample,
     SampleWindow, Sampler, Series, SeriesLabels, Steps, evaluate_window, quantile_of,
 };
-pub use forms::{FormPart, FormReader, FormReading, LineForm, SlotBytes};
+pub use fields::{FieldParser, FieldPlan, NeededLabel, ParserKind, Verdict};
 pub use fuzz::fuzz_parse;
 pub use order::{front_filters, run_order};
 pub use parse::{parse, parse_any_selector, parse_log, parse_metric, parse_selector, parse_selectors};

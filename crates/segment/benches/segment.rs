@@ -15,8 +15,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use larch_segment::{
-    Arena, ArenaLimits, BuiltSegment, Columns, Decoder, Effort, FrozenArena, LabelTest, Lines, Provenance,
-    PushPart, Row, RowPart, RowParts, RowStamp, Segment, SegmentBuilder, Selector, WriteError, inspect,
+    Arena, ArenaLimits, BuiltSegment, Chunk, Columns, Decoder, Effort, FrozenArena, LabelTest, Provenance,
+    PushPart, Row, RowPart, RowParts, RowStamp, Segment, SegmentBuilder, Selector, Substring, WriteError,
+    inspect,
 };
 use larch_types::{Labels, NodeId, PushStamp, SegmentId, StreamId, Timestamp};
 use memchr::memmem;
@@ -312,7 +313,7 @@ fn search(objects: &[Bytes], pushes: &[Push], raw: usize, rounds: usize) {
         println!("  in {:.3} % of lines", found as f64 / rows as f64 * 100.0);
     }
     best("rebuild all lines", raw, rounds, || {
-        for_each_chunk(&segments, objects, |lines| lines.buffer().len())
+        for_each_chunk(&segments, objects, |chunk, decoder| chunk.lines(decoder).unwrap().buffer().len())
     });
     let present = trace_id(pushes);
     for (what, needle) in [("present", present.as_str()), ("absent", "00112233445566778899aabbccddeeff")] {
@@ -327,22 +328,27 @@ fn search(objects: &[Bytes], pushes: &[Push], raw: usize, rounds: usize) {
 /// Finds the matching lines and reads them.
 fn scan(segments: &[Segment], objects: &[Bytes], needle: &[u8]) -> usize {
     let finder = memmem::Finder::new(needle);
-    for_each_chunk(segments, objects, |lines| {
-        let rows = lines.rows_with(&finder);
-        let picked = lines.pick(&rows);
+    let substring = Substring::new(needle);
+    for_each_chunk(segments, objects, |chunk, decoder| {
+        let rows = chunk.rows_with(&substring, decoder).unwrap();
+        let picked = chunk.pick_lines(&rows, decoder).unwrap();
         assert!((0..rows.len()).all(|number| finder.find(picked.get(number)).is_some()));
         rows.len()
     })
 }
 
-fn for_each_chunk(segments: &[Segment], objects: &[Bytes], each: impl Fn(Lines<'_>) -> usize) -> usize {
+fn for_each_chunk(
+    segments: &[Segment],
+    objects: &[Bytes],
+    each: impl Fn(&Chunk, &mut Decoder) -> usize,
+) -> usize {
     let mut decoder = Decoder::new();
     let mut sum = 0;
     for (segment, object) in segments.iter().zip(objects) {
         for chunk in 0..segment.chunks().len() as u32 {
             let columns = Columns { lines: true, ..Columns::default() };
             let chunk = segment.chunk_of(object, chunk, columns).unwrap();
-            sum += each(chunk.lines(&mut decoder).unwrap());
+            sum += each(&chunk, &mut decoder);
         }
     }
     sum

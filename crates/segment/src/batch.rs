@@ -6,11 +6,10 @@ use std::ops::Range;
 use larch_types::{PushStamp, Timestamp};
 
 use crate::error::{Corrupt, Section};
-use crate::page::lines::Lines;
-use crate::page::plain::SEPARATOR;
 use crate::page::runs::StreamRun;
 use crate::page::stamps::RowStamp;
 use crate::row::{Row, RowIdentity};
+use crate::texts::{Lines, SEPARATOR};
 use crate::wire::{Cursor, put_bytes, put_varint};
 
 /// Borrowed row of a batch.
@@ -52,7 +51,6 @@ pub(crate) struct Batch {
     /// Encoded metadata and levels; see [`put_extras`].
     extras: Vec<u8>,
     extra_ends: Vec<u32>,
-    has_separator: bool,
     raw_bytes: usize,
 }
 
@@ -118,9 +116,7 @@ impl Batch {
         let (start, ends) = (from.extras_start(rows.start), &from.extra_ends[rows.clone()]);
         copy_values(&from.extras, start, ends, &mut self.extras, &mut self.extra_ends);
         for row in rows {
-            let line = from.line(row);
-            self.has_separator |= from.has_separator && line.contains(&SEPARATOR);
-            self.raw_bytes += line.len() + metadata_bytes(from.extras(row));
+            self.raw_bytes += from.line(row).len() + metadata_bytes(from.extras(row));
         }
     }
 
@@ -148,7 +144,6 @@ impl Batch {
     }
 
     fn put_line(&mut self, line: &[u8]) {
-        self.has_separator = self.has_separator || memchr::memchr(SEPARATOR, line).is_some();
         self.lines.extend_from_slice(line);
         self.lines.push(SEPARATOR);
         if self.line_starts.is_empty() {
@@ -229,7 +224,7 @@ impl Batch {
     }
 
     pub(crate) fn lines(&self) -> Lines<'_> {
-        Lines::joined(&self.lines, &self.line_starts, !self.has_separator)
+        Lines::new(&self.lines, &self.line_starts)
     }
 
     /// Copy of the rows in the given order.
@@ -270,7 +265,6 @@ impl Batch {
         self.line_starts.clear();
         self.extras.clear();
         self.extra_ends.clear();
-        self.has_separator = false;
         self.raw_bytes = 0;
     }
 }

@@ -22,47 +22,52 @@ const MIN_COMPRESSED_BYTES: usize = 64;
 /// Compresses pages with one reusable zstd context.
 pub(crate) struct Encoder {
     zstd: Compressor<'static>,
-    /// Context for size estimates, created on first use.
+    /// Context of [`QUICK_LEVEL`], unless `zstd` has that level.
     quick: Option<Compressor<'static>>,
 }
 
-/// Compression level for size estimates.
+/// Compression level for numbers and codes. They have no long repeats that higher levels could find.
 const QUICK_LEVEL: i32 = 1;
 
 impl Encoder {
     pub(crate) fn new(level: i32) -> Self {
-        Self { zstd: new_compressor(level), quick: None }
-    }
-
-    /// Estimates the compressed size with the fastest compression level.
-    pub(crate) fn quick_len(&mut self, data: &[u8]) -> usize {
-        let quick = self.quick.get_or_insert_with(|| new_compressor(QUICK_LEVEL));
-        quick.compress(data).map_or(data.len(), |compressed| compressed.len())
+        Self {
+            zstd: new_compressor(level),
+            quick: (level != QUICK_LEVEL).then(|| new_compressor(QUICK_LEVEL)),
+        }
     }
 
     /// Appends a blob: decoded length, kind, and the bytes. A blob extends to the end of its page.
     pub(crate) fn put_blob(&mut self, out: &mut Vec<u8>, data: &[u8]) {
-        put_varint(out, data.len() as u64);
-        let kind = out.len();
-        out.push(ZSTD);
-        if data.len() < MIN_COMPRESSED_BYTES || !self.compress(data, out) {
-            out.truncate(kind);
-            out.push(STORED);
-            out.extend_from_slice(data);
-        }
+        put_blob(&mut self.zstd, out, data);
     }
 
-    /// Appends the compressed data. Returns false if that is not shorter than the data; the caller then
-    /// truncates `out`.
-    fn compress(&mut self, data: &[u8], out: &mut Vec<u8>) -> bool {
-        let start = out.len();
-        out.reserve(zstd::zstd_safe::compress_bound(data.len()));
-        let mut target = io::Cursor::new(std::mem::take(out));
-        target.set_position(start as u64);
-        let written = self.zstd.compress_to_buffer(data, &mut target);
-        *out = target.into_inner();
-        written.is_ok() && out.len() - start < data.len()
+    /// Like `put_blob`, at [`QUICK_LEVEL`].
+    pub(crate) fn put_quick_blob(&mut self, out: &mut Vec<u8>, data: &[u8]) {
+        put_blob(self.quick.as_mut().unwrap_or(&mut self.zstd), out, data);
     }
+}
+
+fn put_blob(zstd: &mut Compressor<'static>, out: &mut Vec<u8>, data: &[u8]) {
+    put_varint(out, data.len() as u64);
+    let kind = out.len();
+    out.push(ZSTD);
+    if data.len() < MIN_COMPRESSED_BYTES || !compress(zstd, data, out) {
+        out.truncate(kind);
+        out.push(STORED);
+        out.extend_from_slice(data);
+    }
+}
+
+/// Appends the compressed data. Returns false if that is not shorter than the data; the caller then truncates `out`.
+fn compress(zstd: &mut Compressor<'static>, data: &[u8], out: &mut Vec<u8>) -> bool {
+    let start = out.len();
+    out.reserve(zstd::zstd_safe::compress_bound(data.len()));
+    let mut target = io::Cursor::new(std::mem::take(out));
+    target.set_position(start as u64);
+    let written = zstd.compress_to_buffer(data, &mut target);
+    *out = target.into_inner();
+    written.is_ok() && out.len() - start < data.len()
 }
 
 /// Decodes pages with one reusable zstd context. Use one decoder per thread.
@@ -78,7 +83,7 @@ pub struct Decoder {
 /// the lines, that is much larger than the others.
 const MAX_SPARE: usize = 2;
 /// Smaller buffers are cheap to allocate. Larger ones are rare and would only hold memory.
-const MIN_SPARE_BYTES: usize = 64 << 10;
+const MIN_SPARE_BYTES: usize = 512 << 10;
 const MAX_SPARE_BYTES: usize = 8 << 20;
 
 impl Decoder {
@@ -95,7 +100,7 @@ impl Decoder {
     }
 
     /// Returns an empty buffer with at least this capacity.
-    fn buffer(&mut self, len: usize) -> Vec<u8> {
+    pub(crate) fn buffer(&mut self, len: usize) -> Vec<u8> {
         let large = if len < MIN_SPARE_BYTES { None } else { self.spare.pop() };
         let mut buffer = large.unwrap_or_default();
         buffer.reserve_exact(len);

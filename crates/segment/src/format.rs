@@ -15,17 +15,41 @@ pub(crate) const HEADER: [u8; 8] = *b"LARCHSEG";
 /// Last bytes of a segment.
 pub(crate) const MAGIC: [u8; 8] = *b"GESHCRAL";
 
-/// Format version that this program writes, followed by the oldest one that it reads.
-pub const VERSION: u16 = 1;
-pub(crate) const OLDEST_VERSION: u16 = 1;
+/// The versions of the format that this program reads and writes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum FormatVersion {
+    /// The lines of a chunk are one page.
+    V1 = 1,
+    /// Each field is a column.
+    V2 = 2,
+}
+
+impl FormatVersion {
+    pub const NEWEST: Self = Self::V2;
+
+    pub const fn number(self) -> u16 {
+        self as u16
+    }
+
+    pub const fn from_number(number: u16) -> Option<Self> {
+        match number {
+            1 => Some(Self::V1),
+            2 => Some(Self::V2),
+            _ => None,
+        }
+    }
+}
+
+/// The numbers of the newest and the oldest version.
+pub const VERSION: u16 = FormatVersion::NEWEST.number();
+pub(crate) const OLDEST_VERSION: u16 = FormatVersion::V1.number();
 
 /// Trailer: footer length u32 · version u16 · zero u16 · tail offset u64 · object length u64 · checksum u64 ·
 /// magic. The checksum covers the footer and the trailer fields before the checksum.
 pub(crate) const TRAILER_LEN: usize = 40;
 
-/// Maximum number of rows in a chunk. Readers accept four times as many, so that the limit can grow.
-pub(crate) const MAX_CHUNK_ROWS: usize = 16_384;
-pub(crate) const MAX_READ_ROWS: usize = 4 * MAX_CHUNK_ROWS;
+/// Maximum number of rows in a chunk.
+pub(crate) const MAX_CHUNK_ROWS: usize = 65_536;
 
 /// Section codes. They are stored in files, so a code is never reused for another section.
 pub(crate) mod section {
@@ -53,7 +77,14 @@ pub enum Column {
     MetadataRest,
     /// Metadata column, numbered in the order in which the shapes page introduces it.
     Metadata(u32),
+    /// Only in version 1.
     Lines,
+    /// The skeletons of the lines, and the codecs of their fields.
+    Head,
+    /// The codes and numbers of the fields.
+    Narrow,
+    /// The ids and free texts of the fields.
+    Wide,
     /// Lengths of the lines. Older segments lack them.
     Lengths,
 }
@@ -75,6 +106,9 @@ impl Column {
             Self::Shapes => 5,
             Self::MetadataRest => 6,
             Self::Lines => 7,
+            Self::Head => 8,
+            Self::Narrow => 9,
+            Self::Wide => 10,
             Self::Lengths => LENGTHS,
             Self::Metadata(number) => FIRST_METADATA + number as u64,
         }
@@ -89,12 +123,20 @@ impl Column {
             5 => Self::Shapes,
             6 => Self::MetadataRest,
             7 => Self::Lines,
+            8 => Self::Head,
+            9 => Self::Narrow,
+            10 => Self::Wide,
             LENGTHS => Self::Lengths,
             code if code >= FIRST_METADATA && code - FIRST_METADATA <= u32::MAX as u64 => {
                 Self::Metadata((code - FIRST_METADATA) as u32)
             }
             _ => return None,
         })
+    }
+
+    /// Whether the page is needed to rebuild lines.
+    pub const fn is_of_lines(self) -> bool {
+        matches!(self.section(), Section::Lines)
     }
 
     pub const fn section(self) -> Section {
@@ -105,7 +147,7 @@ impl Column {
             Self::Levels => Section::Levels,
             Self::Shapes => Section::Shapes,
             Self::MetadataRest | Self::Metadata(_) => Section::Metadata,
-            Self::Lines => Section::Lines,
+            Self::Lines | Self::Head | Self::Narrow | Self::Wide => Section::Lines,
             Self::Lengths => Section::Lengths,
         }
     }
@@ -192,7 +234,7 @@ pub(crate) fn read_chunk(
     streams: u32,
     pages_end: u64,
 ) -> Result<ChunkEntry, Corrupt> {
-    let rows = cursor.at_most(MAX_READ_ROWS)? as u32;
+    let rows = cursor.at_most(MAX_CHUNK_ROWS)? as u32;
     let raw_bytes = cursor.varint()?;
     let first = cursor.signed()?;
     let last =

@@ -2,17 +2,24 @@
 
 use bytes::Bytes;
 
-use crate::compress::Decoder;
-use crate::error::{Corrupt, Section};
+use crate::column::blobs::{PageBuffers, Pages};
+use crate::column::encode::put_lines;
+use crate::column::search;
+use crate::column::stored::{Picks, StoredColumn};
+use crate::compress::{Decoder, Encoder};
+use crate::error::{Corrupt, ReadError, Section};
 use crate::filter::Filter;
 use crate::footer::Footer;
-use crate::format::{MAX_READ_ROWS, read_directory};
+use crate::format::{FormatVersion, MAX_CHUNK_ROWS, read_directory};
 use crate::histogram::Histograms;
 use crate::index::{Index, IndexBytes, LabelTest, Selector};
 use crate::metadata_names::MetadataNames;
-use crate::page::{lines, optional, runs, shapes, stamps, text, times};
+use crate::page::values::ValuesPage;
+use crate::page::{optional, runs, shapes, stamps, times, version1};
 use crate::reader::directory::ChunkDirectory;
 use crate::reader::verify::verify;
+use crate::split::Value;
+use crate::texts::{Substring, Texts};
 
 /// Decodes the bytes as a whole segment. Checksums reject nearly all random input, so it also decodes them
 /// as each kind of page and section. Must never panic, nor use more memory than the format allows for input
@@ -22,8 +29,9 @@ pub fn fuzz_reader(data: &[u8]) {
     // Most input is rejected. The only requirement is that nothing panics.
     drop(verify(&object));
     let Some((first, body)) = data.split_first() else { return };
-    let rows = (usize::from(*first) * 2).min(MAX_READ_ROWS);
-    let _refused = read_as_page(body, rows);
+    let rows = (usize::from(*first) * 2).min(MAX_CHUNK_ROWS);
+    let _refused = read_as_page(&object.slice(1..), rows);
+    let _refused = read_as_head(&object.slice(1..), rows);
     let _refused = read_as_footer(body);
     let _refused = read_as_index(&object.slice(1..));
     let _refused = read_as_filter(&object.slice(1..));
@@ -42,7 +50,7 @@ pub fn segment_examples(object: &[u8]) -> Vec<Vec<u8>> {
     all
 }
 
-fn read_as_page(page: &[u8], rows: usize) -> Result<(), Corrupt> {
+fn read_as_page(page: &Bytes, rows: usize) -> Result<(), ReadError> {
     let mut decoder = Decoder::new();
     drop(times::decode(page, rows));
     drop(runs::decode(page, rows, &mut decoder));
@@ -59,23 +67,63 @@ fn read_as_page(page: &[u8], rows: usize) -> Result<(), Corrupt> {
             shapes.of_row(row);
         }
     }
-    if let Ok(texts) = text::decode(page, rows, Section::Metadata, &mut decoder) {
-        for value in 0..rows {
-            texts.get(value);
+    drop(version1::lines::decode(page, rows, Section::Lines, &mut decoder));
+    let values = ValuesPage::open(page, rows, Section::Metadata, &mut decoder)?;
+    assert!(values.values(Picks { indexes: None, times: &[] }, &mut decoder)?.len() == rows);
+    Ok(())
+}
+
+/// Small columns are wholly in the head, so random input reaches all codecs without passing zstd.
+pub(crate) fn read_as_head(head: &Bytes, rows: usize) -> Result<(), ReadError> {
+    let (narrow, wide, decoder) = (Some(head.clone()), Some(head.clone()), &mut Decoder::new());
+    let pages = Pages { head: head.to_vec(), narrow, wide, section: Section::Lines };
+    let column = StoredColumn::open(&pages, rows)?;
+    drop(search::rows_with(&column, &Substring::any_case(b"a1"), &[], head.len(), &pages, decoder));
+    drop(column.floats(&[], &pages, decoder));
+    for indexes in [Some(&[rows as u32 / 2][..rows.min(1)]), None] {
+        let values = column.values(Picks { indexes, times: &[] }, &pages, decoder)?;
+        (0..indexes.map_or(rows, <[u32]>::len)).for_each(|value| _ = values.get(value));
+    }
+    Ok(())
+}
+
+/// Stores the lines of the input as columns. They must come back unchanged, and a search must find the right rows. The first
+/// line is also the needle. Each line is used several times with other digits, so that short input reaches all codecs.
+pub fn fuzz_lines(data: &[u8]) {
+    const COPIES: u8 = 20;
+    let mut lines = Texts::with_capacity(0, 0);
+    for copy in 0..COPIES {
+        let shift =
+            |byte: &u8| if matches!(byte, b'1'..=b'9') { b'1' + (byte - b'1' + copy) % 9 } else { *byte };
+        for line in data.split(|byte| *byte == b'\n') {
+            lines.push(&line.iter().map(shift).collect::<Vec<u8>>());
         }
     }
-    let lines = lines::decode(&Bytes::copy_from_slice(page), rows, &mut decoder)?;
-    if let Some(found) = lines.templates().and_then(|page_templates| page_templates.rows_with_any_case(b"s"))
-    {
-        assert!(found.len() <= rows);
+    assert!(check_lines(&lines, &[lines.get(0)]).is_ok());
+}
+
+/// Panics unless the lines are rebuilt and searched rightly. Returns the column and its pages.
+pub(crate) fn check_lines(lines: &Texts, needles: &[&[u8]]) -> Result<(StoredColumn, Pages), ReadError> {
+    let times: Vec<i64> =
+        (0..lines.len() as i64).map(|row| 1_790_812_800_000_000_000 + row * 1_234_567_891).collect();
+    let values: Vec<Value<'_>> =
+        lines.iter().zip(&times).map(|(text, time)| Value { text, time: *time }).collect();
+    let (mut encoder, decoder) = (Encoder::new(1), &mut Decoder::new());
+    let mut parts = PageBuffers::new(&mut encoder);
+    put_lines(&values, &mut parts, &mut |_| {});
+    let (narrow, wide) = (Some(parts.narrow.into()), Some(parts.wide.into()));
+    let pages = Pages { head: parts.head, narrow, wide, section: Section::Lines };
+    let column = StoredColumn::open(&pages, lines.len())?;
+    assert!(*column.values(Picks { indexes: None, times: &times }, &pages, decoder)?.entries == *lines);
+    for needle in needles.iter().flat_map(|text| [Substring::new(text), Substring::any_case(text)]) {
+        let rows = lines.view().rows_with(&needle.finder, needle.ignores_case);
+        let found = search::rows_with(&column, &needle, &times, lines.bytes.len() << 4, &pages, decoder)?;
+        assert!(found.is_none_or(|found| found == rows), "{needle:?}");
+        let times: Vec<i64> = rows.iter().map(|row| times[*row as usize]).collect();
+        let picked = column.values(Picks { indexes: Some(&rows), times: &times }, &pages, decoder)?;
+        assert!(picked.entries.iter().eq(rows.iter().map(|row| lines.get(*row as usize))));
     }
-    let lines = lines.view(&mut decoder)?;
-    let finder = memchr::memmem::Finder::new(b"a");
-    let found = lines.rows_with(&finder);
-    let picked = lines.pick(&found);
-    (0..found.len()).for_each(|number| assert!(finder.find(picked.get(number)).is_some()));
-    assert!(lines.iter().count() == rows && found == lines.rows_with(&finder));
-    Ok(())
+    Ok((column, pages))
 }
 
 fn read_as_footer(bytes: &[u8]) -> Result<(), Corrupt> {
@@ -85,7 +133,7 @@ fn read_as_footer(bytes: &[u8]) -> Result<(), Corrupt> {
     }
     drop(ChunkDirectory::decode(&shared, u64::MAX));
     let footer = Footer::decode(bytes, u64::MAX)?;
-    let again = footer.encode(0, 0);
+    let again = footer.encode(FormatVersion::NEWEST, 0, 0);
     assert!(Footer::decode(&again[..again.len() - crate::format::TRAILER_LEN], u64::MAX)? == footer);
     Ok(())
 }

@@ -83,24 +83,6 @@ fn unpack_groups<const WIDTH: usize>(bytes: &[u8], groups: &mut [[u64; 8]]) -> u
     groups.len()
 }
 
-/// Unpacks values of at most eight bits.
-pub(crate) fn unpack_bytes(bytes: &[u8], width: u32, count: usize) -> Vec<u8> {
-    let mut groups = vec![[0; 8]; count.div_ceil(8)];
-    // Moves the upper half of each run of values `distance` bits away from the lower half. `starts` has a bit for each run.
-    let spread = |bits: u64, half: u32, distance: u32, starts: u64| {
-        let mask = ((1 << (half * width)) - 1) * starts;
-        (bits & mask) | (bits >> (half * width) & mask) << distance
-    };
-    for (number, group) in groups.iter_mut().enumerate() {
-        let fours = spread(scan::load(bytes, number * width as usize), 4, 32, 1);
-        let twos = spread(fours, 2, 16, 0x0000_0001_0000_0001);
-        *group = spread(twos, 1, 8, 0x0001_0001_0001_0001).to_le_bytes();
-    }
-    let mut values = groups.into_flattened();
-    values.truncate(count);
-    values
-}
-
 /// Reads at least `width` bits from bit offset `bit` on. Bits past the end are zero.
 #[inline]
 fn read_at(bytes: &[u8], bit: usize, width: u32) -> u64 {
@@ -134,10 +116,6 @@ mod tests {
             prop_assert_eq!(bytes.len(), packed_len(values.len(), width));
             let mut back = Vec::new();
             unpack(&bytes, width, values.len(), |value| back.push(value));
-            if width <= 8 {
-                let small = unpack_bytes(&bytes, width, values.len());
-                prop_assert_eq!(&small.into_iter().map(u64::from).collect::<Vec<_>>(), &values);
-            }
             prop_assert_eq!(back, values);
         }
     }

@@ -17,6 +17,8 @@ use larch_logql::{
 };
 use larch_types::Timestamp;
 
+use crate::columns::filter::ColumnFilter;
+use crate::columns::reading::Readings;
 use crate::filter::LineFilters;
 use crate::label_needles::LabelNeedles;
 
@@ -29,6 +31,7 @@ pub struct LogQuery {
     params: LogParams,
     filters: LineFilters,
     label_needles: LabelNeedles,
+    column_filter: Option<ColumnFilter>,
     /// Whether a stage after the line filters can drop a row.
     drops_rows: bool,
     /// Cloned for each thread.
@@ -44,6 +47,7 @@ pub struct LogQuery {
 #[derive(Debug)]
 pub struct LogEntries {
     evaluation: LogEvaluation,
+    readings: Readings,
 }
 
 impl LogQuery {
@@ -59,7 +63,8 @@ impl LogQuery {
         let filters = LineFilters::new(expr)?;
         let (_, label_needles) = pipeline_needles(&expr.pipeline);
         let label_needles = LabelNeedles::new(label_needles);
-        Ok(Self { params, filters, label_needles, drops_rows, empty, last_rank, budget })
+        let column_filter = ColumnFilter::new(expr, params.now)?;
+        Ok(Self { params, filters, label_needles, column_filter, drops_rows, empty, last_rank, budget })
     }
 
     /// Replaces the memory budget, so that several queries can share one.
@@ -72,7 +77,7 @@ impl LogQuery {
 
     /// Creates the empty partial result of one thread.
     pub fn entries(&self) -> LogEntries {
-        LogEntries { evaluation: self.empty.clone_empty() }
+        LogEntries { evaluation: self.empty.clone_empty(), readings: Readings::default() }
     }
 
     pub fn budget(&self) -> &Arc<QueryBudget> {

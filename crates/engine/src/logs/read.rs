@@ -14,9 +14,9 @@ use crate::metadata::{MetadataUse, RowsMetadata};
 /// only if rows survive.
 #[derive(Clone, Copy)]
 pub struct ChunkPages<'a> {
-    /// Has lines.
+    /// Has lines and times.
     pub first: &'a Chunk,
-    /// Has metadata and levels. One of the two has times, and stamps if they are needed.
+    /// Has metadata, levels and times. One of the two has stamps if they are needed.
     pub rest: &'a Chunk,
 }
 
@@ -53,13 +53,20 @@ impl LogQuery {
         decoder: &mut Decoder,
         entries: &mut LogEntries,
     ) -> Result<(), ReadFailure> {
-        let times = match pages.first.times() {
-            Err(ReadError::NotFetched(_)) => pages.rest.times()?,
-            times => times?,
-        };
+        let times = pages.first.times()?;
         let needle_pages = NeedlePages { lines: pages.first, metadata: pages.rest };
-        let possible =
+        let mut possible =
             self.label_needles.select_planned(survivors.rows.clone(), rows, needle_pages, decoder)?;
+        if let Some(filter) = &self.column_filter {
+            possible = filter.select_rows(
+                possible,
+                rows,
+                needle_pages,
+                &mut entries.readings,
+                &self.budget,
+                decoder,
+            )?;
+        }
         let ranked = self.rank_rows(&possible, times)?;
         let stamps = if needs_stamps(rows, times, &ranked) {
             Some(match pages.first.stamps(decoder) {
@@ -120,8 +127,9 @@ impl LogQuery {
     ) -> Result<(), ReadFailure> {
         let mut numbers: Vec<u32> = block.iter().map(|row| row.row).collect();
         numbers.sort_unstable();
-        let lines = pages.first.lines(decoder)?.pick(&numbers);
-        let metadata = RowsMetadata::read(pages.rest, &numbers, MetadataUse::ALL, decoder)?;
+        let lines = pages.first.pick_lines(&numbers, decoder)?;
+        let columns = MetadataUse::ALL.decode(pages.rest, Some(&numbers), decoder)?;
+        let metadata = RowsMetadata::of(&columns, &numbers);
         let mut inputs = Vec::with_capacity(block.len());
         for (place, row) in numbers.iter().enumerate() {
             let stream = &rows.streams[stream_of(rows, *row)].stream;

@@ -5,7 +5,7 @@ use larch_segment::{Chunk, Decoder};
 use crate::chunk_rows::ChunkRows;
 use crate::error::ReadFailure;
 use crate::logs::LogQuery;
-use crate::span::{RowSpan, count_rows, find_spans, list_rows, time_range};
+use crate::span::{count_rows, find_spans, list_rows, time_range};
 
 /// The rows of a chunk that pass the line filters, in ascending order.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -28,21 +28,14 @@ impl Survivors {
 impl LogQuery {
     /// Selects the rows that are in the time range and pass the line filters.
     ///
-    /// `chunk` needs lines if the query has filters. It needs times unless the query has filters and
-    /// `is_inside` says that the whole chunk is in the time range: most chunks do not contain the searched
-    /// text, so their times are never fetched.
+    /// `chunk` needs times, and lines if the query has filters.
     pub fn survivors(
         &self,
         rows: &ChunkRows,
-        is_inside: bool,
         chunk: &Chunk,
         decoder: &mut Decoder,
     ) -> Result<Survivors, ReadFailure> {
-        let spans = if is_inside && self.has_filters() {
-            spans_of_all_rows(rows, chunk.rows())?
-        } else {
-            find_spans(&rows.streams, chunk.times()?, time_range(rows))?
-        };
+        let spans = find_spans(&rows.streams, chunk.times()?, time_range(rows))?;
         let rows_examined = count_rows(&spans);
         if spans.is_empty() {
             return Ok(Survivors { rows: Vec::new(), rows_examined });
@@ -54,16 +47,4 @@ impl LogQuery {
         };
         Ok(Survivors { rows, rows_examined })
     }
-}
-
-fn spans_of_all_rows(rows: &ChunkRows, count: usize) -> Result<Vec<RowSpan>, ReadFailure> {
-    let mut spans = Vec::with_capacity(rows.streams.len());
-    for (stream, of_stream) in rows.streams.iter().enumerate() {
-        let end = of_stream.first_row.checked_add(of_stream.rows).filter(|end| *end as usize <= count);
-        let end = end.ok_or(ReadFailure::Plan)?;
-        if of_stream.rows > 0 {
-            spans.push(RowSpan { stream, rows: of_stream.first_row..end });
-        }
-    }
-    Ok(spans)
 }

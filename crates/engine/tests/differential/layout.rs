@@ -47,7 +47,7 @@ impl<'r> Layout<'r> {
     }
 
     /// Runs a metric query. Chunks are dealt to the accumulators of several threads in turn. Also returns the
-    /// number of rows that were evaluated by form.
+    /// number of rows that were evaluated by columns.
     pub(crate) fn answer(
         &self,
         query: &MetricQuery,
@@ -105,9 +105,9 @@ impl<'r> Layout<'r> {
                 }
             }
         }
-        let by_form = accumulators.iter().map(|one| one.rows_by_form()).sum();
+        let by_columns = accumulators.iter().map(|one| one.rows_by_columns()).sum();
         let answer = query.finish(accumulators, &streams.table, || true)?;
-        Ok((answer.expect("an answer, because the query is not stopped"), by_form))
+        Ok((answer.expect("an answer, because the query is not stopped"), by_columns))
     }
 
     /// Like `answer` for a log query. Also returns the number of chunks that were not read.
@@ -138,12 +138,9 @@ impl<'r> Layout<'r> {
                 continue;
             }
             let rows = self.chunk_rows(segment, number, &mut streams, &overlaps);
-            let is_inside = self.range.0 <= info.first_time && info.last_time < self.range.1;
-            let has_times = !is_inside || !query.has_filters();
-            let first = fetch_if(segment, bytes, number, |column| {
-                column == Column::Lines || (has_times && column == Column::Times)
-            });
-            let survivors = query.survivors(&rows, is_inside, &first, &mut decoder)?;
+            let first =
+                fetch_if(segment, bytes, number, |column| column.is_of_lines() || column == Column::Times);
+            let survivors = query.survivors(&rows, &first, &mut decoder)?;
             if survivors.is_empty() {
                 continue;
             }

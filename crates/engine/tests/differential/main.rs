@@ -3,7 +3,8 @@
 #![expect(clippy::expect_used, reason = "a test may panic")]
 
 mod bounds;
-mod forms;
+
+mod columns;
 mod layout;
 mod logs;
 mod metrics;

@@ -9,8 +9,8 @@ use larch_types::{Matcher, Span};
 
 use crate::analysis::needles::{LabelNeedle, pipeline_needles};
 use crate::ast::{
-    Expr, FormatValue, Grouping, LabelFilter, LogExpr, LogRange, MetricExpr, RangeAggregation, RangeOp,
-    Stage, Unwrap, VectorAggregation, VectorOp,
+    Expr, FormatValue, Grouping, LabelFilter, LogRange, MetricExpr, RangeAggregation, RangeOp, Stage, Unwrap,
+    VectorAggregation, VectorOp,
 };
 use crate::compile;
 use crate::regex::RequiredNeedles;
@@ -132,7 +132,7 @@ pub(crate) fn sample_grouping<'a>(
 /// The read of one range. For `pushed`, see `pushed_grouping`.
 pub fn range_scan<'a>(aggregation: &'a RangeAggregation, pushed: Option<&Grouping>) -> Scan<'a> {
     let range = &aggregation.range;
-    let mut named = labels_named(&range.log, range.unwrap.as_ref());
+    let mut named = labels_named(&range.log.pipeline, range.unwrap.as_ref());
     let grouping = sample_grouping(aggregation, pushed);
     let keeps_named_only = grouping.is_some_and(|grouping| !grouping.without);
     if let Some(grouping) = grouping.filter(|_| keeps_named_only) {
@@ -186,9 +186,15 @@ impl LabelUsage {
     }
 }
 
-fn labels_named(log: &LogExpr, unwrap: Option<&Unwrap>) -> LabelUsage {
+/// The labels whose values these stages read.
+pub(crate) fn labels_read(stages: &[&Stage]) -> LabelNeed {
+    let named = labels_named(stages.iter().copied(), None);
+    if named.may_be_any { LabelNeed::All } else { LabelNeed::Only(named.labels) }
+}
+
+fn labels_named<'q>(stages: impl IntoIterator<Item = &'q Stage>, unwrap: Option<&Unwrap>) -> LabelUsage {
     let mut named = LabelUsage::default();
-    for stage in &log.pipeline {
+    for stage in stages {
         match stage {
             Stage::LabelFilter(filter) => named.add_filter(filter),
             Stage::LineFormat(template) => named.add_template(template),

@@ -102,6 +102,28 @@ impl LabelFilter {
             Condition::Or(filters) => filters.iter().any(|filter| filter.run(row) || row.is_stopped()),
         }
     }
+
+    /// The result of a single comparison for a value. `None` if the value cannot be parsed.
+    pub(crate) fn test(&self, value: &[u8]) -> Option<bool> {
+        match &self.0 {
+            Condition::Text { test, .. } => Some(test.holds(value)),
+            Condition::Quantity { comparison, with, .. } => compare(value, *comparison, *with).ok(),
+            Condition::Ip { pattern, .. } => Some(pattern.is_in(value)),
+            Condition::And(_) | Condition::Or(_) => None,
+        }
+    }
+
+    /// Like `test`, for a decimal number. `None` if its text is needed.
+    #[inline]
+    pub(crate) fn test_number(&self, value: f64) -> Option<bool> {
+        match &self.0 {
+            Condition::Quantity { comparison, with: Quantity::Number(with), .. } => {
+                Some(comparison.holds(&value, with))
+            }
+            Condition::Text { test: TextTest::NotEqual(other), .. } if other.is_empty() => Some(true),
+            _ => None,
+        }
+    }
 }
 
 impl TextTest {
@@ -119,7 +141,20 @@ fn quantity(row: &mut Row<'_>, name: &str, comparison: CompareOp, with: Quantity
     let Some(value) = row.labels.get(name) else {
         return false;
     };
-    let result = match with {
+    match compare(value, comparison, with) {
+        Ok(holds) => holds,
+        Err(details) => {
+            if row.labels.error().is_none() {
+                row.labels.set_error(ErrorName::LabelFilter, Some(&details));
+            }
+            true
+        }
+    }
+}
+
+/// The error is the text for `__error_details__`.
+fn compare(value: &[u8], comparison: CompareOp, with: Quantity) -> Result<bool, String> {
+    match with {
         Quantity::Number(with) => match parse_float(value) {
             Ok(number) => Ok(comparison.holds(&number, &with)),
             Err(error) => Err(error.to_string()),
@@ -132,15 +167,6 @@ fn quantity(row: &mut Row<'_>, name: &str, comparison: CompareOp, with: Quantity
             Ok(bytes) => Ok(comparison.holds(&bytes, &with)),
             Err(error) => Err(error.to_string()),
         },
-    };
-    match result {
-        Ok(holds) => holds,
-        Err(details) => {
-            if row.labels.error().is_none() {
-                row.labels.set_error(ErrorName::LabelFilter, Some(&details));
-            }
-            true
-        }
     }
 }
 

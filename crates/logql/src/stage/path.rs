@@ -24,6 +24,11 @@ impl JsonPath {
     pub(crate) fn names(&self) -> &[Box<[u8]>] {
         &self.parts
     }
+
+    /// Whether the path leads into an array.
+    pub(crate) fn has_index(&self) -> bool {
+        self.parts.iter().any(|part| part.starts_with(b"["))
+    }
 }
 
 fn parts(lexer: &mut Lexer<'_>) -> Result<Vec<Box<[u8]>>, InvalidPath> {

@@ -23,8 +23,9 @@ impl Unwrap {
         &self.name
     }
 
-    pub(crate) fn conversion(&self) -> Conversion {
-        self.conversion
+    /// Whether values are plain numbers, without a unit.
+    pub(crate) fn is_of_numbers(&self) -> bool {
+        self.conversion == Conversion::Number
     }
 
     /// Returns the sample, or `None` if the label is absent or empty. An invalid value sets an error and

@@ -8,12 +8,10 @@ use crate::batch::Batch;
 use crate::filter::decode::{for_each_decoded, may_be_encoded};
 use crate::filter::map::{self, Shape};
 use crate::filter::words::{
-    DIGIT, HEX_LETTER, Hasher, LONG_WORD, OTHER, TRIPLES, Triple, UUID_LAST, Word, WordTable, core_around,
-    for_each_local_part, for_each_triple, for_each_word, is_mapped, uuid_around, word_around,
+    Hasher, LONG_WORD, OTHER, TRIPLES, Triple, UUID_LAST, Word, WordTable, core_around, for_each_local_part,
+    for_each_triple, for_each_word, is_mapped, uuid_around,
 };
-use crate::format::MAX_CHUNK_ROWS;
-use crate::page::lines::Lines;
-use crate::page::templates::{SlotSpan, SlotWord, Split, is_mark};
+use crate::texts::Lines;
 use crate::wire::put_varint;
 
 /// Samples of long words may take 1 % of a chunk, at some two bytes each. A chunk with more is full of
@@ -27,8 +25,8 @@ const MAX_SAMPLED_WORD: usize = 64 << 10;
 /// chunk with more holds encoded data, in which nearly every triple occurs.
 const MAX_TRIPLES: usize = 4096;
 
-/// Maximum number of local parts of a chunk in the map: a sender and a recipient for each row of a full chunk.
-pub(super) const MAX_LOCAL_PARTS: usize = 2 * MAX_CHUNK_ROWS;
+/// Maximum number of local parts of a chunk in the map: one for every 128 bytes of a full chunk.
+pub(super) const MAX_LOCAL_PARTS: usize = 32_768;
 
 /// Size of the cache of recent hashes, which keeps repeated words from being collected again. It fits into
 /// the L1 cache together with the lines.
@@ -85,12 +83,10 @@ impl FilterBuilder {
             samples: Vec::new(),
             samples_left: batch.buffer_bytes() / BYTES_PER_SAMPLE,
             flags: if has_fold_variants(batch.lines().buffer()) { HAS_FOLD_VARIANTS } else { 0 },
-            hides_uuids: Vec::new(),
             triples: &mut self.triples,
             triple_count: 0,
             local_part_count: 0,
         };
-        // Local parts span templates and slots, so they come from whole lines.
         if memchr(b'@', batch.lines().buffer()).is_some() {
             batch.lines().iter().for_each(|line| words.add_local_parts(line));
         }
@@ -136,7 +132,7 @@ fn has_fold_variants(text: &[u8]) -> bool {
 const LONG_S: &[u8] = "\u{17f}".as_bytes();
 const KELVIN: &[u8] = "\u{212a}".as_bytes();
 
-/// Collects the words of one chunk. It must see all lines, either whole or split into templates.
+/// Collects the words of one chunk. It must see all lines, either whole or as skeletons and values.
 pub(crate) struct ChunkWords<'a> {
     hasher: Hasher,
     chunk: u32,
@@ -148,9 +144,6 @@ pub(crate) struct ChunkWords<'a> {
     samples: Vec<u64>,
     samples_left: usize,
     flags: u8,
-    /// For each template: whether its text contains what may be the last group of a UUID whose other groups
-    /// are slots.
-    hides_uuids: Vec<bool>,
     triples: &'a mut [u64],
     triple_count: usize,
     local_part_count: usize,
@@ -180,49 +173,6 @@ impl ChunkWords<'_> {
 
     pub(crate) fn add_metadata(&mut self, name: &str, value: &str) {
         self.put(self.hasher.metadata(name, value));
-    }
-
-    /// Adds a part of a split line. Each template arrives once: its words occur in all its lines, except for
-    /// words that touch a slot.
-    pub(crate) fn add_split(&mut self, part: Split<'_>) {
-        match part {
-            Split::Template(text) => {
-                let mut hides_uuid = false;
-                for_each_word(text, |word| {
-                    let is_slot = |byte: Option<&u8>| byte.is_some_and(|byte| is_mark(*byte));
-                    let before = word.start.checked_sub(1).and_then(|at| text.get(at));
-                    if is_slot(before) || is_slot(text.get(word.end)) {
-                        return;
-                    }
-                    hides_uuid |= word.end - word.start >= UUID_LAST && before == Some(&b'-');
-                    self.add_word(text, word);
-                });
-                self.hides_uuids.push(hides_uuid);
-            }
-            Split::Line { line, template, .. } if self.hides_uuids[template] => self.add_line(line),
-            Split::Line { line, slots, .. } => self.add_slots(line, slots),
-        }
-    }
-
-    fn add_slots(&mut self, line: &[u8], slots: &[SlotSpan]) {
-        let mut done = 0;
-        for slot in slots {
-            let (start, end) = (slot.start as usize, slot.end as usize);
-            match slot.word {
-                SlotWord::Number if !is_mapped(end - start, DIGIT) => {
-                    self.table.add(end - start, DIGIT);
-                    self.add_core(line, Word { start, end, mask: DIGIT });
-                }
-                SlotWord::Number => self.add_word(line, Word { start, end, mask: DIGIT }),
-                SlotWord::Hex => self.add_word(line, Word { start, end, mask: DIGIT | HEX_LETTER }),
-                SlotWord::Mixed if start < done => {}
-                SlotWord::Mixed => {
-                    let word = word_around(line, start, done);
-                    done = word.end;
-                    self.add_word(line, word);
-                }
-            }
-        }
     }
 
     fn add_word(&mut self, line: &[u8], word: Word) {

@@ -2,19 +2,13 @@
 //! module.
 
 pub(crate) mod lengths;
-pub(crate) mod lines;
 pub(crate) mod optional;
-pub(crate) mod plain;
 pub(crate) mod runs;
-pub(crate) mod separated;
 pub(crate) mod shapes;
-pub(crate) mod sized;
 pub(crate) mod stamps;
-pub(crate) mod templates;
-pub(crate) mod text;
 pub(crate) mod times;
-
-use std::sync::OnceLock;
+pub(crate) mod values;
+pub(crate) mod version1;
 
 /// Codec bytes. They are stored in files, so a number is never reused for another codec.
 pub(crate) mod codec {
@@ -24,6 +18,8 @@ pub(crate) mod codec {
     pub(crate) const OPTIONAL: u8 = 4;
     pub(crate) const SHAPES: u8 = 5;
     pub(crate) const LENGTHS: u8 = 6;
+    pub(crate) const COLUMN: u8 = 7;
+    // These occur only in version 1.
     pub(crate) const LINES_SEPARATED: u8 = 16;
     pub(crate) const LINES_SIZED: u8 = 17;
     pub(crate) const LINES_TEMPLATES: u8 = 18;
@@ -34,13 +30,4 @@ pub(crate) mod codec {
     pub(crate) const TEXT_DECIMALS: u8 = 36;
     pub(crate) const TEXT_HEX: u8 = 37;
     pub(crate) const TEXT_UUID: u8 = 38;
-}
-
-/// Decodes a part of a chunk on its first use.
-pub(crate) fn once<T, E>(cell: &OnceLock<T>, make: impl FnOnce() -> Result<T, E>) -> Result<&T, E> {
-    if let Some(made) = cell.get() {
-        return Ok(made);
-    }
-    let made = make()?;
-    Ok(cell.get_or_init(|| made))
 }

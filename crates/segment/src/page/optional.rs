@@ -1,25 +1,33 @@
 //! Column of texts that some rows lack, such as derived levels.
 //!
-//! `codec · length varint · blob(bitmap of the rows with a text) · page of texts`. Length 0 means that all
+//! `codec · length varint · blob(bitmap of the rows with a text) · page of values`. Length 0 means that all
 //! rows have a text, and the bitmap is missing.
 
+use bytes::Bytes;
+
+use crate::column::stored::Picks;
 use crate::compress::{Decoder, Encoder};
-use crate::error::{Corrupt, Section};
+use crate::error::{Corrupt, ReadError, Section};
+use crate::format::FormatVersion;
 use crate::page::codec;
-use crate::page::text::{self, Texts};
+use crate::page::values::{self, ValuesPage};
+use crate::split::Value;
+use crate::texts::{SEPARATOR, Texts, Values};
 use crate::wire::{Cursor, put_bytes, put_varint};
 
 /// An optional text for each row. Rows with the same code have the same text.
 #[derive(Debug, Clone, Default)]
 pub struct OptionalTexts {
-    texts: Texts,
+    /// Each entry is followed by a separator.
+    entries: String,
+    starts: Vec<u32>,
     /// Entry of each row's text. Rows without a text have the code behind the last entry.
     codes: Vec<u32>,
     code_count: usize,
 }
 
 /// Place of a row without a text.
-const NONE: u32 = u32::MAX;
+pub(crate) const NONE: u32 = u32::MAX;
 
 impl OptionalTexts {
     /// Panics if the row does not exist.
@@ -29,7 +37,7 @@ impl OptionalTexts {
 
     /// The text of the rows with this code.
     pub fn text_of(&self, code: usize) -> Option<&str> {
-        (code < self.texts.entries()).then(|| self.texts.entry(code))
+        self.entries.get(*self.starts.get(code)? as usize..*self.starts.get(code + 1)? as usize - 1)
     }
 
     /// The code of each row.
@@ -42,37 +50,59 @@ impl OptionalTexts {
         self.code_count
     }
 
-    /// `places` has the index of each row's text, or [`NONE`]. Without it, every row has a text.
-    pub(crate) fn new(places: Option<Vec<u32>>, mut texts: Texts) -> Self {
-        let (entries, of_values) = (texts.entries(), texts.take_codes());
-        let Some(mut codes) = places else { return Self { texts, codes: of_values, code_count: entries } };
-        for code in &mut codes {
-            *code = of_values.get(*code as usize).copied().unwrap_or(entries as u32);
-        }
-        Self { texts, codes, code_count: entries + 1 }
+    /// `places` has the index of each row's value, or [`NONE`]. Without it, every row has a value.
+    pub(crate) fn new(
+        places: Option<Vec<u32>>,
+        values: Values<'_>,
+        section: Section,
+    ) -> Result<Self, Corrupt> {
+        let Texts { bytes, starts } = values.entries.into_owned();
+        let is_separated = starts[1..].iter().all(|end| bytes[*end as usize - 1] == SEPARATOR);
+        let entries = String::from_utf8(bytes).ok().filter(|_| is_separated);
+        let entries = entries.ok_or(Corrupt::new(section, "text is not valid UTF-8"))?;
+        let absent = starts.len() as u32 - 1;
+        let of_values = values.codes.map_or_else(|| (0..absent).collect(), |codes| codes.into_owned());
+        let Some(mut codes) = places else {
+            return Ok(Self { entries, starts, codes: of_values, code_count: absent as usize });
+        };
+        codes.iter_mut().for_each(|code| *code = of_values.get(*code as usize).copied().unwrap_or(absent));
+        Ok(Self { entries, starts, codes, code_count: absent as usize + 1 })
     }
 
+    /// For rows in memory. Only the first distinct texts share their entries, because later ones are mostly ids.
     pub(crate) fn from_rows<'a>(rows: impl Iterator<Item = Option<&'a str>>) -> Self {
-        let (mut places, mut texts) = (Vec::new(), Vec::new());
+        const SHARED_ENTRIES: usize = 256;
+        let (mut texts, mut shared) =
+            (Self { starts: vec![0], ..Self::default() }, foldhash::HashMap::default());
         for text in rows {
-            places.push(text.map_or(NONE, |_| texts.len() as u32));
-            texts.extend(text);
+            let next = texts.starts.len() as u32 - 1;
+            let code = text.map_or(NONE, |text| shared.get(text).copied().unwrap_or(next));
+            if let Some(text) = text.filter(|_| code == next) {
+                texts.entries.extend([text, "\0"]);
+                texts.starts.push(texts.entries.len() as u32);
+                shared.extend((shared.len() < SHARED_ENTRIES).then_some((text, code)));
+            }
+            texts.codes.push(code);
         }
-        Self::new(Some(places), Texts::from_values(&texts))
+        texts.code_count = texts.starts.len();
+        texts.codes.iter_mut().for_each(|code| *code = (*code).min(texts.code_count as u32 - 1));
+        texts
     }
 
     pub(crate) fn none(rows: usize) -> Self {
-        Self { texts: Texts::default(), codes: vec![0; rows], code_count: 1 }
+        Self { codes: vec![0; rows], code_count: 1, ..Self::default() }
     }
 }
 
-pub(crate) fn encode(rows: &[Option<&str>], encoder: &mut Encoder) -> Vec<u8> {
+/// At least one row must have a text.
+pub(crate) fn encode(rows: &[Option<&str>], version: FormatVersion, encoder: &mut Encoder) -> Vec<u8> {
     let mut bitmap = vec![0_u8; rows.len().div_ceil(8)];
     let mut texts = Vec::with_capacity(rows.len());
     for (row, text) in rows.iter().enumerate() {
         if let Some(text) = text {
             bitmap[row / 8] |= 1 << (row % 8);
-            texts.push(*text);
+            // With the time 0, a prediction from it needs no times to decode.
+            texts.push(Value { text: text.as_bytes(), time: 0 });
         }
     }
     let mut out = vec![codec::OPTIONAL];
@@ -83,30 +113,35 @@ pub(crate) fn encode(rows: &[Option<&str>], encoder: &mut Encoder) -> Vec<u8> {
         encoder.put_blob(&mut part, &bitmap);
         put_bytes(&mut out, &part);
     }
-    out.extend_from_slice(&text::encode(&texts, encoder));
+    out.extend_from_slice(&values::encode(&texts, version, encoder));
     out
 }
 
-pub(crate) fn decode(page: &[u8], rows: usize, decoder: &mut Decoder) -> Result<OptionalTexts, Corrupt> {
+pub(crate) fn decode(page: &Bytes, rows: usize, decoder: &mut Decoder) -> Result<OptionalTexts, ReadError> {
     let mut cursor = Cursor::new(page, Section::Levels);
     if cursor.u8()? != codec::OPTIONAL {
-        return Err(cursor.corrupt("unknown codec"));
+        return Err(cursor.corrupt("unknown codec").into());
     }
-    let part = cursor.bytes()?;
-    if part.is_empty() {
-        return Ok(OptionalTexts::new(None, text::decode(cursor.rest(), rows, Section::Levels, decoder)?));
+    let (part, mut places, mut count) = (cursor.bytes()?, None, rows);
+    if !part.is_empty() {
+        let bitmap = decoder.blob(&mut Cursor::new(part, Section::Levels))?;
+        if bitmap.len() != rows.div_ceil(8) {
+            return Err(cursor.corrupt("length of the bitmap does not match the number of rows").into());
+        }
+        let places = places.insert(Vec::with_capacity(rows));
+        count = 0;
+        for row in 0..rows {
+            let has_one = bitmap[row / 8] & 1 << (row % 8) != 0;
+            places.push(if has_one { count as u32 } else { NONE });
+            count += usize::from(has_one);
+        }
     }
-    let bitmap = decoder.blob(&mut Cursor::new(part, Section::Levels))?;
-    if bitmap.len() != rows.div_ceil(8) {
-        return Err(cursor.corrupt("length of the bitmap does not match the number of rows"));
-    }
-    let (mut places, mut count) = (Vec::with_capacity(rows), 0);
-    for row in 0..rows {
-        let has_one = bitmap[row / 8] & 1 << (row % 8) != 0;
-        places.push(if has_one { count as u32 } else { NONE });
-        count += usize::from(has_one);
-    }
-    Ok(OptionalTexts::new(Some(places), text::decode(cursor.rest(), count, Section::Levels, decoder)?))
+    let page = ValuesPage::open(&page.slice_ref(cursor.rest()), count, Section::Levels, decoder)?;
+    Ok(OptionalTexts::new(
+        places,
+        page.values(Picks { indexes: None, times: &[] }, decoder)?,
+        Section::Levels,
+    )?)
 }
 
 #[cfg(test)]
@@ -115,20 +150,21 @@ mod tests {
 
     #[track_caller]
     fn check(rows: &[Option<&str>]) {
-        let page = encode(rows, &mut Encoder::new(1));
-        let back = decode(&page, rows.len(), &mut Decoder::new()).unwrap();
-        let memory = OptionalTexts::from_rows(rows.iter().copied());
-        for (row, text) in rows.iter().enumerate() {
-            assert_eq!(back.get(row), *text);
-            assert_eq!(memory.get(row), *text);
+        for version in [FormatVersion::V1, FormatVersion::V2] {
+            let page = encode(rows, version, &mut Encoder::new(1)).into();
+            let back = decode(&page, rows.len(), &mut Decoder::new()).unwrap();
+            let memory = OptionalTexts::from_rows(rows.iter().copied());
+            for (row, text) in rows.iter().enumerate() {
+                assert_eq!(back.get(row), *text);
+                assert_eq!(memory.get(row), *text);
+            }
+            assert!(decode(&page, rows.len() + 8, &mut Decoder::new()).is_err());
         }
-        assert!(decode(&page, rows.len() + 8, &mut Decoder::new()).is_err());
     }
 
     #[test]
     fn optional_texts_round_trip() {
         check(&[Some("info"), Some("warn"), Some("info")]);
         check(&[None, Some("warn"), None, Some(""), None, None, None, None, Some("x")]);
-        check(&[None, None]);
     }
 }

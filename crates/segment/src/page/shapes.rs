@@ -21,6 +21,7 @@ use crate::compress::{Decoder, Encoder};
 use crate::error::{Corrupt, Section};
 use crate::pack::{pack, packed_len, unpack, width_of};
 use crate::page::codec;
+use crate::split::Value;
 use crate::wire::{Cursor, put_bytes, put_varint};
 
 /// Maximum number of metadata columns per chunk. Each takes some 15 bytes in the directory, and a chunk with
@@ -142,20 +143,29 @@ pub(crate) struct ShapesBuilder<'a> {
     shapes: foldhash::HashMap<Vec<u32>, u32>,
     shape_list: Vec<Vec<u32>>,
     rows: Vec<u32>,
-    values: Vec<&'a str>,
+    values: Vec<Value<'a>>,
+    /// The names of the last row.
+    last: Vec<&'a str>,
 }
 
 impl<'a> ShapesBuilder<'a> {
-    pub(crate) fn push(&mut self, metadata: &[(&'a str, &'a str)]) {
+    pub(crate) fn push(&mut self, metadata: &[(&'a str, &'a str)], time: i64) {
+        self.values.extend(metadata.iter().map(|(_, value)| Value { text: value.as_bytes(), time }));
+        let names = metadata.iter().map(|(name, _)| *name);
+        if let Some(last) = self.rows.last().filter(|_| names.clone().eq(self.last.iter().copied())) {
+            self.rows.push(*last);
+            return;
+        }
+        self.last.clear();
+        self.last.extend(names);
         let mut shape = Vec::with_capacity(metadata.len());
-        for (name, value) in metadata {
+        for (name, _) in metadata {
             let next = self.name_list.len() as u32;
             let id = *self.names.entry(name).or_insert(next);
             if id == next {
                 self.name_list.push((*name).into());
             }
             shape.push(id);
-            self.values.push(value);
         }
         let next = self.shape_list.len() as u32;
         let id = match self.shapes.get(&shape) {
@@ -170,7 +180,7 @@ impl<'a> ShapesBuilder<'a> {
     }
 
     /// Returns the shapes, the values of each column, and the values without a column.
-    pub(crate) fn finish(self) -> (Shapes, Vec<Vec<&'a str>>, Vec<&'a str>) {
+    pub(crate) fn finish(self) -> (Shapes, Vec<Vec<Value<'a>>>, Vec<Value<'a>>) {
         let shapes = Shapes::from_names(self.name_list, &self.shape_list, self.rows);
         let mut columns = vec![Vec::new(); shapes.columns.len()];
         let mut rest = Vec::new();
@@ -179,7 +189,8 @@ impl<'a> ShapesBuilder<'a> {
             for (pair, value) in shapes.of_row(row).iter().zip(&mut values) {
                 match pair.place {
                     Place::Column(column) => columns[column].push(value),
-                    Place::Rest => rest.push(value),
+                    // With the time 0, a prediction from it needs no times to decode.
+                    Place::Rest => rest.push(Value { time: 0, ..value }),
                 }
             }
         }
@@ -267,12 +278,13 @@ mod tests {
             [&[("a", "1"), ("b", "2")], &[], &[("a", "3"), ("a", "4")], &wide, &[]];
         let mut builder = ShapesBuilder::default();
         for row in rows {
-            builder.push(row);
+            builder.push(row, 0);
         }
         let (shapes, columns, rest) = builder.finish();
         assert_eq!(columns.len(), MAX_COLUMNS);
-        assert_eq!(columns[0], ["1", "3"], "first a");
-        assert_eq!(columns[2], ["4"], "second a");
+        let texts = |column: usize| columns[column].iter().map(|value| value.text).collect::<Vec<_>>();
+        assert_eq!(texts(0), [b"1", b"3"], "first a");
+        assert_eq!(texts(2), [b"4"], "second a");
         assert_eq!(rest.len(), 300 - (MAX_COLUMNS - 3));
         assert_eq!(shapes.values_at(Place::Rest), rest.len());
         let page = encode(&shapes, &mut Encoder::new(1));

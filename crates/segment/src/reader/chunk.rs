@@ -1,6 +1,7 @@
 //! Chunks: the common interface for reading rows from an arena or a segment. Columns are decoded on first
 //! use.
 
+use std::borrow::Cow;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -8,18 +9,30 @@ use larch_types::{StreamId, Timestamp};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::batch::{Batch, has_metadata, read_extras};
+use crate::column::blobs::Pages;
+use crate::column::search;
+use crate::column::stored::{Picks, StoredColumn};
 use crate::compress::Decoder;
-use crate::error::{Corrupt, ReadError};
+use crate::error::{Corrupt, ReadError, Section};
 use crate::format::{ChunkEntry, Column, PageEntry, PageRef};
-use crate::page::lines::{self, DecodedLines, Lines};
-use crate::page::optional::{self, OptionalTexts};
+use crate::once::once;
+use crate::page::optional::{self, NONE, OptionalTexts};
 use crate::page::runs::{self, StreamRun};
 use crate::page::shapes::{self, Place, Shapes, ShapesBuilder};
 use crate::page::stamps::{self, Stamps};
-use crate::page::templates::PageTemplates;
-use crate::page::{lengths, once, text, times};
+use crate::page::values::ValuesPage;
+use crate::page::{lengths, times, version1};
+use crate::reader::fields::Fields;
 use crate::reader::metadata::{MetadataColumns, Rest};
 use crate::row::RowIdentity;
+use crate::split::Value;
+use crate::texts::{Lines, PickedFrom, PickedLines, Substring, Texts};
+use crate::wire::Cursor;
+
+/// For more than one row in this many, all rows are decoded, so that later reads can use them.
+const FEW_ROWS: usize = 2;
+
+const NO_SKELETONS: Corrupt = Corrupt::new(Section::Lines, "the lines have no skeletons");
 
 /// Size and ranges of a chunk, known without reading it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -60,7 +73,9 @@ pub struct Chunk {
     shapes: OnceLock<Shapes>,
     columns: OnceLock<Vec<OnceLock<OptionalTexts>>>,
     rest: OnceLock<Rest>,
-    lines: OnceLock<DecodedLines>,
+    /// `None` unless the lines are in columns.
+    head: OnceLock<Option<(StoredColumn, Pages)>>,
+    lines: OnceLock<Texts>,
 }
 
 enum Source {
@@ -90,14 +105,15 @@ impl Chunk {
             shapes: OnceLock::new(),
             columns: OnceLock::new(),
             rest: OnceLock::new(),
+            head: OnceLock::new(),
             lines: OnceLock::new(),
         }
     }
 
     /// Drops the chunk and keeps its largest buffer in the decoder, for the next chunk.
     pub fn recycle(self, decoder: &mut Decoder) {
-        if let Some(buffer) = self.lines.into_inner().and_then(DecodedLines::into_buffer) {
-            decoder.keep(buffer);
+        if let Some(lines) = self.lines.into_inner() {
+            decoder.keep(lines.bytes);
         }
     }
 
@@ -152,11 +168,66 @@ impl Chunk {
         })
     }
 
+    /// All lines. Rebuilding them takes about a millisecond for each megabyte.
     pub fn lines(&self, decoder: &mut Decoder) -> Result<Lines<'_>, ReadError> {
         if let Source::Memory(batch) = &self.source {
             return Ok(batch.lines());
         }
-        Ok(self.page_of_lines(decoder)?.view(decoder)?)
+        let lines = once(&self.lines, || match self.head(decoder)? {
+            Some(head) => self.rebuild(head, None, decoder),
+            None => {
+                Ok(version1::lines::decode(self.page(Column::Lines)?, self.rows(), Section::Lines, decoder)?)
+            }
+        });
+        lines.map(Texts::view)
+    }
+
+    /// Some of the lines. If they are few, the others are not rebuilt. `rows` must ascend. Panics if a row does not exist.
+    pub fn pick_lines<'a>(
+        &'a self,
+        rows: &'a [u32],
+        decoder: &mut Decoder,
+    ) -> Result<PickedLines<'a>, ReadError> {
+        Ok(PickedLines(match self.head_before_rebuild(decoder)? {
+            Some(head) if rows.len() * FEW_ROWS < self.rows() => {
+                PickedFrom::Columns(self.rebuild(head, Some(rows), decoder)?)
+            }
+            _ => PickedFrom::All(self.lines(decoder)?, rows),
+        }))
+    }
+
+    /// The rows whose line contains the text, ascending.
+    pub fn rows_with(&self, text: &Substring, decoder: &mut Decoder) -> Result<Vec<u32>, ReadError> {
+        if let Some((lines, pages)) = self.head_before_rebuild(decoder)?
+            && let Some(rows) = search::rows_with(
+                lines,
+                text,
+                self.times_for(lines)?,
+                self.info.raw_bytes as usize,
+                pages,
+                decoder,
+            )?
+        {
+            return Ok(rows);
+        }
+        Ok(self.lines(decoder)?.rows_with(&text.finder, text.ignores_case))
+    }
+
+    /// The lines as skeletons and columns. `None` for rows in memory, and in version 1.
+    pub fn fields(&self, decoder: &mut Decoder) -> Result<Option<Fields<'_>>, ReadError> {
+        let Some((lines, pages)) = self.head(decoder)? else { return Ok(None) };
+        let (skeletons, columns) = lines.templates().ok_or(NO_SKELETONS)?;
+        let (of_rows, times) = (skeletons.codes(pages, decoder)?, self.times_for(lines)?);
+        Ok(Some(Fields { skeletons, columns, pages, of_rows, times }))
+    }
+
+    /// Fails with [`ReadError::NotFetched`] unless all pages of these columns were fetched.
+    pub fn require(&self, is_needed: impl Fn(Column) -> bool) -> Result<(), ReadError> {
+        let Source::Pages { all, fetched } = &self.source else { return Ok(()) };
+        let is_missing =
+            |column: &Column| is_needed(*column) && fetched.iter().all(|(page, _)| page.column != *column);
+        let missing = all.iter().map(|page| page.column).find(is_missing);
+        missing.map_or(Ok(()), |column| Err(ReadError::NotFetched(column.section())))
     }
 
     /// Length of each line. Chunks without a page of lengths need their lines for it.
@@ -166,14 +237,6 @@ impl Chunk {
             None => Ok(self.lines(decoder)?.iter().map(|line| line.len() as u32).collect()),
         });
         lengths.map(Vec::as_slice)
-    }
-
-    /// The templates of the lines, which cost less to decode than [`Chunk::lines`]. `None` if the lines are plain text.
-    pub fn templates(&self, decoder: &mut Decoder) -> Result<Option<&PageTemplates>, ReadError> {
-        match &self.source {
-            Source::Memory(_) => Ok(None),
-            Source::Pages { .. } => Ok(self.page_of_lines(decoder)?.templates()),
-        }
     }
 
     /// Metadata names of all rows, without derived levels.
@@ -193,18 +256,24 @@ impl Chunk {
         Ok(wanted.map(|(number, _)| Column::Metadata(number)).chain(rest).collect())
     }
 
-    /// Decodes the metadata with the wanted names, and no other.
+    /// Decodes the metadata with the wanted names, and no other. With `rows`, which must ascend, other rows may lack theirs.
     pub fn metadata(
         &self,
         is_wanted: impl Fn(&str) -> bool,
+        rows: Option<&[u32]>,
         decoder: &mut Decoder,
     ) -> Result<MetadataColumns<'_>, ReadError> {
         let shapes = self.shapes(decoder)?;
         let wanted: Vec<bool> = shapes.names.iter().map(|name| is_wanted(name)).collect();
         let mut columns = vec![None; shapes.columns.len()];
+        let rows = rows.filter(|rows| rows.len() * FEW_ROWS < self.rows());
         for (number, name) in shapes.columns.iter().enumerate() {
             if wanted[*name as usize] {
-                columns[number] = Some(self.column(number, decoder)?);
+                let is_decoded = self.columns.get().is_some_and(|columns| columns[number].get().is_some());
+                columns[number] = Some(match rows.filter(|_| !is_decoded) {
+                    Some(rows) => Cow::Owned(self.decode_column(number, Some(rows), decoder)?),
+                    None => Cow::Borrowed(self.column(number, decoder)?),
+                });
             }
         }
         let mut pairs = shapes.shapes.iter().flatten();
@@ -288,8 +357,49 @@ impl Chunk {
         Ok(RowIdentity::of(stream, time, line, metadata.into_iter()))
     }
 
-    fn page_of_lines(&self, decoder: &mut Decoder) -> Result<&DecodedLines, ReadError> {
-        once(&self.lines, || Ok(lines::decode(self.page(Column::Lines)?, self.rows(), decoder)?))
+    fn head(&self, decoder: &mut Decoder) -> Result<Option<&(StoredColumn, Pages)>, ReadError> {
+        let head = once(&self.head, || {
+            let Some(head) = self.optional_page(Column::Head)? else { return Ok(None) };
+            let if_fetched = |column| match self.optional_page(column) {
+                Ok(page) => Ok(Some(page.cloned().unwrap_or_default())),
+                Err(ReadError::NotFetched(_)) => Ok(None),
+                Err(error) => Err(error),
+            };
+            let (head, section) =
+                (decoder.blob(&mut Cursor::new(head, Section::Lines))?.into_owned(), Section::Lines);
+            let pages =
+                Pages { head, narrow: if_fetched(Column::Narrow)?, wide: if_fetched(Column::Wide)?, section };
+            let lines = StoredColumn::open(&pages, self.rows())?;
+            lines.templates().ok_or(NO_SKELETONS)?;
+            Ok::<_, ReadError>(Some((lines, pages)))
+        });
+        head.map(Option::as_ref)
+    }
+
+    /// `None` also once all lines are rebuilt, because they are then the faster way.
+    fn head_before_rebuild(
+        &self,
+        decoder: &mut Decoder,
+    ) -> Result<Option<&(StoredColumn, Pages)>, ReadError> {
+        if self.lines.get().is_some() { Ok(None) } else { self.head(decoder) }
+    }
+
+    fn times_for(&self, column: &StoredColumn) -> Result<&[i64], ReadError> {
+        if column.needs_times { self.times() } else { Ok(&[]) }
+    }
+
+    fn rebuild(
+        &self,
+        (lines, pages): &(StoredColumn, Pages),
+        rows: Option<&[u32]>,
+        decoder: &mut Decoder,
+    ) -> Result<Texts, ReadError> {
+        let all = self.times_for(lines)?;
+        let picked = rows
+            .map(|rows| rows.iter().filter_map(|row| all.get(*row as usize).copied()).collect::<Vec<_>>());
+        let picks = Picks { indexes: rows, times: picked.as_deref().unwrap_or(all) };
+        // Templates give each value an entry of its own.
+        Ok(lines.values(picks, pages, decoder)?.entries.into_owned())
     }
 
     fn shapes(&self, decoder: &mut Decoder) -> Result<&Shapes, ReadError> {
@@ -304,7 +414,7 @@ impl Chunk {
 
     /// Decodes all metadata columns at once. If two threads do this at the same time, both get the same
     /// result.
-    fn shapes_of(&self, batch: &Batch) -> Shapes {
+    fn shapes_of<'b>(&self, batch: &'b Batch) -> Shapes {
         if !batch.has_extras() {
             return Shapes::default();
         }
@@ -312,40 +422,74 @@ impl Chunk {
         let mut metadata = Vec::new();
         for row in 0..batch.len() {
             read_extras(batch.extras(row), &mut metadata);
-            builder.push(&metadata);
+            builder.push(&metadata, 0);
         }
         let (shapes, columns, rest) = builder.finish();
+        let text_of = |value: &Value<'b>| str::from_utf8(value.text).ok();
         self.columns.get_or_init(|| {
             let mut decoded = Vec::with_capacity(columns.len());
             for (number, values) in columns.iter().enumerate() {
-                let texts = OptionalTexts::new(shapes.places(number), text::Texts::from_values(values));
-                decoded.push(OnceLock::from(texts));
+                let places = shapes.places(number).unwrap_or_else(|| (0..batch.len() as u32).collect());
+                let rows = places.iter().map(|place| values.get(*place as usize).and_then(text_of));
+                decoded.push(OnceLock::from(OptionalTexts::from_rows(rows)));
             }
             decoded
         });
-        self.rest
-            .get_or_init(|| Rest { texts: text::Texts::from_values(&rest), starts: shapes.rest_starts() });
+        let texts = OptionalTexts::from_rows(rest.iter().map(text_of));
+        self.rest.get_or_init(|| Rest { texts, starts: shapes.rest_starts() });
         shapes
     }
 
     fn column(&self, number: usize, decoder: &mut Decoder) -> Result<&OptionalTexts, ReadError> {
         let shapes = self.shapes(decoder)?;
         let columns = self.columns.get_or_init(|| shapes.columns.iter().map(|_| OnceLock::new()).collect());
-        once(&columns[number], || {
-            let column = Column::Metadata(number as u32);
-            let count = shapes.values_at(Place::Column(number));
-            let texts = text::decode(self.page(column)?, count, column.section(), decoder)?;
-            Ok(OptionalTexts::new(shapes.places(number), texts))
-        })
+        once(&columns[number], || self.decode_column(number, None, decoder))
+    }
+
+    /// With `rows`, the other rows have no value.
+    fn decode_column(
+        &self,
+        number: usize,
+        rows: Option<&[u32]>,
+        decoder: &mut Decoder,
+    ) -> Result<OptionalTexts, ReadError> {
+        let shapes = self.shapes(decoder)?;
+        let (page, count) =
+            (self.page(Column::Metadata(number as u32))?, shapes.values_at(Place::Column(number)));
+        let page = ValuesPage::open(page, count, Section::Metadata, decoder)?;
+        let (mut places, mut indexes) = (shapes.places(number), None);
+        if let Some(rows) = rows {
+            let (indexes, mut picked) = (indexes.insert(Vec::new()), vec![NONE; self.rows()]);
+            for row in rows {
+                let place = places.as_ref().map_or(*row, |places| places[*row as usize]);
+                if place != NONE {
+                    picked[*row as usize] = indexes.len() as u32;
+                    indexes.push(place);
+                }
+            }
+            places = Some(picked);
+        }
+        let mut times = Vec::new();
+        if page.needs_times() {
+            let has_value = |row: usize| places.as_ref().is_none_or(|places| places[row] != NONE);
+            times.extend(
+                self.times()?.iter().enumerate().filter(|(row, _)| has_value(*row)).map(|(_, time)| *time),
+            );
+        }
+        let values = page.values(Picks { indexes: indexes.as_deref(), times: &times }, decoder)?;
+        Ok(OptionalTexts::new(places, values, Section::Metadata)?)
     }
 
     fn rest(&self, decoder: &mut Decoder) -> Result<&Rest, ReadError> {
         let shapes = self.shapes(decoder)?;
         once(&self.rest, || {
-            let column = Column::MetadataRest;
-            let count = shapes.values_at(Place::Rest);
-            let texts = text::decode(self.page(column)?, count, column.section(), decoder)?;
-            Ok(Rest { texts, starts: shapes.rest_starts() })
+            let (page, count) = (self.page(Column::MetadataRest)?, shapes.values_at(Place::Rest));
+            let page = ValuesPage::open(page, count, Section::Metadata, decoder)?;
+            let values = page.values(Picks { indexes: None, times: &[] }, decoder)?;
+            Ok(Rest {
+                texts: OptionalTexts::new(None, values, Section::Metadata)?,
+                starts: shapes.rest_starts(),
+            })
         })
     }
 

@@ -1,8 +1,9 @@
-//! The decoded metadata of a chunk, restricted to some names.
+//! The decoded metadata of a chunk, restricted to some names and possibly to some rows.
+
+use std::borrow::Cow;
 
 use crate::page::optional::OptionalTexts;
 use crate::page::shapes::{Place, Shapes};
-use crate::page::text::Texts;
 
 /// Result of [`Chunk::metadata`](crate::Chunk::metadata).
 pub struct MetadataColumns<'c> {
@@ -10,14 +11,15 @@ pub struct MetadataColumns<'c> {
     /// By name.
     pub(super) wanted: Vec<bool>,
     /// By column. `None` if its name is not wanted.
-    pub(super) columns: Vec<Option<&'c OptionalTexts>>,
+    pub(super) columns: Vec<Option<Cow<'c, OptionalTexts>>>,
     /// Only if it has values of a wanted name.
     pub(super) rest: Option<&'c Rest>,
 }
 
 /// Metadata values without a column of their own.
 pub(super) struct Rest {
-    pub(super) texts: Texts,
+    /// Its rows are the values.
+    pub(super) texts: OptionalTexts,
     /// Index of each row's first value.
     pub(super) starts: Vec<u32>,
 }
@@ -34,22 +36,22 @@ impl<'c> MetadataColumns<'c> {
     }
 
     /// The columns that hold all wanted values, with their names. `None` if some values are stored row by row.
-    pub fn columns(&self) -> Option<impl Iterator<Item = (&'c str, &'c OptionalTexts)>> {
+    pub fn columns(&self) -> Option<impl Iterator<Item = (&'c str, &OptionalTexts)>> {
         let named = self.shapes.columns.iter().zip(&self.columns);
-        let wanted =
-            named.filter_map(|(name, column)| Some((&*self.shapes.names[*name as usize], (*column)?)));
+        let wanted = named
+            .filter_map(|(name, column)| Some((&*self.shapes.names[*name as usize], column.as_deref()?)));
         self.rest.is_none().then_some(wanted)
     }
 
     /// Appends the wanted pairs of a row, in the order in which they were pushed. Panics if the row does not exist.
-    pub fn add_pairs(&self, row: usize, pairs: &mut Vec<(&'c str, &'c str)>) {
+    pub fn add_pairs<'s>(&'s self, row: usize, pairs: &mut Vec<(&'s str, &'s str)>) {
         if self.wanted.is_empty() {
             return;
         }
         let mut in_rest = 0;
         for pair in self.shapes.of_row(row) {
             let value = match pair.place {
-                Place::Column(column) => self.columns[column].and_then(|column| column.get(row)),
+                Place::Column(column) => self.columns[column].as_ref().and_then(|column| column.get(row)),
                 Place::Rest => {
                     in_rest += 1;
                     let rest = self.rest.filter(|_| self.wanted[pair.name as usize]);
@@ -63,6 +65,6 @@ impl<'c> MetadataColumns<'c> {
 
 impl Rest {
     pub(super) fn get(&self, row: usize, index: usize) -> &str {
-        self.texts.get(self.starts[row] as usize + index)
+        self.texts.get(self.starts[row] as usize + index).unwrap_or_default()
     }
 }

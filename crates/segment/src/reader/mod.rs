@@ -4,11 +4,12 @@
 //! let segment = Segment::open(&tail, object_len)?;          // last bytes of the object
 //! let pages = segment.pages(chunk, Columns { lines: true, ..Columns::default() });
 //! let chunk = segment.chunk(chunk, fetch(pages));           // ranged reads by the caller
-//! let rows = chunk.lines(&mut decoder)?.rows_with(&needle);
+//! let rows = chunk.rows_with(&needle, &mut decoder)?;
 //! ```
 
 pub(crate) mod chunk;
 pub(crate) mod directory;
+pub(crate) mod fields;
 pub(crate) mod inspect;
 pub(crate) mod metadata;
 pub(crate) mod placement;
@@ -23,7 +24,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::error::{Corrupt, OpenError, Section};
 use crate::filter::Filter;
 use crate::footer::{Footer, Provenance, SectionEntry, Totals, Trailer};
-use crate::format::{ChunkEntry, Column, HEADER, PageRef, read_directory, section};
+use crate::format::{ChunkEntry, Column, FormatVersion, HEADER, PageRef, read_directory, section};
 use crate::histogram::Histograms;
 use crate::index::{Index, IndexBytes};
 use crate::line_bytes::LineBytes;
@@ -40,6 +41,7 @@ const SECTION_VERSION: u64 = 1;
 /// Segment whose tail is in memory.
 #[derive(Debug, Clone)]
 pub struct Segment {
+    version: FormatVersion,
     footer: Footer,
     object_len: u64,
     tail: u64,
@@ -70,7 +72,7 @@ impl Columns {
             Column::Stamps => self.stamps,
             Column::Levels => self.levels,
             Column::Shapes | Column::MetadataRest | Column::Metadata(_) => self.metadata,
-            Column::Lines => self.lines,
+            Column::Lines | Column::Head | Column::Narrow | Column::Wide => self.lines,
             Column::Lengths => self.lengths,
         }
     }
@@ -127,6 +129,7 @@ impl Segment {
             None => None,
         };
         Ok(Self {
+            version: trailer.version,
             footer,
             object_len,
             tail: trailer.tail,
@@ -148,6 +151,10 @@ impl Segment {
         let in_place: u64 =
             in_place.iter().filter_map(|code| self.footer.section(*code)).map(|entry| entry.len).sum();
         tail + tail.saturating_sub(in_place)
+    }
+
+    pub const fn version(&self) -> FormatVersion {
+        self.version
     }
 
     pub const fn provenance(&self) -> &Provenance {

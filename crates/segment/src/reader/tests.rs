@@ -135,7 +135,7 @@ fn with_footer(object: &Bytes, change: impl FnOnce(&mut Footer)) -> Bytes {
         Footer::decode(&object[start..start + trailer.footer_len], trailer.footer_offset).unwrap();
     change(&mut footer);
     let mut bytes = object[..start].to_vec();
-    bytes.extend(footer.encode(trailer.tail, start as u64));
+    bytes.extend(footer.encode(trailer.version, trailer.tail, start as u64));
     bytes.into()
 }
 

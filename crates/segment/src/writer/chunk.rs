@@ -3,13 +3,15 @@
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::batch::{Batch, has_metadata, read_extras};
+use crate::column::blobs::PageBuffers;
+use crate::column::encode::put_lines;
 use crate::compress::Encoder;
 use crate::filter::ChunkWords;
-use crate::format::Column;
-use crate::page::lines::PageEffort;
+use crate::format::{Column, FormatVersion};
 use crate::page::shapes::ShapesBuilder;
 use crate::page::stamps::Stamps;
-use crate::page::{lengths, lines, optional, runs, shapes, stamps, text, times};
+use crate::page::{lengths, optional, runs, shapes, stamps, times, values, version1};
+use crate::split::Value;
 
 /// Encoded page without its offset.
 pub(super) struct Page {
@@ -21,14 +23,14 @@ pub(super) struct Page {
 /// Context for encoding a chunk.
 pub(super) struct ChunkEncoder<'a> {
     pub(super) encoder: &'a mut Encoder,
-    pub(super) page_effort: PageEffort,
+    pub(super) version: FormatVersion,
     pub(super) words: ChunkWords<'a>,
 }
 
 /// Encodes all columns. `batch` must be sorted by stream and time. Also returns the metadata names of its
 /// rows.
 pub(super) fn encode(batch: &Batch, with: ChunkEncoder<'_>) -> (Vec<Page>, Vec<Box<str>>) {
-    let ChunkEncoder { encoder, page_effort, mut words } = with;
+    let ChunkEncoder { encoder, version, mut words } = with;
     let line_lengths: Vec<u32> = (0..batch.len()).map(|row| batch.line(row).len() as u32).collect();
     let mut pages = vec![
         page(Column::Lengths, lengths::encode(&line_lengths)),
@@ -41,16 +43,30 @@ pub(super) fn encode(batch: &Batch, with: ChunkEncoder<'_>) -> (Vec<Page>, Vec<B
     }
     let mut names = Vec::new();
     if batch.has_extras() {
-        names = put_extras(batch, encoder, &mut words, &mut pages);
+        names = put_extras(batch, version, encoder, &mut words, &mut pages);
     }
-    let encoded = lines::encode(batch.lines(), page_effort, encoder, &mut |part| words.add_split(part));
-    if !encoded.is_reported {
+    if version == FormatVersion::V1 {
         batch.lines().iter().for_each(|line| words.add_line(line));
+        pages.push(page(Column::Lines, version1::lines::encode(batch.lines().iter(), encoder)));
+    } else {
+        put_fields(batch, encoder, &mut words, &mut pages);
     }
     words.add_decoded(batch.lines());
     words.finish();
-    pages.push(page(Column::Lines, encoded.page));
     (pages, names)
+}
+
+/// Encodes the lines as skeletons and columns.
+fn put_fields(batch: &Batch, encoder: &mut Encoder, words: &mut ChunkWords<'_>, pages: &mut Vec<Page>) {
+    let lines = batch.lines().iter().zip(batch.times());
+    let lines: Vec<Value<'_>> = lines.map(|(text, time)| Value { text, time: *time }).collect();
+    let (mut parts, mut head) = (PageBuffers::new(encoder), Vec::new());
+    put_lines(&lines, &mut parts, &mut |text| words.add_line(text));
+    parts.encoder.put_blob(&mut head, &parts.head);
+    let all = [(Column::Head, head), (Column::Narrow, parts.narrow), (Column::Wide, parts.wide)];
+    pages.extend(
+        all.into_iter().filter(|(_, bytes)| !bytes.is_empty()).map(|(column, bytes)| page(column, bytes)),
+    );
 }
 
 fn page(column: Column, mut bytes: Vec<u8>) -> Page {
@@ -63,6 +79,7 @@ fn page(column: Column, mut bytes: Vec<u8>) -> Page {
 /// Encodes derived levels and metadata, if there are any. Returns the metadata names.
 fn put_extras(
     batch: &Batch,
+    version: FormatVersion,
     encoder: &mut Encoder,
     words: &mut ChunkWords<'_>,
     pages: &mut Vec<Page>,
@@ -75,22 +92,22 @@ fn put_extras(
         levels.push(read_extras(batch.extras(row), &mut metadata));
         metadata.iter().for_each(|(name, value)| words.add_metadata(name, value));
         if has_any {
-            builder.push(&metadata);
+            builder.push(&metadata, batch.times()[row]);
         }
     }
     if levels.iter().any(Option::is_some) {
-        pages.push(page(Column::Levels, optional::encode(&levels, encoder)));
+        pages.push(page(Column::Levels, optional::encode(&levels, version, encoder)));
     }
     let (all_shapes, columns, rest) = builder.finish();
     if all_shapes.names.is_empty() {
         return Vec::new();
     }
     pages.push(page(Column::Shapes, shapes::encode(&all_shapes, encoder)));
-    for (number, values) in columns.iter().enumerate() {
-        pages.push(page(Column::Metadata(number as u32), text::encode(values, encoder)));
+    for (number, column) in columns.iter().enumerate() {
+        pages.push(page(Column::Metadata(number as u32), values::encode(column, version, encoder)));
     }
     if all_shapes.has_rest {
-        pages.push(page(Column::MetadataRest, text::encode(&rest, encoder)));
+        pages.push(page(Column::MetadataRest, values::encode(&rest, version, encoder)));
     }
     all_shapes.names
 }

@@ -20,10 +20,9 @@ use crate::compress::Encoder;
 use crate::error::{OpenError, ReadError};
 use crate::filter::FilterBuilder;
 use crate::footer::{Provenance, Totals};
-use crate::format::{HEADER, MAX_CHUNK_ROWS};
+use crate::format::{FormatVersion, HEADER, MAX_CHUNK_ROWS};
 use crate::histogram::{HistogramBuilder, RowBytes};
 use crate::index::{IndexBuilder, MAX_LABEL_BYTES, SeriesSpan};
-use crate::page::lines::PageEffort;
 use crate::page::stamps::RowStamp;
 use crate::row::{Row, RowError, RowIdentity, check_labels, label_bytes, level_of};
 use crate::streams::StreamRank;
@@ -51,26 +50,18 @@ impl Effort {
         }
     }
 
-    /// At the end of a service, a chunk closes at this size. Lines of two services share no templates, and one
-    /// without templates would turn the whole page into plain text. Each chunk costs a few kilobytes in the filter.
+    /// At the end of a service, a chunk closes at this size, so that a query for one service decodes few rows of others.
+    /// Each chunk costs a few kilobytes in the filter and the head, and some 50 µs in each query.
     const fn chunk_bytes_at_service(self) -> usize {
         match self {
-            Self::Sealed => 32 << 10,
-            Self::Fresh | Self::Merged => 128 << 10,
-        }
-    }
-
-    const fn page_effort(self) -> PageEffort {
-        match self {
-            Self::Sealed | Self::Fresh => PageEffort::Quick,
-            Self::Merged => PageEffort::Thorough,
+            Self::Sealed => 128 << 10,
+            Self::Fresh | Self::Merged => 512 << 10,
         }
     }
 }
 
-/// A chunk closes at this size. Its decoded lines then fit the L2 cache, and compression is within 2 % of
-/// that of twice the size.
-const CHUNK_BYTES: usize = 1 << 20;
+/// A chunk closes at this size. With 1 MiB, real logs take up to 31 % more; 16 MiB save less than 1 %.
+const CHUNK_BYTES: usize = 4 << 20;
 
 /// At the end of a stream, a chunk closes at this size. A few more pages cost less than reading rows of two
 /// streams when a query needs one.
@@ -129,6 +120,7 @@ struct CurrentStream {
 pub struct SegmentWriter {
     provenance: Provenance,
     effort: Effort,
+    version: FormatVersion,
     encoder: Encoder,
     pages: PageWriter,
     index: IndexBuilder,
@@ -147,6 +139,7 @@ impl SegmentWriter {
         Self {
             provenance,
             effort,
+            version: FormatVersion::NEWEST,
             encoder: Encoder::new(effort.zstd_level()),
             pages: PageWriter::new(HEADER.to_vec()),
             index: IndexBuilder::default(),
@@ -158,6 +151,13 @@ impl SegmentWriter {
             raw_bytes: 0,
             times: None,
         }
+    }
+
+    /// Writes an older version than the newest. Call it before the first stream.
+    #[must_use]
+    pub const fn in_version(mut self, version: FormatVersion) -> Self {
+        self.version = version;
+        self
     }
 
     /// Starts the next stream. Streams must arrive in the order of their [`StreamRank`].
@@ -294,7 +294,7 @@ impl SegmentWriter {
             return;
         }
         let words = self.filter.next_chunk(&self.chunk);
-        let with = ChunkEncoder { encoder: &mut self.encoder, page_effort: self.effort.page_effort(), words };
+        let with = ChunkEncoder { encoder: &mut self.encoder, version: self.version, words };
         self.pages.add(&self.chunk, with);
         self.chunk.clear();
     }

@@ -2,7 +2,7 @@
 //! fetches a column of all of them.
 //!
 //! ```text
-//! times 0 | times 1 | times 2 | streams 0 | streams 1 | streams 2 | ... | lines 0 | lines 1 | lines 2
+//! times 0 | times 1 | times 2 | streams 0 | streams 1 | streams 2 | ... | wide 0 | wide 1 | wide 2
 //! ```
 
 use bytes::Bytes;
@@ -128,7 +128,9 @@ const fn place_of(column: Column) -> u64 {
     match column {
         // Beside the times, with which they are read.
         Column::Lengths => 0,
-        Column::Lines => u64::MAX,
+        Column::Head => u64::MAX - 2,
+        Column::Narrow => u64::MAX - 1,
+        Column::Lines | Column::Wide => u64::MAX,
         other => other.code(),
     }
 }

@@ -46,7 +46,7 @@ pub(super) fn finish(writer: SegmentWriter, totals: &Totals) -> Vec<u8> {
     }
     let footer = Footer { provenance: writer.provenance, totals: *totals, sections };
     let end = pages.position();
-    pages.put(&footer.encode(tail, end));
+    pages.put(&footer.encode(writer.version, tail, end));
     pages.take_bytes()
 }
 

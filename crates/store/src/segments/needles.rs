@@ -6,7 +6,7 @@
 use aho_corasick::AhoCorasick;
 use larch_logql::RequiredNeedles;
 use larch_proto::{LabelNeedle, Needle, NeedleGroup};
-use larch_segment::Lines;
+use larch_segment::{Chunk, Decoder, ReadError, Substring};
 use memchr::memmem::Finder;
 
 use super::selection::CompileError;
@@ -20,6 +20,8 @@ pub struct Needles(Vec<Group>);
 #[derive(Debug)]
 struct Group {
     exact: Vec<Finder<'static>>,
+    /// The needle, if there is only one.
+    only: Option<Substring>,
     /// Needles that ignore the case of ASCII letters.
     any_case: Option<AhoCorasick>,
 }
@@ -38,7 +40,12 @@ impl Needles {
                 let texts = any_case.iter().map(|needle| &needle.text[..]);
                 Some(AhoCorasick::builder().ascii_case_insensitive(true).build(texts)?)
             };
-            all.push(Group { exact, any_case });
+            let only = match any_of.as_slice() {
+                [needle] if needle.ignore_case => Some(Substring::any_case(&needle.text)),
+                [needle] => Some(Substring::new(&needle.text)),
+                _ => None,
+            };
+            all.push(Group { exact, only, any_case });
         }
         Ok(Self(all))
     }
@@ -52,15 +59,20 @@ impl Needles {
         self.0.iter().all(|group| group.matches(line))
     }
 
-    /// Returns the candidates whose lines match. `candidates` are rows of `lines`, ascending.
-    pub fn filter_rows(&self, mut candidates: Vec<u32>, lines: Lines<'_>) -> Vec<u32> {
+    /// Returns the candidates whose lines match. `candidates` are rows of the chunk, ascending.
+    pub fn filter_rows(
+        &self,
+        mut candidates: Vec<u32>,
+        chunk: &Chunk,
+        decoder: &mut Decoder,
+    ) -> Result<Vec<u32>, ReadError> {
         for group in &self.0 {
-            candidates = group.filter_rows(candidates, lines);
+            candidates = group.filter_rows(candidates, chunk, decoder)?;
             if candidates.is_empty() {
                 break;
             }
         }
-        candidates
+        Ok(candidates)
     }
 }
 
@@ -100,19 +112,22 @@ impl Group {
             || self.any_case.as_ref().is_some_and(|any_case| any_case.is_match(line))
     }
 
-    fn filter_rows(&self, candidates: Vec<u32>, lines: Lines<'_>) -> Vec<u32> {
-        if let ([finder], None) = (self.exact.as_slice(), &self.any_case)
-            && candidates.len() * FEW_CANDIDATES > lines.len()
-        {
-            let mut rows = lines.rows_with(finder);
-            if candidates.len() < lines.len() {
+    fn filter_rows(
+        &self,
+        candidates: Vec<u32>,
+        chunk: &Chunk,
+        decoder: &mut Decoder,
+    ) -> Result<Vec<u32>, ReadError> {
+        if let Some(only) = self.only.as_ref().filter(|_| candidates.len() * FEW_CANDIDATES > chunk.rows()) {
+            let mut rows = chunk.rows_with(only, decoder)?;
+            if candidates.len() < chunk.rows() {
                 rows.retain(|row| candidates.binary_search(row).is_ok());
             }
-            return rows;
+            return Ok(rows);
         }
-        let picked = lines.pick(&candidates);
+        let picked = chunk.pick_lines(&candidates, decoder)?;
         let matching = (0..candidates.len()).filter(|number| self.matches(picked.get(*number)));
-        matching.map(|number| candidates[number]).collect()
+        Ok(matching.map(|number| candidates[number]).collect())
     }
 }
 

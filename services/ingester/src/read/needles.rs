@@ -50,7 +50,7 @@ impl RowNeedles {
         }
         let mut rows: Vec<u32> = (0..chunk.rows() as u32).collect();
         if !self.line.is_empty() {
-            rows = self.line.filter_rows(rows, chunk.lines(decoder)?);
+            rows = self.line.filter_rows(rows, chunk, decoder)?;
         }
         let pages = NeedlePages { lines: chunk, metadata: chunk };
         let rows = self.labels.select_rows(rows, pages, decoder, |needle| {

@@ -12,7 +12,7 @@ pub(super) struct OpenChunk {
     chunk: Arc<Chunk>,
     /// The matching rows, ascending.
     rows: Vec<u32>,
-    /// Their lines, if they are few. Rebuilding all lines from templates would take a millisecond.
+    /// Their lines, if they are few. Rebuilding all lines would take milliseconds.
     lines: OnceLock<Vec<Box<[u8]>>>,
 }
 
@@ -22,18 +22,16 @@ impl OpenChunk {
     }
 
     pub(super) fn line(&self, row: usize, decoder: &mut Decoder) -> Result<&[u8], ReadError> {
-        let lines = self.chunk.lines(decoder)?;
-        if lines.slot_columns().is_some()
-            && self.rows.len() * FEW_ROWS < lines.len()
-            && let Ok(place) = self.rows.binary_search(&(row as u32))
-        {
-            let pick = || {
-                let picked = lines.pick(&self.rows);
-                (0..self.rows.len()).map(|place| picked.get(place).into()).collect()
-            };
-            return Ok(&self.lines.get_or_init(pick)[place]);
+        let place = self.rows.binary_search(&(row as u32)).ok();
+        let Some(place) = place.filter(|_| self.rows.len() * FEW_ROWS < self.chunk.rows()) else {
+            return Ok(self.chunk.lines(decoder)?.get(row));
+        };
+        if let Some(lines) = self.lines.get() {
+            return Ok(&lines[place]);
         }
-        Ok(lines.get(row))
+        let picked = self.chunk.pick_lines(&self.rows, decoder)?;
+        Ok(&self.lines.get_or_init(|| (0..self.rows.len()).map(|place| picked.get(place).into()).collect())
+            [place])
     }
 }
 

@@ -300,7 +300,7 @@ impl FetchedChunks {
                 incomplete.push(ChunkWork { needed: known, ..work });
                 continue;
             }
-            let has_lines = pages.iter().any(|(page, _)| page.column == Column::Lines);
+            let has_lines = pages.iter().any(|(page, _)| matches!(page.column, Column::Lines | Column::Wide));
             let chunk = work.place.directory.chunk(pages);
             match query.read_chunk(ranges, &work.rows, &chunk, decoder, result, deduplicator) {
                 Ok(rows) => {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use larch_proto::{Direction, PlannedChunk};
 use larch_rpc::CallError;
-use larch_segment::{Chunk, Column, Columns, Decoder, ReadError};
+use larch_segment::{Chunk, Columns, Decoder, ReadError};
 
 use crate::rows::chunks::{ChunkPlace, LateStamps, Pages, Reader, Unit, invalid_plan};
 
@@ -97,7 +97,7 @@ async fn open_chunk(
     if !has.metadata {
         kept = reader.pages_of(&place, DETAILS).await?;
     }
-    kept.retain(|(page, _)| DETAILS.has(page.column) && page.column != Column::Times);
+    kept.retain(|(page, _)| DETAILS.has(page.column));
     let (lines, starts) = candidates.lines.unwrap_or_default();
     let mut rows = candidates.rows;
     // The next row is last.
@@ -156,13 +156,12 @@ fn filter_lines(
     mut places: Vec<RowPlace>,
 ) -> Result<CandidateRows, ReadError> {
     let mut decoder = Decoder::new();
-    let lines = chunk.lines(&mut decoder)?;
     if !reader.needles.is_empty() {
-        let kept = reader.needles.filter_rows(rows, lines);
+        let kept = reader.needles.filter_rows(rows, chunk, &mut decoder)?;
         places.retain(|place| kept.binary_search(&place.row).is_ok());
     }
     let rows: Vec<u32> = places.iter().map(|place| place.row).collect();
-    let picked = lines.pick(&rows);
+    let picked = chunk.pick_lines(&rows, &mut decoder)?;
     // Lines of a page have at most 64 MiB, so offsets fit.
     let (mut bytes, mut starts) = (Vec::new(), vec![0_u32]);
     for (number, place) in places.iter_mut().enumerate() {

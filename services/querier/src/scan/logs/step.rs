@@ -17,8 +17,6 @@ use crate::scan::totals::ChunkTotals;
 /// A chunk, and the pages that have been fetched.
 pub(super) struct ChunkWork {
     chunk: LogChunk,
-    /// Whether all selected rows are in the time range.
-    is_inside: bool,
     /// The chunk with its lines, and the matching rows. `None` until the lines are filtered.
     filtered: Option<(Chunk, Survivors)>,
     next_columns: Vec<Column>,
@@ -54,15 +52,10 @@ pub(super) fn process_chunks(
 }
 
 impl ChunkWork {
-    /// With line filters, most chunks have no matching row. So only their lines are fetched first.
+    /// With line filters, most chunks have no matching row. So only their lines and times are fetched first.
     pub(super) fn new(chunk: LogChunk, query: &LogQuery) -> Self {
-        let (start, end) = (chunk.rows.start, chunk.rows.end);
-        let is_inside = start <= chunk.first && chunk.last < end;
-        let mut next_columns = vec![Column::Lines];
-        if !is_inside || !query.has_filters() {
-            next_columns.push(Column::Times);
-        }
-        let mut work = Self { chunk, is_inside, filtered: None, next_columns, pages: Vec::new() };
+        let next_columns = vec![Column::Times, Column::Lines, Column::Head, Column::Narrow, Column::Wide];
+        let mut work = Self { chunk, filtered: None, next_columns, pages: Vec::new() };
         if !query.has_filters() {
             work.want_details();
         }
@@ -91,12 +84,12 @@ impl ChunkWork {
         self.pages.extend(pages);
     }
 
-    /// Requests metadata and levels, and times if they are missing.
+    /// Requests metadata and levels.
     fn want_details(&mut self) {
         for page in self.chunk.place.directory.pages(Columns::ALL) {
             let is_detail = matches!(
                 page.column,
-                Column::Shapes | Column::Metadata(_) | Column::MetadataRest | Column::Levels | Column::Times
+                Column::Shapes | Column::Metadata(_) | Column::MetadataRest | Column::Levels
             );
             if is_detail && !self.next_columns.contains(&page.column) {
                 self.next_columns.push(page.column);
@@ -118,8 +111,7 @@ impl ChunkWork {
                 let first = self.chunk.place.directory.chunk(self.pages.clone());
                 let raw_bytes = first.info().raw_bytes;
                 memory.take(raw_bytes).map_err(EvalError::from)?;
-                let survivors =
-                    query.survivors(&self.chunk.rows, self.is_inside, &first, &mut thread.decoder)?;
+                let survivors = query.survivors(&self.chunk.rows, &first, &mut thread.decoder)?;
                 self.count(&first, &survivors, totals);
                 if survivors.is_empty() || !query.wants(self.chunk.first, self.chunk.last) {
                     memory.give_back(raw_bytes);

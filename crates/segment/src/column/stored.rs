@@ -1,0 +1,264 @@
+//! A column as its head describes it. Values are decoded on demand, for all rows or for a few.
+
+use std::borrow::Cow;
+use std::sync::OnceLock;
+
+use crate::column::blobs::{HeadReader, Pages};
+use crate::column::byte_set::ByteSet;
+use crate::column::dictionary::Codes;
+use crate::column::hex::HexIds;
+use crate::column::number::Numbers;
+use crate::column::rebuild::{find_indexes, join};
+use crate::column::templates::Templates;
+use crate::column::text::TextColumn;
+use crate::compress::{Decoder, MAX_PAGE_BYTES};
+use crate::error::{Corrupt, ReadError};
+use crate::notation::Notation;
+use crate::texts::{Texts, Values};
+
+/// Codec bytes. They are stored in files, so a number is never reused for another codec.
+pub(super) const TEXT: u8 = 0;
+pub(super) const DICTIONARY: u8 = 1;
+pub(super) const NUMBERS: u8 = 2;
+pub(super) const HEX_IDS: u8 = 3;
+pub(super) const TEMPLATES: u8 = 4;
+
+/// The deepest tree is skeletons, dictionary, templates, dictionary, and a leaf.
+const MAX_DEPTH: usize = 5;
+
+/// Limits for all columns of a tree, so that a forged head cannot take gigabytes. A chunk of 4 MiB has about 400,000 values.
+const MAX_VALUES: usize = 16 << 20;
+const MAX_NODES: usize = 1 << 20;
+
+/// If fewer than one value in this many is picked, a dictionary decodes only the entries that they use.
+const FEW_PICKS: usize = 4;
+
+#[derive(Debug)]
+pub(crate) struct StoredColumn {
+    pub(super) count: usize,
+    pub(super) codec: Codec,
+    /// Whether numbers in it are predicted from the times of their rows.
+    pub(crate) needs_times: bool,
+    bytes: OnceLock<ByteSet>,
+}
+
+#[derive(Debug)]
+pub(super) enum Codec {
+    Text(TextColumn),
+    Dictionary(Codes, Box<StoredColumn>),
+    Numbers(Numbers),
+    HexIds(HexIds),
+    Templates(Templates, Vec<StoredColumn>),
+}
+
+/// The values to decode.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Picks<'a> {
+    /// Ascending. `None` means all.
+    pub(crate) indexes: Option<&'a [u32]>,
+    /// The time of the row of each picked value, if the column needs them.
+    pub(crate) times: &'a [i64],
+}
+
+/// The part of the limits that is left.
+struct Allowance {
+    values: usize,
+    nodes: usize,
+}
+
+impl StoredColumn {
+    /// Reads the head of a column with `count` values.
+    pub(crate) fn open(pages: &Pages, count: usize) -> Result<Self, Corrupt> {
+        let mut head = HeadReader::new(pages);
+        let column =
+            Self::read(&mut head, count, MAX_DEPTH, &mut Allowance { values: MAX_VALUES, nodes: MAX_NODES })?;
+        head.cursor.finish()?;
+        Ok(column)
+    }
+
+    fn read(
+        head: &mut HeadReader<'_>,
+        count: usize,
+        depth: usize,
+        left: &mut Allowance,
+    ) -> Result<Self, Corrupt> {
+        if depth == 0 || left.nodes == 0 || count > left.values {
+            return Err(head.cursor.corrupt("columns are too deep or too large"));
+        }
+        (left.values, left.nodes) = (left.values - count, left.nodes - 1);
+        let codec = match head.cursor.u8()? {
+            TEXT => Codec::Text(TextColumn::read(head)?),
+            DICTIONARY => {
+                let entries = head.cursor.at_most(count)?;
+                let entries = Self::read(head, entries, depth - 1, left)?;
+                Codec::Dictionary(Codes::read(head)?, Box::new(entries))
+            }
+            NUMBERS => Codec::Numbers(Numbers::read(head)?),
+            HEX_IDS => Codec::HexIds(HexIds::read(head)?),
+            TEMPLATES => {
+                let templates = Templates::read(head, count)?;
+                let mut columns = Vec::with_capacity(templates.counts.len());
+                for count in &templates.counts {
+                    columns.push(Self::read(head, *count, depth - 1, left)?);
+                }
+                Codec::Templates(templates, columns)
+            }
+            _ => return Err(head.cursor.corrupt("unknown codec")),
+        };
+        let needs_times = match &codec {
+            Codec::Numbers(numbers) => numbers.needs_times(),
+            Codec::Templates(_, columns) => columns.iter().any(|column| column.needs_times),
+            Codec::Text(_) | Codec::Dictionary(..) | Codec::HexIds(_) => false,
+        };
+        Ok(Self { count, codec, needs_times, bytes: OnceLock::new() })
+    }
+
+    /// The templates and the columns below them, if the column has that codec.
+    pub(crate) fn templates(&self) -> Option<(&Templates, &[Self])> {
+        let Codec::Templates(templates, columns) = &self.codec else { return None };
+        Some((templates, columns))
+    }
+
+    /// Has all bytes of the values, and possibly more.
+    pub(crate) fn bytes(&self, pages: &Pages) -> ByteSet {
+        *self.bytes.get_or_init(|| match &self.codec {
+            Codec::Text(text) => text.bytes(pages),
+            Codec::Dictionary(_, entries) => entries.bytes(pages),
+            Codec::Numbers(numbers) => numbers.bytes(),
+            Codec::HexIds(ids) => ids.bytes(pages),
+            Codec::Templates(templates, columns) => {
+                let literals = templates.iter(&pages.head).map(|template| ByteSet::of(template.text()));
+                literals
+                    .chain(columns.iter().map(|column| column.bytes(pages)))
+                    .fold(ByteSet::default(), ByteSet::union)
+            }
+        })
+    }
+
+    /// Panics if a picked value does not exist.
+    pub(crate) fn values<'c>(
+        &'c self,
+        picks: Picks<'_>,
+        pages: &Pages,
+        decoder: &mut Decoder,
+    ) -> Result<Values<'c>, ReadError> {
+        let picks = Picks { indexes: picks.indexes.filter(|indexes| indexes.len() < self.count), ..picks };
+        let count = picks.indexes.map_or(self.count, <[u32]>::len);
+        let indexes = (0..count).map(|at| picks.indexes.map_or(at, |indexes| indexes[at] as usize));
+        Ok(match &self.codec {
+            Codec::Text(text) => Values {
+                entries: Cow::Borrowed(text.texts(self.count, pages, decoder)?),
+                codes: picks.indexes.map(|indexes| Cow::Owned(indexes.to_vec())),
+            },
+            Codec::Dictionary(codes, entries) => {
+                let codes = codes.decode(self.count, entries.count, pages, decoder)?;
+                entries.entries_at(pick_codes(codes, picks), pages, decoder)?
+            }
+            Codec::Numbers(numbers) => {
+                let number_at = numbers.decode(self.count, pages, decoder)?;
+                let mut texts = Texts::with_capacity(count, 8 * count + 64);
+                for (at, index) in indexes.enumerate() {
+                    let time = picks.times.get(at).copied().unwrap_or(0);
+                    numbers.notation.print(number_at(index, time), &mut texts.bytes);
+                    texts.end();
+                }
+                Values::distinct(texts)
+            }
+            Codec::HexIds(ids) => Values::distinct(ids.texts(indexes, self.count, pages, decoder)?),
+            Codec::Templates(templates, columns) => {
+                Values::distinct(rebuild(templates, columns, picks, pages, decoder)?)
+            }
+        })
+    }
+
+    /// The values as floats, if the column holds decimals that convert exactly without their text.
+    pub(crate) fn floats(
+        &self,
+        times: &[i64],
+        pages: &Pages,
+        decoder: &mut Decoder,
+    ) -> Result<Option<Vec<f64>>, ReadError> {
+        let Codec::Numbers(numbers @ Numbers { notation: Notation::Decimal, .. }) = &self.codec else {
+            return Ok(None);
+        };
+        let number_at = numbers.decode(self.count, pages, decoder)?;
+        let mut floats = Vec::with_capacity(self.count);
+        for at in 0..self.count {
+            let Some(float) = number_at(at, times.get(at).copied().unwrap_or(0)).to_float() else {
+                return Ok(None);
+            };
+            floats.push(float);
+        }
+        Ok(Some(floats))
+    }
+
+    /// Looks up codes in this column, which holds the entries of a dictionary.
+    fn entries_at<'c>(
+        &'c self,
+        mut codes: Cow<'c, [u32]>,
+        pages: &Pages,
+        decoder: &mut Decoder,
+    ) -> Result<Values<'c>, ReadError> {
+        let mut used = None;
+        if codes.len() * FEW_PICKS < self.count {
+            let used = used.insert(codes.to_vec());
+            used.sort_unstable();
+            used.dedup();
+            codes.to_mut().iter_mut().for_each(|code| *code = used.partition_point(|one| one < code) as u32);
+        }
+        let entries = self.values(Picks { indexes: used.as_deref(), times: &[] }, pages, decoder)?;
+        if let Some(inner) = entries.codes {
+            codes.to_mut().iter_mut().for_each(|code| *code = inner[*code as usize]);
+        }
+        Ok(Values { entries: entries.entries, codes: Some(codes) })
+    }
+}
+
+fn pick_codes<'c>(codes: &'c [u32], picks: Picks<'_>) -> Cow<'c, [u32]> {
+    picks
+        .indexes
+        .map_or(Cow::Borrowed(codes), |indexes| indexes.iter().map(|at| codes[*at as usize]).collect())
+}
+
+fn rebuild(
+    templates: &Templates,
+    columns: &[StoredColumn],
+    picks: Picks<'_>,
+    pages: &Pages,
+    decoder: &mut Decoder,
+) -> Result<Texts, ReadError> {
+    let all_codes = templates.codes(pages, decoder)?;
+    let codes = pick_codes(all_codes, picks);
+    let indexes = picks.indexes.map(|indexes| find_indexes(templates, &pages.head, all_codes, indexes));
+    let (mut values, mut bytes) = (Vec::with_capacity(columns.len()), 0);
+    for (number, column) in columns.iter().enumerate() {
+        let indexes = indexes.as_ref().map(|indexes| indexes[number].as_slice());
+        if indexes.is_some_and(<[u32]>::is_empty) {
+            values.push(None);
+            continue;
+        }
+        let times = times_below(templates, column, number as u32, &codes, picks.times);
+        let decoded = column.values(Picks { indexes, times: &times }, pages, decoder)?;
+        bytes += decoded.entries.bytes.len();
+        if bytes > MAX_PAGE_BYTES {
+            return Err(pages.corrupt("the values of a column are too large").into());
+        }
+        values.push(Some(decoded));
+    }
+    Ok(join(templates, pages, &codes, &values, decoder)?)
+}
+
+/// The times of those values whose template uses the column. Empty if the column needs none.
+pub(crate) fn times_below(
+    templates: &Templates,
+    column: &StoredColumn,
+    number: u32,
+    codes: &[u32],
+    times: &[i64],
+) -> Vec<i64> {
+    if !column.needs_times {
+        return Vec::new();
+    }
+    let users = templates.users(number);
+    codes.iter().zip(times).filter(|(code, _)| users[**code as usize]).map(|(_, time)| *time).collect()
+}
