@@ -1,35 +1,38 @@
 #!/usr/bin/env bash
-# Collects lines that real programs write under load: bench/collect-lines.sh DIR [REQUESTS]
+# Collects lines that real programs write under load: bench/collect-lines.sh DIR [REQUESTS [PROGRAM...]]
 #
-# Writes one file for each program into DIR, which `larch-bench pack` turns into pushes. Programs that are not installed are
-# skipped. Servers listen on 127.0.0.1:$PORT, one after the other. On Debian, these packages provide all programs:
+# Writes one file for each program into DIR, for `larch-bench lines` and `larch-bench pack`. Programs that are not installed
+# are skipped. Servers listen on 127.0.0.1, at $PORT and the two ports after it. Debian and conda-forge provide all programs:
 #
-#   apt-get install curl nginx-light apache2-bin caddy postgresql redis-server strace g++ default-jdk
+#   apt-get install curl nginx-light apache2-bin caddy postgresql redis-server strace g++ default-jdk openssl
+#   micromamba install -c conda-forge mongodb pymongo etcd kubernetes-server kubernetes-client
 set -euo pipefail
 
-mkdir -p "${1:?usage: collect-lines.sh DIR [REQUESTS]}"
+mkdir -p "${1:?usage: collect-lines.sh DIR [REQUESTS [PROGRAM...]]}"
 out=$(realpath "$1")
 requests=${2:-100000}
+programs=${*:3}
 port=${PORT:-18080}
 work=$(mktemp -d)
 chmod 777 "$work"
 cd "$work"
 PATH=$(printf '%s:' /usr/lib/postgresql/*/bin)$PATH:/usr/sbin
-server=
+servers=
 
+# Stops the newest server first, because it may need the others.
 stop() {
-  if [ -n "$server" ]; then
+  for server in $servers; do
     kill "$server" && wait "$server" || true
-  fi
-  server=
+  done
+  servers=
 }
 trap 'stop; rm -rf "$work"' EXIT
 
 # start COMMAND...: starts a server and waits for its port.
 start() {
   "$@" &
-  server=$!
-  for _ in $(seq 100); do
+  servers="$! $servers"
+  for _ in $(seq 600); do
     (: <"/dev/tcp/127.0.0.1/$port") 2>/dev/null && return
     sleep 0.1
   done
@@ -101,6 +104,84 @@ collect_redis-server() {
   redis-benchmark -p "$port" -k 0 -n $((requests / 10)) -r 100000 -t set,get,lpush,hset >/dev/null
 }
 
+# Every operation counts as slow, so each is logged with its plan.
+collect_mongod() {
+  mkdir mongo
+  start mongod --dbpath mongo --bind_ip 127.0.0.1 --port "$port" --nounixsocket --slowms 0 >"$out/mongodb.json"
+  python3 - "$port" $((requests / 3)) <<'EOF'
+import datetime, random, sys, uuid, pymongo
+
+for n in range(int(sys.argv[2])):
+    if n % 200 == 0:
+        if n: shop.client.close()
+        shop = pymongo.MongoClient("127.0.0.1", int(sys.argv[1]), appname=random.choice(["cart", "checkout", "reports"])).shop
+        shop.orders.create_index([("user", 1), ("created", -1)])
+    user, now = int(20000 ** random.random()), datetime.datetime.now()
+    items = [{"sku": f"sku-{random.randrange(5000)}", "price": random.randrange(99, 20000) / 100} for _ in range(random.randint(1, 4))]
+    random.choice([
+        lambda: shop.orders.insert_one({"user": user, "created": now, "status": "open", "items": items}),
+        lambda: list(shop.orders.find({"user": user}).sort("created", -1).limit(10)),
+        lambda: shop.orders.find_one_and_update({"user": user, "status": "open"}, {"$set": {"status": "paid", "payment": str(uuid.uuid4())}}),
+        lambda: list(shop.orders.aggregate([{"$match": {"user": user}}, {"$group": {"_id": "$status", "orders": {"$sum": 1}}}])),
+        lambda: shop.carts.update_one({"_id": user}, {"$set": {"items": items, "seen": now}}, upsert=True),
+        lambda: shop.carts.find_one({"_id": user}),
+        lambda: shop.carts.delete_one({"_id": user}),
+    ])()
+EOF
+}
+
+# A control plane without nodes, in which deployments come and go. As in managed clusters, the audit log has the objects of writes.
+collect_kube-apiserver() {
+  local etcd=http://127.0.0.1:$((port + 1)) token round
+  local -x KUBECONFIG=$work/kubeconfig HOME=$work
+  token=$(openssl rand -hex 16)
+  (umask 077 && echo "$token,admin,admin,system:masters" >tokens.csv && openssl genrsa -out accounts.key 2048)
+  cat >audit.yaml <<EOF
+apiVersion: audit.k8s.io/v1
+kind: Policy
+omitStages: [RequestReceived]
+rules:
+  - {level: Metadata, resources: [{resources: [secrets, configmaps, serviceaccounts/token]}]}
+  - {level: Request, verbs: [get, list, watch]}
+  - {level: RequestResponse}
+EOF
+  port=$((port + 1)) start etcd --data-dir etcd --listen-client-urls "$etcd" --advertise-client-urls "$etcd" \
+    --listen-peer-urls "http://127.0.0.1:$((port + 2))" 2>/dev/null
+  start kube-apiserver --etcd-servers "$etcd" --bind-address 127.0.0.1 --secure-port "$port" --cert-dir certificates \
+    --advertise-address 192.0.2.1 --service-cluster-ip-range 10.96.0.0/16 --token-auth-file tokens.csv --authorization-mode RBAC \
+    --service-account-issuer https://localhost --service-account-key-file accounts.key --service-account-signing-key-file accounts.key \
+    --audit-policy-file audit.yaml --audit-log-path - >"$out/kubernetes-audit.json" 2>"$out/kube-apiserver.log"
+  {
+    kubectl config set-cluster local --server "https://127.0.0.1:$port" --insecure-skip-tls-verify
+    kubectl config set-credentials admin --token "$token"
+    kubectl config set-context local --cluster local --user admin
+    kubectl config use-context local
+    timeout 120 sh -c 'until kubectl get --raw /readyz 2>&1; do sleep 1; done'
+    kube-controller-manager --kubeconfig kubeconfig --secure-port 0 --kube-api-qps 200 --use-service-account-credentials \
+      --service-account-private-key-file accounts.key --logging-format json -v 2 2>"$out/kube-controller-manager.json" &
+    servers="$! $servers"
+    kube-scheduler --kubeconfig kubeconfig --secure-port 0 2>/dev/null &
+    servers="$! $servers"
+    for round in $(seq $((requests / 4000))); do
+      deploy "team-$round"
+    done
+  } >/dev/null
+}
+
+# deploy NAMESPACE: takes three deployments through a rollout, and deletes them.
+deploy() {
+  local app
+  kubectl create namespace "$1"
+  kubectl -n "$1" wait --for create serviceaccount/default --timeout 120s
+  for app in web cart search; do
+    kubectl -n "$1" create deployment "$app" --image "example.com/$app:1.$RANDOM" --port 8080 --replicas $((2 + RANDOM % 12))
+  done
+  kubectl -n "$1" expose deployment web cart search
+  kubectl -n "$1" set env deployment --all "RELEASE=$RANDOM"
+  kubectl -n "$1" describe pods || true
+  kubectl delete namespace "$1" --wait=false
+}
+
 collect_strace() {
   strace -f -tt -T -o "$out/strace.log" grep -rc error /usr/include /usr/share/doc >/dev/null || true
 }
@@ -119,7 +200,7 @@ collect_dmesg() { dmesg >"$out/linux.log" || true; }
 
 collect_dpkg() { cat /var/log/dpkg.log /var/log/apt/term.log >"$out/dpkg.log" || true; }
 
-for program in nginx apache2 caddy pgbench redis-server strace g++ java dmesg dpkg; do
+for program in ${programs:-nginx apache2 caddy pgbench redis-server mongod kube-apiserver strace g++ java dmesg dpkg}; do
   if command -v "$program" >/dev/null; then
     echo "$program"
     "collect_$program"
