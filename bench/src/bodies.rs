@@ -23,10 +23,10 @@ const HOSTS: usize = 5;
 
 pub(crate) const NANOS_PER_SECOND: u64 = 1_000_000_000;
 
-struct Program {
+pub(crate) struct Program {
     /// `app="caddy"` for `caddy.json`, and `job="redis"` for `redis.log`.
-    label: String,
-    lines: Vec<Vec<u8>>,
+    pub(crate) label: String,
+    pub(crate) lines: Vec<Vec<u8>>,
 }
 
 pub(crate) fn read(file: &str) -> Result<Vec<Bytes>> {
@@ -42,30 +42,36 @@ pub(crate) fn read(file: &str) -> Result<Vec<Bytes>> {
     Ok(bodies)
 }
 
-/// Spreads the lines of each file in `dir` over the day. No line is changed or repeated.
 pub(crate) fn pack(dir: &Path, file: &str, max_mib: f64) -> Result<()> {
-    let programs = read_programs(dir)?;
-    let pushes =
-        programs.iter().flat_map(|program| &program.lines).map(Vec::len).sum::<usize>().div_ceil(PUSH_BYTES);
     let mut out = Vec::new();
-    for push in (0..pushes).take((max_mib * MIB) as usize / PUSH_BYTES) {
-        let (host, mut request) = (push % HOSTS, Vec::new());
-        let env = if host == 0 { "staging" } else { "prod" };
-        let start = START_SECONDS + DAY_SECONDS * push as u64 / pushes as u64;
-        for Program { label, lines } in &programs {
-            let name = label.split('"').nth(1).unwrap_or_default();
-            let labels = format!(r#"{{{label}, pod="{name}-{host}", env="{env}"}}"#);
-            let lines = &lines[lines.len() * push / pushes..lines.len() * (push + 1) / pushes];
-            put_stream(&mut request, labels, times_from(start).zip(lines));
-        }
-        let body = snap::raw::Encoder::new().compress_vec(&request)?;
+    for body in encode(&read_programs(dir)?, max_mib)? {
         out.extend(u32::try_from(body.len())?.to_le_bytes());
         out.extend(body);
     }
     Ok(fs::write(file, out)?)
 }
 
-fn read_programs(dir: &Path) -> Result<Vec<Program>> {
+/// Spreads the lines of each program over the pushes of one day. No line is changed or repeated.
+pub(crate) fn encode(programs: &[Program], max_mib: f64) -> Result<Vec<Vec<u8>>> {
+    let pushes =
+        programs.iter().flat_map(|program| &program.lines).map(Vec::len).sum::<usize>().div_ceil(PUSH_BYTES);
+    let mut bodies = Vec::new();
+    for push in (0..pushes).take((max_mib * MIB) as usize / PUSH_BYTES) {
+        let (host, mut request) = (push % HOSTS, Vec::new());
+        let env = if host == 0 { "staging" } else { "prod" };
+        let start = START_SECONDS + DAY_SECONDS * push as u64 / pushes as u64;
+        for Program { label, lines } in programs {
+            let name = label.split('"').nth(1).unwrap_or_default();
+            let labels = format!(r#"{{{label}, pod="{name}-{host}", env="{env}"}}"#);
+            let lines = &lines[lines.len() * push / pushes..lines.len() * (push + 1) / pushes];
+            put_stream(&mut request, labels, times_from(start).zip(lines));
+        }
+        bodies.push(snap::raw::Encoder::new().compress_vec(&request)?);
+    }
+    Ok(bodies)
+}
+
+pub(crate) fn read_programs(dir: &Path) -> Result<Vec<Program>> {
     let mut programs = Vec::new();
     for entry in fs::read_dir(dir)? {
         let path = entry?.path();

@@ -20,11 +20,13 @@ const USAGE: &str = "usage: larch-bench COMMAND
 
   run                                   generates logs, pushes them, times queries and checks their results
     --size SIZE                                 of each workload; 1GB by default, which stands for 1000 MiB
+    --size SIZE,SIZE                            runs both sizes, and shows how the figures grow
     --seed N --workload fleet|dense             1 and both workloads by default
     --larch BINARY                              by default, it builds the release binary
     --victorialogs BINARY --baseline BINARY     a peer and another larch, which answer in turns with it
-    --runs N --only TEXT                        runs of each query (5), and a part of the names of queries
-    --phases fresh,stored,cold,burst,dashboard  all by default; the last two use only the workload fleet
+    --runs N --only 'TEXT|TEXT'                 runs of each query (5), and parts of the names of queries
+    --phases fresh,stored,merged,cold,burst,dashboard
+                                                all by default; the last two use only the workload fleet
     --out DIR                                   for the tables and the plot; target/bench by default
 
 These write BODIES, a file of pushes:
@@ -34,6 +36,7 @@ These write BODIES, a file of pushes:
 
 These start LARCH, the path of a release binary:
 
+  lines LARCH BASELINE DIR              compares size, CPU of pushes and queries of two binaries on each file of collect-lines.sh
   merge LARCH BODIES DIR                stores the bodies as 300 segments in DIR/before, and measures their merge in DIR/after
   rules LARCH                           measures 10,000 rules in 100 tenants
 
@@ -66,6 +69,7 @@ fn dispatch(arguments: &[&str]) -> Result<()> {
         ["generate", ref flags @ .., file] => run::generate(flags, file),
         ["pack", dir, file] => bodies::pack(Path::new(dir), file, f64::INFINITY),
         ["pack", dir, file, mib] => bodies::pack(Path::new(dir), file, mib.parse()?),
+        ["lines", larch, baseline, dir] => run::compare_lines(larch, baseline, Path::new(dir)),
         ["merge", larch, file, dir] => merge::run(larch, file, Path::new(dir)),
         ["rules", larch] => rules::run(larch),
         ["load-push", ref flags @ ..] => load_push::run(&load_push::parse(flags)?),

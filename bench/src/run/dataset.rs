@@ -144,10 +144,18 @@ impl Recipe {
 
 impl Dataset {
     /// Writes the pushes with the newest `bytes` of the recipe to an empty file, each after its length.
-    pub(super) fn generate(recipe: Recipe, bytes: usize, file: File, progress: &Progress) -> Result<Self> {
+    /// It has cases only for the queries whose name `is_wanted`, because their results take time to compute.
+    pub(super) fn generate(
+        recipe: Recipe,
+        bytes: usize,
+        is_wanted: &dyn Fn(&str) -> bool,
+        file: File,
+        progress: &Progress,
+    ) -> Result<Self> {
         let batches = recipe.batches().saturating_sub(recipe.workload.batches(bytes))..recipe.batches();
         let step = progress.step(format!("generate {}", recipe.workload.name()), batches.len());
         let mut queries = recipe.queries(&batches)?;
+        queries.retain(|query| is_wanted(&query.name));
         let listed = queries.len();
         if recipe.workload == Workload::Fleet {
             queries.extend(queries::of_burst());

@@ -6,12 +6,11 @@ use std::time::Instant;
 use super::dataset::{Dataset, Workload};
 use super::expected::quantile;
 use super::progress::{Progress, Step};
-use super::report::{Cells, cell, number_cell};
-use super::system::{STORE, System};
+use super::report::{Cells, Figure, Figures, cell, number_cell};
+use super::system::System;
 use super::target::in_parallel;
 use crate::Result;
 use crate::bodies::MIB;
-use crate::usage::count_files;
 
 const CLIENTS: usize = 4;
 
@@ -23,6 +22,7 @@ pub(super) struct IngestCost {
     pub(super) cpu_seconds: f64,
     pub(super) stored_mib: f64,
     pub(super) cells: Cells,
+    pub(super) figures: Figures,
 }
 
 /// Pushes and flushes all rows.
@@ -39,7 +39,13 @@ pub(super) fn store(
     let wall = start.elapsed();
     system.settle(&step)?;
     let cpu_seconds = meter.cpu()?.as_secs_f64();
-    let stored_mib = count_files(&system.folder.path().join(STORE))?.1 as f64 / MIB;
+    let stored_mib = system.stored_bytes()? / MIB;
+    let values = vec![
+        Figure::new("pushes, wall s", wall.as_secs_f64()),
+        Figure::new("pushes, CPU s", cpu_seconds),
+        Figure::new("pushes, peak MiB", meter.peak_mib()),
+        Figure::new("stored MiB", stored_mib),
+    ];
     let cells = vec![
         cell("server", system.name),
         number_cell("wall s", wall.as_secs_f64()),
@@ -50,7 +56,12 @@ pub(super) fn store(
         number_cell("push p50 ms", quantile(millis.clone(), 0.5)),
         number_cell("push p99 ms", quantile(millis, 0.99)),
     ];
-    Ok(IngestCost { cpu_seconds, stored_mib, cells })
+    Ok(IngestCost {
+        cpu_seconds,
+        stored_mib,
+        cells,
+        figures: Figures { name: system.name.to_owned(), values },
+    })
 }
 
 /// Returns the milliseconds of each push.

@@ -11,7 +11,9 @@ mod dense;
 mod expected;
 mod fleet;
 mod ingest;
+mod lines;
 mod measurement;
+mod merged;
 mod meter;
 mod options;
 mod phases;
@@ -32,10 +34,11 @@ mod tests;
 use std::fs::{self, File};
 
 use dataset::Dataset;
+pub(crate) use lines::compare_lines;
 use options::{Options, take_recipes};
 use phases::Benchmark;
 use progress::Progress;
-use report::Report;
+use report::{Figures, Report};
 
 use crate::Result;
 use crate::flags::Flags;
@@ -46,8 +49,22 @@ pub(crate) fn run(arguments: &[&str]) -> Result<()> {
     let progress = Progress::new();
     progress.catch_signals()?;
     let mut report = Report::new(describe_setup(&options)?);
-    for recipe in &options.recipes {
-        Benchmark { options: &options, recipe: *recipe, progress: &progress }.run(&mut report)?;
+    for sizes in options.recipes.chunk_by(|one, other| one.workload == other.workload) {
+        let mut columns = Vec::new();
+        for recipe in sizes {
+            let figures =
+                Benchmark { options: &options, recipe: *recipe, progress: &progress }.run(&mut report)?;
+            columns.push(Figures { name: size_name(recipe.bytes), values: figures });
+        }
+        for later in &columns[1..] {
+            let title = format!("{}: {} against {}", sizes[0].workload.name(), later.name, columns[0].name);
+            report.add_ratios(
+                &title,
+                "Larch only. The larger workload covers the same time.",
+                later,
+                &columns[0],
+            );
+        }
     }
     report.save(&options.out)?;
     match report.wrong_results {
@@ -60,9 +77,9 @@ pub(crate) fn generate(arguments: &[&str], path: &str) -> Result<()> {
     let mut flags = Flags::parse(arguments)?;
     let recipes = take_recipes(&mut flags)?;
     flags.finish()?;
-    let [recipe] = recipes[..] else { return Err("`--workload` is missing".into()) };
+    let [recipe] = recipes[..] else { return Err("name one `--workload` and one `--size`".into()) };
     let file = File::create(path).map_err(|error| format!("create {path}: {error}"))?;
-    let dataset = Dataset::generate(recipe, recipe.bytes, file, &Progress::new())?;
+    let dataset = Dataset::generate(recipe, recipe.bytes, &|_| true, file, &Progress::new())?;
     println!("{} pushes with {} rows and {} bytes", dataset.pushes.len(), dataset.rows, dataset.bytes);
     for case in dataset.cases.iter().filter(|case| case.query.is_needle()) {
         println!("{}", case.query.logql);
@@ -79,16 +96,19 @@ fn describe_setup(options: &Options) -> Result<Vec<String>> {
     let model = value_of(&cpus, "model name").unwrap_or(std::env::consts::ARCH);
     let kib: u64 = value_of(&memory, "MemTotal").unwrap_or_default().trim_end_matches(" kB").parse()?;
     let (cores, recipe) = (std::thread::available_parallelism()?, options.recipes[0]);
+    let mut sizes = Vec::new();
+    for other in options.recipes.iter().filter(|other| other.workload == recipe.workload) {
+        sizes.push(size_name(other.bytes));
+    }
     Ok(vec![
         versions.join(" · "),
         format!("{cores} cores ({model}) and {} GiB, shared with the client", kib.div_ceil(1 << 20)),
-        format!(
-            "larch-bench run --size {}MB --seed {} --runs {}",
-            recipe.bytes >> 20,
-            recipe.seed,
-            options.runs
-        ),
+        format!("larch-bench run --size {} --seed {} --runs {}", sizes.join(","), recipe.seed, options.runs),
     ])
+}
+
+fn size_name(bytes: usize) -> String {
+    format!("{}MB", bytes >> 20)
 }
 
 /// Finds a line such as `MemTotal: 8 kB`.

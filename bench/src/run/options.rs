@@ -7,21 +7,23 @@ use super::system::{BASELINE, Binary, LARCH, PEER, build_larch};
 use crate::Result;
 use crate::flags::Flags;
 
-const PHASES: [(&str, Phase); 5] = [
+const PHASES: [(&str, Phase); 6] = [
     ("fresh", Phase::Fresh),
     ("stored", Phase::Stored),
+    ("merged", Phase::Merged),
     ("burst", Phase::Burst),
     ("dashboard", Phase::Dashboard),
     ("cold", Phase::Cold),
 ];
 
 /// The median of five runs ignores the first one, which fills the caches, and one more outlier.
-const DEFAULT_RUNS: usize = 5;
+pub(super) const DEFAULT_RUNS: usize = 5;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
     Fresh,
     Stored,
+    Merged,
     Burst,
     Dashboard,
     Cold,
@@ -32,7 +34,7 @@ pub(super) struct Options {
     /// Larch comes first.
     pub(super) binaries: Vec<Binary>,
     pub(super) runs: usize,
-    /// A part of the names of the queries to run.
+    /// Parts of the names of the queries to run, separated by `|`.
     pub(super) only: String,
     pub(super) phases: Vec<Phase>,
     pub(super) out: PathBuf,
@@ -60,17 +62,27 @@ impl Options {
         binaries.insert(0, Binary { name: LARCH, path: larch.map_or_else(build_larch, Ok)? });
         Ok(Self { recipes, binaries, runs, only, phases, out })
     }
+
+    pub(super) fn has_query(&self, name: &str) -> bool {
+        self.only.split('|').any(|part| name.contains(part))
+    }
 }
 
-/// Returns both workloads, unless a flag names one.
+/// Returns each size of both workloads, unless a flag names one workload.
 pub(super) fn take_recipes(flags: &mut Flags<'_>) -> Result<Vec<Recipe>> {
-    let bytes = parse_size(flags.take::<String>("--size")?.as_deref().unwrap_or("1GB"))?;
+    let sizes = flags.take::<String>("--size")?.unwrap_or_else(|| "1GB".to_owned());
     let seed = flags.take::<u64>("--seed")?.unwrap_or(1);
     let workloads = match flags.take::<Workload>("--workload")? {
         Some(workload) => vec![workload],
         None => vec![Workload::Fleet, Workload::Dense],
     };
-    Ok(workloads.into_iter().map(|workload| Recipe { workload, seed, bytes }).collect())
+    let mut recipes = Vec::new();
+    for workload in workloads {
+        for size in sizes.split(',') {
+            recipes.push(Recipe { workload, seed, bytes: parse_size(size)? });
+        }
+    }
+    Ok(recipes)
 }
 
 /// `1MB` is one MiB, and `1GB` is 1000 of them.

@@ -6,13 +6,13 @@ use super::measurement::{Measurement, Verdict};
 use super::options::{Options, Phase};
 use super::plot::{Comparison, Panel};
 use super::progress::Progress;
-use super::queries::COLD;
+use super::queries::{COLD, PANELS};
 use super::query::Kind;
-use super::report::{Cells, Report};
+use super::report::{Cells, Figure, Figures, Report};
 use super::single::Timing;
 use super::slow_store::LATENCY;
 use super::system::{PEER, System};
-use super::{concurrent, ingest, single};
+use super::{concurrent, ingest, merged, single};
 use crate::Result;
 use crate::bodies::MIB;
 
@@ -26,7 +26,8 @@ pub(super) struct Benchmark<'a> {
 }
 
 impl Benchmark<'_> {
-    pub(super) fn run(&self, report: &mut Report) -> Result<()> {
+    /// Returns the figures of Larch that depend on the size.
+    pub(super) fn run(&self, report: &mut Report) -> Result<Vec<Figure>> {
         let has = |phase: Phase| self.options.phases.contains(&phase);
         let (workload, progress) = (self.recipe.workload, self.progress);
         let [has_burst, has_dashboard] =
@@ -34,10 +35,10 @@ impl Benchmark<'_> {
         if has(Phase::Fresh) {
             self.fresh(report)?;
         }
-        if !(has(Phase::Stored) || has(Phase::Cold) || has_burst || has_dashboard) {
-            return Ok(());
+        if !(has(Phase::Stored) || has(Phase::Merged) || has(Phase::Cold) || has_burst || has_dashboard) {
+            return Ok(Vec::new());
         }
-        let dataset = Dataset::generate(self.recipe, self.recipe.bytes, tempfile::tempfile()?, progress)?;
+        let dataset = self.generate(self.recipe.bytes)?;
         let (mut systems, mut costs) = (Vec::new(), Vec::new());
         for binary in &self.options.binaries {
             let system = System::start(binary)?;
@@ -46,13 +47,26 @@ impl Benchmark<'_> {
         }
         let rows: Vec<Cells> = costs.iter().map(|cost| cost.cells.clone()).collect();
         report.add_table(&self.title("pushes", &dataset), ingest::NOTE, &rows);
+        for other in &costs[1..] {
+            let title = self.title(&format!("pushes against {}", other.figures.name), &dataset);
+            report.add_ratios(&title, "From the table above.", &costs[0].figures, &other.figures);
+        }
+        let (mut figures, note) = (costs[0].figures.values.clone(), "Caches are warm after the first run.");
         if has(Phase::Stored) {
-            let timings =
-                self.warm("stored rows", "Caches are warm after the first run.", &systems, &dataset, report)?;
+            let timings = self.warm("stored rows", note, &systems, &dataset, report)?;
             report.panels.extend(self.panel(&dataset, &costs, &timings));
+            figures.extend(single::medians("stored", &timings));
+        }
+        if has(Phase::Merged) {
+            let title = self.title("merges", &dataset);
+            systems = merged::merge_all(&self.options.binaries, systems, &dataset, &title, progress, report)?;
+            figures.extend(single::medians(
+                "merged",
+                &self.warm("merged rows", note, &systems, &dataset, report)?,
+            ));
         }
         if has(Phase::Cold) {
-            self.cold(&systems, &dataset, report)?;
+            figures.extend(self.cold(&systems, &dataset, report)?);
         }
         if has_burst {
             concurrent::burst(&systems, &dataset, self.options.runs, progress, report)?;
@@ -60,12 +74,20 @@ impl Benchmark<'_> {
         if has_dashboard {
             concurrent::dashboard(&systems, self.recipe, &dataset, progress, report)?;
         }
-        Ok(())
+        Ok(figures)
+    }
+
+    fn generate(&self, bytes: usize) -> Result<Dataset> {
+        let has_dashboard = self.options.phases.contains(&Phase::Dashboard);
+        let is_wanted =
+            |name: &str| self.options.has_query(name) || (has_dashboard && PANELS.contains(&name));
+        Dataset::generate(self.recipe, bytes, &is_wanted, tempfile::tempfile()?, self.progress)
     }
 
     /// Empty servers get only the end of the workload, so every answer comes from rows that Larch has not flushed.
+    /// Then they flush these rows, and answer again.
     fn fresh(&self, report: &mut Report) -> Result<()> {
-        let dataset = Dataset::generate(self.recipe, FRESH_BYTES, tempfile::tempfile()?, self.progress)?;
+        let dataset = self.generate(FRESH_BYTES)?;
         let mut systems = Vec::new();
         for binary in &self.options.binaries {
             let step =
@@ -80,12 +102,21 @@ impl Benchmark<'_> {
         }
         let note = "The servers have only the newest rows, with needles of their own. Larch has not flushed them. \
                     VictoriaLogs writes rows to its disk within seconds.";
-        self.warm("fresh rows", note, &systems, &dataset, report)?;
+        let fresh = self.warm("fresh rows", note, &systems, &dataset, report)?;
+        let step = self.progress.step("flush fresh rows".to_owned(), systems.len());
         for system in &systems {
             if system.metric("larch_ingester_flushes_total")? > 0.0 {
                 return Err(format!("{} has flushed rows that were meant to be fresh", system.name).into());
             }
+            system.flush()?;
+            system.settle(&step)?;
         }
+        drop(step);
+        let flushed =
+            self.warm("flushed rows", "The fresh rows after a flush.", &systems, &dataset, report)?;
+        let fresh = Figures { name: "fresh".to_owned(), values: single::medians("median", &fresh) };
+        let flushed = Figures { name: "flushed".to_owned(), values: single::medians("median", &flushed) };
+        report.add_ratios(&self.title("fresh against flushed", &dataset), "Larch only.", &fresh, &flushed);
         Ok(())
     }
 
@@ -115,7 +146,7 @@ impl Benchmark<'_> {
         Ok(timings)
     }
 
-    fn cold(&self, systems: &[System], dataset: &Dataset, report: &mut Report) -> Result<()> {
+    fn cold(&self, systems: &[System], dataset: &Dataset, report: &mut Report) -> Result<Vec<Figure>> {
         let mut cases = self.cases(dataset);
         if self.options.only.is_empty() {
             cases.retain(|case| case.query.is_needle() || COLD.contains(&case.query.name.as_str()));
@@ -138,7 +169,7 @@ impl Benchmark<'_> {
              Larch only, because {PEER} reads a local disk."
         );
         single::add_table(report, &self.title("cold", dataset), &note, &timings);
-        Ok(())
+        Ok(single::medians("cold", &timings))
     }
 
     /// Returns `None` without the peer.
@@ -164,7 +195,7 @@ impl Benchmark<'_> {
     }
 
     fn cases<'d>(&self, dataset: &'d Dataset) -> Vec<&'d Case> {
-        dataset.cases.iter().filter(|case| case.query.name.contains(self.options.only.as_str())).collect()
+        dataset.cases.iter().filter(|case| self.options.has_query(&case.query.name)).collect()
     }
 
     fn title(&self, subject: &str, dataset: &Dataset) -> String {

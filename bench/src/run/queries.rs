@@ -19,6 +19,10 @@ pub(super) const COLD: [&str; 6] = [
     "count a substring",
 ];
 
+/// Queries that do not count for the geometric mean. The peer answers them with its query for `services by volume`,
+/// which would then count three times.
+pub(super) const OUTSIDE_MEAN: [&str; 2] = ["volume of services over time", "index stats"];
+
 const CLUSTER: Selector = selector(r#"{cluster="prod"}"#, "cluster", &["prod"]);
 const SERVICES: Selector = selector(r#"{service_name=~".+"}"#, "service_name", &[]);
 const SHOP: Selector = selector(r#"{namespace="shop"}"#, "namespace", &["shop"]);

@@ -12,6 +12,25 @@ use crate::Result;
 /// A row of a table: the name of each column, with its text.
 pub(super) type Cells = Vec<(String, String)>;
 
+/// A column of a comparison, such as one server or one size.
+pub(super) struct Figures {
+    pub(super) name: String,
+    pub(super) values: Vec<Figure>,
+}
+
+#[derive(Clone)]
+pub(super) struct Figure {
+    /// Includes the unit.
+    pub(super) name: String,
+    pub(super) value: f64,
+}
+
+impl Figure {
+    pub(super) fn new(name: impl Into<String>, value: f64) -> Self {
+        Self { name: name.into(), value }
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Report {
     /// Versions, size and machine.
@@ -42,6 +61,21 @@ impl Report {
             |row: &Cells| Value::Object(row.iter().map(|(name, text)| (name.clone(), value(text))).collect());
         let rows: Vec<Value> = rows.iter().map(object).collect();
         self.tables.push(json!({"title": title, "note": note, "rows": rows}));
+    }
+
+    /// Adds a table with each figure of `one`, the same figure of `other`, and their ratio.
+    pub(super) fn add_ratios(&mut self, title: &str, note: &str, one: &Figures, other: &Figures) {
+        let mut rows = Vec::new();
+        for Figure { name, value } in &one.values {
+            let base = other.values.iter().find(|base| base.name == *name).map(|base| base.value);
+            rows.push(vec![
+                cell("figure", name),
+                number_cell(&one.name, *value),
+                number_cell(&other.name, base),
+                number_cell("ratio", base.map(|base| value / base)),
+            ]);
+        }
+        self.add_table(title, note, &rows);
     }
 
     /// Returns the cell that says whether the answers were right, and counts those that were not.

@@ -9,13 +9,18 @@ use super::dataset::{Case, Dataset};
 use super::expected::quantile;
 use super::measurement::Measurement;
 use super::progress::Step;
-use super::report::{Cells, Report, cell, number_cell};
+use super::queries::OUTSIDE_MEAN;
+use super::report::{Cells, Figure, Report, cell, number_cell};
 use super::slow_store::SlowStore;
 use super::system::{Binary, LARCH, STORE, System};
 use crate::Result;
 
 /// The compactor would add its own requests to those of the query.
 const COLD_ROLES: &str = "-target=distributor,ingester,index-gateway,querier,query-frontend";
+
+/// A query counts as slower if it exceeds both limits. Smaller differences are within the noise between runs.
+const SLOWER_RATIO: f64 = 1.1;
+const SLOWER_MILLIS: f64 = 5.0;
 
 /// The measurements of one query. That of Larch comes first.
 pub(super) struct Timing<'a> {
@@ -84,6 +89,55 @@ pub(super) fn add_table(report: &mut Report, title: &str, note: &str, timings: &
     let legend = "Columns with an initial belong to that server. Requests go to the object store, and are those of one run. \
                   Peak memory includes mapped files, through which VictoriaLogs reads its data.";
     report.add_table(title, &format!("{note} {legend}"), &rows);
+    let servers = timings.first().map_or(0, |timing| timing.measurements.len());
+    let rows: Vec<Cells> = (1..servers).map(|other| summary_row(timings, other)).collect();
+    let note = format!(
+        "Ratios of Larch's times to those of each other server, without `{}`. Slower queries take more than \
+         {SLOWER_RATIO} times as long, and more than {SLOWER_MILLIS} ms longer.",
+        OUTSIDE_MEAN.join("` and `")
+    );
+    report.add_table(&format!("{title}: summary"), &note, &rows);
+}
+
+/// Compares Larch with the server at the position `other`. `timings` is not empty.
+pub(super) fn summary_row(timings: &[Timing<'_>], other: usize) -> Cells {
+    let (mut logarithms, mut slower, mut unanswered) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut larch_total, mut other_total) = (0.0_f64, 0.0_f64);
+    for Timing { case, measurements } in timings {
+        let name = case.query.name.as_str();
+        if OUTSIDE_MEAN.contains(&name) {
+            continue;
+        }
+        let Some((larch, base)) = measurements[0].median().zip(measurements[other].median()) else {
+            unanswered.push(name);
+            continue;
+        };
+        logarithms.push((larch / base).ln());
+        larch_total += larch;
+        other_total += base;
+        if larch > base * SLOWER_RATIO && larch > base + SLOWER_MILLIS {
+            slower.push(format!("{name} ({:.2})", larch / base));
+        }
+    }
+    let mean = (logarithms.iter().sum::<f64>() / logarithms.len() as f64).exp();
+    vec![
+        cell("server", timings[0].measurements[other].system),
+        cell("queries", logarithms.len()),
+        cell("geometric mean", format!("{mean:.3}")),
+        number_cell("ratio of totals", larch_total / other_total),
+        cell("slower", slower.join("; ")),
+        cell("left out for a failure", unanswered.join("; ")),
+    ]
+}
+
+/// Returns Larch's median for each query that it has answered.
+pub(super) fn medians(subject: &str, timings: &[Timing<'_>]) -> Vec<Figure> {
+    let mut figures = Vec::new();
+    for Timing { case, measurements } in timings {
+        let name = format!("{subject} ms: {}", case.query.name);
+        figures.extend(measurements[0].median().map(|millis| Figure::new(name, millis)));
+    }
+    figures
 }
 
 /// Returns how much of all data Larch has read for each needle, by the statistics in its answers.

@@ -13,7 +13,7 @@ use tempfile::TempDir;
 use super::meter::Meter;
 use super::progress::Step;
 use super::target::Target;
-use crate::usage::sum;
+use crate::usage::{count_files, sum};
 use crate::{Result, server};
 
 pub(super) const LARCH: &str = "Larch";
@@ -23,11 +23,16 @@ pub(super) const PEER: &str = "VictoriaLogs";
 /// The folder of a server that holds its stored data.
 pub(super) const STORE: &str = "store";
 
-/// By default, the compactor would begin to merge in the middle of a long run, and slow down whichever server has its turn.
 const SETTINGS: &str = "
 auth_enabled: true
-compactor: {compaction_interval: 24h}
+compactor: {compaction_interval: INTERVAL}
 common: {path_prefix: ./data, replication_factor: 1, storage: STORAGE}";
+
+/// By default, the compactor would begin to merge in the middle of a long run, and slow down whichever server has its turn.
+pub(super) const NO_MERGES: &str = "24h";
+
+/// Stores objects in [`STORE`].
+const LOCAL_STORAGE: &str = "{filesystem: {chunks_directory: ./store}}";
 
 /// The peer must accept rows of any age, and gets as much time for a query as Larch.
 const PEER_FLAGS: [&str; 4] = [
@@ -84,14 +89,30 @@ impl System {
         if binary.name == PEER {
             return Self::start_peer(binary);
         }
-        Self::start_larch(binary, &format!("{{filesystem: {{chunks_directory: ./{STORE}}}}}"), &[])
+        Self::start_larch(binary, LOCAL_STORAGE, &[])
     }
 
     /// `storage` is the block `common.storage`.
     pub(super) fn start_larch(binary: &Binary, storage: &str, flags: &[&str]) -> Result<Self> {
-        let folder = tempfile::tempdir()?;
-        let process =
-            server::start(&binary.path, folder.path(), &SETTINGS.replace("STORAGE", storage), flags)?;
+        Self::start_in(tempfile::tempdir()?, binary, storage, NO_MERGES, flags)
+    }
+
+    /// Replaces a Larch that has flushed all rows with one that has only its objects.
+    pub(super) fn restart(self, binary: &Binary, compaction_interval: &str) -> Result<Self> {
+        drop(self.process);
+        fs::remove_dir_all(self.folder.path().join("data"))?;
+        Self::start_in(self.folder, binary, LOCAL_STORAGE, compaction_interval, &[])
+    }
+
+    fn start_in(
+        folder: TempDir,
+        binary: &Binary,
+        storage: &str,
+        compaction_interval: &str,
+        flags: &[&str],
+    ) -> Result<Self> {
+        let settings = SETTINGS.replace("STORAGE", storage).replace("INTERVAL", compaction_interval);
+        let process = server::start(&binary.path, folder.path(), &settings, flags)?;
         let target = Target { address: process.address(), is_peer: false };
         Ok(Self { name: binary.name, target, process: Process::Larch(process), folder })
     }
@@ -129,7 +150,7 @@ impl System {
         Meter::start(self.pid())
     }
 
-    fn pid(&self) -> u32 {
+    pub(super) fn pid(&self) -> u32 {
         match &self.process {
             Process::Larch(process) => process.pid(),
             Process::Peer(child) => child.id(),
@@ -139,6 +160,10 @@ impl System {
     /// Adds up the samples that begin with `prefix`.
     pub(super) fn metric(&self, prefix: &str) -> Result<f64> {
         Ok(sum(&self.target.call("GET", "/metrics")?, prefix))
+    }
+
+    pub(super) fn stored_bytes(&self) -> Result<f64> {
+        Ok(count_files(&self.folder.path().join(STORE))?.1 as f64)
     }
 
     /// Requests to the object store so far. The peer has none.

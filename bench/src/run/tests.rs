@@ -9,16 +9,19 @@ use serde_json::{Value, json};
 use super::check::{ALL_TIMES, check};
 use super::dataset::{Dataset, Recipe, Workload};
 use super::expected::Expected;
+use super::measurement::{Measurement, Verdict};
 use super::plot::{Comparison, Panel, draw};
 use super::progress::Progress;
-use super::queries::{COLD, PANELS};
+use super::queries::{COLD, OUTSIDE_MEAN, PANELS};
 use super::query::{Kind, Query, Selector};
 use super::row::Row;
+use super::single::{Timing, summary_row};
 use super::slow_store::SlowStore;
 
 fn generate(workload: Workload, seed: u64) -> Dataset {
     let recipe = Recipe { workload, seed, bytes: 3 << 20 };
-    Dataset::generate(recipe, recipe.bytes, tempfile::tempfile().unwrap(), &Progress::new()).unwrap()
+    Dataset::generate(recipe, recipe.bytes, &|_| true, tempfile::tempfile().unwrap(), &Progress::new())
+        .unwrap()
 }
 
 fn pushes(dataset: &Dataset) -> Vec<Vec<u8>> {
@@ -48,12 +51,34 @@ fn each_query_of_the_fleet_finds_rows_and_needles_find_few() {
 #[test]
 fn the_phases_name_existing_queries() {
     let datasets = [Workload::Fleet, Workload::Dense].map(|workload| generate(workload, 1));
-    for name in PANELS.into_iter().chain(COLD) {
+    for name in PANELS.into_iter().chain(COLD).chain(OUTSIDE_MEAN) {
         assert!(
             datasets.iter().flat_map(|dataset| &dataset.cases).any(|case| case.query.name == name),
             "{name}"
         );
     }
+}
+
+#[test]
+fn the_summary_names_slower_and_failed_queries() {
+    let (dataset, mut timings) = (generate(Workload::Fleet, 1), Vec::new());
+    for (name, millis, verdict) in [
+        ("newest 1000", [40.0, 10.0], Verdict::Right),
+        ("needle: uuid", [4.0, 2.0], Verdict::Right),
+        ("volume by level", [10.0, 640.0], Verdict::Right),
+        ("index stats", [900.0, 1.0], Verdict::Right),
+        ("patterns", [1.0, 900.0], Verdict::NotAnswered),
+    ] {
+        let case = dataset.cases.iter().find(|case| case.query.name == name).unwrap();
+        let measure = |millis| Measurement {
+            millis: vec![millis],
+            verdict: verdict.clone(),
+            ..Measurement::new("peer")
+        };
+        timings.push(Timing { case, measurements: millis.map(measure).into() });
+    }
+    let texts: Vec<String> = summary_row(&timings, 1).into_iter().map(|(_, text)| text).collect();
+    assert_eq!(texts, ["peer", "3", "0.500", "0.08", "newest 1000 (4.00)", "patterns"]);
 }
 
 /// Checks an answer about three rows, at the seconds 1, 3600 and 3601. An empty `problem` means that it is right.
