@@ -560,8 +560,8 @@ spec:
           limits:
             memory: 2Gi
           requests:
-            cpu: 250m
-            memory: 512Mi
+            cpu: "2"
+            memory: 1Gi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:

@@ -25,3 +25,6 @@ roles:
     resources: { requests: { cpu: "2", memory: 2Gi }, limits: { memory: 4Gi } }
   index-gateway:
     replicas: 3
+  # A merge uses one core, and a line is merged up to twice. With one core, the compactor can fall behind at 50 MB/s.
+  compactor:
+    resources: { requests: { cpu: "2", memory: 1Gi }, limits: { memory: 2Gi } }

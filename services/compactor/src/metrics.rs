@@ -65,6 +65,8 @@ const UNANNOUNCED: Spec<0> = Spec {
 #[derive(Clone)]
 pub(crate) struct CompactMetrics {
     pub(crate) backlog: Gauge,
+    pub(crate) running_merges: Gauge,
+    pub(crate) merge_memory: Gauge,
     pub(crate) failures: Family<Counter, 1>,
     segments: Family<Counter, 1>,
     bytes: Family<Counter, 1>,
@@ -85,6 +87,8 @@ impl CompactMetrics {
     pub(crate) fn new(registry: &Registry) -> Self {
         Self {
             backlog: registry.gauge(BACKLOG).with([]),
+            running_merges: registry.gauge(RUNNING_MERGES).with([]),
+            merge_memory: registry.gauge(MERGE_MEMORY).with([]),
             failures: registry.counter(COMPACT_FAILURES),
             segments: registry.counter(SEGMENTS),
             bytes: registry.counter(BYTES),
@@ -145,6 +149,13 @@ impl CompactMetrics {
 const BACKLOG: Spec<0> = Spec {
     name: "larch_compactor_waiting_tenants",
     help: "Tenants whose segments were not completely merged yet in the current round.",
+    labels: [],
+};
+const RUNNING_MERGES: Spec<0> =
+    Spec { name: "larch_compactor_running_merges", help: "Merges in progress.", labels: [] };
+const MERGE_MEMORY: Spec<0> = Spec {
+    name: "larch_compactor_merge_memory_bytes",
+    help: "Estimated memory of the merges in progress.",
     labels: [],
 };
 const COMPACT_FAILURES: Spec<1> = Spec {

@@ -22,14 +22,14 @@ pub(crate) struct CompactorModule {
     pub(crate) verify: VerifyOptions,
 }
 
-/// The job of the slow lane. A step can take many minutes, so a shutdown interrupts it. That is as safe as a crash.
-struct SlowJob {
+/// The job of a lane. A step can take many minutes, so a shutdown interrupts it. That is as safe as a crash.
+struct LaneJob {
     job: CompactJob,
     scope: Scope,
 }
 
-impl Job for SlowJob {
-    const NAME: &'static str = "compact-slow";
+impl Job for LaneJob {
+    const NAME: &'static str = CompactJob::NAME;
 
     async fn run_once(&mut self, now: Timestamp) -> Next {
         self.scope.until_cancelled(Box::pin(self.job.run_once(now))).await.unwrap_or(Next::Stop)
@@ -46,10 +46,10 @@ impl Module for CompactorModule {
             let CompactContext { env, members, node, .. } = &self.compact;
             let sweep = SweepJob::new(self.sweep.clone(), env.clone(), self.metrics.clone());
             spawn_job(scope, env, self.sweep_interval, sweep);
-            let compact = CompactJob::new(self.compact.clone());
-            spawn_job(scope, env, self.compaction_interval, compact);
-            let job = CompactJob::new(CompactContext { lane: Lane::Slow, ..self.compact.clone() });
-            spawn_job(scope, env, self.compaction_interval, SlowJob { job, scope: scope.clone() });
+            for lane in [Lane::Main, Lane::Slow] {
+                let job = CompactJob::new(CompactContext { lane, ..self.compact.clone() });
+                spawn_job(scope, env, self.compaction_interval, LaneJob { job, scope: scope.clone() });
+            }
             if self.verify.bytes_per_second > 0 {
                 let (verifier, inner) =
                     (Verifier::new(self.compact.clone(), self.verify.clone()), scope.clone());

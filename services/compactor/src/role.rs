@@ -1,14 +1,15 @@
 //! Configures and builds the compactor role.
 
+use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use larch_role::{Host, Role, Service};
-use larch_runtime::StartError;
+use larch_runtime::{Compute, Env, StartError};
 use larch_settings::Blocks;
 use larch_store::Kind;
 use larch_types::ByteSize;
 
-use crate::compact::{CompactContext, Lane, SlowTenants};
+use crate::compact::{CompactContext, LARGE_TENANT, Lane, MergeMemory, SlowTenants};
 use crate::deletes::{self, DeleteApi, Turns};
 use crate::metrics::{CompactMetrics, RECEIVED_DELETES, SweepMetrics, VerifyMetrics};
 use crate::module::CompactorModule;
@@ -58,6 +59,9 @@ impl Role for Compactor {
             cancel_period: settings.delete_request_cancel_period,
             limits: host.limits.clone(),
             max_stored_bytes: settings.max_stored_bytes,
+            parallelism: parallelism(settings, &host.env),
+            memory: MergeMemory::new(settings.max_merge_memory),
+            large_tenant: LARGE_TENANT,
             members: host.members.clone(),
             transport: Arc::clone(&host.transport),
             has_cluster: host.settings.has_cluster(),
@@ -98,5 +102,15 @@ impl Role for Compactor {
             })));
         }
         Ok(Service { modules: vec![Arc::new(module)], http, ..Service::default() })
+    }
+}
+
+/// More merges than cores would only slow each other down, and exceed the time for delete requests.
+fn parallelism(settings: &CompactorSettings, env: &Env) -> usize {
+    let wanted = settings.max_compaction_parallelism as usize;
+    match env.compute {
+        Compute::Threads => wanted.min(std::thread::available_parallelism().map_or(1, NonZeroUsize::get)),
+        // A simulation must not depend on the machine.
+        Compute::InPlace => wanted,
     }
 }

@@ -9,6 +9,10 @@ use serde::{Deserialize, Serialize};
 pub struct CompactorSettings {
     /// How often segments are merged and retention is applied.
     pub compaction_interval: Span,
+    /// Maximum number of parallel merges; at most one for each core.
+    pub max_compaction_parallelism: u32,
+    /// Memory that parallel merges share; a merge that needs more runs alone.
+    pub max_merge_memory: ByteSize,
     /// Applies the retention periods in `limits_config`. Without it, rows are kept forever.
     pub retention_enabled: bool,
     /// Maximum number of parallel deletions.
@@ -31,6 +35,9 @@ impl Default for CompactorSettings {
     fn default() -> Self {
         Self {
             compaction_interval: Span::from_mins(10),
+            // Loki's default is 1. Four merges of nine segments with 7 MiB fit into the memory.
+            max_compaction_parallelism: 4,
+            max_merge_memory: ByteSize::gib(1),
             retention_enabled: false,
             retention_delete_worker_count: 150,
             delete_request_cancel_period: Span::from_hours(24),
@@ -48,6 +55,8 @@ impl Default for CompactorSettings {
 impl Section for CompactorSettings {
     fn check(&self) -> Result<(), InvalidSetting> {
         ensure(self.compaction_interval > Span::ZERO, "compaction_interval", "must be above 0")?;
+        ensure(self.max_compaction_parallelism > 0, "max_compaction_parallelism", "must be above 0")?;
+        ensure(self.max_merge_memory > ByteSize::default(), "max_merge_memory", "must be above 0")?;
         ensure(self.sweep_interval > Span::ZERO, "sweep_interval", "must be above 0")?;
         ensure(self.verify_interval > Span::ZERO, "verify_interval", "must be above 0")?;
         for (key, span) in [

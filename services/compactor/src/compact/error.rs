@@ -27,6 +27,9 @@ pub(crate) enum CompactError {
     Slow { limit: Duration, requests: Vec<DeleteRequestId>, thread: Weak<()> },
     #[error("compiling delete requests took more than {}s; use cheaper filters", .limit.as_secs())]
     SlowCompilation { limit: Duration },
+    /// The policy is out of date.
+    #[error("a delete request was cancelled during the merge")]
+    Cancelled,
     #[error("merging panicked")]
     Panic,
 }
@@ -39,6 +42,7 @@ impl CompactError {
             Self::Merge(error) => error.kind(),
             Self::Clock(_) => ErrorKind::Unavailable,
             Self::SetAside(..) | Self::Slow { .. } | Self::SlowCompilation { .. } => ErrorKind::Invalid,
+            Self::Cancelled => ErrorKind::Cancelled,
             Self::Panic => ErrorKind::Internal,
         }
     }

@@ -7,9 +7,12 @@
 //! erase     finds segments with deleted rows
 //! finish    reports a delete request when no object or disk has its rows
 //! run       downloads, merges, uploads, and announces the result with one swap
-//! tenant    one step of work for a tenant
+//! memory    limits the memory of parallel merges
+//! day       one step of work on a day
+//! tenant    one step of work for a tenant, on several days
+//! ownership divides tenants and days among compactors
 //! space     removes the oldest days if a local directory is full
-//! job       gives each tenant its turn
+//! job       gives each tenant its turn, and its part of the parallel merges
 //! lane      moves tenants with slow delete requests to a second job
 //! ```
 //!
@@ -17,6 +20,7 @@
 //! store for another day (`sweep`). If a compactor dies at any point, its output is an orphan that nobody reads. If two
 //! compactors merge the same segments, rows are stored twice until the next merge, and readers return them once.
 
+mod day;
 mod erase;
 mod error;
 mod expiry;
@@ -24,6 +28,8 @@ mod finish;
 mod ingester_disks;
 mod job;
 mod lane;
+mod memory;
+mod ownership;
 mod plan;
 mod policy;
 mod run;
@@ -36,16 +42,17 @@ mod tests;
 pub(crate) use error::CompactError;
 pub(crate) use job::CompactJob;
 pub(crate) use lane::{Lane, SlowTenants};
+pub(crate) use memory::MergeMemory;
+pub(crate) use ownership::LARGE_TENANT;
 
 use std::sync::Arc;
 
-use larch_membership::{Members, ServiceKind};
-use larch_ring::Ring;
+use larch_membership::Members;
 use larch_role::TenantLimits;
 use larch_rpc::Transport;
 use larch_runtime::Env;
 use larch_store::{Catalog, Deletes, Segments, Store};
-use larch_types::{ByteSize, NodeId, RingKey, Span, TenantId};
+use larch_types::{ByteSize, NodeId, Span, TenantId};
 
 use crate::metrics::CompactMetrics;
 use crate::status::Status;
@@ -63,6 +70,11 @@ pub(crate) struct CompactContext {
     pub(crate) limits: TenantLimits,
     /// Maximum size of all segments; 0 means no limit.
     pub(crate) max_stored_bytes: ByteSize,
+    /// Maximum number of parallel merges in the main lane, at least 1.
+    pub(crate) parallelism: usize,
+    pub(crate) memory: MergeMemory,
+    /// Stored size from which all compactors share the days of a tenant.
+    pub(crate) large_tenant: ByteSize,
     pub(crate) members: Members,
     pub(crate) transport: Arc<dyn Transport>,
     /// Whether the node registry lists the ingesters.
@@ -76,12 +88,8 @@ pub(crate) struct CompactContext {
 }
 
 impl CompactContext {
-    /// Each tenant belongs to one compactor. While compactors disagree about their members, two may work for a tenant,
-    /// which does no harm.
+    /// Whether this compactor is the owner of the tenant.
     pub(crate) fn owns(&self, tenant: &TenantId) -> bool {
-        let view = self.members.view();
-        let ring = Ring::new(view.active(ServiceKind::Compactor).map(|member| member.node));
-        let owner = ring.replicas(RingKey::of(tenant, "", None), 1);
-        owner.first().is_none_or(|owner| *owner == self.node)
+        ownership::Ownership::of(self, tenant).owns_tenant()
     }
 }

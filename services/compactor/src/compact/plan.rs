@@ -3,10 +3,10 @@
 //! A segment's *level* is the number of merges behind it. Ingesters write level 0.
 //!
 //! ```text
-//! the day is open      ten segments of level 0     => one of level 1
-//! the day has ended    the rest of level 0         => one of level 1
-//!                      those of level 1            => one of level 2
-//! no more late rows    small ones, of any level    => one
+//! the day is open      ten of level 0, or as many as fit into a merge    => one of level 1
+//! the day has ended    the rest of level 0                               => one of level 1
+//!                      those of level 1                                  => one of level 2
+//! no more late rows    small ones, of any level                          => one
 //! ```
 //!
 //! A row is therefore rewritten at most twice, and again only if late rows arrive after that.
@@ -28,7 +28,7 @@ const MAX_INPUTS: usize = 64;
 const MAX_STORED_BYTES: u64 = 64 << 20;
 const MAX_RAW_BYTES: u64 = 1 << 30;
 
-/// Segments to collect before the first merge of an open day.
+/// Segments to collect before the first merge of an open day, unless fewer fill a merge.
 const MIN_OPEN: usize = 10;
 
 /// Merges below this size cost next to nothing.
@@ -45,17 +45,19 @@ enum Phase {
     Final,
 }
 
-/// Segments to merge next, or `None`. Segments in `skipped` are left alone.
-pub(crate) fn next_merge(
+/// The inputs of the next merges, at most `limit`. They share no segment, so they can run in parallel. Segments in `skipped`
+/// are left alone.
+pub(crate) fn next_merges(
     partition: Partition,
     sets: &CatalogSets,
     skipped: &BTreeSet<SegmentId>,
     now: Timestamp,
-) -> Option<Vec<SegmentEntry>> {
+    limit: usize,
+) -> Vec<Vec<SegmentEntry>> {
     let mut live: Vec<&SegmentEntry> = sets.live().filter(|entry| !skipped.contains(&entry.id)).collect();
     live.sort_by_key(|entry| (entry.first, entry.last, entry.id));
     if let Some(doubles) = doubles(sets, &live) {
-        return Some(doubles);
+        return vec![doubles];
     }
     let phase = phase(partition, now);
     let levels = Levels::new(sets);
@@ -65,13 +67,25 @@ pub(crate) fn next_merge(
         Phase::Ended => &[0, 1],
         Phase::Final => &[0, 1, u32::MAX],
     };
-    tiers.iter().find_map(|&max_level| {
+    let mut merges = Vec::new();
+    for &max_level in tiers {
         let tier: Vec<_> = live.iter().copied().filter(|entry| levels.of(entry.id) <= max_level).collect();
-        groups(&tier).into_iter().find(|group| is_worthwhile(phase, max_level, group)).map(to_entries)
-    })
+        let groups = groups(&tier);
+        for (index, group) in groups.iter().enumerate() {
+            // A group ends early only if the next segment does not fit.
+            let is_full = index + 1 < groups.len();
+            if merges.len() < limit && is_worthwhile(phase, max_level, group, is_full) {
+                merges.push(to_entries(group));
+            }
+        }
+        if !merges.is_empty() {
+            break;
+        }
+    }
+    merges
 }
 
-/// The next time at which [`next_merge`] may change its mind about the same segments.
+/// The next time at which [`next_merges`] may change its mind about the same segments.
 pub(crate) fn next_phase(partition: Partition, now: Timestamp) -> Option<Timestamp> {
     let Partition::Day(day) = partition else { return None };
     match phase(partition, now) {
@@ -137,13 +151,13 @@ fn groups<'e>(live: &[&'e SegmentEntry]) -> Vec<Vec<&'e SegmentEntry>> {
     groups
 }
 
-fn is_worthwhile(phase: Phase, max_level: u32, group: &[&SegmentEntry]) -> bool {
+fn is_worthwhile(phase: Phase, max_level: u32, group: &[&SegmentEntry], is_full: bool) -> bool {
     let stored = |entry: &&SegmentEntry| entry.object_bytes;
     let total: u64 = group.iter().map(stored).sum();
     let (smallest, largest) = (group.iter().map(stored).min(), group.iter().map(stored).max());
     let grows = total <= SMALL_BYTES || largest.is_some_and(|largest| total >= MIN_GROWTH * largest);
     match phase {
-        Phase::Open => group.len() >= MIN_OPEN && grows,
+        Phase::Open => (group.len() >= MIN_OPEN || (is_full && group.len() >= 2)) && grows,
         // The first merge also removes duplicates and compresses better.
         _ if max_level == 0 => group.len() >= 2,
         Phase::Ended => group.len() >= 2 && grows,
@@ -153,8 +167,8 @@ fn is_worthwhile(phase: Phase, max_level: u32, group: &[&SegmentEntry]) -> bool 
     }
 }
 
-fn to_entries(group: Vec<&SegmentEntry>) -> Vec<SegmentEntry> {
-    group.into_iter().cloned().collect()
+fn to_entries(group: &[&SegmentEntry]) -> Vec<SegmentEntry> {
+    group.iter().copied().cloned().collect()
 }
 
 /// Levels of merged segments. A rewrite of a single segment keeps its level.

@@ -15,8 +15,9 @@ use larch_store::{
 use larch_types::{DeleteRequestId, SegmentId, TenantId};
 use tracing::info;
 
+use super::memory::estimate_memory;
 use super::policy::RemovalPolicy;
-use super::{CompactContext, CompactError};
+use super::{CompactContext, CompactError, Lane};
 
 const PARALLEL_DOWNLOADS: usize = 8;
 /// A swap that only removes segments is sent at most this long after the decision.
@@ -30,8 +31,6 @@ pub(crate) enum Outcome {
     Unchanged,
     /// Another compactor has removed some of the inputs.
     Outrun,
-    /// A delete request was cancelled, so the policy is out of date.
-    Cancelled,
 }
 
 /// Replaces segments by one without hidden rows. A single segment is only replaced if it has hidden rows.
@@ -42,6 +41,14 @@ pub(crate) async fn replace(
     entries: &[SegmentEntry],
     policy: &RemovalPolicy,
 ) -> Result<Outcome, CompactError> {
+    let memory = estimate_memory(entries, !policy.open_deletes(entries).is_empty());
+    let _reserved = match context.lane {
+        Lane::Main => context.memory.reserve(memory).await,
+        // Its one merge can take many minutes, and the main lane must not wait for it.
+        Lane::Slow => None,
+    };
+    let _running = context.metrics.running_merges.hold(1);
+    let _counted = context.metrics.merge_memory.hold(i64::try_from(memory).unwrap_or(i64::MAX));
     let begun = context.env.clock.monotonic();
     let id = context.env.new_segment_id();
     let provenance = Provenance {
@@ -68,7 +75,7 @@ pub(crate) async fn replace(
     }
     for (id, _) in &deleted {
         if context.deletes.is_cancelled(tenant, *id).await? {
-            return Ok(Outcome::Cancelled);
+            return Err(CompactError::Cancelled);
         }
     }
     // Before the swap, because after it the rows cannot be counted again.

@@ -1,4 +1,4 @@
-//! One step of work for a tenant: removes what has expired, rewrites a segment, or merges some.
+//! One step of work for a tenant: chooses days, works on them in parallel, and keeps track of the pass.
 //!
 //! A *pass* visits each day of a tenant once, with a fixed set of delete requests. It may take several rounds, but it ends
 //! under any backlog: expiry and these requests cause a finite amount of work, and merges that exceed the share of a round
@@ -9,60 +9,52 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
 
-use larch_merge::MergeError;
-use larch_proto::{Partition, SegmentEntry};
-use larch_store::{
-    CatalogSets, DeleteState, ObjectError, PartitionListing, list_partition, list_tenant, partitions_of,
-};
+use futures_util::future::join_all;
+use larch_proto::Partition;
+use larch_store::{DeleteState, ObjectError, PartitionListing, list_partition, list_tenant, partitions_of};
 use larch_types::{DeleteRequestId, SegmentId, TenantId, Timestamp};
+use parking_lot::Mutex;
 use tracing::{error, info};
 
-use super::erase::may_have_deleted_rows;
-use super::expiry::{ExpiredPart, expired, expired_streams, next_expiry};
+use super::day::{CleanSegments, DayStep, MAX_EXAMINED, RemainingWork};
 use super::finish::Finisher;
-use super::plan::{next_merge, next_phase};
+use super::ownership::{Duties, Ownership};
 use super::policy::{RemovalPolicy, is_due, requests_in_force};
-use super::run::{Outcome, remove, replace};
-use super::stale_labels::fold_stale_labels;
 use super::{CompactContext, CompactError, Lane};
 
-/// A tenant with more work continues in the next round. A merge takes up to ten seconds, so one tenant delays the next
-/// round of the others by about five minutes at most.
+/// A tenant with more steps that change segments continues in the next round. A merge takes up to ten seconds, so one tenant
+/// delays the next round of the others by about five minutes at most.
 pub(super) const MAX_CHANGES_PER_ROUND: u32 = 32;
 
 /// The same for a tenant whose steps are slow.
 const MAX_TIME_PER_ROUND: Duration = Duration::from_secs(300);
 
-/// A step ends after this time, even if it has found no segment with deleted rows yet.
-const MAX_SEARCH_TIME: Duration = Duration::from_secs(1);
-
 /// Each unfinished request takes up to six calls to the store in each round, so this many take about ten seconds.
 const MAX_PENDING_IN_MAIN_LANE: usize = 100;
 
-/// Results of earlier rounds.
+/// Results of earlier rounds. The steps of all tenants share them.
 #[derive(Debug, Default)]
 pub(crate) struct ExaminedDays {
     /// Days that need no work until something changes.
-    compacted: HashMap<(TenantId, Partition), CompactedDay>,
+    compacted: Mutex<HashMap<(TenantId, Partition), CompactedDay>>,
     clean: CleanSegments,
     /// Passes that continue in the next round.
-    passes: HashMap<TenantId, Pass>,
-    finisher: Finisher,
+    passes: Mutex<HashMap<TenantId, Pass>>,
+    /// Locked while the store is asked.
+    finisher: tokio::sync::Mutex<Finisher>,
 }
 
-/// Segments without deleted rows, with the digest of the policy. The first request of the policy tells the groups of the slow
-/// lane apart.
-type CleanSegments = HashMap<(SegmentId, Option<DeleteRequestId>), u64>;
-
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Pass {
     /// A time before the first listing.
     started: Timestamp,
+    /// Only a pass of the owner applies delete requests to all days, and can advance them.
+    owns_tenant: bool,
     deletes: Vec<DeleteRequestId>,
     /// Earlier days are done.
     day: Option<Partition>,
-    /// Whether rows of the current day were removed.
-    has_removed_rows: bool,
+    /// Days whose catalog may still have the labels of removed rows.
+    days_with_removals: BTreeSet<Partition>,
     has_failures: bool,
     has_skipped_merges: bool,
 }
@@ -74,40 +66,41 @@ struct CompactedDay {
     until: Option<Timestamp>,
 }
 
-/// Maximum number of remembered days and segments, about a hundred bytes each. Others are examined in every round.
-const MAX_EXAMINED: usize = 500_000;
+/// A day in the listing of a tenant.
+struct ListedDay {
+    partition: Partition,
+    /// Covers the names of all facts.
+    digest: u64,
+    bytes: u64,
+}
+
+/// A day that may have work.
+#[derive(Debug)]
+struct PendingDay {
+    /// Covers the facts, the policy and the duties. A collision only delays work until the next change.
+    digest: u64,
+    duties: Duties,
+    /// Unreadable segments. They are reported in each round and do not stop the others.
+    broken: BTreeSet<SegmentId>,
+}
 
 /// The work that is left for a tenant in this round.
 #[derive(Debug)]
 pub(crate) struct TenantWork {
     pub(crate) tenant: TenantId,
-    /// Days to examine, with the digest of their objects.
-    days: BTreeMap<Partition, u64>,
+    days: BTreeMap<Partition, PendingDay>,
     policy: Option<Arc<RemovalPolicy>>,
     pass: Option<Pass>,
-    /// Unreadable segments of the current day. They are reported once per round and do not stop the others.
-    broken: BTreeSet<SegmentId>,
     pub(crate) failures: u64,
-    /// Merges, rewrites and removals in this round.
+    /// Steps with merges, rewrites or removals in this round.
     changes: u32,
     /// Time of the work on days in this round.
     spent: Duration,
     has_backlog: bool,
-    /// When each due, unfinished delete request was created.
+    /// Whether all days belong to another compactor, because the tenant is small.
+    pub(crate) is_foreign: bool,
+    /// When each due, unfinished delete request was created. Only the owner of the tenant lists them.
     pub(crate) pending_deletes: Vec<Timestamp>,
-}
-
-/// The remaining work of a day.
-enum RemainingWork {
-    /// Expired or deleted rows were removed, and there may be more.
-    Removals,
-    /// Segments were searched for deleted rows without a find, and others remain.
-    Search,
-    /// Segments were merged, so the day has no expired or deleted rows.
-    Merges,
-    Nothing {
-        until: Option<Timestamp>,
-    },
 }
 
 impl TenantWork {
@@ -117,12 +110,12 @@ impl TenantWork {
             days: BTreeMap::new(),
             policy: None,
             pass: None,
-            broken: BTreeSet::new(),
             failures: 0,
             changes: 0,
             spent: Duration::ZERO,
-            pending_deletes: Vec::new(),
             has_backlog: false,
+            is_foreign: false,
+            pending_deletes: Vec::new(),
         }
     }
 
@@ -137,97 +130,148 @@ impl TenantWork {
         else {
             return;
         };
+        if !context.owns(&self.tenant) {
+            return;
+        }
         let problem = CompactError::SetAside(*id, problem.clone());
         context.metrics.failures.with(["delete_request"]).inc();
         error!(tenant = %self.tenant, requests = all.len(), error = %problem, "delete requests cannot be applied");
         context.status.add_failure(now, &self.tenant, None, &problem);
     }
 
-    /// Does some work. Returns false if nothing is left to do in this round.
+    /// Does some work, with at most `slots` merges at a time. Returns false if nothing is left to do in this round.
     pub(crate) async fn step(
         &mut self,
         context: &CompactContext,
-        examined: &mut ExaminedDays,
+        examined: &ExaminedDays,
+        slots: usize,
         now: Timestamp,
     ) -> Result<bool, CompactError> {
         let (Some(policy), Some(pass)) = (self.policy.clone(), &mut self.pass) else {
             return self.load(context, examined, now).await;
         };
         pass.has_failures |= self.failures > 0;
-        let Some((partition, digest)) = self.days.first_key_value().map(|(day, digest)| (*day, *digest))
-        else {
+        let Some(first) = self.days.keys().next().copied() else {
             self.has_backlog = context.slow_tenants.next_turn(&self.tenant) || pass.has_skipped_merges;
-            if !pass.has_failures {
-                examined.finisher.advance(context, &self.tenant, &policy.deletes, pass.started, now).await?;
+            if pass.owns_tenant && !pass.has_failures && !policy.deletes.is_empty() {
+                let mut finisher = examined.finisher.lock().await;
+                finisher.advance(context, &self.tenant, &policy.deletes, pass.started, now).await?;
             }
             return Ok(false);
         };
-        pass.day = Some(partition);
+        pass.day = Some(first);
         if !self.has_share_left() {
             self.has_backlog = true;
-            examined.passes.extend(self.pass.take().map(|pass| (self.tenant.clone(), pass)));
+            examined.passes.lock().extend(self.pass.take().map(|pass| (self.tenant.clone(), pass)));
             return Ok(false);
         }
-        let key = (self.tenant.clone(), partition);
-        let needs_no_work =
-            |day: &CompactedDay| day.digest == digest && day.until.is_none_or(|until| policy.now < until);
-        if examined.compacted.get(&key).is_some_and(needs_no_work) {
-            self.days.remove(&partition);
-            return Ok(true);
-        }
-        Ok(self.step_in_day(context, examined, &policy, partition, digest, now).await)
+        Ok(self.step_in_days(context, examined, &policy, slots, now).await)
     }
 
-    /// Like `step`, for a day that may have work.
-    async fn step_in_day(
+    /// Like `step`, for the oldest days that may have work. They divide the slots among them.
+    async fn step_in_days(
         &mut self,
         context: &CompactContext,
-        examined: &mut ExaminedDays,
+        examined: &ExaminedDays,
         policy: &RemovalPolicy,
-        partition: Partition,
-        digest: u64,
+        slots: usize,
         now: Timestamp,
     ) -> bool {
         let begun = context.env.clock.monotonic();
-        let remaining = self.work_on(context, partition, policy, &mut examined.clean).await;
+        let partitions: Vec<Partition> = self.days.keys().copied().take(slots).collect();
+        let mut steps = Vec::new();
+        for (index, (partition, day)) in self.days.iter().take(slots).enumerate() {
+            let step = DayStep {
+                context,
+                tenant: &self.tenant,
+                partition: *partition,
+                duties: day.duties,
+                policy,
+                clean: &examined.clean,
+                broken: &day.broken,
+                has_removed_rows: self
+                    .pass
+                    .as_ref()
+                    .is_some_and(|pass| pass.days_with_removals.contains(partition)),
+                // The remainder goes to the newest days.
+                slots: (slots + index) / partitions.len(),
+            };
+            steps.push(step.run());
+        }
+        let results = join_all(steps).await;
         self.spent += context.env.clock.monotonic().since(begun);
+        let has_changes = results.iter().any(|result| {
+            matches!(
+                result,
+                Ok(RemainingWork::Removals | RemainingWork::Merges) | Err(CompactError::Cancelled)
+            )
+        });
+        self.changes += u32::from(has_changes);
+        let mut has_work = true;
+        for (partition, result) in partitions.into_iter().zip(results) {
+            match result {
+                Ok(remaining) => self.record_progress(examined, partition, remaining),
+                Err(problem) => has_work &= self.handle_failure(context, partition, &problem, now),
+            }
+        }
+        has_work
+    }
+
+    /// Drops the day if this pass is done with it.
+    fn record_progress(&mut self, examined: &ExaminedDays, partition: Partition, remaining: RemainingWork) {
+        let has_share_left = self.has_share_left();
+        let Some(pass) = &mut self.pass else { return };
         match remaining {
-            Ok(RemainingWork::Search) => return true,
-            Ok(RemainingWork::Removals) => {
-                self.changes += 1;
-                self.pass.iter_mut().for_each(|pass| pass.has_removed_rows = true);
-                return true;
+            RemainingWork::Search => {}
+            RemainingWork::Removals => {
+                pass.days_with_removals.insert(partition);
             }
-            Ok(RemainingWork::Merges) => {
-                self.changes += 1;
-                if self.has_share_left() {
-                    return true;
-                }
-                self.pass.iter_mut().for_each(|pass| pass.has_skipped_merges = true);
-            }
-            // Every round must fail on a broken segment, or a delete request would count as finished.
-            Ok(RemainingWork::Nothing { .. }) if !self.broken.is_empty() => {}
-            Ok(RemainingWork::Nothing { until }) => {
-                let key = (self.tenant.clone(), partition);
-                if examined.compacted.len() < MAX_EXAMINED || examined.compacted.contains_key(&key) {
-                    examined.compacted.insert(key, CompactedDay { digest, until });
+            RemainingWork::Merges => {
+                pass.days_with_removals.remove(&partition);
+                if !has_share_left {
+                    pass.has_skipped_merges = true;
+                    self.days.remove(&partition);
                 }
             }
-            Err(problem) => {
-                if let Some(has_work) = self.avoid_slow_request(context, &problem) {
-                    return has_work;
-                }
-                self.report(context, partition, &problem, now);
-                if let Some(id) = problem.broken_segment()
-                    && self.broken.insert(id)
-                {
-                    // Tries again without this segment.
-                    return true;
+            RemainingWork::Nothing { until } => {
+                pass.days_with_removals.remove(&partition);
+                let Some(day) = self.days.remove(&partition) else { return };
+                let (key, mut compacted) = ((self.tenant.clone(), partition), examined.compacted.lock());
+                // Every round must fail on a broken segment, or a delete request would count as finished.
+                if day.broken.is_empty() && (compacted.len() < MAX_EXAMINED || compacted.contains_key(&key)) {
+                    compacted.insert(key, CompactedDay { digest: day.digest, until });
                 }
             }
         }
-        self.days.remove(&partition);
-        self.broken.clear();
+    }
+
+    /// Returns whether this round has more work for the tenant.
+    fn handle_failure(
+        &mut self,
+        context: &CompactContext,
+        partition: Partition,
+        problem: &CompactError,
+        now: Timestamp,
+    ) -> bool {
+        if matches!(problem, CompactError::Cancelled) {
+            self.policy = None;
+            return true;
+        }
+        if let Some(has_work) = self.avoid_slow_request(context, problem) {
+            return has_work;
+        }
+        self.failures += 1;
+        context.metrics.failures.with([problem.kind().name()]).inc();
+        error!(tenant = %self.tenant, %partition, error = %problem, "compaction failed");
+        context.status.add_failure(now, &self.tenant, Some(partition), problem);
+        // The next step tries again without a broken segment.
+        let tries_again = match (problem.broken_segment(), self.days.get_mut(&partition)) {
+            (Some(id), Some(day)) => day.broken.insert(id),
+            _ => false,
+        };
+        if !tries_again {
+            self.days.remove(&partition);
+        }
         true
     }
 
@@ -275,196 +319,90 @@ impl TenantWork {
         context.slow_tenants.add(&self.tenant, context.env.clock.monotonic());
     }
 
-    /// Loads the policy, and lists the days that the pass has not visited yet. Returns false if this round skips the tenant.
+    /// Lists the days that the pass has not visited yet, and loads the policy. Returns false if this round skips the tenant.
     async fn load(
         &mut self,
         context: &CompactContext,
-        examined: &mut ExaminedDays,
+        examined: &ExaminedDays,
         now: Timestamp,
     ) -> Result<bool, CompactError> {
-        let pass = self.pass.take().or_else(|| examined.passes.remove(&self.tenant));
-        let in_force = requests_in_force(context, &self.tenant).await?;
-        let pending =
-            in_force.iter().filter(|one| one.state != DeleteState::Finished && is_due(context, one, now));
-        self.pending_deletes = pending.map(|request| request.created).collect();
-        if context.lane == Lane::Main {
-            if context.slow_tenants.has(&self.tenant) {
-                return Ok(false);
-            }
-            if self.pending_deletes.len() > MAX_PENDING_IN_MAIN_LANE {
-                self.move_to_slow_lane(context);
-                return Ok(false);
-            }
-        }
-        let only = pass.as_ref().map(|pass| pass.deletes.as_slice());
-        let loaded = RemovalPolicy::load(context, &self.tenant, &in_force, only, now).await;
-        if let Err(CompactError::SlowCompilation { limit }) = loaded {
-            self.postpone_compilation(context, limit);
+        let ownership = Ownership::of(context, &self.tenant);
+        let owns_tenant = ownership.owns_tenant();
+        let pass = self.pass.take().or_else(|| examined.passes.lock().remove(&self.tenant));
+        // A new owner starts over, because it has not applied delete requests to the earlier days.
+        let pass = pass.filter(|pass| pass.owns_tenant == owns_tenant);
+        let listed = list_days(context, &self.tenant).await?;
+        let is_large = listed.iter().map(|day| day.bytes).sum::<u64>() >= context.large_tenant.as_u64();
+        self.is_foreign = !owns_tenant && !is_large;
+        if self.is_foreign {
             return Ok(false);
         }
-        let policy = loaded?;
-        let pass = pass.unwrap_or_else(|| Pass {
-            started: now,
-            deletes: Vec::new(),
-            day: None,
-            has_removed_rows: false,
-            has_failures: false,
-            has_skipped_merges: false,
-        });
-        self.days = list_days(context, &self.tenant, &policy).await?;
-        self.days.retain(|day, _| Some(*day) >= pass.day);
+        let only = pass.as_ref().map(|pass| pass.deletes.as_slice());
+        let Some(policy) = self.load_policy(context, owns_tenant, only, now).await? else { return Ok(false) };
+        let pass = pass.unwrap_or_else(|| Pass { started: now, owns_tenant, ..Pass::default() });
+        self.days.clear();
+        for day in listed.iter().filter(|day| Some(day.partition) >= pass.day) {
+            self.add_day(examined, day, ownership.duties(day.partition, is_large), &policy);
+        }
         // A request that this policy lacks must not return in this pass, because it would miss some days.
         self.pass = Some(Pass { deletes: policy.deletes.iter().map(|delete| delete.id).collect(), ..pass });
         self.policy = Some(Arc::new(policy));
         Ok(true)
     }
 
-    fn report(
+    /// `None` if this round skips the tenant.
+    async fn load_policy(
         &mut self,
         context: &CompactContext,
-        partition: Partition,
-        problem: &CompactError,
+        owns_tenant: bool,
+        only: Option<&[DeleteRequestId]>,
         now: Timestamp,
-    ) {
-        self.failures += 1;
-        context.metrics.failures.with([problem.kind().name()]).inc();
-        error!(tenant = %self.tenant, %partition, error = %problem, "compaction failed");
-        context.status.add_failure(now, &self.tenant, Some(partition), problem);
-    }
-
-    /// Merges or rewrites segments. Returns false if a rewrite would change nothing.
-    async fn rewrite(
-        &mut self,
-        context: &CompactContext,
-        partition: Partition,
-        entries: &[SegmentEntry],
-        policy: &RemovalPolicy,
-    ) -> Result<bool, CompactError> {
-        let outcome = replace(context, &self.tenant, partition, entries, policy).await?;
-        if outcome == Outcome::Cancelled {
-            self.policy = None;
-        }
-        Ok(outcome != Outcome::Unchanged)
-    }
-
-    async fn work_on(
-        &mut self,
-        context: &CompactContext,
-        partition: Partition,
-        policy: &RemovalPolicy,
-        clean: &mut CleanSegments,
-    ) -> Result<RemainingWork, CompactError> {
-        let view = context.catalog.view(&self.tenant, partition, Duration::ZERO).await?;
-        let sets = view.sets();
-        if self.expire(context, partition, sets, policy).await? {
-            return Ok(RemainingWork::Removals);
-        }
-        if let Some(remaining) = self.erase(context, partition, sets, policy, clean).await? {
-            return Ok(remaining);
-        }
-        if self.pass.as_mut().is_some_and(|pass| std::mem::take(&mut pass.has_removed_rows)) {
-            fold_stale_labels(context, &self.tenant, partition).await?;
-        }
-        if let Some(entries) = next_merge(partition, sets, &self.broken, policy.now) {
-            // Another merge may have been faster. Then the catalog looks different now.
-            self.rewrite(context, partition, &entries, policy).await?;
-            return Ok(RemainingWork::Merges);
-        }
-        let expiries = policy
-            .retention
+    ) -> Result<Option<RemovalPolicy>, CompactError> {
+        let in_force = requests_in_force(context, &self.tenant).await?;
+        let pending = in_force
             .iter()
-            .flat_map(|retention| sets.live().filter_map(|entry| next_expiry(entry, retention, policy.now)));
-        Ok(RemainingWork::Nothing { until: expiries.chain(next_phase(partition, policy.now)).min() })
+            .filter(|one| owns_tenant && one.state != DeleteState::Finished && is_due(context, one, now));
+        self.pending_deletes = pending.map(|request| request.created).collect();
+        if context.lane == Lane::Main {
+            if context.slow_tenants.has(&self.tenant) {
+                return Ok(None);
+            }
+            if self.pending_deletes.len() > MAX_PENDING_IN_MAIN_LANE {
+                self.move_to_slow_lane(context);
+                return Ok(None);
+            }
+        }
+        let loaded = RemovalPolicy::load(context, &self.tenant, &in_force, only, now).await;
+        if let Err(CompactError::SlowCompilation { limit }) = loaded {
+            self.postpone_compilation(context, limit);
+            return Ok(None);
+        }
+        loaded.map(Some)
     }
 
-    /// Removes expired segments, or rewrites one with expired streams. Returns false if there was nothing to do.
-    async fn expire(
-        &mut self,
-        context: &CompactContext,
-        partition: Partition,
-        sets: &CatalogSets,
-        policy: &RemovalPolicy,
-    ) -> Result<bool, CompactError> {
-        let Some(retention) = &policy.retention else { return Ok(false) };
-        let (mut all, mut partly) = (Vec::new(), None::<SegmentEntry>);
-        for entry in sets.live().filter(|entry| !self.broken.contains(&entry.id)) {
-            let found = match expired(entry, retention, policy.now) {
-                Some(found) => found,
-                None => {
-                    let opened = context.segments.open(&self.tenant, entry).await;
-                    let segment = opened.map_err(|error| CompactError::Segment(entry.id, error))?;
-                    let (id, retention, now) = (entry.id, Arc::clone(retention), policy.now);
-                    let found = context.lane.compute(&context.env, Vec::new(), 0, move |_| {
-                        expired_streams(&segment, &retention, now)
-                            .map_err(|error| MergeError::Read(id, error.into()))
-                    });
-                    found.await?
-                }
-            };
-            match found {
-                ExpiredPart::All => all.push(entry.clone()),
-                ExpiredPart::SomeStreams => partly = Some(entry.clone()),
-                ExpiredPart::Nothing => {}
-            }
+    /// Skips the day if this compactor has no duty there, or has done it and nothing has changed since.
+    fn add_day(&mut self, examined: &ExaminedDays, day: &ListedDay, duties: Duties, policy: &RemovalPolicy) {
+        let has_duty = duties.owns_day || (duties.owns_tenant && !policy.deletes.is_empty());
+        let mut hasher = DefaultHasher::new();
+        (day.digest, policy.digest, duties).hash(&mut hasher);
+        let digest = hasher.finish();
+        let needs_no_work = |known: &CompactedDay| {
+            known.digest == digest && known.until.is_none_or(|until| policy.now < until)
+        };
+        let key = (self.tenant.clone(), day.partition);
+        if has_duty && !examined.compacted.lock().get(&key).is_some_and(needs_no_work) {
+            self.days.insert(day.partition, PendingDay { digest, duties, broken: BTreeSet::new() });
         }
-        if !all.is_empty() {
-            remove(context, &self.tenant, partition, &all).await?;
-            let rows: u64 = all.iter().map(|entry| entry.rows).sum();
-            context.metrics.count_removed("expired", &all);
-            info!(tenant = %self.tenant, %partition, segments = all.len(), rows, "removed expired segments");
-            return Ok(true);
-        }
-        let Some(entry) = partly else { return Ok(false) };
-        self.rewrite(context, partition, &[entry], policy).await
-    }
-
-    /// Rewrites one segment with deleted rows. `None` if there is none.
-    async fn erase(
-        &mut self,
-        context: &CompactContext,
-        partition: Partition,
-        sets: &CatalogSets,
-        policy: &RemovalPolicy,
-        clean: &mut CleanSegments,
-    ) -> Result<Option<RemainingWork>, CompactError> {
-        let begun = context.env.clock.monotonic();
-        for entry in sets.live() {
-            let key = (entry.id, policy.deletes.first().map(|delete| delete.id));
-            let is_known = self.broken.contains(&entry.id) || clean.get(&key) == Some(&policy.digest);
-            if is_known || policy.open_deletes(std::slice::from_ref(entry)).is_empty() {
-                continue;
-            }
-            if may_have_deleted_rows(context, &self.tenant, entry, policy).await?
-                && self.rewrite(context, partition, std::slice::from_ref(entry), policy).await?
-            {
-                return Ok(Some(RemainingWork::Removals));
-            }
-            if clean.len() >= MAX_EXAMINED {
-                clean.clear();
-            }
-            clean.insert(key, policy.digest);
-            if context.env.clock.monotonic().since(begun) > MAX_SEARCH_TIME {
-                return Ok(Some(RemainingWork::Search));
-            }
-        }
-        Ok(None)
     }
 }
 
-/// Lists the days of a tenant, each with its digest.
-async fn list_days(
-    context: &CompactContext,
-    tenant: &TenantId,
-    policy: &RemovalPolicy,
-) -> Result<BTreeMap<Partition, u64>, ObjectError> {
+async fn list_days(context: &CompactContext, tenant: &TenantId) -> Result<Vec<ListedDay>, ObjectError> {
     match list_tenant(&context.store, tenant).await {
-        Ok(found) => {
-            Ok(found.partitions.iter().map(|(day, listing)| (*day, digest(listing, policy))).collect())
-        }
+        Ok(found) => Ok(found.partitions.iter().map(|(day, listing)| summarize(*day, listing)).collect()),
         Err(ObjectError::TooMany { .. }) => {
-            let mut days = BTreeMap::new();
+            let mut days = Vec::new();
             for day in partitions_of(&context.store, tenant).await? {
-                days.insert(day, digest(&list_partition(&context.store, tenant, day).await?, policy));
+                days.push(summarize(day, &list_partition(&context.store, tenant, day).await?));
             }
             Ok(days)
         }
@@ -472,12 +410,11 @@ async fn list_days(
     }
 }
 
-/// Hashes the names of all objects and the policy. A collision only delays work until the next change.
-fn digest(listing: &PartitionListing, policy: &RemovalPolicy) -> u64 {
+fn summarize(partition: Partition, listing: &PartitionListing) -> ListedDay {
     let mut hasher = DefaultHasher::new();
-    policy.digest.hash(&mut hasher);
     for name in listing.facts.keys() {
         name.hash(&mut hasher);
     }
-    hasher.finish()
+    let bytes = listing.segments.values().map(|info| info.size).sum();
+    ListedDay { partition, digest: hasher.finish(), bytes }
 }

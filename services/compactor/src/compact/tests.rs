@@ -3,7 +3,10 @@
 mod damage;
 mod deletion;
 mod fairness;
+mod parallel;
+mod planning;
 mod retention;
+mod sharing;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,6 +14,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use larch_limits::{LimitsSettings, StreamRetention};
+use larch_membership::ServiceKind;
 use larch_proto::{Partition, SegmentEntry};
 use larch_runtime::{Job, Next};
 use larch_segment::{Columns, Decoder, Effort, Provenance, Row, Segment, SegmentBuilder};
@@ -86,6 +90,9 @@ fn compactor(world: &World, keeps_all: bool, members: &Members) -> Compactor {
         cancel_period: Span::ZERO,
         limits: TenantLimits::new(limits, Default::default()).with_retention(!keeps_all),
         max_stored_bytes: ByteSize::default(),
+        parallelism: 4,
+        memory: MergeMemory::new(ByteSize::gib(1)),
+        large_tenant: LARGE_TENANT,
         members: members.clone(),
         transport: Arc::new(larch_rpc::LocalTransport::new()),
         has_cluster: true,
@@ -119,6 +126,22 @@ impl Compactor {
     }
 
     async fn announce_for(&self, tenant: &TenantId, rows: &[TestRow]) -> Result<(), CompactError> {
+        let (entry, bytes) = self.build(rows);
+        self.upload(tenant, entry, bytes).await
+    }
+
+    /// Announces segments of one row, which count as large in the catalog.
+    async fn announce_large(&self, tenant: &TenantId, days_ago: i64, segments: i64, raw_bytes: ByteSize) {
+        let day = self.context.env.clock.now().minus(Span::from_days(days_ago)).day();
+        for number in 0..segments {
+            let (entry, bytes) = self.build(&[(0, day.start().nanos() + number, "line".to_owned())]);
+            self.upload(tenant, SegmentEntry { raw_bytes: raw_bytes.as_u64(), ..entry }, bytes)
+                .await
+                .unwrap();
+        }
+    }
+
+    fn build(&self, rows: &[TestRow]) -> (SegmentEntry, Bytes) {
         let mut builder = SegmentBuilder::new();
         for (stream, time, line) in rows {
             let stream = builder.stream(&labels(*stream).parse().unwrap()).unwrap();
@@ -126,13 +149,18 @@ impl Compactor {
             let row = Row { timestamp, line: line.as_bytes(), metadata: &[], level: None };
             builder.push(stream, &row, None).unwrap();
         }
-        let (env, catalog) = (&self.context.env, &self.context.catalog);
+        let env = &self.context.env;
         let (id, uploader) = (env.new_segment_id(), env.new_node_id());
         let provenance = Provenance::fresh(id, uploader);
         let bytes: Bytes = builder.finish(provenance, Effort::Fresh).unwrap().bytes.into();
         let segment = Segment::open(&bytes, bytes.len() as u64).unwrap();
         let entry = entry_of(&segment, bytes.len() as u64).unwrap();
-        let (partition, last) = (entry.partition, self.in_an_hour());
+        (entry, bytes)
+    }
+
+    async fn upload(&self, tenant: &TenantId, entry: SegmentEntry, bytes: Bytes) -> Result<(), CompactError> {
+        let (env, catalog) = (&self.context.env, &self.context.catalog);
+        let (id, partition, last) = (entry.id, entry.partition, self.in_an_hour());
         // Half of the segments are embedded in the catalog.
         let embedded_bytes = if env.random.below(2) == 0 {
             self.context.store.put(&Key::segment(tenant, partition, id), bytes).await?;
@@ -147,6 +175,15 @@ impl Compactor {
 
     fn in_an_hour(&self) -> Monotonic {
         self.context.env.clock.monotonic().plus(HOUR)
+    }
+
+    async fn live_segments(&self, tenant: &TenantId) -> usize {
+        let mut segments = 0;
+        for partition in self.context.catalog.partitions(tenant).await.unwrap() {
+            let view = self.context.catalog.view(tenant, partition, Duration::ZERO).await.unwrap();
+            segments += view.segments().len();
+        }
+        segments
     }
 
     /// All stored rows, each with the number of its copies.
@@ -428,6 +465,8 @@ fn the_oldest_days_make_room() {
 fn a_backlog_takes_several_rounds_and_two_rewrites() {
     run(1, async |world: World| {
         let mut one = compactor(&world, true, &Members::default());
+        // Each step is one merge.
+        one.compact = CompactJob::new(CompactContext { parallelism: 1, ..one.context.clone() });
         let old = world.env.clock.now().minus(Span::from_days(10));
         for number in 0..200 {
             one.announce(&[(0, old.nanos() + number, "line".to_owned())]).await.unwrap();

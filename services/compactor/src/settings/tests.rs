@@ -4,9 +4,11 @@ use larch_testkit::settings::{defaults, refusal, round_trip};
 use super::*;
 
 #[test]
-fn defaults_are_those_of_loki() {
+fn defaults_are_those_of_loki_except_for_the_parallelism() {
     expect![[r#"
         compaction_interval: "10m"
+        max_compaction_parallelism: 4
+        max_merge_memory: "1GB"
         retention_enabled: false
         retention_delete_worker_count: 150
         delete_request_cancel_period: "1d"
@@ -33,6 +35,8 @@ fn rejects_invalid_values() {
     for (given, text) in [
         (r#"{"compaction_interval": "0s"}"#, "compaction_interval: must be above 0"),
         (r#"{"delete_request_cancel_period": "-1h"}"#, "delete_request_cancel_period: must not be negative"),
+        (r#"{"max_compaction_parallelism": 0}"#, "max_compaction_parallelism: must be above 0"),
+        (r#"{"max_merge_memory": "0B"}"#, "max_merge_memory: must be above 0"),
         (r#"{"verify_interval": "0s"}"#, "verify_interval: must be above 0"),
         (r#"{"retention_delete_worker_count": 0}"#, "retention_delete_worker_count: must be above 0"),
     ] {

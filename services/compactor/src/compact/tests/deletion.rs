@@ -150,7 +150,8 @@ fn a_lasting_backlog_does_not_hold_up_a_request() {
         let mut test = Deletion::start(&world).await;
         let old = world.env.clock.now().minus(Span::from_days(1000));
         let limits = TenantLimits::new(LimitsSettings::default(), Default::default()).with_retention(true);
-        test.one.compact = CompactJob::new(CompactContext { limits, ..test.one.context.clone() });
+        test.one.compact =
+            CompactJob::new(CompactContext { limits, parallelism: 1, ..test.one.context.clone() });
         // Each of these days needs a merge before every round, and together they exceed its share.
         let days = i64::from(super::super::tenant::MAX_CHANGES_PER_ROUND) + 1;
         let rounds = |one: &Compactor| {
