@@ -24,6 +24,7 @@ use crate::overrides::OverridesModule;
 use crate::program::Program;
 use crate::secret::Secrets;
 use crate::segment_cache::SegmentCache;
+use crate::segment_version::{VersionGate, first_write_version};
 use crate::store_change::StoreCheck;
 use crate::store_match::StoreMatch;
 use crate::version;
@@ -70,6 +71,7 @@ pub(crate) fn assemble(
         tenancy,
         open_dir,
         segments: Segments::new(catalog.clone(), &settings.chunk_store, metrics),
+        write_version: first_write_version(&settings),
         catalog,
         deletes: Deletes::new(store.clone(), env.clone()),
         store,
@@ -98,6 +100,9 @@ pub(crate) fn assemble(
     process.add(forwarder);
     // Gossip starts before the roles, so that they know the cluster.
     add_gossip(&process, program, &host, place.gossip);
+    if let Some(gate) = VersionGate::new(&host, &program.role_names()) {
+        process.add(Arc::new(gate));
+    }
     process.add(Arc::new(overrides));
     for module in roles.modules {
         process.add(module);

@@ -37,6 +37,11 @@ impl View {
         self.members.iter().find(|member| member.process.is_keyless && member.state != MemberState::Unhealthy)
     }
 
+    /// A member in any state that does not announce this segment format or a newer one.
+    pub fn unable_to_read(&self, segment_version: u16) -> Option<&Member> {
+        self.members.iter().find(|member| member.process.segment_version < segment_version)
+    }
+
     pub fn find(&self, kind: ServiceKind, node: NodeId) -> Option<&Member> {
         self.of(kind).find(|member| member.node == node)
     }

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! process     {"name":"node-1","http":"10.0.0.7:3100","zone":"a","version":"0.1.0","started":"…","keys":true,
-//!              "store":"s3://logs"}
+//!              "store":"s3://logs","segments":2}
 //! phase       ACTIVE
 //! load        215
 //! ingester    01KD… 10.0.0.7:9095 ACTIVE
@@ -56,6 +56,7 @@ struct ProcessRecord {
     started: String,
     keys: bool,
     store: String,
+    segments: u16,
 }
 
 /// The state of another process.
@@ -79,6 +80,7 @@ pub(crate) fn encode(
         started: process.started.to_string(),
         keys: !process.is_keyless,
         store: process.store.clone(),
+        segments: process.segment_version,
     };
     // A struct of strings can always be serialized.
     let record = serde_json::to_string(&record).unwrap_or_default();
@@ -103,6 +105,7 @@ pub(crate) fn decode<'a>(get: impl Fn(&str) -> Option<&'a str>) -> Option<Record
         started: record.started.parse().unwrap_or(Timestamp::EPOCH),
         is_keyless: !record.keys,
         store: record.store,
+        segment_version: record.segments,
     });
     let members = ServiceKind::ALL
         .into_iter()
@@ -146,6 +149,7 @@ mod tests {
             started: Timestamp::from_secs(1_790_000_000),
             is_keyless: false,
             store: "s3://logs".to_owned(),
+            segment_version: 2,
         };
         let member = |kind, node| Member {
             kind,

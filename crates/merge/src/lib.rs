@@ -8,7 +8,7 @@
 //!
 //! ```
 //! use larch_merge::{MergeInput, merge};
-//! use larch_segment::{Effort, Provenance, Row, SegmentWriter};
+//! use larch_segment::{Effort, FormatVersion, Provenance, Row, SegmentWriter};
 //! use larch_types::{NodeId, SegmentId, Timestamp};
 //!
 //! let provenance = |id| Provenance::fresh(SegmentId::from_u128(id), NodeId::from_u128(1));
@@ -23,7 +23,7 @@
 //! }
 //!
 //! let hidden = std::sync::Arc::new(larch_engine::HiddenRows::default());
-//! let output = merge(&inputs, &hidden, provenance(3), &larch_logql::StopFlag::default())?;
+//! let output = merge(&inputs, &hidden, provenance(3), FormatVersion::NEWEST, &larch_logql::StopFlag::default())?;
 //! assert_eq!((output.counts.written, output.counts.duplicates), (1, 1));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
@@ -41,7 +41,8 @@ use bytes::Bytes;
 use larch_engine::{HiddenRows, ReadFailure, RowHider};
 use larch_logql::{EvalError, MemoryPool, QueryBudget, StopFlag};
 use larch_segment::{
-    BuiltSegment, Decoder, Effort, OpenError, Provenance, ReadError, Row, Segment, SegmentWriter, WriteError,
+    BuiltSegment, Decoder, Effort, FormatVersion, OpenError, Provenance, ReadError, Row, Segment,
+    SegmentWriter, WriteError,
 };
 use larch_types::{ByteSize, DeleteRequestId, ErrorKind, SegmentId, StreamId, Timestamp};
 
@@ -128,12 +129,13 @@ pub fn merge(
     inputs: &[MergeInput],
     hidden: &Arc<HiddenRows>,
     provenance: Provenance,
+    version: FormatVersion,
     stop: &StopFlag,
 ) -> Result<MergeOutput, MergeError> {
     let budget =
         QueryBudget::of_pool(FILTER_MEMORY, &MemoryPool::new(ByteSize::bytes(u64::MAX)), stop.clone());
     let mut merge = Merge {
-        writer: SegmentWriter::new(provenance, Effort::Merged),
+        writer: SegmentWriter::new(provenance, Effort::Merged).in_version(version),
         hider: RowHider::new(Arc::clone(hidden)).within(&budget),
         decoder: Decoder::new(),
         sum: RowSum::default(),

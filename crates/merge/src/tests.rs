@@ -61,7 +61,9 @@ fn read(bytes: &Bytes) -> Rows {
 
 fn merged(inputs: &[MergeInput], hidden: HiddenRows) -> (Rows, RowCounts) {
     let ids = inputs.iter().map(|input| input.id).collect();
-    let merged = merge(inputs, &Arc::new(hidden), provenance(99, ids), &StopFlag::default()).unwrap();
+    let merged =
+        merge(inputs, &Arc::new(hidden), provenance(99, ids), FormatVersion::NEWEST, &StopFlag::default())
+            .unwrap();
     let rows = merged.segment.map_or_else(Rows::new, |built| {
         let bytes = Bytes::from(built.bytes);
         verify(&bytes).unwrap();
@@ -161,7 +163,13 @@ fn damage_names_the_input() {
         bytes[at] ^= 1;
         damaged.bytes = bytes.into();
         let inputs = [intact.clone(), damaged.clone()];
-        let merged = merge(&inputs, &Arc::default(), provenance(9, Vec::new()), &StopFlag::default());
+        let merged = merge(
+            &inputs,
+            &Arc::default(),
+            provenance(9, Vec::new()),
+            FormatVersion::NEWEST,
+            &StopFlag::default(),
+        );
         match merged {
             // A byte that only filters or histograms use.
             Ok(merged) => assert_eq!(merged.counts.written, rows.len() as u64, "byte {at}"),
@@ -180,7 +188,7 @@ fn a_merge_stops_when_nobody_waits() {
     let inputs = [build(1, &random_rows(&Random::from_seed(1), 20))];
     let stop = StopFlag::default();
     stop.set();
-    let stopped = merge(&inputs, &Arc::default(), provenance(9, Vec::new()), &stop);
+    let stopped = merge(&inputs, &Arc::default(), provenance(9, Vec::new()), FormatVersion::NEWEST, &stop);
     assert_eq!(stopped.unwrap_err(), MergeError::Stopped);
 }
 

@@ -16,7 +16,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use larch_segment::{
     Arena, ArenaLimits, BuiltSegment, Columns, Decoder, Effort, FrozenArena, LabelTest, Lines, Provenance,
-    PushPart, Row, RowPart, RowParts, RowStamp, Segment, SegmentBuilder, Selector, WriteError, inspect,
+    PushPart, Row, RowPart, RowParts, RowStamp, Segment, SegmentBuilder, SegmentWriter, Selector, WriteError,
+    inspect,
 };
 use larch_types::{Labels, NodeId, PushStamp, SegmentId, StreamId, Timestamp};
 use memchr::memmem;
@@ -433,7 +434,7 @@ fn write(flush: &Arc<FrozenArena>, provenance: Provenance) -> BuiltSegment {
         Ok::<(), WriteError>(())
     };
     let parts = RowParts(vec![RowPart::Plain(Arc::clone(flush))]);
-    let totals = parts.write(|_| true, provenance, Effort::Fresh, put).unwrap();
+    let totals = parts.write(|_| true, SegmentWriter::new(provenance, Effort::Fresh), put).unwrap();
     BuiltSegment { bytes, totals }
 }
 

@@ -17,6 +17,8 @@ pub enum Note {
     Closed,
     /// The gossip address of the last process that has started without seeds.
     Seed,
+    /// The number of the newest segment format that all members read.
+    SegmentVersion,
 }
 
 impl Note {
@@ -25,6 +27,7 @@ impl Note {
             Self::Secret => "secret",
             Self::Closed => "closed",
             Self::Seed => "seed",
+            Self::SegmentVersion => "segment-version",
         })
     }
 }

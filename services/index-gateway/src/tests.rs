@@ -82,6 +82,7 @@ fn build(id: u128, partition: Partition, lines: &[Line<'_>]) -> (Bytes, SegmentE
         embedded: None,
         label_summaries: Vec::new(),
         deletes_applied: Vec::new(),
+        format_version: 2,
     };
     (bytes, entry)
 }

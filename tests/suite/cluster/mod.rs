@@ -9,6 +9,7 @@ mod network;
 mod replication;
 mod stores;
 mod strangers;
+mod upgrade;
 
 use larch_tests::binary;
 

@@ -142,6 +142,7 @@ fn segment_entry(random: &mut Random<'_>) -> SegmentEntry {
         footer_bytes,
         embedded: random.maybe(|random| EmbeddedLocation { add_id: random.u128(), offset: random.u64() }),
         label_summaries: random.list(summary),
+        format_version: 1 + u16::from(random.below(3)),
         deletes_applied: random.list(delete_id),
     }
 }

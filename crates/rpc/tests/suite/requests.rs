@@ -69,6 +69,7 @@ pub(crate) fn segment_entry() -> SegmentEntry {
         embedded: Some(EmbeddedLocation { add_id: 7, offset: 8 }),
         label_summaries: vec![LabelSummary { name: "app".into(), values: vec![String::new(), "a".into()] }],
         deletes_applied: vec![delete()],
+        format_version: 2,
     }
 }
 

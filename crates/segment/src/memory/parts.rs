@@ -110,14 +110,14 @@ impl RowParts {
         total
     }
 
-    /// Encodes all rows as one part.
+    /// Encodes all rows as one part. It has the newest version, because it is never stored and older queriers get rows.
     pub fn seal(&self, provenance: Provenance) -> Result<RowPart, WriteError> {
         let mut pieces = Vec::new();
         let put = |piece: &[u8]| {
             pieces.push(piece.to_vec());
             Ok::<(), WriteError>(())
         };
-        self.write(|_| true, provenance, Effort::Sealed, put)?;
+        self.write(|_| true, SegmentWriter::new(provenance, Effort::Sealed), put)?;
         let object = Bytes::from(pieces.concat());
         let segment = Segment::open(&object, object.len() as u64)?;
         Ok(RowPart::Sealed(Arc::new(SealedRows { segment, object, days: self.days() })))
@@ -137,8 +137,7 @@ impl RowParts {
     pub fn write<E: From<WriteError>>(
         &self,
         passes: impl Fn(Timestamp) -> bool,
-        provenance: Provenance,
-        effort: Effort,
+        writer: SegmentWriter,
         put: impl FnMut(&[u8]) -> Result<(), E>,
     ) -> Result<Totals, E> {
         let (mut plain, mut inputs) = (Vec::new(), Vec::new());
@@ -151,6 +150,6 @@ impl RowParts {
         for (streams, batches) in &plain {
             inputs.push(Input::of_batches(streams, batches)?);
         }
-        assemble(inputs, passes, SegmentWriter::new(provenance, effort), put)
+        assemble(inputs, passes, writer, put)
     }
 }

@@ -59,12 +59,17 @@ impl SegmentBuilder {
     }
 
     pub fn finish(self, provenance: Provenance, effort: Effort) -> Result<BuiltSegment, WriteError> {
+        self.write(SegmentWriter::new(provenance, effort))
+    }
+
+    /// Like [`SegmentBuilder::finish`], with a writer that has no rows yet.
+    pub fn write(self, writer: SegmentWriter) -> Result<BuiltSegment, WriteError> {
         let batches: Vec<Arc<Batch>> = self.batches.into_iter().map(Arc::new).collect();
         let mut bytes = Vec::new();
         let totals = assemble(
             vec![Input::of_batches(&self.streams, &batches)?],
             |_| true,
-            SegmentWriter::new(provenance, effort),
+            writer,
             |piece| {
                 bytes.extend_from_slice(piece);
                 Ok::<(), WriteError>(())

@@ -270,6 +270,7 @@ impl EntryContext {
             embedded: embedded(cursor)?,
             deletes_applied: delete_ids(cursor)?,
             label_summaries: summaries(cursor)?,
+            format_version: if cursor.0.is_empty() { 1 } else { u16::from_le_bytes(cursor.array()?) },
         };
         let invalid = |what| Err(DecodeError::Invalid(what));
         let footer_end = entry.footer_offset.checked_add(u64::from(entry.footer_bytes));

@@ -42,6 +42,7 @@ pub fn plain_entry_of(segment: &Segment, object_bytes: u64) -> SegmentEntry {
         embedded: None,
         label_summaries: Vec::new(),
         deletes_applied: provenance.applied_deletes.clone(),
+        format_version: segment.version().number(),
     }
 }
 

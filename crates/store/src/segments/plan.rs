@@ -2,9 +2,7 @@
 
 use foldhash::HashMap;
 use larch_proto::{ChunkStream, CountedLabels, PageRange, PlannedChunk, PlannedSegment, SegmentEntry};
-use larch_segment::{
-    Corrupt, FORMAT_VERSION, OrdinalSet, RowFinder, Segment, SeriesSpan, SpanPlace, StreamWalk,
-};
+use larch_segment::{Corrupt, OrdinalSet, RowFinder, Segment, SeriesSpan, SpanPlace, StreamWalk};
 use larch_types::{TenantId, Timestamp};
 
 use super::error::{SegmentError, named};
@@ -153,7 +151,7 @@ impl Part {
     fn finish(self, entry: &SegmentEntry) -> PlannedSegment {
         PlannedSegment {
             entry: entry.clone(),
-            format_version: u32::from(FORMAT_VERSION),
+            format_version: entry.format_version.into(),
             streams: self.streams,
             chunks: self.chunks,
         }

@@ -61,6 +61,7 @@ fn entry(id: SegmentId) -> SegmentEntry {
         embedded: None,
         label_summaries: Vec::new(),
         deletes_applied: Vec::new(),
+        format_version: 2,
     }
 }
 

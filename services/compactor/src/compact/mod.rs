@@ -11,6 +11,7 @@
 //! space     removes the oldest days if a local directory is full
 //! job       gives each tenant its turn
 //! lane      moves tenants with slow delete requests to a second job
+//! upgrade   rewrites segments of older formats between rounds
 //! ```
 //!
 //! A swap replaces all inputs by the output in one catalog object, so readers see each row once. The inputs stay in the
@@ -32,10 +33,12 @@ mod stale_labels;
 mod tenant;
 #[cfg(test)]
 mod tests;
+mod upgrade;
 
 pub(crate) use error::CompactError;
 pub(crate) use job::CompactJob;
 pub(crate) use lane::{Lane, SlowTenants};
+pub(crate) use upgrade::{OldSegments, UpgradingJob};
 
 use std::sync::Arc;
 
@@ -44,7 +47,7 @@ use larch_ring::Ring;
 use larch_role::TenantLimits;
 use larch_rpc::Transport;
 use larch_runtime::Env;
-use larch_store::{Catalog, Deletes, Segments, Store};
+use larch_store::{Catalog, Deletes, Segments, Store, WriteVersion};
 use larch_types::{ByteSize, NodeId, RingKey, Span, TenantId};
 
 use crate::metrics::CompactMetrics;
@@ -57,6 +60,8 @@ pub(crate) struct CompactContext {
     pub(crate) store: Store,
     pub(crate) catalog: Catalog,
     pub(crate) segments: Segments,
+    pub(crate) write_version: WriteVersion,
+    pub(crate) old_segments: OldSegments,
     pub(crate) deletes: Deletes,
     /// Age of a delete request at which its rows are removed.
     pub(crate) cancel_period: Span,

@@ -8,7 +8,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_engine::HiddenRows;
 use larch_merge::{MergeError, MergeInput, MergeOutput, RowCounts, merge};
 use larch_proto::{Partition, SegmentEntry};
-use larch_segment::{BuiltSegment, Provenance, Segment};
+use larch_segment::{BuiltSegment, FormatVersion, Provenance, Segment};
 use larch_store::{
     Input, Key, LATEST_FACT, RemovedRows, SegmentError, SegmentPlace, embedding_add, entry_of,
 };
@@ -34,7 +34,8 @@ pub(crate) enum Outcome {
     Cancelled,
 }
 
-/// Replaces segments by one without hidden rows. A single segment is only replaced if it has hidden rows.
+/// Replaces segments by one without hidden rows. A single segment is only replaced if it has hidden rows, or an older
+/// format than the output.
 pub(crate) async fn replace(
     context: &CompactContext,
     tenant: &TenantId,
@@ -51,9 +52,10 @@ pub(crate) async fn replace(
         siblings: Vec::new(),
         applied_deletes: applied_deletes(entries, &policy.hidden),
     };
+    let version = output_version(context, entries);
     let MergeOutput { segment, counts, deleted } =
-        merge_entries(context, tenant, entries, policy, provenance).await?;
-    if entries.len() == 1 && counts.hidden == 0 {
+        merge_entries(context, tenant, entries, policy, provenance, version).await?;
+    if counts.hidden == 0 && matches!(entries, [only] if only.format_version == version.number()) {
         return Ok(Outcome::Unchanged);
     }
     let upload_started = context.env.clock.monotonic();
@@ -84,6 +86,12 @@ pub(crate) async fn replace(
     }
     info!(%tenant, %partition, segments = entries.len(), read, written, ?counts, ?took, "merged segments");
     Ok(Outcome::Replaced(counts))
+}
+
+/// The format of an input proves that the cluster reads it, even if this process has not learned that yet.
+fn output_version(context: &CompactContext, entries: &[SegmentEntry]) -> FormatVersion {
+    let of_inputs = entries.iter().filter_map(|entry| FormatVersion::from_number(entry.format_version));
+    of_inputs.fold(context.write_version.get(), FormatVersion::max)
 }
 
 /// Records the removed rows for the reports of delete requests.
@@ -148,6 +156,7 @@ async fn merge_entries(
     entries: &[SegmentEntry],
     policy: &RemovalPolicy,
     provenance: Provenance,
+    version: FormatVersion,
 ) -> Result<MergeOutput, CompactError> {
     let calls: Vec<_> = entries.iter().map(|entry| download(context, tenant, entry)).collect();
     let inputs: Vec<MergeInput> = stream::iter(calls).buffered(PARALLEL_DOWNLOADS).try_collect().await?;
@@ -155,9 +164,9 @@ async fn merge_entries(
     let open = policy.open_deletes(entries);
     let hidden = Arc::new(policy.hidden.only(&open));
     let raw_bytes = entries.iter().map(|entry| entry.raw_bytes).sum();
-    let merged = context
-        .lane
-        .compute(&context.env, open, raw_bytes, move |stop| merge(&inputs, &hidden, provenance, stop));
+    let merged = context.lane.compute(&context.env, open, raw_bytes, move |stop| {
+        merge(&inputs, &hidden, provenance, version, stop)
+    });
     merged.await.map_err(|error| match error {
         CompactError::Merge(error) => name_object(tenant, entries, error),
         error => error,

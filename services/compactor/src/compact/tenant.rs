@@ -356,6 +356,7 @@ impl TenantWork {
     ) -> Result<RemainingWork, CompactError> {
         let view = context.catalog.view(&self.tenant, partition, Duration::ZERO).await?;
         let sets = view.sets();
+        context.old_segments.count(&self.tenant, partition, sets);
         if self.expire(context, partition, sets, policy).await? {
             return Ok(RemainingWork::Removals);
         }

@@ -4,6 +4,7 @@ mod damage;
 mod deletion;
 mod fairness;
 mod retention;
+mod upgrade;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use bytes::Bytes;
 use larch_limits::{LimitsSettings, StreamRetention};
 use larch_proto::{Partition, SegmentEntry};
 use larch_runtime::{Job, Next};
-use larch_segment::{Columns, Decoder, Effort, Provenance, Row, Segment, SegmentBuilder};
+use larch_segment::{Columns, Decoder, Effort, Provenance, Row, Segment, SegmentBuilder, SegmentWriter};
 use larch_store::{
     Backing, Deletes, FactBody, Key, NewSegment, SegmentPlace, Segments, StoreOptions, entry_of,
     list_partition, list_tenant,
@@ -82,6 +83,8 @@ fn compactor(world: &World, keeps_all: bool, members: &Members) -> Compactor {
     };
     let context = CompactContext {
         segments: Segments::new(catalog.clone(), &Default::default(), &registry),
+        write_version: WriteVersion::default(),
+        old_segments: OldSegments::new(&registry),
         deletes: Deletes::new(store.clone(), env.clone()),
         cancel_period: Span::ZERO,
         limits: TenantLimits::new(limits, Default::default()).with_retention(!keeps_all),
@@ -128,8 +131,9 @@ impl Compactor {
         }
         let (env, catalog) = (&self.context.env, &self.context.catalog);
         let (id, uploader) = (env.new_segment_id(), env.new_node_id());
-        let provenance = Provenance::fresh(id, uploader);
-        let bytes: Bytes = builder.finish(provenance, Effort::Fresh).unwrap().bytes.into();
+        let writer = SegmentWriter::new(Provenance::fresh(id, uploader), Effort::Fresh);
+        let bytes: Bytes =
+            builder.write(writer.in_version(self.context.write_version.get())).unwrap().bytes.into();
         let segment = Segment::open(&bytes, bytes.len() as u64).unwrap();
         let entry = entry_of(&segment, bytes.len() as u64).unwrap();
         let (partition, last) = (entry.partition, self.in_an_hour());

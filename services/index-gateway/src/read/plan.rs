@@ -6,7 +6,7 @@ use futures_util::future::try_join_all;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_proto::{CountedLabels, NeedleGroup, PlanTarget, PlannedSegment, SegmentEntry};
 use larch_rpc::CallError;
-use larch_segment::{FORMAT_VERSION, Segment};
+use larch_segment::Segment;
 use larch_store::{Overlap, PossibleChunks, SegmentError};
 use larch_types::{ErrorKind, TenantId, Timestamp};
 
@@ -114,7 +114,7 @@ async fn plan_group(
 fn without_chunks(entry: &SegmentEntry) -> PlannedSegment {
     PlannedSegment {
         entry: entry.clone(),
-        format_version: u32::from(FORMAT_VERSION),
+        format_version: entry.format_version.into(),
         streams: Vec::new(),
         chunks: Vec::new(),
     }

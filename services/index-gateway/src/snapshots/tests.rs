@@ -25,6 +25,7 @@ fn entry(id: u128) -> SegmentEntry {
         embedded: None,
         label_summaries: Vec::new(),
         deletes_applied: Vec::new(),
+        format_version: 2,
     }
 }
 

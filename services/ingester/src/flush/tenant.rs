@@ -61,8 +61,9 @@ async fn flush_rows(
         None => {
             let (env, node, metrics) = (env.clone(), node.log_id, flusher.metrics.clone());
             let (tenant, frozen_rows) = (tenant.id.clone(), Arc::clone(&frozen));
+            let version = flusher.shared.write_version.get();
             let write = segment_files.run(move |dir| {
-                let owner = FileOwner { tenant: &tenant, node };
+                let owner = FileOwner { tenant: &tenant, node, version };
                 write_files(dir, &owner, &frozen_rows.rows, &env, &metrics)
             });
             frozen.set_written(write.await??).clone()

@@ -3,7 +3,7 @@
 use futures_util::stream::{StreamExt, iter};
 use larch_proto::{ChunkBatch, CountedLabels, PlannedSegment, ReadBatch, ReadRequest};
 use larch_rpc::{CallError, CallStream};
-use larch_segment::{Columns, FORMAT_VERSION, OrdinalSet};
+use larch_segment::{Columns, OrdinalSet};
 use larch_store::{Overlap, PossibleChunks};
 use larch_types::TenantId;
 
@@ -18,12 +18,12 @@ pub(super) async fn take(
     request: &ReadRequest,
     selection: &VisibleSelection,
 ) -> Result<CallStream<ReadBatch>, CallError> {
-    let offer = request.chunks.filter(|offer| offer.format_version >= u32::from(FORMAT_VERSION));
-    let mut room = offer.map_or(0, |offer| offer.max_bytes);
+    let (newest, mut room) = request.chunks.map_or((0, 0), |offer| (offer.format_version, offer.max_bytes));
     let mut messages = Vec::new();
     for source in std::mem::take(sources) {
         if room > 0
             && let Some(local) = source.visible_segment(selection)
+            && u32::from(local.segment().version().number()) <= newest
         {
             let plans = plan(tenant, local, request, selection).await?;
             let bytes = plans.iter().flat_map(PlannedSegment::pages).map(|page| u64::from(page.bytes)).sum();

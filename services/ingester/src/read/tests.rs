@@ -205,12 +205,12 @@ fn sealed_rows_are_sent_as_chunks_if_the_caller_can_use_them() {
         let batches = wait(chunks::take(&tenant.id, &mut sources, &request, &selection)).unwrap();
         (wait(batches.map(size).collect::<Vec<u64>>()), sources.len())
     };
-    let (sizes, left) = send(1, u64::MAX, "", HiddenRows::default());
+    let (sizes, left) = send(2, u64::MAX, "", HiddenRows::default());
     assert_eq!((sizes.len(), left), (2, 1));
-    assert_eq!(send(1, sizes[0] + 1, "", HiddenRows::default()), (vec![sizes[0]], 2), "too many bytes");
-    assert_eq!(send(0, u64::MAX, "", HiddenRows::default()), (vec![], 3), "an older format");
-    assert_eq!(send(1, u64::MAX, "", hidden(3)), (vec![sizes[1]], 2), "expired rows");
-    assert_eq!(send(1, u64::MAX, "absent", HiddenRows::default()), (vec![], 1), "the filter");
+    assert_eq!(send(2, sizes[0] + 1, "", HiddenRows::default()), (vec![sizes[0]], 2), "too many bytes");
+    assert_eq!(send(1, u64::MAX, "", HiddenRows::default()), (vec![], 3), "an older format");
+    assert_eq!(send(2, u64::MAX, "", hidden(3)), (vec![sizes[1]], 2), "expired rows");
+    assert_eq!(send(2, u64::MAX, "absent", HiddenRows::default()), (vec![], 1), "the filter");
 }
 
 /// Several chunks and several batches, with times that go up and down.

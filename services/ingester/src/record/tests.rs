@@ -42,6 +42,7 @@ fn a_hand_over() -> HandOverRecord {
         embedded: None,
         label_summaries: vec![summary],
         deletes_applied: Vec::new(),
+        format_version: 1,
     };
     HandOverRecord { file: SegmentId::from_u128(11), entry }
 }

@@ -56,7 +56,7 @@ impl<'a> Spill<'a> {
 
     fn flush(&self, replay: &Replay, tenant: &Tenant) -> Result<(), FlushError> {
         let (clock, metrics) = (&replay.env.clock, &replay.flush_metrics);
-        let owner = FileOwner { tenant: &tenant.id, node: self.node };
+        let owner = FileOwner { tenant: &tenant.id, node: self.node, version: replay.write_version.get() };
         tenant.rows.freeze();
         while let Some(frozen) = tenant.rows.oldest_frozen() {
             let started = clock.monotonic();

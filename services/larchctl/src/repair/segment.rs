@@ -17,7 +17,7 @@ use larch_engine::{DeletedRows, HiddenRows};
 use larch_logql::StopFlag;
 use larch_merge::{MergeInput, merge};
 use larch_proto::SegmentEntry;
-use larch_segment::{OpenError, Provenance, Segment, damaged_chunks};
+use larch_segment::{FormatVersion, OpenError, Provenance, Segment, damaged_chunks};
 use larch_store::{
     CatalogSets, Content, DeleteState, Deletes, FactKind, FactName, Failure, Input, Key, LATEST_FACT,
     ObjectError, SegmentPlace, embedding_add, entry_of,
@@ -179,7 +179,9 @@ impl Repair<'_> {
             applied_deletes: applied.into_iter().collect(),
             ..Provenance::fresh(self.tool.env.new_segment_id(), self.tool.env.new_node_id())
         };
-        let merged = merge(inputs, &deleted.rows, provenance, &StopFlag::default());
+        // The cluster may not read a newer version than that of the damaged segment.
+        let version = FormatVersion::from_number(old.format_version).unwrap_or(FormatVersion::NEWEST);
+        let merged = merge(inputs, &deleted.rows, provenance, version, &StopFlag::default());
         let Some(built) = merged.map_err(|error| error.to_string())?.segment else { return Ok(None) };
         let bytes = Bytes::from(built.bytes);
         let segment = Segment::open(&bytes, bytes.len() as u64).map_err(|error| error.to_string())?;

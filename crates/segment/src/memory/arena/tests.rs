@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::memory::budget::ROW_OVERHEAD;
 use crate::testing::{OwnedRow, build, labels, model, provenance, read, read_chunk};
-use crate::writer::BuiltSegment;
+use crate::writer::{BuiltSegment, SegmentWriter};
 use crate::{Decoder, Effort, LabelTest, RowError, RowParts, RowStamp, Selector, WriteError, verify};
 
 const ROOMY: ArenaLimits = ArenaLimits { row_bytes: 64 << 20, stream_bytes: 16 << 20 };
@@ -48,7 +48,7 @@ fn write(frozen: &RowParts, passes: impl Fn(Timestamp) -> bool) -> BuiltSegment 
         bytes.extend_from_slice(piece);
         Ok::<(), WriteError>(())
     };
-    let totals = frozen.write(passes, provenance(), Effort::Fresh, put).unwrap();
+    let totals = frozen.write(passes, SegmentWriter::new(provenance(), Effort::Fresh), put).unwrap();
     BuiltSegment { bytes, totals }
 }
 

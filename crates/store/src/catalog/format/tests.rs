@@ -139,7 +139,8 @@ fn refuses_entries_that_cannot_be() {
 
 #[test]
 fn a_later_version_may_say_more_of_an_entry() {
-    let fact = fact(11, FactBody::Add { entries: vec![entry(1, 0)], earlier: Vec::new() });
+    let entry = SegmentEntry { format_version: 2, ..entry(1, 0) };
+    let fact = fact(11, FactBody::Add { entries: vec![entry], earlier: Vec::new() });
     let mut bytes = fact.encode();
     let body = bytes.len() - HEADER_BYTES - CHECKSUM_BYTES;
     bytes.truncate(HEADER_BYTES + body);

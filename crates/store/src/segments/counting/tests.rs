@@ -56,6 +56,7 @@ fn segment(id: u128, rows: &BTreeSet<TestRow>) -> (Segment, SegmentEntry) {
         embedded: None,
         label_summaries: Vec::new(),
         deletes_applied: Vec::new(),
+        format_version: 2,
     };
     (segment, entry)
 }

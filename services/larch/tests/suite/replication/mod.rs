@@ -20,3 +20,4 @@ mod silence;
 mod silent_store;
 mod stops;
 mod tails;
+mod upgrade;

@@ -62,11 +62,11 @@ pub(crate) fn group_chunks(
 }
 
 pub(crate) fn check_format(segment: &PlannedSegment) -> Result<(), CallError> {
-    if segment.format_version == u32::from(FORMAT_VERSION) {
+    if (1..=u32::from(FORMAT_VERSION)).contains(&segment.format_version) {
         return Ok(());
     }
     let text = format!(
-        "segment {} has format {}, but this querier can only read {FORMAT_VERSION}",
+        "segment {} has format {}, but this querier can only read up to {FORMAT_VERSION}: upgrade it",
         segment.entry.id, segment.format_version
     );
     Err(CallError::new(ErrorKind::Unprocessable, text))

@@ -51,6 +51,7 @@ fn segment(labels: &Labels) -> (Bytes, SegmentEntry) {
         embedded: None,
         label_summaries: Vec::new(),
         deletes_applied: Vec::new(),
+        format_version: 2,
     };
     (bytes, entry)
 }
