@@ -70,11 +70,11 @@ impl<'a> Overlap<'a> {
             }
             part.add(self.chunk(number, spans, streams));
             if part.bytes >= PART_BYTES {
-                parts.push(std::mem::take(&mut part).finish(entry));
+                parts.push(std::mem::take(&mut part).finish(entry, self.segment));
             }
         }
         if !part.chunks.is_empty() {
-            parts.push(part.finish(entry));
+            parts.push(part.finish(entry, self.segment));
         }
         Ok(parts)
     }
@@ -148,10 +148,11 @@ impl Part {
         self.chunks.push(chunk);
     }
 
-    fn finish(self, entry: &SegmentEntry) -> PlannedSegment {
+    fn finish(self, entry: &SegmentEntry, segment: &Segment) -> PlannedSegment {
         PlannedSegment {
             entry: entry.clone(),
-            format_version: entry.format_version.into(),
+            // Not that of the entry: an older querier drops it from the entries that it passes on.
+            format_version: segment.version().number().into(),
             streams: self.streams,
             chunks: self.chunks,
         }
