@@ -35,7 +35,7 @@ pub(super) struct Ownership {
 pub(super) struct Duties {
     /// It merges segments and applies retention.
     pub(super) owns_day: bool,
-    /// It applies delete requests.
+    /// It applies delete requests, and rewrites segments of older formats.
     pub(super) owns_tenant: bool,
 }
 

@@ -382,7 +382,7 @@ impl TenantWork {
 
     /// Skips the day if this compactor has no duty there, or has done it and nothing has changed since.
     fn add_day(&mut self, examined: &ExaminedDays, day: &ListedDay, duties: Duties, policy: &RemovalPolicy) {
-        let has_duty = duties.owns_day || (duties.owns_tenant && !policy.deletes.is_empty());
+        let has_duty = duties.owns_day || duties.owns_tenant;
         let mut hasher = DefaultHasher::new();
         (day.digest, policy.digest, duties).hash(&mut hasher);
         let digest = hasher.finish();
