@@ -16,7 +16,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use larch_segment::{
     Arena, ArenaLimits, BuiltSegment, Chunk, Columns, Decoder, Effort, FrozenArena, LabelTest, Provenance,
-    PushPart, Row, RowPart, RowParts, RowStamp, Segment, SegmentBuilder, Selector, Substring, WriteError,
+    PushPart, Row, RowPart, RowParts, RowStamp, Segment, SegmentBuilder, SegmentWriter, Selector, Substring, WriteError,
     inspect,
 };
 use larch_types::{Labels, NodeId, PushStamp, SegmentId, StreamId, Timestamp};
@@ -439,7 +439,7 @@ fn write(flush: &Arc<FrozenArena>, provenance: Provenance) -> BuiltSegment {
         Ok::<(), WriteError>(())
     };
     let parts = RowParts(vec![RowPart::Plain(Arc::clone(flush))]);
-    let totals = parts.write(|_| true, provenance, Effort::Fresh, put).unwrap();
+    let totals = parts.write(|_| true, SegmentWriter::new(provenance, Effort::Fresh), put).unwrap();
     BuiltSegment { bytes, totals }
 }
 

@@ -7,7 +7,7 @@ use larch_membership::ServiceKind;
 use larch_runtime::{Job, Module, Next, Scope, StartError, StopPhase, spawn_job};
 use larch_types::{Address, Timestamp};
 
-use crate::compact::{CompactContext, CompactJob, Lane};
+use crate::compact::{CompactContext, CompactJob, Lane, UpgradingJob};
 use crate::metrics::SweepMetrics;
 use crate::sweep::{SweepContext, SweepJob};
 use crate::verify::{Verifier, VerifyOptions};
@@ -22,14 +22,14 @@ pub(crate) struct CompactorModule {
     pub(crate) verify: VerifyOptions,
 }
 
-/// The job of the slow lane. A step can take many minutes, so a shutdown interrupts it. That is as safe as a crash.
-struct SlowJob {
-    job: CompactJob,
+/// The job of a lane. A step can take many minutes, so a shutdown interrupts it. That is as safe as a crash.
+struct LaneJob<J> {
+    job: J,
     scope: Scope,
 }
 
-impl Job for SlowJob {
-    const NAME: &'static str = "compact-slow";
+impl<J: Job> Job for LaneJob<J> {
+    const NAME: &'static str = J::NAME;
 
     async fn run_once(&mut self, now: Timestamp) -> Next {
         self.scope.until_cancelled(Box::pin(self.job.run_once(now))).await.unwrap_or(Next::Stop)
@@ -46,10 +46,10 @@ impl Module for CompactorModule {
             let CompactContext { env, members, node, .. } = &self.compact;
             let sweep = SweepJob::new(self.sweep.clone(), env.clone(), self.metrics.clone());
             spawn_job(scope, env, self.sweep_interval, sweep);
-            let compact = CompactJob::new(self.compact.clone());
-            spawn_job(scope, env, self.compaction_interval, compact);
+            let job = UpgradingJob::new(self.compact.clone(), self.compaction_interval);
+            spawn_job(scope, env, self.compaction_interval, LaneJob { job, scope: scope.clone() });
             let job = CompactJob::new(CompactContext { lane: Lane::Slow, ..self.compact.clone() });
-            spawn_job(scope, env, self.compaction_interval, SlowJob { job, scope: scope.clone() });
+            spawn_job(scope, env, self.compaction_interval, LaneJob { job, scope: scope.clone() });
             if self.verify.bytes_per_second > 0 {
                 let (verifier, inner) =
                     (Verifier::new(self.compact.clone(), self.verify.clone()), scope.clone());

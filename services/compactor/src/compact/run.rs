@@ -8,15 +8,16 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_engine::HiddenRows;
 use larch_merge::{MergeError, MergeInput, MergeOutput, RowCounts, merge};
 use larch_proto::{Partition, SegmentEntry};
-use larch_segment::{BuiltSegment, Provenance, Segment};
+use larch_segment::{BuiltSegment, FormatVersion, Provenance, Segment};
 use larch_store::{
     Input, Key, LATEST_FACT, RemovedRows, SegmentError, SegmentPlace, embedding_add, entry_of,
 };
 use larch_types::{DeleteRequestId, SegmentId, TenantId};
 use tracing::info;
 
+use super::memory::estimate_memory;
 use super::policy::RemovalPolicy;
-use super::{CompactContext, CompactError};
+use super::{CompactContext, CompactError, Lane};
 
 const PARALLEL_DOWNLOADS: usize = 8;
 /// A swap that only removes segments is sent at most this long after the decision.
@@ -30,11 +31,10 @@ pub(crate) enum Outcome {
     Unchanged,
     /// Another compactor has removed some of the inputs.
     Outrun,
-    /// A delete request was cancelled, so the policy is out of date.
-    Cancelled,
 }
 
-/// Replaces segments by one without hidden rows. A single segment is only replaced if it has hidden rows.
+/// Replaces segments by one without hidden rows. A single segment is only replaced if it has hidden rows, or an older
+/// format than the output.
 pub(crate) async fn replace(
     context: &CompactContext,
     tenant: &TenantId,
@@ -42,6 +42,14 @@ pub(crate) async fn replace(
     entries: &[SegmentEntry],
     policy: &RemovalPolicy,
 ) -> Result<Outcome, CompactError> {
+    let memory = estimate_memory(entries, !policy.open_deletes(entries).is_empty());
+    let _reserved = match context.lane {
+        Lane::Main => context.memory.reserve(memory).await,
+        // Its one merge can take many minutes, and the main lane must not wait for it.
+        Lane::Slow => None,
+    };
+    let _running = context.metrics.running_merges.hold(1);
+    let _counted = context.metrics.merge_memory.hold(i64::try_from(memory).unwrap_or(i64::MAX));
     let begun = context.env.clock.monotonic();
     let id = context.env.new_segment_id();
     let provenance = Provenance {
@@ -51,9 +59,10 @@ pub(crate) async fn replace(
         siblings: Vec::new(),
         applied_deletes: applied_deletes(entries, &policy.hidden),
     };
+    let version = output_version(context, entries);
     let MergeOutput { segment, counts, deleted } =
-        merge_entries(context, tenant, entries, policy, provenance).await?;
-    if entries.len() == 1 && counts.hidden == 0 {
+        merge_entries(context, tenant, entries, policy, provenance, version).await?;
+    if counts.hidden == 0 && matches!(entries, [only] if only.format_version == version.number()) {
         return Ok(Outcome::Unchanged);
     }
     let upload_started = context.env.clock.monotonic();
@@ -68,7 +77,7 @@ pub(crate) async fn replace(
     }
     for (id, _) in &deleted {
         if context.deletes.is_cancelled(tenant, *id).await? {
-            return Ok(Outcome::Cancelled);
+            return Err(CompactError::Cancelled);
         }
     }
     // Before the swap, because after it the rows cannot be counted again.
@@ -84,6 +93,12 @@ pub(crate) async fn replace(
     }
     info!(%tenant, %partition, segments = entries.len(), read, written, ?counts, ?took, "merged segments");
     Ok(Outcome::Replaced(counts))
+}
+
+/// The format of an input proves that the cluster reads it, even if this process has not learned that yet.
+fn output_version(context: &CompactContext, entries: &[SegmentEntry]) -> FormatVersion {
+    let of_inputs = entries.iter().filter_map(|entry| FormatVersion::from_number(entry.format_version));
+    of_inputs.fold(context.write_version.get(), FormatVersion::max)
 }
 
 /// Records the removed rows for the reports of delete requests.
@@ -148,6 +163,7 @@ async fn merge_entries(
     entries: &[SegmentEntry],
     policy: &RemovalPolicy,
     provenance: Provenance,
+    version: FormatVersion,
 ) -> Result<MergeOutput, CompactError> {
     let calls: Vec<_> = entries.iter().map(|entry| download(context, tenant, entry)).collect();
     let inputs: Vec<MergeInput> = stream::iter(calls).buffered(PARALLEL_DOWNLOADS).try_collect().await?;
@@ -155,9 +171,9 @@ async fn merge_entries(
     let open = policy.open_deletes(entries);
     let hidden = Arc::new(policy.hidden.only(&open));
     let raw_bytes = entries.iter().map(|entry| entry.raw_bytes).sum();
-    let merged = context
-        .lane
-        .compute(&context.env, open, raw_bytes, move |stop| merge(&inputs, &hidden, provenance, stop));
+    let merged = context.lane.compute(&context.env, open, raw_bytes, move |stop| {
+        merge(&inputs, &hidden, provenance, version, stop)
+    });
     merged.await.map_err(|error| match error {
         CompactError::Merge(error) => name_object(tenant, entries, error),
         error => error,
