@@ -4,8 +4,8 @@ use http::{HeaderMap, HeaderValue};
 use larch_types::{Span, Timestamp};
 
 use crate::{
-    Bounds, DetectedFieldsRequest, EncodingFlags, Form, InstantRequest, PatternsRequest, QueryTags,
-    RangeRequest, SelectorRequest, SeriesRequest, VolumeRequest,
+    Bounds, DetectedFieldsRequest, EncodingFlags, FieldsRequest, Form, InstantRequest, PatternsRequest,
+    QueryTags, RangeRequest, SelectorRequest, SeriesRequest, VolumeRequest,
 };
 
 /// Parses the bytes as parameters of all endpoints, and as headers.
@@ -44,6 +44,7 @@ fn read_all(form: &Form, now: Timestamp) {
         Ok(asked) => assert!(is_ordered(asked.bounds) && asked.limit > 0 && asked.step > Span::ZERO),
         Err(error) => errors.push(error),
     }
+    errors.extend(FieldsRequest::read(form, now).err());
     errors.extend(InstantRequest::read(form, now).err());
     errors.extend(SelectorRequest::read(form, now).err());
     errors.extend(SeriesRequest::read(form, now).err());

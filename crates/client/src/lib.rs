@@ -41,8 +41,8 @@ mod tls;
 mod transport;
 
 pub use api::{
-    Direction, Json, LabelSet, List, Point, PushFormat, Query, QueryResponse, QueryResult, Ring, Sample,
-    Series, Stream, TimeRange,
+    Direction, FieldQuery, FieldsResponse, Json, LabelSet, List, Point, PushFormat, Query, QueryResponse,
+    QueryResult, Ring, Sample, Series, Stream, TimeRange, TopField, TopFields, TopValue,
 };
 pub use blocking::BlockingClient;
 pub use body::Body;

@@ -13,6 +13,8 @@
 //! levels and metadata ([`MetricQuery::read_chunk`]). [`Volumes`] are the result of such a query. Where sources overlap,
 //! [`TieFinder`] compares their times, so that only rows with equal times need their lines to find copies.
 //!
+//! [`FieldQuery`] counts the fields of the rows that a log query selects, and their most frequent values.
+//!
 //! This crate does no I/O and reads no clock. Callers fetch the pages.
 //!
 //! The example reads rows that are not in a chunk yet. [`LogQuery::survivors`] and
@@ -55,6 +57,7 @@ mod counted;
 mod counts;
 mod dedup;
 mod error;
+mod fields;
 mod filter;
 mod finish;
 mod form_cache;
@@ -84,6 +87,7 @@ pub use column_set::ColumnSet;
 pub use counted::CountedRows;
 pub use dedup::Deduplicator;
 pub use error::ReadFailure;
+pub use fields::{CountedField, FieldCounter, FieldCounts, FieldQuery};
 pub use hidden::{DeletedRows, HiddenRows, InvalidDelete, RowHider, StreamVisibility, request_id};
 pub use label_needles::{LabelNeedles, NeedlePages};
 pub use logs::{ChunkPages, LogEntries, LogQuery, Survivors};

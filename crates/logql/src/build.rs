@@ -21,6 +21,11 @@ pub(crate) fn pipeline<'q>(
     Ok(stage::Pipeline::new(built))
 }
 
+/// Builds a pipeline whose parsers extract all labels. The stages are in the order in which they run.
+pub fn build_pipeline(stages: &[&Stage]) -> Result<stage::Pipeline, ParseError> {
+    pipeline(stages.iter().copied(), &Hints::all())
+}
+
 /// Builds a single stage.
 pub(crate) fn stage_of(written: &Stage, hints: &Hints) -> Result<CompiledStage, ParseError> {
     stage(written, hints.clone()).map_err(|error| refused(written.to_string(), &error))

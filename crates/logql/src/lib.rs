@@ -62,7 +62,7 @@ pub use ast::{
     VectorAggregation, VectorMatching, VectorOp,
 };
 pub use budget::{BudgetError, Memory, MemoryPool, QueryBudget, StopFlag, StopOnDrop};
-pub use build::build_line_filter;
+pub use build::{build_line_filter, build_pipeline};
 pub use check::{check_pattern_filters, check_stages};
 pub use discover::{
     FieldFinder, InvalidName, LevelDetector, fuzz_fields, fuzz_level, normalized_name, readable_value,

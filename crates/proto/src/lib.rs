@@ -29,6 +29,7 @@ mod append;
 mod append_encoder;
 mod check;
 mod failure;
+mod fields;
 mod foreign;
 mod fuzz;
 mod histogram;
@@ -56,6 +57,7 @@ mod tests;
 pub use append::{AppendEntry, AppendRequest, AppendResponse, AppendStream, RefusalReason, StreamOutcome};
 pub use check::InvalidMessage;
 pub use failure::Failure;
+pub use fields::{FieldBatch, FieldSummary, ValueCount};
 pub use foreign::{RemoteSample, decode_remote_write, encode_loki_push, encode_remote_write};
 pub use fuzz::fuzz_messages;
 pub use histogram::{

@@ -51,6 +51,12 @@ pub enum Question {
         end: Timestamp,
         step: Span,
     },
+    /// Fields of the rows that a log query selects, with their most frequent values.
+    Fields {
+        query: String,
+        /// Empty counts all fields.
+        names: Vec<String>,
+    },
     Labels {
         query: LabelsQuery,
         any_of: Vec<Selector>,
@@ -178,6 +184,7 @@ impl From<Question> for wire::query::piece::Question {
                 end_ns: end.nanos(),
                 step_ns: to_span(step),
             }),
+            Question::Fields { query, names } => Self::Fields(wire::FieldsQuestion { query, names }),
             Question::Labels { query, any_of } => {
                 Self::Labels(wire::LabelsQuestion { query: Some(query.into()), any_of: to_list(any_of) })
             }
@@ -247,6 +254,7 @@ impl TryFrom<wire::query::piece::Question> for Question {
         match question {
             Wire::Logs(question) => logs(question).map_err(|error| error.inside("logs")),
             Wire::Metric(question) => metric(question).map_err(|error| error.inside("metric")),
+            Wire::Fields(question) => Ok(Self::Fields { query: question.query, names: question.names }),
             Wire::Labels(question) => labels(question).map_err(|error| error.inside("labels")),
             Wire::Volume(question) => volume(question).map_err(|error| error.inside("volume")),
             Wire::Stats(question) => {

@@ -6,7 +6,7 @@ use larch_types::{NodeId, TenantId, Timestamp};
 use crate::check::{id, list, missing, node_id, place, required, tenant, to_id, to_list};
 use crate::wire::query::QueryStatistics;
 use crate::wire::types::Estimate;
-use crate::{Failure, InvalidMessage, Pair, PieceId, TextBatch, wire};
+use crate::{Failure, FieldBatch, InvalidMessage, Pair, PieceId, TextBatch, wire};
 
 /// Identifies the piece and its querier.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,6 +28,7 @@ pub enum ReportPart {
 pub enum ResultPart {
     Entries(EntryBatch),
     Samples(Vec<SampleSeries>),
+    Fields(FieldBatch),
     Texts(TextBatch),
     Stats(Estimate),
     Patterns(Vec<PatternSeries>),
@@ -144,6 +145,7 @@ impl From<ReportPart> for wire::query::ReportPart {
             ReportPart::Result(ResultPart::Samples(series)) => {
                 Wire::Samples(wire::query::SampleBatch { series: to_list(series) })
             }
+            ReportPart::Result(ResultPart::Fields(batch)) => Wire::Fields(batch),
             ReportPart::Result(ResultPart::Texts(texts)) => Wire::Texts(texts.into()),
             ReportPart::Result(ResultPart::Stats(stats)) => Wire::Stats(stats),
             ReportPart::Result(ResultPart::Patterns(patterns)) => {
@@ -169,6 +171,7 @@ impl TryFrom<wire::query::ReportPart> for ReportPart {
             Wire::Failed(failure) => return Ok(Self::Failed(failure.into())),
             Wire::Entries(batch) => ResultPart::Entries(required("entries", Some(batch))?),
             Wire::Samples(batch) => ResultPart::Samples(list("samples.series", batch.series)?),
+            Wire::Fields(batch) => ResultPart::Fields(batch),
             Wire::Texts(texts) => ResultPart::Texts(required("texts", Some(texts))?),
             Wire::Stats(stats) => ResultPart::Stats(stats),
             Wire::Patterns(batch) => ResultPart::Patterns(list("patterns.patterns", batch.patterns)?),

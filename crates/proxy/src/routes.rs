@@ -38,6 +38,7 @@ pub(crate) const ROUTES: [RoleRoutes; 5] = [
             "/loki/api/v1/detected_field/{name}/values",
             "/loki/api/v1/format_query",
             "/loki/api/v1/drilldown-limits",
+            "/larch/api/v1/fields",
             "/api/prom/query",
             "/api/prom/label",
             "/api/prom/label/{name}/values",

@@ -1,6 +1,7 @@
 //! Finds the labels and fields that Grafana's Logs Drilldown app offers as filters.
 
 mod kinds;
+mod top_values;
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -13,6 +14,7 @@ use larch_proto::{EntryBatch, Pair, ResultLabels};
 use larch_types::{Labels, TENANT_LABEL, Timestamp};
 
 use kinds::{FieldKind, is_number, is_uuid, kind_of, parse_bytes};
+pub(crate) use top_values::rank_fields;
 
 /// Labels that are always returned, because people filter by them most.
 const ALWAYS_SHOWN: [&str; 4] = ["cluster", "namespace", "instance", "pod"];

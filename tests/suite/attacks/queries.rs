@@ -72,6 +72,7 @@ fn long_nested_names() {
         for (path, query) in [
             ("/loki/api/v1/detected_fields", r#"{app="a"}"#),
             ("/loki/api/v1/detected_field/b1/values", r#"{app="a"}"#),
+            ("/larch/api/v1/fields", r#"{app="a"}"#),
             (RANGE, r#"{app="a"} | json"#),
             (RANGE, r#"count_over_time({app="a"} | json [5m])"#),
             (RANGE, r#"sum by (b1) (count_over_time({app="a"} | json | __error__="" [5m]))"#),

@@ -2,6 +2,7 @@
 //! minute ago.
 
 mod documented;
+mod fields;
 mod memory;
 mod metadata;
 mod pages;

@@ -2,7 +2,7 @@
 
 use super::*;
 
-const READS: [&str; 17] = [
+const READS: [&str; 18] = [
     "/loki/api/v1/query_range",
     "/loki/api/v1/query",
     "/loki/api/v1/labels",
@@ -16,6 +16,7 @@ const READS: [&str; 17] = [
     "/loki/api/v1/detected_labels",
     "/loki/api/v1/detected_fields",
     "/loki/api/v1/detected_field/x/values",
+    "/larch/api/v1/fields",
     "/api/prom/query",
     "/api/prom/label",
     "/api/prom/label/app/values",

@@ -3,6 +3,7 @@
 
 mod body;
 mod explain;
+mod fields;
 mod label_text;
 mod lists;
 mod logs;
@@ -20,6 +21,7 @@ pub(crate) use strings::{Escaping, string, string_array};
 
 pub use body::JsonBody;
 pub use explain::{ExplainedPiece, explains};
+pub use fields::{TopField, TopFields, TopValue, top_fields};
 pub use lists::{
     DetectedField, DetectedLabel, Volume, detected_fields, detected_labels, detected_values,
     drilldown_limits, format_answer, index_statistics, legacy_list, name_list, patterns, series, shards,

@@ -44,6 +44,14 @@ pub enum ParamError {
     TargetLabels(usize),
     #[error("targetBytesPerShard must be a positive value")]
     TargetBytes,
+    #[error("could not parse '{0}' parameter: {1}")]
+    Time(&'static str, InvalidNumber),
+    #[error("a baseline needs baseline_start and a later baseline_end")]
+    Baseline,
+    #[error("{0} must be a number from 1 to {1}")]
+    NotInRange(&'static str, u32),
+    #[error("field has more than {0} names")]
+    FieldNames(u32),
 }
 
 impl ParamError {

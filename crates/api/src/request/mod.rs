@@ -2,6 +2,7 @@
 //! mistake.
 
 mod error;
+mod fields;
 mod flags;
 mod form;
 mod metadata;
@@ -12,6 +13,7 @@ mod values;
 pub(crate) use query::{limit, number_or, timestamp_or};
 
 pub use error::ParamError;
+pub use fields::FieldsRequest;
 pub use flags::EncodingFlags;
 pub use form::{Form, InvalidForm};
 pub use metadata::{

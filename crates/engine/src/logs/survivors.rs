@@ -10,7 +10,7 @@ use crate::span::{RowSpan, count_rows, find_spans, list_rows, time_range};
 /// The rows of a chunk that pass the line filters, in ascending order.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Survivors {
-    pub(super) rows: Vec<u32>,
+    pub(crate) rows: Vec<u32>,
     /// Rows that the filters examined.
     rows_examined: u64,
 }

@@ -3,6 +3,7 @@
 #![expect(clippy::expect_used, reason = "a test may panic")]
 
 mod bounds;
+mod fields;
 mod forms;
 mod layout;
 mod logs;

@@ -29,7 +29,7 @@ impl<'a> InputRow<'a> {
     }
 
     /// Loads the row into a pipeline.
-    pub(crate) fn load_into(&self, work: &mut Row<'a>) {
+    pub fn load_into(&self, work: &mut Row<'a>) {
         work.load(self.labels, self.order.timestamp, self.line);
         for (name, value) in self.metadata {
             work.add_metadata(name, value.as_bytes());

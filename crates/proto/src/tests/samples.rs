@@ -449,7 +449,7 @@ pub(super) fn pull_request(random: &mut Random<'_>) -> PullRequest {
 
 fn question(random: &mut Random<'_>) -> Question {
     let any_of = random.list(selector);
-    match random.below(7) {
+    match random.below(8) {
         0 => Question::Logs {
             query: random.text(),
             direction: direction(random),
@@ -469,6 +469,7 @@ fn question(random: &mut Random<'_>) -> Question {
         },
         4 => Question::Stats { any_of },
         5 => Question::Estimate { any_of, needles: needles(random) },
+        6 => Question::Fields { query: random.text(), names: random.list(Random::name) },
         _ => Question::Patterns { any_of, step: step(random) },
     }
 }
@@ -536,6 +537,17 @@ fn statistics(random: &mut Random<'_>) -> QueryStatistics {
     }
 }
 
+fn field_summary(random: &mut Random<'_>) -> crate::FieldSummary {
+    crate::FieldSummary {
+        name: random.name(),
+        sources: random.list(Random::name),
+        json_path: random.list(Random::text),
+        rows: random.u64(),
+        values: random.list(|random| crate::ValueCount { value: random.text(), rows: random.u64() }),
+        max_error: random.u64(),
+    }
+}
+
 pub(super) fn report_part(random: &mut Random<'_>) -> ReportPart {
     let series = |random: &mut Random<'_>| {
         let mut counts = random.list(|random| (time(random), random.u64()));
@@ -543,7 +555,7 @@ pub(super) fn report_part(random: &mut Random<'_>) -> ReportPart {
         counts.dedup_by_key(|(start, _)| *start);
         PatternSeries { text: random.text(), level: random.text(), counts }
     };
-    let result = match random.below(8) {
+    let result = match random.below(9) {
         0 => return ReportPart::Head(ReportHead { piece: PieceId(random.u64()), worker: node(random) }),
         1 => return ReportPart::Failed(failure(random)),
         2 => ResultPart::Entries(entry_batch(random)),
@@ -551,6 +563,11 @@ pub(super) fn report_part(random: &mut Random<'_>) -> ReportPart {
         4 => ResultPart::Texts(text_batch(random)),
         5 => ResultPart::Stats(estimate(random)),
         6 => ResultPart::Patterns(random.list(series)),
+        7 => ResultPart::Fields(crate::FieldBatch {
+            rows: random.u64(),
+            fields: random.list(field_summary),
+            has_more_fields: random.flag(),
+        }),
         _ => ResultPart::Done(Box::new(ResultSummary {
             statistics: statistics(random),
             cache_key: random.maybe(Random::u128),

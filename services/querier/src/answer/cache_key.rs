@@ -5,7 +5,9 @@
 
 use futures_util::StreamExt;
 use larch_logql::{Expr, Steps, parse, parse_log};
-use larch_proto::{CountedLabels, PieceTenant, PlanRequest, PlanTarget, Question, ReadBatch, ReadHead};
+use larch_proto::{
+    CountedLabels, Direction, PieceTenant, PlanRequest, PlanTarget, Question, ReadBatch, ReadHead,
+};
 use larch_rpc::{CallError, StreamResponse};
 use larch_types::SegmentId;
 use xxhash_rust::xxh3::Xxh3Default;
@@ -42,6 +44,9 @@ fn reads(task: &Task, question: &Question) -> Option<Vec<Read>> {
         Question::Logs { query, direction, .. } => {
             let log = parse_log(query).ok()?;
             Some(vec![log_read(&log, task.range, *direction, 0)])
+        }
+        Question::Fields { query, .. } => {
+            Some(vec![log_read(&parse_log(query).ok()?, task.range, Direction::Forward, 0)])
         }
         Question::Metric { query, start, end, step } => {
             let expr: Expr = parse(query).ok()?;

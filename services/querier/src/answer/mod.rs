@@ -2,6 +2,7 @@
 
 mod cache_key;
 mod estimate;
+mod fields;
 mod invalid_stage;
 mod labels;
 mod logs;
@@ -84,6 +85,7 @@ async fn answer_once(task: &Task, question: &Question, output: &Output) -> Resul
         Question::Metric { query, start, end, step } => {
             metric::answer(task, query, *start, *end, *step, output).await?
         }
+        Question::Fields { query, names } => fields::answer(task, query, names, output).await?,
         Question::Labels { query, any_of } => {
             Execution::new(AnswerPath::Index, labels::answer(task, query, any_of, output).await?)
         }
@@ -132,6 +134,7 @@ pub(crate) fn question_kind(question: &Question) -> &'static str {
     match question {
         Question::Logs { .. } => "logs",
         Question::Metric { .. } => "metric",
+        Question::Fields { .. } => "fields",
         Question::Labels { .. } => "labels",
         Question::Volume { .. } => "volume",
         Question::Stats { .. } => "stats",
@@ -148,6 +151,7 @@ pub(crate) fn question_bytes(question: &Question) -> usize {
     };
     match question {
         Question::Logs { query, .. } | Question::Metric { query, .. } => query.len(),
+        Question::Fields { query, names } => query.len() + names.iter().map(String::len).sum::<usize>(),
         Question::Labels { any_of, .. }
         | Question::Volume { any_of, .. }
         | Question::Stats { any_of }
@@ -161,7 +165,9 @@ pub(crate) fn question_bytes(question: &Question) -> usize {
 /// Text of the query, for logs. Empty for questions that have only selectors.
 pub(crate) fn question_text(question: &Question) -> &str {
     match question {
-        Question::Logs { query, .. } | Question::Metric { query, .. } => query,
+        Question::Logs { query, .. } | Question::Metric { query, .. } | Question::Fields { query, .. } => {
+            query
+        }
         Question::Labels { .. }
         | Question::Volume { .. }
         | Question::Stats { .. }

@@ -4,6 +4,7 @@
 //! is known for which streams and times a chunk may have copies of them.
 
 mod counted;
+mod fields;
 mod ingester_rows;
 mod logs;
 mod metric;
@@ -14,6 +15,7 @@ mod ties;
 mod totals;
 mod units;
 
+pub(crate) use fields::{FieldScan, scan_fields};
 pub(crate) use logs::{LogScan, scan_logs};
 pub(crate) use metric::{MetricRead, MetricScan, scan_metric};
 pub(crate) use streams::KnownStreams;

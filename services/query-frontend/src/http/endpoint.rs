@@ -17,6 +17,7 @@ pub(super) enum Endpoint {
     DetectedLabels,
     DetectedFields,
     DetectedFieldValues { name: String },
+    Fields,
 }
 
 impl Endpoint {
@@ -37,6 +38,7 @@ impl Endpoint {
             Self::DetectedLabels => "detected_labels",
             Self::DetectedFields => "detected_fields",
             Self::DetectedFieldValues { .. } => "detected_field_values",
+            Self::Fields => "fields",
         }
     }
 }

@@ -2,6 +2,7 @@
 
 mod estimate;
 mod explain;
+mod fields;
 mod logs;
 mod metadata;
 mod metric;

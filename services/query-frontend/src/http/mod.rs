@@ -4,6 +4,7 @@ mod compress;
 mod detected;
 mod endpoint;
 mod execute;
+mod fields;
 mod format_query;
 mod handler;
 mod index;

@@ -30,6 +30,7 @@ pub(crate) fn routes(frontend: Arc<Frontend>) -> Router {
         ("/loki/api/v1/patterns", Endpoint::Patterns),
         ("/loki/api/v1/detected_labels", Endpoint::DetectedLabels),
         ("/loki/api/v1/detected_fields", Endpoint::DetectedFields),
+        ("/larch/api/v1/fields", Endpoint::Fields),
         ("/api/prom/query", Endpoint::LegacyQuery),
         ("/api/prom/label", Endpoint::Labels { legacy: true }),
         ("/api/prom/series", Endpoint::Series),

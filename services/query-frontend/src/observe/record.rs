@@ -75,6 +75,7 @@ pub(crate) enum QueryType {
     Patterns,
     DetectedLabels,
     DetectedFields,
+    Fields,
 }
 
 impl QueryParams {
@@ -102,6 +103,7 @@ impl QueryType {
             Self::Patterns => "patterns",
             Self::DetectedLabels => "detected_labels",
             Self::DetectedFields => "detected_fields",
+            Self::Fields => "fields",
         }
     }
 }

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use larch_logql::QueryBudget;
 use larch_proto::{
-    EntryBatch, Estimate, Pair, PatternSeries, ResultEntry, ResultPart, ResultSummary, SampleSeries,
+    EntryBatch, Estimate, FieldBatch, FieldSummary, Pair, PatternSeries, ResultEntry, ResultPart,
+    ResultSummary, SampleSeries,
 };
 use larch_rpc::Deadline;
 use larch_types::Monotonic;
@@ -25,6 +26,7 @@ const LONG_WAIT: Duration = Duration::from_secs(1);
 pub(crate) struct PieceResult {
     pub(crate) entries: Vec<EntryBatch>,
     pub(crate) samples: Vec<SampleSeries>,
+    pub(crate) fields: Vec<FieldBatch>,
     pub(crate) texts: Vec<String>,
     pub(crate) stats: Estimate,
     pub(crate) patterns: Vec<PatternSeries>,
@@ -114,6 +116,7 @@ impl PieceResult {
         match part {
             ResultPart::Entries(batch) => self.entries.push(batch),
             ResultPart::Samples(series) => self.samples.extend(series),
+            ResultPart::Fields(batch) => self.fields.push(batch),
             ResultPart::Texts(batch) => self.texts.extend(batch.texts),
             ResultPart::Patterns(patterns) => self.patterns.extend(patterns),
             ResultPart::Stats(stats) => add_estimate(&mut self.stats, &stats),
@@ -148,11 +151,17 @@ fn estimate_bytes(part: &ResultPart) -> u64 {
                 + streams
         }
         ResultPart::Samples(series) => series.iter().map(series_bytes).sum(),
+        ResultPart::Fields(batch) => batch.fields.iter().map(field_bytes).sum(),
         ResultPart::Texts(batch) => batch.texts.iter().map(|text| text.len() + size_of::<String>()).sum(),
         ResultPart::Patterns(patterns) => patterns.iter().map(pattern_bytes).sum(),
         ResultPart::Stats(_) | ResultPart::Done(_) => 0,
     };
     bytes as u64
+}
+
+/// Counts each entry twice, because merging moves it into a tree.
+fn field_bytes(field: &FieldSummary) -> usize {
+    2 * (size_of::<FieldSummary>() + size_of_val(field.values.as_slice())) + field.text_bytes()
 }
 
 fn pair_bytes(pair: &Pair) -> usize {

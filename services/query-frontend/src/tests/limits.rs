@@ -85,6 +85,7 @@ fn clamps_ranges_to_the_lookback() {
             ("/loki/api/v1/patterns", LOGS, "\"data\":[]"),
             ("/loki/api/v1/detected_labels", LOGS, "{}"),
             ("/loki/api/v1/detected_fields", LOGS, "{}"),
+            ("/larch/api/v1/fields", LOGS, "\"fields\":[]"),
         ] {
             let bounds = [("query", query), ("start", &older), ("end", &old), ("time", &old)];
             let answer = frontend.get(path, &bounds).await;

@@ -127,6 +127,7 @@ fn methods_and_paths() {
             "/loki/api/v1/detected_labels",
             "/loki/api/v1/detected_fields",
             "/loki/api/v1/detected_field/x/values",
+            "/larch/api/v1/fields",
             "/api/prom/query",
             "/api/prom/label",
             "/api/prom/label/app/values",

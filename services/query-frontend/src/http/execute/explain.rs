@@ -10,6 +10,7 @@ pub(super) fn describe_piece(piece: &Piece) -> ExplainedPiece {
     let (question, query) = match &piece.question {
         Question::Logs { query, .. } => ("logs", query.clone()),
         Question::Metric { query, .. } => ("metric", query.clone()),
+        Question::Fields { query, .. } => ("fields", query.clone()),
         Question::Labels { .. } => ("labels", String::new()),
         Question::Volume { .. } => ("volume", String::new()),
         Question::Stats { .. } => ("stats", String::new()),

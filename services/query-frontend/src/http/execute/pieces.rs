@@ -41,6 +41,9 @@ impl PieceList {
 fn text_bytes(piece: &Piece) -> usize {
     let question = match &piece.question {
         Question::Logs { query, .. } | Question::Metric { query, .. } => query.len(),
+        Question::Fields { query, names } => {
+            query.len() + names.iter().map(|name| NAME_BYTES + name.len()).sum::<usize>()
+        }
         Question::Labels { query: LabelsQuery::Values(name), any_of } => name.len() + selector_bytes(any_of),
         Question::Volume { any_of, target_labels, .. } => {
             selector_bytes(any_of) + target_labels.iter().map(|name| NAME_BYTES + name.len()).sum::<usize>()

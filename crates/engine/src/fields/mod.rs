@@ -1,0 +1,173 @@
+//! Counts the fields of the rows that a log query selects, and their most frequent values.
+//!
+//! The stages of the query only select rows. The fields are those of the stored row: its labels, its metadata, its level,
+//! and the labels that `json` extracts from its line, or else `logfmt`.
+
+mod columns;
+mod counter;
+mod parsers;
+mod stored;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use larch_logql::stage::{Category, Pipeline, Row};
+use larch_logql::{
+    Direction, EvalError, EvalLimits, InputRow, LogExpr, LogParams, QueryBudget, Stage, build_pipeline,
+    front_filters, run_order,
+};
+use larch_segment::{Chunk, Decoder};
+use larch_types::{Span, Timestamp};
+
+use crate::chunk_rows::ChunkRows;
+use crate::dedup::Deduplicator;
+use crate::error::ReadFailure;
+use crate::logs::LogQuery;
+use crate::loose::LooseRow;
+use columns::count_columns;
+use parsers::Parsers;
+use stored::StoredRows;
+
+pub use counter::{CountedField, FieldCounter, FieldCounts};
+
+/// All threads of a query share it.
+#[derive(Debug)]
+pub struct FieldQuery {
+    /// Runs the first line filters over chunks.
+    logs: LogQuery,
+    /// The same filters, for other rows.
+    line_filters: Pipeline,
+    /// The other stages, up to the last one that can drop a row.
+    stages: Pipeline,
+    stages_read_line: bool,
+    parsers: Parsers,
+    /// Empty counts all fields.
+    names: Arc<BTreeSet<String>>,
+    now: Timestamp,
+    seen: Deduplicator,
+    budget: Arc<QueryBudget>,
+}
+
+impl FieldQuery {
+    /// Fails if the query can never run, for example because of an invalid regex. Without `names`, it counts all fields.
+    pub fn new(
+        expr: &LogExpr,
+        names: BTreeSet<String>,
+        now: Timestamp,
+        budget: &Arc<QueryBudget>,
+    ) -> Result<Self, EvalError> {
+        let (start, end, direction) = (Timestamp::MIN, Timestamp::MAX, Direction::Forward);
+        let params = LogParams { start, end, direction, limit: usize::MAX, interval: Span::ZERO, now };
+        let limits = EvalLimits { max_series: 0, max_range: None, max_memory: budget.limit() };
+        let logs = LogQuery::new(expr, params, &limits)?.within(budget);
+        let ordered = run_order(&expr.pipeline);
+        let (line_filters, others) = ordered.split_at(front_filters(&ordered));
+        let is_filter = |stage: &&Stage| matches!(stage, Stage::LineFilter(_) | Stage::LabelFilter(_));
+        let stages = &others[..others.iter().rposition(is_filter).map_or(0, |last| last + 1)];
+        Ok(Self {
+            logs,
+            line_filters: build_pipeline(line_filters)?,
+            stages: build_pipeline(stages)?,
+            stages_read_line: stages.iter().any(|stage| !matches!(stage, Stage::LabelFilter(_))),
+            parsers: Parsers::new(budget),
+            names: Arc::new(names),
+            now,
+            seen: Deduplicator::default(),
+            budget: Arc::clone(budget),
+        })
+    }
+
+    /// Creates the empty partial result of one thread.
+    pub fn new_counter(&self) -> FieldCounter {
+        FieldCounter::new(Arc::clone(&self.names), &self.budget)
+    }
+
+    /// Counts rows that are not stored in chunks. They must not contain copies of each other.
+    pub fn read_rows(&self, rows: &[LooseRow<'_>], counter: &mut FieldCounter) -> Result<(), EvalError> {
+        let (mut selected, mut contested) = (Vec::new(), Vec::new());
+        let mut work = Row::within(self.now, &self.budget);
+        for LooseRow { row, is_contested, .. } in rows {
+            row.load_into(&mut work);
+            if self.line_filters.run(&mut work) && self.stages.run(&mut work) {
+                if *is_contested { contested.push(*row) } else { selected.push(*row) }
+            }
+            work.check()?;
+        }
+        let is_new = self.find_new(&contested)?;
+        selected.extend(contested.into_iter().zip(is_new).filter(|(_, is_new)| *is_new).map(|(row, _)| row));
+        counter.add_rows(selected.len());
+        self.parsers.count(&selected, Category::Stream, counter)?;
+        Ok(counter.charge()?)
+    }
+
+    /// Counts the selected rows of a chunk, and returns the number of its rows in the time range. The chunk needs times,
+    /// lines, metadata and levels.
+    pub fn read_chunk(
+        &self,
+        rows: &ChunkRows,
+        chunk: &Chunk,
+        decoder: &mut Decoder,
+        counter: &mut FieldCounter,
+    ) -> Result<u64, ReadFailure> {
+        let survivors = self.logs.survivors(rows, false, chunk, decoder)?;
+        let examined = survivors.rows_examined();
+        if survivors.is_empty() {
+            return Ok(examined);
+        }
+        let stored = StoredRows::new(rows, chunk, decoder)?;
+        let selected = self.run_stages(&stored, survivors.rows, decoder)?;
+        let selected = self.remove_copies(&stored, selected, decoder)?;
+        counter.add_rows(selected.len());
+        let unparsed = count_columns(&stored, &selected, &self.parsers, decoder, counter)?;
+        stored.read(&unparsed, true, decoder, |rows| self.parsers.count(rows, Category::Parsed, counter))?;
+        counter.charge().map_err(EvalError::from)?;
+        Ok(examined)
+    }
+
+    /// Returns the rows that pass.
+    fn run_stages(
+        &self,
+        stored: &StoredRows<'_>,
+        numbers: Vec<u32>,
+        decoder: &mut Decoder,
+    ) -> Result<Vec<u32>, ReadFailure> {
+        if self.stages.is_empty() {
+            return Ok(numbers);
+        }
+        let mut passed = Vec::new();
+        stored.read(&numbers, self.stages_read_line, decoder, |rows| {
+            let mut work = Row::within(self.now, &self.budget);
+            for (row, number) in rows.iter().zip(&numbers) {
+                row.load_into(&mut work);
+                if self.stages.run(&mut work) {
+                    passed.push(*number);
+                }
+                work.check()?;
+            }
+            Ok(())
+        })?;
+        Ok(passed)
+    }
+
+    /// Removes the rows that another source has counted.
+    fn remove_copies(
+        &self,
+        stored: &StoredRows<'_>,
+        mut numbers: Vec<u32>,
+        decoder: &mut Decoder,
+    ) -> Result<Vec<u32>, ReadFailure> {
+        let (contested, mut is_new) = (stored.find_contested(&numbers), Vec::new());
+        stored.read(&contested, true, decoder, |rows| {
+            is_new = self.find_new(rows)?;
+            Ok(())
+        })?;
+        numbers.retain(|number| contested.binary_search(number).ok().is_none_or(|index| is_new[index]));
+        Ok(numbers)
+    }
+
+    /// Returns for each row whether no source has had it before.
+    fn find_new(&self, rows: &[InputRow<'_>]) -> Result<Vec<bool>, EvalError> {
+        let identities: Vec<_> = rows.iter().map(|row| (row.timestamp(), row.identity())).collect();
+        self.seen.enter(0, &identities, &self.budget)
+    }
+}
