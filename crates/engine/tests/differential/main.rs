@@ -3,8 +3,8 @@
 #![expect(clippy::expect_used, reason = "a test may panic")]
 
 mod bounds;
-
 mod columns;
+mod fields;
 mod layout;
 mod logs;
 mod metrics;
