@@ -90,10 +90,7 @@ fn documented() -> Vec<DocumentedMetric> {
 
 /// Returns the type and labels of each metric that the binary declares.
 fn declared() -> BTreeMap<String, (String, BTreeSet<String>)> {
-    let output = binary("larch")
-        .args(["metrics", "list", "-json", "-pattern-ingester.enabled=true"])
-        .output()
-        .expect("the list");
+    let output = binary("larch").args(["metrics", "list", "-json"]).output().expect("the list");
     let list: Value = serde_json::from_slice(&output.stdout).expect("a list");
     let text = |value: &Value| value.as_str().expect("a text").to_owned();
     let mut found = BTreeMap::new();

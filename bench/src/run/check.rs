@@ -15,6 +15,9 @@ pub(super) const ALL_TIMES: RangeInclusive<u64> = 0..=u64::MAX;
 /// Allows for another order of operations in a quantile. Counts and volumes below a terabyte must be exact.
 const TOLERANCE: f64 = 1e-12;
 
+/// An answer has up to 300 patterns with at least 30 rows each.
+const MANY_ROWS: u64 = 300 * 30;
+
 /// Checks an answer of Larch. Samples count only if their milliseconds are in `times`.
 pub(super) fn check(
     query: &Query,
@@ -57,10 +60,12 @@ pub(super) fn check(
             check_names(found, &wanted)
         }
         Kind::Patterns => {
-            // A server is free in its choice of patterns, but may count no row twice.
+            // A server is free in its choice of patterns, but may count no row twice. It omits rare patterns, and
+            // among few rows all are rare.
             let samples = items(&answer["data"]).iter().flat_map(|pattern| items(&pattern["samples"]));
             let rows: u64 = samples.filter_map(|sample| sample[1].as_u64()).sum();
-            if (1..=expected.rows).contains(&rows) {
+            let at_least = if expected.rows < MANY_ROWS { 0 } else { expected.rows / 2 };
+            if (at_least..=expected.rows).contains(&rows) {
                 return Ok(());
             }
             Err(format!("the patterns count {rows} of {} rows", expected.rows).into())

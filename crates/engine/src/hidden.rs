@@ -113,21 +113,6 @@ impl HiddenRows {
         touching.any(|delete| stop.is_set() || delete.filter.matches_stream(labels))
     }
 
-    /// The times in which delete requests may match rows of the stream. They are sorted and do not overlap.
-    pub fn deleted_times(&self, labels: &Labels) -> Vec<Range<Timestamp>> {
-        let matching = self.deletes.iter().filter(|delete| delete.filter.matches_stream(labels));
-        let mut times: Vec<_> = matching.map(|delete| delete.start..delete.end).collect();
-        times.sort_unstable_by_key(|time| time.start);
-        times.dedup_by(|next, earlier| {
-            let overlaps = next.start <= earlier.end;
-            if overlaps {
-                earlier.end = earlier.end.max(next.end);
-            }
-            overlaps
-        });
-        times
-    }
-
     /// The delete requests that need the lines of rows between these times, both inclusive, with their needles.
     pub fn line_filters(
         &self,

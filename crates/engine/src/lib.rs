@@ -13,6 +13,8 @@
 //! levels and metadata ([`MetricQuery::read_chunk`]). [`Volumes`] are the result of such a query. Where sources overlap,
 //! [`TieFinder`] compares their times, so that only rows with equal times need their lines to find copies.
 //!
+//! [`PatternQuery`] mines the patterns of lines.
+//!
 //! This crate does no I/O and reads no clock. Callers fetch the pages.
 //!
 //! The example reads rows that are not in a chunk yet. [`LogQuery::survivors`] and
@@ -68,6 +70,7 @@ mod metadata;
 mod outcome;
 mod outcome_cache;
 mod overlap;
+mod patterns;
 mod query;
 mod range;
 mod series;
@@ -89,6 +92,7 @@ pub use label_needles::{LabelNeedles, NeedlePages};
 pub use logs::{ChunkPages, LogEntries, LogQuery, Survivors};
 pub use loose::LooseRow;
 pub use overlap::{ContestedTimes, Coverage, Overlaps};
+pub use patterns::{Pattern, PatternCounts, PatternQuery};
 pub use query::MetricQuery;
 pub use range::VolumeLabels;
 pub use streams::{KnownStream, StreamLabels, StreamTable};

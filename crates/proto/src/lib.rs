@@ -37,7 +37,6 @@ mod matching;
 mod node;
 mod numbers;
 mod part;
-mod patterns;
 mod piece;
 mod plan;
 mod read;
@@ -66,7 +65,6 @@ pub use matching::{AccessPolicy, Direction, LabelNeedle, Needle, NeedleGroup, Se
 pub use node::{FlushRequest, FlushResponse, StateRequest, StateResponse};
 pub use numbers::{PieceId, RingDigest, WalPosition};
 pub use part::Part;
-pub use patterns::{Pattern, PatternBatch, PatternSample, PatternsRequest};
 pub use piece::{Assignment, Piece, PieceTenant, PullRequest, Question};
 pub use plan::{
     ChunkStream, PageRange, PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest,

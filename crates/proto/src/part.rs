@@ -3,8 +3,7 @@
 use crate::check::{missing, required};
 use crate::wire::{ingest, plan};
 use crate::{
-    ChunkBatch, HistogramBatch, InvalidMessage, PatternBatch, PlanHead, PlannedSegment, ReadBatch, ReadHead,
-    TextBatch,
+    ChunkBatch, HistogramBatch, InvalidMessage, PlanHead, PlannedSegment, ReadBatch, ReadHead, TextBatch,
 };
 
 /// Message of such a stream. `larch-rpc` ensures that there is exactly one head, at the beginning.
@@ -46,7 +45,6 @@ macro_rules! convert_part {
 
 convert_part!(ingest::LabelsPart, ingest::labels_part::Part, ReadHead, Batch(TextBatch), "batch");
 convert_part!(ingest::HistogramPart, ingest::histogram_part::Part, ReadHead, Batch(HistogramBatch), "batch");
-convert_part!(ingest::PatternsPart, ingest::patterns_part::Part, ReadHead, Batch(PatternBatch), "batch");
 convert_part!(plan::PlanPart, plan::plan_part::Part, PlanHead, Segment(PlannedSegment), "segment");
 convert_part!(plan::LabelsPart, plan::labels_part::Part, PlanHead, Batch(TextBatch), "batch");
 convert_part!(plan::HistogramPart, plan::histogram_part::Part, PlanHead, Batch(HistogramBatch), "batch");

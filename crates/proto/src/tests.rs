@@ -44,10 +44,6 @@ proptest! {
         round_trip::<wire::ingest::HistogramPart, _>(
             samples::part(random, samples::read_head, samples::histogram_batch),
         );
-        round_trip::<wire::ingest::PatternsRequest, _>(samples::patterns_request(random));
-        round_trip::<wire::ingest::PatternsPart, _>(
-            samples::part(random, samples::read_head, samples::pattern_batch),
-        );
         round_trip::<wire::ingest::EstimateRequest, _>(samples::estimate_request(random));
         round_trip::<wire::ingest::FlushRequest, _>(samples::flush_request(random));
         round_trip::<wire::ingest::StateResponse, _>(samples::state_response(random));

@@ -1,4 +1,4 @@
-//! Keeps messages compatible: `proto/frozen.txt` lists every field, enum value and call that has ever existed.
+//! Keeps messages compatible: `proto/frozen.txt` lists every field, enum value and call, and the retired fields.
 //!
 //! | change | in the .proto file | in frozen.txt |
 //! |---|---|---|
@@ -7,6 +7,7 @@
 //! | retire a field | reserve its number and its name | append ` (retired)` to its line |
 //!
 //! Retire a field only if the previous version accepts messages without it. Calls and services keep their names.
+//! Removing a call makes it fail for the previous version, so CHANGELOG.md must say what stops working during an upgrade.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

@@ -3,8 +3,7 @@
 use async_trait::async_trait;
 use larch_proto::{
     AppendRequest, AppendResponse, Estimate, EstimateRequest, FlushRequest, FlushResponse, HistogramBatch,
-    HistogramRequest, LabelsRequest, PatternBatch, PatternsRequest, ReadBatch, ReadHead, ReadRequest,
-    StateResponse, TextBatch,
+    HistogramRequest, LabelsRequest, ReadBatch, ReadHead, ReadRequest, StateResponse, TextBatch,
 };
 
 use crate::{CallContext, CallError, StreamResponse, TenantContext};
@@ -43,13 +42,6 @@ pub trait Ingester: Send + Sync {
         context: TenantContext,
         request: HistogramRequest,
     ) -> Result<StreamResponse<ReadHead, HistogramBatch>, CallError>;
-
-    /// Returns log patterns found on this node.
-    async fn patterns(
-        &self,
-        context: TenantContext,
-        request: PatternsRequest,
-    ) -> Result<StreamResponse<ReadHead, PatternBatch>, CallError>;
 
     /// Estimates how much data a query would read.
     async fn estimate(&self, context: TenantContext, request: EstimateRequest)

@@ -7,11 +7,10 @@ use async_trait::async_trait;
 use larch_proto::{
     AdoptRequest, AppendRequest, AppendResponse, Assignment, Attempt, CompareRequest, CompareResponse,
     Estimate, EstimateRequest, FlushRequest, FlushResponse, GroupsResponse, HistogramBatch, HistogramRequest,
-    InstantRequest, InstantResponse, LabelsRequest, NodeStatus, PatternBatch, PatternsRequest,
-    PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlannedSegment,
-    PullRequest, PushRequest, ReadBatch, ReadHead, ReadRequest, Receipt, ReplicateResponse, ReportHead,
-    ReportResponse, ResultPart, SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart,
-    TextBatch,
+    InstantRequest, InstantResponse, LabelsRequest, NodeStatus, PlanEstimateRequest, PlanHead,
+    PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlannedSegment, PullRequest, PushRequest,
+    ReadBatch, ReadHead, ReadRequest, Receipt, ReplicateResponse, ReportHead, ReportResponse, ResultPart,
+    SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart, TextBatch,
 };
 use larch_ring::Roster;
 use larch_types::{Address, ErrorKind};
@@ -200,15 +199,6 @@ impl Ingester for Local {
     ) -> Result<StreamResponse<ReadHead, HistogramBatch>, CallError> {
         let (service, deadline) = (self.find_ingester()?, context.call.deadline);
         Ok(end_at_deadline(deadline, within(deadline, service.histogram(context, request)).await?))
-    }
-
-    async fn patterns(
-        &self,
-        context: TenantContext,
-        request: PatternsRequest,
-    ) -> Result<StreamResponse<ReadHead, PatternBatch>, CallError> {
-        let (service, deadline) = (self.find_ingester()?, context.call.deadline);
-        Ok(end_at_deadline(deadline, within(deadline, service.patterns(context, request)).await?))
     }
 
     async fn estimate(

@@ -90,10 +90,9 @@ const SAME: [(&str, &str); 7] = [
 ];
 
 /// Settings of one role that another role needs too. The roles may run in different processes.
-const ACROSS_ROLES: [(&str, &str); 3] = [
+const ACROSS_ROLES: [(&str, &str); 2] = [
     ("querier.multi_tenant_queries_enabled", "frontend.multi_tenant_queries_enabled"),
     ("querier.per_request_limits_enabled", "frontend.per_request_limits_enabled"),
-    ("pattern_ingester.enabled", "frontend.pattern_ingester_enabled"),
 ];
 
 /// Settings of the ingesters' ring that all roles read from `common`, as `(source, target)`.
@@ -173,7 +172,7 @@ mod tests {
     /// The value at a path after deriving settings from a file.
     fn derived(file: &str, path: &str) -> Option<String> {
         let mut schema = Schema::default();
-        for block in ["common", "querier", "frontend", "ingester", "pattern_ingester"] {
+        for block in ["common", "querier", "frontend", "ingester"] {
             schema.foreign(block);
         }
         let environment = Environment::default();
@@ -193,8 +192,6 @@ mod tests {
         let own = format!("{allowed}frontend: {{multi_tenant_queries_enabled: false}}\n");
         assert_eq!(derived(&own, path).as_deref(), Some("false"));
         assert_eq!(derived("querier: {}\n", path), None);
-        let patterns = "pattern_ingester: {enabled: true}\n";
-        assert_eq!(derived(patterns, "frontend.pattern_ingester_enabled").as_deref(), Some("true"));
     }
 
     #[test]

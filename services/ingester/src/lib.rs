@@ -12,7 +12,6 @@ mod cluster;
 mod flush;
 mod ingester;
 mod lifecycle;
-mod patterns;
 mod read;
 mod record;
 mod replay;
@@ -31,6 +30,5 @@ mod write;
 
 pub use role::{Config, role, with_config};
 pub use settings::{
-    FlushBackoffSettings, IngesterSettings, LifecyclerSettings, PatternIngesterSettings, SealingSettings,
-    TeeSettings, WalSettings, WalSync,
+    FlushBackoffSettings, IngesterSettings, LifecyclerSettings, SealingSettings, WalSettings, WalSync,
 };

@@ -13,16 +13,14 @@ use crate::ingester::metrics::Metrics;
 use crate::lifecycle::http::{HttpState, routes};
 use crate::lifecycle::shutdown::ShutdownMarker;
 use crate::lifecycle::{IngesterModule, NAME};
-use crate::patterns::Patterns;
 use crate::service::IngesterService;
 use crate::service::gauges::register_gauges;
-use crate::settings::{IngesterSettings, PatternIngesterSettings};
+use crate::settings::IngesterSettings;
 
 /// The configuration blocks of this role.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Config {
     pub ingester: IngesterSettings,
-    pub pattern_ingester: PatternIngesterSettings,
 }
 
 /// The role before it is configured.
@@ -62,10 +60,7 @@ impl Role for IngesterRole {
     }
 
     fn configure(&mut self, blocks: &mut Blocks<'_, '_>) {
-        self.config = Config {
-            ingester: blocks.section("ingester"),
-            pattern_ingester: blocks.section("pattern_ingester"),
-        };
+        self.config = Config { ingester: blocks.section("ingester") };
     }
 
     fn warnings(&self) -> Vec<String> {
@@ -82,12 +77,11 @@ impl Role for IngesterRole {
     }
 
     fn build(&self, host: &Host) -> Result<Service, StartError> {
-        let Config { ingester: settings, pattern_ingester } = &self.config;
+        let settings = &self.config.ingester;
         let shared = &host.settings;
         let is_alone = shared.runs_all && shared.memberlist.join_members.is_empty();
         check_keep_handed_over(settings.keep_handed_over.to_std(), is_alone)?;
-        let patterns = Patterns::configured(pattern_ingester, host);
-        let service = Arc::new(IngesterService::new(patterns.clone()));
+        let service = Arc::new(IngesterService::default());
         let metrics = Metrics::new(&host.metrics);
         register_gauges(&host.metrics, &service);
         let marker = ShutdownMarker {
@@ -104,7 +98,6 @@ impl Role for IngesterRole {
             service: Arc::clone(&service),
             marker: marker.clone(),
             store_probe: Arc::default(),
-            patterns,
             open_since: OnceLock::new(),
         };
         let http = HttpState {

@@ -1,13 +1,11 @@
-//! The configuration blocks `ingester` and `pattern_ingester`.
+//! The configuration block `ingester`.
 
-mod patterns;
 mod sealing;
 mod wal;
 
 use larch_types::{InvalidSetting, Section, Span, ensure};
 use serde::{Deserialize, Serialize};
 
-pub use patterns::{PatternIngesterSettings, TeeSettings};
 pub use sealing::SealingSettings;
 pub use wal::{WalSettings, WalSync};
 

@@ -33,6 +33,7 @@ impl Role for Querier {
     fn configure(&mut self, blocks: &mut Blocks<'_, '_>) {
         self.config =
             Config { querier: blocks.section("querier"), worker: blocks.section("frontend_worker") };
+        blocks.only_ignored_keys("pattern_ingester");
     }
 
     fn reads_segments(&self) -> bool {

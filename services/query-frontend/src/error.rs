@@ -57,9 +57,6 @@ pub(crate) enum ReadError {
     Panicked,
     #[error("not found")]
     VolumeDisabled,
-    /// Loki returns an empty body.
-    #[error("")]
-    PatternsDisabled,
 }
 
 impl ReadError {
@@ -78,7 +75,7 @@ impl ReadError {
             Self::Cancelled => ErrorKind::Cancelled,
             Self::Lost(_) => ErrorKind::Unavailable,
             Self::Malformed(_) | Self::Panicked => ErrorKind::Internal,
-            Self::VolumeDisabled | Self::PatternsDisabled => ErrorKind::NotFound,
+            Self::VolumeDisabled => ErrorKind::NotFound,
         }
     }
 }

@@ -147,7 +147,7 @@ pub(crate) fn split_instants(first: Timestamp, last: Timestamp, step: Span, leng
 }
 
 /// The last multiple of the interval since 1970 that is not after the time.
-pub(crate) fn floor(time: Timestamp, interval: Span) -> Timestamp {
+fn floor(time: Timestamp, interval: Span) -> Timestamp {
     time.minus(Span::from_nanos(time.nanos().rem_euclid(interval.nanos())))
 }
 

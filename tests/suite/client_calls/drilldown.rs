@@ -117,16 +117,14 @@ fn patterns_of_a_service() {
     {
         let query = format!("{{service_name=\"{service}\"}}");
         let parameters = [("query", query.as_str()), ("start", &start), ("end", &end), ("step", "10s")];
-        let path = larch_testkit::http::with_query(&format!("{API}/patterns"), parameters);
-        let is_mined = |answer: &larch_testkit::http::HttpResponse| rows_of_first(&answer.body) == 100;
-        let answer = server.larch.get_until(&path, is_mined);
-        let body: Value = serde_json::from_str(&answer.body).expect(&answer.body);
+        let body = server.json(&format!("{API}/patterns"), &parameters);
         assert_eq!(body["status"], "success");
         assert_eq!(body["data"].as_array().map(Vec::len), Some(1), "{body}");
         let pattern = &body["data"][0];
         assert_eq!(pattern["pattern"], want);
         assert_eq!(pattern["level"], if service == "shop" { "info" } else { "unknown" });
         let samples = pattern["samples"].as_array().expect("samples");
+        assert_eq!(samples.iter().filter_map(|sample| sample[1].as_u64()).sum::<u64>(), 100);
         assert!(samples.len() >= 60, "a row each six seconds: {pattern}");
         assert!(samples.iter().all(|sample| sample[0].as_i64().is_some_and(|time| time % 10 == 0)));
         // The pattern must match the lines that it was mined from.
@@ -137,23 +135,6 @@ fn patterns_of_a_service() {
     }
     let nobody = [("query", r#"{service_name="nobody"}"#), ("start", &start), ("end", &end)];
     assert_eq!(server.json(&format!("{API}/patterns"), &nobody), json!({"status": "success", "data": []}));
-    server.stop();
-}
-
-fn rows_of_first(body: &str) -> u64 {
-    let body: Value = serde_json::from_str(body).expect(body);
-    let samples = body["data"][0]["samples"].as_array().into_iter().flatten();
-    samples.map(|sample| sample[1].as_u64().expect("a count")).sum()
-}
-
-#[test]
-fn without_patterns_the_tab_is_hidden() {
-    let settings = SETTINGS.replace("enabled: true", "enabled: false");
-    let (server, start, end) = with_rows(&settings);
-    assert_eq!(server.json(&format!("{API}/drilldown-limits"), &[])["pattern_ingester_enabled"], false);
-    let query = [("query", r#"{service_name="shop"}"#), ("start", start.as_str()), ("end", end.as_str())];
-    let answer = server.get(&format!("{API}/patterns"), &query);
-    assert_eq!((answer.status, answer.body.as_str()), (404, ""));
     server.stop();
 }
 

@@ -15,13 +15,11 @@ use larch_tests::{binary, gunzip, push_json};
 use larch_types::Timestamp;
 use serde_json::{Value, json};
 
-/// Mines patterns immediately, so that tests do not have to wait for a batch.
 const SETTINGS: &str = "
 auth_enabled: false
 common: {path_prefix: ./data, replication_factor: 1}
 # However full the disk of the test is.
 ingester: {wal: {disk_full_threshold: 0}}
-pattern_ingester: {enabled: true, tee_config: {batch_size: 1}}
 ";
 
 /// A server and one kind of client.

@@ -11,7 +11,7 @@ use super::*;
 const OWNERS: [(&str, &[&str]); 6] = [
     ("compactor", &["compactor"]),
     ("distributor", &["distributor"]),
-    ("ingester", &["ingester", "pattern_ingester"]),
+    ("ingester", &["ingester"]),
     ("querier", &["querier", "frontend_worker"]),
     ("query-frontend", &["frontend", "query_range", "query_scheduler"]),
     ("ruler", &["ruler", "ruler_storage"]),

@@ -33,7 +33,7 @@ pub struct RingPages {
 const RINGS: [(&str, &str, ServiceKind); 7] = [
     ("/ring", "Ingester Ring", ServiceKind::Ingester),
     ("/distributor/ring", "Distributor Ring", ServiceKind::Distributor),
-    // Ingesters also detect patterns.
+    // There are no pattern ingesters. Ingesters hold the recent rows that patterns need.
     ("/pattern/ring", "Pattern Ingester Ring", ServiceKind::Ingester),
     ("/scheduler/ring", "Query Scheduler Ring", ServiceKind::WorkQueue),
     ("/indexgateway/ring", "Index Gateway Ring", ServiceKind::Planner),

@@ -197,11 +197,11 @@ pub fn detected_values(values: &[String], limit: u32) -> Vec<u8> {
     out
 }
 
-/// The answer of `drilldown-limits`.
-pub fn drilldown_limits(limits: Map<String, Value>, patterns_enabled: bool, version: &str) -> Vec<u8> {
+/// The answer of `drilldown-limits`. Grafana shows patterns only with `pattern_ingester_enabled`.
+pub fn drilldown_limits(limits: Map<String, Value>, version: &str) -> Vec<u8> {
     let mut answer = Map::new();
     answer.insert("limits".to_owned(), Value::Object(limits));
-    answer.insert("pattern_ingester_enabled".to_owned(), Value::Bool(patterns_enabled));
+    answer.insert("pattern_ingester_enabled".to_owned(), Value::Bool(true));
     answer.insert("version".to_owned(), Value::String(version.to_owned()));
     let mut out = Value::Object(answer).to_string().into_bytes();
     out.push(b'\n');

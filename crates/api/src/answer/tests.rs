@@ -358,8 +358,8 @@ fn patterns_and_detected() {
     assert_eq!(text(detected_values(&["GET".to_owned()], 7)), "{\"values\":[\"GET\"],\"limit\":7}\n");
     assert_eq!(text(detected_values(&[], 7)), "{}\n");
     let limits = serde_json::Map::from_iter([("query_timeout".to_owned(), json!("1m"))]);
-    let want = r#"{"limits":{"query_timeout":"1m"},"pattern_ingester_enabled":false,"version":"3.7.0"}"#;
-    assert_eq!(text(drilldown_limits(limits, false, "3.7.0")), format!("{want}\n"));
+    let want = r#"{"limits":{"query_timeout":"1m"},"pattern_ingester_enabled":true,"version":"3.7.0"}"#;
+    assert_eq!(text(drilldown_limits(limits, "3.7.0")), format!("{want}\n"));
 }
 
 proptest! {

@@ -69,7 +69,7 @@ const DEFAULT_FIELDS: i64 = 1000;
 const DEFAULT_VOLUMES: u32 = 100;
 /// Each name takes far more memory than its text. Clients send a few.
 const MAX_TARGET_LABELS: usize = 1000;
-/// Ingesters count patterns in intervals of this length.
+/// Loki counts patterns in intervals of this length.
 const MIN_PATTERN_STEP: Span = Span::from_secs(10);
 
 impl SelectorRequest {

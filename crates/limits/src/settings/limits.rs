@@ -171,11 +171,11 @@ pub struct LimitsSettings {
     pub ruler_remote_evaluation_timeout: Span,
     /// Maximum size of a result of remote rule evaluation.
     pub ruler_remote_evaluation_max_response_size: ByteSize,
-    /// JSON fields in which patterns are detected.
+    /// Fields of JSON and logfmt lines whose text is mined for patterns; the first that a line has counts.
     pub pattern_ingester_tokenizable_json_fields_default: Vec<String>,
-    /// Additional JSON fields in which patterns are detected.
+    /// Additional fields whose text is mined for patterns.
     pub pattern_ingester_tokenizable_json_fields_append: Vec<String>,
-    /// JSON fields that are removed from the default list for patterns.
+    /// Fields that are removed from the default list for patterns.
     pub pattern_ingester_tokenizable_json_fields_delete: Vec<String>,
     /// Has no effect, but Grafana's Logs Drilldown reads it.
     pub metric_aggregation_enabled: bool,

@@ -7,8 +7,8 @@ use super::random::Random;
 use super::samples;
 use crate::{
     AppendRequest, Assignment, Attempt, AttemptId, FlushRequest, HistogramBatch, HistogramRequest,
-    InvalidMessage, LabelsRequest, Part, PatternsRequest, PlanHead, PlannedSegment, PullRequest, ReadHead,
-    ReadRequest, ReportPart, RowBatch, SegmentEntry, TextBatch,
+    InvalidMessage, LabelsRequest, Part, PlanHead, PlannedSegment, PullRequest, ReadHead, ReadRequest,
+    ReportPart, RowBatch, SegmentEntry, TextBatch,
 };
 use crate::{ReadBatch, wire};
 
@@ -98,11 +98,6 @@ fn other_requests() {
         samples::histogram_request(&mut full()),
         |m| m.minutes_per_cell = 0,
         "minutes_per_cell: must not be 0",
-    );
-    check::<wire::ingest::PatternsRequest, PatternsRequest>(
-        samples::patterns_request(&mut full()),
-        |m| m.step_ns = u64::MAX,
-        "step_ns: longer than 292 years",
     );
     check::<wire::ingest::FlushRequest, FlushRequest>(
         samples::flush_request(&mut full()),

@@ -15,13 +15,13 @@ use crate::{
     ChunkBatch, ChunkOffer, ChunkStream, CountedLabels, Direction, DroppedRow, EmbeddedLocation, EntryBatch,
     Estimate, EstimateRequest, Failure, FlushRequest, HistogramBatch, HistogramCell, HistogramGap,
     HistogramRequest, HistogramSource, LabelNeedle, LabelSummary, LabelsQuery, LabelsRequest, LevelCount,
-    Needle, NeedleGroup, PageRange, Pair, Part, Partition, Pattern, PatternBatch, PatternSample,
-    PatternSeries, PatternsRequest, Piece, PieceId, PieceTenant, PlanEstimateRequest, PlanHead,
-    PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlanScope, PlanTarget, PlannedChunk, PlannedDelete,
-    PlannedSegment, PullRequest, QueryStatistics, Question, ReadBatch, ReadHead, ReadRequest, RefusalReason,
-    ReportHead, ReportPart, ResultEntry, ResultLabels, ResultPart, ResultStream, ResultSummary, RingDigest,
-    Row, RowBatch, SampleSeries, SegmentEntry, Selection, Selector, StateResponse, StreamOutcome,
-    SubscribeRequest, TailEvent, TailStart, Text, TextBatch, TieOrder, WalPoint, WalPosition, wire,
+    Needle, NeedleGroup, PageRange, Pair, Part, Partition, PatternSeries, Piece, PieceId, PieceTenant,
+    PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlanScope,
+    PlanTarget, PlannedChunk, PlannedDelete, PlannedSegment, PullRequest, QueryStatistics, Question,
+    ReadBatch, ReadHead, ReadRequest, RefusalReason, ReportHead, ReportPart, ResultEntry, ResultLabels,
+    ResultPart, ResultStream, ResultSummary, RingDigest, Row, RowBatch, SampleSeries, SegmentEntry,
+    Selection, Selector, StateResponse, StreamOutcome, SubscribeRequest, TailEvent, TailStart, Text,
+    TextBatch, TieOrder, WalPoint, WalPosition, wire,
 };
 
 // === domain types ===
@@ -287,27 +287,6 @@ pub(super) fn histogram_request(random: &mut Random<'_>) -> HistogramRequest {
         deletes_known: random.list(delete_id),
         labels: counted_labels(random),
     }
-}
-
-pub(super) fn patterns_request(random: &mut Random<'_>) -> PatternsRequest {
-    PatternsRequest { selection: selection(random), step: step(random) }
-}
-
-pub(super) fn pattern_batch(random: &mut Random<'_>) -> PatternBatch {
-    let streams = random.list_of_one_or_more(Random::text);
-    let levels = random.list_of_one_or_more(Random::name);
-    let patterns = random.list(|random| {
-        let mut samples = random.list(|random| PatternSample { start: time(random), rows: random.u64() });
-        samples.sort_by_key(|sample| sample.start);
-        samples.dedup_by_key(|sample| sample.start);
-        Pattern {
-            stream: random.place(&streams),
-            level: random.maybe(|random| random.place(&levels)),
-            text: random.text(),
-            samples,
-        }
-    });
-    PatternBatch { streams, levels, patterns }
 }
 
 pub(super) fn estimate_request(random: &mut Random<'_>) -> EstimateRequest {
@@ -586,8 +565,6 @@ pub(super) fn corpus() -> Vec<Vec<u8>> {
         add(5, wire::ingest::LabelsPart::from(part(random, read_head, text_batch)).encode_to_vec());
         add(6, wire::ingest::HistogramRequest::from(histogram_request(random)).encode_to_vec());
         add(7, wire::ingest::HistogramPart::from(part(random, read_head, histogram_batch)).encode_to_vec());
-        add(8, wire::ingest::PatternsRequest::from(patterns_request(random)).encode_to_vec());
-        add(9, wire::ingest::PatternsPart::from(part(random, read_head, pattern_batch)).encode_to_vec());
         add(10, wire::ingest::EstimateRequest::from(estimate_request(random)).encode_to_vec());
         add(11, wire::ingest::FlushRequest::from(flush_request(random)).encode_to_vec());
         add(12, wire::ingest::StateResponse::from(state_response(random)).encode_to_vec());

@@ -9,8 +9,8 @@ use larch_proto::wire::ingest::ingester_server as server;
 use larch_proto::wire::types::Estimate as WireEstimate;
 use larch_proto::{
     AppendRequest, AppendResponse, Estimate, EstimateRequest, FlushRequest, FlushResponse, HistogramBatch,
-    HistogramRequest, LabelsRequest, PatternBatch, PatternsRequest, ReadBatch, ReadHead, ReadRequest,
-    StateRequest, StateResponse, TextBatch,
+    HistogramRequest, LabelsRequest, ReadBatch, ReadHead, ReadRequest, StateRequest, StateResponse,
+    TextBatch,
 };
 use tonic::codec::CompressionEncoding;
 use tonic::{Request, Response, Status};
@@ -67,15 +67,6 @@ impl Ingester for Remote {
         client_calls::head_and_stream(context.call.deadline, client(self).histogram(request)).await
     }
 
-    async fn patterns(
-        &self,
-        context: TenantContext,
-        request: PatternsRequest,
-    ) -> Result<StreamResponse<ReadHead, PatternBatch>, CallError> {
-        let request = tenant_request::<wire::PatternsRequest>(&context, self.limits, request)?;
-        client_calls::head_and_stream(context.call.deadline, client(self).patterns(request)).await
-    }
-
     async fn estimate(
         &self,
         context: TenantContext,
@@ -112,7 +103,6 @@ impl server::Ingester for Endpoint<dyn Ingester> {
     type ReadStream = Messages<wire::ReadPart>;
     type LabelsStream = Messages<wire::LabelsPart>;
     type HistogramStream = Messages<wire::HistogramPart>;
-    type PatternsStream = Messages<wire::PatternsPart>;
 
     async fn append(
         &self,
@@ -141,14 +131,6 @@ impl server::Ingester for Endpoint<dyn Ingester> {
     ) -> Result<Response<Self::HistogramStream>, Status> {
         let (context, request) = tenant_call(request)?;
         self.head_and_stream(context.call.deadline, self.service.histogram(context, request)).await
-    }
-
-    async fn patterns(
-        &self,
-        request: Request<wire::PatternsRequest>,
-    ) -> Result<Response<Self::PatternsStream>, Status> {
-        let (context, request) = tenant_call(request)?;
-        self.head_and_stream(context.call.deadline, self.service.patterns(context, request)).await
     }
 
     async fn estimate(

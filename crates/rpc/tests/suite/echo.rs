@@ -11,11 +11,11 @@ use bytes::Bytes;
 use futures_util::stream::{StreamExt, iter, once};
 use larch_proto::{
     AppendRequest, AppendResponse, Assignment, Estimate, EstimateRequest, Failure, FlushRequest,
-    FlushResponse, HistogramBatch, HistogramRequest, LabelsRequest, PatternBatch, PatternsRequest, Piece,
-    PieceId, PieceTenant, PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest,
-    PlanRequest, PlannedSegment, PullRequest, Question, ReadBatch, ReadHead, ReadRequest, ReportHead,
-    ReportResponse, ResultPart, RingDigest, Row, RowBatch, StateResponse, StreamOutcome, SubscribeRequest,
-    TailEvent, TailStart, TextBatch, WalPosition,
+    FlushResponse, HistogramBatch, HistogramRequest, LabelsRequest, Piece, PieceId, PieceTenant,
+    PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlannedSegment,
+    PullRequest, Question, ReadBatch, ReadHead, ReadRequest, ReportHead, ReportResponse, ResultPart,
+    RingDigest, Row, RowBatch, StateResponse, StreamOutcome, SubscribeRequest, TailEvent, TailStart,
+    TextBatch, WalPosition,
 };
 use larch_rpc::{
     CallContext, CallError, CallStream, Ingester, Planner, StreamResponse, Tail, TenantContext, WorkQueue,
@@ -268,16 +268,6 @@ impl Ingester for Echo {
     ) -> Result<StreamResponse<ReadHead, HistogramBatch>, CallError> {
         let text = self.tenant_call(context, request).await?;
         Ok(StreamResponse { head: read_head(&text), body: self.body(histogram(&text)) })
-    }
-
-    async fn patterns(
-        &self,
-        context: TenantContext,
-        request: PatternsRequest,
-    ) -> Result<StreamResponse<ReadHead, PatternBatch>, CallError> {
-        let text = self.tenant_call(context, request).await?;
-        let batch = PatternBatch { streams: vec![text.clone()], ..PatternBatch::default() };
-        Ok(StreamResponse { head: read_head(&text), body: self.body(vec![batch]) })
     }
 
     async fn estimate(

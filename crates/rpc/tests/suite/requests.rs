@@ -7,13 +7,12 @@ use bytes::Bytes;
 use larch_proto::{
     AccessPolicy, AppendEntry, AppendRequest, AppendStream, Direction, EmbeddedLocation, EstimateRequest,
     FlushRequest, HistogramRequest, LabelSummary, LabelsQuery, LabelsRequest, Needle, NeedleGroup, Pair,
-    Partition, PatternsRequest, PlanScope, ReadRequest, SegmentEntry, Selection, Selector, SubscribeRequest,
-    TextBatch, WalPoint, WalPosition,
+    Partition, PlanScope, ReadRequest, SegmentEntry, Selection, Selector, SubscribeRequest, TextBatch,
+    WalPoint, WalPosition,
 };
 use larch_rpc::{CallContext, Deadline, TenantContext};
 use larch_types::{
-    DeleteRequestId, MatchOp, Matcher, NodeId, PushStamp, SegmentId, Span, StreamShard, Timestamp,
-    TraceContext,
+    DeleteRequestId, MatchOp, Matcher, NodeId, PushStamp, SegmentId, StreamShard, Timestamp, TraceContext,
 };
 
 /// Deadline for tests that do not test deadlines: long enough for any machine.
@@ -110,10 +109,6 @@ pub(crate) fn histogram() -> HistogramRequest {
         deletes_known: vec![delete()],
         labels: larch_proto::CountedLabels::Only(["app".to_owned()].into()),
     }
-}
-
-pub(crate) fn patterns() -> PatternsRequest {
-    PatternsRequest { selection: selection(), step: Span::from_secs(10) }
 }
 
 pub(crate) fn estimate() -> EstimateRequest {

@@ -42,7 +42,6 @@ impl Transcript {
         self.head_and_body(ingester.read(tenant.clone(), requests::read()).await).await;
         self.head_and_body(ingester.labels(tenant.clone(), requests::labels()).await).await;
         self.head_and_body(ingester.histogram(tenant.clone(), requests::histogram()).await).await;
-        self.head_and_body(ingester.patterns(tenant.clone(), requests::patterns()).await).await;
         self.single(ingester.estimate(tenant, requests::estimate()).await);
         self.single(ingester.flush(call.clone(), requests::flush()).await);
         self.single(ingester.state(call).await);

@@ -13,8 +13,8 @@ use larch_limits::LimitsSettings;
 use larch_membership::{Members, ServiceKind};
 use larch_proto::{
     AppendRequest, AppendResponse, Estimate, EstimateRequest, Failure, FlushRequest, FlushResponse,
-    HistogramBatch, HistogramRequest, LabelsRequest, PatternBatch, PatternsRequest, ReadBatch, ReadHead,
-    ReadRequest, RefusalReason, StateResponse, StreamOutcome, TextBatch,
+    HistogramBatch, HistogramRequest, LabelsRequest, ReadBatch, ReadHead, ReadRequest, RefusalReason,
+    StateResponse, StreamOutcome, TextBatch,
 };
 use larch_role::{Host, TenantLimits};
 use larch_rpc::{CallContext, CallError, Ingester, LocalTransport, StreamResponse, TenantContext};
@@ -255,14 +255,6 @@ impl Ingester for FakeIngester {
         _: TenantContext,
         _: HistogramRequest,
     ) -> Result<StreamResponse<ReadHead, HistogramBatch>, CallError> {
-        Err(not_asked())
-    }
-
-    async fn patterns(
-        &self,
-        _: TenantContext,
-        _: PatternsRequest,
-    ) -> Result<StreamResponse<ReadHead, PatternBatch>, CallError> {
         Err(not_asked())
     }
 

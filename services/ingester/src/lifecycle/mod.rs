@@ -19,7 +19,6 @@ use tracing::error;
 use crate::flush::{Backlog, flush_everything, repeat_file_records};
 use crate::ingester::metrics::Metrics;
 use crate::ingester::{Ingester, Setup, ShutdownRequest};
-use crate::patterns::Patterns;
 use crate::replay::Replay;
 use crate::service::IngesterService;
 use crate::settings::{IngesterSettings, WalSync};
@@ -45,8 +44,6 @@ pub(crate) struct IngesterModule {
     pub(crate) service: Arc<IngesterService>,
     pub(crate) marker: ShutdownMarker,
     pub(crate) store_probe: Arc<StoreProbe>,
-    /// `None` if `pattern_ingester` is disabled.
-    pub(crate) patterns: Option<Arc<Patterns>>,
     /// When the ingester began to take pushes.
     pub(crate) open_since: OnceLock<Monotonic>,
 }
@@ -125,9 +122,6 @@ impl IngesterModule {
             ingester.track_disk_age();
         }
         spawn_job(scope, &host.env, FORGET_EVERY, ForgetIdle(Arc::downgrade(&ingester)));
-        if let Some(patterns) = &self.patterns {
-            patterns.start(scope);
-        }
         self.metrics.lifecycle.set_shutdown_marker(self.marker.requires_flush());
         self.service.open(Arc::clone(&ingester));
         self.metrics.lifecycle.set_limiting();

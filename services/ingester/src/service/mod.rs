@@ -8,8 +8,8 @@ use async_trait::async_trait;
 use larch_proto::{
     AdoptRequest, AppendRequest, AppendResponse, Attempt, CompareRequest, CompareResponse, Estimate,
     EstimateRequest, FlushRequest, FlushResponse, HistogramBatch, HistogramRequest, LabelsRequest,
-    NodeStatus, PatternBatch, PatternsRequest, ReadBatch, ReadHead, ReadRequest, Receipt, ReplicateResponse,
-    SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart, TextBatch,
+    NodeStatus, ReadBatch, ReadHead, ReadRequest, Receipt, ReplicateResponse, SettleRequest, StateResponse,
+    SubscribeRequest, TailEvent, TailStart, TextBatch,
 };
 use larch_ring::Roster;
 use larch_rpc::{
@@ -21,21 +21,14 @@ use larch_types::{ErrorKind, TenantId};
 use crate::cluster::Cluster;
 use crate::flush::flush_on_demand;
 use crate::ingester::Ingester;
-use crate::patterns::{Patterns, PushLines};
 
 #[derive(Default)]
 pub(crate) struct IngesterService {
     /// Set when the log is replayed.
     ingester: OnceLock<Arc<Ingester>>,
-    /// `None` if `pattern_ingester` is disabled.
-    patterns: Option<Arc<Patterns>>,
 }
 
 impl IngesterService {
-    pub(crate) fn new(patterns: Option<Arc<Patterns>>) -> Self {
-        Self { ingester: OnceLock::new(), patterns }
-    }
-
     /// Starts answering. Call it once.
     pub(crate) fn open(&self, ingester: Arc<Ingester>) {
         drop(self.ingester.set(ingester));
@@ -74,12 +67,7 @@ impl IngesterService {
         request: AppendRequest,
         attempt: Option<Attempt>,
     ) -> Result<AppendResponse, CallError> {
-        let writer = &self.ingester()?.writer;
-        let Some(patterns) = &self.patterns else { return writer.append(tenant, request, attempt).await };
-        let offer = PushLines::new(&request);
-        let response = writer.append(tenant, request, attempt).await?;
-        patterns.offer(tenant, offer, &response);
-        Ok(response)
+        self.ingester()?.writer.append(tenant, request, attempt).await
     }
 }
 
@@ -133,25 +121,6 @@ impl IngesterRpc for IngesterService {
         let is_costly = is_costly(&request.selection, &[]);
         let read = Box::pin(async move { ingester.reader.histogram(&context, request).await });
         self.answer(tenant, is_costly, read).await
-    }
-
-    /// With `pattern_ingester` disabled the answer is 404, as in Loki.
-    async fn patterns(
-        &self,
-        context: TenantContext,
-        request: PatternsRequest,
-    ) -> Result<StreamResponse<ReadHead, PatternBatch>, CallError> {
-        let ingester = Arc::clone(self.ingester()?);
-        let Some(patterns) = self.patterns.clone() else {
-            return Err(CallError::new(ErrorKind::NotFound, "pattern_ingester is disabled"));
-        };
-        let (tenant, is_costly) = (context.tenant.clone(), is_costly(&request.selection, &[]));
-        let read = async move {
-            let selection = ingester.reader.selection(&context, request.selection, &[]).await?;
-            let head = ingester.reader.head(&selection);
-            Ok(StreamResponse { head, body: patterns.read(&context.tenant, selection, request.step).await })
-        };
-        self.ingester()?.reader.costly.stream(tenant, is_costly, read).await
     }
 
     async fn estimate(

@@ -35,24 +35,6 @@ fn ingester_defaults_are_those_of_loki() {
 }
 
 #[test]
-fn pattern_ingester_defaults_are_those_of_loki() {
-    expect![[r#"
-        enabled: false
-        max_clusters: 300
-        max_eviction_ratio: 0.25
-        retain_for: "3h"
-        max_chunk_age: "1h"
-        pattern_sample_interval: "10s"
-        max_allowed_line_length: 3000
-        tee_config.batch_size: 5000
-        tee_config.batch_flush_interval: "1s"
-        tee_config.flush_queue_size: 1000
-        tee_config.flush_worker_count: 100
-    "#]]
-    .assert_eq(&defaults::<PatternIngesterSettings>());
-}
-
-#[test]
 fn values_survive_a_round_trip() {
     let ingester: IngesterSettings = round_trip(
         r#"{"lifecycler": {"min_ready_duration": "15s"},
@@ -63,11 +45,6 @@ fn values_survive_a_round_trip() {
     );
     assert_eq!(ingester.check(), Ok(()));
     assert_eq!(ingester.wal.sync, WalSync::Interval);
-    let patterns: PatternIngesterSettings = round_trip(
-        r#"{"enabled": true, "max_clusters": 100, "max_eviction_ratio": 0.5, "retain_for": "1d",
-            "tee_config": {"flush_worker_count": 2}}"#,
-    );
-    assert_eq!(patterns.check(), Ok(()));
 }
 
 #[test]
@@ -93,18 +70,5 @@ fn ingester_refuses_invalid_values() {
         ),
     ] {
         assert_eq!(refusal::<IngesterSettings>(given), text, "{given}");
-    }
-}
-
-#[test]
-fn pattern_ingester_refuses_invalid_values() {
-    for (given, text) in [
-        (r#"{"max_clusters": 0}"#, "max_clusters: must be above 0"),
-        (r#"{"max_eviction_ratio": 99}"#, "max_eviction_ratio: must be between 0 and 1"),
-        (r#"{"retain_for": "0s"}"#, "retain_for: must be above 0"),
-        (r#"{"max_chunk_age": "1s"}"#, "max_chunk_age: must not be below pattern_sample_interval"),
-        (r#"{"tee_config": {"batch_size": 0}}"#, "tee_config.batch_size: must be above 0"),
-    ] {
-        assert_eq!(refusal::<PatternIngesterSettings>(given), text, "{given}");
     }
 }

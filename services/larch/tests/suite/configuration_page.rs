@@ -14,7 +14,7 @@ use serde_json::json;
 const MARKER: &str = "<!-- Generated from the code: UPDATE_EXPECT=1 cargo test -p larch the_page_lists -->\n";
 
 /// The struct of each block, in the order of the page. The empty name is the top of the file.
-const BLOCKS: [(&str, &str); 23] = [
+const BLOCKS: [(&str, &str); 22] = [
     ("", "TopSettings"),
     ("server", "ServerSettings"),
     ("common", "CommonSettings"),
@@ -28,7 +28,6 @@ const BLOCKS: [(&str, &str); 23] = [
     ("distributor", "DistributorSettings"),
     ("ingester", "IngesterSettings"),
     ("ingester_client", "IngesterClientSettings"),
-    ("pattern_ingester", "PatternIngesterSettings"),
     ("frontend", "FrontendSettings"),
     ("query_range", "QueryRangeSettings"),
     ("query_scheduler", "QuerySchedulerSettings"),

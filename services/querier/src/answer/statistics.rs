@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use larch_proto::QueryStatistics;
 
 use crate::rows::{AnswerHead, MergedRows, RowTotals, SegmentTotals};
-use crate::scan::{LogScan, MetricScan};
+use crate::scan::{LogScan, MetricScan, PatternScan};
 
 /// Statistics of a query that was answered row by row.
 pub(super) fn of_rows(rows: &MergedRows, heads: &[AnswerHead], passed: u64, run_ns: u64) -> QueryStatistics {
@@ -20,6 +20,11 @@ pub(super) fn of_metric_scan(scan: &MetricScan, passed: u64, run_ns: u64) -> Que
 /// As [`of_metric_scan`], for a log query.
 pub(super) fn of_log_scan(scan: &LogScan) -> QueryStatistics {
     new(scan.streams.table.len(), scan.totals, &scan.segments, &scan.heads, scan.passed, scan.run_ns)
+}
+
+/// As [`of_metric_scan`], for a pattern query. It has no filters.
+pub(super) fn of_pattern_scan(scan: &PatternScan) -> QueryStatistics {
+    new(scan.streams.table.len(), scan.rows, &scan.segments, &scan.heads, scan.rows.rows, 0)
 }
 
 fn new(

@@ -1,9 +1,12 @@
-//! Adds rows of ingesters to a metric query.
+//! Adds rows of ingesters to a metric or pattern query.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use larch_engine::{Coverage, Deduplicator, LooseRow, MetricAccumulator, MetricQuery};
+use larch_engine::{
+    Coverage, Deduplicator, LooseRow, MetricAccumulator, MetricQuery, PatternCounts, PatternQuery,
+};
+use larch_logql::EvalError;
 use larch_rpc::CallError;
 
 use super::plan::INGESTERS;
@@ -22,22 +25,54 @@ pub(super) struct RowTarget {
     pub(super) only: Option<UncountedRanges>,
 }
 
+/// A query that adds rows to a partial result.
+pub(super) trait RowSink: Send + Sync + 'static {
+    type Partial: Send + 'static;
+
+    /// The rows to add, if not all.
+    fn only(&self) -> Option<&UncountedRanges> {
+        None
+    }
+
+    fn add(&self, rows: &[LooseRow<'_>], partial: &mut Self::Partial) -> Result<(), EvalError>;
+}
+
+impl RowSink for RowTarget {
+    type Partial = MetricAccumulator;
+
+    fn only(&self) -> Option<&UncountedRanges> {
+        self.only.as_ref()
+    }
+
+    fn add(&self, rows: &[LooseRow<'_>], partial: &mut MetricAccumulator) -> Result<(), EvalError> {
+        self.query.read_rows(&self.ranges, rows, partial, &self.deduplicator)
+    }
+}
+
+impl RowSink for PatternQuery {
+    type Partial = PatternCounts;
+
+    fn add(&self, rows: &[LooseRow<'_>], partial: &mut PatternCounts) -> Result<(), EvalError> {
+        self.read_rows(rows, partial)
+    }
+}
+
 /// Adds all rows, and adds the streams and times of the rows to `covered`. It must already have those of all
 /// segments, so that the engine knows which rows may have copies there. Their streams and times go to `contested`.
-pub(super) async fn add_all(
+pub(super) async fn add_all<S: RowSink>(
     cpu: &Cpu,
-    target: &Arc<RowTarget>,
+    target: &Arc<S>,
     rows: &mut MergedRows,
     streams: &mut KnownStreams,
     covered: &mut Vec<Coverage>,
     contested: &mut Vec<(u32, i64)>,
-    mut accumulator: MetricAccumulator,
-) -> Result<MetricAccumulator, CallError> {
+    mut accumulator: S::Partial,
+) -> Result<S::Partial, CallError> {
     // Most reads of older times have no such rows.
     let mut times_by_stream = None;
     let mut spans: HashMap<u32, Coverage> = HashMap::new();
     while let Some(mut batch) = rows.next_batch().await? {
-        if let Some(only) = &target.only {
+        if let Some(only) = target.only() {
             batch.retain(|row| only.contains(row.stream.id, row.timestamp));
         }
         let times_by_stream = times_by_stream.get_or_insert_with(|| covered_times(covered));
@@ -60,8 +95,7 @@ pub(super) async fn add_all(
             for (row, (stream, is_contested, is_tied)) in inputs.iter().zip(flags) {
                 loose.push(LooseRow { stream, row, is_contested, is_tied });
             }
-            target.query.read_rows(&target.ranges, &loose, &mut accumulator, &target.deduplicator)?;
-            Ok(accumulator)
+            target.add(&loose, &mut accumulator).map(|()| accumulator)
         };
         accumulator = cpu.run(step).await?.map_err(|error| to_call_error(&error))?;
     }

@@ -7,6 +7,7 @@ mod counted;
 mod ingester_rows;
 mod logs;
 mod metric;
+mod patterns;
 mod plan;
 mod streams;
 mod threads;
@@ -16,4 +17,5 @@ mod units;
 
 pub(crate) use logs::{LogScan, scan_logs};
 pub(crate) use metric::{MetricRead, MetricScan, scan_metric};
+pub(crate) use patterns::{PatternScan, scan_patterns};
 pub(crate) use streams::KnownStreams;

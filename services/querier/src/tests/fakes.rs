@@ -11,9 +11,9 @@ use futures_util::stream::{empty, iter, once, unfold};
 use larch_proto::{
     AppendRequest, AppendResponse, Assignment, Direction, Estimate, EstimateRequest, FlushRequest,
     FlushResponse, HistogramBatch, HistogramCell, HistogramGap, HistogramRequest, HistogramSource,
-    LabelsQuery, LabelsRequest, LevelCount, Pair, PatternBatch, PatternsRequest, PieceId, PullRequest,
-    ReadBatch, ReadHead, ReadRequest, ReportHead, ReportResponse, ResultPart, ResultSummary, RingDigest, Row,
-    RowBatch, SegmentEntry, Selection, StateResponse, TextBatch, TieOrder, WalPosition,
+    LabelsQuery, LabelsRequest, LevelCount, Pair, PieceId, PullRequest, ReadBatch, ReadHead, ReadRequest,
+    ReportHead, ReportResponse, ResultPart, ResultSummary, RingDigest, Row, RowBatch, SegmentEntry,
+    Selection, StateResponse, TextBatch, TieOrder, WalPosition,
 };
 use larch_rpc::{CallContext, CallError, CallStream, Ingester, StreamResponse, TenantContext, WorkQueue};
 use larch_segment::RowIdentity;
@@ -76,7 +76,6 @@ pub(super) struct FakeIngester {
     pub(super) stalls: bool,
     /// Sends batches in reverse order.
     pub(super) turns_back: bool,
-    pub(super) patterns: Vec<PatternBatch>,
     pub(super) requests: Mutex<Vec<ReadRequest>>,
     /// Number of response bodies so far, of those that are open now, and of batches sent.
     pub(super) begun: watch::Sender<u64>,
@@ -95,7 +94,6 @@ impl FakeIngester {
             fails: None,
             stalls: false,
             turns_back: false,
-            patterns: Vec::new(),
             requests: Mutex::default(),
             begun: watch::Sender::default(),
             open: Arc::default(),
@@ -318,14 +316,6 @@ impl Ingester for FakeIngester {
         let head = self.head()?;
         let rows = self.selected(&context, &request.selection, Direction::Forward);
         Ok(StreamResponse { head, body: self.body(histogram_of(&rows, self.node, &request)) })
-    }
-
-    async fn patterns(
-        &self,
-        _: TenantContext,
-        _: PatternsRequest,
-    ) -> Result<StreamResponse<ReadHead, PatternBatch>, CallError> {
-        Ok(StreamResponse { head: self.head()?, body: self.body(self.patterns.clone()) })
     }
 
     async fn estimate(

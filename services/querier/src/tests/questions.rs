@@ -1,9 +1,6 @@
-//! Questions for labels, volumes, statistics and patterns, and queries over several tenants.
+//! Questions for labels, volumes and statistics, and queries over several tenants.
 
-use larch_proto::{
-    AccessPolicy, Direction, LabelsQuery, Pattern, PatternBatch, PatternSample, Piece, Question, ResultPart,
-    SampleSeries,
-};
+use larch_proto::{AccessPolicy, Direction, LabelsQuery, Piece, Question, ResultPart, SampleSeries};
 use larch_types::{Span, Timestamp};
 
 use super::fakes::{FakeIngester, PieceReport, PushedRow};
@@ -164,37 +161,6 @@ async fn stats_count_each_row_once() {
     let [ResultPart::Stats(stats)] = parts.as_slice() else { panic!("{parts:?}") };
     assert_eq!((stats.streams, stats.rows, stats.bytes, stats.chunks), (3, 4, 16, 4));
     assert_eq!(end.unwrap().statistics.duplicate_rows, 4);
-    harness.stop().await;
-}
-
-#[tokio::test]
-async fn patterns_of_replicas_count_once() {
-    let mined = |rows: u64| {
-        let sample = |second, rows| PatternSample { start: Timestamp::from_secs(second), rows };
-        let pattern = |stream, level, text: &str| Pattern {
-            stream,
-            level,
-            text: text.to_owned(),
-            samples: vec![sample(10, rows), sample(20, 5)],
-        };
-        PatternBatch {
-            streams: vec![r#"{app="a"}"#.to_owned(), r#"{app="b"}"#.to_owned()],
-            levels: vec!["info".to_owned()],
-            patterns: vec![pattern(0, Some(0), "x <_>"), pattern(1, Some(0), "x <_>"), pattern(1, None, "y")],
-        }
-    };
-    let mut ingesters = vec![FakeIngester::new(1, Vec::new()), FakeIngester::new(2, Vec::new())];
-    ingesters[0].patterns = vec![mined(7)];
-    ingesters[1].patterns = vec![mined(6)];
-    let harness = Harness::new(ingesters);
-    harness.start();
-    let question = Question::Patterns { any_of: Vec::new(), step: Span::from_secs(10) };
-    let (parts, _) = harness.ask(piece(1, &["t"], question)).await;
-    let [ResultPart::Patterns(patterns)] = parts.as_slice() else { panic!("{parts:?}") };
-    let counts =
-        |place: usize| -> Vec<u64> { patterns[place].counts.iter().map(|(_, rows)| *rows).collect() };
-    assert_eq!((patterns[0].text.as_str(), patterns[0].level.as_str()), ("x <_>", "info"));
-    assert_eq!((counts(0), counts(1)), (vec![14, 10], vec![7, 5]));
     harness.stop().await;
 }
 

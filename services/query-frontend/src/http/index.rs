@@ -21,7 +21,6 @@ use crate::frontend::Frontend;
 use crate::join;
 use crate::observe::{QueryParams, QueryType};
 use crate::run::add_estimate;
-use crate::split::floor;
 
 pub(super) async fn stats(execution: &mut Execution<'_>) -> Result<JsonBody, ReadError> {
     let params = SelectorRequest::read(&execution.request.form, execution.request.now)?;
@@ -84,20 +83,15 @@ pub(super) async fn volume(execution: &mut Execution<'_>, by_step: bool) -> Resu
 }
 
 pub(super) async fn patterns(execution: &mut Execution<'_>) -> Result<JsonBody, ReadError> {
-    if !execution.frontend.config.frontend.pattern_ingester_enabled {
-        return Err(ReadError::PatternsDisabled);
-    }
     let PatternsRequest { query, bounds, step } =
         PatternsRequest::read(&execution.request.form, execution.request.now)?;
     let matchers = parse_selector(&query)?;
     let logged = QueryParams::new(QueryType::Patterns, &query, bounds);
     execution.record.params = Some(QueryParams { step, ..logged });
     let selection = execution.select_streams(vec![matchers], bounds)?;
-    let Some(StreamSelection { tenants, any_of, range: (start, end) }) = selection else {
+    let Some(StreamSelection { tenants, any_of, range }) = selection else {
         return Ok(JsonBody::whole(pattern_answer(&[])));
     };
-    // Rows are counted at the start of their interval, which may be before the start of the range.
-    let range = (floor(start, step), end);
     let mut results =
         execution.run_metadata_query(tenants, Question::Patterns { any_of, step }, range).await?;
     Ok(JsonBody::whole(pattern_answer(&join::patterns(&mut results))))
@@ -108,8 +102,7 @@ pub(super) async fn drilldown_limits(State(frontend): State<Arc<Frontend>>, requ
     match frontend.tenancy.tenant(request.headers()) {
         Ok(tenant) => {
             let limits = frontend.limits.limits(&tenant).published(&frontend.published);
-            let patterns = frontend.config.frontend.pattern_ingester_enabled;
-            json_response(JsonBody::whole(limits_answer(limits, patterns, INTERFACE_VERSION)), None)
+            json_response(JsonBody::whole(limits_answer(limits, INTERFACE_VERSION)), None)
         }
         Err(error) => error_response(&error.into()),
     }

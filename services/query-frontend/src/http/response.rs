@@ -61,11 +61,6 @@ pub(super) fn json_response(mut parts: JsonBody, memory: Option<Arc<QueryBudget>
 
 /// Builds an error response. Like in Loki, only the message for a missing tenant ends with a newline.
 pub(super) fn error_response(error: &ReadError) -> Response {
-    if *error == ReadError::PatternsDisabled {
-        let mut response = Response::new(Body::empty());
-        *response.status_mut() = StatusCode::NOT_FOUND;
-        return response;
-    }
     let status = StatusCode::from_u16(error.kind().http()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let end = if error.kind() == ErrorKind::Unauthenticated { "\n" } else { "" };
     let mut response = plain(status, format!("{error}{end}"));

@@ -25,8 +25,6 @@ pub struct FrontendSettings {
     /// Applies stricter limits from the request header `X-Loki-Query-Limits`. Defaults to
     /// `querier.per_request_limits_enabled`.
     pub per_request_limits_enabled: bool,
-    /// Serves patterns. Defaults to `pattern_ingester.enabled`.
-    pub pattern_ingester_enabled: bool,
 }
 
 impl Default for FrontendSettings {
@@ -41,7 +39,6 @@ impl Default for FrontendSettings {
             compress_responses: true,
             multi_tenant_queries_enabled: false,
             per_request_limits_enabled: false,
-            pattern_ingester_enabled: false,
         }
     }
 }

@@ -41,7 +41,6 @@ fn frontend_defaults_are_those_of_loki() {
         compress_responses: true
         multi_tenant_queries_enabled: false
         per_request_limits_enabled: false
-        pattern_ingester_enabled: false
     "#]]
     .assert_eq(&defaults::<FrontendSettings>());
 }

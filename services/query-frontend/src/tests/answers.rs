@@ -286,16 +286,13 @@ fn statistics_and_volumes() {
 fn disabled_endpoints_return_404() {
     let mut options = TestOptions::default();
     options.limits.volume_enabled = false;
-    options.config.frontend.pattern_ingester_enabled = false;
     with_frontend(options, async |frontend| {
         for path in ["/loki/api/v1/index/volume", "/loki/api/v1/index/volume_range"] {
             let answer = frontend.get(path, &[("query", LOGS)]).await;
             assert_eq!((answer.status, answer.text()), (404, "not found"));
         }
-        let answer = frontend.get("/loki/api/v1/patterns", &[("query", LOGS)]).await;
-        assert_eq!((answer.status, answer.text()), (404, ""));
         let limits = frontend.get("/loki/api/v1/drilldown-limits", &[]).await.json();
-        assert_eq!(limits["pattern_ingester_enabled"], false);
+        assert_eq!(limits["pattern_ingester_enabled"], true);
         assert_eq!(limits["limits"]["volume_enabled"], false);
         assert_eq!(limits["limits"]["max_query_length"], "30d1h");
         assert!(limits["version"].as_str().unwrap().starts_with("3."));

@@ -40,7 +40,6 @@ impl Default for TestOptions {
     fn default() -> Self {
         let mut config = Config::default();
         config.frontend.multi_tenant_queries_enabled = true;
-        config.frontend.pattern_ingester_enabled = true;
         Self { limits: LimitsSettings::default(), config }
     }
 }

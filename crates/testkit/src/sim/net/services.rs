@@ -7,11 +7,10 @@ use futures_util::{StreamExt, stream};
 use larch_proto::{
     AdoptRequest, AppendRequest, AppendResponse, Assignment, Attempt, CompareRequest, CompareResponse,
     Estimate, EstimateRequest, FlushRequest, FlushResponse, GroupsResponse, HistogramBatch, HistogramRequest,
-    InstantRequest, InstantResponse, LabelsRequest, NodeStatus, PatternBatch, PatternsRequest,
-    PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlannedSegment,
-    PullRequest, PushRequest, ReadBatch, ReadHead, ReadRequest, Receipt, ReplicateResponse, ReportHead,
-    ReportResponse, ResultPart, SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart,
-    TextBatch,
+    InstantRequest, InstantResponse, LabelsRequest, NodeStatus, PlanEstimateRequest, PlanHead,
+    PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlannedSegment, PullRequest, PushRequest,
+    ReadBatch, ReadHead, ReadRequest, Receipt, ReplicateResponse, ReportHead, ReportResponse, ResultPart,
+    SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart, TextBatch,
 };
 use larch_ring::Roster;
 use larch_rpc::{
@@ -116,14 +115,6 @@ impl Ingester for Link<dyn Ingester> {
         request: HistogramRequest,
     ) -> Result<StreamResponse<ReadHead, HistogramBatch>, CallError> {
         self.call(context.call.deadline, self.service.histogram(context, request)).await
-    }
-
-    async fn patterns(
-        &self,
-        context: TenantContext,
-        request: PatternsRequest,
-    ) -> Result<StreamResponse<ReadHead, PatternBatch>, CallError> {
-        self.call(context.call.deadline, self.service.patterns(context, request)).await
     }
 
     async fn estimate(

@@ -189,7 +189,6 @@ impl Cluster {
 fn ingester_roles(options: Options) -> Vec<Box<dyn Role>> {
     let mut config = larch_ingester::Config::default();
     config.ingester.sealing.min_size = ByteSize::bytes(options.seal_bytes);
-    config.pattern_ingester.enabled = options.has_patterns;
     vec![larch_ingester::with_config(config)]
 }
 
@@ -197,7 +196,6 @@ fn gateway_roles(options: Options) -> Vec<Box<dyn Role>> {
     let mut config = larch_query_frontend::Config::default();
     config.query_range.cache_results = options.piece_bytes < Options::default().piece_bytes;
     config.query_range.cache_instant_metric_results = config.query_range.cache_results;
-    config.frontend.pattern_ingester_enabled = options.has_patterns;
     vec![
         larch_index_gateway::role(),
         larch_distributor::role(),

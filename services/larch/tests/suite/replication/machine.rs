@@ -31,7 +31,6 @@ pub(crate) struct Options {
     pub(crate) piece_bytes: u64,
     /// Whether each gateway also uses the querier and the planner of the other one.
     pub(crate) shares_work: bool,
-    pub(crate) has_patterns: bool,
 }
 
 impl Default for Options {
@@ -43,7 +42,6 @@ impl Default for Options {
             seal_bytes: 1,
             piece_bytes: 1 << 30,
             shares_work: false,
-            has_patterns: false,
         }
     }
 }

@@ -64,7 +64,7 @@ struct Hunt {
 fn hunt(steps: impl AsyncFn(&mut Hunt)) {
     let trace = PrintOnPanic(Trace::default());
     run_into(&trace.0, 0, async |world: World| {
-        let options = Options { has_patterns: true, piece_bytes: 1 << 20, ..Options::default() };
+        let options = Options { piece_bytes: 1 << 20, ..Options::default() };
         let cluster = Cluster::start(world, &["a", "b", "c"], options).await;
         let mut compactor = Machine::new(&cluster.world, "compactor", "", |_| vec![larch_compactor::role()]);
         compactor.start(&cluster.world, options).await;
