@@ -33,7 +33,7 @@ pub struct RingPages {
 const RINGS: [(&str, &str, ServiceKind); 7] = [
     ("/ring", "Ingester Ring", ServiceKind::Ingester),
     ("/distributor/ring", "Distributor Ring", ServiceKind::Distributor),
-    // There are no pattern ingesters. Ingesters hold the recent rows that patterns need.
+    // Larch has no pattern ingesters, and their target runs an ingester.
     ("/pattern/ring", "Pattern Ingester Ring", ServiceKind::Ingester),
     ("/scheduler/ring", "Query Scheduler Ring", ServiceKind::WorkQueue),
     ("/indexgateway/ring", "Index Gateway Ring", ServiceKind::Planner),

@@ -1,11 +1,9 @@
-//! Adds rows of ingesters to a metric or pattern query.
+//! Adds rows of ingesters to a query that counts rows.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use larch_engine::{
-    Coverage, Deduplicator, LooseRow, MetricAccumulator, MetricQuery, PatternCounts, PatternQuery,
-};
+use larch_engine::{Coverage, Deduplicator, LooseRow, MetricAccumulator, MetricQuery};
 use larch_logql::EvalError;
 use larch_rpc::CallError;
 
@@ -25,35 +23,28 @@ pub(super) struct RowTarget {
     pub(super) only: Option<UncountedRanges>,
 }
 
-/// A query that adds rows to a partial result.
+/// A query that takes rows of ingesters.
 pub(super) trait RowSink: Send + Sync + 'static {
+    /// The partial result of a thread.
     type Partial: Send + 'static;
 
-    /// The rows to add, if not all.
+    fn add_rows(&self, rows: &[LooseRow<'_>], partial: &mut Self::Partial) -> Result<(), EvalError>;
+
+    /// The streams and times to take, if not all.
     fn only(&self) -> Option<&UncountedRanges> {
         None
     }
-
-    fn add(&self, rows: &[LooseRow<'_>], partial: &mut Self::Partial) -> Result<(), EvalError>;
 }
 
 impl RowSink for RowTarget {
     type Partial = MetricAccumulator;
 
+    fn add_rows(&self, rows: &[LooseRow<'_>], accumulator: &mut MetricAccumulator) -> Result<(), EvalError> {
+        self.query.read_rows(&self.ranges, rows, accumulator, &self.deduplicator)
+    }
+
     fn only(&self) -> Option<&UncountedRanges> {
         self.only.as_ref()
-    }
-
-    fn add(&self, rows: &[LooseRow<'_>], partial: &mut MetricAccumulator) -> Result<(), EvalError> {
-        self.query.read_rows(&self.ranges, rows, partial, &self.deduplicator)
-    }
-}
-
-impl RowSink for PatternQuery {
-    type Partial = PatternCounts;
-
-    fn add(&self, rows: &[LooseRow<'_>], partial: &mut PatternCounts) -> Result<(), EvalError> {
-        self.read_rows(rows, partial)
     }
 }
 
@@ -95,7 +86,8 @@ pub(super) async fn add_all<S: RowSink>(
             for (row, (stream, is_contested, is_tied)) in inputs.iter().zip(flags) {
                 loose.push(LooseRow { stream, row, is_contested, is_tied });
             }
-            target.add(&loose, &mut accumulator).map(|()| accumulator)
+            target.add_rows(&loose, &mut accumulator)?;
+            Ok(accumulator)
         };
         accumulator = cpu.run(step).await?.map_err(|error| to_call_error(&error))?;
     }

@@ -7,12 +7,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use larch_engine::{ChunkRows, Overlaps, PatternCounts, PatternQuery, ReadFailure};
+use larch_engine::{ChunkRows, LooseRow, Overlaps, PatternCounts, PatternQuery, ReadFailure};
+use larch_logql::EvalError;
 use larch_proto::CountedLabels;
 use larch_rpc::CallError;
 use larch_segment::Columns;
 
-use super::ingester_rows::add_all;
+use super::ingester_rows::{RowSink, add_all};
 use super::plan::{PlanPart, ReadPlan, SourceUnit};
 use super::streams::KnownStreams;
 use super::threads::Threads;
@@ -72,15 +73,23 @@ pub(crate) async fn scan_patterns(
             let tied = ties::narrow(task, &read, &parts, &contested, overlaps).await?;
             parts.iter_mut().for_each(|part| part.set_contested(&tied));
         }
-        let (contested, others): (Vec<Unit>, Vec<Unit>) =
-            units(parts)?.into_iter().partition(Unit::is_contested);
-        for (units, at_once) in [(contested, 1), (others, scan.threads.count + PREFETCHED_UNITS)] {
+        let (with_copies, others): (Vec<Unit>, Vec<Unit>) =
+            list_units(parts)?.into_iter().partition(Unit::is_contested);
+        for (units, at_once) in [(with_copies, 1), (others, scan.threads.count + PREFETCHED_UNITS)] {
             counts = scan.read_units(units, at_once, totals.line_bytes, counts).await?;
         }
     }
     scan.chunk_totals.add_to(&mut totals);
     totals.fetch_ns = nanos(context.deps.env.clock.monotonic().since(begun));
     Ok(PatternScan { counts, streams, heads, rows: totals, segments })
+}
+
+impl RowSink for PatternQuery {
+    type Partial = PatternCounts;
+
+    fn add_rows(&self, rows: &[LooseRow<'_>], counts: &mut PatternCounts) -> Result<(), EvalError> {
+        self.read_rows(rows, counts)
+    }
 }
 
 struct Scan<'a> {
@@ -102,7 +111,7 @@ impl Unit {
     }
 }
 
-fn units(parts: Vec<PlanPart>) -> Result<Vec<Unit>, CallError> {
+fn list_units(parts: Vec<PlanPart>) -> Result<Vec<Unit>, CallError> {
     let mut units = Vec::new();
     for PlanPart { reader, entry, chunks: planned } in parts {
         let (mut chunks, mut bytes) = (Vec::new(), 0);
