@@ -7,6 +7,7 @@ use prost::bytes::Bytes;
 use super::check::{check, check_peer};
 use super::dataset::Case;
 use super::expected::quantile;
+use super::query::Kind;
 use super::target::{Answer, Target};
 
 /// From best to worst.
@@ -18,6 +19,8 @@ pub(super) enum Verdict {
     Unchecked,
     /// The peer has another total. It searches words where Larch searches substrings.
     Differs(String),
+    /// The endpoint is turned off by default.
+    NotAnswered,
     Wrong(String),
 }
 
@@ -49,6 +52,7 @@ impl Measurement {
     ) {
         let Case { query, expected } = case;
         let verdict = match answer.success() {
+            Err(_) if answer.status == 404 && query.kind == Kind::Patterns => Verdict::NotAnswered,
             Err(error) => Verdict::Wrong(error.to_string()),
             // The total of the peer says nothing about a part of the times.
             Ok(_) if target.is_peer && *times.start() > 0 => Verdict::Unchecked,

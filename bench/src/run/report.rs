@@ -52,6 +52,7 @@ impl Report {
                 Verdict::Right => {}
                 Verdict::Unchecked => remarks.push(format!("{system}: not checked")),
                 Verdict::Differs(text) => remarks.push(format!("{system} differs: {text}")),
+                Verdict::NotAnswered => remarks.push(format!("{system}: not answered")),
                 Verdict::Wrong(text) => {
                     self.wrong_results += 1;
                     remarks.push(format!("{system} is WRONG: {text}"));
