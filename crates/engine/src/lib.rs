@@ -16,6 +16,8 @@
 //!
 //! [`FieldQuery`] counts the fields of the rows that a log query selects, and their most frequent values.
 //!
+//! [`PatternQuery`] mines the patterns of lines.
+//!
 //! This crate does no I/O and reads no clock. Callers fetch the pages.
 //!
 //! The example reads rows that are not in a chunk yet. [`LogQuery::survivors`] and
@@ -67,6 +69,7 @@ mod metadata;
 mod outcome;
 mod outcome_key;
 mod overlap;
+mod patterns;
 mod query;
 mod range;
 mod series;
@@ -89,6 +92,7 @@ pub use label_needles::{LabelNeedles, NeedlePages};
 pub use logs::{ChunkPages, LogEntries, LogQuery, Survivors};
 pub use loose::LooseRow;
 pub use overlap::{ContestedTimes, Coverage, Overlaps};
+pub use patterns::{Pattern, PatternCounts, PatternQuery};
 pub use query::MetricQuery;
 pub use range::VolumeLabels;
 pub use streams::{KnownStream, StreamLabels, StreamTable};
