@@ -1,30 +1,30 @@
-//! Reads the rows of a segment in order, one chunk at a time.
+//! Reads the rows of an input, one chunk at a time.
 
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::rc::Rc;
-use std::sync::Arc;
 
-use larch_engine::{RowHider, StreamVisibility};
-use larch_segment::{Chunk, Columns, Corrupt, Decoder, ReadError, RowStamp, Segment, SeriesSpan, StreamRank};
-use larch_types::{Labels, SegmentId, StreamId};
+use larch_segment::{Chunk, Decoder, ReadError, RowStamp};
+use larch_types::SegmentId;
 
-use super::{MergeError, MergeInput, hide_error};
+use super::MergeError;
+use super::input::OpenInput;
+use super::plan::InputSpan;
 
-/// Position in a segment: a stream, and the next of its rows.
+/// Most chunks of an input that stay decoded. One is enough, unless another input overlaps with several chunks of the same
+/// streams. A first merge copies those of some ten flushes.
+const MAX_OPEN_CHUNKS: usize = 12;
+
+/// Position in an input: the unread spans of a stream, and the next of their rows.
 pub(super) struct Cursor<'s> {
-    input: &'s MergeInput,
-    segment: &'s Segment,
-    stream: u32,
-    /// `None` behind the last stream.
-    rank: Option<StreamRank>,
-    rules: Option<Arc<StreamVisibility>>,
-    /// Chunks of the stream that are not read yet.
-    spans: VecDeque<SeriesSpan>,
-    /// The last chunk that was read. The next stream may begin in it.
-    open: Option<(u32, Rc<Chunk>)>,
-    /// Visible rows of the open chunk.
-    rows: VecDeque<Range<usize>>,
+    input: &'s OpenInput<'s>,
+    spans: VecDeque<InputSpan>,
+    /// Number of unread rows of each chunk, without those of hidden spans.
+    unread: Vec<u64>,
+    /// Decoded chunks with their numbers. The current one is last.
+    open: Vec<(u32, Rc<Chunk>)>,
+    /// Unread rows of the current span.
+    rows: Range<usize>,
 }
 
 /// A row in a decoded chunk.
@@ -37,116 +37,58 @@ pub(super) struct RowRef {
 }
 
 impl<'s> Cursor<'s> {
-    pub(super) fn new(input: &'s MergeInput, segment: &'s Segment) -> Result<Self, MergeError> {
-        let mut cursor = Self {
-            input,
-            segment,
-            stream: 0,
-            rank: None,
-            rules: None,
-            spans: VecDeque::new(),
-            open: None,
-            rows: VecDeque::new(),
-        };
-        cursor.enter_stream()?;
-        Ok(cursor)
+    pub(super) fn new(input: &'s OpenInput<'s>) -> Self {
+        let unread = vec![0; input.segment.chunks().len()];
+        Self { input, spans: VecDeque::new(), unread, open: Vec::new(), rows: 0..0 }
     }
 
-    pub(super) fn rank(&self) -> Option<&StreamRank> {
-        self.rank.as_ref()
+    /// Announces a span that the output needs. Its chunk stays decoded until the span is read.
+    pub(super) fn expect_span(&mut self, span: &InputSpan) {
+        self.unread[span.span.chunk as usize] += u64::from(span.span.rows);
     }
 
-    pub(super) fn labels(&self) -> Result<Labels, MergeError> {
-        self.segment.index().labels(self.stream).map_err(|error| self.damaged(error))
+    /// Adds an announced span to read. All unread spans must be of one stream, and ascend in time.
+    pub(super) fn add_span(&mut self, span: InputSpan) {
+        self.spans.push_back(span);
     }
 
-    pub(super) fn next_stream(&mut self) -> Result<(), MergeError> {
-        self.stream += 1;
-        self.enter_stream()
-    }
-
-    fn enter_stream(&mut self) -> Result<(), MergeError> {
-        self.rank = None;
-        if self.stream < self.segment.index().streams() {
-            let labels = self.labels()?;
-            let spans = self.segment.index().spans(self.stream).map_err(|error| self.damaged(error))?;
-            self.rank = Some(StreamRank::of(&labels, StreamId::of(&labels)));
-            self.spans = spans.into();
-            self.spans.retain(|span| !self.input.skipped_chunks.contains(&span.chunk));
-        }
-        Ok(())
-    }
-
-    pub(super) fn start_rows(&mut self, rules: &Arc<StreamVisibility>) {
-        self.rules = Some(Arc::clone(rules));
-    }
-
-    /// The next visible row of the stream. Adds the number of hidden rows before it to `hidden`.
-    pub(super) fn next_row(
-        &mut self,
-        hider: &mut RowHider,
-        decoder: &mut Decoder,
-        hidden: &mut u64,
-    ) -> Result<Option<RowRef>, MergeError> {
+    /// The next visible row of the spans.
+    pub(super) fn next_row(&mut self, decoder: &mut Decoder) -> Result<Option<RowRef>, MergeError> {
+        let input = self.input;
         loop {
-            if let (Some(range), Some((_, chunk))) = (self.rows.front_mut(), &self.open) {
-                let row = range.start;
-                range.start += 1;
-                let chunk = Rc::clone(chunk);
-                if range.start >= range.end {
-                    self.rows.pop_front();
+            if let Some((number, chunk)) = self.open.last() {
+                let visible = input.visible.get(number);
+                if let Some(row) = self.rows.find(|row| visible.is_none_or(|rows| rows.contains(*row as u32)))
+                {
+                    let time = chunk.times().map_err(|error| input.damaged(error))?[row];
+                    let stamp = chunk.stamps(decoder).map_err(|error| input.damaged(error))?.get(row);
+                    let (segment, chunk) = (input.input.id, Rc::clone(chunk));
+                    return Ok(Some(RowRef { time, stamp, segment, chunk, row }));
                 }
-                return self.row(chunk, row, decoder).map(Some);
             }
+            self.open.retain(|(number, _)| self.unread[*number as usize] > 0);
             let Some(span) = self.spans.pop_front() else { return Ok(None) };
-            self.read_span(&span, hider, decoder, hidden)?;
+            self.open_span(&span, decoder)?;
         }
     }
 
-    fn row(&self, chunk: Rc<Chunk>, row: usize, decoder: &mut Decoder) -> Result<RowRef, MergeError> {
-        let unreadable = |error| MergeError::Read(self.input.id, error);
-        let time = chunk.times().map_err(unreadable)?[row];
-        let stamp = chunk.stamps(decoder).map_err(unreadable)?.get(row);
-        Ok(RowRef { time, stamp, segment: self.input.id, chunk, row })
-    }
-
-    /// Finds the visible rows of the stream in the next chunk.
-    fn read_span(
-        &mut self,
-        span: &SeriesSpan,
-        hider: &mut RowHider,
-        decoder: &mut Decoder,
-        hidden: &mut u64,
-    ) -> Result<(), MergeError> {
-        let id = self.input.id;
-        let chunk = match &self.open {
-            Some((number, chunk)) if *number == span.chunk => Rc::clone(chunk),
-            _ => {
-                // Frees the memory of the last chunk first.
-                self.open = None;
-                let read = self.segment.chunk_of(&self.input.bytes, span.chunk, Columns::ALL);
-                Rc::new(read.map_err(|error| self.damaged(error))?)
+    fn open_span(&mut self, next: &InputSpan, decoder: &mut Decoder) -> Result<(), MergeError> {
+        let InputSpan { stream, span, .. } = *next;
+        let chunk = match self.open.iter().position(|(number, _)| *number == span.chunk) {
+            Some(place) => self.open.remove(place).1,
+            None => {
+                // Streams go through the chunks in a circle, so the last one is needed latest.
+                self.open.truncate(MAX_OPEN_CHUNKS - 1);
+                Rc::new(self.input.chunk(span.chunk)?)
             }
         };
-        self.open = Some((span.chunk, Rc::clone(&chunk)));
-        let runs = chunk.streams(decoder).map_err(|error| MergeError::Read(id, error))?;
-        let run = runs.iter().find(|run| run.stream == self.stream);
-        let run = run.filter(|run| u64::from(run.rows) == u64::from(span.rows));
-        let rows = run.map(|run| run.range()).ok_or(MergeError::Unequal("the index differs from a chunk"))?;
-        let Some(rules) = &self.rules else { return Err(MergeError::Unequal("a stream has no rules")) };
-        let (mut visible, count) = (0, rows.len());
-        let found = &mut |rows: Range<usize>| {
-            visible += rows.len();
-            self.rows.push_back(rows);
-        };
-        let done = hider.visible(rules, &chunk, rows, &self.input.applied, decoder, found);
-        done.map_err(|failure| hide_error(id, hider, failure))?;
-        *hidden += (count - visible) as u64;
+        let runs = chunk.streams(decoder).map_err(|error| self.input.damaged(error))?;
+        let run = runs.binary_search_by_key(&stream, |run| run.stream).ok().map(|place| runs[place]);
+        let run = run.filter(|run| run.rows == span.rows);
+        self.rows = run.ok_or(MergeError::Unequal("the index differs from a chunk"))?.range();
+        self.unread[span.chunk as usize] -= u64::from(span.rows);
+        self.open.push((span.chunk, chunk));
         Ok(())
-    }
-
-    fn damaged(&self, error: Corrupt) -> MergeError {
-        MergeError::Read(self.input.id, error.into())
     }
 }
 

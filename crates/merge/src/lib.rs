@@ -1,8 +1,11 @@
 //! Merges segments into one: streams in segment order, rows by time, each row once. Expired and deleted rows are left
 //! out.
 //!
-//! Inputs and output are in memory in their compressed form. Only one chunk per input is decoded at a time, so memory
-//! does not depend on the number of rows.
+//! Large chunks whose rows all stay, and overlap with no other input, are copied page by page. All other rows are decoded and
+//! written again.
+//!
+//! Inputs and output are in memory in their compressed form. So are their indexes and filters. Usually only one chunk per
+//! input is decoded at a time.
 //!
 //! This crate does no I/O. It must never return a segment that lacks a row which the caller did not ask to leave out.
 //!
@@ -29,24 +32,32 @@
 //! ```
 
 mod cursor;
+mod input;
+mod plan;
 mod proof;
+mod schedule;
 #[cfg(test)]
 mod tests;
 
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, BinaryHeap};
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use larch_engine::{HiddenRows, ReadFailure, RowHider};
+use larch_engine::{HiddenRows, RowHider};
 use larch_logql::{EvalError, MemoryPool, QueryBudget, StopFlag};
 use larch_segment::{
-    BuiltSegment, Decoder, Effort, OpenError, Provenance, ReadError, Row, Segment, SegmentWriter, WriteError,
+    BuiltSegment, CopySource, Decoder, Effort, OpenError, OrdinalSet, Provenance, ReadError, Row,
+    SegmentWriter, WriteError,
 };
 use larch_types::{ByteSize, DeleteRequestId, ErrorKind, SegmentId, StreamId, Timestamp};
 
 use cursor::{Cursor, RowRef};
-use proof::RowSum;
+use input::OpenInput;
+use plan::{InputChunk, PlannedStream};
+use proof::{Original, RowSum};
+use schedule::Step;
 
 /// Memory for the row that a delete request works on. Ingesters and planners allow the same.
 const FILTER_MEMORY: ByteSize = ByteSize::mib(128);
@@ -130,99 +141,160 @@ pub fn merge(
     provenance: Provenance,
     stop: &StopFlag,
 ) -> Result<MergeOutput, MergeError> {
+    let writer = SegmentWriter::new(provenance, Effort::Merged);
     let budget =
         QueryBudget::of_pool(FILTER_MEMORY, &MemoryPool::new(ByteSize::bytes(u64::MAX)), stop.clone());
-    let mut merge = Merge {
-        writer: SegmentWriter::new(provenance, Effort::Merged),
-        hider: RowHider::new(Arc::clone(hidden)).within(&budget),
-        decoder: Decoder::new(),
-        sum: RowSum::default(),
-        counts: RowCounts::default(),
-    };
-    let mut segments = Vec::with_capacity(inputs.len());
-    let mut total = 0;
+    let mut hider = RowHider::new(Arc::clone(hidden)).within(&budget);
+    let (mut open, mut decoder, mut hidden_rows) = (Vec::with_capacity(inputs.len()), Decoder::new(), 0);
     for input in inputs {
-        let opened = Segment::open(&input.bytes, input.bytes.len() as u64);
-        let segment = opened.map_err(|error| MergeError::Open(input.id, error))?;
-        if segment.provenance().id != input.id {
-            return Err(MergeError::Other { wanted: input.id, found: segment.provenance().id });
-        }
-        let skipped = (0..).zip(segment.chunks()).filter(|(number, _)| input.skipped_chunks.contains(number));
-        total += segment.totals().rows.saturating_sub(skipped.map(|(_, chunk)| chunk.rows as u64).sum());
-        segments.push(segment);
+        let mut input = OpenInput::new(input)?;
+        hidden_rows += input.hide_rows(hidden, &mut hider, &mut decoder)?;
+        open.push(input);
     }
-    let mut cursors = Vec::with_capacity(inputs.len());
-    for (input, segment) in inputs.iter().zip(&segments) {
-        cursors.push(Cursor::new(input, segment)?);
-    }
-    while let Some(rank) = cursors.iter().filter_map(Cursor::rank).min().cloned() {
-        if stop.is_set() {
-            return Err(MergeError::Stopped);
-        }
-        let mut having: Vec<&mut Cursor<'_>> =
-            cursors.iter_mut().filter(|cursor| cursor.rank() == Some(&rank)).collect();
-        merge.stream(&mut having)?;
-        for cursor in having {
-            cursor.next_stream()?;
-        }
-    }
-    let Merge { writer, sum, counts, hider, .. } = merge;
     let deleted: Vec<_> = hider.deleted_rows().filter(|(_, rows)| *rows > 0).collect();
-    if counts.written + counts.duplicates + counts.hidden != total {
+    let streams = plan::list_streams(&open)?;
+    let mut merge = Merge::new(&open, &streams, writer, stop);
+    for step in merge.schedule() {
+        merge.check_stop()?;
+        match step {
+            Step::Rows { stream, spans } => merge.merge_spans(stream, spans)?,
+            Step::Copy { chunk, streams } => merge.copy_chunk(chunk, &streams)?,
+        }
+    }
+    let Merge { writer, sum, originals, counts, cursors, sources, .. } = merge;
+    drop((cursors, sources));
+    let counts = RowCounts { hidden: hidden_rows, ..counts };
+    if counts.written + counts.duplicates + counts.hidden != open.iter().map(OpenInput::rows).sum::<u64>() {
         return Err(MergeError::Unequal("the numbers of rows differ"));
     }
     if counts.written == 0 {
         return Ok(MergeOutput { segment: None, counts, deleted });
     }
-    drop(cursors);
-    let segment = writer.finish();
-    let segment = proof::check(segment, sum)?;
+    let segment = proof::check(writer.finish(), sum, &originals)?;
     Ok(MergeOutput { segment: Some(segment), counts, deleted })
 }
 
-struct Merge {
+struct Merge<'a> {
+    inputs: &'a [OpenInput<'a>],
+    streams: &'a [PlannedStream],
+    stop: &'a StopFlag,
+    /// This and the next two are by input.
+    cursors: Vec<Cursor<'a>>,
+    sources: Vec<Option<CopySource<'a>>>,
+    copied: Vec<OrdinalSet>,
     writer: SegmentWriter,
-    hider: RowHider,
+    /// Number of streams that the writer knows.
+    started: u32,
     decoder: Decoder,
+    /// Of the rows that are not copied.
     sum: RowSum,
+    /// By number of the copy in the output.
+    originals: BTreeMap<u32, Original<'a>>,
     counts: RowCounts,
 }
 
-impl Merge {
-    /// Writes the rows of one stream, which all cursors stand at.
-    fn stream(&mut self, cursors: &mut [&mut Cursor<'_>]) -> Result<(), MergeError> {
-        let Some(first) = cursors.first() else { return Ok(()) };
-        let labels = first.labels()?;
-        let id = StreamId::of(&labels);
-        let rules = self.hider.stream(id, || Ok::<_, MergeError>(labels.clone()))?;
-        // The next row of each cursor, and their order: by time, then by stamp, then by cursor.
-        let mut heads = Vec::with_capacity(cursors.len());
-        let mut order = BinaryHeap::with_capacity(cursors.len());
-        for (index, cursor) in cursors.iter_mut().enumerate() {
-            cursor.start_rows(&rules);
-            let head = self.next_row(cursor)?;
+impl<'a> Merge<'a> {
+    fn new(
+        inputs: &'a [OpenInput<'a>],
+        streams: &'a [PlannedStream],
+        writer: SegmentWriter,
+        stop: &'a StopFlag,
+    ) -> Self {
+        let mut copied = plan::unchanged_chunks(inputs, streams);
+        let mut sources = Vec::with_capacity(inputs.len());
+        for (open, chunks) in inputs.iter().zip(&mut copied) {
+            let is_source = !chunks.is_empty() && writer.can_copy(&open.segment);
+            let source = if is_source { CopySource::new(&open.segment, &open.input.bytes) } else { None };
+            if source.is_none() {
+                *chunks = OrdinalSet::none(0);
+            }
+            sources.push(source);
+        }
+        let mut cursors: Vec<Cursor<'a>> = inputs.iter().map(Cursor::new).collect();
+        for span in streams.iter().flat_map(|stream| &stream.spans) {
+            cursors[span.input].expect_span(span);
+        }
+        Self {
+            inputs,
+            streams,
+            stop,
+            cursors,
+            sources,
+            copied,
+            writer,
+            started: 0,
+            decoder: Decoder::new(),
+            sum: RowSum::default(),
+            originals: BTreeMap::new(),
+            counts: RowCounts::default(),
+        }
+    }
+
+    fn schedule(&mut self) -> Vec<Step> {
+        if self.inputs.iter().any(|open| self.writer.can_copy(&open.segment)) {
+            schedule::interleave(self.streams, &mut self.copied)
+        } else {
+            schedule::stream_by_stream(self.streams)
+        }
+    }
+
+    fn check_stop(&self) -> Result<(), MergeError> {
+        if self.stop.is_set() { Err(MergeError::Stopped) } else { Ok(()) }
+    }
+
+    fn copy_chunk(&mut self, chunk: InputChunk, streams: &[u32]) -> Result<(), MergeError> {
+        let (InputChunk { input, number }, inputs) = (chunk, self.inputs);
+        let open = &inputs[input];
+        let source = self.sources[input].as_ref().ok_or(WriteError::Copy)?;
+        let written = self.writer.copy_chunk(source, &self.copied[input], number, streams, &mut self.decoder);
+        let copy = written.map_err(|error| match error {
+            WriteError::Read(error) => open.damaged(error),
+            error => MergeError::Write(error),
+        })?;
+        self.counts.written += open.segment.directory(number).info().rows as u64;
+        self.originals.insert(copy, Original { segment: &open.segment, object: &open.input.bytes, number });
+        Ok(())
+    }
+
+    /// Writes the rows of some spans of a stream.
+    fn merge_spans(&mut self, ordinal: u32, spans: Range<usize>) -> Result<(), MergeError> {
+        let streams = self.streams;
+        let stream = &streams[ordinal as usize];
+        if ordinal < self.started {
+            self.writer.resume_stream(ordinal)?;
+        } else if spans.end < stream.spans.len() {
+            self.writer.start_resumable_stream(&stream.labels, stream.is_dense())?;
+        } else {
+            self.writer.start_stream(&stream.labels)?;
+        }
+        self.started = self.started.max(ordinal + 1);
+        let mut inputs = Vec::new();
+        for span in &stream.spans[spans] {
+            self.cursors[span.input].add_span(*span);
+            inputs.push(span.input);
+        }
+        inputs.sort_unstable();
+        inputs.dedup();
+        // The next row of each input, and their order: by time, then by stamp, then by input.
+        let mut heads = Vec::with_capacity(inputs.len());
+        let mut order = BinaryHeap::with_capacity(inputs.len());
+        for (index, input) in inputs.iter().enumerate() {
+            let head = self.cursors[*input].next_row(&mut self.decoder)?;
             order.extend(head.as_ref().map(|row| Reverse((row.time, row.stamp, index))));
             heads.push(head);
         }
-        let (mut is_started, mut tied) = (false, Vec::new());
+        let (id, mut tied) = (StreamId::of(&stream.labels), Vec::new());
         while let Some(Reverse((time, _, index))) = order.pop() {
-            let next = self.next_row(cursors[index])?;
+            let next = self.cursors[inputs[index]].next_row(&mut self.decoder)?;
             order.extend(next.as_ref().map(|row| Reverse((row.time, row.stamp, index))));
             tied.extend(std::mem::replace(&mut heads[index], next));
             if order.peek().is_some_and(|Reverse((next, _, _))| *next == time) {
                 continue;
             }
-            if !is_started {
-                self.writer.start_stream(&labels)?;
-                is_started = true;
-            }
+            self.check_stop()?;
             self.write(id, &mut tied)?;
         }
         Ok(())
-    }
-
-    fn next_row(&mut self, cursor: &mut Cursor<'_>) -> Result<Option<RowRef>, MergeError> {
-        cursor.next_row(&mut self.hider, &mut self.decoder, &mut self.counts.hidden)
     }
 
     /// Writes rows with the same time, sorted by stamp. Of duplicates, the first stays.
@@ -245,16 +317,5 @@ impl Merge {
         drop(written);
         rows.clear();
         Ok(())
-    }
-}
-
-/// Converts the error of [`RowHider`] for rows of a segment.
-fn hide_error(id: SegmentId, hider: &RowHider, failure: ReadFailure) -> MergeError {
-    match failure {
-        ReadFailure::Query(error) => {
-            hider.last_request().map_or(MergeError::Stopped, |request| MergeError::Delete(request, error))
-        }
-        ReadFailure::Chunk(error) => MergeError::Read(id, error),
-        ReadFailure::Plan => MergeError::Unequal("a chunk has fewer rows than its streams"),
     }
 }

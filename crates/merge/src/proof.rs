@@ -1,7 +1,13 @@
 //! Proves that a merged segment contains the rows that were read from its inputs.
+//!
+//! A copied chunk must have the pages and the streams of its original. All other chunks are decoded, and their rows summed.
+
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use larch_segment::{BuiltSegment, Columns, Decoder, ReadError, RowIdentity, Segment};
+use larch_segment::{
+    BuiltSegment, Column, Columns, Decoder, ReadError, RowIdentity, Segment, verify_checksums,
+};
 use larch_types::{StreamId, Timestamp};
 
 use super::MergeError;
@@ -24,23 +30,72 @@ impl RowSum {
     }
 }
 
-/// Decodes the segment and compares its rows with `expected`.
-pub(super) fn check(built: BuiltSegment, expected: RowSum) -> Result<BuiltSegment, MergeError> {
+/// The chunk of an input that was copied.
+pub(super) struct Original<'a> {
+    pub(super) segment: &'a Segment,
+    pub(super) object: &'a Bytes,
+    pub(super) number: u32,
+}
+
+/// `originals` has the copied chunks by their new numbers, and `expected` the rows of all others.
+pub(super) fn check(
+    built: BuiltSegment,
+    expected: RowSum,
+    originals: &BTreeMap<u32, Original<'_>>,
+) -> Result<BuiltSegment, MergeError> {
     let BuiltSegment { bytes, totals } = built;
     let bytes = Bytes::from(bytes);
-    let opened = Segment::open(&bytes, bytes.len() as u64);
-    let segment = opened.map_err(|_| MergeError::Unequal("it cannot be opened"))?;
-    let sum = sum_of(&segment, &bytes).map_err(|_| MergeError::Unequal("it cannot be read"))?;
-    if sum != expected {
+    let segment = verify_checksums(&bytes).map_err(|_| MergeError::Unequal("it cannot be opened"))?;
+    let unreadable = |_: ReadError| MergeError::Unequal("it cannot be read");
+    let mut decoder = Decoder::new();
+    for (number, original) in originals {
+        let is_equal = *number < segment.totals().chunks
+            && contents(&segment, &bytes, *number, &mut decoder).map_err(unreadable)?
+                == contents(original.segment, original.object, original.number, &mut decoder)
+                    .map_err(unreadable)?;
+        if !is_equal {
+            return Err(MergeError::Unequal("a copied chunk differs"));
+        }
+    }
+    let others = (0..segment.totals().chunks).filter(|number| !originals.contains_key(number));
+    if sum_of(&segment, &bytes, others).map_err(unreadable)? != expected {
         return Err(MergeError::Unequal("its rows differ"));
     }
+    drop(segment);
     // There is no other reference, so this does not copy.
     Ok(BuiltSegment { bytes: bytes.into(), totals })
 }
 
-fn sum_of(segment: &Segment, bytes: &Bytes) -> Result<RowSum, ReadError> {
+/// The parts of a chunk that a copy must keep.
+#[derive(PartialEq)]
+struct ChunkContents<'a> {
+    /// Id and rows of each stream.
+    streams: Vec<(StreamId, u32)>,
+    /// All pages except that of streams.
+    pages: BTreeMap<Column, Option<&'a [u8]>>,
+}
+
+fn contents<'a>(
+    segment: &Segment,
+    object: &'a Bytes,
+    number: u32,
+    decoder: &mut Decoder,
+) -> Result<ChunkContents<'a>, ReadError> {
+    let mut contents = ChunkContents { streams: Vec::new(), pages: BTreeMap::new() };
+    let chunk = segment.chunk_of(object, number, Columns::default())?;
+    for run in chunk.streams(decoder)? {
+        contents.streams.push((segment.index().stream_id(run.stream)?, run.rows));
+    }
+    let directory = segment.directory(number);
+    for page in directory.all_pages().filter(|page| page.column != Column::Streams) {
+        contents.pages.insert(page.column, object.get(page.range.start as usize..page.range.end as usize));
+    }
+    Ok(contents)
+}
+
+fn sum_of(segment: &Segment, bytes: &Bytes, chunks: impl Iterator<Item = u32>) -> Result<RowSum, ReadError> {
     let (mut sum, mut decoder) = (RowSum::default(), Decoder::new());
-    for number in 0..segment.totals().chunks {
+    for number in chunks {
         let chunk = segment.chunk_of(bytes, number, Columns { stamps: false, ..Columns::ALL })?;
         for run in chunk.streams(&mut decoder)? {
             let id = segment.index().stream_id(run.stream)?;

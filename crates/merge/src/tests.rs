@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use larch_engine::DeletedRows;
 use larch_limits::{LimitsSettings, Retention};
 use larch_runtime::Random;
-use larch_segment::{Columns, RowStamp, SegmentBuilder, verify};
+use larch_segment::{Columns, Probe, RowStamp, Segment, SegmentBuilder, verify};
 use larch_types::{NodeId, PushStamp, Span};
 
 use super::*;
@@ -192,4 +192,167 @@ fn many_rows_with_one_timestamp_are_merged() {
     let (found, counts) = merged(&[build(1, &rows), build(2, &rows)], HiddenRows::default());
     assert!(found == rows);
     assert_eq!(counts, RowCounts { written: 30_000, duplicates: 30_000, hidden: 0 });
+}
+
+/// Rows of two services between two times, with ids in their lines. A large part fills a chunk that can be copied.
+fn flush(random: &Random, seconds: Range<i64>, large: [bool; 2]) -> Rows {
+    let mut rows = Rows::new();
+    for (stream, is_large) in [(0, large[0]), (1, large[1]), (2, large[1])] {
+        add_rows(&mut rows, random, stream, seconds.clone(), if is_large { 600 } else { random.below(4) });
+    }
+    rows
+}
+
+fn add_rows(rows: &mut Rows, random: &Random, stream: usize, seconds: Range<i64>, count: u64) {
+    for _ in 0..count {
+        let millis = seconds.start * 1000 + random.below((seconds.end - seconds.start) as u64 * 1000) as i64;
+        let line = format!("id=x{:016x} {}", random.next_u64(), "padding ".repeat(120));
+        let user = if random.below(3) == 0 { random.below(900).to_string() } else { String::new() };
+        rows.insert((stream, millis * 1_000_000, line, user), (u128::from(random.below(9)), 0));
+    }
+}
+
+/// Merges the inputs, and checks the rows and the filter of the output.
+#[track_caller]
+fn check_merge(id: u128, inputs: &[MergeInput], hidden: HiddenRows, expected: &Rows) -> MergeInput {
+    let output = merge(inputs, &Arc::new(hidden), provenance(id, Vec::new()), &StopFlag::default()).unwrap();
+    let bytes = Bytes::from(output.segment.unwrap().bytes);
+    let segment = verify(&bytes).unwrap();
+    assert!(read(&bytes) == *expected);
+    let (filter, chunks, mut decoder) = (segment.filter().unwrap(), segment.totals().chunks, Decoder::new());
+    let resolve = |probe: Probe| {
+        let pages: Vec<Bytes> =
+            probe.ranges().map(|page| bytes.slice(page.start as usize..page.end as usize)).collect();
+        probe.chunks(&pages).unwrap()
+    };
+    let (mut probes, mut hits) = (0, 0);
+    for number in 0..chunks {
+        let chunk = segment.chunk_of(&bytes, number, Columns::ALL).unwrap();
+        assert!(resolve(filter.substring(b" padding ")).contains(number));
+        for row in (0..chunk.rows()).step_by(7) {
+            let found = resolve(filter.field(&chunk.lines(&mut decoder).unwrap().get(row)[3..20]));
+            assert!(found.contains(number));
+            (probes, hits) = (probes + 1, hits + found.len());
+            for (name, value) in chunk.row_metadata(row, &mut decoder).unwrap() {
+                assert!(resolve(filter.metadata(name, value, OrdinalSet::all(chunks))).contains(number));
+            }
+        }
+    }
+    assert!(hits < 2 * probes, "{hits} chunks for {probes} ids");
+    MergeInput { id: SegmentId::from_u128(id), bytes, applied: Vec::new(), skipped_chunks: BTreeSet::new() }
+}
+
+/// Number of chunks that a merge of the inputs copies.
+fn count_copies(inputs: &[MergeInput], hidden: HiddenRows) -> usize {
+    let hidden = Arc::new(hidden);
+    let mut open: Vec<_> = inputs.iter().map(|input| OpenInput::new(input).unwrap()).collect();
+    for input in &mut open {
+        input.hide_rows(&hidden, &mut RowHider::new(Arc::clone(&hidden)), &mut Decoder::new()).unwrap();
+    }
+    let (streams, stop) = (plan::list_streams(&open).unwrap(), StopFlag::default());
+    let writer = SegmentWriter::new(provenance(9, Vec::new()), Effort::Merged);
+    let steps = Merge::new(&open, &streams, writer, &stop).schedule();
+    steps.iter().filter(|step| matches!(step, Step::Copy { .. })).count()
+}
+
+#[test]
+fn large_chunks_are_copied_unless_they_overlap() {
+    // For each input, the seconds of the two streams of one service. Then the number of copies.
+    let cases = [
+        (vec![[0..50, 0..50], [50..100, 50..100], [100..150, 100..150]], 3),
+        (vec![[50..100, 50..100], [0..50, 0..50]], 2),
+        (vec![[0..50, 0..50], [50..100, 40..100], [100..150, 100..150]], 1),
+        // Each has the earlier rows of one stream.
+        (vec![[0..50, 50..100], [50..100, 0..50]], 1),
+    ];
+    for (flushes, copies) in cases {
+        let (random, mut all, mut inputs) = (Random::from_seed(1), Rows::new(), Vec::new());
+        for (id, seconds) in (1..).zip(&flushes) {
+            let mut rows = Rows::new();
+            add_rows(&mut rows, &random, 1, seconds[0].clone(), 300);
+            add_rows(&mut rows, &random, 2, seconds[1].clone(), 300);
+            inputs.push(build(id, &rows));
+            all.extend(rows);
+        }
+        assert_eq!(count_copies(&inputs, HiddenRows::default()), copies, "{flushes:?}");
+        let output = check_merge(99, &inputs, HiddenRows::default(), &all);
+        let segment = verify(&output.bytes).unwrap();
+        assert_eq!(segment.histograms().unwrap().streams_among(&OrdinalSet::all(2)).unwrap(), [0, 1]);
+    }
+}
+
+#[test]
+fn only_chunks_with_hidden_rows_are_rewritten() {
+    let random = Random::from_seed(1);
+    let flushes = [0..50, 50..100, 100..150].map(|seconds| flush(&random, seconds, [true, false]));
+    let inputs: Vec<_> = (1..).zip(&flushes).map(|(id, rows)| build(id, rows)).collect();
+    let mut all: Rows = flushes.iter().flat_map(Rows::clone).collect();
+    let deleted = flushes[1].keys().next().unwrap();
+    all.remove(deleted);
+    let hidden = || {
+        let query = format!(r#"{{app="a"}} |= "{}""#, &deleted.2[..20]);
+        let range = (Timestamp::EPOCH, Timestamp::from_secs(150));
+        let delete = DeletedRows::new(DeleteRequestId::from_u128(7), &query, range).unwrap();
+        HiddenRows::new(None, Timestamp::EPOCH, vec![delete])
+    };
+    assert_eq!(count_copies(&inputs, hidden()), 2);
+    check_merge(99, &inputs, hidden(), &all);
+}
+
+/// The second merge gets inputs whose chunks cover the same streams, with overlaps, duplicates and expired rows.
+#[test]
+fn merges_of_merges_keep_all_rows() {
+    let mut copies = 0;
+    for seed in 0..12 {
+        let (random, mut all, mut outputs) = (Random::from_seed(seed), Rows::new(), Vec::new());
+        for id in [100, 200] {
+            let (mut rows, mut inputs) = (Rows::new(), Vec::new());
+            for number in 0..=random.below(4) {
+                let start = 40 * random.below(12) as i64;
+                let flushed = flush(&random, start..start + 40, [random.below(3) > 0, random.below(3) > 0]);
+                for replica in 0..=random.below(6) / 5 {
+                    inputs.push(build(id + u128::from(2 * number + replica) + 1, &flushed));
+                }
+                rows.extend(flushed);
+            }
+            let mut first = Rows::new();
+            add_rows(&mut first, &random, 3, 500..501, 1);
+            inputs.push(build(id + 50, &first));
+            rows.extend(first);
+            copies += count_copies(&inputs, HiddenRows::default());
+            outputs.push(check_merge(id, &inputs, HiddenRows::default(), &rows));
+            all.extend(rows);
+        }
+        let expiry = random.below(200) as i64 * 1_000_000_000;
+        let limits = LimitsSettings { retention_period: Span::from_nanos(1), ..Default::default() };
+        let retention = Some(Retention::new(&limits).unwrap());
+        all.retain(|(_, time, _, _), _| *time >= expiry);
+        check_merge(
+            300,
+            &outputs,
+            HiddenRows::new(retention, Timestamp::from_nanos(expiry + 1), Vec::new()),
+            &all,
+        );
+    }
+    assert!(copies > 12, "{copies}");
+}
+
+#[test]
+fn damage_is_never_copied() {
+    let mut rows = Rows::new();
+    add_rows(&mut rows, &Random::from_seed(1), 0, 0..50, 600);
+    let intact = build(1, &rows);
+    let segment = verify(&intact.bytes).unwrap();
+    let damaged = |at: u64| {
+        let mut bytes = intact.bytes.to_vec();
+        bytes[at as usize] ^= 1;
+        [MergeInput { bytes: bytes.into(), ..intact.clone() }]
+    };
+    for page in segment.pages(0, Columns::ALL).iter().filter(|page| !page.range.is_empty()) {
+        let inputs = damaged(page.range.start);
+        let merged = merge(&inputs, &Arc::default(), provenance(9, Vec::new()), &StopFlag::default());
+        assert_eq!(merged.unwrap_err().damaged(), Some(intact.id), "{:?}", page.column);
+    }
+    // The pages of the filter end at the tail. The merge builds them again from the lines.
+    check_merge(9, &damaged(segment.tail_offset() - 1), HiddenRows::default(), &rows);
 }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use crate::compress::Decoder;
 use crate::error::{Corrupt, Section};
-use crate::filter::Filter;
+use crate::filter::{Filter, FilterVersion};
 use crate::footer::Footer;
 use crate::format::{MAX_READ_ROWS, read_directory};
 use crate::histogram::Histograms;
@@ -108,7 +108,7 @@ fn read_as_index(bytes: &Bytes) -> Result<(), Corrupt> {
 
 fn read_as_filter(bytes: &Bytes) -> Result<(), Corrupt> {
     let id = larch_types::SegmentId::from_u128(1);
-    let filter = Filter::new(bytes, id, 0, bytes.len() as u64)?;
+    let filter = Filter::new(bytes, FilterVersion::V2, id, 0, bytes.len() as u64)?;
     let probe = filter.substring(b"00112233445566778899aabbccddeeff");
     let pages: Vec<Bytes> =
         probe.ranges().map(|range| bytes.slice(range.start as usize..range.end as usize)).collect();

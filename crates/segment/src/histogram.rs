@@ -8,7 +8,7 @@
 //! level   := level varint · rows varint · line bytes varint · metadata bytes varint
 //! ```
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
 use bytes::Bytes;
 use larch_types::Timestamp;
@@ -93,19 +93,61 @@ struct Cell {
     levels: Vec<LevelCount>,
 }
 
-/// Builds the histograms stream by stream. Rows of a stream must arrive in time order.
+/// Counts of one stream that are not encoded yet.
+#[derive(Default)]
+pub(crate) struct StreamHistogram {
+    /// Sorted by minute.
+    cells: Vec<Cell>,
+    rows: u64,
+    is_dropped: bool,
+}
+
+impl StreamHistogram {
+    /// For a stream that gets no histogram. It ignores all rows.
+    pub(crate) fn dropped() -> Self {
+        Self { is_dropped: true, ..Self::default() }
+    }
+
+    pub(crate) const fn is_dropped(&self) -> bool {
+        self.is_dropped
+    }
+
+    fn add(&mut self, minute: i64, digest: u64, added: LevelCount) {
+        if self.is_dropped {
+            return;
+        }
+        let place = match self.cells.last() {
+            Some(last) if last.minute == minute => self.cells.len() - 1,
+            Some(last) if last.minute < minute => self.cells.len(),
+            _ => self.cells.partition_point(|cell| cell.minute < minute),
+        };
+        if self.cells.get(place).is_none_or(|cell| cell.minute != minute) {
+            self.cells.insert(place, Cell { minute, ..Cell::default() });
+        }
+        self.rows = self.rows.saturating_add(added.rows);
+        let cell = &mut self.cells[place];
+        cell.digest = cell.digest.wrapping_add(digest);
+        match cell.levels.iter_mut().find(|count| count.level == added.level) {
+            Some(count) => {
+                count.rows = count.rows.saturating_add(added.rows);
+                count.line_bytes = count.line_bytes.saturating_add(added.line_bytes);
+                count.metadata_bytes = count.metadata_bytes.saturating_add(added.metadata_bytes);
+            }
+            None => cell.levels.push(added),
+        }
+        self.is_dropped = cell.levels.len() > MAX_LEVELS;
+    }
+}
+
+/// Builds the section. Streams and their rows may arrive in any order.
 #[derive(Default)]
 pub(crate) struct HistogramBuilder {
     level_places: HashMap<Box<str>, u32>,
     levels: Vec<Box<str>>,
-    cells: Vec<Cell>,
-    rows: u64,
-    has_too_many_levels: bool,
     /// Keeps streams that a writer would leave out.
     keeps_all: bool,
-    streams: u64,
-    next_stream: u32,
-    out: Vec<u8>,
+    /// Encoded minutes of the finished streams.
+    streams: BTreeMap<u32, Vec<u8>>,
 }
 
 impl HistogramBuilder {
@@ -114,32 +156,41 @@ impl HistogramBuilder {
         Self { keeps_all: true, ..Self::default() }
     }
 
-    pub(crate) fn add(&mut self, time: Timestamp, identity: RowIdentity, bytes: RowBytes, level: &str) {
-        if self.has_too_many_levels {
+    pub(crate) fn add(
+        &mut self,
+        stream: &mut StreamHistogram,
+        time: Timestamp,
+        identity: RowIdentity,
+        bytes: RowBytes,
+        level: &str,
+    ) {
+        if stream.is_dropped {
             return;
         }
-        let minute = minute_of(time);
-        if self.cells.last().is_none_or(|cell| cell.minute != minute) {
-            self.cells.push(Cell { minute, ..Cell::default() });
-        }
         let level = self.place_of(level);
-        self.rows += 1;
-        let Some(cell) = self.cells.last_mut() else { return };
-        cell.digest = cell.digest.wrapping_add(identity.0);
-        match cell.levels.iter_mut().find(|count| count.level == level) {
-            Some(count) => {
-                count.rows += 1;
-                count.line_bytes += bytes.line;
-                count.metadata_bytes += bytes.metadata;
+        let count = LevelCount { level, rows: 1, line_bytes: bytes.line, metadata_bytes: bytes.metadata };
+        stream.add(minute_of(time), identity.0, count);
+    }
+
+    /// Adds the histogram of the stream in another segment, which has these levels.
+    pub(crate) fn add_minutes(
+        &mut self,
+        stream: &mut StreamHistogram,
+        minutes: &[MinuteCount],
+        levels: &[String],
+    ) {
+        for minute in minutes {
+            let mut digest = minute.digest;
+            for count in &minute.levels {
+                let level = self.place_of(&levels[count.level as usize]);
+                // The digest counts once, with the first level.
+                stream.add(
+                    minute_of(minute.end),
+                    std::mem::take(&mut digest),
+                    LevelCount { level, ..*count },
+                );
             }
-            None => cell.levels.push(LevelCount {
-                level,
-                rows: 1,
-                line_bytes: bytes.line,
-                metadata_bytes: bytes.metadata,
-            }),
         }
-        self.has_too_many_levels = cell.levels.len() > MAX_LEVELS;
     }
 
     fn place_of(&mut self, level: &str) -> u32 {
@@ -157,32 +208,30 @@ impl HistogramBuilder {
     }
 
     /// Ends a stream. Its histogram is kept only if it pays off.
-    pub(crate) fn finish_stream(&mut self, stream: u32) {
-        let pays = self.keeps_all || self.rows >= MIN_ROWS_PER_MINUTE * self.cells.len() as u64;
-        if self.rows > 0 && !self.has_too_many_levels && pays {
-            put_varint(&mut self.out, u64::from(stream - self.next_stream));
-            put_bytes(&mut self.out, &put_cells(&self.cells));
-            self.streams += 1;
-            self.next_stream = stream + 1;
+    pub(crate) fn finish_stream(&mut self, ordinal: u32, stream: &StreamHistogram) {
+        let pays = self.keeps_all || stream.rows >= MIN_ROWS_PER_MINUTE * stream.cells.len() as u64;
+        if stream.rows > 0 && !stream.is_dropped && pays {
+            self.streams.insert(ordinal, put_cells(&stream.cells));
         }
-        self.cells.clear();
-        self.rows = 0;
-
-        self.has_too_many_levels = false;
     }
 
     /// Returns the encoded section, or `None` if no stream has a histogram.
     pub(crate) fn finish(self) -> Option<Vec<u8>> {
-        if self.streams == 0 {
+        if self.streams.is_empty() {
             return None;
         }
-        let mut out = Vec::with_capacity(self.out.len() + 64);
+        let mut out = Vec::new();
         put_varint(&mut out, self.levels.len() as u64);
         for level in &self.levels {
             put_bytes(&mut out, level.as_bytes());
         }
-        put_varint(&mut out, self.streams);
-        out.extend_from_slice(&self.out);
+        put_varint(&mut out, self.streams.len() as u64);
+        let mut next = 0;
+        for (ordinal, minutes) in self.streams {
+            put_varint(&mut out, u64::from(ordinal - next));
+            put_bytes(&mut out, &minutes);
+            next = ordinal + 1;
+        }
         Some(out)
     }
 }
@@ -315,14 +364,15 @@ mod tests {
     #[test]
     fn counts_round_trip() {
         let mut builder = HistogramBuilder::default();
-        for (stream, rows, raw_bytes) in [(3, 70, 10), (4, 63, 10_000), (7, 64, 10_000), (9, 70, 10)] {
+        for (stream, rows, raw_bytes) in [(3, 70, 10), (4, 63, 10_000), (9, 70, 10), (7, 64, 10_000)] {
+            let mut histogram = StreamHistogram::default();
             for row in 0..rows {
                 let time = Timestamp::from_nanos(i64::MAX - 10 + i64::from(row) / 7);
                 let level = if row < 2 { "" } else { "info" };
                 let bytes = RowBytes { line: raw_bytes - 3, metadata: 3 };
-                builder.add(time, RowIdentity(u64::MAX - 1), bytes, level);
+                builder.add(&mut histogram, time, RowIdentity(u64::MAX - 1), bytes, level);
             }
-            builder.finish_stream(stream);
+            builder.finish_stream(stream, &histogram);
         }
         let histograms = Histograms::new(builder.finish().unwrap().into());
         let all = histograms.of(&OrdinalSet::all(20)).unwrap();
@@ -356,13 +406,13 @@ mod tests {
     #[test]
     fn streams_with_too_many_levels_get_no_histogram() {
         for levels in [MAX_LEVELS, MAX_LEVELS + 1] {
-            let mut builder = HistogramBuilder::default();
+            let (mut builder, mut histogram) = (HistogramBuilder::default(), StreamHistogram::default());
             for row in 0..1000 {
                 let level = (row % levels).to_string();
                 let bytes = RowBytes { line: 1, metadata: 0 };
-                builder.add(Timestamp::EPOCH, RowIdentity(1), bytes, &level);
+                builder.add(&mut histogram, Timestamp::EPOCH, RowIdentity(1), bytes, &level);
             }
-            builder.finish_stream(0);
+            builder.finish_stream(0, &histogram);
             assert_eq!(builder.finish().is_some(), levels == MAX_LEVELS);
         }
     }

@@ -82,4 +82,6 @@ pub use row::{MAX_LABELS_BYTES, MAX_LINE_BYTES, MAX_METADATA_BYTES, Row, RowErro
 pub use set::OrdinalSet;
 pub use streams::StreamRank;
 pub use tally::{RowTally, select_disjoint};
-pub use writer::{BuilderStream, BuiltSegment, Effort, SegmentBuilder, SegmentWriter, WriteError};
+pub use writer::{
+    BuilderStream, BuiltSegment, CopySource, Effort, SegmentBuilder, SegmentWriter, WriteError,
+};

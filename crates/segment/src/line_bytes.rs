@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 
-use crate::batch::Batch;
 use crate::error::{Corrupt, Section};
 use crate::wire::{Cursor, put_varint};
 
@@ -16,12 +15,12 @@ pub(crate) struct LineBytesBuilder {
 }
 
 impl LineBytesBuilder {
-    pub(crate) fn add_chunk(&mut self, batch: &Batch, has_metadata: bool) {
-        let runs = if has_metadata { batch.runs() } else { Vec::new() };
-        self.has_any |= has_metadata;
-        put_varint(&mut self.out, runs.len() as u64);
-        for run in runs {
-            put_varint(&mut self.out, run.range().map(|row| batch.line(row).len() as u64).sum());
+    /// `streams` has the bytes of each stream, or is empty if the chunk has no metadata.
+    pub(crate) fn add_chunk(&mut self, streams: &[u64]) {
+        self.has_any |= !streams.is_empty();
+        put_varint(&mut self.out, streams.len() as u64);
+        for bytes in streams {
+            put_varint(&mut self.out, *bytes);
         }
     }
 

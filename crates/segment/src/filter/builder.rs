@@ -5,6 +5,7 @@ use memchr::{memchr, memchr2_iter};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::batch::Batch;
+use crate::filter::FilterVersion;
 use crate::filter::decode::{for_each_decoded, may_be_encoded};
 use crate::filter::map::{self, Shape};
 use crate::filter::words::{
@@ -46,27 +47,48 @@ pub(super) const HAS_LOCAL_PARTS: u8 = 32;
 
 /// Encoded filter: its directory and the pages of its map.
 pub(crate) struct FilterSections {
+    pub(crate) version: FilterVersion,
     pub(crate) directory: Vec<u8>,
     pub(crate) pages: Vec<u8>,
 }
 
+/// Filter of version 2 with its map decoded, so that its chunks can move to another filter.
+pub(crate) struct DecodedFilter {
+    pub(super) chunks: Vec<DecodedChunk>,
+    /// Hashes that can be in any chunk.
+    pub(super) common: Vec<u64>,
+}
+
+pub(super) struct DecodedChunk {
+    pub(super) table: WordTable,
+    pub(super) flags: u8,
+    pub(super) hash_bits: u8,
+    pub(super) hashes: Vec<u64>,
+}
+
 pub(crate) struct FilterBuilder {
-    hasher: Hasher,
+    version: FilterVersion,
+    /// Keyed by the segment's id.
+    secret: Hasher,
     recent: Vec<u64>,
     entries: Vec<u64>,
     chunks: Vec<(WordTable, u8)>,
+    /// Numbers and hash bits of the copied chunks.
+    copied: Vec<(usize, u8)>,
     /// Bitmap of the letter triples in the current chunk.
     triples: Vec<u64>,
 }
 
 impl FilterBuilder {
-    pub(crate) fn new(id: SegmentId) -> Self {
+    pub(crate) fn new(id: SegmentId, version: FilterVersion) -> Self {
         let triples = vec![0; TRIPLES.div_ceil(64)];
         Self {
-            hasher: Hasher::new(id),
+            version,
+            secret: Hasher::new(id),
             recent: vec![0; RECENT],
             entries: Vec::new(),
             chunks: Vec::new(),
+            copied: Vec::new(),
             triples,
         }
     }
@@ -74,9 +96,15 @@ impl FilterBuilder {
     /// Starts the next chunk of the segment.
     pub(crate) fn next_chunk(&mut self, batch: &Batch) -> ChunkWords<'_> {
         self.recent.fill(0);
+        // No hash of the first slot is odd, so the slot is empty even for the hash 0.
+        self.recent[0] = 1;
         self.triples.fill(0);
         let mut words = ChunkWords {
-            hasher: self.hasher,
+            hasher: match self.version {
+                FilterVersion::V1 => self.secret,
+                FilterVersion::V2 => Hasher::SHARED,
+            },
+            secret: self.secret,
             chunk: self.chunks.len() as u32,
             recent: &mut self.recent,
             entries: &mut self.entries,
@@ -97,6 +125,16 @@ impl FilterBuilder {
         words
     }
 
+    /// Adds a chunk of another filter as the next one. This filter must have version 2. Panics if the chunk does not exist.
+    pub(crate) fn copy_chunk(&mut self, from: &DecodedFilter, chunk: u32) {
+        let (copy, number) = (&from.chunks[chunk as usize], self.chunks.len());
+        let hashes = copy.hashes.iter().chain(&from.common);
+        self.entries
+            .extend(hashes.map(|hash| map::entry(*hash & !(u64::MAX >> copy.hash_bits), number as u32)));
+        self.chunks.push((copy.table, copy.flags));
+        self.copied.push((number, copy.hash_bits));
+    }
+
     /// Returns `None` if there are no chunks, or more than an entry can number.
     pub(crate) fn finish(mut self) -> Option<FilterSections> {
         if self.chunks.is_empty() || self.chunks.len() >= map::MAX_CHUNKS {
@@ -104,10 +142,20 @@ impl FilterBuilder {
         }
         self.entries.sort_unstable();
         self.entries.dedup();
-        let chunks = self.chunks.len() as u32;
-        map::join_common(&mut self.entries, chunks);
+        // An entry for "any chunk" needs all hash bits, and a copied chunk may lack some.
+        if self.copied.is_empty() {
+            map::join_common(&mut self.entries, self.chunks.len() as u32);
+        }
         let entries = self.entries;
-        let shape = Shape::new(entries.len(), chunks);
+        let most_bits = match self.version {
+            FilterVersion::V1 => map::least_hash_bits(entries.len()),
+            FilterVersion::V2 => map::mergeable_hash_bits(entries.len()),
+        };
+        let mut hash_bits = vec![most_bits; self.chunks.len()];
+        for (chunk, bits) in self.copied {
+            hash_bits[chunk] = bits.min(most_bits);
+        }
+        let shape = Shape::new(entries.len(), &hash_bits);
         let mut directory = Vec::new();
         put_varint(&mut directory, self.chunks.len() as u64);
         for (table, flags) in &self.chunks {
@@ -116,13 +164,16 @@ impl FilterBuilder {
             directory.push(*flags);
         }
         put_varint(&mut directory, entries.len() as u64);
+        if self.version == FilterVersion::V2 {
+            directory.extend_from_slice(&hash_bits);
+        }
         let mut pages = Vec::new();
         for page in map::encode(&entries, &shape) {
             put_varint(&mut directory, page.len() as u64);
             directory.extend_from_slice(&xxh3_64(&page).to_le_bytes());
             pages.extend_from_slice(&page);
         }
-        Some(FilterSections { directory, pages })
+        Some(FilterSections { version: self.version, directory, pages })
     }
 }
 
@@ -139,6 +190,7 @@ const KELVIN: &[u8] = "\u{212a}".as_bytes();
 /// Collects the words of one chunk. It must see all lines, either whole or split into templates.
 pub(crate) struct ChunkWords<'a> {
     hasher: Hasher,
+    secret: Hasher,
     chunk: u32,
     recent: &'a mut [u64],
     entries: &'a mut Vec<u64>,
@@ -231,7 +283,7 @@ impl ChunkWords<'_> {
         let text = &line[word.start..word.end];
         let is_mapped = is_mapped(len, word.mask);
         // If the cache has the word, its triples and samples were added together with it.
-        let is_new = !is_mapped || self.put(self.hasher.word(text));
+        let is_new = !is_mapped || self.put_word(text);
         if is_new && word.mask & OTHER != 0 {
             self.add_triples(text);
         }
@@ -295,13 +347,25 @@ impl ChunkWords<'_> {
 
     /// Adds an entry, unless the hash is in the cache of recent ones. Returns whether it was new.
     fn put(&mut self, hash: u64) -> bool {
-        let recent = &mut self.recent[hash as usize % RECENT];
-        let is_new = *recent != hash;
+        let is_new = self.remember(hash);
         if is_new {
-            *recent = hash;
             self.entries.push(map::entry(hash, self.chunk));
         }
         is_new
+    }
+
+    /// Like [`ChunkWords::put`]. The cache gets a secret hash, or a crafted collision could hide the triples of a word.
+    fn put_word(&mut self, word: &[u8]) -> bool {
+        let is_new = self.remember(self.secret.word(word));
+        if is_new {
+            self.entries.push(map::entry(self.hasher.word(word), self.chunk));
+        }
+        is_new
+    }
+
+    /// Puts a hash into the cache of recent ones. Returns whether it was new.
+    fn remember(&mut self, hash: u64) -> bool {
+        std::mem::replace(&mut self.recent[hash as usize % RECENT], hash) != hash
     }
 
     pub(crate) fn finish(mut self) {

@@ -1,7 +1,7 @@
 //! Map from word hashes to chunks, split into pages that are fetched one by one.
 //!
 //! The top bits of a hash select the page, and the next bits are kept as its fingerprint. Entries of a page
-//! are sorted by fingerprint and delta-encoded with a Golomb-Rice code: the low 6 bits of the distance as
+//! are sorted by fingerprint and delta-encoded with a Golomb-Rice code: the low bits of the distance as
 //! they are, the rest in unary, then the number of the chunk.
 //!
 //! ```text
@@ -9,6 +9,11 @@
 //!   distance 130 = 2 * 64 + 2   unary 110, low bits 000010, chunk 10
 //!   distance   5 = 0 * 64 + 5   unary   0, low bits 000101, chunk 00
 //! ```
+//!
+//! Each chunk has its own number of *hash bits*, because a copied chunk has only those that its first segment kept. The
+//! other bits of its fingerprints are zeros, and match any bit.
+
+use std::sync::Arc;
 
 use crate::error::{Corrupt, Section};
 use crate::pack::width_of;
@@ -19,6 +24,12 @@ use crate::wire::{Cursor, put_varint};
 /// An absent hash is found by mistake once in 2^6 lookups. Each further bit takes an eighth of a byte per
 /// entry; each mistake makes a search decode one chunk.
 const PRECISION: u32 = 6;
+
+/// Further bits for merges. With them, the map of 32 segments is as precise as [`PRECISION`] demands.
+const SPARE_BITS: u32 = 5;
+
+/// Spare bits end here. A terabyte of lines has some five billion entries, of which five then match by mistake.
+const ENOUGH_BITS: u32 = 30;
 
 /// Average entries per page, as a power of two. Such a page has some 8 KiB and decodes faster than a request
 /// takes.
@@ -36,22 +47,55 @@ pub(super) const fn entry(hash: u64, chunk: u32) -> u64 {
     (hash & !((1 << CHUNK_BITS) - 1)) | chunk as u64
 }
 
-/// Layout of the pages. It follows from the number of entries and chunks, and is not stored.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// Hash bits of all chunks in a map of version 1, and the shortest fingerprints of any map.
+pub(super) const fn least_hash_bits(entries: usize) -> u8 {
+    (width_of(entries as u64) + PRECISION) as u8
+}
+
+/// Hash bits that a writer of version 2 keeps.
+pub(super) fn mergeable_hash_bits(entries: usize) -> u8 {
+    most_hash_bits(entries).min(ENOUGH_BITS as u8).max(least_hash_bits(entries))
+}
+
+/// Readers accept no more, so that the low bits and the chunk of an entry fit into 32 bits.
+pub(super) const fn most_hash_bits(entries: usize) -> u8 {
+    least_hash_bits(entries) + SPARE_BITS as u8
+}
+
+/// Layout of the pages. It follows from the number of entries and the hash bits of the chunks, and is not stored.
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Shape {
     /// Number of pages, as a power of two.
     page_bits: u32,
     /// Bits of the fingerprint.
     kept_bits: u32,
+    /// Bits of a distance that are not in unary.
+    low_bits: u32,
     chunk_bits: u32,
     chunks: u32,
+    /// By chunk.
+    hash_bits: Arc<[u8]>,
 }
 
 impl Shape {
-    pub(super) fn new(entries: usize, chunks: u32) -> Self {
-        let page_bits = width_of(entries as u64 >> PAGE_ENTRIES);
-        let kept_bits = width_of(entries as u64 >> page_bits) + PRECISION;
-        Self { page_bits, kept_bits, chunk_bits: width_of(u64::from(chunks)), chunks }
+    /// No chunk may have more hash bits than [`most_hash_bits`].
+    pub(super) fn new(entries: usize, hash_bits: &[u8]) -> Self {
+        let least = hash_bits.iter().copied().min().unwrap_or_default();
+        let most = hash_bits.iter().copied().fold(least_hash_bits(entries), u8::max);
+        let page_bits = width_of(entries as u64 >> PAGE_ENTRIES).min(u32::from(least));
+        Self {
+            page_bits,
+            kept_bits: u32::from(most) - page_bits,
+            low_bits: u32::from(most) - width_of(entries as u64),
+            chunk_bits: width_of(hash_bits.len() as u64),
+            chunks: hash_bits.len() as u32,
+            hash_bits: hash_bits.into(),
+        }
+    }
+
+    /// Hash bits of a chunk. Entries for "any chunk" use their whole fingerprint.
+    pub(super) fn hash_bits(&self, chunk: u32) -> u32 {
+        self.hash_bits.get(chunk as usize).map_or(self.page_bits + self.kept_bits, |bits| u32::from(*bits))
     }
 
     pub(super) const fn pages(&self) -> usize {
@@ -100,8 +144,8 @@ fn encode_page(entries: &[u64], shape: &Shape) -> Vec<u8> {
     for entry in entries {
         let kept = shape.kept(*entry);
         let step = kept - previous;
-        bits.put_ones(step >> PRECISION);
-        bits.put(step & ((1 << PRECISION) - 1), PRECISION);
+        bits.put_ones(step >> shape.low_bits);
+        bits.put(step & ((1 << shape.low_bits) - 1), shape.low_bits);
         bits.put(entry & MAX_CHUNKS as u64, shape.chunk_bits);
         previous = kept;
     }
@@ -110,25 +154,46 @@ fn encode_page(entries: &[u64], shape: &Shape) -> Vec<u8> {
 
 /// Adds the chunks of a hash to `set`. `page` must be the page that [`page_of`] returns for it.
 pub(super) fn find(page: &[u8], hash: u64, shape: &Shape, set: &mut OrdinalSet) -> Result<(), Corrupt> {
-    let mut cursor = Cursor::new(page, Section::FilterPages);
-    // An entry has at least eight bits.
-    let entries = cursor.count()?;
-    let mut bits = BitReader { bytes: cursor.rest(), at: 0 };
     let wanted = shape.kept(hash);
-    let mut kept = 0_u64;
-    for _ in 0..entries {
-        let (high, rest) = bits.take_entry(PRECISION + shape.chunk_bits)?;
-        let (low, chunk) = (rest & ((1 << PRECISION) - 1), (rest >> PRECISION) as u32);
-        kept = kept.saturating_add(high << PRECISION | low);
-        if kept == wanted {
+    read_page(page, shape, wanted, |kept, chunk| {
+        let unknown_bits = shape.page_bits + shape.kept_bits - shape.hash_bits(chunk);
+        if (kept ^ wanted) >> unknown_bits == 0 {
             if chunk == shape.chunks {
                 set.insert_range(0..shape.chunks);
             }
             set.insert(chunk);
         }
-        if kept > wanted {
+    })
+}
+
+/// Passes the hash and the chunk of each entry of a page to `each`. The bits that the map lacks are zeros.
+pub(super) fn decode_page(
+    page: &[u8],
+    number: usize,
+    shape: &Shape,
+    mut each: impl FnMut(u64, u32),
+) -> Result<(), Corrupt> {
+    read_page(page, shape, (1 << shape.kept_bits) - 1, |kept, chunk| {
+        let top = (number as u64) << shape.kept_bits | kept;
+        each(top << (64 - shape.page_bits - shape.kept_bits), chunk);
+    })
+}
+
+/// Passes the fingerprints up to `last`, inclusive, to `each`, with their chunks.
+fn read_page(page: &[u8], shape: &Shape, last: u64, mut each: impl FnMut(u64, u32)) -> Result<(), Corrupt> {
+    let mut cursor = Cursor::new(page, Section::FilterPages);
+    // An entry has at least eight bits.
+    let entries = cursor.count()?;
+    let mut bits = BitReader { bytes: cursor.rest(), at: 0 };
+    let mut kept = 0_u64;
+    for _ in 0..entries {
+        let (high, rest) = bits.take_entry(shape.low_bits + shape.chunk_bits)?;
+        let (low, chunk) = (rest & ((1 << shape.low_bits) - 1), (rest >> shape.low_bits) as u32);
+        kept = kept.saturating_add(high << shape.low_bits | low);
+        if kept > last {
             break;
         }
+        each(kept, chunk);
     }
     Ok(())
 }
@@ -229,7 +294,7 @@ mod tests {
             entries.sort_unstable();
             entries.dedup();
             join_common(&mut entries, 40);
-            let shape = Shape::new(entries.len(), 40);
+            let shape = Shape::new(entries.len(), &[mergeable_hash_bits(entries.len()); 40]);
             let pages = encode(&entries, &shape);
             prop_assert_eq!(pages.len(), shape.pages());
             let look = |hash: u64| {
@@ -244,13 +309,37 @@ mod tests {
             let found = look(same ^ (1 << 63));
             prop_assert!((0..3).all(|chunk| found.contains(chunk)));
         }
+
+        #[test]
+        fn chunks_with_fewer_hash_bits_are_found_and_decoded(
+            hashes in prop::collection::vec((any::<u64>(), 0_u32..8), 0..20_000),
+            mut hash_bits in prop::collection::vec(1_u8..30, 8),
+        ) {
+            hash_bits.iter_mut().for_each(|bits| *bits = most_hash_bits(hashes.len()).min(*bits));
+            let known = |hash: u64, chunk: u32| hash & !(u64::MAX >> hash_bits[chunk as usize]);
+            let mut entries: Vec<u64> =
+                hashes.iter().map(|(hash, chunk)| entry(known(*hash, *chunk), *chunk)).collect();
+            entries.sort_unstable();
+            let shape = Shape::new(entries.len(), &hash_bits);
+            let pages = encode(&entries, &shape);
+            for (hash, chunk) in hashes.iter().take(300) {
+                let mut set = OrdinalSet::none(8);
+                find(&pages[page_of(*hash, &shape)], *hash, &shape, &mut set).unwrap();
+                prop_assert!(set.contains(*chunk));
+            }
+            let mut decoded = Vec::new();
+            for (number, page) in pages.iter().enumerate() {
+                decode_page(page, number, &shape, |hash, chunk| decoded.push(entry(hash, chunk))).unwrap();
+            }
+            prop_assert!(decoded == entries);
+        }
     }
 
     #[test]
     fn absent_hashes_are_seldom_found() {
         let mut entries: Vec<u64> = (0..50_000_u64).map(|i| entry(scramble(i), (i % 40) as u32)).collect();
         entries.sort_unstable();
-        let shape = Shape::new(entries.len(), 40);
+        let shape = Shape::new(entries.len(), &[least_hash_bits(entries.len()); 40]);
         let pages = encode(&entries, &shape);
         let mut found = 0;
         for i in 50_000..60_000 {

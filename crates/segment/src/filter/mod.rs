@@ -21,9 +21,18 @@ mod needle;
 mod reader;
 mod words;
 
-pub(crate) use builder::{ChunkWords, FilterBuilder};
+pub(crate) use builder::{ChunkWords, DecodedFilter, FilterBuilder};
 pub use needle::is_indexed;
 pub use reader::{Filter, Probe};
+
+/// Version of the two sections of a filter. The values are stored in files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum FilterVersion {
+    /// Each segment has its own hash function.
+    V1 = 1,
+    /// All segments share one hash function and keep more bits, so their maps merge without lines.
+    V2 = 2,
+}
 
 #[cfg(test)]
 mod tests;

@@ -8,8 +8,10 @@ use larch_types::SegmentId;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::error::{Corrupt, Section};
+use crate::filter::FilterVersion;
 use crate::filter::builder::{
-    HAS_CORES, HAS_DECODED, HAS_FOLD_VARIANTS, HAS_LOCAL_PARTS, HAS_TRIPLES, UNSAMPLED,
+    DecodedChunk, DecodedFilter, HAS_CORES, HAS_DECODED, HAS_FOLD_VARIANTS, HAS_LOCAL_PARTS, HAS_TRIPLES,
+    UNSAMPLED,
 };
 use crate::filter::map::{self, Shape};
 use crate::filter::needle::{MAX_TRIPLE_LOOKUPS, Occurrence, Verdict, split_needle};
@@ -24,6 +26,7 @@ const MAX_LOOKUPS: usize = 3;
 /// Filter of a segment: its directory, without the pages of the map.
 #[derive(Debug, Clone)]
 pub struct Filter {
+    version: FilterVersion,
     hasher: Hasher,
     chunks: Vec<ChunkFilter>,
     shape: Shape,
@@ -33,6 +36,7 @@ pub struct Filter {
 #[derive(Debug, Clone, Copy)]
 struct ChunkFilter {
     table: WordTable,
+    flags: u8,
     is_sampled: bool,
     has_fold_variants: bool,
     has_triples: bool,
@@ -68,7 +72,13 @@ struct Lookup {
 
 impl Filter {
     /// Decodes the directory. The pages of the map take `len` bytes from offset `start` of the object on.
-    pub(crate) fn new(directory: &[u8], id: SegmentId, start: u64, len: u64) -> Result<Self, Corrupt> {
+    pub(crate) fn new(
+        directory: &[u8],
+        version: FilterVersion,
+        id: SegmentId,
+        start: u64,
+        len: u64,
+    ) -> Result<Self, Corrupt> {
         let mut cursor = Cursor::new(directory, Section::Filter);
         let count = cursor.at_most(map::MAX_CHUNKS)?;
         let mut chunks = Vec::new();
@@ -78,6 +88,7 @@ impl Filter {
             let (is_sampled, has_fold_variants) = (flags & UNSAMPLED == 0, flags & HAS_FOLD_VARIANTS != 0);
             chunks.push(ChunkFilter {
                 table,
+                flags,
                 is_sampled,
                 has_fold_variants,
                 has_triples: flags & HAS_TRIPLES != 0,
@@ -88,7 +99,14 @@ impl Filter {
         }
         // An entry has at least eight bits.
         let entries = cursor.at_most(usize::try_from(len).unwrap_or(usize::MAX))?;
-        let shape = Shape::new(entries, count as u32);
+        let (hasher, hash_bits) = match version {
+            FilterVersion::V1 => (Hasher::new(id), vec![map::least_hash_bits(entries); count]),
+            FilterVersion::V2 => (Hasher::SHARED, cursor.take(count)?.to_vec()),
+        };
+        if hash_bits.iter().any(|bits| *bits > map::most_hash_bits(entries)) {
+            return Err(cursor.corrupt("a chunk has too many hash bits"));
+        }
+        let shape = Shape::new(entries, &hash_bits);
         let mut pages = Vec::new();
         let mut at = start;
         for _ in 0..shape.pages() {
@@ -101,7 +119,29 @@ impl Filter {
         if at != start + len {
             return Err(cursor.corrupt("pages do not fill their section"));
         }
-        Ok(Self { hasher: Hasher::new(id), chunks, shape, pages })
+        Ok(Self { version, hasher, chunks, shape, pages })
+    }
+
+    /// Decodes the whole map. Returns `None` if it has version 1 or a damaged page.
+    pub(crate) fn decode(&self, object: &[u8]) -> Option<DecodedFilter> {
+        if self.version == FilterVersion::V1 {
+            return None;
+        }
+        let mut decoded = DecodedFilter { chunks: Vec::with_capacity(self.chunks.len()), common: Vec::new() };
+        for (number, chunk) in (0..).zip(&self.chunks) {
+            let (hash_bits, hashes) = (self.shape.hash_bits(number) as u8, Vec::new());
+            decoded.chunks.push(DecodedChunk { table: chunk.table, flags: chunk.flags, hash_bits, hashes });
+        }
+        for (number, page) in self.pages.iter().enumerate() {
+            let bytes = object.get(page.range.start as usize..page.range.end as usize);
+            let bytes = bytes.filter(|bytes| xxh3_64(bytes) == page.checksum)?;
+            let keep = |hash: u64, chunk: u32| match decoded.chunks.get_mut(chunk as usize) {
+                Some(chunk) => chunk.hashes.push(hash),
+                None => decoded.common.push(hash),
+            };
+            map::decode_page(bytes, number, &self.shape, keep).ok()?;
+        }
+        Some(decoded)
     }
 
     /// Number of chunks that the filter covers.
@@ -207,7 +247,7 @@ impl Filter {
         numbers.sort_unstable();
         numbers.dedup();
         let pages = numbers.into_iter().map(|number| (number, self.pages[number].clone())).collect();
-        Probe { possible, lookups, shape: self.shape, pages }
+        Probe { possible, lookups, shape: self.shape.clone(), pages }
     }
 
     /// Byte range and checksum of every page.

@@ -102,8 +102,7 @@ const WINDOW: usize = 9;
 /// them.
 pub(super) const MIN_SAMPLED: usize = GRAM + WINDOW - 1;
 
-/// Hash function of one segment. Its key derives from the segment's id, which has a random part that is
-/// unknown before the segment is written. An attacker can therefore not craft lines that collide.
+/// Keyed hash function for the entries of a map.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Hasher {
     key: u64,
@@ -118,6 +117,12 @@ const LOCAL_PART_KEY: u64 = 0xff51_afd7_ed55_8ccd;
 const TRIPLE_KEY: u64 = 0x27d4_eb2f_1656_67c5;
 
 impl Hasher {
+    /// All maps of version 2 share this key, so that they merge without lines. A crafted collision only adds a false
+    /// positive, which a client also gets by pushing the word itself.
+    pub(super) const SHARED: Self = Self { key: u64::from_le_bytes(*b"LARCHMAP") };
+
+    /// The key derives from the segment's id, which has a random part that is unknown before the segment is written. An
+    /// attacker can therefore not craft lines that collide.
     pub(super) fn new(id: SegmentId) -> Self {
         Self { key: xxh3_64(&id.as_u128().to_le_bytes()) }
     }

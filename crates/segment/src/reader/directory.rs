@@ -19,6 +19,10 @@ impl<'a> ChunkDirectory<'a> {
         Self(Cow::Borrowed(entry))
     }
 
+    pub(crate) fn entry(&self) -> &ChunkEntry {
+        &self.0
+    }
+
     /// The entry as in the directory section.
     pub fn encoded(&self) -> Bytes {
         self.0.encoded.clone()

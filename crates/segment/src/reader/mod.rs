@@ -21,7 +21,7 @@ use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::error::{Corrupt, OpenError, Section};
-use crate::filter::Filter;
+use crate::filter::{Filter, FilterVersion};
 use crate::footer::{Footer, Provenance, SectionEntry, Totals, Trailer};
 use crate::format::{ChunkEntry, Column, HEADER, PageRef, read_directory, section};
 use crate::histogram::Histograms;
@@ -34,7 +34,7 @@ use directory::ChunkDirectory;
 /// Number of bytes to read from the end of an unknown object. The tails of most segments are shorter.
 pub const TAIL_GUESS_BYTES: u64 = 256 << 10;
 
-/// Supported version of every section. Optional sections with another version are skipped.
+/// Supported version of every section; the filter has a second one. Optional sections with another version are skipped.
 const SECTION_VERSION: u64 = 1;
 
 /// Segment whose tail is in memory.
@@ -248,7 +248,8 @@ fn read_section(
     tail: u64,
     held: &impl Fn(Range<u64>) -> Bytes,
 ) -> Result<Option<Bytes>, Corrupt> {
-    if entry.version != SECTION_VERSION {
+    let is_newer_filter = entry.code == section::FILTER && entry.version == FilterVersion::V2 as u64;
+    if entry.version != SECTION_VERSION && !is_newer_filter {
         return Ok(None);
     }
     if entry.offset < tail {
@@ -264,7 +265,9 @@ fn read_section(
 fn open_filter(footer: &Footer, directory: &[u8], chunks: usize) -> Result<Filter, Corrupt> {
     let corrupt = |what| Corrupt::new(Section::Filter, what);
     let pages = footer.section(section::FILTER_PAGES).ok_or(corrupt("filter has no pages"))?;
-    let filter = Filter::new(directory, footer.provenance.id, pages.offset, pages.len)?;
+    let is_first = footer.section(section::FILTER).is_some_and(|entry| entry.version == SECTION_VERSION);
+    let version = if is_first { FilterVersion::V1 } else { FilterVersion::V2 };
+    let filter = Filter::new(directory, version, footer.provenance.id, pages.offset, pages.len)?;
     if filter.chunks() != chunks {
         return Err(corrupt("number of chunks does not match the directory"));
     }

@@ -2,6 +2,8 @@
 
 use std::ops::Range;
 
+use foldhash::HashMap;
+
 use crate::error::{Corrupt, Section};
 use crate::format::Column;
 use crate::index::{SeriesSpan, StreamWalk};
@@ -11,10 +13,10 @@ use crate::reader::Segment;
 pub struct RowFinder<'a> {
     segment: &'a Segment,
     walk: StreamWalk<'a>,
-    /// The stream that was read last: one that ends a chunk usually begins the next.
-    last: Option<u32>,
-    /// Chunks of that stream.
+    /// Buffer for the chunks of one stream.
     spans: Vec<SeriesSpan>,
+    /// Streams with several chunks. Each of their chunks needs them again.
+    known: HashMap<u32, Vec<SeriesSpan>>,
     next: Option<Position>,
 }
 
@@ -39,7 +41,13 @@ pub struct SpanPlace {
 
 impl<'a> RowFinder<'a> {
     pub fn new(segment: &'a Segment) -> Self {
-        Self { segment, walk: segment.index().walk(), last: None, spans: Vec::new(), next: None }
+        Self {
+            segment,
+            walk: segment.index().walk(),
+            spans: Vec::new(),
+            known: HashMap::default(),
+            next: None,
+        }
     }
 
     /// Row range of each stream in the chunk. The streams must have rows in the chunk. Panics if the chunk does
@@ -97,12 +105,17 @@ impl<'a> RowFinder<'a> {
     }
 
     fn rows_of(&mut self, stream: u32, chunk: u32) -> Result<u32, Corrupt> {
-        if self.last != Some(stream) {
-            self.last = None;
-            self.walk.spans(stream, &mut self.spans)?;
-            self.last = Some(stream);
+        if let Some(spans) = self.known.get(&stream) {
+            return Ok(rows_in(spans, chunk));
         }
-        let place = self.spans.binary_search_by_key(&chunk, |span| span.chunk);
-        Ok(place.map_or(0, |place| self.spans[place].rows))
+        self.walk.spans(stream, &mut self.spans)?;
+        if self.spans.len() > 1 {
+            self.known.insert(stream, self.spans.clone());
+        }
+        Ok(rows_in(&self.spans, chunk))
     }
+}
+
+fn rows_in(spans: &[SeriesSpan], chunk: u32) -> u32 {
+    spans.binary_search_by_key(&chunk, |span| span.chunk).map_or(0, |place| spans[place].rows)
 }

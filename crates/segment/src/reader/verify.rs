@@ -1,15 +1,15 @@
 //! Verifies a segment: its checksums, and whether rows, index and totals agree.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, VecDeque};
 
 use bytes::Bytes;
-use larch_types::Timestamp;
+use larch_types::{StreamId, Timestamp};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::compress::Decoder;
 use crate::error::{Corrupt, OpenError, ReadError, Section};
 use crate::format::{ChunkEntry, HEADER, section};
-use crate::histogram::{HistogramBuilder, Histograms, RowBytes, StreamCounts};
+use crate::histogram::{HistogramBuilder, Histograms, RowBytes, StreamCounts, StreamHistogram};
 use crate::index::SeriesSpan;
 use crate::metadata_names::MetadataNames;
 use crate::page::stamps::RowStamp;
@@ -18,6 +18,8 @@ use crate::reader::placement::RowFinder;
 use crate::reader::{Columns, Segment};
 use crate::row::{Row, RowIdentity, level_of};
 use crate::set::OrdinalSet;
+
+const SPANS_DIFFER: Corrupt = Corrupt::new(Section::Series, "entry of a stream does not match its rows");
 
 /// Verifies the checksums of a complete segment. They cover every byte, so this detects all damage that happened after
 /// the segment was written. It decodes no rows.
@@ -100,14 +102,21 @@ fn check_layout(segment: &Segment, object: &Bytes) -> Result<(), Corrupt> {
 struct Checker<'a> {
     segment: &'a Segment,
     decoder: Decoder,
-    /// Current stream, and the time of its last row.
-    stream: Option<(u32, i64)>,
-    stamp: Option<RowStamp>,
-    spans: Vec<SeriesSpan>,
+    /// Streams that continue in a later chunk.
+    open: HashMap<u32, StreamCheck>,
     histograms: HistogramBuilder,
     rows: u64,
     raw_bytes: u64,
     times: Option<(i64, i64)>,
+}
+
+struct StreamCheck {
+    id: StreamId,
+    /// Time and stamp of its last row.
+    last: Option<(i64, Option<RowStamp>)>,
+    /// Spans of the index whose rows have not come yet.
+    spans: VecDeque<SeriesSpan>,
+    histogram: StreamHistogram,
 }
 
 impl<'a> Checker<'a> {
@@ -115,9 +124,7 @@ impl<'a> Checker<'a> {
         Self {
             segment,
             decoder: Decoder::new(),
-            stream: None,
-            stamp: None,
-            spans: Vec::new(),
+            open: HashMap::new(),
             histograms: HistogramBuilder::keeping_all(),
             rows: 0,
             raw_bytes: 0,
@@ -129,10 +136,10 @@ impl<'a> Checker<'a> {
         let runs = chunk.streams(&mut self.decoder)?;
         let (mut raw_bytes, mut finder) = (0, RowFinder::new(self.segment));
         for run in runs {
-            self.start_stream(run.stream)?;
+            let mut stream = self.take_stream(run.stream)?;
             let before = self.raw_bytes;
             for row in run.range() {
-                self.check_row(chunk, run.stream, row)?;
+                self.check_row(chunk, &mut stream, row)?;
             }
             let times = chunk.times()?;
             let span = SeriesSpan {
@@ -149,7 +156,7 @@ impl<'a> Checker<'a> {
                     Corrupt::new(Section::LineBytes, "bytes of a stream do not match its lines").into()
                 );
             }
-            self.spans.push(span);
+            self.end_span(run.stream, stream, span)?;
             raw_bytes += self.raw_bytes - before;
         }
         let info = chunk.info();
@@ -166,20 +173,19 @@ impl<'a> Checker<'a> {
         Ok(())
     }
 
-    fn check_row(&mut self, chunk: &Chunk, stream: u32, row: usize) -> Result<(), ReadError> {
+    fn check_row(&mut self, chunk: &Chunk, stream: &mut StreamCheck, row: usize) -> Result<(), ReadError> {
         let time = chunk.times()?[row];
-        if self.stream.is_some_and(|(_, last)| last > time) {
+        if stream.last.is_some_and(|(last, _)| last > time) {
             return Err(Corrupt::new(Section::Times, "rows of a stream are not sorted by time").into());
         }
         let stamp = chunk.stamps(&mut self.decoder)?.get(row);
-        let is_tied = self.stream == Some((stream, time));
-        if is_tied && self.stamp.zip(stamp).is_some_and(|(last, next)| last > next) {
+        let tied_stamp = stream.last.filter(|(last, _)| *last == time).and_then(|(_, stamp)| stamp);
+        if tied_stamp.zip(stamp).is_some_and(|(last, next)| last > next) {
             return Err(
                 Corrupt::new(Section::Stamps, "rows with equal times are not sorted by push stamp").into()
             );
         }
-        self.stream = Some((stream, time));
-        self.stamp = stamp;
+        stream.last = Some((time, stamp));
         let line = chunk.lines(&mut self.decoder)?.get(row);
         if chunk.lengths(&mut self.decoder)?[row] as usize != line.len() {
             return Err(Corrupt::new(Section::Lengths, "a length does not match its line").into());
@@ -187,11 +193,10 @@ impl<'a> Checker<'a> {
         let metadata = chunk.row_metadata(row, &mut self.decoder)?;
         let level = chunk.levels(&mut self.decoder)?.get(row);
         let timestamp = Timestamp::from_nanos(time);
-        let id = self.segment.index.stream_id(stream)?;
-        let identity = RowIdentity::of(id, timestamp, line, metadata.iter().copied());
+        let identity = RowIdentity::of(stream.id, timestamp, line, metadata.iter().copied());
         let row = Row { timestamp, line, metadata: &metadata, level };
         let bytes = RowBytes::new(line.len(), row.raw_bytes());
-        self.histograms.add(timestamp, identity, bytes, level_of(&metadata, level));
+        self.histograms.add(&mut stream.histogram, timestamp, identity, bytes, level_of(&metadata, level));
         self.rows += 1;
         self.raw_bytes += bytes.line + bytes.metadata;
         let (first, last) = self.times.unwrap_or((time, time));
@@ -199,31 +204,30 @@ impl<'a> Checker<'a> {
         Ok(())
     }
 
-    fn start_stream(&mut self, stream: u32) -> Result<(), Corrupt> {
-        match self.stream {
-            Some((last, _)) if last == stream => return Ok(()),
-            Some((last, _)) if last > stream => {
-                return Err(Corrupt::new(Section::Streams, "streams are not sorted"));
-            }
-            _ => {}
+    fn take_stream(&mut self, ordinal: u32) -> Result<StreamCheck, Corrupt> {
+        if let Some(stream) = self.open.remove(&ordinal) {
+            return Ok(stream);
         }
-        self.end_stream()?;
-        self.stream = Some((stream, i64::MIN));
+        let (id, spans) = (self.segment.index.stream_id(ordinal)?, self.segment.index.spans(ordinal)?);
+        Ok(StreamCheck { id, last: None, spans: spans.into(), histogram: StreamHistogram::default() })
+    }
+
+    fn end_span(&mut self, ordinal: u32, mut stream: StreamCheck, span: SeriesSpan) -> Result<(), Corrupt> {
+        if stream.spans.pop_front() != Some(span) {
+            return Err(SPANS_DIFFER);
+        }
+        if stream.spans.is_empty() {
+            self.histograms.finish_stream(ordinal, &stream.histogram);
+        } else {
+            self.open.insert(ordinal, stream);
+        }
         Ok(())
     }
 
-    fn end_stream(&mut self) -> Result<(), Corrupt> {
-        let Some((stream, _)) = self.stream else { return Ok(()) };
-        if self.segment.index.spans(stream)? != self.spans {
-            return Err(Corrupt::new(Section::Series, "entry of a stream does not match its rows"));
+    fn finish(self) -> Result<(), Corrupt> {
+        if !self.open.is_empty() {
+            return Err(SPANS_DIFFER);
         }
-        self.spans.clear();
-        self.histograms.finish_stream(stream);
-        Ok(())
-    }
-
-    fn finish(mut self) -> Result<(), Corrupt> {
-        self.end_stream()?;
         let totals = &self.segment.footer.totals;
         let (first, last) = self.times.unwrap_or_default();
         let times = (totals.first_time.nanos(), totals.last_time.nanos());
@@ -244,7 +248,7 @@ impl<'a> Checker<'a> {
     }
 }
 
-/// End, digest and levels of a minute. Levels are given by name, because their numbers depend on the writer.
+/// End, digest and levels of a minute. Levels are sorted by name, because their numbers and order depend on the writer.
 type Minute = (i64, u64, Vec<(String, u64, u64, u64)>);
 
 fn by_level(counts: StreamCounts) -> Vec<(u32, Vec<Minute>)> {
@@ -255,7 +259,9 @@ fn by_level(counts: StreamCounts) -> Vec<(u32, Vec<Minute>)> {
             let level = |place: u32| counts.levels.get(place as usize).cloned().unwrap_or_default();
             let levels = minute.levels.iter();
             let levels = levels.map(|one| (level(one.level), one.rows, one.line_bytes, one.metadata_bytes));
-            named.push((minute.end.nanos(), minute.digest, levels.collect()));
+            let mut levels: Vec<_> = levels.collect();
+            levels.sort_unstable();
+            named.push((minute.end.nanos(), minute.digest, levels));
         }
         streams.push((stream, named));
     }

@@ -76,10 +76,13 @@ impl<'a> Input<'a> {
 
     pub(crate) fn of_segment(segment: &'a Segment, object: &'a Bytes) -> Result<Self, WriteError> {
         let (mut runs, mut spans, mut walk) = (Vec::<Run>::new(), Vec::new(), segment.index().walk());
+        // The next row of each chunk.
+        let mut starts = vec![0_u32; segment.chunks().len()];
         for stream in 0..segment.index().streams() {
             walk.spans(stream, &mut spans).map_err(ReadError::from)?;
             for span in &spans {
-                let start = runs.last().filter(|run| run.batch == span.chunk).map_or(0, |run| run.rows.end);
+                let start = starts[span.chunk as usize];
+                starts[span.chunk as usize] += span.rows;
                 let (first, last) = (span.first_time.nanos(), span.last_time.nanos());
                 runs.push(Run { stream, batch: span.chunk, rows: start..start + span.rows, first, last });
             }

@@ -3,25 +3,28 @@
 mod assemble;
 mod builder;
 mod chunk;
+mod copy;
 mod input;
 mod pages;
 mod sections;
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use larch_types::{ErrorKind, Labels, StreamId, Timestamp};
 
 pub(crate) use assemble::assemble;
 pub use builder::{BuilderStream, SegmentBuilder};
+pub use copy::CopySource;
 pub(crate) use input::Input;
 
 use crate::batch::{Batch, metadata_bytes, read_extras};
 use crate::compress::Encoder;
 use crate::error::{OpenError, ReadError};
-use crate::filter::FilterBuilder;
+use crate::filter::{FilterBuilder, FilterVersion};
 use crate::footer::{Provenance, Totals};
 use crate::format::{HEADER, MAX_CHUNK_ROWS};
-use crate::histogram::{HistogramBuilder, RowBytes};
+use crate::histogram::{HistogramBuilder, RowBytes, StreamHistogram};
 use crate::index::{IndexBuilder, MAX_LABEL_BYTES, SeriesSpan};
 use crate::page::lines::PageEffort;
 use crate::page::stamps::RowStamp;
@@ -96,6 +99,8 @@ pub enum WriteError {
     NoStream,
     #[error("the segment has reached its maximum number of rows or streams")]
     Full,
+    #[error("a copied chunk does not fit the streams or the version of the segment")]
+    Copy,
     #[error("open sealed rows")]
     Open(#[from] OpenError),
     #[error("read sealed rows")]
@@ -107,9 +112,12 @@ impl WriteError {
         match self {
             Self::Row(error) => error.kind(),
             Self::Full => ErrorKind::TooLarge,
-            Self::StreamOrder | Self::RowOrder | Self::NoStream | Self::Open(_) | Self::Read(_) => {
-                ErrorKind::Internal
-            }
+            Self::StreamOrder
+            | Self::RowOrder
+            | Self::NoStream
+            | Self::Copy
+            | Self::Open(_)
+            | Self::Read(_) => ErrorKind::Internal,
         }
     }
 }
@@ -122,6 +130,9 @@ struct CurrentStream {
     last: Option<Timestamp>,
     /// Its rows in the open chunk.
     span: Option<SeriesSpan>,
+    histogram: StreamHistogram,
+    /// Whether more rows may follow after those of other streams.
+    is_resumable: bool,
 }
 
 /// Streaming writer. It keeps one chunk, the index and the filter entries in memory, and the pages that it has
@@ -136,6 +147,10 @@ pub struct SegmentWriter {
     filter: FilterBuilder,
     chunk: Batch,
     current: Option<CurrentStream>,
+    /// Resumable streams by ordinal, except the current one.
+    paused: BTreeMap<u32, CurrentStream>,
+    /// Of the stream that was started last.
+    last_rank: Option<StreamRank>,
     rows: u64,
     raw_bytes: u64,
     times: Option<(Timestamp, Timestamp)>,
@@ -143,7 +158,7 @@ pub struct SegmentWriter {
 
 impl SegmentWriter {
     pub fn new(provenance: Provenance, effort: Effort) -> Self {
-        let filter = FilterBuilder::new(provenance.id);
+        let filter = FilterBuilder::new(provenance.id, FilterVersion::V2);
         Self {
             provenance,
             effort,
@@ -154,6 +169,8 @@ impl SegmentWriter {
             filter,
             chunk: Batch::default(),
             current: None,
+            paused: BTreeMap::new(),
+            last_rank: None,
             rows: 0,
             raw_bytes: 0,
             times: None,
@@ -164,7 +181,7 @@ impl SegmentWriter {
     pub fn start_stream(&mut self, labels: &Labels) -> Result<(), WriteError> {
         let id = StreamId::of(labels);
         let rank = StreamRank::of(labels, id);
-        if self.current.as_ref().is_some_and(|current| current.rank >= rank) {
+        if self.last_rank.as_ref().is_some_and(|last| *last >= rank) {
             return Err(WriteError::StreamOrder);
         }
         let ordinal = self.index.len();
@@ -173,17 +190,33 @@ impl SegmentWriter {
         if ordinal == u32::MAX || self.index.label_bytes() + bytes > MAX_LABEL_BYTES {
             return Err(WriteError::Full);
         }
+        self.index.add_stream(id, labels.clone());
+        self.last_rank = Some(rank.clone());
+        let histogram = StreamHistogram::default();
+        self.enter_stream(CurrentStream {
+            rank,
+            id,
+            ordinal,
+            last: None,
+            span: None,
+            histogram,
+            is_resumable: false,
+        });
+        Ok(())
+    }
+
+    /// Ends the current stream, and the open chunk if it is large enough or has a later stream.
+    fn enter_stream(&mut self, stream: CurrentStream) {
         let is_same_service =
-            self.current.as_ref().is_some_and(|current| current.rank.has_same_service(&rank));
+            self.current.as_ref().is_some_and(|current| current.rank.has_same_service(&stream.rank));
         let enough =
             if is_same_service { CHUNK_BYTES_AT_STREAM } else { self.effort.chunk_bytes_at_service() };
         self.end_stream();
-        if self.chunk.buffer_bytes() >= enough {
+        let is_passed = !self.chunk.is_empty() && self.chunk.stream(self.chunk.len() - 1) >= stream.ordinal;
+        if is_passed || self.chunk.buffer_bytes() >= enough {
             self.end_chunk();
         }
-        self.index.add_stream(id, labels.clone());
-        self.current = Some(CurrentStream { rank, id, ordinal, last: None, span: None });
-        Ok(())
+        self.current = Some(stream);
     }
 
     /// Appends a row to the current stream. Rows must be sorted by time, and by stamp if their times are
@@ -243,7 +276,9 @@ impl SegmentWriter {
             return Err(WriteError::Full);
         }
         self.count(time, bytes.line + bytes.metadata);
-        self.histograms.add(time, identity, bytes, level);
+        if let Some(current) = &mut self.current {
+            self.histograms.add(&mut current.histogram, time, identity, bytes, level);
+        }
         Ok(ordinal)
     }
 
@@ -269,8 +304,11 @@ impl SegmentWriter {
 
     fn end_stream(&mut self) {
         self.end_span();
-        if let Some(current) = self.current.take() {
-            self.histograms.finish_stream(current.ordinal);
+        let Some(current) = self.current.take() else { return };
+        if current.is_resumable {
+            self.paused.insert(current.ordinal, current);
+        } else {
+            self.histograms.finish_stream(current.ordinal, &current.histogram);
         }
     }
 
@@ -306,6 +344,9 @@ impl SegmentWriter {
 
     fn end_pages(&mut self) {
         self.end_stream();
+        for (ordinal, stream) in std::mem::take(&mut self.paused) {
+            self.histograms.finish_stream(ordinal, &stream.histogram);
+        }
         self.end_chunk();
         self.pages.write_group();
     }

@@ -49,9 +49,8 @@ impl PageWriter {
 
     /// Encodes a batch, which must not be empty, as the next chunk.
     pub(super) fn add(&mut self, batch: &Batch, with: ChunkEncoder<'_>) {
-        let chunk = self.entries.len();
         let (first, last) = batch.time_range(0..batch.len());
-        self.entries.push(ChunkEntry {
+        let entry = ChunkEntry {
             rows: batch.len() as u32,
             raw_bytes: batch.raw_bytes() as u64,
             first_time: Timestamp::from_nanos(first),
@@ -60,10 +59,29 @@ impl PageWriter {
             last_stream: batch.stream(batch.len() - 1),
             pages: Vec::new(),
             encoded: Bytes::new(),
-        });
+        };
         let (pages, names) = chunk::encode(batch, with);
-        self.names.add_chunk(&names);
-        self.line_bytes.add_chunk(batch, !names.is_empty());
+        let mut line_bytes = Vec::new();
+        if !names.is_empty() {
+            for run in batch.runs() {
+                line_bytes.push(run.range().map(|row| batch.line(row).len() as u64).sum::<u64>());
+            }
+        }
+        self.add_encoded(entry, pages, &names, &line_bytes);
+    }
+
+    /// Appends the next chunk. Its entry has no pages yet. `line_bytes` is empty unless there are metadata names.
+    pub(super) fn add_encoded(
+        &mut self,
+        entry: ChunkEntry,
+        pages: Vec<Page>,
+        names: &[Box<str>],
+        line_bytes: &[u64],
+    ) {
+        let chunk = self.entries.len();
+        self.entries.push(entry);
+        self.names.add_chunk(names);
+        self.line_bytes.add_chunk(line_bytes);
         for page in pages {
             self.group_bytes += page.bytes.len();
             self.group.push((chunk, page));

@@ -9,7 +9,7 @@ use crate::index::IndexSections;
 use crate::writer::SegmentWriter;
 use crate::writer::pages::PageWriter;
 
-/// All sections are still at their first version.
+/// All sections except those of the filter are still at their first version.
 const FIRST_VERSION: u64 = 1;
 
 /// Writes everything after the pages. Returns all bytes that were not taken yet.
@@ -22,7 +22,8 @@ pub(super) fn finish(writer: SegmentWriter, totals: &Totals) -> Vec<u8> {
     let filter_start = pages.position();
     if let Some(filter) = &filter {
         pages.put(&filter.pages);
-        sections.push(paged(section::FILTER_PAGES, filter_start, filter.pages.len() as u64, false));
+        let entry = paged(section::FILTER_PAGES, filter_start, filter.pages.len() as u64, false);
+        sections.push(SectionEntry { version: filter.version as u64, ..entry });
     }
     let tail = pages.position();
     let mut tail_writer = TailWriter { pages: &mut pages, sections: &mut sections };
@@ -36,7 +37,7 @@ pub(super) fn finish(writer: SegmentWriter, totals: &Totals) -> Vec<u8> {
         tail_writer.put(section::HISTOGRAMS, &histograms, false);
     }
     if let Some(filter) = &filter {
-        tail_writer.put(section::FILTER, &filter.directory, false);
+        tail_writer.put_version(section::FILTER, filter.version as u64, &filter.directory, false);
     }
     if !directory.is_empty() {
         tail_writer.put(section::METADATA_NAMES, &names.finish(), false);
@@ -61,9 +62,13 @@ struct TailWriter<'a> {
 
 impl TailWriter<'_> {
     fn put(&mut self, code: u64, bytes: &[u8], is_required: bool) {
+        self.put_version(code, FIRST_VERSION, bytes, is_required);
+    }
+
+    fn put_version(&mut self, code: u64, version: u64, bytes: &[u8], is_required: bool) {
         self.sections.push(SectionEntry {
             code,
-            version: FIRST_VERSION,
+            version,
             is_required,
             is_paged: false,
             offset: self.pages.position(),

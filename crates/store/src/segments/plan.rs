@@ -19,7 +19,7 @@ const ITEM_BYTES: usize = 48;
 /// Parts of selected streams that may have rows in a time range. Only the rows at the borders tell for certain.
 pub struct Overlap<'a> {
     segment: &'a Segment,
-    /// Sorted by stream and chunk, and therefore also by chunk.
+    /// Sorted by chunk and stream.
     spans: Vec<(u32, SeriesSpan)>,
 }
 
@@ -37,6 +37,8 @@ impl<'a> Overlap<'a> {
             let in_range = spans.iter().filter(|span| span.first_time < end && span.last_time >= start);
             found.extend(in_range.map(|span| (stream, *span)));
         }
+        // After a merge, several chunks may cover the same streams at different times.
+        found.sort_by_key(|(_, span)| span.chunk);
         Ok(Self { segment, spans: found })
     }
 
@@ -114,8 +116,10 @@ struct Part {
     streams: Vec<String>,
     /// Symbols and index of the last text. Neighbouring streams mostly share it.
     last: Option<(Vec<(u32, u32)>, u32)>,
-    /// Indexes by symbols, if the texts lack some labels. With all labels, only the last stream can appear again.
+    /// Indexes by symbols, if the texts lack some labels.
     places: HashMap<Vec<(u32, u32)>, u32>,
+    /// Indexes by ordinal, if the texts have all labels.
+    places_of_streams: HashMap<u32, u32>,
     chunks: Vec<PlannedChunk>,
     bytes: usize,
 }
@@ -136,7 +140,11 @@ impl Part {
         let next = self.streams.len() as u32;
         let (symbols, place) = self.last.get_or_insert_default();
         selected.clone_into(symbols);
-        *place = if names.is_some() { *self.places.entry(symbols.clone()).or_insert(next) } else { next };
+        *place = if names.is_some() {
+            *self.places.entry(symbols.clone()).or_insert(next)
+        } else {
+            *self.places_of_streams.entry(ordinal).or_insert(next)
+        };
         if *place == next {
             let text = walk.selected_text()?;
             self.bytes += text.len();
