@@ -11,7 +11,7 @@
 //!
 //! ```
 //! use larch_merge::{MergeInput, merge};
-//! use larch_segment::{Effort, Provenance, Row, SegmentWriter};
+//! use larch_segment::{Effort, FormatVersion, Provenance, Row, SegmentWriter};
 //! use larch_types::{NodeId, SegmentId, Timestamp};
 //!
 //! let provenance = |id| Provenance::fresh(SegmentId::from_u128(id), NodeId::from_u128(1));
@@ -26,7 +26,7 @@
 //! }
 //!
 //! let hidden = std::sync::Arc::new(larch_engine::HiddenRows::default());
-//! let output = merge(&inputs, &hidden, provenance(3), &larch_logql::StopFlag::default())?;
+//! let output = merge(&inputs, &hidden, provenance(3), FormatVersion::NEWEST, &larch_logql::StopFlag::default())?;
 //! assert_eq!((output.counts.written, output.counts.duplicates), (1, 1));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
@@ -48,8 +48,8 @@ use bytes::Bytes;
 use larch_engine::{HiddenRows, RowHider};
 use larch_logql::{EvalError, MemoryPool, QueryBudget, StopFlag};
 use larch_segment::{
-    BuiltSegment, CopySource, Decoder, Effort, OpenError, OrdinalSet, Provenance, ReadError, Row,
-    SegmentWriter, WriteError,
+    BuiltSegment, CopySource, Decoder, Effort, FormatVersion, OpenError, OrdinalSet, Provenance, ReadError,
+    Row, SegmentWriter, WriteError,
 };
 use larch_types::{ByteSize, DeleteRequestId, ErrorKind, SegmentId, StreamId, Timestamp};
 
@@ -139,9 +139,10 @@ pub fn merge(
     inputs: &[MergeInput],
     hidden: &Arc<HiddenRows>,
     provenance: Provenance,
+    version: FormatVersion,
     stop: &StopFlag,
 ) -> Result<MergeOutput, MergeError> {
-    let writer = SegmentWriter::new(provenance, Effort::Merged);
+    let writer = SegmentWriter::new(provenance, Effort::Merged).in_version(version);
     let budget =
         QueryBudget::of_pool(FILTER_MEMORY, &MemoryPool::new(ByteSize::bytes(u64::MAX)), stop.clone());
     let mut hider = RowHider::new(Arc::clone(hidden)).within(&budget);

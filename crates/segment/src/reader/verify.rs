@@ -8,7 +8,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::compress::Decoder;
 use crate::error::{Corrupt, OpenError, ReadError, Section};
-use crate::format::{ChunkEntry, HEADER, section};
+use crate::format::{ChunkEntry, FormatVersion, HEADER, section};
 use crate::histogram::{HistogramBuilder, Histograms, RowBytes, StreamCounts, StreamHistogram};
 use crate::index::SeriesSpan;
 use crate::metadata_names::MetadataNames;
@@ -45,6 +45,10 @@ pub fn damaged_chunks(segment: &Segment, object: &Bytes) -> BTreeSet<u32> {
 pub fn verify(object: &Bytes) -> Result<Segment, OpenError> {
     let segment = verify_checksums(object)?;
     segment.index.verify()?;
+    let goes_back = segment.chunks.windows(2).any(|pair| pair[1].first_stream < pair[0].last_stream);
+    if goes_back && segment.version() == FormatVersion::V1 {
+        return Err(Corrupt::new(Section::Streams, "streams are not sorted").into());
+    }
     let mut checker = Checker::new(&segment);
     for number in 0..segment.chunks.len() as u32 {
         let chunk = segment.chunk_of(object, number, Columns::ALL)?;

@@ -68,6 +68,9 @@ impl SegmentWriter {
     ///
     /// If the stream has a histogram and a source lacks it, the lines of those chunks must be decoded.
     pub fn start_resumable_stream(&mut self, labels: &Labels, has_histogram: bool) -> Result<(), WriteError> {
+        if self.version == FormatVersion::V1 {
+            return Err(WriteError::StreamOrder);
+        }
         self.start_stream(labels)?;
         let current = self.current.as_mut().ok_or(WriteError::NoStream)?;
         current.is_resumable = true;

@@ -167,3 +167,38 @@ impl Part {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use larch_segment::{Effort, Provenance, Row, SegmentWriter};
+    use larch_types::{NodeId, SegmentId};
+
+    use super::*;
+
+    #[test]
+    fn chunks_that_cover_the_same_streams_are_listed_once() {
+        let provenance = Provenance::fresh(SegmentId::from_u128(1), NodeId::from_u128(1));
+        let mut writer = SegmentWriter::new(provenance, Effort::Fresh);
+        let row =
+            |second| Row { timestamp: Timestamp::from_secs(second), line: b"x", metadata: &[], level: None };
+        for labels in [r#"{app="a"}"#, r#"{app="b"}"#] {
+            writer.start_resumable_stream(&labels.parse().unwrap(), true).unwrap();
+            writer.push(&row(1), None).unwrap();
+        }
+        for stream in [0, 1] {
+            writer.resume_stream(stream).unwrap();
+            writer.push(&row(2), None).unwrap();
+        }
+        let object = Bytes::from(writer.finish().bytes);
+        let segment = larch_segment::verify(&object).unwrap();
+        let overlap = Overlap::new(&segment, &OrdinalSet::all(2), (Timestamp::MIN, Timestamp::MAX)).unwrap();
+        let (mut finder, mut found) = (RowFinder::new(&segment), Vec::new());
+        for (chunk, spans) in overlap.chunks() {
+            for (stream, span) in spans {
+                found.push((chunk, *stream, finder.place(*stream, span).unwrap().first_row));
+            }
+        }
+        assert_eq!(found, [(0, 0, 0), (0, 1, 1), (1, 0, 0), (1, 1, 1)]);
+    }
+}
