@@ -56,7 +56,7 @@ fn each_kind_of_value_gets_its_codec() {
             r#"{"n":▯,"u":{"w":"▯"},"z":null,"l":[▯]} (Decimal, dictionary, dictionary)"#,
         ),
         (
-            r#"ts=~Z id="%%%%-4%%%%" e= took=#ms"#,
+            r#"ts=~Z id="%%%%-4%%%%" e= took=#.#ms"#,
             r#"ts=▯ id="▯" e= took=▯ (▯Z (Time of row), hex, ▯ms (Decimal))"#,
         ),
         ("[~] @ got -#.5 from v2", "[▯] ▯ got -▯ from v2 (Time of row, dictionary, Decimal)"),

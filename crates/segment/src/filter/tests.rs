@@ -49,13 +49,12 @@ struct Corpus {
     chunks: Vec<Vec<Vec<u8>>>,
 }
 
-/// Builds some twenty chunks. Streams of one service are adjacent, so each gets enough rows for its own
-/// chunk.
+/// Builds some twenty chunks. Each stream is a service with enough rows for its own chunk.
 fn corpus(kinds: impl Fn(&mut Rng, usize) -> Vec<u8>) -> Corpus {
     let mut rng = Rng::new(42);
     let mut builder = SegmentBuilder::new();
     for number in 0..20 {
-        let stream = builder.stream(&labels(&[("app", "a"), ("pod", &number.to_string())])).unwrap();
+        let stream = builder.stream(&labels(&[("app", &format!("{number:02}"))])).unwrap();
         let mut bytes = 0;
         let mut time = 0;
         while bytes < 600 << 10 {

@@ -123,7 +123,7 @@ fn unsupported_versions_are_named() {
     let at = bytes.len() - crate::format::TRAILER_LEN + 4;
     bytes[at] = 9;
     let error = Segment::open(&bytes.into(), object.len() as u64).unwrap_err();
-    let message = "segment format version 9 is not supported: this program reads versions 1 to 1";
+    let message = "segment format version 9 is not supported: this program reads versions 1 to 2";
     assert_eq!(error.to_string(), message);
 }
 
@@ -216,7 +216,7 @@ fn presence_matches_the_rows() {
         let labels = labels(&[("app", "a"), ("pod", &(index % 40).to_string())]);
         rows.push((
             labels,
-            OwnedRow::new(index * index % 97, format!("line {index} {}", "x".repeat(20_000))),
+            OwnedRow::new(index * index % 97, format!("line {index} {}", "x".repeat(40_000))),
         ));
     }
     let segment = verify(&build(&rows, Effort::Fresh)).unwrap();

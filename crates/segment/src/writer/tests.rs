@@ -75,10 +75,10 @@ fn extreme_times_and_sizes() {
         row.metadata = (0..128).map(|n| (format!("name_{n}"), format!("value {n} {index}"))).collect();
         rows.push((stream(0), row));
         rows.push((stream(1), OwnedRow::new(time, vec![0xff, 0, 0xfe, b'\n', index as u8])));
-        rows.push((stream(2), OwnedRow::new(time, vec![b'a' + index as u8; 1 << 20])));
+        rows.push((stream(2), OwnedRow::new(time, vec![b'a' + index as u8; 4 << 20])));
     }
     let segment = check(&rows);
-    assert!(segment.chunks().len() >= 5, "lines of 1 MiB close chunks");
+    assert!(segment.chunks().len() >= 5, "lines of 4 MiB close chunks");
     assert_eq!(segment.totals().streams, 3);
 }
 

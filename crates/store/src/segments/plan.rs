@@ -17,7 +17,7 @@ const ITEM_BYTES: usize = 48;
 /// Parts of selected streams that may have rows in a time range. Only the rows at the borders tell for certain.
 pub struct Overlap<'a> {
     segment: &'a Segment,
-    /// Sorted by stream and chunk, and therefore also by chunk.
+    /// Sorted by chunk and stream.
     spans: Vec<(u32, SeriesSpan)>,
 }
 
@@ -35,6 +35,8 @@ impl<'a> Overlap<'a> {
             let in_range = spans.iter().filter(|span| span.first_time < end && span.last_time >= start);
             found.extend(in_range.map(|span| (stream, *span)));
         }
+        // After a merge, several chunks may cover the same streams at different times.
+        found.sort_by_key(|(_, span)| span.chunk);
         Ok(Self { segment, spans: found })
     }
 
@@ -112,8 +114,10 @@ struct Part {
     streams: Vec<String>,
     /// Symbols and index of the last text. Neighbouring streams mostly share it.
     last: Option<(Vec<(u32, u32)>, u32)>,
-    /// Indexes by symbols, if the texts lack some labels. With all labels, only the last stream can appear again.
+    /// Indexes by symbols, if the texts lack some labels.
     places: HashMap<Vec<(u32, u32)>, u32>,
+    /// Indexes by ordinal, if the texts have all labels.
+    places_of_streams: HashMap<u32, u32>,
     chunks: Vec<PlannedChunk>,
     bytes: usize,
 }
@@ -134,7 +138,11 @@ impl Part {
         let next = self.streams.len() as u32;
         let (symbols, place) = self.last.get_or_insert_default();
         selected.clone_into(symbols);
-        *place = if names.is_some() { *self.places.entry(symbols.clone()).or_insert(next) } else { next };
+        *place = if names.is_some() {
+            *self.places.entry(symbols.clone()).or_insert(next)
+        } else {
+            *self.places_of_streams.entry(ordinal).or_insert(next)
+        };
         if *place == next {
             let text = walk.selected_text()?;
             self.bytes += text.len();
@@ -156,5 +164,40 @@ impl Part {
             streams: self.streams,
             chunks: self.chunks,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use larch_segment::{Effort, Provenance, Row, SegmentWriter};
+    use larch_types::{NodeId, SegmentId};
+
+    use super::*;
+
+    #[test]
+    fn chunks_that_cover_the_same_streams_are_listed_once() {
+        let provenance = Provenance::fresh(SegmentId::from_u128(1), NodeId::from_u128(1));
+        let mut writer = SegmentWriter::new(provenance, Effort::Fresh);
+        let row =
+            |second| Row { timestamp: Timestamp::from_secs(second), line: b"x", metadata: &[], level: None };
+        for labels in [r#"{app="a"}"#, r#"{app="b"}"#] {
+            writer.start_resumable_stream(&labels.parse().unwrap(), true).unwrap();
+            writer.push(&row(1), None).unwrap();
+        }
+        for stream in [0, 1] {
+            writer.resume_stream(stream).unwrap();
+            writer.push(&row(2), None).unwrap();
+        }
+        let object = Bytes::from(writer.finish().bytes);
+        let segment = larch_segment::verify(&object).unwrap();
+        let overlap = Overlap::new(&segment, &OrdinalSet::all(2), (Timestamp::MIN, Timestamp::MAX)).unwrap();
+        let (mut finder, mut found) = (RowFinder::new(&segment), Vec::new());
+        for (chunk, spans) in overlap.chunks() {
+            for (stream, span) in spans {
+                found.push((chunk, *stream, finder.place(*stream, span).unwrap().first_row));
+            }
+        }
+        assert_eq!(found, [(0, 0, 0), (0, 1, 1), (1, 0, 0), (1, 1, 1)]);
     }
 }
