@@ -302,7 +302,12 @@ fn large_chunks_are_copied_unless_they_overlap() {
             &StopFlag::default(),
         );
         let old = Bytes::from(old.unwrap().segment.unwrap().bytes);
-        assert_eq!(verify(&old).unwrap().version(), FormatVersion::V1);
+        let segment = verify(&old).unwrap();
+        assert_eq!(segment.version(), FormatVersion::V1);
+        assert!(
+            segment.filter().is_some() && CopySource::new(&segment, &old).is_none(),
+            "the filter has version 1"
+        );
         assert!(read(&old) == all);
     }
 }

@@ -172,8 +172,11 @@ impl SegmentWriter {
 
     /// Writes an older version than the newest. Call it before the first stream.
     #[must_use]
-    pub const fn in_version(mut self, version: FormatVersion) -> Self {
+    pub fn in_version(mut self, version: FormatVersion) -> Self {
         self.version = version;
+        if version == FormatVersion::V1 {
+            self.filter = FilterBuilder::new(self.provenance.id, FilterVersion::V1);
+        }
         self
     }
 
