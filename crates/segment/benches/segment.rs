@@ -16,8 +16,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use larch_segment::{
     Arena, ArenaLimits, BuiltSegment, Chunk, Columns, Decoder, Effort, FrozenArena, LabelTest, Provenance,
-    PushPart, Row, RowPart, RowParts, RowStamp, Segment, SegmentBuilder, SegmentWriter, Selector, Substring, WriteError,
-    inspect,
+    PushPart, Row, RowPart, RowParts, RowStamp, Segment, SegmentBuilder, SegmentWriter, Selector, Substring,
+    WriteError, inspect,
 };
 use larch_types::{Labels, NodeId, PushStamp, SegmentId, StreamId, Timestamp};
 use memchr::memmem;

@@ -90,4 +90,6 @@ pub use split::SkeletonKind;
 pub use streams::StreamRank;
 pub use tally::{RowTally, select_disjoint};
 pub use texts::{Lines, PickedLines, Substring, Texts, Values};
-pub use writer::{BuilderStream, BuiltSegment, CopySource, Effort, SegmentBuilder, SegmentWriter, WriteError};
+pub use writer::{
+    BuilderStream, BuiltSegment, CopySource, Effort, SegmentBuilder, SegmentWriter, WriteError,
+};

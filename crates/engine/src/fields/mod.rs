@@ -109,7 +109,7 @@ impl FieldQuery {
         decoder: &mut Decoder,
         counter: &mut FieldCounter,
     ) -> Result<u64, ReadFailure> {
-        let survivors = self.logs.survivors(rows, false, chunk, decoder)?;
+        let survivors = self.logs.survivors(rows, chunk, decoder)?;
         let examined = survivors.rows_examined();
         if survivors.is_empty() {
             return Ok(examined);

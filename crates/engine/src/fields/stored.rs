@@ -22,7 +22,7 @@ impl<'c> StoredRows<'c> {
         chunk: &'c Chunk,
         decoder: &mut Decoder,
     ) -> Result<Self, ReadError> {
-        let (metadata, levels) = (chunk.metadata(|_| true, decoder)?, chunk.levels(decoder)?);
+        let (metadata, levels) = (chunk.metadata(|_| true, None, decoder)?, chunk.levels(decoder)?);
         Ok(Self { chunk, metadata, levels, streams: &rows.streams, times: chunk.times()? })
     }
 

@@ -81,11 +81,8 @@ impl PatternQuery {
             let copies = self.find_copies(rows, chunk, decoder)?;
             remaining.retain(|row| copies.binary_search(row).is_err());
         }
-        let mut levels = RowLevels {
-            detected: chunk.levels(decoder)?,
-            pushed: chunk.metadata(|name| name == DETECTED_LEVEL, decoder)?,
-            pairs: Vec::new(),
-        };
+        let pushed = chunk.metadata(|name| name == DETECTED_LEVEL, None, decoder)?;
+        let mut levels = RowLevels { detected: chunk.levels(decoder)?, pushed: &pushed, pairs: Vec::new() };
         if let Some(fields) = chunk.fields(decoder)? {
             let masks = SkeletonMasks::read(fields, &self.message_fields, decoder)?;
             remaining = self.count_by_skeleton(&remaining, &masks, times, &mut levels, counts)?;
@@ -183,7 +180,7 @@ struct Cell<'c> {
 /// The levels of the rows of a chunk.
 struct RowLevels<'c> {
     detected: &'c OptionalTexts,
-    pushed: MetadataColumns<'c>,
+    pushed: &'c MetadataColumns<'c>,
     /// Scratch buffer.
     pairs: Vec<(&'c str, &'c str)>,
 }

@@ -25,7 +25,7 @@ pub(super) struct SkeletonMasks<'a> {
     skeleton_of_rows: &'a [u32],
     message_of_rows: Vec<u32>,
     /// By column.
-    messages: BTreeMap<u32, Values>,
+    messages: BTreeMap<u32, Values<'a>>,
 }
 
 /// A skeleton with placeholders in its slots.
