@@ -60,7 +60,7 @@ pub use column::byte_set::ByteSet;
 pub use column::templates::Skeleton;
 pub use compress::Decoder;
 pub use error::{Corrupt, OpenError, ReadError, Section};
-pub use filter::{Filter, Probe, is_indexed};
+pub use filter::{DayIndex, DayIndexPart, DayIndexSources, DayIndexWriter, Filter, Probe, is_indexed};
 pub use footer::{Provenance, Totals};
 pub use format::{Column, FormatVersion, PageRef, VERSION as FORMAT_VERSION};
 pub use fuzz::{fuzz_lines, fuzz_reader, segment_examples};

@@ -4,6 +4,7 @@
 //! <prefix>/<tenant>/seg/<day|wide>/<ulid>.seg
 //! <prefix>/<tenant>/cat/<day|wide>/{add,swap,snap}-<ulid>
 //! <prefix>/<tenant>/cat/<day|wide>/bad-{add,swap,snap}-<ulid>
+//! <prefix>/<tenant>/idx/<day>/{head,<ulid>-<part>}
 //! <prefix>/<tenant>/{rules,alerts,deletes,usage,pins}/<part>[/<part>]
 //! <prefix>/.nodes/<name>
 //! <prefix>/.marks/<name>
@@ -82,6 +83,23 @@ impl Key {
     /// Key for a damaged fact. Readers do not take it for a fact.
     pub fn set_aside(tenant: &TenantId, partition: Partition, name: FactName) -> Self {
         Self::new(tenant, &format!("cat/{partition}/bad-{name}"))
+    }
+
+    pub fn day_index_head(tenant: &TenantId, day: Partition) -> Self {
+        Self::new(tenant, &format!("idx/{day}/head"))
+    }
+
+    pub fn day_index_part(tenant: &TenantId, day: Partition, id: SegmentId, part: usize) -> Self {
+        Self::new(tenant, &format!("idx/{day}/{id}-{part}"))
+    }
+
+    /// An object of a day index by its name in [`Folder::day_index`]. `None` for other names.
+    pub(crate) fn of_day_index(tenant: &TenantId, day: Partition, name: &str) -> Option<Self> {
+        if name == "head" {
+            return Some(Self::day_index_head(tenant, day));
+        }
+        let (id, part) = name.split_once('-')?;
+        Some(Self::day_index_part(tenant, day, id.parse().ok()?, part.parse().ok()?))
     }
 
     /// A segment or fact by its name below the tenant, such as `seg/20260701/<ulid>.seg`. `None` for other names.
@@ -166,6 +184,10 @@ impl Folder {
 
     pub fn facts(tenant: &TenantId, partition: Partition) -> Self {
         Self(format!("{}/cat/{partition}", tenant.key()).into())
+    }
+
+    pub fn day_index(tenant: &TenantId, day: Partition) -> Self {
+        Self(format!("{}/idx/{day}", tenant.key()).into())
     }
 
     /// Contains one folder per partition with facts.

@@ -83,10 +83,11 @@ pub use maintenance::{
 pub use nodes::{NodeRecord, NodeRegistry, RegistryError, RegistryView};
 pub use notes::Note;
 pub use segments::{
-    CacheBound, CompileError, FetchedPages, Needles, Overlap, PossibleChunks, SegmentCounter, SegmentError,
-    Segments, SelectedRows, StreamIndex, StreamSelection, entry_of, estimate_rows, filter_may_match,
-    filter_streams, is_costly, needle_groups, partition_of, plain_entry_of, possible_chunks,
-    query_label_needles,
+    CacheBound, CompileError, DayIndexChange, DayIndexError, DayIndexes, FetchedPages,
+    MAX_UNINDEXED_SEGMENTS, Needles, Overlap, PossibleChunks, SegmentCounter, SegmentError, Segments,
+    SelectedRows, StreamIndex, StreamSelection, entry_of, estimate_rows, filter_may_match, filter_streams,
+    is_costly, needle_groups, partition_of, plain_entry_of, possible_chunks, query_label_needles,
+    update_day_index,
 };
 pub use settings::{
     AzureBucketSettings, AzureEnvironment, AzureSettings, BucketLookup, CacheSettings, ChunkStoreSettings,

@@ -57,6 +57,8 @@ pub struct PartitionListing {
 #[derive(Debug, Default)]
 pub struct TenantListing {
     pub partitions: BTreeMap<Partition, PartitionListing>,
+    /// Days with objects of a day index.
+    pub indexed_days: BTreeSet<Partition>,
     /// Pins by name.
     pub pins: Vec<(String, ObjectInfo)>,
     /// Objects written to read the store's clock. Old ones could not be deleted.
@@ -85,6 +87,9 @@ pub async fn list_tenant(store: &Store, tenant: &TenantId) -> Result<TenantListi
                 if let (Ok(partition), Ok(fact)) = (folder.parse(), rest.parse::<FactName>()) {
                     found.partitions.entry(partition).or_default().facts.insert(fact, info);
                 }
+            }
+            (Some("idx"), Some(folder), Some(_)) => {
+                found.indexed_days.extend(folder.parse::<Partition>().ok())
             }
             _ => {}
         }

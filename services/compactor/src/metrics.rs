@@ -68,6 +68,7 @@ pub(crate) struct CompactMetrics {
     pub(crate) running_merges: Gauge,
     pub(crate) merge_memory: Gauge,
     pub(crate) failures: Family<Counter, 1>,
+    pub(crate) day_indexes: Family<Counter, 1>,
     segments: Family<Counter, 1>,
     bytes: Family<Counter, 1>,
     rows: Family<Counter, 1>,
@@ -90,6 +91,7 @@ impl CompactMetrics {
             running_merges: registry.gauge(RUNNING_MERGES).with([]),
             merge_memory: registry.gauge(MERGE_MEMORY).with([]),
             failures: registry.counter(COMPACT_FAILURES),
+            day_indexes: registry.counter(DAY_INDEXES),
             segments: registry.counter(SEGMENTS),
             bytes: registry.counter(BYTES),
             rows: registry.counter(ROWS),
@@ -162,6 +164,11 @@ const COMPACT_FAILURES: Spec<1> = Spec {
     name: "larch_compactor_failures_total",
     help: "Tenants and days whose segments could not be merged or removed, by kind of error. With delete_request: rounds in which a tenant had requests that cannot be applied.",
     labels: ["reason"],
+};
+const DAY_INDEXES: Spec<1> = Spec {
+    name: "larch_compactor_day_indexes_total",
+    help: "Updates of day indexes: built, removed, or failed.",
+    labels: ["result"],
 };
 const SEGMENTS: Spec<1> = Spec {
     name: "larch_compactor_segments_total",

@@ -7,7 +7,7 @@ use larch_membership::ServiceKind;
 use larch_runtime::{Job, Module, Next, Scope, StartError, StopPhase, spawn_job};
 use larch_types::{Address, Timestamp};
 
-use crate::compact::{CompactContext, CompactJob, Lane, UpgradingJob};
+use crate::compact::{CompactContext, CompactJob, DayIndexJob, Lane, UpgradingJob};
 use crate::metrics::SweepMetrics;
 use crate::sweep::{SweepContext, SweepJob};
 use crate::verify::{Verifier, VerifyOptions};
@@ -50,6 +50,8 @@ impl Module for CompactorModule {
             spawn_job(scope, env, self.compaction_interval, LaneJob { job, scope: scope.clone() });
             let job = CompactJob::new(CompactContext { lane: Lane::Slow, ..self.compact.clone() });
             spawn_job(scope, env, self.compaction_interval, LaneJob { job, scope: scope.clone() });
+            let job = DayIndexJob::new(self.compact.clone());
+            spawn_job(scope, env, self.sweep_interval, LaneJob { job, scope: scope.clone() });
             if self.verify.bytes_per_second > 0 {
                 let (verifier, inner) =
                     (Verifier::new(self.compact.clone(), self.verify.clone()), scope.clone());

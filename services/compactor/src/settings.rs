@@ -21,7 +21,7 @@ pub struct CompactorSettings {
     pub delete_request_cancel_period: Span,
     /// Largest `max_interval` that delete requests may name.
     pub delete_max_interval: Span,
-    /// How often unreferenced objects are deleted.
+    /// How often unreferenced objects are deleted, and day indexes are updated.
     pub sweep_interval: Span,
     /// Maximum size of all segments in a local directory; the oldest days are removed first. 0 means no limit.
     pub max_stored_bytes: ByteSize,

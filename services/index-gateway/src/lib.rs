@@ -4,6 +4,7 @@
 //! rows of a stream. It must never omit a chunk that could contain a matching row, and never plan from a catalog view
 //! that is older than allowed: it refreshes the view or fails.
 
+mod day_index;
 mod deletes;
 mod failure;
 mod live;

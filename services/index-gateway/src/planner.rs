@@ -12,9 +12,10 @@ use larch_proto::{
 use larch_role::TenantLimits;
 use larch_rpc::{CallError, Planner, StreamResponse, TenantContext};
 use larch_runtime::Env;
-use larch_store::{Deletes, Segments};
+use larch_store::{DayIndexes, Deletes, Segments};
 use larch_types::{ErrorKind, TenantId};
 
+use crate::day_index::skip_segments;
 use crate::deletes;
 use crate::live::{self, LiveSegments};
 use crate::metrics::Metrics;
@@ -29,6 +30,7 @@ use crate::snapshots::SnapshotQueue;
 pub(crate) struct GatewayPlanner {
     env: Env,
     segments: Segments,
+    day_indexes: DayIndexes,
     metrics: Metrics,
     snapshots: SnapshotQueue,
     refreshes: PartitionQueue,
@@ -76,7 +78,8 @@ impl GatewayPlanner {
     ) -> Self {
         let snapshots = SnapshotQueue::default();
         let refreshes = PartitionQueue::new(refresh::MAX_WAITING);
-        Self { env, segments, metrics, snapshots, refreshes, limits, deletes }
+        let day_indexes = DayIndexes::new(segments.catalog());
+        Self { env, segments, day_indexes, metrics, snapshots, refreshes, limits, deletes }
     }
 
     /// Writes requested catalog snapshots until it is dropped.
@@ -151,7 +154,13 @@ impl GatewayPlanner {
         tenant: &TenantId,
         request: &PlanRequest,
     ) -> Result<StreamResponse<PlanHead, PlannedSegment>, CallError> {
-        let (selection, live) = self.find(tenant, &request.scope).await?;
+        let (selection, mut live) = self.find(tenant, &request.scope).await?;
+        let segments_in_range = live.segments.len() as u64;
+        // A list of segments becomes a cache key, which must not change with the index.
+        if request.of != PlanTarget::Segments {
+            skip_segments(&self.day_indexes, &self.metrics, tenant, &mut live.segments, &request.needles)
+                .await;
+        }
         let of = match request.of {
             // The querier removes expired and deleted rows, so more rows may be needed to reach the limit.
             PlanTarget::FirstRows { .. }
@@ -176,6 +185,7 @@ impl GatewayPlanner {
         self.metrics.chunk_refs.with(["matched"]).add(planned);
         self.metrics.chunk_refs.with(["discarded"]).add(ruled_out);
         let head = PlanHead {
+            segments_in_range,
             chunks_of_segments: plans.chunks_of_segments,
             chunks_in_time: plans.chunks_in_time,
             ..Self::head(&live, plans.chunks_in_range)
@@ -220,7 +230,8 @@ impl GatewayPlanner {
         tenant: &TenantId,
         request: &PlanEstimateRequest,
     ) -> Result<Estimate, CallError> {
-        let (selection, live) = self.find(tenant, &request.scope).await?;
+        let (selection, mut live) = self.find(tenant, &request.scope).await?;
+        skip_segments(&self.day_indexes, &self.metrics, tenant, &mut live.segments, &request.needles).await;
         estimate::read(self.reader(tenant, &selection), &live.segments, &request.needles).await
     }
 }

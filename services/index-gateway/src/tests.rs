@@ -1,6 +1,7 @@
 //! Tests of the planner with an in-memory catalog.
 
 mod counts;
+mod day_index;
 
 use std::num::NonZeroU64;
 use std::time::Duration;

@@ -13,6 +13,7 @@
 //! Each chunk has its own number of *hash bits*, because a copied chunk has only those that its first segment kept. The
 //! other bits of its fingerprints are zeros, and match any bit.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use crate::error::{Corrupt, Section};
@@ -93,6 +94,12 @@ impl Shape {
         }
     }
 
+    /// Makes the pages larger, so that there are at most 2^`bits`.
+    pub(super) fn with_most_page_bits(self, bits: u32) -> Self {
+        let page_bits = self.page_bits.min(bits);
+        Self { page_bits, kept_bits: self.kept_bits + self.page_bits - page_bits, ..self }
+    }
+
     /// Hash bits of a chunk. Entries for "any chunk" use their whole fingerprint.
     pub(super) fn hash_bits(&self, chunk: u32) -> u32 {
         self.hash_bits.get(chunk as usize).map_or(self.page_bits + self.kept_bits, |bits| u32::from(*bits))
@@ -125,9 +132,14 @@ pub(super) fn join_common(entries: &mut Vec<u64>, chunks: u32) {
 
 /// Encodes all pages. `entries` must be sorted and distinct.
 pub(super) fn encode(entries: &[u64], shape: &Shape) -> Vec<Vec<u8>> {
-    let mut pages = Vec::with_capacity(shape.pages());
+    encode_some(entries, shape, 0..shape.pages())
+}
+
+/// Like [`encode`], for the entries of these pages.
+pub(super) fn encode_some(entries: &[u64], shape: &Shape, numbers: Range<usize>) -> Vec<Vec<u8>> {
+    let mut pages = Vec::with_capacity(numbers.len());
     let mut rest = entries;
-    for page in 0..shape.pages() {
+    for page in numbers {
         let len = rest.partition_point(|entry| shape.page_of(*entry) <= page);
         let (head, tail) = rest.split_at(len);
         pages.push(encode_page(head, shape));

@@ -15,6 +15,8 @@
 //! ```
 
 mod builder;
+mod day_index;
+mod day_writer;
 mod decode;
 mod map;
 mod needle;
@@ -22,6 +24,8 @@ mod reader;
 mod words;
 
 pub(crate) use builder::{ChunkWords, DecodedFilter, FilterBuilder};
+pub use day_index::DayIndex;
+pub use day_writer::{DayIndexPart, DayIndexSources, DayIndexWriter};
 pub use needle::is_indexed;
 pub use reader::{Filter, Probe};
 
@@ -34,5 +38,7 @@ pub(crate) enum FilterVersion {
     V2 = 2,
 }
 
+#[cfg(test)]
+mod day_tests;
 #[cfg(test)]
 mod tests;

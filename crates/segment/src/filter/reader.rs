@@ -26,17 +26,18 @@ const MAX_LOOKUPS: usize = 3;
 /// Filter of a segment: its directory, without the pages of the map.
 #[derive(Debug, Clone)]
 pub struct Filter {
-    version: FilterVersion,
-    hasher: Hasher,
-    chunks: Vec<ChunkFilter>,
-    shape: Shape,
-    pages: Vec<PageEntry>,
+    pub(super) version: FilterVersion,
+    pub(super) hasher: Hasher,
+    pub(super) chunks: Vec<ChunkFilter>,
+    pub(super) entries: usize,
+    pub(super) shape: Shape,
+    pub(super) pages: Vec<PageEntry>,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct ChunkFilter {
-    table: WordTable,
-    flags: u8,
+pub(super) struct ChunkFilter {
+    pub(super) table: WordTable,
+    pub(super) flags: u8,
     is_sampled: bool,
     has_fold_variants: bool,
     has_triples: bool,
@@ -46,9 +47,9 @@ struct ChunkFilter {
 }
 
 #[derive(Debug, Clone)]
-struct PageEntry {
-    range: Range<u64>,
-    checksum: u64,
+pub(super) struct PageEntry {
+    pub(super) range: Range<u64>,
+    pub(super) checksum: u64,
 }
 
 /// Filter query that waits for pages of the map.
@@ -83,19 +84,7 @@ impl Filter {
         let count = cursor.at_most(map::MAX_CHUNKS)?;
         let mut chunks = Vec::new();
         for _ in 0..count {
-            let table = WordTable { longest: cursor.array()?, longest_short: cursor.array::<MASKS>()? };
-            let flags = cursor.u8()?;
-            let (is_sampled, has_fold_variants) = (flags & UNSAMPLED == 0, flags & HAS_FOLD_VARIANTS != 0);
-            chunks.push(ChunkFilter {
-                table,
-                flags,
-                is_sampled,
-                has_fold_variants,
-                has_triples: flags & HAS_TRIPLES != 0,
-                has_decoded: flags & HAS_DECODED != 0,
-                has_cores: flags & HAS_CORES != 0,
-                has_local_parts: flags & HAS_LOCAL_PARTS != 0,
-            });
+            chunks.push(ChunkFilter::read(&mut cursor)?);
         }
         // An entry has at least eight bits.
         let entries = cursor.at_most(usize::try_from(len).unwrap_or(usize::MAX))?;
@@ -119,7 +108,7 @@ impl Filter {
         if at != start + len {
             return Err(cursor.corrupt("pages do not fill their section"));
         }
-        Ok(Self { version, hasher, chunks, shape, pages })
+        Ok(Self { version, hasher, chunks, entries, shape, pages })
     }
 
     /// Decodes the whole map. Returns `None` if it has version 1 or a damaged page.
@@ -253,6 +242,23 @@ impl Filter {
     /// Byte range and checksum of every page.
     pub(crate) fn page_checks(&self) -> impl Iterator<Item = (Range<u64>, u64)> {
         self.pages.iter().map(|page| (page.range.clone(), page.checksum))
+    }
+}
+
+impl ChunkFilter {
+    pub(super) fn read(cursor: &mut Cursor<'_>) -> Result<Self, Corrupt> {
+        let table = WordTable { longest: cursor.array()?, longest_short: cursor.array::<MASKS>()? };
+        let flags = cursor.u8()?;
+        Ok(Self {
+            table,
+            flags,
+            is_sampled: flags & UNSAMPLED == 0,
+            has_fold_variants: flags & HAS_FOLD_VARIANTS != 0,
+            has_triples: flags & HAS_TRIPLES != 0,
+            has_decoded: flags & HAS_DECODED != 0,
+            has_cores: flags & HAS_CORES != 0,
+            has_local_parts: flags & HAS_LOCAL_PARTS != 0,
+        })
     }
 }
 

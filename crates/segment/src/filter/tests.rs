@@ -9,7 +9,7 @@ use crate::{Columns, Decoder, Effort, OrdinalSet, Probe, Segment, SegmentBuilder
 use bytes::Bytes;
 
 /// Log lines of several kinds, with ids of all lengths, adjacent words, and binary data.
-fn line(rng: &mut Rng) -> Vec<u8> {
+pub(super) fn line(rng: &mut Rng) -> Vec<u8> {
     const WORDS: [&str; 8] =
         ["cache", "Session", "token_x", "überlauf", "a1", "0x7fff", "ERROR", "connection-refused"];
     let word = |rng: &mut Rng| WORDS[rng.below(WORDS.len())];

@@ -268,7 +268,7 @@ impl Catalog {
         Ok(names.iter().filter_map(|name| TenantId::from_key(name)).collect())
     }
 
-    pub(super) fn store(&self) -> &Store {
+    pub(crate) fn store(&self) -> &Store {
         &self.0.store
     }
 

@@ -8,6 +8,8 @@
 
 mod bound;
 mod counting;
+mod day_index;
+mod day_update;
 mod entry;
 mod error;
 mod estimate;
@@ -19,6 +21,8 @@ mod selection;
 
 pub use bound::CacheBound;
 pub use counting::SegmentCounter;
+pub use day_index::{DayIndexError, DayIndexes, MAX_UNINDEXED_SEGMENTS};
+pub use day_update::{DayIndexChange, update_day_index};
 pub use entry::{entry_of, partition_of, plain_entry_of};
 pub use error::SegmentError;
 pub use estimate::estimate_rows;

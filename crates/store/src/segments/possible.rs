@@ -4,7 +4,7 @@
 //! alone, so a segment without a match costs nothing per stream.
 
 use larch_proto::{Estimate, LabelNeedle, Needle, NeedleGroup};
-use larch_segment::{ChunkInfo, Corrupt, Filter, LabelTest, OrdinalSet, Probe, Segment, Selector};
+use larch_segment::{ChunkInfo, Corrupt, DayIndex, Filter, LabelTest, OrdinalSet, Probe, Segment, Selector};
 use larch_types::Timestamp;
 
 use super::needles::query_needle;
@@ -29,10 +29,10 @@ pub struct PossibleChunks {
 }
 
 /// The places where a segment can have one of the needles of a group.
-struct GroupSearch {
+pub(super) struct GroupSearch {
     /// Chunks that the filter cannot rule out.
-    certain: OrdinalSet,
-    probes: Vec<Probe>,
+    pub(super) certain: OrdinalSet,
+    pub(super) probes: Vec<Probe>,
 }
 
 /// `resolve` completes a probe with the pages of the segment's filter. `corrupt` converts an error of its index.
@@ -59,7 +59,7 @@ where
             break;
         }
         let search = match group {
-            NeedleGroup::Line(any_of) => search_line(segment, filter, any_of),
+            NeedleGroup::Line(any_of) => search_line(segment.totals().chunks, filter, any_of),
             NeedleGroup::Labels(any_of) => search_labels(selected, filter, any_of).map_err(&corrupt)?,
         };
         let mut any = search.certain;
@@ -95,8 +95,37 @@ impl PossibleChunks {
     }
 }
 
-fn search_line(segment: &Segment, filter: &Filter, any_of: &[Needle]) -> GroupSearch {
-    let count = segment.totals().chunks;
+/// The same search in a day index, whose filter has segments in place of chunks.
+pub(super) fn search_day(index: &DayIndex, group: &NeedleGroup) -> GroupSearch {
+    let (count, filter) = (index.segments().len() as u32, index.filter());
+    let any_of = match group {
+        NeedleGroup::Line(any_of) => return search_line(count, filter, any_of),
+        NeedleGroup::Labels(any_of) => any_of,
+    };
+    let mut search = GroupSearch { certain: OrdinalSet::none(count), probes: Vec::new() };
+    for needle in any_of.iter().map(query_needle) {
+        search.certain.add(&index.with_label(&needle.name));
+        for name in needle.metadata_names() {
+            search.probes.push(filter.metadata(name, &needle.value, OrdinalSet::all(count)));
+        }
+        search.probe_lines(filter, &needle);
+    }
+    search
+}
+
+impl GroupSearch {
+    /// Adds the probes for values that a parser takes from lines.
+    fn probe_lines(&mut self, filter: &Filter, needle: &larch_logql::LabelNeedle) {
+        if needle.may_be_capture {
+            self.probes.push(filter.substring(needle.value.as_bytes()));
+        }
+        if needle.may_be_field {
+            self.probes.push(filter.field(needle.value.as_bytes()));
+        }
+    }
+}
+
+fn search_line(count: u32, filter: &Filter, any_of: &[Needle]) -> GroupSearch {
     let mut probes = Vec::with_capacity(any_of.len());
     for needle in any_of {
         let probe = if needle.ignore_case {
@@ -130,12 +159,7 @@ fn search_labels(
             let with_name = chunks_where(segment, |chunk, _| may_have_metadata(segment, chunk, name));
             search.probes.push(filter.metadata(name, &needle.value, with_name));
         }
-        if needle.may_be_capture {
-            search.probes.push(filter.substring(needle.value.as_bytes()));
-        }
-        if needle.may_be_field {
-            search.probes.push(filter.field(needle.value.as_bytes()));
-        }
+        search.probe_lines(filter, &needle);
     }
     Ok(search)
 }

@@ -15,6 +15,7 @@
 //! job       gives each tenant its turn, and its part of the parallel merges
 //! lane      moves tenants with slow delete requests to a second job
 //! upgrade   rewrites segments of older formats between rounds
+//! day_index builds and removes the indexes of days, in a job of its own
 //! ```
 //!
 //! A swap replaces all inputs by the output in one catalog object, so readers see each row once. The inputs stay in the
@@ -22,6 +23,7 @@
 //! compactors merge the same segments, rows are stored twice until the next merge, and readers return them once.
 
 mod day;
+mod day_index;
 mod erase;
 mod error;
 mod expiry;
@@ -41,6 +43,7 @@ mod tenant;
 mod tests;
 mod upgrade;
 
+pub(crate) use day_index::DayIndexJob;
 pub(crate) use error::CompactError;
 pub(crate) use job::CompactJob;
 pub(crate) use lane::{Lane, SlowTenants};

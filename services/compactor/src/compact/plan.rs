@@ -18,7 +18,7 @@ use larch_store::{CatalogSets, Input};
 use larch_types::{SegmentId, Span, Timestamp};
 
 /// Ingesters flush rows after two hours at the latest, and need some time to upload them.
-const OPEN_AFTER_END: Span = Span::from_hours(3);
+pub(super) const OPEN_AFTER_END: Span = Span::from_hours(3);
 
 /// Ingesters reject rows that are a week old by default.
 const LATE_ROWS: Span = Span::from_days(8);

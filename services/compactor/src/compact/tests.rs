@@ -1,6 +1,7 @@
 //! Random histories of uploads, merges, retention and failures, compared with a set of rows.
 
 mod damage;
+mod day_index;
 mod deletion;
 mod fairness;
 mod parallel;

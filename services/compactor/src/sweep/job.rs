@@ -74,7 +74,7 @@ impl SweepJob {
     ) -> Result<Vec<(Partition, Option<PartitionListing>)>, SweepError> {
         let store = &self.context.store;
         let (pins, partitions) = match list_tenant(store, tenant).await {
-            Ok(TenantListing { partitions, pins, probes }) => {
+            Ok(TenantListing { partitions, pins, probes, .. }) => {
                 let now = clock.now(&*self.env.clock);
                 self.metrics.swept.with(["probe"]).add(clear_probes(store, tenant, &probes, now).await?);
                 (
