@@ -31,7 +31,8 @@ fn build(rng: &mut Rng, sizes: &[usize], part_entries: usize) -> IndexedDay {
         }
         let provenance = Provenance::fresh(SegmentId::from_u128(number as u128), NodeId::from_u128(1));
         let object: Bytes = builder.finish(provenance, Effort::Fresh).unwrap().bytes.into();
-        sources.add(&Segment::open(&object, object.len() as u64).unwrap());
+        let segment = Segment::open(&object, object.len() as u64).unwrap();
+        sources.add(segment.provenance().id, segment.filter(), &segment.index().label_names().unwrap());
         objects.push(object);
         rows.push(of_segment);
     }

@@ -25,7 +25,6 @@ use crate::filter::map::{self, Shape};
 use crate::filter::reader::Filter;
 use crate::filter::words::{MASKS, WordTable};
 use crate::pack::width_of;
-use crate::reader::Segment;
 use crate::wire::put_varint;
 
 /// Keeps the head small. A stream has at most 15 labels by default.
@@ -69,17 +68,17 @@ pub struct DayIndexPart {
 }
 
 impl DayIndexSources {
-    /// Leaves the segment out if its filter is of no use, or if the index is full.
-    pub fn add(&mut self, segment: &Segment) {
+    /// Adds a segment with the names of all its stream labels. Leaves it out if its filter is of no use, or if the index is full.
+    pub fn add(&mut self, id: SegmentId, filter: Option<&Filter>, label_names: &[String]) {
         let has_room = |listed: &ListedSegment| {
             self.listed.len() < MAX_SEGMENTS && self.entries + listed.filter.entries <= MAX_ENTRIES
         };
-        match ListedSegment::new(segment).filter(has_room) {
+        match filter.and_then(|filter| ListedSegment::new(id, filter, label_names)).filter(has_room) {
             Some(listed) => {
                 self.entries += listed.filter.entries;
                 self.listed.push(listed);
             }
-            None => self.left_out.push(segment.provenance().id),
+            None => self.left_out.push(id),
         }
     }
 
@@ -161,12 +160,11 @@ impl DayIndexWriter {
 }
 
 impl ListedSegment {
-    fn new(segment: &Segment) -> Option<Self> {
-        let filter = segment.filter().filter(|filter| filter.version == FilterVersion::V2)?;
+    fn new(id: SegmentId, filter: &Filter, names: &[String]) -> Option<Self> {
         let hash_bits = (0..filter.chunks.len() as u32).map(|chunk| filter.shape.hash_bits(chunk)).min()?;
-        let names = segment.index().label_names().ok()?;
-        (hash_bits >= MOST_PAGE_BITS && names.len() <= MAX_LABEL_NAMES).then(|| Self {
-            id: segment.provenance().id,
+        let is_mergeable = filter.version == FilterVersion::V2 && hash_bits >= MOST_PAGE_BITS;
+        (is_mergeable && names.len() <= MAX_LABEL_NAMES).then(|| Self {
+            id,
             filter: filter.clone(),
             hash_bits: hash_bits as u8,
             label_names: names.iter().map(|name| hash_label_name(name)).collect(),

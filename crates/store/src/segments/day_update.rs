@@ -123,7 +123,7 @@ async fn build(
             calls.push(segments.open(tenant, entry));
         }
         for segment in try_join_all(calls).await? {
-            sources.add(&segment);
+            sources.add(segment.provenance().id, segment.filter(), &segment.index().label_names()?);
         }
     }
     let (writer, id) = (Arc::new(sources.into_writer(PART_ENTRIES)), catalog.env().new_segment_id());

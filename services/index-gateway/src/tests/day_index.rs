@@ -33,7 +33,8 @@ async fn twenty_segments(fixture: &Fixture) -> Vec<SegmentEntry> {
         let labels =
             if number == 9 { format!(r#"{{app="a", id="{ID}"}}"#) } else { r#"{app="a"}"#.to_owned() };
         let texts: Vec<String> = (0..50).map(|row| format!("id=request{number:04}{row:04} ok")).collect();
-        let lines: Vec<Line<'_>> = texts.iter().map(|text| (labels.as_str(), 10, text.as_str())).collect();
+        let lines: Vec<Line<'_>> =
+            (0_i64..).zip(&texts).map(|(second, text)| (labels.as_str(), second, text.as_str())).collect();
         let entry = fixture.put(number, day(0), &lines).await;
         live.push(fixture.add(entry, None).await);
     }
