@@ -38,6 +38,7 @@ const TARGETS: &[Target] = &[
     Target("json", larch_distributor::fuzz_json, &[Literals("services/distributor/src/decode")]),
     Target("labels", larch_distributor::fuzz_labels, &[Literals("services/distributor/src/labels")]),
     Target("level", larch_logql::fuzz_level, &[DISCOVER]),
+    Target("lines", larch_segment::fuzz_lines, &[STAGES, Literals("crates/segment/src/column")]),
     Target("media_type", larch_distributor::fuzz_media_type, &[Literals("services/distributor/src")]),
     Target("messages", |bytes| _ = larch_proto::fuzz_messages(bytes), &[Examples(samples::corpus)]),
     Target("names", larch_store::fuzz_names, &[Literals("crates/store/src/key.rs")]),

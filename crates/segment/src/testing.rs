@@ -171,3 +171,52 @@ pub(crate) fn golden_rows() -> Vec<(Labels, OwnedRow)> {
     rows.push((labels(&[("app", "binary")]), OwnedRow::new(i64::MAX, "")));
     rows
 }
+
+/// Rows that need every codec of versions 1 and 2. Like [`golden_rows`], they must never change.
+pub(crate) fn codec_rows() -> Vec<(Labels, OwnedRow)> {
+    let (mut rows, mut rng) = (Vec::new(), Rng::new(5));
+    for index in 0..1200_usize {
+        let (minute, second, word) = (index / 60, index % 60, ["ann", "bo", "cy"][rng.below(3)]);
+        let (id, user, number) =
+            (format!("{:016x}{:016x}", rng.next(), rng.next()), rng.below(300), rng.below(900));
+        let uuid = format!("{}-{}-{}-{}-{}", &id[..8], &id[8..12], &id[12..16], &id[16..20], &id[20..]);
+        let line = match index % 12 {
+            0..8 => format!(
+                r#"{{"ts":"2026-10-01T00:{minute:02}:{second:02}.000Z","user":"u{user}@x","n":{index},"l":[{number}]}}"#
+            ),
+            8 => format!(
+                r#"at=00:{minute:02}:{second:02},5 id={} pad={number:04} msg="{word} \"x\"""#,
+                &id[..9]
+            ),
+            9 => format!(
+                "10.0.{}.1 [01/Oct/2026:00:{minute:02}:{second:02}] {word} -0{number}.5 {number}{number:020}",
+                user % 200
+            ),
+            10 => format!(
+                "2026/10/01 00:{minute:02}:{second:02} {} {}",
+                [7, 200, 40_400][user % 3],
+                &id[..8 + user % 9]
+            ),
+            _ => format!(
+                "2026-10-01 00:{minute:02}:{second:02} {}",
+                "x ".repeat(300 * usize::from(index < 30))
+            ),
+        };
+        let mut row = OwnedRow::new((1_790_812_800 + index as i64) * 1_000_000_000, line);
+        if index % 4 == 0 {
+            let (seen, signed) = ((row.time / 1000 + number as i64).to_string(), number as i64 - 450);
+            let pairs = [
+                ("id", uuid),
+                ("hex", id[..8].to_uppercase()),
+                ("seen", seen),
+                ("same", "x".into()),
+                ("nul", format!("{id:.3}\0")),
+            ];
+            row.metadata.extend(pairs.map(|(name, value)| (name.to_owned(), value)));
+            row.metadata.push(("signed".into(), format!("{signed}.{:02}", 1 + user % 99)));
+            row.metadata.push(("integer".into(), (signed * 1001).to_string()));
+        }
+        rows.push((labels(&[("app", "codecs")]), row));
+    }
+    rows
+}

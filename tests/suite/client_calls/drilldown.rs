@@ -2,7 +2,7 @@
 
 use larch_tests::now;
 use larch_types::Timestamp;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{SETTINGS, TestServer, before, stream};
 

@@ -1,4 +1,4 @@
-//! Compares the engine with the reference on lines of few forms, which it evaluates without decoding them.
+//! Compares the engine with the reference on lines of few forms, which it evaluates by their columns.
 
 use larch_logql::{Steps, parse_metric};
 use larch_types::{Labels, Span, StreamId, Timestamp};
@@ -106,7 +106,7 @@ const VALUED: [usize; 5] = [0, 3, 4, 7, 16];
 struct Rng {
     state: u64,
     has_leading_zeros: bool,
-    /// Makes columns with so few values that the engine counts them by variant.
+    /// Makes columns with so few values that they are dictionaries.
     has_few_values: bool,
 }
 
@@ -187,7 +187,7 @@ fn line(rng: &mut Rng, form: usize) -> String {
     }
 }
 
-/// Rows of few streams and forms, so that segments store templates. Two segments hold the first and the
+/// Rows of few streams and forms, so that segments store few skeletons. Two segments hold the first and the
 /// second half, so no row is contested.
 fn rows(rng: &mut Rng, forms: &[usize]) -> Vec<HeldRow> {
     let forms: Vec<usize> = (0..1 + rng.below(3)).map(|_| forms[rng.below(forms.len())]).collect();
@@ -268,7 +268,7 @@ fn matches_the_reference_on_lines_of_few_forms() {
 fn matches_the_reference_on_a_word_and_a_slot() {
     let queries = [
         r#"sum by (level, status) (count_over_time({app=~".+"} | json [9s]))"#,
-        // A few rows of several variants fail, and are evaluated one by one.
+        // A few rows fail, and are evaluated one by one.
         r#"sum by (__error__) (count_over_time({app=~".+"} != "7." | json | status != "7" or level > 1 [9s]))"#,
     ];
     let mut total = 0;

@@ -62,7 +62,12 @@ thread_local! {
     static COVERED: Cell<(u64, u64, u64)> = const { Cell::new((0, 0, 0)) };
 }
 
-fn check(text: &str, params: LogParams, rows: &[HeldRow], threads: usize) -> Result<(), TestCaseError> {
+pub(crate) fn check(
+    text: &str,
+    params: LogParams,
+    rows: &[HeldRow],
+    threads: usize,
+) -> Result<(), TestCaseError> {
     let Ok(log) = parse_log(text) else { return Ok(()) };
     // The engine expects that the caller has selected the streams.
     let rows = &select_rows(&log.matchers, rows);

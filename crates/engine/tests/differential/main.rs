@@ -8,4 +8,5 @@ mod fields;
 mod layout;
 mod logs;
 mod metrics;
+mod random_fields;
 mod rows;

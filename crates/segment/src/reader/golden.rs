@@ -4,20 +4,27 @@
 use std::fs;
 use std::path::PathBuf;
 
-use crate::format::{Column, OLDEST_VERSION, VERSION};
+use larch_types::Labels;
+
+use crate::format::{Column, VERSION};
 use crate::reader::verify::verify;
-use crate::testing::{build, golden_rows, model, read};
+use crate::testing::{OwnedRow, build, codec_rows, golden_rows, model, read};
 use crate::{Columns, Decoder, Effort, ReadError, RowFinder, SpanPlace};
 
-/// The files with `triples` in their names have letter triples in their filters, which older writers did not
+type Rows = fn() -> Vec<(Labels, OwnedRow)>;
+
+/// In version 1, the files with `triples` in their names have letter triples in their filters, which older writers did not
 /// add. Those with `fields` also have decoded words and the cores of addresses.
-const FILES: [(&str, Effort); 6] = [
-    ("fresh.seg", Effort::Fresh),
-    ("merged.seg", Effort::Merged),
-    ("fresh_triples.seg", Effort::Fresh),
-    ("merged_triples.seg", Effort::Merged),
-    ("fresh_fields.seg", Effort::Fresh),
-    ("merged_fields.seg", Effort::Merged),
+const FILES: [(u16, &str, Effort, Rows); 9] = [
+    (1, "fresh.seg", Effort::Fresh, golden_rows),
+    (1, "merged.seg", Effort::Merged, golden_rows),
+    (1, "fresh_triples.seg", Effort::Fresh, golden_rows),
+    (1, "merged_triples.seg", Effort::Merged, golden_rows),
+    (1, "fresh_fields.seg", Effort::Fresh, golden_rows),
+    (1, "merged_fields.seg", Effort::Merged, golden_rows),
+    (1, "codecs.seg", Effort::Fresh, codec_rows),
+    (2, "merged.seg", Effort::Merged, golden_rows),
+    (2, "codecs.seg", Effort::Fresh, codec_rows),
 ];
 
 fn path(version: u16, name: &str) -> PathBuf {
@@ -26,19 +33,18 @@ fn path(version: u16, name: &str) -> PathBuf {
 
 #[test]
 fn files_of_all_versions_are_readable() {
-    for version in OLDEST_VERSION..=VERSION {
-        for (name, effort) in FILES {
-            let path = path(version, name);
-            // Existing files must never change. A missing one is created.
-            if version == VERSION && !path.try_exists().unwrap() {
-                fs::create_dir_all(path.parent().unwrap()).unwrap();
-                fs::write(&path, build(&golden_rows(), effort)).unwrap();
-                panic!("{} was missing and has been created: commit it", path.display());
-            }
-            let object = fs::read(&path).unwrap().into();
-            verify(&object).unwrap();
-            assert!(read(&object) == model(&golden_rows()), "{}", path.display());
+    assert!(FILES.iter().any(|file| file.0 == VERSION));
+    for (version, name, effort, rows) in FILES {
+        let path = path(version, name);
+        // Existing files must never change. A missing one is created.
+        if version == VERSION && !path.try_exists().unwrap() {
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(&path, build(&rows(), effort)).unwrap();
+            panic!("{} was missing and has been created: commit it", path.display());
         }
+        let object = fs::read(&path).unwrap().into();
+        assert_eq!(verify(&object).unwrap().version().number(), version);
+        assert!(read(&object) == model(&rows()), "{}", path.display());
     }
 }
 
