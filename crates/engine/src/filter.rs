@@ -5,8 +5,8 @@
 
 use larch_logql::stage::LineFilter as LineTest;
 use larch_logql::{
-    AnyOf, EvalError, LineFilter, LineSearch, LogExpr, Needle, QueryBudget, Stage, build_line_filter,
-    front_filters, line_search, run_order,
+    AnyOf, EvalError, FOLD_VARIANTS, LineFilter, LineSearch, LogExpr, Needle, QueryBudget, Stage,
+    ascii_needles, build_line_filter, front_filters, line_search, run_order,
 };
 use larch_segment::{Chunk, Decoder, ReadError, Substring};
 
@@ -23,6 +23,8 @@ struct Filter {
     groups: Vec<Vec<Substring>>,
     /// Whether every line with these needles matches, so that `test` need not run.
     is_exact: bool,
+    /// If `is_exact` fails only because of [`FOLD_VARIANTS`]: an exact group for chunks without them.
+    ascii_group: Option<Vec<Substring>>,
     negated: bool,
     test: LineTest,
 }
@@ -76,7 +78,9 @@ impl Filter {
         let is_exact = is_whole && required.0.iter().all(is_few);
         let groups = required.0.iter().filter(|any| is_few(any));
         let groups = groups.map(|any| any.0.iter().map(substring).collect()).collect();
-        Ok(Self { groups, is_exact, negated, test: build_line_filter(written)? })
+        let ascii_group = ascii_needles(written).filter(|needles| !is_exact && needles.len() <= MAX_SEARCHES);
+        let ascii_group = ascii_group.map(|needles| needles.iter().map(substring).collect());
+        Ok(Self { groups, is_exact, ascii_group, negated, test: build_line_filter(written)? })
     }
 
     /// A sort key. Filters that need only searches come first, then those that narrow the rows by a search,
@@ -119,7 +123,14 @@ impl Filter {
         budget: &QueryBudget,
     ) -> Result<Vec<u32>, ReadFailure> {
         let mut candidates: Option<Vec<u32>> = None;
-        for group in &self.groups {
+        let (mut groups, mut is_exact) = (self.groups.as_slice(), self.is_exact);
+        if let Some(group) = &self.ascii_group
+            && search_group(&FOLD_VARIANTS.map(|letter| Substring::new(letter.as_bytes())), chunk, decoder)?
+                .is_empty()
+        {
+            (groups, is_exact) = (std::slice::from_ref(group), true);
+        }
+        for group in groups {
             let found = search_group(group, chunk, decoder)?;
             let found = match (&candidates, rows) {
                 (Some(candidates), _) => intersect(candidates, &found),
@@ -132,7 +143,7 @@ impl Filter {
             candidates = Some(found);
         }
         let candidates = candidates.or_else(|| rows.map(<[u32]>::to_vec)).unwrap_or_else(|| list_rows(spans));
-        if self.is_exact {
+        if is_exact {
             return Ok(candidates);
         }
         let picked = chunk.pick_lines(&candidates, decoder)?;

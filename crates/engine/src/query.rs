@@ -101,9 +101,9 @@ impl MetricQuery {
         Evaluator { plan: &self.ranges[range], now: self.now, budget: &self.budget }
     }
 
-    /// Whether these ranges read the lines of every chunk.
-    pub fn needs_lines(&self, ranges: &[usize]) -> bool {
-        ranges.iter().any(|range| self.ranges[*range].needs_lines())
+    /// Whether one of these ranges rebuilds or searches the lines of every chunk.
+    pub fn needs_whole_lines(&self, ranges: &[usize]) -> bool {
+        ranges.iter().any(|range| self.ranges[*range].needs_whole_lines())
     }
 
     /// The columns to fetch for these ranges and rows of a chunk.

@@ -123,8 +123,12 @@ impl RangePlan {
         })
     }
 
-    /// Whether the rows of some chunks must be rebuilt or searched.
-    pub(crate) fn needs_lines(&self) -> bool {
+    /// Whether lines must be rebuilt or searched, so that some of their fields are not enough.
+    pub(crate) fn needs_whole_lines(&self) -> bool {
+        self.fields.is_none() || !self.filters.is_empty()
+    }
+
+    fn needs_lines(&self) -> bool {
         self.reads_line || !self.filters.is_empty()
     }
 
@@ -136,7 +140,7 @@ impl RangePlan {
         ColumnSet {
             times: true,
             lines: self.needs_lines() || is_contested,
-            wide: self.fields.is_none() || !self.filters.is_empty() || is_contested,
+            wide: self.needs_whole_lines() || is_contested,
             lengths: self.accumulation == Accumulation::LineBytes && self.fields.is_some(),
             metadata_names: self.volume.is_none(),
             metadata: if self.labels == LabelNeed::All || may_show_all || is_contested {

@@ -1,8 +1,12 @@
 //! Sample values of one series, grouped by step. Used where the order and times of samples do not matter.
 
-/// Sorted by step.
 #[derive(Debug, Default)]
-pub(crate) struct StepValues(Vec<(u32, Vec<f64>)>);
+pub(crate) struct StepValues {
+    /// Sorted by step.
+    steps: Vec<(u32, Vec<f64>)>,
+    /// Index of the step that was used last. Rows of a stream arrive in order of time.
+    last: usize,
+}
 
 impl StepValues {
     pub(crate) fn push(&mut self, step: u32, value: f64) {
@@ -10,29 +14,24 @@ impl StepValues {
     }
 
     pub(crate) fn merge(&mut self, other: &Self) {
-        for (step, values) in &other.0 {
+        for (step, values) in &other.steps {
             self.values_at(*step).extend_from_slice(values);
         }
     }
 
-    /// Tries the last step first, because rows mostly arrive in order of time.
+    #[inline]
     fn values_at(&mut self, step: u32) -> &mut Vec<f64> {
-        let last = self.0.len().wrapping_sub(1);
-        let place = match self.0.last() {
-            Some((known, _)) if *known == step => last,
-            _ => {
-                let found = self.0.binary_search_by_key(&step, |(known, _)| *known);
-                found.unwrap_or_else(|place| {
-                    self.0.insert(place, (step, Vec::new()));
-                    place
-                })
+        if self.steps.get(self.last).is_none_or(|(known, _)| *known != step) {
+            self.last = self.steps.partition_point(|(known, _)| *known < step);
+            if self.steps.get(self.last).is_none_or(|(known, _)| *known != step) {
+                self.steps.insert(self.last, (step, Vec::new()));
             }
-        };
-        &mut self.0[place].1
+        }
+        &mut self.steps[self.last].1
     }
 
     pub(crate) fn reader(self) -> ValueReader {
-        ValueReader(self.0.into_iter().peekable())
+        ValueReader(self.steps.into_iter().peekable())
     }
 }
 

@@ -51,9 +51,9 @@ mod row_filter;
 pub mod stage;
 
 pub use analysis::{
-    FilterNeedles, LabelNeed, LabelNeedle, LineSearch, Merge, NeedleKind, NoNeedle, Reach, Scan, SplitQuery,
-    Subquery, countable, filter_needles, line_search, pipeline_needles, range_scan, reach, reads_clock,
-    scans, split_metric,
+    FOLD_VARIANTS, FilterNeedles, LabelNeed, LabelNeedle, LineSearch, Merge, NeedleKind, NoNeedle, Reach,
+    Scan, SplitQuery, Subquery, ascii_needles, countable, filter_needles, line_search, pipeline_needles,
+    range_scan, reach, reads_clock, scans, split_metric,
 };
 pub use ast::{
     BinaryExpr, BinaryOp, CompareOp, Conversion, Expr, Extraction, FormatValue, Group, Grouping, LabelFilter,

@@ -5,6 +5,7 @@ use std::fmt;
 use std::io;
 
 use zstd::bulk::{Compressor, Decompressor};
+use zstd::zstd_safe::CParameter;
 
 use crate::error::Corrupt;
 use crate::wire::{Cursor, put_varint};
@@ -22,12 +23,14 @@ const MIN_COMPRESSED_BYTES: usize = 64;
 /// Compresses pages with one reusable zstd context.
 pub(crate) struct Encoder {
     zstd: Compressor<'static>,
-    /// Context of [`QUICK_LEVEL`], unless `zstd` has that level.
-    quick: Option<Compressor<'static>>,
+    /// Context for planes of numbers and codes.
+    planes: Compressor<'static>,
 }
 
-/// Compression level for numbers and codes. They have no long repeats that higher levels could find.
-const QUICK_LEVEL: i32 = 1;
+/// Planes have no repeats that higher levels could find. Short matches in them are chance: they save nothing, and decode
+/// several times more slowly than literals.
+const PLANE_LEVEL: i32 = 1;
+const MIN_PLANE_MATCH: u32 = 7;
 
 impl Encoder {
     pub(crate) fn new(level: i32) -> Self {
@@ -42,9 +45,9 @@ impl Encoder {
         put_blob(&mut self.zstd, out, data);
     }
 
-    /// Like `put_blob`, at [`QUICK_LEVEL`].
-    pub(crate) fn put_quick_blob(&mut self, out: &mut Vec<u8>, data: &[u8]) {
-        put_blob(self.quick.as_mut().unwrap_or(&mut self.zstd), out, data);
+    /// Like `put_blob`, for a plane of numbers or codes.
+    pub(crate) fn put_plane(&mut self, out: &mut Vec<u8>, data: &[u8]) {
+        put_blob(&mut self.planes, out, data);
     }
 }
 
@@ -141,10 +144,12 @@ impl fmt::Debug for Decoder {
     }
 }
 
+/// With `min_match` 0, the level decides.
 #[expect(clippy::expect_used, reason = "fails only if memory is exhausted, as any allocation does")]
-fn new_compressor(level: i32) -> Compressor<'static> {
+fn new_compressor(level: i32, min_match: u32) -> Compressor<'static> {
     let mut zstd = Compressor::new(level).expect("allocate a compression context");
     zstd.include_contentsize(false).expect("set a parameter that all zstd versions support");
+    zstd.set_parameter(CParameter::MinMatch(min_match)).expect("set a parameter within its bounds");
     zstd
 }
 

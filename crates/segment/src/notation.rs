@@ -50,8 +50,8 @@ const YEARS: std::ops::RangeInclusive<u64> = 1970..=2500;
 /// Days from March of the year 0 to 1970. Counting from March puts the leap day last.
 const EPOCH_DAYS: u64 = 719_468;
 
-/// The longest text: a sign, 31 digits, a point and 31 digits.
-const MAX_TEXT: usize = 64;
+/// Eight digits are printed at once.
+const BLOCK: u64 = 100_000_000;
 
 pub(crate) const POWERS_OF_TEN: [u64; MAX_DIGITS + 1] = {
     let (mut powers, mut exponent) = ([1; MAX_DIGITS + 1], 1);
@@ -83,22 +83,17 @@ impl Notation {
     /// Appends the text. Any number gives some text.
     #[inline]
     pub(crate) fn print(self, number: Number, out: &mut Vec<u8>) {
-        let mut text = Backwards { bytes: [0; 2 * MAX_TEXT], start: MAX_TEXT };
         match self {
-            Self::Decimal => print_decimal(number, &mut text),
-            Self::Time => print_time(number, &mut text),
+            Self::Decimal => print_decimal(number, out),
+            Self::Time => print_time(number, out),
             Self::Address => {
-                for octet in (number.digits as u32).to_le_bytes() {
-                    text.put_number(octet.into(), 1);
-                    text.put(b'.');
+                for octet in (number.digits as u32).to_be_bytes() {
+                    put_block(octet.into(), 1, out);
+                    out.push(b'.');
                 }
-                text.start += 1;
+                out.pop();
             }
         }
-        // A copy of fixed length needs no call.
-        let len = out.len() + MAX_TEXT - text.start;
-        out.extend_from_slice(&text.bytes[text.start..text.start + MAX_TEXT]);
-        out.truncate(len);
     }
 
     /// All bytes that numbers of this format can have, or those of any format.
@@ -235,78 +230,88 @@ const fn date_of(days: u64) -> (u64, u64, u64) {
     if months < 10 { (years, months + 3, day) } else { (years + 1, months - 9, day) }
 }
 
-/// A text that grows to the left.
-struct Backwards {
-    bytes: [u8; 2 * MAX_TEXT],
-    start: usize,
+/// The eight decimal digits of a number below [`BLOCK`], the first in the lowest byte.
+#[inline]
+const fn eight_digits(value: u64) -> u64 {
+    // Each step halves all groups of digits at once. The factors divide by 100 and by 10.
+    let fours = (value / 10_000) | ((value % 10_000) << 32);
+    let high = ((fours * 10_486) >> 20) & 0x0000_007f_0000_007f;
+    let twos = high | ((fours - 100 * high) << 16);
+    let tens = ((twos * 103) >> 10) & 0x000f_000f_000f_000f;
+    tens | ((twos - 10 * tens) << 8)
 }
 
-impl Backwards {
-    #[inline]
-    const fn put(&mut self, byte: u8) {
-        self.start -= 1;
-        self.bytes[self.start % MAX_TEXT] = byte;
-    }
+#[inline]
+const fn to_ascii(digits: u64) -> [u8; 8] {
+    (digits | 0x3030_3030_3030_3030).to_le_bytes()
+}
 
-    /// Writes the last `len` digits, and returns the others.
-    #[inline]
-    fn put_digits(&mut self, mut value: u64, len: usize) -> u64 {
-        for _ in 0..len {
-            self.put(b'0' + (value % 10) as u8);
-            value /= 10;
-        }
-        value
-    }
+/// Appends a number below [`BLOCK`] with at least 1 to 8 digits.
+#[inline]
+fn put_block(value: u64, min_len: usize, out: &mut Vec<u8>) {
+    let digits = eight_digits(value);
+    let zeros = (digits.trailing_zeros() as usize / 8).min(8 - min_len);
+    // A copy of fixed length needs no call.
+    out.extend_from_slice(&to_ascii(digits >> (8 * zeros)));
+    out.truncate(out.len() - zeros);
+}
 
-    #[inline]
-    fn put_number(&mut self, value: u64, min_len: usize) {
-        let mut value = self.put_digits(value, min_len);
-        while value > 0 {
-            value = self.put_digits(value, 1);
-        }
+/// `min_len` is at least 1.
+#[inline]
+fn put_number(value: u64, min_len: usize, out: &mut Vec<u8>) {
+    if value < BLOCK && min_len <= 8 {
+        return put_block(value, min_len, out);
+    }
+    put_number(value / BLOCK, min_len.saturating_sub(8).max(1), out);
+    put_block(value % BLOCK, 8, out);
+}
+
+/// The digits before and after the point.
+#[inline]
+fn split_at_point(number: Number) -> (u64, u64) {
+    match POWERS_OF_TEN.get(number.scale()) {
+        Some(1) => (number.digits, 0),
+        Some(power) => (number.digits / power, number.digits % power),
+        None => (0, number.digits),
     }
 }
 
-fn print_decimal(number: Number, text: &mut Backwards) {
-    let whole = text.put_digits(number.digits, number.scale());
-    if number.scale() > 0 {
-        text.put(b'.');
+#[inline]
+fn put_fraction(point: u8, fraction: u64, scale: usize, out: &mut Vec<u8>) {
+    if scale > 0 {
+        out.push(point);
+        put_number(fraction, scale, out);
     }
-    text.put_number(whole, usize::from(number.format >> 8).clamp(1, MAX_DIGITS));
+}
+
+#[inline]
+fn print_decimal(number: Number, out: &mut Vec<u8>) {
+    let (whole, fraction) = split_at_point(number);
     if number.format & VARIANT != 0 {
-        text.put(b'-');
+        out.push(b'-');
     }
+    put_number(whole, usize::from(number.format >> 8).clamp(1, MAX_DIGITS), out);
+    put_fraction(b'.', fraction, number.scale(), out);
 }
 
-fn print_time(number: Number, text: &mut Backwards) {
-    let seconds = text.put_digits(number.digits, number.scale());
-    if number.scale() > 0 {
-        text.put(if number.format & VARIANT == 0 { b'.' } else { b',' });
+fn print_time(number: Number, out: &mut Vec<u8>) {
+    let ((seconds, fraction), layout) = (split_at_point(number), usize::from(number.format >> 8));
+    if layout < WITHOUT_DATE {
+        let ((year, month, day), signs) = (date_of(seconds / 86_400), LAYOUTS[layout]);
+        let [y0, y1, y2, y3, m0, m1, d0, d1] =
+            to_ascii(eight_digits(year % 10_000 * 10_000 + month * 100 + day));
+        if layout == WITH_MONTH_NAME {
+            let name = &MONTHS[3 * month as usize - 3..];
+            out.extend_from_slice(&[d0, d1, b'/', name[0], name[1], name[2], b'/', y0, y1, y2, y3, b':']);
+        } else {
+            out.extend_from_slice(&[y0, y1, y2, y3, signs[4], m0, m1, signs[4], d0, d1, signs[10]]);
+        }
     }
-    text.put_digits(seconds % 60, 2);
-    for part in [seconds / 60 % 60, seconds / 3600 % 24] {
-        text.put(b':');
-        text.put_digits(part, 2);
-    }
-    let layout = usize::from(number.format >> 8);
-    if layout >= WITHOUT_DATE {
-        return;
-    }
-    let ((year, month, day), signs) = (date_of(seconds / 86_400), LAYOUTS[layout]);
-    text.put(signs[signs.len() - 9]);
-    if layout == WITH_MONTH_NAME {
-        text.put_digits(year, 4);
-        text.put(b'/');
-        MONTHS[3 * month as usize - 3..][..3].iter().rev().for_each(|letter| text.put(*letter));
-        text.put(b'/');
-        text.put_digits(day, 2);
-        return;
-    }
-    for part in [day, month] {
-        text.put_digits(part, 2);
-        text.put(signs[4]);
-    }
-    text.put_digits(year, 4);
+    let in_day = seconds % 86_400;
+    let [.., h0, h1, m0, m1, s0, s1] =
+        to_ascii(eight_digits(in_day / 3600 * 10_000 + in_day / 60 % 60 * 100 + in_day % 60));
+    out.extend_from_slice(&[h0, h1, b':', m0, m1, b':', s0, s1]);
+    put_fraction(if number.format & VARIANT == 0 { b'.' } else { b',' }, fraction, number.scale(), out);
 }
 
 #[cfg(test)]
@@ -352,6 +357,13 @@ mod tests {
             ("x", 0),
         ] {
             assert_eq!(check(text), len, "{text}");
+        }
+    }
+
+    #[test]
+    fn all_groups_of_four_digits_are_printed() {
+        for value in (0..10_000).map(|group| group * 10_001) {
+            assert_eq!(to_ascii(eight_digits(value)), format!("{value:08}").as_bytes());
         }
     }
 

@@ -69,7 +69,7 @@ impl<'r> Layout<'r> {
         }
         // The querier knows only the first and last time of each source.
         let mut overlaps = Overlaps::of(merge_coverage(all));
-        if !query.needs_lines(ranges) {
+        if !query.needs_whole_lines(ranges) {
             for (segment, bytes, number) in self.sorted_chunks(Direction::Forward) {
                 let times = fetch_if(segment, bytes, number, |column| column == Column::Times);
                 ties.add_chunk(&self.chunk_rows(segment, number, &mut streams, &overlaps), &times)?;

@@ -18,6 +18,20 @@ pub struct LineSearch {
     pub negated: bool,
 }
 
+/// The only characters outside ASCII that match an ASCII letter if case is ignored: `ſ` and the Kelvin sign.
+pub const FOLD_VARIANTS: [&str; 2] = ["\u{17f}", "\u{212a}"];
+
+/// For a filter such as `|~ "(?i)disk|ok"`: needles of which a line has one exactly if it matches, unless the line has one of
+/// the [`FOLD_VARIANTS`].
+pub fn ascii_needles(filter: &LineFilter) -> Option<Vec<Needle>> {
+    let (LineOp::Regex | LineOp::NotRegex, [LineOperand::Text(text)]) =
+        (filter.op, filter.operands.as_slice())
+    else {
+        return None;
+    };
+    regex::ascii_alternatives(text.as_str()?)
+}
+
 /// Without literals in the filter, `required` is empty.
 pub fn line_search(filter: &LineFilter) -> LineSearch {
     let parts: Vec<(RequiredNeedles, bool)> =

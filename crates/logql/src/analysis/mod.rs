@@ -17,7 +17,7 @@ mod window;
 
 pub use clock::reads_clock;
 pub use counted::countable;
-pub use line_search::{LineSearch, line_search};
+pub use line_search::{FOLD_VARIANTS, LineSearch, ascii_needles, line_search};
 pub use needles::{FilterNeedles, LabelNeedle, NeedleKind, NoNeedle, filter_needles, pipeline_needles};
 pub use scan::{LabelNeed, Reach, Scan, range_scan, reach, scans};
 pub(crate) use scan::{labels_read, pushed_grouping, range_aggregations, sample_grouping};

@@ -31,7 +31,9 @@ pub use error::{RegexError, RegexFault};
 pub use matcher::LabelMatcher;
 pub use required::{AnyOf, Needle, RequiredNeedles};
 pub(crate) use size::MAX_SIZE;
-pub(crate) use syntax::{check, group_names, literals, matches_empty, required, required_whole, size};
+pub(crate) use syntax::{
+    ascii_alternatives, check, group_names, literals, matches_empty, required, required_whole, size,
+};
 
 #[cfg(test)]
 mod differential;

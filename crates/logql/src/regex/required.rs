@@ -105,7 +105,7 @@ fn of_literal(literal: &Literal) -> Vec<AnyOf> {
     parts.map(|part| AnyOf(vec![needle(part, literal.fold)])).collect()
 }
 
-fn needle(text: &str, fold: bool) -> Needle {
+pub(super) fn needle(text: &str, fold: bool) -> Needle {
     if !fold || !text.contains(|c: char| c.is_ascii_alphabetic()) {
         return Needle::exact(text.as_bytes());
     }

@@ -4,7 +4,7 @@
 use crate::regex::RegexError;
 use crate::regex::ast::{Assertion, Ast};
 use crate::regex::parse::parse;
-use crate::regex::required::{AnyOf, RequiredNeedles};
+use crate::regex::required::{AnyOf, Needle, RequiredNeedles, needle};
 use crate::regex::shape::Shape;
 use crate::regex::size::RegexSize;
 
@@ -32,6 +32,22 @@ pub(crate) fn required_whole(pattern: &str) -> Result<(RequiredNeedles, bool), R
         ast => is_one_needle(ast),
     };
     Ok((required, is_whole))
+}
+
+/// The alternatives of a regex that consists of ASCII literals: `disk` and `ok` for `(?i)Disk|OK`. Searching for them is
+/// exact in a text without the [`FOLD_VARIANTS`](crate::FOLD_VARIANTS).
+pub(crate) fn ascii_alternatives(pattern: &str) -> Option<Vec<Needle>> {
+    let ast = parse(pattern, false).ok()?.ast;
+    let needle_of = |ast: &Ast| match ast.bare() {
+        Ast::Literal(literal) if literal.text.is_ascii() && !literal.text.is_empty() => {
+            Some(needle(&literal.text, literal.fold))
+        }
+        _ => None,
+    };
+    match ast.bare() {
+        Ast::Alternate(branches) => branches.iter().map(needle_of).collect(),
+        ast => needle_of(ast).map(|needle| vec![needle]),
+    }
 }
 
 /// All texts that the regex matches as a whole, if they are few: `GET` and `POST` for `GET|POST`.

@@ -59,7 +59,7 @@ impl<'e> PageBuffers<'e> {
         let len = match page {
             Page::Head => data.len(),
             Page::Narrow => {
-                self.encoder.put_quick_blob(&mut self.narrow, data);
+                self.encoder.put_plane(&mut self.narrow, data);
                 self.narrow.len() - narrow
             }
             Page::Wide => {

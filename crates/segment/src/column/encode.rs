@@ -15,6 +15,9 @@ const MAX_INLINE_ENTRIES: usize = 4 << 10;
 /// Fewer values stay text: no other codec saves what its description costs.
 const MIN_VALUES: usize = 8;
 
+/// Templates need more, because each of their columns has a description that every query must read.
+const MIN_VALUES_FOR_TEMPLATES: usize = 64;
+
 /// Numbers of fewer bits gain nothing from a large dictionary.
 const MIN_BITS_FOR_DICTIONARY: usize = 18;
 
@@ -79,7 +82,10 @@ fn put<'a>(values: &[Value<'a>], choices: Choices, out: &mut PageBuffers<'_>) ->
     } else if let Some(ids) = is_many.then(|| hex::pack(values)).flatten() {
         out.head.push(HEX_IDS);
         ids.put(out);
-    } else if let Some(split) = (is_many && choices.templates).then(|| split::values(values)).flatten() {
+    } else if let Some(split) = (values.len() >= MIN_VALUES_FOR_TEMPLATES && choices.templates)
+        .then(|| split::values(values))
+        .flatten()
+    {
         out.head.push(TEMPLATES);
         templates::put(&split, out);
         for column in &split.columns {

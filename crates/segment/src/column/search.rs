@@ -162,6 +162,13 @@ impl Search<'_> {
     ) -> Result<Vec<(usize, Vec<Condition<'n>>)>, TooCostly> {
         let fold = |bytes: ByteSet| if self.ignores_case { bytes.with_lower_case() } else { bytes };
         let bytes: Vec<ByteSet> = columns.iter().map(|column| fold(column.bytes(self.pages))).collect();
+        // Spares the alignments if no value can have the first byte.
+        if let Some(first) = needle.text.first().filter(|byte| !byte.is_ascii_alphabetic())
+            && !bytes.iter().any(|bytes| bytes.has(*first))
+            && !templates.iter(&self.pages.head).any(|template| template.text().contains(first))
+        {
+            return Ok(Vec::new());
+        }
         let (finder, mut lower, mut ways) = (Finder::new(needle.text), Vec::new(), Vec::new());
         let mut aligner = Aligner::new(needle, self.ignores_case, &bytes, &mut self.steps_left);
         for (number, template) in templates.iter(&self.pages.head).enumerate() {

@@ -167,7 +167,8 @@ impl Scan<'_> {
         if let Some(only) = &target.only {
             parts.iter_mut().try_for_each(|part| keep_uncounted(part, only, &mut budget))?;
         }
-        let (mut overlaps, needs_lines) = (Overlaps::of(covered), self.query.needs_lines(&target.ranges));
+        let (mut overlaps, needs_lines) =
+            (Overlaps::of(covered), self.query.needs_whole_lines(&target.ranges));
         // Comparing times first pays only if the lines are not read anyway.
         if !overlaps.is_empty() && !needs_lines {
             parts.iter_mut().for_each(|part| part.set_contested(&overlaps));
