@@ -34,10 +34,7 @@ const MIN_PLANE_MATCH: u32 = 7;
 
 impl Encoder {
     pub(crate) fn new(level: i32) -> Self {
-        Self {
-            zstd: new_compressor(level),
-            quick: (level != QUICK_LEVEL).then(|| new_compressor(QUICK_LEVEL)),
-        }
+        Self { zstd: new_compressor(level, 0), planes: new_compressor(PLANE_LEVEL, MIN_PLANE_MATCH) }
     }
 
     /// Appends a blob: decoded length, kind, and the bytes. A blob extends to the end of its page.

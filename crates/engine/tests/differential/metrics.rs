@@ -23,7 +23,7 @@ pub(crate) const FILTERS: [&str; 17] = [
     r#"|= "1" or "GET""#,
     r#"!= "3""#,
     r#"!= "error" or "status""#,
-    r#"|~ "(?i)error""#,
+    r#"|~ "(?i)error|k|STATUS""#,
     r#"|~ "(?i)task|K""#,
     r#"|~ "status\"?[:=]\\d+""#,
     r#"!~ "user=\\d""#,
