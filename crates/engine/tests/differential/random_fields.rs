@@ -11,7 +11,7 @@ use crate::{logs, metrics};
 
 const ROWS: usize = 200;
 
-const STREAMS: [&str; 3] = [r#"{app="x"}"#, r#"{app="y", a="7"}"#, r#"{app="y", b_c="ann"}"#];
+const STREAMS: [&str; 3] = [r#"{app="x"}"#, r#"{a="7", app="y"}"#, r#"{app="y", b_c="ann"}"#];
 const KEYS: [&str; 8] = ["a", "a", "b", "b", "b_c", "c", "a_extracted", "__error__"];
 const NAMES: [&str; 10] = ["a", "a", "a", "b", "b", "b", "b_c", "c", "a_extracted", "detected_level"];
 

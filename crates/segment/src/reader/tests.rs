@@ -109,7 +109,7 @@ fn unknown_sections_are_skipped_or_refused() {
         }
     }
     let new_filter = with_footer(&object, |footer| {
-        footer.sections.iter_mut().filter(|entry| !entry.is_required).for_each(|entry| entry.version = 2);
+        footer.sections.iter_mut().filter(|entry| !entry.is_required).for_each(|entry| entry.version = 9);
     });
     let segment = Segment::open(&new_filter, new_filter.len() as u64).unwrap();
     assert!(segment.filter().is_none());
