@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use larch_logql::{EvalError, Identity, QueryBudget};
+use larch_logql::{EvalError, Identity, InputRow, QueryBudget};
 use larch_types::Timestamp;
 use parking_lot::Mutex;
 
@@ -28,5 +28,15 @@ impl Deduplicator {
         drop(known);
         budget.take(is_new.iter().filter(|is_new| **is_new).count() as u64 * ENTRY_BYTES)?;
         Ok(is_new)
+    }
+
+    /// Like [`Deduplicator::enter`], for queries without ranges.
+    pub(crate) fn enter_rows(
+        &self,
+        rows: &[InputRow<'_>],
+        budget: &QueryBudget,
+    ) -> Result<Vec<bool>, EvalError> {
+        let identities: Vec<_> = rows.iter().map(|row| (row.timestamp(), row.identity())).collect();
+        self.enter(0, &identities, budget)
     }
 }

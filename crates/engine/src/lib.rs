@@ -74,6 +74,7 @@ mod query;
 mod range;
 mod series;
 mod span;
+mod stored_rows;
 mod streams;
 mod ties;
 mod values;

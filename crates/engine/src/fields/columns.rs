@@ -10,15 +10,16 @@
 use std::borrow::Cow;
 
 use foldhash::HashMap;
+use larch_logql::EvalError;
 use larch_logql::stage::Category;
-use larch_logql::{EvalError, InputRow};
 use larch_segment::{Decoder, Fields, Skeleton, SkeletonKind, Values};
-use larch_types::{PushStamp, RowOrder, Timestamp};
+use larch_types::Timestamp;
 
 use super::counter::{FieldCounter, FieldSource};
 use super::parsers::{Parsers, Syntax};
-use super::stored::StoredRows;
 use crate::error::ReadFailure;
+use crate::outcome::input_row;
+use crate::stored_rows::StoredRows;
 use crate::streams::KnownStream;
 
 /// Start of a marker, in front of its index. Both parsers accept it with and without quotes.
@@ -191,15 +192,7 @@ fn read_layout(
     let markers: Vec<String> = (0..pair_names.len()).map(|index| format!("{MARKER}{index}")).collect();
     let pairs: Vec<(&str, &str)> =
         pair_names.iter().copied().zip(markers.iter().map(String::as_str)).collect();
-    let order = RowOrder { timestamp: Timestamp::EPOCH, stamp: PushStamp(0), index: 0 };
-    let row = InputRow {
-        stream: stream.id,
-        labels: stream.labels(),
-        order,
-        line: &text,
-        metadata: &pairs,
-        level: None,
-    };
+    let row = input_row(stream, Timestamp::EPOCH, &text, &pairs, None);
     let mut work = parsers.new_row();
     let mut line = parsers.parse(&row, &mut work)?;
     let slots = (parser == Some(line.parser)).then(Vec::new);

@@ -6,15 +6,14 @@
 mod columns;
 mod counter;
 mod parsers;
-mod stored;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use larch_logql::stage::{Category, Pipeline, Row};
 use larch_logql::{
-    Direction, EvalError, EvalLimits, InputRow, LogExpr, LogParams, QueryBudget, Stage, build_pipeline,
-    front_filters, run_order,
+    Direction, EvalError, EvalLimits, LogExpr, LogParams, QueryBudget, Stage, build_pipeline, front_filters,
+    run_order,
 };
 use larch_segment::{Chunk, Decoder};
 use larch_types::{Span, Timestamp};
@@ -24,9 +23,9 @@ use crate::dedup::Deduplicator;
 use crate::error::ReadFailure;
 use crate::logs::LogQuery;
 use crate::loose::LooseRow;
+use crate::stored_rows::StoredRows;
 use columns::count_columns;
 use parsers::Parsers;
-use stored::StoredRows;
 
 pub use counter::{CountedField, FieldCounter, FieldCounts};
 
@@ -93,7 +92,7 @@ impl FieldQuery {
             }
             work.check()?;
         }
-        let is_new = self.find_new(&contested)?;
+        let is_new = self.seen.enter_rows(&contested, &self.budget)?;
         selected.extend(contested.into_iter().zip(is_new).filter(|(_, is_new)| *is_new).map(|(row, _)| row));
         counter.add_rows(selected.len());
         self.parsers.count(&selected, Category::Stream, counter)?;
@@ -114,9 +113,9 @@ impl FieldQuery {
         if survivors.is_empty() {
             return Ok(examined);
         }
-        let stored = StoredRows::new(rows, chunk, decoder)?;
+        let stored = StoredRows::new(rows, &survivors.rows, chunk, decoder)?;
         let selected = self.run_stages(&stored, survivors.rows, decoder)?;
-        let selected = self.remove_copies(&stored, selected, decoder)?;
+        let selected = stored.remove_copies(selected, &self.seen, &self.budget, decoder)?;
         counter.add_rows(selected.len());
         let unparsed = count_columns(&stored, &selected, &self.parsers, decoder, counter)?;
         stored.read(&unparsed, true, decoder, |rows| self.parsers.count(rows, Category::Parsed, counter))?;
@@ -147,27 +146,5 @@ impl FieldQuery {
             Ok(())
         })?;
         Ok(passed)
-    }
-
-    /// Removes the rows that another source has counted.
-    fn remove_copies(
-        &self,
-        stored: &StoredRows<'_>,
-        mut numbers: Vec<u32>,
-        decoder: &mut Decoder,
-    ) -> Result<Vec<u32>, ReadFailure> {
-        let (contested, mut is_new) = (stored.find_contested(&numbers), Vec::new());
-        stored.read(&contested, true, decoder, |rows| {
-            is_new = self.find_new(rows)?;
-            Ok(())
-        })?;
-        numbers.retain(|number| contested.binary_search(number).ok().is_none_or(|index| is_new[index]));
-        Ok(numbers)
-    }
-
-    /// Returns for each row whether no source has had it before.
-    fn find_new(&self, rows: &[InputRow<'_>]) -> Result<Vec<bool>, EvalError> {
-        let identities: Vec<_> = rows.iter().map(|row| (row.timestamp(), row.identity())).collect();
-        self.seen.enter(0, &identities, &self.budget)
     }
 }

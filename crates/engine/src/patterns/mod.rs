@@ -13,15 +13,16 @@ mod tests;
 
 use std::sync::Arc;
 
-use larch_logql::{EvalError, InputRow, QueryBudget};
+use larch_logql::{EvalError, QueryBudget};
 use larch_segment::{Chunk, Decoder, MetadataColumns, OptionalTexts};
-use larch_types::{PushStamp, RowOrder, Span, Timestamp};
+use larch_types::Span;
 
 use crate::chunk_rows::ChunkRows;
 use crate::dedup::Deduplicator;
 use crate::error::ReadFailure;
 use crate::loose::LooseRow;
 use crate::span::{count_rows, find_spans, list_rows, time_range};
+use crate::stored_rows::StoredRows;
 use mask::mask_line;
 use skeletons::{MaskKey, SkeletonMasks};
 
@@ -56,7 +57,7 @@ impl PatternQuery {
     pub fn read_rows(&self, rows: &[LooseRow<'_>], counts: &mut PatternCounts) -> Result<(), EvalError> {
         let mut mask = Vec::new();
         for LooseRow { row, is_contested, .. } in rows {
-            if *is_contested && !self.is_new(row)? {
+            if *is_contested && !self.seen.enter_rows(&[*row], &self.budget)?.contains(&true) {
                 continue;
             }
             mask_line(row.line, &self.message_fields, &mut mask);
@@ -78,8 +79,8 @@ impl PatternQuery {
         let spans = find_spans(&rows.streams, times, time_range(rows))?;
         let mut remaining = list_rows(&spans);
         if rows.is_contested() {
-            let copies = self.find_copies(rows, chunk, decoder)?;
-            remaining.retain(|row| copies.binary_search(row).is_err());
+            let stored = StoredRows::new(rows, &remaining, chunk, decoder)?;
+            remaining = stored.remove_copies(remaining, &self.seen, &self.budget, decoder)?;
         }
         let pushed = chunk.metadata(|name| name == DETECTED_LEVEL, None, decoder)?;
         let mut levels = RowLevels { detected: chunk.levels(decoder)?, pushed: &pushed, pairs: Vec::new() };
@@ -125,43 +126,6 @@ impl PatternQuery {
             counts.add(level, &mask, same.iter().map(|(cell, rows)| (cell.step, *rows)))?;
         }
         Ok(remaining)
-    }
-
-    /// Returns the rows that another source has counted, ascending.
-    fn find_copies(
-        &self,
-        rows: &ChunkRows,
-        chunk: &Chunk,
-        decoder: &mut Decoder,
-    ) -> Result<Vec<u32>, ReadFailure> {
-        let (times, mut numbers, mut streams) = (chunk.times()?, Vec::new(), Vec::new());
-        for span in find_spans(&rows.streams, times, time_range(rows))? {
-            let one = &rows.streams[span.stream];
-            let Some(contested) = &one.contested else { continue };
-            numbers.extend(span.rows.filter(|row| contested.holds(times[*row as usize])));
-            streams.resize(numbers.len(), &one.stream);
-        }
-        let (lines, mut copies) = (chunk.pick_lines(&numbers, decoder)?, Vec::new());
-        for (index, (number, stream)) in numbers.iter().zip(streams).enumerate() {
-            let timestamp = Timestamp::from_nanos(times[*number as usize]);
-            let metadata = chunk.row_metadata(*number as usize, decoder)?;
-            let row = InputRow {
-                stream: stream.id,
-                labels: stream.labels(),
-                order: RowOrder { timestamp, stamp: PushStamp(0), index: 0 },
-                line: lines.get(index),
-                metadata: &metadata,
-                level: None,
-            };
-            if !self.is_new(&row)? {
-                copies.push(*number);
-            }
-        }
-        Ok(copies)
-    }
-
-    fn is_new(&self, row: &InputRow<'_>) -> Result<bool, EvalError> {
-        Ok(self.seen.enter(0, &[(row.timestamp(), row.identity())], &self.budget)?.contains(&true))
     }
 
     fn step_start(&self, time: i64) -> i64 {

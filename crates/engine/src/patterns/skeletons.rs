@@ -56,8 +56,7 @@ impl<'a> SkeletonMasks<'a> {
         let (mut message_of_rows, mut messages) = (vec![0; skeleton_of_rows.len()], BTreeMap::new());
         for column in columns {
             let values = fields.values(column, decoder)?;
-            let has_column: Vec<bool> =
-                fields.skeletons().map(|skeleton| skeleton.columns().any(|own| own == column)).collect();
+            let has_column = fields.users(column);
             let rows = (0..skeleton_of_rows.len()).filter(|row| has_column[skeleton_of_rows[*row] as usize]);
             for (value, row) in rows.enumerate() {
                 if examples[skeleton_of_rows[row] as usize].message.is_some_and(|slot| slot.column == column)

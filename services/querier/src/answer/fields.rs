@@ -26,9 +26,9 @@ pub(super) async fn answer(
     let (names, now, memory) = (names.iter().cloned().collect(), task.now, Arc::clone(&task.context.memory));
     // Compiling regexes may take half a second.
     let built = task.cpu.run(move |_| FieldQuery::new(&log, names, now, &memory)).await?;
-    let scan = scan_fields(task, built.map_err(|error| to_call_error(&error))?, &read).await?;
-    let statistics = statistics::of_field_scan(&scan);
-    let FieldCounts { rows, fields, has_more_fields } = scan.counts;
+    let (counts, report) = scan_fields(task, built.map_err(|error| to_call_error(&error))?, &read).await?;
+    let statistics = statistics::of_full_scan(report, counts.rows);
+    let FieldCounts { rows, fields, has_more_fields } = counts;
     output.send(ResultPart::Fields(FieldBatch { rows, has_more_fields, fields: Vec::new() })).await?;
     let size = |field: &FieldSummary| (1 + field.values.len(), field.text_bytes());
     let to_part = |fields| ResultPart::Fields(FieldBatch { fields, ..FieldBatch::default() });

@@ -18,9 +18,9 @@ pub(super) async fn answer(
     output: &Output,
 ) -> Result<QueryStatistics, CallError> {
     let query = PatternQuery::new(step, message_fields(&task.context), &task.context.memory);
-    let scanned = scan_patterns(task, query, Read::all(any_of.to_vec(), task.range)).await?;
-    let statistics = statistics::of_pattern_scan(&scanned);
-    let counts = scanned.counts;
+    let (counts, report) = scan_patterns(task, query, Read::all(any_of.to_vec(), task.range)).await?;
+    let rows = report.rows.rows;
+    let statistics = statistics::of_full_scan(report, rows);
     let patterns = task.cpu.run(move |_| counts.finish()).await?.map_err(|error| to_call_error(&error))?;
     let to_series = |Pattern { text, level, counts }: Pattern| PatternSeries { text, level, counts };
     let series: Vec<PatternSeries> = patterns.into_iter().map(to_series).collect();

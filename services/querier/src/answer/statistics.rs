@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use larch_proto::QueryStatistics;
 
 use crate::rows::{AnswerHead, MergedRows, RowTotals, SegmentTotals};
-use crate::scan::{FieldScan, LogScan, MetricScan, PatternScan};
+use crate::scan::{LogScan, MetricScan, ScanReport};
 
 /// Statistics of a query that was answered row by row.
 pub(super) fn of_rows(rows: &MergedRows, heads: &[AnswerHead], passed: u64, run_ns: u64) -> QueryStatistics {
@@ -22,14 +22,9 @@ pub(super) fn of_log_scan(scan: &LogScan) -> QueryStatistics {
     new(scan.streams.table.len(), scan.totals, &scan.segments, &scan.heads, scan.passed, scan.run_ns)
 }
 
-/// As [`of_metric_scan`], for a query that counts fields.
-pub(super) fn of_field_scan(scan: &FieldScan) -> QueryStatistics {
-    new(scan.streams.table.len(), scan.totals, &scan.segments, &scan.heads, scan.counts.rows, 0)
-}
-
-/// As [`of_metric_scan`], for a pattern query. It has no filters.
-pub(super) fn of_pattern_scan(scan: &PatternScan) -> QueryStatistics {
-    new(scan.streams.table.len(), scan.rows, &scan.segments, &scan.heads, scan.rows.rows, 0)
+/// As [`of_metric_scan`], for fields and patterns.
+pub(super) fn of_full_scan(report: ScanReport, passed: u64) -> QueryStatistics {
+    new(report.streams.table.len(), report.rows, &report.segments, &report.heads, passed, 0)
 }
 
 fn new(

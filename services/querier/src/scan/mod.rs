@@ -5,6 +5,7 @@
 
 mod counted;
 mod fields;
+mod full;
 mod ingester_rows;
 mod logs;
 mod metric;
@@ -16,8 +17,9 @@ mod ties;
 mod totals;
 mod units;
 
-pub(crate) use fields::{FieldScan, scan_fields};
+pub(crate) use fields::scan_fields;
+pub(crate) use full::ScanReport;
 pub(crate) use logs::{LogScan, scan_logs};
 pub(crate) use metric::{MetricRead, MetricScan, scan_metric};
-pub(crate) use patterns::{PatternScan, scan_patterns};
+pub(crate) use patterns::scan_patterns;
 pub(crate) use streams::KnownStreams;

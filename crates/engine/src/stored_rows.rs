@@ -1,33 +1,37 @@
-//! Decodes rows of a chunk, for stages and parsers that need them one by one.
+//! Decodes rows of a chunk with all their metadata, for queries for fields and patterns.
 
-use larch_logql::{EvalError, InputRow};
+use larch_logql::{EvalError, InputRow, QueryBudget};
 use larch_segment::{Chunk, Decoder, MetadataColumns, OptionalTexts, ReadError};
-use larch_types::{PushStamp, RowOrder, Timestamp};
+use larch_types::Timestamp;
 
 use crate::chunk_rows::{ChunkRows, StreamRows};
+use crate::dedup::Deduplicator;
 use crate::error::ReadFailure;
+use crate::outcome::input_row;
 
 /// A chunk with its times, metadata and levels. Methods take ascending numbers of planned rows.
-pub(super) struct StoredRows<'c> {
-    pub(super) chunk: &'c Chunk,
-    pub(super) metadata: MetadataColumns<'c>,
-    pub(super) levels: &'c OptionalTexts,
+pub(crate) struct StoredRows<'c> {
+    pub(crate) chunk: &'c Chunk,
+    pub(crate) metadata: MetadataColumns<'c>,
+    pub(crate) levels: &'c OptionalTexts,
     streams: &'c [StreamRows],
     times: &'c [i64],
 }
 
 impl<'c> StoredRows<'c> {
-    pub(super) fn new(
+    /// Only the rows in `numbers` can be read later.
+    pub(crate) fn new(
         rows: &'c ChunkRows,
+        numbers: &[u32],
         chunk: &'c Chunk,
         decoder: &mut Decoder,
     ) -> Result<Self, ReadError> {
-        let (metadata, levels) = (chunk.metadata(|_| true, None, decoder)?, chunk.levels(decoder)?);
+        let (metadata, levels) = (chunk.metadata(|_| true, Some(numbers), decoder)?, chunk.levels(decoder)?);
         Ok(Self { chunk, metadata, levels, streams: &rows.streams, times: chunk.times()? })
     }
 
     /// Splits rows by stream, and omits streams without any.
-    pub(super) fn split_by_stream<'n>(&self, mut numbers: &'n [u32]) -> Vec<(&'c StreamRows, &'n [u32])> {
+    pub(crate) fn split_by_stream<'n>(&self, mut numbers: &'n [u32]) -> Vec<(&'c StreamRows, &'n [u32])> {
         let mut split = Vec::new();
         for stream in self.streams {
             let end = stream.first_row.saturating_add(stream.rows);
@@ -40,8 +44,25 @@ impl<'c> StoredRows<'c> {
         split
     }
 
+    /// Removes the rows that another source has counted.
+    pub(crate) fn remove_copies(
+        &self,
+        mut numbers: Vec<u32>,
+        seen: &Deduplicator,
+        budget: &QueryBudget,
+        decoder: &mut Decoder,
+    ) -> Result<Vec<u32>, ReadFailure> {
+        let (contested, mut is_new) = (self.find_contested(&numbers), Vec::new());
+        self.read(&contested, true, decoder, |rows| {
+            is_new = seen.enter_rows(rows, budget)?;
+            Ok(())
+        })?;
+        numbers.retain(|number| contested.binary_search(number).ok().is_none_or(|index| is_new[index]));
+        Ok(numbers)
+    }
+
     /// Returns the rows that another source may have too.
-    pub(super) fn find_contested(&self, numbers: &[u32]) -> Vec<u32> {
+    fn find_contested(&self, numbers: &[u32]) -> Vec<u32> {
         let mut contested = Vec::new();
         for (stream, numbers) in self.split_by_stream(numbers) {
             let Some(times) = &stream.contested else { continue };
@@ -51,7 +72,7 @@ impl<'c> StoredRows<'c> {
     }
 
     /// Calls `read` with the rows, unless there are none. Their lines are empty without `needs_lines`.
-    pub(super) fn read(
+    pub(crate) fn read(
         &self,
         numbers: &[u32],
         needs_lines: bool,
@@ -70,15 +91,10 @@ impl<'c> StoredRows<'c> {
         let mut rows = Vec::with_capacity(numbers.len());
         for (StreamRows { stream, .. }, numbers) in self.split_by_stream(numbers) {
             for number in numbers {
-                let (index, timestamp) = (rows.len(), Timestamp::from_nanos(self.times[*number as usize]));
-                rows.push(InputRow {
-                    stream: stream.id,
-                    labels: stream.labels(),
-                    order: RowOrder { timestamp, stamp: PushStamp(0), index: 0 },
-                    line: lines.as_ref().map_or(&[][..], |lines| lines.get(index)),
-                    metadata: &pairs[starts[index]..starts[index + 1]],
-                    level: self.levels.get(*number as usize),
-                });
+                let (index, time) = (rows.len(), Timestamp::from_nanos(self.times[*number as usize]));
+                let line = lines.as_ref().map_or(&[][..], |lines| lines.get(index));
+                let metadata = &pairs[starts[index]..starts[index + 1]];
+                rows.push(input_row(stream, time, line, metadata, self.levels.get(*number as usize)));
             }
         }
         Ok(read(&rows)?)

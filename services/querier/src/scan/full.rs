@@ -1,0 +1,197 @@
+//! Scans the lines, levels and metadata of all rows of one read. Queries for fields and patterns need that.
+
+use std::sync::Arc;
+
+use larch_engine::{ChunkRows, Overlaps, ReadFailure};
+use larch_logql::{EvalError, Memory};
+use larch_rpc::CallError;
+use larch_segment::{Chunk, Columns, Decoder};
+use larch_types::Monotonic;
+use tokio::sync::OwnedSemaphorePermit;
+
+use super::ingester_rows::{RowSink, add_all};
+use super::plan::{PlanPart, ReadPlan, SourceUnit};
+use super::streams::KnownStreams;
+use super::threads::{Thread, Threads};
+use super::ties;
+use super::totals::ChunkTotals;
+use crate::rows::{
+    AnswerHead, Budget, ChunkPlace, MergedRows, OpenSources, Read, ReadSources, Reader, RowTotals,
+    SegmentTotals, invalid_plan, is_unit_full, nanos, refuse_bytes,
+};
+use crate::task::Task;
+
+/// How many units are fetched while all threads are busy.
+const PREFETCHED_UNITS: usize = 2;
+
+const COLUMNS: Columns = Columns { lengths: false, stamps: false, ..Columns::ALL };
+
+/// A query that also takes chunks.
+pub(super) trait ChunkSink: RowSink {
+    fn new_partial(&self) -> Self::Partial;
+
+    /// Returns the number of rows in the time range of the read.
+    fn add_chunk(
+        &self,
+        rows: &ChunkRows,
+        chunk: &Chunk,
+        decoder: &mut Decoder,
+        partial: &mut Self::Partial,
+    ) -> Result<u64, ReadFailure>;
+}
+
+/// Neighbouring chunks of one segment.
+pub(super) struct Unit {
+    reader: Arc<Reader>,
+    chunks: Vec<(Arc<ChunkPlace>, ChunkRows)>,
+}
+
+/// A scan that has added the rows of ingesters. The caller chooses the order of the units.
+pub(super) struct OpenScan<'a, S: ChunkSink> {
+    pub(super) scan: FullScan<'a, S>,
+    /// The result of the rows of ingesters.
+    pub(super) partial: S::Partial,
+    /// In the order of the plan.
+    pub(super) units: Vec<Unit>,
+    pub(super) report: ScanReport,
+}
+
+/// The sources and the cost of a scan.
+pub(crate) struct ScanReport {
+    pub(crate) streams: KnownStreams,
+    pub(crate) heads: Vec<AnswerHead>,
+    pub(crate) rows: RowTotals,
+    pub(crate) segments: SegmentTotals,
+    /// Holds the memory of the units, and of the streams of ingesters.
+    _memory: (Budget, MergedRows),
+}
+
+pub(super) struct FullScan<'a, S: ChunkSink> {
+    task: &'a Task,
+    query: Arc<S>,
+    threads: Threads<S::Partial>,
+    chunk_totals: Arc<ChunkTotals>,
+    ingester_bytes: u64,
+    begun: Monotonic,
+}
+
+pub(super) async fn open_scan<'a, S: ChunkSink>(
+    task: &'a Task,
+    query: S,
+    read: &Read,
+) -> Result<OpenScan<'a, S>, CallError> {
+    let (context, query) = (&task.context, Arc::new(query));
+    let OpenSources { mut reads, heads, segments } = context.open_sources(std::slice::from_ref(read)).await?;
+    let ReadSources { mut rows, segments: planned } = reads.pop().ok_or_else(invalid_plan)?;
+    let (begun, mut streams) = (context.deps.env.clock.monotonic(), KnownStreams::new(context));
+    let ReadPlan { mut parts, mut covered, mut budget } =
+        ReadPlan::new(planned, read, SourceUnit::Segment, &mut streams, context.budget())?;
+    let (mut contested, empty) = (Vec::new(), query.new_partial());
+    let partial =
+        add_all(&task.cpu, &query, &mut rows, &mut streams, &mut covered, &mut contested, empty).await?;
+    budget.take(size_of_val(contested.as_slice()))?;
+    let overlaps = Overlaps::of(covered);
+    // Only true ties need their lines.
+    if !overlaps.is_empty() {
+        parts.iter_mut().for_each(|part| part.set_contested(&overlaps));
+        let tied = ties::narrow(task, read, &parts, &contested, overlaps).await?;
+        parts.iter_mut().for_each(|part| part.set_contested(&tied));
+    }
+    let (threads, totals) =
+        (Threads::new(&context.deps.shared_threads, || query.new_partial()), rows.totals());
+    let (chunk_totals, ingester_bytes) = (Arc::default(), totals.line_bytes);
+    Ok(OpenScan {
+        scan: FullScan { task, query, threads, chunk_totals, ingester_bytes, begun },
+        partial,
+        units: list_units(parts)?,
+        report: ScanReport { streams, heads, rows: totals, segments, _memory: (budget, rows) },
+    })
+}
+
+fn list_units(parts: Vec<PlanPart>) -> Result<Vec<Unit>, CallError> {
+    let mut units = Vec::new();
+    for PlanPart { reader, entry, chunks: planned } in parts {
+        let (mut chunks, mut bytes) = (Vec::new(), 0);
+        for chunk in planned {
+            bytes += chunk.bytes;
+            if !chunks.is_empty() && is_unit_full(chunks.len(), bytes) {
+                units.push(Unit { reader: Arc::clone(&reader), chunks: std::mem::take(&mut chunks) });
+                bytes = chunk.bytes;
+            }
+            chunks.push((chunk.place(&entry)?, chunk.rows));
+        }
+        units.push(Unit { reader, chunks });
+    }
+    Ok(units)
+}
+
+impl Unit {
+    pub(super) fn is_contested(&self) -> bool {
+        self.chunks.iter().any(|(_, rows)| rows.is_contested())
+    }
+}
+
+impl<S: ChunkSink> FullScan<'_, S> {
+    /// Enough units to keep all threads busy.
+    pub(super) const fn units_at_once(&self) -> usize {
+        self.threads.count + PREFETCHED_UNITS
+    }
+
+    /// Adds a unit to the partial result of some thread.
+    pub(super) async fn add_unit(&self, unit: Unit) -> Result<(), CallError> {
+        let (thread, permit) = self.scan_unit(unit).await?;
+        self.threads.put_back(thread, permit);
+        Ok(())
+    }
+
+    /// Returns the result of a unit. A scan uses either this or [`FullScan::add_unit`].
+    pub(super) async fn read_unit(&self, unit: Unit) -> Result<S::Partial, CallError> {
+        let (mut thread, permit) = self.scan_unit(unit).await?;
+        let partial = std::mem::replace(&mut thread.result, self.query.new_partial());
+        self.threads.put_back(thread, permit);
+        Ok(partial)
+    }
+
+    /// Completes the report, and returns the partial results of the threads.
+    pub(super) fn finish(&self, report: &mut ScanReport) -> Vec<S::Partial> {
+        self.chunk_totals.add_to(&mut report.rows);
+        report.rows.fetch_ns = nanos(self.task.context.deps.env.clock.monotonic().since(self.begun));
+        self.threads.take_results()
+    }
+
+    /// Fetches the pages of a unit, and scans them when a thread is free.
+    async fn scan_unit(&self, unit: Unit) -> Result<(Thread<S::Partial>, OwnedSemaphorePermit), CallError> {
+        let Unit { reader, chunks } = unit;
+        let wanted: Vec<(&ChunkPlace, Columns)> =
+            chunks.iter().map(|(place, _)| (&**place, COLUMNS)).collect();
+        let pages = reader.pages(&wanted).await?;
+        let raw_bytes: u64 = chunks.iter().map(|(place, _)| place.directory.info().raw_bytes).sum();
+        let (query, totals) = (Arc::clone(&self.query), Arc::clone(&self.chunk_totals));
+        let (budget, counters) = (Arc::clone(&self.task.context.memory), Arc::clone(&reader));
+        let (mut thread, permit) = self.threads.take().await?;
+        let step = self.task.scan(raw_bytes, move |_| {
+            for ((place, rows), pages) in chunks.into_iter().zip(pages) {
+                let (chunk, mut memory) = (place.directory.chunk(pages), Memory::of(&budget));
+                let raw_bytes = chunk.info().raw_bytes;
+                let examined = match budget.check().and_then(|()| memory.take(raw_bytes as usize)) {
+                    Ok(()) => query.add_chunk(&rows, &chunk, &mut thread.decoder, &mut thread.result),
+                    Err(error) => Err(ReadFailure::Query(EvalError::from(error))),
+                };
+                match examined {
+                    Ok(rows) => totals.add(&chunk, rows),
+                    Err(failure) => return Err((Arc::clone(&place), failure)),
+                }
+                counters.count_chunk();
+                counters.count_decompressed(raw_bytes);
+                chunk.recycle(&mut thread.decoder);
+            }
+            Ok(thread)
+        });
+        let thread = match step.await? {
+            Ok(thread) => thread,
+            Err((place, failure)) => return Err(reader.report(&place, failure).await),
+        };
+        refuse_bytes(self.ingester_bytes + self.chunk_totals.bytes(), self.task.context.max_bytes)?;
+        Ok((thread, permit))
+    }
+}
