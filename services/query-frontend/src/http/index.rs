@@ -10,7 +10,7 @@ use larch_api::{
     drilldown_limits as limits_answer, index_statistics, patterns as pattern_answer, shards as shard_answer,
     volumes,
 };
-use larch_logql::{ParseError, parse_any_selector, parse_selector};
+use larch_logql::{Expr, LogExpr, ParseError, parse_any_selector, parse_selector};
 use larch_proto::{Estimate, Question};
 use larch_types::Matcher;
 
@@ -88,6 +88,8 @@ pub(super) async fn patterns(execution: &mut Execution<'_>) -> Result<JsonBody, 
     let matchers = parse_selector(&query)?;
     let logged = QueryParams::new(QueryType::Patterns, &query, bounds);
     execution.record.params = Some(QueryParams { step, ..logged });
+    let expr = Expr::Log(LogExpr { matchers: matchers.clone(), pipeline: Vec::new() });
+    execution.check_log_query(&expr, &query, 0)?;
     let selection = execution.select_streams(vec![matchers], bounds)?;
     let Some(StreamSelection { tenants, any_of, range }) = selection else {
         return Ok(JsonBody::whole(pattern_answer(&[])));

@@ -329,6 +329,30 @@ fn limits_bytes_before_reading() {
 }
 
 #[test]
+fn patterns_and_fields_have_the_limits_of_queries() {
+    let defaults = LimitsSettings::default;
+    for (limits, text) in [
+        (
+            LimitsSettings { max_query_bytes_read: ByteSize::gib(1), ..defaults() },
+            "would read too many bytes",
+        ),
+        (LimitsSettings { max_querier_bytes_read: ByteSize::mib(1), ..defaults() }, "on a single querier"),
+        (LimitsSettings { required_labels: vec!["env".to_owned()], ..defaults() }, "required matchers [env]"),
+    ] {
+        with_frontend(TestOptions { limits, ..TestOptions::default() }, async |frontend| {
+            frontend.estimate.store(ByteSize::gib(2).as_u64(), Ordering::Relaxed);
+            let worker = frontend.worker(1, 4, nothing);
+            for path in ["/loki/api/v1/patterns", "/larch/api/v1/fields"] {
+                let parameters = [("query", r#"{app="x"}"#), ("start", "3600"), ("end", "3660")];
+                let answer = frontend.get(path, &parameters).await;
+                assert!(answer.status == 400 && answer.text().contains(text), "{path}: {}", answer.text());
+            }
+            assert!(worker.pieces().is_empty());
+        });
+    }
+}
+
+#[test]
 fn reuses_a_recent_size_unless_a_limit_depends_on_it() {
     let defaults = LimitsSettings::default;
     for (limits, want) in [

@@ -1,6 +1,7 @@
 //! Runs queries for anything but rows and samples, such as labels or volumes.
 
 use larch_api::Bounds;
+use larch_logql::{Expr, LogExpr};
 use larch_proto::{PieceTenant, Question, Selector};
 use larch_types::Matcher;
 
@@ -47,6 +48,14 @@ impl Execution<'_> {
         if tenants.is_empty() || range.0 >= range.1 {
             self.record.statistics = self.finish(Vec::new(), PieceCounts::default()).statistics;
             return Ok(Vec::new());
+        }
+        // Patterns read all lines of their selector, in one piece.
+        if let Question::Patterns { any_of, .. } = &question
+            && let [selector] = any_of.as_slice()
+        {
+            let expr = Expr::Log(LogExpr { matchers: selector.matchers.clone(), pipeline: Vec::new() });
+            let extent = self.estimate_extent(&tenants, &expr, range, false).await?;
+            self.check_pieces(&extent, 1, 1)?;
         }
         let ranges = match &question {
             Question::Labels { .. } => self.label_ranges(range),
