@@ -29,15 +29,68 @@ fn write_reports(folder: &std::path::Path, report: &str) {
     }
 }
 
-#[test]
-fn deleted_lines_are_hidden_at_once_and_come_back() {
-    let folder = tempfile::tempdir().expect("a folder");
+fn start_server(folder: &std::path::Path) -> ServerProcess {
     let mut command = binary("larch");
-    command.current_dir(folder.path()).env_clear();
+    command.current_dir(folder).env_clear();
     command.args(["-server.http-listen-port=0", "-ingester.wal.disk-full-threshold=0"]);
     command.args(["-compactor.retention-enabled=true", "-compactor.delete-request-cancel-period=24h"]);
     let larch = ServerProcess::start(command);
     larch.get_until("/ready", |answer| answer.status == 200);
+    larch
+}
+
+/// Checks the users that the fields list, and the number of their lines in fields and patterns.
+#[track_caller]
+fn check_fields_and_patterns(larch: &ServerProcess, users: &[&str], rows_each: u64) {
+    let get = |path: &str| -> Value {
+        let body = larch.get(&with_query(path, [("query", r#"{app="shop"}"#), ("field", "user")])).body;
+        serde_json::from_str(&body).expect(&body)
+    };
+    let (fields, rows) = (get("/larch/api/v1/fields"), rows_each * users.len() as u64);
+    let values: Vec<Value> = users.iter().map(|user| json!({"value": user, "rows": rows_each})).collect();
+    assert_eq!(fields["data"]["rows"], rows, "{fields}");
+    assert_eq!(fields["data"]["fields"][0]["values"], json!(values), "{fields}");
+    let mut found = Vec::new();
+    for pattern in get("/loki/api/v1/patterns")["data"].as_array().expect("patterns") {
+        let samples = pattern["samples"].as_array().expect("samples");
+        let rows: u64 = samples.iter().filter_map(|sample| sample[1].as_u64()).sum();
+        found.push((pattern["pattern"].clone(), rows));
+    }
+    let want = |user: &&str| (json!(format!("<_>order was paid by {user}<_>")), rows_each);
+    assert_eq!(found, users.iter().map(want).collect::<Vec<_>>());
+}
+
+#[test]
+fn deleted_lines_have_no_fields_and_no_patterns() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (larch, time) = (start_server(folder.path()), now().nanos() - 60_000_000_000);
+    let push = |from: i64| {
+        let mut values = Vec::new();
+        for n in from..from + 80 {
+            let user = if n % 2 == 0 { "ann" } else { "bob" };
+            let line = json!({"msg": format!("order was paid by {user}"), "user": user});
+            values.push(json!([(time + n).to_string(), line.to_string()]));
+        }
+        let streams = [json!({"stream": {"app": "shop"}, "values": values})];
+        assert_eq!(push_json(&mut larch.client(), None, &streams).expect("an answer").status, 204);
+    };
+    // Half of the lines are stored, the others are in memory.
+    push(0);
+    assert_eq!(larch.request("POST", "/flush/tenant", &[], "").status, 204);
+    push(80);
+    check_fields_and_patterns(&larch, &["ann", "bob"], 80);
+
+    let (query, start) = (r#"{app="shop"} |= "bob""#, (time / 1_000_000_000 - 1).to_string());
+    let created = larch.request("POST", &with_query(DELETE, [("query", query), ("start", &start)]), &[], "");
+    assert_eq!(created.status, 204, "{}", created.body);
+    check_fields_and_patterns(&larch, &["ann"], 80);
+    larch.stop();
+}
+
+#[test]
+fn deleted_lines_are_hidden_at_once_and_come_back() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let larch = start_server(folder.path());
     let time = now().nanos() - 60_000_000_000;
     let push = |from: i64| {
         let line = |n: i64| json!([(time + n).to_string(), format!("order of user-{}", n % 4)]);
