@@ -38,7 +38,7 @@ const VALUES: [&str; 20] = [
     r#"{"c":#}"#,
     r#"{"c":"@","a":#}"#,
 ];
-const WORDS: [&str; 6] = ["ann", "bo", "7", "é", "NaN", "{"];
+const WORDS: [&str; 7] = ["ann", "x b=7 y", "bo", "7", "é", "NaN", "{"];
 
 const PARSERS: [&str; 20] = [
     "| json",
@@ -161,6 +161,28 @@ fn rows(templates: &[String], metadata: Option<Index>, limit: usize, mut seed: u
         });
     }
     rows
+}
+
+/// `line` gets the number of the row. Some rows must take the column path.
+fn check_lines(query: &str, line: fn(usize) -> String) {
+    let mut rows = rows(&[String::new()], None, 1, 0);
+    rows.iter_mut().enumerate().for_each(|(number, row)| row.line = line(number).into_bytes());
+    let (start, end) = (Timestamp::EPOCH, Timestamp::from_secs(SECONDS));
+    assert!(metrics::check(query, Steps::at(end), &rows, (start, end), 1).unwrap() > 0, "{query}");
+}
+
+#[test]
+fn a_value_with_a_pair_is_no_example_for_others() {
+    let query = r#"sum by (level) (count_over_time({app="x"} | json | logfmt | msg != "" [2m]))"#;
+    check_lines(query, |row| {
+        if row < 20 { r#"{"msg":"a level=error b"}"#.into() } else { format!(r#"{{"msg":"hi {row}"}}"#) }
+    });
+}
+
+#[test]
+fn literal_text_can_give_the_sample() {
+    let query = r#"sum(sum_over_time({app="x"} | pattern "<a> <_>" | logfmt | unwrap a [2m]))"#;
+    check_lines(query, |row| format!("5 a={row}"));
 }
 
 proptest! {

@@ -83,6 +83,25 @@ fn lines_with_thousands_of_keys_come_back() {
     }
 }
 
+/// The path of this key has the same hash as the slot of the other lines.
+#[test]
+fn fields_and_words_never_share_a_column() {
+    let lines = ["Is:1", "Is:2", "Is:3", "Is:4", r#"{"T72Vulb7":99}"#];
+    check_lines(&Texts::from_all(lines.map(str::as_bytes)), &[]).unwrap();
+}
+
+/// Each field could be split into 1,500 columns.
+#[test]
+fn trees_stay_within_the_limits_of_readers() {
+    let line = |row: usize| {
+        let (letter, sign) = (["g", "h"][row / 2 % 2], " !#$%&'()*+,;<=>".as_bytes()[row / 4] as char);
+        let value = format!("{letter}{}{}", row % 2, format!("{sign}{letter}1").repeat(23));
+        format!("{{{}}}", (0..750).map(|key| format!(r#""k{key}":"{value}""#)).collect::<Vec<_>>().join(","))
+    };
+    let lines: Vec<String> = (0..64).map(line).collect();
+    check_lines(&Texts::from_all(lines.iter().map(String::as_bytes)), &[]).unwrap();
+}
+
 const VALUES: [&str; 22] = [
     "#",
     "-#",
