@@ -37,6 +37,7 @@ pub(crate) struct RangeAccumulator {
     pub(crate) has_unexpected_error: bool,
     /// The outcomes that earlier chunks have found. Running the pipeline takes twenty times as long as looking one up.
     outcomes: foldhash::HashMap<RowKey, RowOutcome>,
+    max_outcomes: usize,
     pub(crate) readings: Readings,
     pub(crate) rows_by_columns: u64,
     pub(crate) samples: u64,
@@ -49,7 +50,7 @@ pub(crate) struct RangeAccumulator {
     valid_series: usize,
 }
 
-/// With this many, the known outcomes take about 4 MB and are forgotten.
+/// For all ranges of a query. With this many, the known outcomes take about 4 MB and are forgotten.
 const MAX_OUTCOMES: usize = 1 << 16;
 
 /// Memory is taken from the shared budget in steps of this size, because threads contend for it.
@@ -99,7 +100,12 @@ pub(crate) struct ContestedSample {
 
 impl MetricAccumulator {
     pub(crate) fn new(ranges: usize) -> Self {
-        Self { ranges: (0..ranges).map(|_| RangeAccumulator::default()).collect() }
+        let new = |_| RangeAccumulator {
+            max_outcomes: MAX_OUTCOMES / ranges,
+            readings: Readings::new(ranges),
+            ..Default::default()
+        };
+        Self { ranges: (0..ranges).map(new).collect() }
     }
 
     /// Samples of all ranges. A row counts once for each range that it is in.
@@ -125,7 +131,7 @@ impl RangeAccumulator {
             return Ok(*known);
         }
         let outcome = evaluate(self)?;
-        if self.outcomes.len() == MAX_OUTCOMES {
+        if self.outcomes.len() >= self.max_outcomes {
             self.outcomes.clear();
         }
         self.outcomes.insert(key, outcome);

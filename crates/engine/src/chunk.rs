@@ -14,7 +14,7 @@ use crate::columns::sample::ColumnSamples;
 use crate::dedup::Deduplicator;
 use crate::error::ReadFailure;
 use crate::label_needles::NeedlePages;
-use crate::query::MetricQuery;
+use crate::query::{MetricQuery, WAITING_RANGES};
 use crate::span::{RowSpan, count_rows, find_spans, list_rows, time_range};
 
 /// Parsing one line takes about as long as searching this many.
@@ -43,6 +43,21 @@ impl MetricQuery {
         accumulator: &mut MetricAccumulator,
         seen: &Deduplicator,
     ) -> Result<u64, ReadFailure> {
+        for ranges in ranges.chunks(WAITING_RANGES) {
+            self.read_ranges(ranges, rows, chunk, decoder, accumulator, seen)?;
+        }
+        Ok(count_rows(&find_spans(&rows.streams, chunk.times()?, time_range(rows))?))
+    }
+
+    fn read_ranges(
+        &self,
+        ranges: &[usize],
+        rows: &ChunkRows,
+        chunk: &Chunk,
+        decoder: &mut Decoder,
+        accumulator: &mut MetricAccumulator,
+        seen: &Deduplicator,
+    ) -> Result<(), ReadFailure> {
         let (times, (start, end)) = (chunk.times()?, time_range(rows));
         let mut selections = Vec::with_capacity(ranges.len());
         for range in ranges {
@@ -66,7 +81,7 @@ impl MetricQuery {
             }
             out.charge(&self.budget)?;
         }
-        Ok(count_rows(&find_spans(&rows.streams, times, (start, end))?))
+        Ok(())
     }
 }
 

@@ -14,6 +14,10 @@ use crate::column_set::ColumnSet;
 use crate::outcome::Evaluator;
 use crate::range::RangePlan;
 
+/// The rows of this many ranges wait in memory until no page of the chunk turns out to be missing. Each takes up to 3 MB. For
+/// more ranges, all pages are fetched.
+pub(crate) const WAITING_RANGES: usize = 4;
+
 /// All threads of a query share it.
 #[derive(Debug)]
 pub struct MetricQuery {
@@ -108,7 +112,7 @@ impl MetricQuery {
 
     /// The columns to fetch for these ranges and rows of a chunk.
     pub fn columns_to_read(&self, ranges: &[usize], rows: &ChunkRows) -> ColumnSet {
-        let mut columns = ColumnSet::default();
+        let mut columns = if ranges.len() > WAITING_RANGES { ColumnSet::ALL } else { ColumnSet::default() };
         for range in ranges {
             columns = columns.union(self.ranges[*range].columns(rows));
         }

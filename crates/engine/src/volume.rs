@@ -49,6 +49,7 @@ impl MetricQuery {
         for plan in &mut query.ranges {
             plan.windows = Windows::of_buckets(width, range);
             plan.labels = LabelNeed::Only(BTreeSet::new());
+            plan.expects_errors = false;
             plan.volume = Some(labels.clone());
         }
         Ok(query)

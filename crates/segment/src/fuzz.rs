@@ -76,7 +76,7 @@ fn read_as_page(page: &Bytes, rows: usize) -> Result<(), ReadError> {
 /// Small columns are wholly in the head, so random input reaches all codecs without passing zstd.
 pub(crate) fn read_as_head(head: &Bytes, rows: usize) -> Result<(), ReadError> {
     let (narrow, wide, decoder) = (Some(head.clone()), Some(head.clone()), &mut Decoder::new());
-    let pages = Pages { head: head.to_vec(), narrow, wide, section: Section::Lines };
+    let pages = Pages::new(head.to_vec(), narrow, wide, Section::Lines);
     let column = StoredColumn::open(&pages, rows)?;
     drop(search::rows_with(&column, &Substring::any_case(b"a1"), &[], head.len(), &pages, decoder));
     drop(column.floats(&[], &pages, decoder));
@@ -112,7 +112,7 @@ pub(crate) fn check_lines(lines: &Texts, needles: &[&[u8]]) -> Result<(StoredCol
     let mut parts = PageBuffers::new(&mut encoder);
     put_lines(&values, &mut parts, &mut |_| {});
     let (narrow, wide) = (Some(parts.narrow.into()), Some(parts.wide.into()));
-    let pages = Pages { head: parts.head, narrow, wide, section: Section::Lines };
+    let pages = Pages::new(parts.head, narrow, wide, Section::Lines);
     let column = StoredColumn::open(&pages, lines.len())?;
     assert!(*column.values(Picks { indexes: None, times: &times }, &pages, decoder)?.entries == *lines);
     for needle in needles.iter().flat_map(|text| [Substring::new(text), Substring::any_case(text)]) {

@@ -13,7 +13,7 @@ use foldhash::HashMap;
 use larch_logql::{EvalError, FieldPlan, QueryBudget};
 use larch_segment::{ByteSet, Chunk, Decoder, Fields, OptionalTexts, SkeletonKind, Substring};
 
-use crate::columns::reading::{Field, Reading, Readings};
+use crate::columns::reading::{Field, MAX_COLUMNS, Reading, Readings};
 use crate::columns::source::Source;
 use crate::error::ReadFailure;
 use crate::metadata::ChunkMetadata;
@@ -21,9 +21,6 @@ use crate::outcome_key::RowKey;
 
 /// Each combination needs an entry in a table. With more entries than this for each row, only those that occur are numbered.
 const MAX_PER_ROW: usize = 4;
-
-/// Each needed column takes a pass over all rows, and each source 256 KiB. With more, parsing lines is cheaper.
-const MAX_COLUMNS: usize = 128;
 
 /// The columns of a chunk that a query reads.
 #[derive(Clone, Copy)]
@@ -52,6 +49,8 @@ struct LineSources<'c> {
     /// By skeleton.
     readings: Vec<Option<Arc<Reading>>>,
     sources: BTreeMap<SourceId, Source<'c>>,
+    /// Those of all readings.
+    hazards: Vec<u8>,
     /// By row: the number of its signature, or 0 if its line must be parsed.
     signatures: Vec<u32>,
     /// By column, if there is a skeleton of text.
@@ -100,7 +99,7 @@ impl<'c> Combinations<'c> {
             let earlier = named[..place].iter().filter(|(other, _)| other == name).count();
             let key = name.map_or(RowKey(1), |name| RowKey(2 + earlier as u128).with(name.as_bytes()));
             let label = label_of(*name).filter(|label| !is_exact[*label]).map(|label| &plan.labels[label]);
-            let source = Source::of_metadata(key, label, column, &mut all.samples);
+            let source = Source::of_metadata(key, label, column, &mut all.samples, columns.budget)?;
             all.combine(&source.codes, source.count());
             all.metadata.push((*name, source));
         }
@@ -109,7 +108,12 @@ impl<'c> Combinations<'c> {
         }
         let Some(fields) = columns.chunk.fields(decoder)? else { return Ok(None) };
         let readings = readings.of_chunk(plan, fields, columns.budget);
+        let mut hazards: Vec<u8> =
+            readings.iter().flatten().flat_map(|reading| &reading.hazards).copied().collect();
+        hazards.sort_unstable();
+        hazards.dedup();
         let mut lines = LineSources {
+            hazards,
             fields,
             readings,
             sources: BTreeMap::new(),
@@ -222,23 +226,25 @@ impl<'c> LineSources<'c> {
             columns.budget.check().map_err(EvalError::from)?;
             let source = self.sources.entry(id).or_insert_with(|| {
                 let tested = (!id.is_exact && !is_exact[id.label]).then(|| &columns.plan.labels[id.label]);
-                Source::new(RowKey(0).with(&id.place.to_le_bytes()), tested, columns.chunk.rows())
+                Source::new(
+                    RowKey(0).with(&id.place.to_le_bytes()),
+                    tested,
+                    columns.chunk.rows(),
+                    columns.budget,
+                )
             });
-            source.add_column(self.fields, column, &skeletons, samples, decoder)?;
+            source.add_column(self.fields, column, &skeletons, &self.hazards, samples, decoder)?;
         }
         Ok(true)
     }
 
     /// Returns how many numbers there are.
     fn number_signatures(&mut self, chunk: &Chunk, decoder: &mut Decoder) -> Result<usize, ReadFailure> {
-        let (mut numbers, mut hazards) = (HashMap::<u128, u32>::default(), Vec::new());
+        let (mut numbers, hazards) = (HashMap::<u128, u32>::default(), self.hazards.clone());
         let mut of_skeletons = vec![0; self.readings.len()];
         for (number, reading) in of_skeletons.iter_mut().zip(&self.readings) {
             let (Some(reading), next) = (reading, numbers.len() as u32 + 1) else { continue };
             *number = *numbers.entry(reading.signature).or_insert(next);
-            for hazard in &reading.hazards {
-                hazards.extend(Some(*hazard).filter(|hazard| !hazards.contains(hazard)));
-            }
         }
         self.signatures =
             self.fields.of_rows().iter().map(|skeleton| of_skeletons[*skeleton as usize]).collect();

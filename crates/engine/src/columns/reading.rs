@@ -21,7 +21,10 @@ use xxhash_rust::xxh3::Xxh3;
 /// A marker is this, the number of the slot, and `Z`. It is a valid number, string and key for all parsers.
 const MARKER: &[u8] = b"0QZX";
 
-/// A full cache is cleared. Readings take about 200 bytes, and those with many fields are not kept.
+/// Each needed column takes a pass over all rows. With more, parsing lines is cheaper.
+pub(super) const MAX_COLUMNS: usize = 128;
+
+/// For all ranges of a query. A full cache is cleared. Readings take about 200 bytes, and those with many fields are not kept.
 const MAX_READINGS: usize = 1 << 13;
 const MAX_KEPT_FIELDS: usize = 8;
 
@@ -47,7 +50,10 @@ pub(super) struct Field {
 
 /// The readings of the JSON and logfmt skeletons that one thread has seen. Most chunks of a service have the same ones.
 #[derive(Debug, Default)]
-pub(crate) struct Readings(HashMap<u128, Option<Arc<Reading>>>);
+pub(crate) struct Readings {
+    known: HashMap<u128, Option<Arc<Reading>>>,
+    max: usize,
+}
 
 /// A skeleton with markers in its slots.
 struct MarkedLine<'a> {
@@ -62,6 +68,11 @@ struct MarkedLine<'a> {
 type Labels = Vec<(String, Vec<u8>)>;
 
 impl Readings {
+    /// For one of this many ranges.
+    pub(crate) fn new(ranges: usize) -> Self {
+        Self { known: HashMap::default(), max: MAX_READINGS / ranges }
+    }
+
     /// By skeleton. `None` if its lines must be parsed one by one.
     pub(super) fn of_chunk(
         &mut self,
@@ -76,14 +87,14 @@ impl Readings {
                 continue;
             }
             let key = skeleton.key();
-            let known = self.0.get(&key).cloned();
+            let known = self.known.get(&key).cloned();
             readings.push(known.unwrap_or_else(|| {
                 let reading = read(plan, skeleton, &[], budget);
-                if self.0.len() == MAX_READINGS {
-                    self.0.clear();
+                if self.known.len() >= self.max {
+                    self.known.clear();
                 }
                 if reading.as_ref().is_none_or(|reading| reading.fields.len() <= MAX_KEPT_FIELDS) {
-                    self.0.insert(key, reading.clone());
+                    self.known.insert(key, reading.clone());
                 }
                 reading
             }));
@@ -100,6 +111,7 @@ fn read(
 ) -> Option<Arc<Reading>> {
     let (line, mut reading, mut signature) =
         (MarkedLine::new(skeleton, bytes)?, Reading::default(), Xxh3::new());
+    let mut found = Vec::new();
     for parser in &plan.parsers {
         budget.check().ok()?;
         // On other lines, `json` sets an error.
@@ -109,6 +121,7 @@ fn read(
             if memmem::find(name.as_bytes(), MARKER).is_some() {
                 return None;
             } else if let Some(label) = plan.position(&name) {
+                found.push(label);
                 signature.update(&[2]);
                 signature.update(&label.to_le_bytes());
                 add_fields(&line, label, &value, &mut reading.fields, &mut signature)?;
@@ -116,14 +129,12 @@ fn read(
         }
     }
     // An example has one value in each slot, and it must be known which field gives the sample.
-    let (mut of_slots, mut of_labels) = (vec![0; skeleton.columns().len()], vec![0; plan.labels.len()]);
-    for field in &reading.fields {
-        of_slots[field.slot] += 1;
-        of_labels[field.label] += 1;
-    }
+    let slots: Vec<usize> = reading.fields.iter().map(|field| field.slot).collect();
+    let is_repeated = |all: &[usize], one: usize| all.iter().filter(|other| **other == one).count() > 1;
     for field in &mut reading.fields {
-        field.is_exact |=
-            plan.labels[field.label].is_shown || of_slots[field.slot] > 1 || of_labels[field.label] > 1;
+        field.is_exact |= plan.labels[field.label].is_shown
+            || is_repeated(&slots, field.slot)
+            || is_repeated(&found, field.label);
     }
     reading.signature = signature.digest128() ^ if plan.depends_on_all_names { skeleton.key() } else { 0 };
     Some(Arc::new(reading))
@@ -144,6 +155,9 @@ fn add_fields(
         signature.update(&literal.len().to_le_bytes());
         signature.update(literal);
         let Some(start) = start else { return Some(()) };
+        if fields.len() == MAX_COLUMNS {
+            return None;
+        }
         let is_first = rest.len() == value.len() && start == 0;
         let (number, behind) =
             rest[start + MARKER.len()..].split_at(memchr::memchr(b'Z', &rest[start + MARKER.len()..])?);

@@ -7,10 +7,12 @@
 
 use std::borrow::Cow;
 use std::ops::Range;
+use std::sync::Arc;
 
-use larch_logql::{NeededLabel, Verdict};
-use larch_segment::{Decoder, Fields, OptionalTexts, ReadError};
+use larch_logql::{BudgetError, EvalError, Memory, NeededLabel, QueryBudget, Verdict};
+use larch_segment::{Decoder, Fields, OptionalTexts};
 
+use crate::error::ReadFailure;
 use crate::outcome_key::RowKey;
 
 /// The classes of rows without a value, and of those whose value causes an error.
@@ -31,6 +33,7 @@ pub(super) struct Source<'c> {
     classes: Vec<Class>,
     /// The examples of the classes.
     texts: Vec<u8>,
+    memory: Memory,
 }
 
 #[derive(Clone)]
@@ -53,13 +56,19 @@ struct Entries {
 
 impl<'c> Source<'c> {
     /// For fields. All rows lack a value at first.
-    pub(super) fn new(key: RowKey, label: Option<&'c NeededLabel>, rows: usize) -> Self {
+    pub(super) fn new(
+        key: RowKey,
+        label: Option<&'c NeededLabel>,
+        rows: usize,
+        budget: &Arc<QueryBudget>,
+    ) -> Self {
         Self {
             key,
             label,
             codes: vec![ABSENT; rows].into(),
             classes: vec![Class::Absent, Class::Failing],
             texts: Vec::new(),
+            memory: Memory::of(budget),
         }
     }
 
@@ -69,33 +78,35 @@ impl<'c> Source<'c> {
         label: Option<&'c NeededLabel>,
         column: &'c OptionalTexts,
         samples: &mut Vec<f64>,
-    ) -> Self {
-        let mut source = Self::new(key, label, 0);
+        budget: &Arc<QueryBudget>,
+    ) -> Result<Self, EvalError> {
+        let mut source = Self::new(key, label, 0, budget);
         let texts = (0..column.code_count()).map(|code| column.text_of(code).map(str::as_bytes));
         if label.is_none() {
             source.classes = texts
                 .map(|text| text.map_or(Class::Absent, |text| Class::Text(keep(&mut source.texts, text))))
                 .collect();
             source.codes = column.codes().into();
-            return source;
+            return Ok(source);
         }
-        let entries = source.classify(texts, |_| true);
+        let entries = source.classify(texts, |_| true)?;
         source.codes = column.codes().iter().map(|code| entries.classes[*code as usize]).collect();
         if !entries.samples.is_empty() {
             *samples = column.codes().iter().map(|code| entries.samples[*code as usize]).collect();
         }
-        source
+        Ok(source)
     }
 
-    /// Takes the values of a column for the rows of some skeletons.
+    /// Takes the values of a column for the rows of some skeletons. Values with one of the `hazards` are no examples for others.
     pub(super) fn add_column(
         &mut self,
         fields: Fields<'_>,
         column: u32,
         skeletons: &[usize],
+        hazards: &[u8],
         samples: &mut Vec<f64>,
         decoder: &mut Decoder,
-    ) -> Result<(), ReadError> {
+    ) -> Result<(), ReadFailure> {
         let of_numbers = self.label.filter(|label| label.verdict_of_number(0.0).is_some());
         let floats = if of_numbers.is_some() { fields.floats(column, decoder)? } else { None };
         let (entries, codes) = match of_numbers.zip(floats) {
@@ -103,8 +114,13 @@ impl<'c> Source<'c> {
             None => {
                 let values = fields.values(column, decoder)?;
                 // Parsers resolve escapes, and replace what is not UTF-8.
-                let is_as_stored = |text: &[u8]| text.iter().all(|byte| byte.is_ascii() && *byte != b'\\');
-                (self.classify(values.entries.iter().map(Some), is_as_stored), values.codes)
+                let is_as_stored = |text: &[u8]| {
+                    text.iter().all(|byte| byte.is_ascii() && *byte != b'\\' && !hazards.contains(byte))
+                };
+                (
+                    self.classify(values.entries.iter().map(Some), is_as_stored).map_err(EvalError::from)?,
+                    values.codes,
+                )
             }
         };
         // By skeleton: whether it has the column, and whether the column is this source there.
@@ -116,7 +132,8 @@ impl<'c> Source<'c> {
             samples.resize(self.codes.len(), f64::NAN);
             spread(&entries.samples, codes.as_deref(), fields.of_rows(), &uses, samples);
         }
-        Ok(())
+        let bytes = size_of_val(&*self.codes) + size_of_val(&*self.classes) + self.texts.len();
+        Ok(self.memory.take(bytes - self.memory.used() as usize).map_err(EvalError::from)?)
     }
 
     /// The number of classes.
@@ -148,10 +165,12 @@ impl<'c> Source<'c> {
         &mut self,
         texts: impl Iterator<Item = Option<&'t [u8]>>,
         is_as_stored: impl Fn(&[u8]) -> bool,
-    ) -> Entries {
+    ) -> Result<Entries, BudgetError> {
         let (mut entries, is_unwrapped) =
             (Entries::default(), self.label.is_some_and(NeededLabel::is_unwrapped));
         for text in texts {
+            // A regex can take long for a single value.
+            self.memory.budget().check()?;
             let verdict = text
                 .filter(|text| self.label.is_some() && is_as_stored(text))
                 .and_then(|text| Some(self.label?.verdict(text)));
@@ -173,7 +192,7 @@ impl<'c> Source<'c> {
                     .push(verdict.flatten().and_then(|verdict| verdict.sample).unwrap_or(f64::NAN));
             }
         }
-        entries
+        Ok(entries)
     }
 
     fn classify_numbers(&mut self, label: &NeededLabel, floats: Vec<f64>) -> Entries {

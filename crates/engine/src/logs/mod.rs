@@ -77,7 +77,7 @@ impl LogQuery {
 
     /// Creates the empty partial result of one thread.
     pub fn entries(&self) -> LogEntries {
-        LogEntries { evaluation: self.empty.clone_empty(), readings: Readings::default() }
+        LogEntries { evaluation: self.empty.clone_empty(), readings: Readings::new(1) }
     }
 
     pub fn budget(&self) -> &Arc<QueryBudget> {

@@ -13,6 +13,9 @@ use crate::fields::parser::FieldParser;
 use crate::order::{front_filters, needed_stages, run_order};
 use crate::stage::{Hints, Pipeline};
 
+/// Each parser reads each skeleton. Grafana sends two.
+const MAX_PARSERS: usize = 4;
+
 /// Describes the stages behind the first line filters.
 #[derive(Debug, Default)]
 pub struct FieldPlan {
@@ -130,8 +133,8 @@ fn parsers_in(stages: &[&Stage]) -> Result<(Vec<FieldParser>, usize), ParseError
             Stage::LineFilter(filter) if filter.keeps_all() => {}
             Stage::LabelFormat(formats) if !formats.iter().any(|format| reads_row(&format.value)) => {}
             _ => match FieldParser::new(stage)? {
-                Some(parser) => parsers.push(parser),
-                None => return Ok((parsers, count)),
+                Some(parser) if parsers.len() < MAX_PARSERS => parsers.push(parser),
+                _ => return Ok((parsers, count)),
             },
         }
     }

@@ -2,12 +2,17 @@
 
 use std::borrow::Cow;
 use std::ops::Range;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
 
-use crate::compress::{Decoder, Encoder};
+use crate::compress::{Decoder, Encoder, MAX_PAGE_BYTES};
 use crate::error::{Corrupt, ReadError, Section};
 use crate::wire::{Cursor, put_varint};
+
+/// The values of all fields together may be split into this many columns. Real logs need a few thousand, and every query reads
+/// their descriptions.
+const MAX_NESTED_COLUMNS: usize = 16_384;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Page {
@@ -22,15 +27,18 @@ pub(crate) struct PageBuffers<'e> {
     pub(crate) narrow: Vec<u8>,
     pub(crate) wide: Vec<u8>,
     pub(crate) encoder: &'e mut Encoder,
+    pub(super) columns_left: usize,
 }
 
 /// The pages of a column, with the head decompressed. `None` stands for a page that was not fetched.
 #[derive(Debug)]
 pub(crate) struct Pages {
     pub(crate) head: Vec<u8>,
-    pub(crate) narrow: Option<Bytes>,
-    pub(crate) wide: Option<Bytes>,
-    pub(crate) section: Section,
+    narrow: Option<Bytes>,
+    wide: Option<Bytes>,
+    pub(super) section: Section,
+    /// Columns keep what they have decoded, so all blobs together are limited too.
+    decoded_bytes: AtomicUsize,
 }
 
 /// Location of a blob.
@@ -50,7 +58,13 @@ pub(super) struct HeadReader<'h> {
 
 impl<'e> PageBuffers<'e> {
     pub(crate) const fn new(encoder: &'e mut Encoder) -> Self {
-        Self { head: Vec::new(), narrow: Vec::new(), wide: Vec::new(), encoder }
+        Self {
+            head: Vec::new(),
+            narrow: Vec::new(),
+            wide: Vec::new(),
+            encoder,
+            columns_left: MAX_NESTED_COLUMNS,
+        }
     }
 
     /// Appends the data to the page, and its place to the head.
@@ -75,6 +89,15 @@ impl<'e> PageBuffers<'e> {
 }
 
 impl Pages {
+    pub(crate) const fn new(
+        head: Vec<u8>,
+        narrow: Option<Bytes>,
+        wide: Option<Bytes>,
+        section: Section,
+    ) -> Self {
+        Self { head, narrow, wide, section, decoded_bytes: AtomicUsize::new(0) }
+    }
+
     pub(super) fn blob(&self, place: &Place, decoder: &mut Decoder) -> Result<Cow<'_, [u8]>, ReadError> {
         let page = match place.page {
             Page::Head => return Ok(Cow::Borrowed(self.inline(place))),
@@ -83,12 +106,22 @@ impl Pages {
         };
         let page = page.as_ref().ok_or(ReadError::NotFetched(self.section))?;
         let bytes = page.get(place.range.clone()).ok_or(self.corrupt("a blob extends past its page"))?;
-        Ok(decoder.blob(&mut Cursor::new(bytes, self.section))?)
+        let blob = decoder.blob(&mut Cursor::new(bytes, self.section))?;
+        self.check_size(self.decoded_bytes.fetch_add(blob.len(), Ordering::Relaxed) / 2)?;
+        Ok(blob)
     }
 
     /// The place must be in the head.
     pub(super) fn inline(&self, place: &Place) -> &[u8] {
         &self.head[place.range.clone()]
+    }
+
+    pub(super) const fn check_size(&self, bytes: usize) -> Result<(), Corrupt> {
+        if bytes > MAX_PAGE_BYTES {
+            Err(self.corrupt("the values of a column are too large"))
+        } else {
+            Ok(())
+        }
     }
 
     pub(super) const fn corrupt(&self, what: &'static str) -> Corrupt {

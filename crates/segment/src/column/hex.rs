@@ -130,6 +130,7 @@ impl HexIds {
         if pairs.is_empty() || packed.len() != count * pairs.len() {
             return Err(pages.corrupt("length of the ids does not match their number").into());
         }
+        pages.check_size(indexes.len() * (shape.len() + 1))?;
         let mut texts = Texts::with_capacity(indexes.len(), indexes.len() * (shape.len() + 1));
         let mut text = [0; 256];
         text[..shape.len()].copy_from_slice(shape);

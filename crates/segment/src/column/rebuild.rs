@@ -2,7 +2,7 @@
 
 use crate::column::blobs::Pages;
 use crate::column::templates::Templates;
-use crate::compress::{Decoder, MAX_PAGE_BYTES};
+use crate::compress::Decoder;
 use crate::error::Corrupt;
 use crate::texts::{Texts, Values};
 
@@ -59,9 +59,7 @@ pub(super) fn join(
     let literal_bytes = codes.iter().map(|code| templates.get(*code as usize, &pages.head).text().len() + 1);
     let value_bytes = sources.iter().flat_map(|source| source.spans.as_slice()).map(|(_, len)| *len as usize);
     let len = literal_bytes.sum::<usize>() + value_bytes.sum::<usize>();
-    if len > MAX_PAGE_BYTES {
-        return Err(pages.corrupt("the values of a column are too large"));
-    }
+    pages.check_size(len)?;
     let mut texts = Texts::with_capacity(codes.len(), 0);
     let (mut out, mut at) = (decoder.buffer(len + BLOCK), 0);
     out.resize(len + BLOCK, 0);

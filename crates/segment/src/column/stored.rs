@@ -9,9 +9,9 @@ use crate::column::dictionary::Codes;
 use crate::column::hex::HexIds;
 use crate::column::number::Numbers;
 use crate::column::rebuild::{find_indexes, join};
-use crate::column::templates::Templates;
+use crate::column::templates::{Skeleton, Templates};
 use crate::column::text::TextColumn;
-use crate::compress::{Decoder, MAX_PAGE_BYTES};
+use crate::compress::Decoder;
 use crate::error::{Corrupt, ReadError};
 use crate::notation::Notation;
 use crate::texts::{Texts, Values};
@@ -28,7 +28,7 @@ const MAX_DEPTH: usize = 5;
 
 /// Limits for all columns of a tree, so that a forged head cannot take gigabytes. A chunk of 4 MiB has about 400,000 values.
 const MAX_VALUES: usize = 16 << 20;
-const MAX_NODES: usize = 1 << 20;
+const MAX_NODES: usize = 1 << 16;
 
 /// If fewer than one value in this many is picked, a dictionary decodes only the entries that they use.
 const FEW_PICKS: usize = 4;
@@ -161,6 +161,7 @@ impl StoredColumn {
                     let time = picks.times.get(at).copied().unwrap_or(0);
                     numbers.notation.print(number_at(index, time), &mut texts.bytes);
                     texts.end();
+                    pages.check_size(texts.bytes.len())?;
                 }
                 Values::distinct(texts)
             }
@@ -230,6 +231,16 @@ fn rebuild(
     let all_codes = templates.codes(pages, decoder)?;
     let codes = pick_codes(all_codes, picks);
     let indexes = picks.indexes.map(|indexes| find_indexes(templates, &pages.head, all_codes, indexes));
+    let mut times = vec![Vec::new(); columns.len()];
+    if columns.iter().any(|column| column.needs_times) {
+        let timed = |template: Skeleton<'_>| {
+            template.columns().filter(|at| columns[*at as usize].needs_times).collect()
+        };
+        let timed: Vec<Vec<u32>> = templates.iter(&pages.head).map(timed).collect();
+        for (code, time) in codes.iter().zip(picks.times) {
+            timed[*code as usize].iter().for_each(|column| times[*column as usize].push(*time));
+        }
+    }
     let (mut values, mut bytes) = (Vec::with_capacity(columns.len()), 0);
     for (number, column) in columns.iter().enumerate() {
         let indexes = indexes.as_ref().map(|indexes| indexes[number].as_slice());
@@ -237,12 +248,9 @@ fn rebuild(
             values.push(None);
             continue;
         }
-        let times = times_below(templates, column, number as u32, &codes, picks.times);
-        let decoded = column.values(Picks { indexes, times: &times }, pages, decoder)?;
+        let decoded = column.values(Picks { indexes, times: &times[number] }, pages, decoder)?;
         bytes += decoded.entries.bytes.len();
-        if bytes > MAX_PAGE_BYTES {
-            return Err(pages.corrupt("the values of a column are too large").into());
-        }
+        pages.check_size(bytes)?;
         values.push(Some(decoded));
     }
     Ok(join(templates, pages, &codes, &values, decoder)?)

@@ -24,6 +24,8 @@ pub(crate) struct Templates {
     pub(super) counts: Vec<usize>,
     codes: Integers,
     decoded: OnceLock<Vec<u32>>,
+    /// By column: the templates that use it.
+    users: OnceLock<Vec<Vec<u32>>>,
 }
 
 /// Ranges are in the head, except that of the slots.
@@ -87,7 +89,14 @@ impl Templates {
         if left > 0 {
             return Err(head.cursor.corrupt("templates do not cover all values"));
         }
-        Ok(Self { entries, slots, counts, codes: Integers::read(head)?, decoded: OnceLock::new() })
+        Ok(Self {
+            entries,
+            slots,
+            counts,
+            codes: Integers::read(head)?,
+            decoded: OnceLock::new(),
+            users: OnceLock::new(),
+        })
     }
 
     pub(crate) const fn len(&self) -> usize {
@@ -129,8 +138,17 @@ impl Templates {
 
     /// By template: whether it uses the column.
     pub(crate) fn users(&self, column: u32) -> Vec<bool> {
-        let slots = |entry: &Entry| &self.slots[entry.slots.start as usize..entry.slots.end as usize];
-        self.entries.iter().map(|entry| slots(entry).iter().any(|slot| slot.column == column)).collect()
+        let all = self.users.get_or_init(|| {
+            let mut all = vec![Vec::new(); self.counts.len()];
+            for (number, entry) in (0..).zip(&self.entries) {
+                let slots = &self.slots[entry.slots.start as usize..entry.slots.end as usize];
+                slots.iter().for_each(|slot| all[slot.column as usize].push(number));
+            }
+            all
+        });
+        let mut users = vec![false; self.len()];
+        all[column as usize].iter().for_each(|number| users[*number as usize] = true);
+        users
     }
 }
 

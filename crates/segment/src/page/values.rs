@@ -49,7 +49,7 @@ impl ValuesPage {
         }
         let head = decoder.blob(&mut Cursor::new(cursor.bytes()?, section))?.into_owned();
         let (narrow, wide) = (page.slice_ref(cursor.bytes()?), page.slice_ref(cursor.rest()));
-        let pages = Pages { head, narrow: Some(narrow), wide: Some(wide), section };
+        let pages = Pages::new(head, Some(narrow), Some(wide), section);
         Ok(Self::Column(Box::new((StoredColumn::open(&pages, count)?, pages))))
     }
 

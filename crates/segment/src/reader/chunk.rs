@@ -365,10 +365,9 @@ impl Chunk {
                 Err(ReadError::NotFetched(_)) => Ok(None),
                 Err(error) => Err(error),
             };
-            let (head, section) =
-                (decoder.blob(&mut Cursor::new(head, Section::Lines))?.into_owned(), Section::Lines);
+            let head = decoder.blob(&mut Cursor::new(head, Section::Lines))?.into_owned();
             let pages =
-                Pages { head, narrow: if_fetched(Column::Narrow)?, wide: if_fetched(Column::Wide)?, section };
+                Pages::new(head, if_fetched(Column::Narrow)?, if_fetched(Column::Wide)?, Section::Lines);
             let lines = StoredColumn::open(&pages, self.rows())?;
             lines.templates().ok_or(NO_SKELETONS)?;
             Ok::<_, ReadError>(Some((lines, pages)))

@@ -1,10 +1,9 @@
 //! Splits the lines of JSON and logfmt into skeletons, with a column for each field.
 
 use foldhash::HashMap;
-use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::split::fields::FieldScanner;
-use crate::split::template::{SkeletonKind, Split, Value};
+use crate::split::template::{ColumnKey, SkeletonKind, Split, Value};
 
 /// Marks a slot while a skeleton is looked up. Keys have no control characters.
 const SLOT: u8 = 0;
@@ -55,15 +54,13 @@ fn add_skeleton(kind: SkeletonKind, line: &[u8], split: &mut Split<'_>) -> Optio
     let mut scanner = FieldScanner { values: Vec::new(), paths: Some(Vec::new()) };
     scanner.scan(line)?;
     let (mut text, mut slots, mut done) = (Vec::new(), Vec::new(), 0);
-    let mut repeats: HashMap<u64, u32> = HashMap::default();
+    let mut repeats: HashMap<(u8, u64), u64> = HashMap::default();
     for (value, path) in scanner.values.iter().zip(scanner.paths?) {
         text.extend_from_slice(&line[done..value.start]);
         done = value.end;
-        // Any value of a column must fit into any of its slots, so strings, arrays and numbers stay apart.
-        let opener = text.last().copied().filter(|byte| matches!(byte, b'"' | b'[')).unwrap_or(0);
-        let key = xxh3_64_with_seed(&[kind as u8, opener], path);
-        let earlier = repeats.entry(key).and_modify(|count| *count += 1).or_default();
-        slots.push((text.len() as u32, key.wrapping_add(u64::from(*earlier))));
+        let class = text.last().copied().filter(|byte| matches!(byte, b'"' | b'[')).unwrap_or(0);
+        let earlier = repeats.entry((class, path)).and_modify(|count| *count += 1).or_default();
+        slots.push((text.len() as u32, ColumnKey { class, context: path.wrapping_add(*earlier) }));
     }
     text.extend_from_slice(&line[done..]);
     split.add_template(kind, text, &slots)

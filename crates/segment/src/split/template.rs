@@ -8,7 +8,7 @@ const MAX_TEMPLATE_BYTES: usize = 1 << 20;
 const MAX_VALUES: usize = 1 << 20;
 
 /// The syntax of the lines that have a skeleton.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum SkeletonKind {
     /// One JSON object without faults. A slot is a number, a boolean, or the inside of a string or an array.
     Json = 0,
@@ -32,6 +32,15 @@ pub(crate) struct Slot {
     pub(crate) column: u32,
 }
 
+/// Slots of one kind of template share a column if they agree in this.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct ColumnKey {
+    /// The syntax of the value. Any value of a column must fit into any of its slots.
+    pub(super) class: u8,
+    /// A hash of the path or the text before the slot. A collision only costs space.
+    pub(super) context: u64,
+}
+
 pub(crate) struct Template {
     pub(crate) kind: SkeletonKind,
     pub(crate) text: Vec<u8>,
@@ -49,8 +58,7 @@ pub(crate) struct Split<'a> {
     /// The template of each value.
     pub(crate) codes: Vec<u32>,
     pub(crate) columns: Vec<SlotColumn<'a>>,
-    /// Columns by a hash of what their slots have in common.
-    numbers: foldhash::HashMap<u64, u32>,
+    numbers: foldhash::HashMap<(SkeletonKind, ColumnKey), u32>,
     template_bytes: usize,
     values: usize,
 }
@@ -71,10 +79,10 @@ impl Split<'_> {
         &mut self,
         kind: SkeletonKind,
         text: Vec<u8>,
-        slots: &[(u32, u64)],
+        slots: &[(u32, ColumnKey)],
     ) -> Option<u32> {
-        let new_columns = slots.iter().filter(|(_, key)| !self.numbers.contains_key(key)).count();
-        let mut keys: Vec<u64> = slots.iter().map(|(_, key)| *key).collect();
+        let new_columns = slots.iter().filter(|(_, key)| !self.numbers.contains_key(&(kind, *key))).count();
+        let mut keys: Vec<ColumnKey> = slots.iter().map(|(_, key)| *key).collect();
         keys.sort_unstable();
         let bytes = self.template_bytes + text.len() + slots.len();
         // One column is left for the values that stay whole.
@@ -88,7 +96,7 @@ impl Split<'_> {
         let is_field = kind != SkeletonKind::Text;
         let mut template = Template { kind, text, slots: Vec::with_capacity(slots.len()) };
         for (at, key) in slots {
-            let column = *self.numbers.entry(*key).or_insert(self.columns.len() as u32);
+            let column = *self.numbers.entry((kind, *key)).or_insert(self.columns.len() as u32);
             if column as usize == self.columns.len() {
                 self.columns.push(SlotColumn { values: Vec::new(), is_field });
             }

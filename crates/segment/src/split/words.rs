@@ -11,7 +11,7 @@
 use foldhash::HashMap;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use crate::split::template::{SkeletonKind, Split, Value};
+use crate::split::template::{ColumnKey, SkeletonKind, Split, Value};
 use crate::split::tokens::{self, ID, Token, WORD};
 
 /// Smaller groups stay whole: their template would cost more than it saves.
@@ -166,7 +166,7 @@ impl<'a> Splitter<'_, 'a> {
 
     /// Makes a template from a text. `slots` are its tokens that vary.
     fn add_template(&mut self, frame: &[u8], member: Member, slots: &[usize]) -> Option<u32> {
-        let (mut text, mut keys, mut token) = (Vec::new(), Vec::<(u32, u64)>::new(), 0);
+        let (mut text, mut keys, mut token) = (Vec::new(), Vec::<(u32, ColumnKey)>::new(), 0);
         for byte in frame {
             if !byte.is_ascii_alphabetic() {
                 text.push(*byte);
@@ -175,10 +175,8 @@ impl<'a> Splitter<'_, 'a> {
             if slots.get(keys.len()) == Some(&token) {
                 let start =
                     keys.last().map_or(0, |(at, _)| *at as usize).max(text.len().saturating_sub(CONTEXT));
-                keys.push((
-                    text.len() as u32,
-                    xxh3_64_with_seed(&text[start..], (token as u64) << 8 | u64::from(*byte)),
-                ));
+                let context = xxh3_64_with_seed(&text[start..], token as u64);
+                keys.push((text.len() as u32, ColumnKey { class: *byte, context }));
             } else {
                 text.extend_from_slice(self.token(member, token));
             }

@@ -54,9 +54,11 @@ pub(super) async fn answer(
     let with_counts =
         || reads.iter().map(|read| MetricRead { read: read.clone(), count: count(read) }).collect();
     // Without reads, as for `vector(1)`, this asks no other node.
+    let used_before = task.context.memory.used();
     let mut scanned = scan_metric(task, engine, with_counts()).await?;
     if scanned.query.has_unexpected_error() {
         drop(scanned);
+        task.context.memory.give_back(task.context.memory.used().saturating_sub(used_before));
         let engine = task.build_metric(metric, steps).await?.map_err(|error| to_call_error(&error))?;
         scanned =
             scan_metric(task, engine.within(&task.context.memory).expecting_errors(), with_counts()).await?;

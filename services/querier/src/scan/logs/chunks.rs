@@ -10,6 +10,9 @@ use larch_types::Timestamp;
 use crate::rows::{ChunkPlace, Reader};
 use crate::scan::plan::PlanPart;
 
+/// A batch ends at this many raw bytes. Each running batch holds them of the memory of the query.
+const MAX_BATCH_BYTES: u64 = 8 << 20;
+
 pub(super) struct LogChunk {
     pub(super) reader: Arc<Reader>,
     pub(super) place: Arc<ChunkPlace>,
@@ -52,8 +55,9 @@ impl LogChunks {
 
     /// Returns up to `max` chunks that can still have a row of the result. Empty if no more chunk can.
     pub(super) fn next(&mut self, max: usize, query: &LogQuery) -> Vec<LogChunk> {
-        let mut batch = Vec::with_capacity(max.min(self.0.len()));
+        let (mut batch, mut bytes) = (Vec::with_capacity(max.min(self.0.len())), 0);
         while batch.len() < max
+            && bytes < MAX_BATCH_BYTES
             && let Some(chunk) = self.0.pop()
         {
             if !query.wants(chunk.first, chunk.last) {
@@ -61,6 +65,7 @@ impl LogChunks {
                 self.0.clear();
                 break;
             }
+            bytes += chunk.place.directory.info().raw_bytes;
             batch.push(chunk);
         }
         batch
