@@ -85,7 +85,9 @@ fn put<'a>(values: &[Value<'a>], choices: Choices, out: &mut PageBuffers<'_>) ->
     } else if let Some(split) = (values.len() >= MIN_VALUES_FOR_TEMPLATES && choices.templates)
         .then(|| split::values(values))
         .flatten()
+        && split.columns.len() <= out.columns_left
     {
+        out.columns_left -= split.columns.len();
         out.head.push(TEMPLATES);
         templates::put(&split, out);
         for column in &split.columns {
