@@ -15,6 +15,7 @@
 use larch_membership::ServiceKind;
 use larch_proto::Partition;
 use larch_ring::Ring;
+use larch_segment::FormatVersion;
 use larch_types::{ByteSize, NodeId, RingKey, Span, TenantId};
 
 use super::CompactContext;
@@ -28,6 +29,8 @@ pub(super) struct Ownership {
     node: NodeId,
     /// All compactors, beginning with the owner of the tenant. Empty until one has joined.
     compactors: Vec<NodeId>,
+    /// Compactors that lack segment version 2 ignore tenants that they do not own, so their days would get no work.
+    can_share_days: bool,
 }
 
 /// The work of this compactor on one day.
@@ -43,7 +46,11 @@ impl Ownership {
     pub(super) fn of(context: &CompactContext, tenant: &TenantId) -> Self {
         let view = context.members.view();
         let ring = Ring::new(view.active(ServiceKind::Compactor).map(|member| member.node));
-        Self { node: context.node, compactors: ring.replicas(RingKey::of(tenant, "", None), usize::MAX) }
+        let compactors = ring.replicas(RingKey::of(tenant, "", None), usize::MAX);
+        let can_share_days = view
+            .active(ServiceKind::Compactor)
+            .all(|member| member.process.segment_version >= FormatVersion::V2.number());
+        Self { node: context.node, compactors, can_share_days }
     }
 
     pub(super) fn owns_tenant(&self) -> bool {
@@ -53,7 +60,7 @@ impl Ownership {
     pub(super) fn duties(&self, partition: Partition, is_large: bool) -> Duties {
         let owns_tenant = self.owns_tenant();
         let owns_day = match partition {
-            Partition::Day(day) if is_large && !self.compactors.is_empty() => {
+            Partition::Day(day) if is_large && self.can_share_days && !self.compactors.is_empty() => {
                 let number = day.start().nanos().div_euclid(Span::from_days(1).nanos());
                 self.compactors[number.rem_euclid(self.compactors.len() as i64) as usize] == self.node
             }
