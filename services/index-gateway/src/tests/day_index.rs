@@ -145,3 +145,19 @@ async fn a_damaged_index_is_ignored() {
         fixture.store.put(&key, intact).await.unwrap();
     }
 }
+
+#[tokio::test]
+async fn a_truncated_part_or_a_deleted_head_is_rebuilt() {
+    let fixture = start(&Backing::memory(), &Registry::default());
+    let live = twenty_segments(&fixture).await;
+    update(&fixture, &live).await;
+    let head = Key::day_index_head(&tenant(), day(0));
+    let index = larch_segment::DayIndex::open(&fixture.store.get(&head, 1 << 20).await.unwrap()).unwrap();
+    let part = Key::day_index_part(&tenant(), day(0), index.id(), 0);
+    let intact = fixture.store.get(&part, 1 << 20).await.unwrap();
+    fixture.store.put(&part, intact.slice(..intact.len() - 1)).await.unwrap();
+    assert_eq!(update(&fixture, &live).await, DayIndexChange::Built);
+    assert_eq!(update(&fixture, &live).await, DayIndexChange::Nothing);
+    fixture.store.delete(&head).await.unwrap();
+    assert_eq!(update(&fixture, &live).await, DayIndexChange::Built);
+}
