@@ -120,6 +120,11 @@ impl DayIndex {
         self.parts.len()
     }
 
+    /// Size of a part. Panics if the part does not exist.
+    pub fn part_bytes(&self, part: usize) -> u64 {
+        self.parts[part].end - self.parts[part].start
+    }
+
     /// Returns the part with a page, and the range of the page in it.
     pub fn locate(&self, page: &Range<u64>) -> (usize, Range<u64>) {
         let part = self.parts.partition_point(|part| part.start <= page.start).saturating_sub(1);

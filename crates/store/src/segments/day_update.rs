@@ -3,7 +3,7 @@
 //! Parts have unique names and are written before the head. Queries do without an index whose objects are missing, so a
 //! crash or a second writer does no harm: the next update builds it again and deletes all other objects.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -41,6 +41,8 @@ pub enum DayIndexChange {
 /// The live segments of a day whose filters can be in an index.
 type Candidates<'a> = BTreeMap<SegmentId, &'a SegmentEntry>;
 
+type ObjectSizes = BTreeMap<Key, u64>;
+
 /// Makes the index fit the live segments of the day.
 ///
 /// # Cancel safety
@@ -59,53 +61,54 @@ pub fn update_day_index<'a>(
                 candidates.insert(entry.id, entry);
             }
         }
-        let mut obsolete: BTreeSet<Key> = BTreeSet::new();
+        let mut obsolete = ObjectSizes::new();
         for object in list(store, &Folder::day_index(tenant, day)).await? {
-            obsolete.extend(Key::of_day_index(tenant, day, &object.name));
+            obsolete.extend(Key::of_day_index(tenant, day, &object.name).map(|key| (key, object.info.size)));
         }
         let head = Key::day_index_head(tenant, day);
-        let mut current = Vec::new();
-        if obsolete.contains(&head) {
+        let mut current = ObjectSizes::new();
+        if obsolete.contains_key(&head) {
             current = current_parts(segments.catalog(), tenant, day, &candidates).await?;
         }
         let change = if candidates.len() <= MAX_UNINDEXED_SEGMENTS {
             Ok(if obsolete.is_empty() { DayIndexChange::Nothing } else { DayIndexChange::Removed })
-        } else if !current.is_empty() && current.iter().all(|part| obsolete.contains(part)) {
-            obsolete.retain(|key| *key != head && !current.contains(key));
+        } else if !current.is_empty() && current.iter().all(|(part, size)| obsolete.get(part) == Some(size)) {
+            obsolete.retain(|key, _| *key != head && !current.contains_key(key));
             Ok(DayIndexChange::Nothing)
         } else {
             let built = build(segments, tenant, day, &candidates).await;
             // The old index goes even after a failure, because it may have hashes of deleted rows.
-            obsolete.retain(|key| built.is_err() || *key != head);
+            obsolete.retain(|key, _| built.is_err() || *key != head);
             built.map(|()| DayIndexChange::Built)
         };
-        for key in &obsolete {
+        for key in obsolete.keys() {
             store.delete(key).await?;
         }
         change
     })
 }
 
-/// The keys of the parts that the head names. Empty if the head is unreadable or out of date.
+/// The parts that the head names. Empty if the head is unreadable or out of date.
 async fn current_parts(
     catalog: &Catalog,
     tenant: &TenantId,
     day: Partition,
     candidates: &Candidates<'_>,
-) -> Result<Vec<Key>, DayIndexError> {
+) -> Result<ObjectSizes, DayIndexError> {
     let bytes = match catalog.store().get(&Key::day_index_head(tenant, day), MAX_HEAD_BYTES).await {
         Ok(bytes) => bytes,
         Err(error) if matches!(error.failure(), Failure::Missing | Failure::TooLarge) => Bytes::new(),
         Err(error) => return Err(error.into()),
     };
-    let Ok(index) = DayIndex::open(&bytes) else { return Ok(Vec::new()) };
+    let Ok(index) = DayIndex::open(&bytes) else { return Ok(ObjectSizes::new()) };
     let is_live = |id: &SegmentId| candidates.contains_key(id);
     let known = index.segments().len() + index.left_out().iter().filter(|id| is_live(id)).count();
     // A few late segments are not worth reading all filters again.
     if !index.segments().iter().all(is_live) || candidates.len() > known + MAX_UNINDEXED_SEGMENTS {
-        return Ok(Vec::new());
+        return Ok(ObjectSizes::new());
     }
-    Ok((0..index.parts()).map(|part| Key::day_index_part(tenant, day, index.id(), part)).collect())
+    let key_of = |part| Key::day_index_part(tenant, day, index.id(), part);
+    Ok((0..index.parts()).map(|part| (key_of(part), index.part_bytes(part))).collect())
 }
 
 async fn build(
