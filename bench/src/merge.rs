@@ -32,7 +32,9 @@ pub(crate) fn run(binary: &str, file: &str, folder: &Path) -> Result<()> {
     if !Command::new("cp").arg("-R").args([&before, &after]).status()?.success() {
         return Err(format!("cannot copy {}", before.display()).into());
     }
-    let server = start(binary, &after, &format!("{SETTINGS}\ncompactor: {{compaction_interval: 5s}}"), &[])?;
+    // One merge at a time, so that the result is that of one core.
+    let compactor = "compactor: {compaction_interval: 5s, max_compaction_parallelism: 1}";
+    let server = start(binary, &after, &format!("{SETTINGS}\n{compactor}"), &[])?;
     let table = UsageTable::start(server.address(), server.pid())?;
     table.measure("merge", || {
         for _ in 0..MAX_POLLS {
