@@ -313,6 +313,31 @@ fn large_chunks_are_copied_unless_they_overlap() {
 }
 
 #[test]
+fn a_chunk_with_too_few_hash_bits_is_rewritten() {
+    let few_words: Rows =
+        (0..600).map(|time| ((0, time, "padding ".repeat(120), String::new()), (1, 0))).collect();
+    let mut many_words = Rows::new();
+    add_rows(&mut many_words, &Random::from_seed(1), 1, 0..50, 3000);
+    let inputs = [build(1, &few_words), build(2, &many_words)];
+    let copies = |inputs: &[MergeInput]| count_copies(inputs, HiddenRows::default());
+    assert_eq!(copies(&inputs[..1]), 1);
+    assert_eq!(copies(&inputs), copies(&inputs[1..]));
+}
+
+/// The compactor merges at most 64 segments.
+#[test]
+fn many_flushes_of_one_size_are_copied() {
+    let mut inputs = Vec::new();
+    for id in 1..=64 {
+        let rows: Rows = (0..600)
+            .map(|row| ((0, id * 600 + row, "padding ".repeat(120), String::new()), (1, 0)))
+            .collect();
+        inputs.push(build(id as u128, &rows));
+    }
+    assert_eq!(count_copies(&inputs, HiddenRows::default()), 64);
+}
+
+#[test]
 fn only_chunks_with_hidden_rows_are_rewritten() {
     let random = Random::from_seed(1);
     let flushes = [0..50, 50..100, 100..150].map(|seconds| flush(&random, seconds, [true, false]));
