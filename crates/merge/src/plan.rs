@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 
-use larch_segment::{Corrupt, OrdinalSet, SeriesSpan, StreamRank};
+use larch_segment::{Corrupt, Filter, OrdinalSet, SeriesSpan, StreamRank};
 use larch_types::{Labels, StreamId};
 
 use super::MergeError;
@@ -101,15 +101,17 @@ fn add_streams(
     Ok(())
 }
 
-/// For each input, its large chunks that lose no rows and overlap with no other input.
+/// For each input, its large chunks that lose no rows, have enough hash bits, and overlap with no other input.
 pub(super) fn unchanged_chunks(inputs: &[OpenInput<'_>], streams: &[PlannedStream]) -> Vec<OrdinalSet> {
+    let entries: usize = inputs.iter().filter_map(|open| open.segment.filter()).map(Filter::entries).sum();
     let mut unchanged = Vec::with_capacity(inputs.len());
     for open in inputs {
         let mut chunks = OrdinalSet::none(open.segment.totals().chunks);
         for (number, chunk) in (0..).zip(open.segment.chunks()) {
             let loses_rows =
                 open.visible.contains_key(&number) || open.input.skipped_chunks.contains(&number);
-            if chunk.raw_bytes >= MIN_COPIED_BYTES && !loses_rows {
+            let has_bits = open.segment.filter().is_some_and(|filter| filter.has_bits_for(number, entries));
+            if chunk.raw_bytes >= MIN_COPIED_BYTES && !loses_rows && has_bits {
                 chunks.insert(number);
             }
         }

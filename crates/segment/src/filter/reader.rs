@@ -111,6 +111,19 @@ impl Filter {
         Ok(Self { version, hasher, chunks, entries, shape, pages })
     }
 
+    /// Number of entries in the map.
+    pub const fn entries(&self) -> usize {
+        self.entries
+    }
+
+    /// Whether a chunk has enough hash bits to be copied into a map with so many entries. The day index cuts all hashes of a
+    /// segment to the fewest bits of its chunks.
+    ///
+    /// One bit may be missing, so that 64 segments of one size can be copied. At most one lookup in 32 then matches by mistake.
+    pub fn has_bits_for(&self, chunk: u32, entries: usize) -> bool {
+        self.shape.hash_bits(chunk) + 1 >= u32::from(map::least_hash_bits(entries))
+    }
+
     /// Decodes the whole map. Returns `None` if it has version 1 or a damaged page.
     pub(crate) fn decode(&self, object: &[u8]) -> Option<DecodedFilter> {
         if self.version == FilterVersion::V1 {
