@@ -3,6 +3,7 @@
 use futures_util::future::{Either, select};
 
 use super::*;
+use crate::compact::memory::estimate_memory;
 
 /// Two such segments fill a merge, which then needs a little more than 24 MiB.
 const LARGE: ByteSize = ByteSize::mib(512);
@@ -94,4 +95,17 @@ fn interrupted_merges_return_their_memory() {
         assert_eq!(one.live_segments(&tenant()).await, 1);
         assert_eq!(one.stored().await.unwrap().len(), 8);
     });
+}
+
+#[test]
+fn the_estimate_covers_all_decoded_chunks() {
+    // The number of inputs, the raw MiB of each, and the MiB of chunks. The writer takes 16 more.
+    for (inputs, raw, decoded) in [(2, 1_u64, 2_u64), (2, 10, 20), (20, 50, 80 + 64)] {
+        run(1, async |world: World| {
+            let one = compactor(&world, true, &Members::default());
+            let (entry, _) = one.build(&[(0, world.env.clock.now().nanos(), "line".to_owned())]);
+            let entries = vec![SegmentEntry { object_bytes: 0, raw_bytes: raw << 20, ..entry }; inputs];
+            assert_eq!(estimate_memory(&entries, false), (16 + decoded) << 20, "{inputs} of {raw} MiB");
+        });
+    }
 }
