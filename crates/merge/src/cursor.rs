@@ -1,6 +1,6 @@
 //! Reads the rows of an input, one chunk at a time.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 use std::rc::Rc;
 
@@ -11,9 +11,11 @@ use super::MergeError;
 use super::input::OpenInput;
 use super::plan::InputSpan;
 
-/// Most chunks of an input that stay decoded. One is enough, unless another input overlaps with several chunks of the same
-/// streams. A first merge copies those of some ten flushes.
-const MAX_OPEN_CHUNKS: usize = 12;
+/// Raw bytes of the chunks that a merge keeps decoded for later streams, besides the current chunk of each input.
+///
+/// It keeps chunks if one input overlaps with several chunks of the same streams in another. A first merge copies those of
+/// some ten flushes, and this is room for 16 of the largest size.
+pub const MAX_KEPT_BYTES: u64 = 64 << 20;
 
 /// Position in an input: the unread spans of a stream, and the next of their rows.
 pub(super) struct Cursor<'s> {
@@ -21,10 +23,22 @@ pub(super) struct Cursor<'s> {
     spans: VecDeque<InputSpan>,
     /// Number of unread rows of each chunk, without those of hidden spans.
     unread: Vec<u64>,
-    /// Decoded chunks with their numbers. The current one is last.
-    open: Vec<(u32, Rc<Chunk>)>,
+    current: Option<Rc<OpenSpan>>,
     /// Unread rows of the current span.
     rows: Range<usize>,
+    /// Other decoded chunks with unread rows. None makes way for a new one, because streams go through the chunks in a circle.
+    kept: BTreeMap<u32, Rc<Chunk>>,
+    /// Chunks with unread rows that did not fit.
+    evicted: BTreeSet<u32>,
+}
+
+/// The rows of a stream in a decoded chunk.
+struct OpenSpan {
+    number: u32,
+    chunk: Rc<Chunk>,
+    first_row: usize,
+    /// The lines of the span, if the other lines of the chunk are not rebuilt.
+    picked: Option<Vec<Vec<u8>>>,
 }
 
 /// A row in a decoded chunk.
@@ -32,17 +46,24 @@ pub(super) struct RowRef {
     pub(super) time: i64,
     pub(super) stamp: Option<RowStamp>,
     segment: SegmentId,
-    chunk: Rc<Chunk>,
+    span: Rc<OpenSpan>,
     row: usize,
 }
 
 impl<'s> Cursor<'s> {
     pub(super) fn new(input: &'s OpenInput<'s>) -> Self {
-        let unread = vec![0; input.segment.chunks().len()];
-        Self { input, spans: VecDeque::new(), unread, open: Vec::new(), rows: 0..0 }
+        Self {
+            input,
+            spans: VecDeque::new(),
+            unread: vec![0; input.segment.chunks().len()],
+            current: None,
+            rows: 0..0,
+            kept: BTreeMap::new(),
+            evicted: BTreeSet::new(),
+        }
     }
 
-    /// Announces a span that the output needs. Its chunk stays decoded until the span is read.
+    /// Announces a span that the output needs. If there is room, its chunk stays decoded until the span is read.
     pub(super) fn expect_span(&mut self, span: &InputSpan) {
         self.unread[span.span.chunk as usize] += u64::from(span.span.rows);
     }
@@ -52,57 +73,94 @@ impl<'s> Cursor<'s> {
         self.spans.push_back(span);
     }
 
-    /// The next visible row of the spans.
-    pub(super) fn next_row(&mut self, decoder: &mut Decoder) -> Result<Option<RowRef>, MergeError> {
+    /// The next visible row of the spans. All cursors share `free_bytes`, the unused part of [`MAX_KEPT_BYTES`].
+    pub(super) fn next_row(
+        &mut self,
+        free_bytes: &mut u64,
+        decoder: &mut Decoder,
+    ) -> Result<Option<RowRef>, MergeError> {
         let input = self.input;
         loop {
-            if let Some((number, chunk)) = self.open.last() {
-                let visible = input.visible.get(number);
+            if let Some(span) = &self.current {
+                let visible = input.visible.get(&span.number);
                 if let Some(row) = self.rows.find(|row| visible.is_none_or(|rows| rows.contains(*row as u32)))
                 {
-                    let time = chunk.times().map_err(|error| input.damaged(error))?[row];
-                    let stamp = chunk.stamps(decoder).map_err(|error| input.damaged(error))?.get(row);
-                    let (segment, chunk) = (input.input.id, Rc::clone(chunk));
-                    return Ok(Some(RowRef { time, stamp, segment, chunk, row }));
+                    let time = span.chunk.times().map_err(|error| input.damaged(error))?[row];
+                    let stamp = span.chunk.stamps(decoder).map_err(|error| input.damaged(error))?.get(row);
+                    let (segment, span) = (input.input.id, Rc::clone(span));
+                    return Ok(Some(RowRef { time, stamp, segment, span, row }));
+                }
+                if self.unread[span.number as usize] == 0 {
+                    self.current = None;
                 }
             }
-            self.open.retain(|(number, _)| self.unread[*number as usize] > 0);
             let Some(span) = self.spans.pop_front() else { return Ok(None) };
-            self.open_span(&span, decoder)?;
+            self.open_span(&span, free_bytes, decoder)?;
         }
     }
 
-    fn open_span(&mut self, next: &InputSpan, decoder: &mut Decoder) -> Result<(), MergeError> {
-        let InputSpan { stream, span, .. } = *next;
-        let chunk = match self.open.iter().position(|(number, _)| *number == span.chunk) {
-            Some(place) => self.open.remove(place).1,
-            None => {
-                // Streams go through the chunks in a circle, so the last one is needed latest.
-                self.open.truncate(MAX_OPEN_CHUNKS - 1);
-                Rc::new(self.input.chunk(span.chunk)?)
-            }
+    fn open_span(
+        &mut self,
+        next: &InputSpan,
+        free_bytes: &mut u64,
+        decoder: &mut Decoder,
+    ) -> Result<(), MergeError> {
+        let (InputSpan { stream, span, .. }, input) = (*next, self.input);
+        let decoded = self.switch_chunk(span.chunk, free_bytes);
+        let was_evicted = decoded.is_none() && self.evicted.contains(&span.chunk);
+        let chunk = match decoded {
+            Some(chunk) => chunk,
+            None => Rc::new(input.chunk(span.chunk)?),
         };
-        let runs = chunk.streams(decoder).map_err(|error| self.input.damaged(error))?;
+        let runs = chunk.streams(decoder).map_err(|error| input.damaged(error))?;
         let run = runs.binary_search_by_key(&stream, |run| run.stream).ok().map(|place| runs[place]);
         let run = run.filter(|run| run.rows == span.rows);
         self.rows = run.ok_or(MergeError::Unequal("the index differs from a chunk"))?.range();
         self.unread[span.chunk as usize] -= u64::from(span.rows);
-        self.open.push((span.chunk, chunk));
+        let mut picked = None;
+        // The chunk is likely to be evicted again after this span. Picking pays for less than half of its rows.
+        if was_evicted && 2 * self.rows.len() < chunk.rows() {
+            let rows: Vec<u32> = (self.rows.start as u32..self.rows.end as u32).collect();
+            let lines = chunk.pick_lines(&rows, decoder).map_err(|error| input.damaged(error))?;
+            picked = Some((0..rows.len()).map(|row| lines.get(row).to_vec()).collect());
+        }
+        self.current =
+            Some(Rc::new(OpenSpan { number: span.chunk, chunk, first_row: self.rows.start, picked }));
         Ok(())
+    }
+
+    /// Returns the chunk with this number if it is decoded. Any other current chunk is kept or evicted.
+    fn switch_chunk(&mut self, number: u32, free_bytes: &mut u64) -> Option<Rc<Chunk>> {
+        let next = self.kept.remove(&number);
+        *free_bytes += next.as_ref().map_or(0, |chunk| chunk.info().raw_bytes);
+        let Some(last) = self.current.take() else { return next };
+        if last.number == number {
+            return Some(Rc::clone(&last.chunk));
+        }
+        if let Some(rest) = free_bytes.checked_sub(last.chunk.info().raw_bytes) {
+            *free_bytes = rest;
+            self.kept.insert(last.number, Rc::clone(&last.chunk));
+        } else {
+            self.evicted.insert(last.number);
+        }
+        next
     }
 }
 
 impl RowRef {
     pub(super) fn line(&self, decoder: &mut Decoder) -> Result<&[u8], MergeError> {
-        Ok(self.read(self.chunk.lines(decoder))?.get(self.row))
+        match &self.span.picked {
+            Some(lines) => Ok(lines[self.row - self.span.first_row].as_slice()),
+            None => Ok(self.read(self.span.chunk.lines(decoder))?.get(self.row)),
+        }
     }
 
     pub(super) fn metadata(&self, decoder: &mut Decoder) -> Result<Vec<(&str, &str)>, MergeError> {
-        self.read(self.chunk.row_metadata(self.row, decoder))
+        self.read(self.span.chunk.row_metadata(self.row, decoder))
     }
 
     pub(super) fn level(&self, decoder: &mut Decoder) -> Result<Option<&str>, MergeError> {
-        Ok(self.read(self.chunk.levels(decoder))?.get(self.row))
+        Ok(self.read(self.span.chunk.levels(decoder))?.get(self.row))
     }
 
     fn read<T>(&self, read: Result<T, ReadError>) -> Result<T, MergeError> {

@@ -4,8 +4,8 @@
 //! Large chunks whose rows all stay, and overlap with no other input, are copied page by page. All other rows are decoded and
 //! written again.
 //!
-//! Inputs and output are in memory in their compressed form. So are their indexes and filters. Usually only one chunk per
-//! input is decoded at a time.
+//! Inputs and output are in memory in their compressed form. So are their indexes and filters. One chunk per input is
+//! decoded at a time, and up to [`MAX_KEPT_BYTES`] of others.
 //!
 //! This crate does no I/O. It must never return a segment that lacks a row which the caller did not ask to leave out.
 //!
@@ -53,6 +53,7 @@ use larch_segment::{
 };
 use larch_types::{ByteSize, DeleteRequestId, ErrorKind, SegmentId, StreamId, Timestamp};
 
+pub use cursor::MAX_KEPT_BYTES;
 use cursor::{Cursor, RowRef};
 use input::OpenInput;
 use plan::{InputChunk, PlannedStream};
@@ -183,6 +184,8 @@ struct Merge<'a> {
     cursors: Vec<Cursor<'a>>,
     sources: Vec<Option<CopySource<'a>>>,
     copied: Vec<OrdinalSet>,
+    /// The unused part of [`MAX_KEPT_BYTES`].
+    free_bytes: u64,
     writer: SegmentWriter,
     /// Number of streams that the writer knows.
     started: u32,
@@ -222,6 +225,7 @@ impl<'a> Merge<'a> {
             cursors,
             sources,
             copied,
+            free_bytes: MAX_KEPT_BYTES,
             writer,
             started: 0,
             decoder: Decoder::new(),
@@ -280,13 +284,13 @@ impl<'a> Merge<'a> {
         let mut heads = Vec::with_capacity(inputs.len());
         let mut order = BinaryHeap::with_capacity(inputs.len());
         for (index, input) in inputs.iter().enumerate() {
-            let head = self.cursors[*input].next_row(&mut self.decoder)?;
+            let head = self.cursors[*input].next_row(&mut self.free_bytes, &mut self.decoder)?;
             order.extend(head.as_ref().map(|row| Reverse((row.time, row.stamp, index))));
             heads.push(head);
         }
         let (id, mut tied) = (StreamId::of(&stream.labels), Vec::new());
         while let Some(Reverse((time, _, index))) = order.pop() {
-            let next = self.cursors[inputs[index]].next_row(&mut self.decoder)?;
+            let next = self.cursors[inputs[index]].next_row(&mut self.free_bytes, &mut self.decoder)?;
             order.extend(next.as_ref().map(|row| Reverse((row.time, row.stamp, index))));
             tied.extend(std::mem::replace(&mut heads[index], next));
             if order.peek().is_some_and(|Reverse((next, _, _))| *next == time) {

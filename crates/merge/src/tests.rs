@@ -393,6 +393,43 @@ fn merges_of_merges_keep_all_rows() {
     assert!(copies > 12, "{copies}");
 }
 
+/// Four chunks cover the same two streams, so each stream goes through all of them.
+#[test]
+fn chunks_stay_decoded_only_within_the_limit() {
+    let (random, mut all, mut flushes) = (Random::from_seed(1), Rows::new(), Vec::new());
+    for id in 1..=4 {
+        let mut rows = Rows::new();
+        add_rows(&mut rows, &random, 1, 50 * id..50 * id + 50, 200);
+        add_rows(&mut rows, &random, 2, 50 * id..50 * id + 50, 400);
+        flushes.push(build(id as u128, &rows));
+        all.extend(rows);
+    }
+    let input = check_merge(99, &flushes, HiddenRows::default(), &all);
+    let open = [OpenInput::new(&input).unwrap()];
+    let mut streams = plan::list_streams(&open).unwrap();
+    // The smaller stream comes last, so that its lines are picked.
+    streams.sort_by_key(|stream| Reverse(stream.spans[0].span.rows));
+    let mut expected: Vec<(i64, Vec<u8>)> =
+        all.into_keys().map(|(_, time, line, _)| (time, line.into_bytes())).collect();
+    expected.sort_unstable();
+    // A chunk has about 580 KiB. The current one does not count.
+    for (limit, most_kept) in [(0, 0), (1 << 20, 1), (MAX_KEPT_BYTES, 3)] {
+        let (mut cursor, mut decoder) = (Cursor::new(&open[0]), Decoder::new());
+        let (mut free_bytes, mut least_free, mut found) = (limit, limit, Vec::new());
+        streams.iter().flat_map(|stream| &stream.spans).for_each(|span| cursor.expect_span(span));
+        for stream in &streams {
+            stream.spans.iter().for_each(|span| cursor.add_span(*span));
+            while let Some(row) = cursor.next_row(&mut free_bytes, &mut decoder).unwrap() {
+                found.push((row.time, row.line(&mut decoder).unwrap().to_vec()));
+                least_free = least_free.min(free_bytes);
+            }
+        }
+        found.sort_unstable();
+        assert!(found == expected, "limit {limit}");
+        assert_eq!(((limit - least_free) / (512 << 10), free_bytes), (most_kept, limit));
+    }
+}
+
 #[test]
 fn damage_is_never_copied() {
     let mut rows = Rows::new();

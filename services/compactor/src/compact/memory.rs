@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use larch_merge::MAX_KEPT_BYTES;
 use larch_proto::SegmentEntry;
 use larch_types::ByteSize;
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -11,7 +12,7 @@ const MIB: u64 = 1 << 20;
 /// The inputs, the output, and the spare capacity of its buffer.
 const COPIES_OF_STORED_BYTES: u64 = 3;
 
-/// One chunk of each input is decoded at a time. This is the largest size of a chunk.
+/// The largest size of a chunk. A merge decodes one of each input at a time, and keeps up to [`MAX_KEPT_BYTES`] of others.
 const CHUNK_BYTES: u64 = 4 * MIB;
 
 /// The chunk that is being written, in its raw and encoded forms, and the tables of zstd.
@@ -49,9 +50,11 @@ impl MergeMemory {
 /// Estimates the peak memory of a merge from the catalog.
 pub(super) fn estimate_memory(entries: &[SegmentEntry], has_deletes: bool) -> u64 {
     let mut bytes = WRITER_BYTES + if has_deletes { FILTER_BYTES } else { 0 };
+    let mut other_chunks = 0_u64;
     for entry in entries {
         let stored = entry.object_bytes.saturating_mul(COPIES_OF_STORED_BYTES);
         bytes = bytes.saturating_add(stored).saturating_add(entry.raw_bytes.min(CHUNK_BYTES));
+        other_chunks = other_chunks.saturating_add(entry.raw_bytes.saturating_sub(CHUNK_BYTES));
     }
-    bytes
+    bytes.saturating_add(other_chunks.min(MAX_KEPT_BYTES))
 }

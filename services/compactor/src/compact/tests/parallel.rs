@@ -5,7 +5,7 @@ use futures_util::future::{Either, select};
 use super::*;
 use crate::compact::memory::estimate_memory;
 
-/// Two such segments fill a merge, which then needs a little more than 24 MiB.
+/// Two such segments fill a merge, which then needs a little more than 88 MiB.
 const LARGE: ByteSize = ByteSize::mib(512);
 
 #[derive(Debug)]
@@ -26,7 +26,7 @@ fn merges_run_in_parallel_within_their_limits() {
         Case { tenants: 4, ..days },
         Case { days: 1, segments: 16, ..days },
         Case { tenants: 3, segments: 4, parallelism: 2, peak: 2, ..days },
-        Case { tenants: 3, memory_mib: 60, peak: 2, ..days },
+        Case { tenants: 3, memory_mib: 200, peak: 2, ..days },
         Case { memory_mib: 1, peak: 1, ..days },
         days,
     ] {
