@@ -313,6 +313,31 @@ fn large_chunks_are_copied_unless_they_overlap() {
 }
 
 #[test]
+fn a_chunk_with_too_few_hash_bits_is_rewritten() {
+    let few_words: Rows =
+        (0..600).map(|time| ((0, time, "padding ".repeat(120), String::new()), (1, 0))).collect();
+    let mut many_words = Rows::new();
+    add_rows(&mut many_words, &Random::from_seed(1), 1, 0..50, 3000);
+    let inputs = [build(1, &few_words), build(2, &many_words)];
+    let copies = |inputs: &[MergeInput]| count_copies(inputs, HiddenRows::default());
+    assert_eq!(copies(&inputs[..1]), 1);
+    assert_eq!(copies(&inputs), copies(&inputs[1..]));
+}
+
+/// The compactor merges at most 64 segments.
+#[test]
+fn many_flushes_of_one_size_are_copied() {
+    let mut inputs = Vec::new();
+    for id in 1..=64 {
+        let rows: Rows = (0..600)
+            .map(|row| ((0, id * 600 + row, "padding ".repeat(120), String::new()), (1, 0)))
+            .collect();
+        inputs.push(build(id as u128, &rows));
+    }
+    assert_eq!(count_copies(&inputs, HiddenRows::default()), 64);
+}
+
+#[test]
 fn only_chunks_with_hidden_rows_are_rewritten() {
     let random = Random::from_seed(1);
     let flushes = [0..50, 50..100, 100..150].map(|seconds| flush(&random, seconds, [true, false]));
@@ -366,6 +391,43 @@ fn merges_of_merges_keep_all_rows() {
         );
     }
     assert!(copies > 12, "{copies}");
+}
+
+/// Four chunks cover the same two streams, so each stream goes through all of them.
+#[test]
+fn chunks_stay_decoded_only_within_the_limit() {
+    let (random, mut all, mut flushes) = (Random::from_seed(1), Rows::new(), Vec::new());
+    for id in 1..=4 {
+        let mut rows = Rows::new();
+        add_rows(&mut rows, &random, 1, 50 * id..50 * id + 50, 200);
+        add_rows(&mut rows, &random, 2, 50 * id..50 * id + 50, 400);
+        flushes.push(build(id as u128, &rows));
+        all.extend(rows);
+    }
+    let input = check_merge(99, &flushes, HiddenRows::default(), &all);
+    let open = [OpenInput::new(&input).unwrap()];
+    let mut streams = plan::list_streams(&open).unwrap();
+    // The smaller stream comes last, so that its lines are picked.
+    streams.sort_by_key(|stream| Reverse(stream.spans[0].span.rows));
+    let mut expected: Vec<(i64, Vec<u8>)> =
+        all.into_keys().map(|(_, time, line, _)| (time, line.into_bytes())).collect();
+    expected.sort_unstable();
+    // A chunk has about 580 KiB. The current one does not count.
+    for (limit, most_kept) in [(0, 0), (1 << 20, 1), (MAX_KEPT_BYTES, 3)] {
+        let (mut cursor, mut decoder) = (Cursor::new(&open[0]), Decoder::new());
+        let (mut free_bytes, mut least_free, mut found) = (limit, limit, Vec::new());
+        streams.iter().flat_map(|stream| &stream.spans).for_each(|span| cursor.expect_span(span));
+        for stream in &streams {
+            stream.spans.iter().for_each(|span| cursor.add_span(*span));
+            while let Some(row) = cursor.next_row(&mut free_bytes, &mut decoder).unwrap() {
+                found.push((row.time, row.line(&mut decoder).unwrap().to_vec()));
+                least_free = least_free.min(free_bytes);
+            }
+        }
+        found.sort_unstable();
+        assert!(found == expected, "limit {limit}");
+        assert_eq!(((limit - least_free) / (512 << 10), free_bytes), (most_kept, limit));
+    }
 }
 
 #[test]
