@@ -168,7 +168,10 @@ fn check_lines(query: &str, line: fn(usize) -> String) {
     let mut rows = rows(&[String::new()], None, 1, 0);
     rows.iter_mut().enumerate().for_each(|(number, row)| row.line = line(number).into_bytes());
     let (start, end) = (Timestamp::EPOCH, Timestamp::from_secs(SECONDS));
-    assert!(metrics::check(query, Steps::at(end), &rows, (start, end), 1).unwrap() > 0, "{query}");
+    assert!(
+        metrics::check(query, Steps::at(end), &rows, (start, end), 1).expect("equal answers") > 0,
+        "{query}"
+    );
 }
 
 #[test]
