@@ -39,6 +39,10 @@ pub(super) fn mask_line(line: &[u8], fields: &[String], mask: &mut Vec<u8>) {
                 false
             }
             message => {
+                // A pattern filter would match the closing brace inside such a value, and miss the line.
+                let is_open =
+                    |value: &[u8]| is_json(line) && (value.starts_with(b"[") || value.contains(&b'}'));
+                let ends_open = pairs.last().is_some_and(|pair| is_open(&line[pair.value.clone()]));
                 let (mut text, mut copied) = (Vec::with_capacity(line.len()), 0);
                 for value in pairs.into_iter().map(|pair| pair.value) {
                     if !value.is_empty() && !message.as_ref().is_some_and(|kept| value.contains(&kept.start))
@@ -48,7 +52,7 @@ pub(super) fn mask_line(line: &[u8], fields: &[String], mask: &mut Vec<u8>) {
                         copied = value.end;
                     }
                 }
-                text.extend_from_slice(&line[copied..]);
+                text.extend_from_slice(if ends_open { &[] } else { &line[copied..] });
                 mask_words(&text, mask)
             }
         },

@@ -52,6 +52,7 @@ fn numbers_and_values_become_wildcards() {
         (r#"{"x":{"msg":"inner"},"y":["}"], "msg" : "paid 3 times"}"#, "<_>paid <_> times<_>"),
         (r#"{"msg":"second","log":"first\n"}"#, "<_>first<_>"),
         (r#"{"msg":7,"user":{"name":"ann"},"plan":"free"}"#, r#"{"msg":<_>,"user":<_>,"plan":<_>}"#),
+        (r#"{"id":7,"user":{"name":"ann"}}"#, r#"{"id":<_>,"user":<_>"#),
         (r#"{"msg":"cut off"#, r#"{"msg":"cut off"#),
     ] {
         check(&[line.to_owned()], &[(want, 1)]);
