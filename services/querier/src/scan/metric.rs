@@ -301,7 +301,7 @@ impl FetchedChunks {
                 incomplete.push(ChunkWork { needed: known, ..work });
                 continue;
             }
-            let has_lines = pages.iter().any(|(page, _)| matches!(page.column, Column::Lines | Column::Wide));
+            let has_lines = pages.iter().any(|(page, _)| page.column.is_of_lines());
             let chunk = work.place.directory.chunk(pages);
             match query.read_chunk(ranges, &work.rows, &chunk, decoder, result, deduplicator) {
                 Ok(rows) => {

@@ -188,12 +188,12 @@ async fn what_reading_costs_is_told() {
     let cold = first.1.unwrap().statistics;
     assert_eq!((cold.segments_planned, cold.chunks_planned, cold.chunks_read), (1, 1, 1));
     assert_eq!((cold.rows, cold.duplicate_rows, cold.ingester_rows), (100, 10, 10));
-    // Times, lines and stamps. Stamps are needed because the ingester has rows of the same streams and times.
+    // Times, two pages of lines, and stamps. Stamps are needed because the ingester has rows of the same streams and times.
     // There is no metadata and no level.
-    assert_eq!((cold.pages_read, cold.pages_from_cache), (3, 0));
+    assert_eq!((cold.pages_read, cold.pages_from_cache), (4, 0));
     assert!(cold.page_bytes > 0 && cold.decompressed_bytes > 0);
     let warm = harness.ask(piece(2, &["t"], question())).await.1.unwrap().statistics;
-    assert_eq!((warm.pages_read, warm.pages_from_cache), (3, 3));
+    assert_eq!((warm.pages_read, warm.pages_from_cache), (4, 4));
     assert_eq!((warm.page_bytes, warm.page_bytes_from_cache), (cold.page_bytes, cold.page_bytes));
     harness.stop().await;
 }
