@@ -27,7 +27,7 @@ overrides:
 ";
 
 /// Metrics that this test does not trigger, and the reason.
-const ELSEWHERE: [(&str, &str); 18] = [
+const ELSEWHERE: [(&str, &str); 20] = [
     ("loki_distributor_ingester_append_failures_total", "an ingester that fails"),
     ("loki_distributor_ingester_append_timeouts_total", "an ingester that hangs"),
     ("loki_distributor_push_structured_metadata_sanitized_total", "metadata that is not UTF-8"),
@@ -39,6 +39,8 @@ const ELSEWHERE: [(&str, &str); 18] = [
     ("larch_compactor_swept_objects_total", "objects that are days old"),
     ("larch_compactor_sweep_failures_total", "a sweep that fails"),
     ("loki_boltdb_shipper_compact_tables_operation_total", "a compaction round, ten minutes after the start"),
+    ("larch_compactor_day_indexes_total", "a past day with many segments"),
+    ("larch_planner_day_index_searches_total", "a search in a day with many segments"),
     ("larch_compactor_failures_total", "a compaction that fails"),
     ("larch_compactor_segments_total", "several segments of a day"),
     ("larch_compactor_bytes_total", "several segments of a day"),

@@ -10,7 +10,7 @@ use larch_segment::{Chunk, Decoder};
 use crate::accumulator::{MetricAccumulator, RangeAccumulator};
 use crate::chunk_reader::ChunkReader;
 use crate::chunk_rows::ChunkRows;
-use crate::columns::sample::ColumnSamples;
+use crate::column_samples::ColumnSamples;
 use crate::dedup::Deduplicator;
 use crate::error::ReadFailure;
 use crate::label_needles::NeedlePages;

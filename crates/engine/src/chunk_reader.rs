@@ -12,9 +12,10 @@ use crate::chunk_rows::ChunkRows;
 use crate::dedup::Deduplicator;
 use crate::error::ReadFailure;
 use crate::metadata::{ChunkMetadata, MetadataNames, MetadataUse, RowsMetadata};
-use crate::outcome::{Evaluator, input_row};
+use crate::outcome::Evaluator;
 use crate::range::{Accumulation, RangePlan};
 use crate::span::{RowSpan, SpanRows, split_by_span};
+use crate::streams::input_row;
 use crate::windows::StepRange;
 
 /// Reads one chunk for one range aggregation.

@@ -52,6 +52,7 @@ mod accumulator;
 mod chunk;
 mod chunk_reader;
 mod chunk_rows;
+mod column_samples;
 mod column_set;
 mod columns;
 mod counted;

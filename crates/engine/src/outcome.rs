@@ -4,13 +4,13 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use larch_logql::stage::Row;
-use larch_logql::{EvalError, InputRow, QueryBudget, SeriesLabels};
-use larch_types::{PushStamp, RowOrder, TENANT_LABEL, Timestamp};
+use larch_logql::{EvalError, QueryBudget, SeriesLabels};
+use larch_types::{TENANT_LABEL, Timestamp};
 
 use crate::accumulator::RangeAccumulator;
 use crate::outcome_key::{RowKey, RowOutcome};
 use crate::range::{RangePlan, VolumeLabels};
-use crate::streams::KnownStream;
+use crate::streams::{KnownStream, input_row};
 
 /// Runs the pipeline of one range.
 #[derive(Clone, Copy)]
@@ -95,16 +95,4 @@ impl VolumeLabels {
     fn keeps(&self, name: &str) -> bool {
         name != TENANT_LABEL && self.names.as_ref().is_none_or(|names| names.contains(name))
     }
-}
-
-/// An input of the pipeline. It needs no stamp, because stamps do not change the outcome.
-pub(crate) fn input_row<'r>(
-    stream: &'r KnownStream,
-    time: Timestamp,
-    line: &'r [u8],
-    metadata: &'r [(&'r str, &'r str)],
-    level: Option<&'r str>,
-) -> InputRow<'r> {
-    let order = RowOrder { timestamp: time, stamp: PushStamp(0), index: 0 };
-    InputRow { stream: stream.id, labels: stream.labels(), order, line, metadata, level }
 }

@@ -7,7 +7,7 @@ use larch_types::Timestamp;
 use crate::chunk_rows::{ChunkRows, StreamRows};
 use crate::dedup::Deduplicator;
 use crate::error::ReadFailure;
-use crate::outcome::input_row;
+use crate::streams::input_row;
 
 /// A chunk with its times, metadata and levels. Methods take ascending numbers of planned rows.
 pub(crate) struct StoredRows<'c> {

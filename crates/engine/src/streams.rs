@@ -3,7 +3,11 @@
 use std::borrow::Cow;
 use std::sync::{Arc, OnceLock};
 
-use larch_types::{Labels, StreamId, StreamOrder, TenantId, canonical_pairs, for_each_canonical_pair};
+use larch_logql::InputRow;
+use larch_types::{
+    Labels, PushStamp, RowOrder, StreamId, StreamOrder, TenantId, Timestamp, canonical_pairs,
+    for_each_canonical_pair,
+};
 
 #[derive(Debug, Clone)]
 pub struct KnownStream {
@@ -99,4 +103,16 @@ impl StreamTable {
         }
         ranks
     }
+}
+
+/// An input of the pipeline. It needs no stamp, because stamps do not change the outcome.
+pub(crate) fn input_row<'r>(
+    stream: &'r KnownStream,
+    time: Timestamp,
+    line: &'r [u8],
+    metadata: &'r [(&'r str, &'r str)],
+    level: Option<&'r str>,
+) -> InputRow<'r> {
+    let order = RowOrder { timestamp: time, stamp: PushStamp(0), index: 0 };
+    InputRow { stream: stream.id, labels: stream.labels(), order, line, metadata, level }
 }

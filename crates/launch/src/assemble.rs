@@ -57,8 +57,6 @@ pub(crate) fn assemble(
     let store = Store::new(backing, options, env.clone(), metrics);
     let catalog = Catalog::new(store.clone(), env.clone(), metrics);
     let settings = Arc::new(loaded.shared);
-    let open_dir: OpenDir =
-        Arc::new(|path: &Path| OsDir::open(path).map(|dir| Arc::new(dir) as Arc<dyn Dir>));
     let local = LocalTransport::new();
     let place = find_place(&settings, env, &local)?;
     let tenancy = Tenancy::new(settings.top.auth_enabled, &settings.top.no_auth_tenant)
@@ -69,7 +67,7 @@ pub(crate) fn assemble(
         settings: Arc::clone(&settings),
         limits,
         tenancy,
-        open_dir,
+        open_dir: open_on_disk(),
         segments: Segments::new(catalog.clone(), &settings.chunk_store, metrics),
         write_version: first_write_version(&settings),
         catalog,
@@ -113,6 +111,10 @@ pub(crate) fn assemble(
     }
     process.add(Arc::new(announcement));
     Ok(process)
+}
+
+fn open_on_disk() -> OpenDir {
+    Arc::new(|path: &Path| OsDir::open(path).map(|dir| Arc::new(dir) as Arc<dyn Dir>))
 }
 
 /// Adds gossip, after the secret that it needs and before the check that reads it.

@@ -327,12 +327,10 @@ fn search(objects: &[Bytes], pushes: &[Push], raw: usize, rounds: usize) {
 
 /// Finds the matching lines and reads them.
 fn scan(segments: &[Segment], objects: &[Bytes], needle: &[u8]) -> usize {
-    let finder = memmem::Finder::new(needle);
     let substring = Substring::new(needle);
     for_each_chunk(segments, objects, |chunk, decoder| {
         let rows = chunk.rows_with(&substring, decoder).unwrap();
-        let picked = chunk.pick_lines(&rows, decoder).unwrap();
-        assert!((0..rows.len()).all(|number| finder.find(picked.get(number)).is_some()));
+        std::hint::black_box(chunk.pick_lines(&rows, decoder).unwrap());
         rows.len()
     })
 }

@@ -32,13 +32,13 @@ pub(crate) struct ChunkColumns<'c> {
 }
 
 /// Rows with the same code have the same outcome, if their streams agree in the needed labels.
-pub(super) struct Combinations<'c> {
+pub(crate) struct Combinations<'c> {
     /// By row. `None` if all rows have code 0.
-    pub(super) codes: Option<Vec<u32>>,
+    pub(crate) codes: Option<Vec<u32>>,
     /// All codes are below it.
-    pub(super) count: usize,
+    pub(crate) count: usize,
     /// By row: the value of the unwrapped label. NaN, or an empty list, if the outcome has it.
-    pub(super) samples: Vec<f64>,
+    pub(crate) samples: Vec<f64>,
     /// The level has no name.
     metadata: Vec<(Option<&'c str>, Source<'c>)>,
     lines: Option<LineSources<'c>>,
@@ -68,15 +68,15 @@ struct SourceId {
 
 /// A row that has the outcome of its combination.
 #[derive(Default)]
-pub(super) struct Example<'e> {
-    pub(super) line: Vec<u8>,
-    pub(super) metadata: Vec<(&'e str, &'e str)>,
-    pub(super) level: Option<&'e str>,
+pub(crate) struct Example<'e> {
+    pub(crate) line: Vec<u8>,
+    pub(crate) metadata: Vec<(&'e str, &'e str)>,
+    pub(crate) level: Option<&'e str>,
 }
 
 impl<'c> Combinations<'c> {
     /// `None` if all rows must take the row path.
-    pub(super) fn new(
+    pub(crate) fn new(
         columns: ChunkColumns<'c>,
         readings: &mut Readings,
         decoder: &mut Decoder,
@@ -154,7 +154,7 @@ impl<'c> Combinations<'c> {
     }
 
     /// A hash of the row's combination that is the same in all chunks. `None` if the row must take the row path.
-    pub(super) fn key(&self, stream_class: u128, row: usize) -> Option<RowKey> {
+    pub(crate) fn key(&self, stream_class: u128, row: usize) -> Option<RowKey> {
         let mut key = stream_class;
         for (_, source) in &self.metadata {
             key = key.wrapping_add(source.key(row)?);
@@ -169,7 +169,7 @@ impl<'c> Combinations<'c> {
     }
 
     /// The row must have a key.
-    pub(super) fn example(&self, row: usize) -> Example<'_> {
+    pub(crate) fn example(&self, row: usize) -> Example<'_> {
         let mut example = Example::default();
         for (name, source) in &self.metadata {
             let value = source.example(row).and_then(|value| str::from_utf8(value).ok());

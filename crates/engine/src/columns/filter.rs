@@ -14,8 +14,8 @@ use crate::columns::reading::Readings;
 use crate::error::ReadFailure;
 use crate::label_needles::NeedlePages;
 use crate::metadata::{ChunkMetadata, is_error_label};
-use crate::outcome::input_row;
 use crate::outcome_key::RowKey;
+use crate::streams::input_row;
 
 const DROPPED: u32 = 0;
 const KEPT: u32 = 1;

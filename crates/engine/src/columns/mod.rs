@@ -7,9 +7,8 @@
 //!
 //! Rows that cause an error, or whose skeleton does not tell what a parser finds, are left to the row path.
 
-mod combinations;
+pub(crate) mod combinations;
 pub(crate) mod filter;
-mod outcomes;
+pub(crate) mod outcomes;
 pub(crate) mod reading;
-pub(crate) mod sample;
 mod source;

@@ -8,7 +8,7 @@ use crate::streams::KnownStream;
 const UNKNOWN: u32 = u32::MAX;
 
 /// The outcomes of the combinations in one chunk, as numbers that the caller chooses.
-pub(super) struct OutcomeTable<'c> {
+pub(crate) struct OutcomeTable<'c> {
     /// By combination, for the current class of streams.
     numbers: Vec<u32>,
     /// The combinations whose outcome is known.
@@ -18,12 +18,12 @@ pub(super) struct OutcomeTable<'c> {
 }
 
 impl<'c> OutcomeTable<'c> {
-    pub(super) fn new(combinations: usize) -> Self {
+    pub(crate) fn new(combinations: usize) -> Self {
         Self { numbers: vec![UNKNOWN; combinations], known: Vec::new(), stream: None }
     }
 
     /// Returns the class of the stream, and forgets the outcomes if it is a new one.
-    pub(super) fn start_stream(&mut self, stream: &'c KnownStream, class_of: impl FnOnce() -> u128) -> u128 {
+    pub(crate) fn start_stream(&mut self, stream: &'c KnownStream, class_of: impl FnOnce() -> u128) -> u128 {
         if let Some((_, class)) = self.stream.filter(|(last, _)| last.shares_labels(stream)) {
             return class;
         }
@@ -36,7 +36,7 @@ impl<'c> OutcomeTable<'c> {
 
     /// `evaluate` gets the index of the first code whose outcome is unknown.
     #[inline]
-    pub(super) fn replace(
+    pub(crate) fn replace(
         &mut self,
         codes: &mut [u32],
         mut evaluate: impl FnMut(usize) -> Result<u32, EvalError>,
@@ -64,7 +64,7 @@ impl<'c> OutcomeTable<'c> {
 }
 
 /// The codes of the listed rows, or of all.
-pub(super) fn codes_of(codes: Vec<u32>, listed: Option<&[u32]>) -> Vec<u32> {
+pub(crate) fn codes_of(codes: Vec<u32>, listed: Option<&[u32]>) -> Vec<u32> {
     match listed {
         Some(rows) if rows.len() < codes.len() => rows.iter().map(|row| codes[*row as usize]).collect(),
         _ => codes,

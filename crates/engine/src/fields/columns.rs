@@ -18,9 +18,8 @@ use larch_types::Timestamp;
 use super::counter::{FieldCounter, FieldSource};
 use super::parsers::{Parsers, Syntax};
 use crate::error::ReadFailure;
-use crate::outcome::input_row;
 use crate::stored_rows::StoredRows;
-use crate::streams::KnownStream;
+use crate::streams::{KnownStream, input_row};
 
 /// Start of a marker, in front of its index. Both parsers accept it with and without quotes.
 const MARKER: &str = "-00";
