@@ -35,7 +35,7 @@ pub(crate) struct RangeAccumulator {
     pub(crate) run_counts: Vec<u32>,
     /// See [`crate::MetricQuery::has_unexpected_error`].
     pub(crate) has_unexpected_error: bool,
-    /// The outcomes that earlier chunks have found. Running the pipeline takes twenty times as long as looking one up.
+    /// The outcomes that earlier chunks have found. Looking one up saves a run of the pipeline.
     outcomes: foldhash::HashMap<RowKey, RowOutcome>,
     max_outcomes: usize,
     pub(crate) readings: Readings,

@@ -15,7 +15,7 @@ use tracing::info;
 use super::erase::may_have_deleted_rows;
 use super::expiry::{ExpiredPart, expired, expired_streams, next_expiry};
 use super::ownership::Duties;
-use super::plan::{next_merges, next_phase};
+use super::plan::{has_ended, next_merges, next_phase};
 use super::policy::RemovalPolicy;
 use super::run::{Outcome, remove, replace};
 use super::stale_labels::fold_stale_labels;
@@ -23,6 +23,10 @@ use super::{CompactContext, CompactError};
 
 /// A step ends after this time, even if it has found no segment with deleted rows yet.
 const MAX_SEARCH_TIME: Duration = Duration::from_secs(1);
+
+/// A day that has ended gets a snapshot above this number of facts. A cold query otherwise reads each: 31 a day in the
+/// benchmark with 10 GB, which were three quarters of its requests.
+const MAX_FACTS_OF_ENDED_DAY: usize = 8;
 
 /// Maximum number of remembered days and segments, about a hundred bytes each. Others are examined in every round.
 pub(super) const MAX_EXAMINED: usize = 500_000;
@@ -86,6 +90,9 @@ impl DayStep<'_> {
         }
         if self.merge(sets).await? {
             return Ok(RemainingWork::Merges);
+        }
+        if has_ended(partition, policy.now) && sets.live().next().is_some() {
+            context.catalog.fold_above(tenant, partition, MAX_FACTS_OF_ENDED_DAY).await?;
         }
         let expiries = policy
             .retention

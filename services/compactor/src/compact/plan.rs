@@ -95,6 +95,11 @@ pub(crate) fn next_phase(partition: Partition, now: Timestamp) -> Option<Timesta
     }
 }
 
+/// Whether ingesters have uploaded all rows of the day that arrived in time.
+pub(super) fn has_ended(partition: Partition, now: Timestamp) -> bool {
+    phase(partition, now) != Phase::Open
+}
+
 fn phase(partition: Partition, now: Timestamp) -> Phase {
     // Rows of many days arrive at any time.
     let Partition::Day(day) = partition else { return Phase::Open };

@@ -52,3 +52,23 @@ fn large_segments_do_not_wait_for_the_next_day() {
         assert_eq!(one.stored().await.unwrap().len(), 9);
     });
 }
+
+#[test]
+fn a_finished_day_gets_one_snapshot() {
+    run(1, async |world: World| {
+        let mut one = compactor(&world, true, &Members::default());
+        // Too large to be merged, so each keeps its fact.
+        for days_ago in [0, 2] {
+            one.announce_large(&tenant(), days_ago, 9, ByteSize::gib(1)).await;
+        }
+        one.announce_large(&tenant(), 3, 8, ByteSize::gib(1)).await;
+        one.compact().await;
+        one.compact().await;
+        let mut snapshots = Vec::new();
+        for found in list_tenant(&one.context.store, &tenant()).await.unwrap().partitions.values() {
+            snapshots
+                .push(found.facts.keys().filter(|name| name.kind == larch_store::FactKind::Snap).count());
+        }
+        assert_eq!(snapshots, [0, 1, 0]);
+    });
+}
