@@ -334,6 +334,7 @@ spec:
         - larchctl
         - ring
         - watch
+        - --addr
         - http://larch-ingester:3100
         image: ghcr.io/larch-db/larch:0.1.0
         imagePullPolicy: IfNotPresent
@@ -344,6 +345,7 @@ spec:
             - larchctl
             - ring
             - status
+            - --addr
             - http://larch-ingester:3100
           failureThreshold: 1
           periodSeconds: 5

@@ -448,6 +448,7 @@ spec:
         - larchctl
         - ring
         - watch
+        - --addr
         - http://larch-ingester:3100
         image: ghcr.io/larch-db/larch:0.1.0
         imagePullPolicy: IfNotPresent
@@ -458,6 +459,7 @@ spec:
             - larchctl
             - ring
             - status
+            - --addr
             - http://larch-ingester:3100
           failureThreshold: 1
           periodSeconds: 5

@@ -4,8 +4,8 @@ use http::{HeaderMap, HeaderValue};
 use larch_types::{Span, Timestamp};
 
 use crate::{
-    Bounds, DetectedFieldsRequest, EncodingFlags, FieldsRequest, Form, InstantRequest, PatternsRequest,
-    QueryTags, RangeRequest, SelectorRequest, SeriesRequest, VolumeRequest,
+    Bounds, ContextRequest, DetectedFieldsRequest, EncodingFlags, FieldsRequest, Form, InstantRequest,
+    PatternsRequest, QueryTags, RangeRequest, RowsRequest, SelectorRequest, SeriesRequest, VolumeRequest,
 };
 
 /// Parses the bytes as parameters of all endpoints, and as headers.
@@ -45,6 +45,8 @@ fn read_all(form: &Form, now: Timestamp) {
         Err(error) => errors.push(error),
     }
     errors.extend(FieldsRequest::read(form, now).err());
+    errors.extend(RowsRequest::read(form, now).err());
+    errors.extend(ContextRequest::read(form).err());
     errors.extend(InstantRequest::read(form, now).err());
     errors.extend(SelectorRequest::read(form, now).err());
     errors.extend(SeriesRequest::read(form, now).err());

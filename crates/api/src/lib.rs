@@ -23,22 +23,23 @@
 //! ```
 
 mod answer;
+mod cursor;
 mod fuzz;
 mod request;
 mod tail;
 mod tenancy;
 
 pub use answer::{
-    DetectedField, DetectedLabel, ExplainedPiece, JsonBody, LogRows, Statistics, TopField, TopFields,
-    TopValue, Volume, byte_text, detected_fields, detected_labels, detected_values, drilldown_limits,
-    explains, format_answer, index_statistics, legacy_list, legacy_logs, logs, metric, name_list, patterns,
-    series, shards, top_fields, volumes,
+    DetectedField, DetectedLabel, ExplainedPiece, JsonBody, LogRows, PageRow, RowContext, Statistics,
+    TopField, TopFields, TopValue, Volume, byte_text, detected_fields, detected_labels, detected_values,
+    drilldown_limits, explains, format_answer, index_statistics, legacy_list, legacy_logs, logs, metric,
+    name_list, patterns, row_context, row_page, series, shards, top_fields, volumes,
 };
 pub use fuzz::fuzz_requests;
 pub use request::{
-    Aggregation, Bounds, DetectedFieldsRequest, EncodingFlags, FieldsRequest, Form, InstantRequest,
-    InvalidDuration, InvalidForm, InvalidNumber, ParamError, PatternsRequest, QueryTags, RangeRequest,
-    SelectorRequest, SeriesRequest, VolumeRequest,
+    Aggregation, Bounds, ContextRequest, DetectedFieldsRequest, EncodingFlags, FieldsRequest, Form,
+    InstantRequest, InvalidDuration, InvalidForm, InvalidNumber, ParamError, PatternsRequest, QueryTags,
+    RangeRequest, RowsRequest, SelectorRequest, SeriesRequest, VolumeRequest,
 };
 pub use tail::{
     DroppedEntry, InvalidTail, MAX_TAIL_FRAME_ENTRIES, TailRequest, TailShape, fuzz_tail_request,

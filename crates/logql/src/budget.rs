@@ -22,9 +22,8 @@ const RESERVE_DIVISOR: u64 = 8;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BudgetError {
     #[error(
-        "the query needs more memory than a single query may use (limit: {0}); consider adding more \
-         specific stream selectors, reducing the time range, or aggregating results with functions like \
-         sum(), count() or topk()"
+        "{OVER_LIMIT} (limit: {0}); consider adding more specific stream selectors, reducing the time range, or \
+         aggregating results with functions like sum(), count() or topk()"
     )]
     Memory(ByteSize),
     #[error(
@@ -36,7 +35,14 @@ pub enum BudgetError {
     Stopped,
 }
 
+const OVER_LIMIT: &str = "the query needs more memory than a single query may use";
+
 impl BudgetError {
+    /// Whether this is the text of [`BudgetError::Memory`]. Errors of other processes arrive as text.
+    pub fn is_over_limit(text: &str) -> bool {
+        text.starts_with(OVER_LIMIT)
+    }
+
     pub fn kind(self) -> ErrorKind {
         match self {
             Self::Memory(_) => ErrorKind::Invalid,

@@ -71,8 +71,8 @@ pub use discover::{
 pub use error::{MAX_QUERY_BYTES, ParseError, SemanticError};
 pub use eval::{
     Direction, EntryLabels, EvalError, EvalLimits, Identity, InputRow, LabelSet, LivePipeline, LogEvaluation,
-    LogParams, LogRow, MetricAnswer, MetricEvaluation, MetricProgram, Origin, Point, RangeQuery, Sample,
-    SampleWindow, Sampler, Series, SeriesLabels, Steps, evaluate_window, quantile_of,
+    LogParams, LogRow, MetricAnswer, MetricEvaluation, MetricProgram, OrderedRow, Origin, Point, RangeQuery,
+    Sample, SampleWindow, Sampler, Series, SeriesLabels, Steps, evaluate_window, quantile_of,
 };
 pub use fields::{FieldParser, FieldPlan, NeededLabel, ParserKind, Verdict};
 pub use fuzz::fuzz_parse;

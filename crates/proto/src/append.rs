@@ -38,6 +38,8 @@ pub struct AppendRequest {
     /// Detected levels.
     pub levels: Vec<String>,
     pub streams: Vec<AppendStream>,
+    /// The rows are history: they have their own stream limit, and tails do not get them.
+    pub is_import: bool,
 }
 
 /// Limit that refused a stream, for metrics.
@@ -77,6 +79,7 @@ impl From<AppendRequest> for wire::ingest::AppendRequest {
             replica_sets: vec![wire::ingest::ReplicaSet { node_ids: vec![to_id(0)] }],
             levels: request.levels,
             streams: request.streams.into_iter().map(to_stream).collect(),
+            is_import: request.is_import,
         }
     }
 }
@@ -105,6 +108,7 @@ impl TryFrom<wire::ingest::AppendRequest> for AppendRequest {
             stamp: PushStamp(id("push_stamp", &request.push_stamp)?),
             levels: request.levels,
             streams: Vec::with_capacity(request.streams.len()),
+            is_import: request.is_import,
         };
         for (index, one) in request.streams.into_iter().enumerate() {
             let one = stream(one, checked.levels.len())

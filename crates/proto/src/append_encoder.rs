@@ -20,12 +20,13 @@ impl AppendRequest {
     pub fn encoded_len(&self) -> usize {
         let levels: usize = self.levels.iter().map(|level| field_len(level.len())).sum();
         let streams: usize = self.streams.iter().map(|stream| field_len(stream_len(stream))).sum();
-        field_len(ID_BYTES) + field_len(field_len(ID_BYTES)) + levels + streams
+        let import = if self.is_import { number_len(1) } else { 0 };
+        field_len(ID_BYTES) + field_len(field_len(ID_BYTES)) + levels + streams + import
     }
 
     /// Appends the request as a `wire::ingest::AppendRequest`.
     pub fn encode(&self, out: &mut Vec<u8>) {
-        let Self { stamp, levels, streams } = self;
+        let Self { stamp, levels, streams, is_import } = self;
         put_bytes(out, 1, &stamp.0.to_be_bytes());
         // The replica set that earlier versions require.
         put_head(out, 2, field_len(ID_BYTES));
@@ -37,6 +38,9 @@ impl AppendRequest {
         for stream in streams {
             put_head(out, 4, stream_len(stream));
             put_stream(out, stream);
+        }
+        if *is_import {
+            put_number(out, 5, 1);
         }
     }
 }
@@ -184,8 +188,9 @@ mod tests {
             stamp in any::<u128>(),
             levels in vec(text(), 0..3),
             streams in vec(stream(), 0..3),
+            is_import in any::<bool>(),
         ) {
-            let request = AppendRequest { stamp: PushStamp(stamp), levels, streams };
+            let request = AppendRequest { stamp: PushStamp(stamp), levels, streams, is_import };
             let mut bytes = Vec::new();
             request.encode(&mut bytes);
             prop_assert_eq!(request.encoded_len(), bytes.len());

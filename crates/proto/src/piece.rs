@@ -9,7 +9,9 @@ use crate::check::{
 };
 use crate::matching::{direction, range, shard, to_direction, to_shard};
 use crate::result::cache_key;
-use crate::{AccessPolicy, Direction, InvalidMessage, LabelsQuery, NeedleGroup, PieceId, Selector, wire};
+use crate::{
+    AccessPolicy, Direction, InvalidMessage, LabelsQuery, NeedleGroup, PageQuestion, PieceId, Selector, wire,
+};
 
 /// Request of a querier for pieces.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,6 +46,7 @@ pub enum Question {
         /// all.
         interval: Span,
     },
+    Page(PageQuestion),
     /// Samples of a metric query at `start`, `start + step` and so on up to `end`, inclusive.
     Metric {
         query: String,
@@ -178,6 +181,7 @@ impl From<Question> for wire::query::piece::Question {
                 limit,
                 interval_ns: to_span(interval),
             }),
+            Question::Page(question) => Self::Page(question.into()),
             Question::Metric { query, start, end, step } => Self::Metric(wire::MetricQuestion {
                 query,
                 start_ns: start.nanos(),
@@ -253,6 +257,7 @@ impl TryFrom<wire::query::piece::Question> for Question {
         use wire::query::piece::Question as Wire;
         match question {
             Wire::Logs(question) => logs(question).map_err(|error| error.inside("logs")),
+            Wire::Page(question) => required("page", Some(question)).map(Self::Page),
             Wire::Metric(question) => metric(question).map_err(|error| error.inside("metric")),
             Wire::Fields(question) => Ok(Self::Fields { query: question.query, names: question.names }),
             Wire::Labels(question) => labels(question).map_err(|error| error.inside("labels")),

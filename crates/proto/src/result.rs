@@ -4,9 +4,10 @@ use bytes::Bytes;
 use larch_types::{NodeId, TenantId, Timestamp};
 
 use crate::check::{id, list, missing, node_id, place, required, tenant, to_id, to_list};
+use crate::page::{places, to_places};
 use crate::wire::query::QueryStatistics;
 use crate::wire::types::Estimate;
-use crate::{Failure, FieldBatch, InvalidMessage, Pair, PieceId, TextBatch, wire};
+use crate::{Failure, FieldBatch, InvalidMessage, Pair, PieceId, RowPlace, TextBatch, wire};
 
 /// Identifies the piece and its querier.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -68,6 +69,8 @@ pub struct EntryBatch {
     pub streams: Vec<ResultStream>,
     pub labels: Vec<ResultLabels>,
     pub entries: Vec<ResultEntry>,
+    /// One for each entry of a page. Empty for other questions.
+    pub places: Vec<RowPlace>,
 }
 
 /// Samples of a series. `values` has one number for each step. So does `remainders`, unless it is empty.
@@ -229,6 +232,7 @@ impl From<EntryBatch> for wire::query::EntryBatch {
             streams: to_list(batch.streams),
             labels: to_list(batch.labels),
             entries: batch.entries.into_iter().map(to_entry).collect(),
+            places: to_places(&batch.places),
         }
     }
 }
@@ -242,7 +246,13 @@ impl TryFrom<wire::query::EntryBatch> for EntryBatch {
             let one = entry(one, batch.streams.len(), batch.labels.len());
             entries.push(one.map_err(|error| error.inside(&format!("entries[{index}]")))?);
         }
-        Ok(Self { streams: list("streams", batch.streams)?, labels: list("labels", batch.labels)?, entries })
+        let places = places("places", &batch.places, entries.len())?;
+        Ok(Self {
+            streams: list("streams", batch.streams)?,
+            labels: list("labels", batch.labels)?,
+            entries,
+            places,
+        })
     }
 }
 

@@ -16,7 +16,7 @@ pub(crate) struct RoleRoutes {
 pub(crate) const ROUTES: [RoleRoutes; 5] = [
     RoleRoutes {
         service: ServiceKind::Distributor,
-        paths: &["/loki/api/v1/push", "/api/prom/push", "/otlp/v1/logs"],
+        paths: &["/loki/api/v1/push", "/api/prom/push", "/otlp/v1/logs", "/larch/api/v1/import"],
         only_reads: false,
     },
     RoleRoutes {
@@ -39,6 +39,8 @@ pub(crate) const ROUTES: [RoleRoutes; 5] = [
             "/loki/api/v1/format_query",
             "/loki/api/v1/drilldown-limits",
             "/larch/api/v1/fields",
+            "/larch/api/v1/rows",
+            "/larch/api/v1/context",
             "/api/prom/query",
             "/api/prom/label",
             "/api/prom/label/{name}/values",

@@ -127,6 +127,10 @@ impl StreamOrder {
         }
         Self(hash.digest())
     }
+
+    pub const fn as_u64(self) -> u64 {
+        self.0
+    }
 }
 
 #[cfg(test)]

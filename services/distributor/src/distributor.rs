@@ -25,6 +25,7 @@ use crate::decompress::SizeBound;
 use crate::error::PushError;
 use crate::failures::{FailureLog, shortened};
 use crate::head::{Endpoint, Head};
+use crate::import::{self, ImportRefusal};
 use crate::inflight::{HeldBytes, Inflight};
 use crate::label_cache::LabelCache;
 use crate::label_rules::LabelValues;
@@ -155,6 +156,9 @@ impl Distributor {
         let (parts, body) = request.into_parts();
         let tenant = self.tenancy.tenant(&parts.headers)?;
         let process = async {
+            if endpoint == Endpoint::Import && self.limits.limits(&tenant).import_rate_mb <= 0.0 {
+                return Err(ImportRefusal::Off(tenant.clone()).into());
+            }
             let head = Head::read(&parts.headers, endpoint)?;
             let held = self.hold(&tenant)?;
             let max = self.settings.max_recv_msg_size.as_u64();
@@ -188,6 +192,11 @@ impl Distributor {
             self.process(Arrival { origin, head, body: message, address, held }).await
         };
         self.watch(&tenant, Endpoint::Pusher, process).await
+    }
+
+    /// Returns the limits that decide what the tenant can import, as JSON.
+    pub(crate) fn import_limits(&self, headers: &HeaderMap) -> Result<String, PushError> {
+        Ok(import::describe_limits(&self.tenancy.tenant(headers)?, &self.limits))
     }
 
     /// Registers a gRPC push while its message arrives.
@@ -258,7 +267,10 @@ impl Distributor {
 
     async fn process(&self, arrival: Arrival) -> Result<PushOutcome, PushError> {
         let Arrival { origin, head, body, address, held } = arrival;
+        // Invalid settings expire nothing.
+        let retention = head.is_import().then(|| self.limits.retention(&origin.tenant).unwrap_or_default());
         let task = PushTask {
+            retention: retention.flatten(),
             tenant: origin.tenant.clone(),
             operational: self.limits.operational(&origin.tenant),
             address,
@@ -310,10 +322,22 @@ impl Distributor {
     ) -> Result<PushOutcome, PushError> {
         let CheckedPush { levels, mut streams, accepted_streams, accepted, problems, blocked, .. } = checked;
         if !streams.is_empty() {
-            self.admit(task, &accepted)?;
-            self.spread(task, &mut streams, &accepted_streams);
-            let request =
-                AppendRequest { stamp: self.stamps.next(&self.env), levels: levels.into_names(), streams };
+            let is_import = task.head.is_import();
+            if is_import {
+                // An import runs at its limit, so waiting rows are not counted as rejected.
+                let bytes = accepted.iter().map(AcceptedVolume::rate_bytes).sum();
+                self.rates.admit_import(
+                    self.env.clock.monotonic(),
+                    &task.tenant,
+                    &task.compiled.limits,
+                    bytes,
+                )?;
+            } else {
+                self.admit(task, &accepted)?;
+                self.spread(task, &mut streams, &accepted_streams);
+            }
+            let (stamp, levels) = (self.stamps.next(&self.env), levels.into_names());
+            let request = AppendRequest { stamp, levels, streams, is_import };
             let sent = self.sender.send(origin, request).await?;
             self.count_sent(task, &accepted_streams, &accepted, &sent);
             if let Some(failure) = sent.failure {

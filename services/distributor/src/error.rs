@@ -8,6 +8,7 @@ use larch_types::{ErrorKind, quoted};
 
 use crate::decode::DecodeError;
 use crate::decompress::DecompressError;
+use crate::import::ImportRefusal;
 use crate::inflight::InflightLimitReached;
 use crate::labels::LabelError;
 use crate::media_type::InvalidMediaType;
@@ -54,6 +55,10 @@ pub(crate) enum PushError {
     MetadataName(#[from] InvalidName),
     #[error(transparent)]
     Rate(#[from] RateExceeded),
+    #[error("an import must be protobuf in a snappy block: send Content-Type: application/x-protobuf")]
+    ImportFormat,
+    #[error(transparent)]
+    Import(#[from] ImportRefusal),
     /// Error of the ingesters for the last failed stream, or the lack of ingesters.
     #[error("{0}")]
     Ingester(CallError),
@@ -79,6 +84,7 @@ impl PushError {
             Self::NoStreams => ErrorKind::Unprocessable,
             Self::MetadataName(error) => error.kind(),
             Self::Rate(_) => ErrorKind::TooMany,
+            Self::Import(error) => error.kind(),
             Self::Ingester(error) => error.kind(),
             Self::ContentType(_)
             | Self::ContentEncoding(_)
@@ -88,19 +94,22 @@ impl PushError {
             | Self::InvalidShard
             | Self::Undecodable(_)
             | Self::JsonWithoutType
+            | Self::ImportFormat
             | Self::Labels(_) => ErrorKind::Invalid,
         }
     }
 
     /// Returns the value for `Retry-After` in seconds.
     pub(crate) fn retry_seconds(&self) -> u64 {
-        match self {
-            // Clients retry even a push that can never fit.
-            Self::Rate(error) => error.wait.map_or(MAX_RETRY_SECONDS, |wait| {
-                wait.as_nanos().div_ceil(1_000_000_000).clamp(1, MAX_RETRY_SECONDS.into()) as u64
-            }),
-            _ => 1,
-        }
+        let wait = match self {
+            Self::Rate(error) => error.wait,
+            Self::Import(ImportRefusal::Rate { wait, .. }) => Some(*wait),
+            _ => return 1,
+        };
+        // Clients retry even a push that can never fit.
+        wait.map_or(MAX_RETRY_SECONDS, |wait| {
+            wait.as_nanos().div_ceil(1_000_000_000).clamp(1, MAX_RETRY_SECONDS.into()) as u64
+        })
     }
 
     pub(crate) fn status(&self) -> StatusCode {

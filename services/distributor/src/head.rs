@@ -28,6 +28,8 @@ pub(crate) struct Head {
 pub(crate) enum Protocol {
     Loki,
     Otlp,
+    /// History from another system. It is stored as it is, and has its own limits.
+    Import,
 }
 
 impl Protocol {
@@ -35,6 +37,7 @@ impl Protocol {
         match self {
             Self::Loki => "loki",
             Self::Otlp => "otlp",
+            Self::Import => "import",
         }
     }
 }
@@ -46,6 +49,7 @@ pub(crate) enum Endpoint {
     Otlp,
     /// Over gRPC.
     Pusher,
+    Import,
 }
 
 impl Endpoint {
@@ -53,6 +57,7 @@ impl Endpoint {
         match self {
             Self::Loki(_) | Self::Pusher => Protocol::Loki,
             Self::Otlp => Protocol::Otlp,
+            Self::Import => Protocol::Import,
         }
     }
 }
@@ -92,16 +97,21 @@ impl Head {
             Endpoint::Loki(dialect) => (loki_compression(headers)?, loki_format(headers, dialect)?),
             Endpoint::Pusher => (Compression::None, BodyFormat::Message),
             Endpoint::Otlp => (otlp_compression(headers)?, otlp_format(headers)?),
+            Endpoint::Import => (loki_compression(headers)?, import_format(headers)?),
         };
         Ok(Self {
             protocol: endpoint.protocol(),
             format,
             compression,
-            has_default_type: bytes(headers, CONTENT_TYPE) == DEFAULT_TYPE,
+            has_default_type: endpoint != Endpoint::Import && bytes(headers, CONTENT_TYPE) == DEFAULT_TYPE,
             policy: text(headers, &POLICY),
-            backfill: backfill(headers)?,
+            backfill: if endpoint == Endpoint::Import { None } else { backfill(headers)? },
             user_agent: user_agent(headers),
         })
+    }
+
+    pub(crate) fn is_import(&self) -> bool {
+        self.protocol == Protocol::Import
     }
 }
 
@@ -113,6 +123,13 @@ fn loki_format(headers: &HeaderMap, dialect: Dialect) -> Result<BodyFormat, Push
     match media_type(bytes(headers, CONTENT_TYPE))?.as_str() {
         "application/json" => Ok(BodyFormat::Json(dialect)),
         _ => Ok(BodyFormat::Protobuf),
+    }
+}
+
+fn import_format(headers: &HeaderMap) -> Result<BodyFormat, PushError> {
+    match loki_format(headers, Dialect::V1)? {
+        BodyFormat::Protobuf => Ok(BodyFormat::Protobuf),
+        _ => Err(PushError::ImportFormat),
     }
 }
 

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::State;
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use axum::routing::post;
-use http::Request;
+use http::header::CONTENT_TYPE;
+use http::{HeaderMap, Request};
 use larch_runtime::plain;
 
 use crate::decode::Dialect;
@@ -22,6 +23,7 @@ pub(crate) fn routes(distributor: Arc<Distributor>) -> Router {
         .route("/loki/api/v1/push", post(push_v1))
         .route("/api/prom/push", post(push_legacy))
         .route("/otlp/v1/logs", post(push_otlp))
+        .route("/larch/api/v1/import", post(import).get(import_limits))
         .with_state(distributor)
 }
 
@@ -36,6 +38,17 @@ async fn push_legacy(State(distributor): State<Arc<Distributor>>, request: Reque
 async fn push_otlp(State(distributor): State<Arc<Distributor>>, request: Request<Body>) -> Response {
     let form = StatusForm::from_headers(request.headers());
     otlp_answer(distributor.push(request, Endpoint::Otlp).await, form)
+}
+
+async fn import(State(distributor): State<Arc<Distributor>>, request: Request<Body>) -> Response {
+    answer(distributor.push(request, Endpoint::Import).await)
+}
+
+async fn import_limits(State(distributor): State<Arc<Distributor>>, headers: HeaderMap) -> Response {
+    match distributor.import_limits(&headers) {
+        Ok(limits) => ([(CONTENT_TYPE, "application/json")], limits).into_response(),
+        Err(error) => answer(Err(error)),
+    }
 }
 
 /// Builds the response for Loki's endpoints. Messages end with a newline.

@@ -16,6 +16,7 @@ mod fuzz;
 mod grpc;
 mod head;
 mod http;
+mod import;
 mod inflight;
 mod label_cache;
 mod label_rules;

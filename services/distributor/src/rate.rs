@@ -9,12 +9,15 @@ use larch_membership::{Members, ServiceKind};
 use larch_types::{Monotonic, TenantId};
 use parking_lot::Mutex;
 
+use crate::import::ImportRefusal;
+
 /// One token bucket per tenant, and one per policy with its own rate.
 #[derive(Debug)]
 pub(crate) struct RateLimiter {
     /// The known members. Distributors share a global rate.
     members: Members,
     buckets: Mutex<HashMap<BucketKey, Bucket>>,
+    import_buckets: Mutex<HashMap<BucketKey, Bucket>>,
 }
 
 type BucketKey = (TenantId, Option<Box<str>>);
@@ -52,7 +55,7 @@ const BYTES_PER_MB: f64 = 1_048_576.0;
 
 impl RateLimiter {
     pub(crate) fn new(members: Members) -> Self {
-        Self { members, buckets: Mutex::default() }
+        Self { members, buckets: Mutex::default(), import_buckets: Mutex::default() }
     }
 
     /// Returns the number of distributors, at least one.
@@ -93,13 +96,39 @@ impl RateLimiter {
         Err(RateExceeded { tenant: tenant.clone(), exceeded, wait: longest })
     }
 
+    /// Takes the bytes of an import from a bucket that live pushes do not use. Its burst is at least one second.
+    pub(crate) fn admit_import(
+        &self,
+        now: Monotonic,
+        tenant: &TenantId,
+        limits: &LimitsSettings,
+        bytes: u64,
+    ) -> Result<(), ImportRefusal> {
+        let rate = limits.import_rate_mb * BYTES_PER_MB * self.share(limits);
+        let burst = (limits.import_rate_mb.max(limits.ingestion_burst_size_mb) * BYTES_PER_MB) as u64;
+        let mut buckets = self.import_buckets.lock();
+        let tokens = &mut bucket(&mut buckets, (tenant.clone(), None), rate, burst, now).tokens;
+        if tokens.allow(now, bytes) {
+            return Ok(());
+        }
+        Err(match tokens.wait(now, bytes) {
+            Some(wait) => ImportRefusal::Rate { tenant: tenant.clone(), rate: rate as u64, wait },
+            None => ImportRefusal::Burst { bytes, burst },
+        })
+    }
+
+    /// Returns the fraction of a tenant's rate that this distributor allows.
+    fn share(&self, limits: &LimitsSettings) -> f64 {
+        match limits.ingestion_rate_strategy {
+            RateStrategy::Global => 1.0 / self.distributors() as f64,
+            RateStrategy::Local => 1.0,
+        }
+    }
+
     /// Returns the rate and burst of a bucket. The burst is not shared among distributors, because each must
     /// accept the largest push.
     fn rate_of(&self, limits: &LimitsSettings, policy: Option<&str>) -> (f64, u64) {
-        let share = match limits.ingestion_rate_strategy {
-            RateStrategy::Global => 1.0 / self.distributors() as f64,
-            RateStrategy::Local => 1.0,
-        };
+        let share = self.share(limits);
         let own = policy.and_then(|policy| limits.policy_override_limits.get(policy));
         let or = |own: Option<f64>, tenants: f64| own.filter(|own| *own > 0.0).unwrap_or(tenants);
         let rate = or(own.map(|own| own.ingestion_rate_mb), limits.ingestion_rate_mb);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use larch_limits::OperationalSettings;
+use larch_limits::{OperationalSettings, Retention};
 use larch_runtime::BufferPool;
 use larch_types::{Monotonic, TenantId, Timestamp};
 use xxhash_rust::xxh3::xxh3_64;
@@ -32,6 +32,8 @@ pub(crate) struct PushTask {
     pub(crate) tenant: TenantId,
     pub(crate) head: Head,
     pub(crate) compiled: Arc<CompiledLimits>,
+    /// Set for an import of a tenant whose rows expire.
+    pub(crate) retention: Option<Retention>,
     /// Memory accounted to the push until its response is complete.
     pub(crate) held: HeldBytes,
     /// Time of arrival.
@@ -65,7 +67,8 @@ impl PushTask {
         }
         let Self { tenant, head, compiled, now, metrics, usage, .. } = &self;
         let policy = head.policy.as_deref().and_then(|name| compiled.named_policy(name));
-        let against = CheckContext { tenant, compiled, head, policy, now: *now, metrics, usage };
+        let retention = self.retention.as_ref();
+        let against = CheckContext { tenant, compiled, head, policy, retention, now: *now, metrics, usage };
         let checked = check(&against, streams, &unreadable)?;
         if checked.streams.is_empty() {
             metrics.without_streams(tenant, PushStep::AfterCheck);
@@ -124,6 +127,7 @@ impl PushTask {
                 _ => None,
             };
             let parsed = match labels {
+                other if self.head.is_import() => StreamLabels::new(other, &[], None, None).map(Arc::new),
                 // Label rules count the values that they see, so they must see each push.
                 PushedLabels::Text(pushed) if fixes.is_none() && backfill.is_none() => {
                     self.label_cache.get_or_parse(tenant, limits, pushed)

@@ -35,6 +35,7 @@ pub(crate) fn push(stamp: u128, lines: &[Line<'_>]) -> Arc<AppendRequest> {
         stamp: PushStamp(stamp),
         levels: vec!["info".to_owned(), "error".to_owned()],
         streams,
+        is_import: false,
     })
 }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use larch_api::{LogRows, Statistics, Volume};
 use larch_logql::{EvalError, LabelSet, MetricAnswer, MetricEvaluation, Sample, Series, StopFlag};
-use larch_proto::{Pair, PatternSeries, QueryStatistics, SampleSeries};
+use larch_proto::{Pair, PatternSeries, SampleSeries};
 use larch_types::{Labels, Span, Timestamp};
 
 pub(crate) use rows::merge_rows;
@@ -241,7 +241,7 @@ pub(crate) fn sum_statistics(results: &[PieceResult]) -> (Statistics, Vec<String
     let mut stats = Statistics::default();
     let mut warnings: Vec<String> = Vec::new();
     for piece in results {
-        stats.cost = add_statistics(&stats.cost, &piece.summary.statistics);
+        stats.cost = stats.cost.plus(&piece.summary.statistics);
         stats.queue += piece.queued;
         stats.results_asked += u64::from(piece.was_looked_up);
         if piece.is_from_cache {
@@ -255,37 +255,6 @@ pub(crate) fn sum_statistics(results: &[PieceResult]) -> (Statistics, Vec<String
         }
     }
     (stats, warnings)
-}
-
-fn add_statistics(total: &QueryStatistics, piece: &QueryStatistics) -> QueryStatistics {
-    QueryStatistics {
-        streams: total.streams.saturating_add(piece.streams),
-        line_bytes: total.line_bytes.saturating_add(piece.line_bytes),
-        metadata_bytes: total.metadata_bytes.saturating_add(piece.metadata_bytes),
-        rows: total.rows.saturating_add(piece.rows),
-        rows_after_filters: total.rows_after_filters.saturating_add(piece.rows_after_filters),
-        duplicate_rows: total.duplicate_rows.saturating_add(piece.duplicate_rows),
-        segments_planned: total.segments_planned.saturating_add(piece.segments_planned),
-        chunks_planned: total.chunks_planned.saturating_add(piece.chunks_planned),
-        chunks_read: total.chunks_read.saturating_add(piece.chunks_read),
-        pages_read: total.pages_read.saturating_add(piece.pages_read),
-        page_bytes: total.page_bytes.saturating_add(piece.page_bytes),
-        decompressed_bytes: total.decompressed_bytes.saturating_add(piece.decompressed_bytes),
-        pages_from_cache: total.pages_from_cache.saturating_add(piece.pages_from_cache),
-        page_bytes_from_cache: total.page_bytes_from_cache.saturating_add(piece.page_bytes_from_cache),
-        ingesters_asked: total.ingesters_asked.saturating_add(piece.ingesters_asked),
-        ingester_batches: total.ingester_batches.saturating_add(piece.ingester_batches),
-        ingester_rows: total.ingester_rows.saturating_add(piece.ingester_rows),
-        ingester_bytes: total.ingester_bytes.saturating_add(piece.ingester_bytes),
-        plan_ns: total.plan_ns.saturating_add(piece.plan_ns),
-        fetch_ns: total.fetch_ns.saturating_add(piece.fetch_ns),
-        run_ns: total.run_ns.saturating_add(piece.run_ns),
-        wait_ns: total.wait_ns.saturating_add(piece.wait_ns),
-        segments_in_range: total.segments_in_range.saturating_add(piece.segments_in_range),
-        chunks_of_segments: total.chunks_of_segments.saturating_add(piece.chunks_of_segments),
-        chunks_in_time: total.chunks_in_time.saturating_add(piece.chunks_in_time),
-        chunks_of_streams: total.chunks_of_streams.saturating_add(piece.chunks_of_streams),
-    }
 }
 
 #[cfg(test)]

@@ -112,7 +112,7 @@ impl LogRows {
 }
 
 /// Invalid UTF-8 in the labels of a pushed stream becomes spaces, as in Loki.
-fn without_replacements(pair: &mut Pair) {
+pub(super) fn without_replacements(pair: &mut Pair) {
     if pair.value.as_str().contains(char::REPLACEMENT_CHARACTER) {
         pair.value = pair.value.as_str().replace(char::REPLACEMENT_CHARACTER, " ").into();
     }

@@ -8,6 +8,7 @@ mod label_text;
 mod lists;
 mod logs;
 mod numbers;
+mod rows;
 mod samples;
 mod statistics;
 mod strings;
@@ -29,5 +30,6 @@ pub use lists::{
 };
 pub use logs::{LogRows, legacy_logs, logs};
 pub use numbers::byte_text;
+pub use rows::{PageRow, RowContext, row_context, row_page};
 pub use samples::metric;
 pub use statistics::Statistics;

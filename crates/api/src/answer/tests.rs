@@ -25,6 +25,7 @@ fn batch() -> EntryBatch {
         parsed: pairs(parsed),
     };
     EntryBatch {
+        places: Vec::new(),
         streams: Vec::new(),
         labels: vec![
             labels(&[("trace_id", "4bf92f35"), ("detected_level", "error")], &[("code", "500")]),
@@ -125,7 +126,7 @@ fn streams_are_ordered_by_the_text_of_their_labels() {
     let values = ["b", "a\n", "a!", "a", "a\"", "é"];
     let labels = values.map(|value| ResultLabels { stream: pairs(&[("a", value)]), ..Default::default() });
     let entries = (0..6).map(|place| entry(place, 1, b"x")).collect();
-    rows.add(EntryBatch { streams: Vec::new(), labels: labels.into(), entries });
+    rows.add(EntryBatch { places: Vec::new(), streams: Vec::new(), labels: labels.into(), entries });
     let answer: Value =
         serde_json::from_slice(&all(logs(rows, &flags(""), &Statistics::default(), &[]))).unwrap();
     let shown: Vec<_> =
@@ -158,7 +159,12 @@ fn bad_bytes_of_stream_labels_are_blanks() {
         metadata: pairs(&[("m", "\u{fffd}")]),
         ..Default::default()
     };
-    rows.add(EntryBatch { streams: Vec::new(), labels: vec![labels], entries: vec![entry(0, 1, b"")] });
+    rows.add(EntryBatch {
+        places: Vec::new(),
+        streams: Vec::new(),
+        labels: vec![labels],
+        entries: vec![entry(0, 1, b"")],
+    });
     let answer: Value =
         serde_json::from_slice(&all(logs(rows, &flags(""), &Statistics::default(), &[]))).unwrap();
     assert_eq!(answer["data"]["result"][0]["stream"], json!({"a": "x y", "m": "\u{fffd}"}));

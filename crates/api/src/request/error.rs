@@ -52,6 +52,16 @@ pub enum ParamError {
     NotInRange(&'static str, u32),
     #[error("field has more than {0} names")]
     FieldNames(u32),
+    #[error(
+        "cursor is damaged or from another version of Larch; pass it exactly as /larch/api/v1/rows returned it"
+    )]
+    Cursor,
+    #[error("cursor is missing; pass that of a row from /larch/api/v1/rows")]
+    NoCursor,
+    #[error("{0} must be a number from 0 to {max}", max = u32::MAX)]
+    Neighbours(&'static str),
+    #[error("streams must be own or all")]
+    Streams,
 }
 
 impl ParamError {

@@ -7,6 +7,7 @@ mod flags;
 mod form;
 mod metadata;
 mod query;
+mod rows;
 mod tags;
 mod values;
 
@@ -20,5 +21,6 @@ pub use metadata::{
     Aggregation, DetectedFieldsRequest, PatternsRequest, SelectorRequest, SeriesRequest, VolumeRequest,
 };
 pub use query::{Bounds, InstantRequest, RangeRequest};
+pub use rows::{ContextRequest, RowsRequest};
 pub use tags::QueryTags;
 pub use values::{InvalidDuration, InvalidNumber};

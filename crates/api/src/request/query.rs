@@ -110,7 +110,7 @@ pub(crate) fn number_or(text: &str, default: i64) -> Result<i64, ParamError> {
     if text.is_empty() { Ok(default) } else { Ok(whole("Atoi", text)?) }
 }
 
-fn direction(text: &str) -> Result<Direction, ParamError> {
+pub(super) fn direction(text: &str) -> Result<Direction, ParamError> {
     match text.to_ascii_lowercase().as_str() {
         "" | "backward" => Ok(Direction::Backward),
         "forward" => Ok(Direction::Forward),

@@ -34,6 +34,8 @@ pub struct LogQuery {
     column_filter: Option<ColumnFilter>,
     /// Whether a stage after the line filters can drop a row.
     drops_rows: bool,
+    /// Whether all rows get their push stamp, and not only those whose order depends on it.
+    has_all_stamps: bool,
     /// Cloned for each thread.
     empty: LogEvaluation,
     /// Rows with a greater rank cannot be in the answer, because some thread already has enough rows. Ranks
@@ -64,7 +66,17 @@ impl LogQuery {
         let (_, label_needles) = pipeline_needles(&expr.pipeline);
         let label_needles = LabelNeedles::new(label_needles);
         let column_filter = ColumnFilter::new(expr, params.now)?;
-        Ok(Self { params, filters, label_needles, column_filter, drops_rows, empty, last_rank, budget })
+        Ok(Self {
+            params,
+            filters,
+            label_needles,
+            column_filter,
+            drops_rows,
+            has_all_stamps: false,
+            empty,
+            last_rank,
+            budget,
+        })
     }
 
     /// Replaces the memory budget, so that several queries can share one.
@@ -73,6 +85,16 @@ impl LogQuery {
         self.budget = Arc::clone(budget);
         self.empty = self.empty.within(budget);
         self
+    }
+
+    /// Reads the push stamp of every row. A cursor needs it, because a later push can tie with any row.
+    #[must_use]
+    pub fn with_all_stamps(self) -> Self {
+        Self { has_all_stamps: true, ..self }
+    }
+
+    pub fn has_all_stamps(&self) -> bool {
+        self.has_all_stamps
     }
 
     /// Creates the empty partial result of one thread.

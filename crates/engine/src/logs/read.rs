@@ -68,7 +68,7 @@ impl LogQuery {
             )?;
         }
         let ranked = self.rank_rows(&possible, times)?;
-        let stamps = if needs_stamps(rows, times, &ranked) {
+        let stamps = if self.has_all_stamps || needs_stamps(rows, times, &ranked) {
             Some(match pages.first.stamps(decoder) {
                 Err(ReadError::NotFetched(_)) => pages.rest.stamps(decoder)?,
                 stamps => stamps?,

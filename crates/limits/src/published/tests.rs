@@ -99,6 +99,8 @@ fn numbers_are_nanoseconds_bytes_and_switches() {
         max_global_streams_per_user 5000
         per_stream_rate_limit 3145728
         per_stream_rate_limit_burst 15728640
+        import_rate_mb 0
+        import_max_streams 100000
         max_query_length 2595600000000000
         max_query_lookback 0
         max_query_range 0

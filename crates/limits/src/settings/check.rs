@@ -34,6 +34,7 @@ fn check_numbers(limits: &LimitsSettings) -> Result<(), InvalidSetting> {
     for (key, number) in [
         ("ingestion_rate_mb", limits.ingestion_rate_mb),
         ("ingestion_burst_size_mb", limits.ingestion_burst_size_mb),
+        ("import_rate_mb", limits.import_rate_mb),
     ] {
         ensure(number.is_finite() && number >= 0.0, key, "must be 0 or more")?;
     }

@@ -90,6 +90,10 @@ pub struct LimitsSettings {
     pub per_stream_rate_limit: ByteSize,
     /// Burst per stream.
     pub per_stream_rate_limit_burst: ByteSize,
+    /// Rate of imported history in MB per second, besides `ingestion_rate_mb`; 0 turns imports off.
+    pub import_rate_mb: f64,
+    /// Maximum number of imported streams per ingester in 30 minutes. They do not count for the other limits on streams.
+    pub import_max_streams: u32,
     /// Maximum time range of a query.
     pub max_query_length: Span,
     /// Maximum age of lines that queries can read.
@@ -291,6 +295,8 @@ impl Default for LimitsSettings {
             max_global_streams_per_user: 5000,
             per_stream_rate_limit: ByteSize::mib(3),
             per_stream_rate_limit_burst: ByteSize::mib(15),
+            import_rate_mb: 0.0,
+            import_max_streams: 100_000,
             max_query_length: Span::from_hours(721),
             max_query_lookback: Span::ZERO,
             max_query_range: Span::ZERO,

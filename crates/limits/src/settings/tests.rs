@@ -58,6 +58,8 @@ fn limits_defaults_are_those_of_loki() {
         max_global_streams_per_user: 5000
         per_stream_rate_limit: "3MB"
         per_stream_rate_limit_burst: "15MB"
+        import_rate_mb: 0.0
+        import_max_streams: 100000
         max_query_length: "30d1h"
         max_query_lookback: "0s"
         max_query_range: "0s"

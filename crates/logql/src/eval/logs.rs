@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use larch_types::{PushStamp, Span, StreamId, Timestamp};
+use larch_types::{PushStamp, RowOrder, Span, StreamId, Timestamp};
 
 use crate::ast::LogExpr;
 use crate::budget::{Memory, QueryBudget};
@@ -11,7 +11,7 @@ use crate::build;
 use crate::check::check_log_stages;
 use crate::eval::Identity;
 use crate::eval::streams::Streams;
-use crate::eval::{EntryLabels, EvalError, EvalLimits, InputRow, LabelSet, LogRow, Origin};
+use crate::eval::{EntryLabels, EvalError, EvalLimits, InputRow, LabelSet, LogRow, OrderedRow, Origin};
 use crate::order::{front_filters, run_order};
 use crate::stage::{Hints, Pipeline, Row};
 
@@ -209,6 +209,18 @@ impl LogEvaluation {
     /// order for both directions. Within a stream, backward is the reverse of forward.
     pub fn finish(self) -> Vec<LogRow> {
         self.finish_with_origins().into_iter().map(|(_, row)| row).collect()
+    }
+
+    /// Returns `limit` rows and all others with the time of the last one, in the direction of the query. Rows of
+    /// one time are in no defined order. Only for queries without an interval.
+    pub fn finish_with_ties(self) -> Vec<OrderedRow> {
+        let mut out = Vec::with_capacity(self.buffer.rows);
+        for (identity, kept) in self.buffer.by_time.into_values().flatten() {
+            let (stamp, index) = kept.order;
+            let order = RowOrder { timestamp: kept.row.timestamp, stamp, index };
+            out.push(OrderedRow { origin: Origin { stream: kept.id, identity }, order, row: kept.row });
+        }
+        out
     }
 
     /// Like `finish`, with the origin of each row.

@@ -25,6 +25,6 @@ pub use live::LivePipeline;
 pub use logs::{Direction, LogEvaluation, LogParams};
 pub use metric::{MetricEvaluation, MetricProgram, RangeQuery, Sampler, SeriesLabels};
 pub use range::{Point, Window as SampleWindow, evaluate as evaluate_window, quantile_of};
-pub use result::{EntryLabels, LogRow, MetricAnswer, Origin, Sample, Series};
+pub use result::{EntryLabels, LogRow, MetricAnswer, OrderedRow, Origin, Sample, Series};
 pub use row::{Identity, InputRow};
 pub use steps::Steps;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use larch_types::{StreamId, Timestamp};
+use larch_types::{RowOrder, StreamId, Timestamp};
 
 use crate::eval::{Identity, LabelSet};
 use crate::stage::{Category, Row};
@@ -31,6 +31,14 @@ pub struct LogRow {
 pub struct Origin {
     pub stream: StreamId,
     pub identity: Identity,
+}
+
+/// A row of the answer, with the order of its first copy.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OrderedRow {
+    pub origin: Origin,
+    pub order: RowOrder,
+    pub row: LogRow,
 }
 
 /// The labels of a row by origin. Each name is in one set only.

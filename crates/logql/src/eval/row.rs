@@ -19,9 +19,16 @@ pub struct InputRow<'a> {
     pub level: Option<&'a str>,
 }
 
-/// Two rows with the same time and identity are the same row. An identity is valid only inside the process.
+/// Two rows with the same time and identity are the same row. Larch stores no identity, but cursors contain half of one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Identity(u128);
+
+impl Identity {
+    /// Sorts like the identity.
+    pub const fn upper_half(self) -> u64 {
+        (self.0 >> 64) as u64
+    }
+}
 
 impl<'a> InputRow<'a> {
     pub fn timestamp(&self) -> Timestamp {

@@ -71,8 +71,7 @@ fn to_columns(request: &AppendRequest) -> wire::ingest::RowColumns {
             columns.metadata.append(&mut to_list(entry.metadata.clone()));
         }
     }
-    columns.request =
-        Some(AppendRequest { stamp: request.stamp, levels: request.levels.clone(), streams }.into());
+    columns.request = Some(AppendRequest { levels: request.levels.clone(), streams, ..*request }.into());
     columns
 }
 
@@ -149,6 +148,7 @@ mod tests {
             stamp: PushStamp(7),
             levels: vec!["info".to_owned()],
             streams: vec![stream(&[3, 4, 8]), stream(&[]), stream(&[0, 1])],
+            is_import: true,
         }
     }
 

@@ -15,13 +15,13 @@ use crate::{
     ChunkBatch, ChunkOffer, ChunkStream, CountedLabels, Direction, DroppedRow, EmbeddedLocation, EntryBatch,
     Estimate, EstimateRequest, Failure, FlushRequest, HistogramBatch, HistogramCell, HistogramGap,
     HistogramRequest, HistogramSource, LabelNeedle, LabelSummary, LabelsQuery, LabelsRequest, LevelCount,
-    Needle, NeedleGroup, PageRange, Pair, Part, Partition, PatternSeries, Piece, PieceId, PieceTenant,
-    PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlanScope,
-    PlanTarget, PlannedChunk, PlannedDelete, PlannedSegment, PullRequest, QueryStatistics, Question,
-    ReadBatch, ReadHead, ReadRequest, RefusalReason, ReportHead, ReportPart, ResultEntry, ResultLabels,
-    ResultPart, ResultStream, ResultSummary, RingDigest, Row, RowBatch, SampleSeries, SegmentEntry,
-    Selection, Selector, StateResponse, StreamOutcome, SubscribeRequest, TailEvent, TailStart, Text,
-    TextBatch, TieOrder, WalPoint, WalPosition, wire,
+    Needle, NeedleGroup, Page, PageQuestion, PageRange, Pair, Part, Partition, PatternSeries, Piece, PieceId,
+    PieceTenant, PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest, PlanRequest,
+    PlanScope, PlanTarget, PlannedChunk, PlannedDelete, PlannedSegment, PullRequest, QueryStatistics,
+    Question, ReadBatch, ReadHead, ReadRequest, RefusalReason, ReportHead, ReportPart, ResultEntry,
+    ResultLabels, ResultPart, ResultStream, ResultSummary, RingDigest, Row, RowBatch, RowPlace, SampleSeries,
+    SegmentEntry, Selection, Selector, StateResponse, StreamOutcome, SubscribeRequest, TailEvent, TailStart,
+    Text, TextBatch, TieOrder, WalPoint, WalPosition, wire,
 };
 
 // === domain types ===
@@ -230,7 +230,7 @@ pub(super) fn append_request(random: &mut Random<'_>) -> AppendRequest {
         policy: random.text(),
         write_shards: random.u32(),
     });
-    AppendRequest { stamp: PushStamp(random.u128()), levels, streams }
+    AppendRequest { stamp: PushStamp(random.u128()), levels, streams, is_import: random.flag() }
 }
 
 pub(super) fn append_response(random: &mut Random<'_>) -> AppendResponse {
@@ -427,9 +427,13 @@ pub(super) fn pull_request(random: &mut Random<'_>) -> PullRequest {
     PullRequest { worker: node(random), concurrency: random.u32().max(1) }
 }
 
+fn row_place(random: &mut Random<'_>) -> RowPlace {
+    RowPlace::from_bytes(&std::array::from_fn(|_| random.byte()))
+}
+
 fn question(random: &mut Random<'_>) -> Question {
     let any_of = random.list(selector);
-    match random.below(8) {
+    match random.below(9) {
         0 => Question::Logs {
             query: random.text(),
             direction: direction(random),
@@ -450,6 +454,12 @@ fn question(random: &mut Random<'_>) -> Question {
         4 => Question::Stats { any_of },
         5 => Question::Estimate { any_of, needles: needles(random) },
         6 => Question::Fields { query: random.text(), names: random.list(Random::name) },
+        7 => Question::Page(PageQuestion {
+            query: random.text(),
+            direction: direction(random),
+            limit: random.u64(),
+            page: Page { cursor: random.maybe(row_place), is_one_stream: random.flag() },
+        }),
         _ => Question::Patterns { any_of, step: step(random) },
     }
 }
@@ -495,7 +505,8 @@ fn entry_batch(random: &mut Random<'_>) -> EntryBatch {
         timestamp: time(random),
         line: random.bytes(),
     });
-    EntryBatch { streams, labels, entries }
+    let places = random.maybe(|random| entries.iter().map(|_| row_place(random)).collect());
+    EntryBatch { streams, labels, entries, places: places.unwrap_or_default() }
 }
 
 fn sample_series(random: &mut Random<'_>) -> SampleSeries {

@@ -85,6 +85,7 @@ pub(crate) fn append(line: Bytes) -> AppendRequest {
             policy: "p".into(),
             write_shards: 3,
         }],
+        is_import: true,
     }
 }
 

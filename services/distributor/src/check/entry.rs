@@ -1,8 +1,9 @@
 //! Checks a single row.
 
 use larch_limits::LimitsSettings;
-use larch_types::Timestamp;
+use larch_types::{Labels, Timestamp};
 
+use super::CheckContext;
 use super::problems::Problem;
 use crate::pushed::{PushedEntry, PushedTime};
 
@@ -11,17 +12,22 @@ use crate::pushed::{PushedEntry, PushedTime};
 pub(super) struct TimeBounds {
     oldest: PushedTime,
     newest: PushedTime,
+    /// Older rows are beyond their retention.
+    expiry: Option<PushedTime>,
 }
 
 impl TimeBounds {
-    /// Backfilled rows can have any age.
-    pub(super) fn new(now: Timestamp, limits: &LimitsSettings, backfill: bool) -> Self {
-        let oldest = if limits.reject_old_samples && !backfill {
+    /// Backfilled rows can have any age, and imported rows any age within their retention.
+    pub(super) fn new(against: &CheckContext<'_>, labels: &Labels) -> Self {
+        let CheckContext { compiled, head, retention, now, .. } = against;
+        let limits = &compiled.limits;
+        let expiry = retention.and_then(|retention| retention.expiry(labels, *now)).map(PushedTime::from);
+        let oldest = if limits.reject_old_samples && head.backfill.is_none() && !head.is_import() {
             now.minus(limits.reject_old_samples_max_age)
         } else {
             Timestamp::MIN
         };
-        Self { oldest: oldest.into(), newest: now.plus(limits.creation_grace_period).into() }
+        Self { oldest: oldest.into(), newest: now.plus(limits.creation_grace_period).into(), expiry }
     }
 }
 
@@ -35,6 +41,9 @@ pub(super) fn check_entry<'s>(
     let time = entry.time;
     if time < times.oldest {
         return Err(Problem::TooOld { stream, time, oldest: times.oldest });
+    }
+    if let Some(oldest) = times.expiry.filter(|expiry| time < *expiry) {
+        return Err(Problem::Expired { stream, oldest });
     }
     // Times that do not fit a `Timestamp` are out of range, and the lower bound was just checked.
     let Some(timestamp) = time.timestamp().filter(|_| time <= times.newest) else {

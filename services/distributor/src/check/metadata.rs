@@ -12,6 +12,9 @@ use crate::pushed::PushedPair;
 
 const DETECTED_LEVEL: &str = "detected_level";
 
+/// Levels are single words. A longer text stays metadata, so that the limits on metadata and rates count it.
+const MAX_LEVEL_BYTES: usize = 256;
+
 /// Returns the pairs sorted by name. For duplicate names, the last value wins. Empty values are removed.
 /// `sanitized` counts values in which a blank replaced invalid UTF-8 or U+FFFD.
 pub(super) fn normalized(pushed: Vec<PushedPair>, sanitized: &mut u64) -> Result<Vec<Pair>, InvalidName> {
@@ -90,6 +93,14 @@ pub(super) fn detect_level<'r>(
     let metadata = &*metadata;
     let value_of = |name: &str| find(metadata, name).map(|place| metadata[place].value.as_str());
     Some(detector.of_row(of_stream, value_of, line))
+}
+
+/// Removes `detected_level` from an imported row and returns it. As metadata, it would be part of the row's identity, and
+/// the row would differ from its copy that was pushed live.
+pub(super) fn take_level(metadata: &mut Vec<PushedPair>) -> Option<Text> {
+    let is_level = |pair: &PushedPair| pair.name == DETECTED_LEVEL && pair.value.len() <= MAX_LEVEL_BYTES;
+    let pair = metadata.extract_if(.., |pair| is_level(pair)).last()?;
+    Text::from_utf8(pair.value).filter(|level| !level.as_bytes().is_empty())
 }
 
 /// Adds the fields that the tenant configured in `discover_generic_fields`.

@@ -12,6 +12,7 @@ mod stream;
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use larch_limits::Retention;
 use larch_logql::InvalidName;
 use larch_proto::AppendStream;
 use larch_types::{TenantId, Timestamp};
@@ -32,6 +33,8 @@ pub(crate) struct CheckContext<'c> {
     pub(crate) head: &'c Head,
     /// Policy that the client has chosen for all streams.
     pub(crate) policy: Option<Arc<str>>,
+    /// The only limit on the age of imported rows.
+    pub(crate) retention: Option<&'c Retention>,
     pub(crate) now: Timestamp,
     pub(crate) metrics: &'c Metrics,
     pub(crate) usage: &'c UsageTracker,
@@ -112,7 +115,7 @@ pub(crate) fn check(
     if checked.sanitized > 0 {
         metrics.sanitized(tenant, checked.sanitized);
     }
-    if let Some(newest) = checked.newest.and_then(PushedTime::timestamp) {
+    if let Some(newest) = checked.newest.and_then(PushedTime::timestamp).filter(|_| !head.is_import()) {
         let lag = u64::try_from(now.since(newest).nanos() / NANOS_PER_MILLI).unwrap_or(0);
         metrics.lag(tenant, usage.agent_label(tenant, &head.user_agent), head.protocol, lag);
     }

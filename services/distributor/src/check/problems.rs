@@ -34,6 +34,11 @@ pub(crate) enum Problem<'s> {
         "entry for stream '{stream}' has timestamp too old: {time}, oldest acceptable timestamp is: {oldest}"
     )]
     TooOld { stream: &'s str, time: PushedTime, oldest: PushedTime },
+    #[error(
+        "stream '{stream}' has entries from before {oldest}, which its retention would delete at once: raise \
+         retention_period or retention_stream"
+    )]
+    Expired { stream: &'s str, oldest: PushedTime },
     #[error("entry for stream '{stream}' has timestamp too new: {time}")]
     TooNew { stream: &'s str, time: PushedTime },
     #[error(
@@ -71,7 +76,7 @@ impl Problem<'_> {
             Self::DeniedLabel { .. } => Reason::DeniedLabel,
             Self::InvalidLabels { .. } => Reason::InvalidLabels,
             Self::EnforcedLabels { .. } => Reason::EnforcedLabels,
-            Self::TooOld { .. } => Reason::TooOld,
+            Self::TooOld { .. } | Self::Expired { .. } => Reason::TooOld,
             Self::TooNew { .. } => Reason::TooNew,
             Self::LineTooLong { .. } => Reason::LineTooLong,
             Self::MetadataDisallowed { .. } => Reason::MetadataDisallowed,

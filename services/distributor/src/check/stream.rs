@@ -9,7 +9,7 @@ use larch_proto::{AppendEntry, AppendStream};
 use larch_types::{TenantId, Timestamp};
 
 use super::entry::{TimeBounds, check_entry};
-use super::metadata::{add_fields, detect_level, normalized};
+use super::metadata::{add_fields, detect_level, normalized, take_level};
 use super::problems::Problem;
 use super::{AcceptedStream, AcceptedVolume, CheckContext, CheckedPush, IngestionBlock, InvalidStream};
 use crate::compiled_limits::NO_POLICY;
@@ -43,17 +43,19 @@ impl CheckedPush {
         for entry in &entries {
             metrics.bytes_per_line.observe(entry.line.len() as f64);
         }
-        truncate_lines(against, &mut entries);
+        if !head.is_import() {
+            truncate_lines(against, &mut entries);
+        }
 
         let first_row = self.rows;
         // Decoders limit a push to far fewer than 2^32 rows.
         self.rows = self.rows.saturating_add(entries.len() as u32);
-        if let Some(problem) = stream_problem(tenant, &compiled.limits, labels, &accepted) {
+        if let Some(problem) = stream_problem(against, labels, &accepted) {
             against.discard(accepted.account(tenant, head), problem.reason(), received);
             self.problems.add(&problem);
             return Ok(());
         }
-        if let Some(blocked) = blocked(tenant, &compiled.limits, against.now, accepted.policy.as_deref()) {
+        if let Some(blocked) = blocked(against, accepted.policy.as_deref()) {
             let reason = if blocked.policy.is_some() { Reason::BlockedPolicy } else { Reason::Blocked };
             against.discard(accepted.account(tenant, head), reason, received);
             // With a success status, blocked streams are dropped silently.
@@ -103,13 +105,14 @@ impl CheckedPush {
         first_row: u32,
         accepted: &mut AcceptedVolume,
     ) -> Result<AppendStream, InvalidName> {
-        let CheckContext { tenant, compiled, head, now, .. } = against;
-        let limits = &compiled.limits;
-        let times = TimeBounds::new(*now, limits, head.backfill.is_some());
+        let CheckContext { tenant, compiled, head, .. } = against;
+        let (limits, is_import) = (&compiled.limits, head.is_import());
+        let times = TimeBounds::new(against, &labels.labels);
         let of_stream = compiled.levels.as_ref().and_then(|levels| levels.of_stream(&labels.labels));
         let mut duplicates = Duplicates::default();
         let mut rows: Vec<AppendEntry> = Vec::with_capacity(entries.len());
-        for (index, entry) in (first_row..).zip(entries) {
+        for (index, mut entry) in (first_row..).zip(entries) {
+            let imported_level = if is_import { take_level(&mut entry.metadata) } else { None };
             self.newest = self.newest.max(Some(entry.time));
             let mut timestamp = match check_entry(&labels.text, &entry, times, limits) {
                 Ok(timestamp) => timestamp,
@@ -121,14 +124,16 @@ impl CheckedPush {
                 }
             };
             let mut metadata = normalized(entry.metadata, &mut self.sanitized)?;
-            let level = compiled.levels.as_ref().and_then(|levels| {
-                let level = detect_level(levels, of_stream, &mut metadata, &entry.line)?;
-                Some(self.levels.place(level))
-            });
-            if let Some(fields) = &compiled.fields {
+            let level = match (&imported_level, &compiled.levels) {
+                (Some(level), _) => Some(level.as_str()),
+                (None, Some(levels)) => detect_level(levels, of_stream, &mut metadata, &entry.line),
+                (None, None) => None,
+            };
+            let level = level.map(|level| self.levels.place(level));
+            if let Some(fields) = compiled.fields.as_ref().filter(|_| !is_import) {
                 add_fields(fields, &labels.labels, &entry.line, &mut metadata);
             }
-            if limits.increment_duplicate_timestamp {
+            if limits.increment_duplicate_timestamp && !is_import {
                 timestamp = duplicates.moved(rows.last(), timestamp, &entry.line);
             }
             let sizes = metadata.iter().map(|pair| pair.name.as_bytes().len() + pair.value.as_bytes().len());
@@ -165,6 +170,7 @@ fn add_volume(volumes: &mut Vec<AcceptedVolume>, added: AcceptedVolume) -> usize
 }
 
 const OK: u16 = 200;
+const FORBIDDEN: u16 = 403;
 
 fn volume_of(entries: &[PushedEntry]) -> Volume {
     let mut volume = Volume { rows: entries.len() as u64, ..Volume::default() };
@@ -215,19 +221,18 @@ fn truncate_lines(against: &CheckContext<'_>, entries: &mut [PushedEntry]) {
 
 /// Returns the first reason to reject the whole stream.
 fn stream_problem<'s>(
-    tenant: &'s TenantId,
-    limits: &LimitsSettings,
+    against: &CheckContext<'s>,
     labels: &'s StreamLabels,
     accepted: &'s AcceptedVolume,
 ) -> Option<Problem<'s>> {
+    let (tenant, limits) = (against.tenant, &against.compiled.limits);
+    // History cannot get the labels that are required today.
+    let missing = || missing_labels(tenant, limits, labels, accepted).filter(|_| !against.head.is_import());
     let duplicate =
         || labels.duplicate.as_ref().map(|name| Problem::Duplicate { stream: &labels.text, name });
     let denied =
         || labels.denied.refused.as_ref().map(|name| Problem::DeniedLabel { stream: &labels.text, name });
-    label_problem(limits, labels)
-        .or_else(duplicate)
-        .or_else(denied)
-        .or_else(|| missing_labels(tenant, limits, labels, accepted))
+    label_problem(limits, labels).or_else(duplicate).or_else(denied).or_else(missing)
 }
 
 fn label_problem<'s>(limits: &LimitsSettings, labels: &'s StreamLabels) -> Option<Problem<'s>> {
@@ -281,14 +286,11 @@ fn missing_labels<'s>(
     })
 }
 
-fn blocked(
-    tenant: &TenantId,
-    limits: &LimitsSettings,
-    now: Timestamp,
-    policy: Option<&str>,
-) -> Option<IngestionBlock> {
-    let status = limits.block_ingestion_status_code;
-    let tenant = tenant.to_string();
+fn blocked(against: &CheckContext<'_>, policy: Option<&str>) -> Option<IngestionBlock> {
+    let (limits, now) = (&against.compiled.limits, against.now);
+    // The configured status may be a success, which keeps agents from retrying. An import must not lose rows silently.
+    let status = if against.head.is_import() { FORBIDDEN } else { limits.block_ingestion_status_code };
+    let tenant = against.tenant.to_string();
     if let Some(until) = limits.block_ingestion_until.at(now) {
         return Some(IngestionBlock { tenant, policy: None, until, status });
     }

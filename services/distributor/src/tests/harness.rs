@@ -41,6 +41,7 @@ pub(super) struct TestOptions {
     /// Number of ingesters and replicas per stream.
     pub(super) ingesters: Option<usize>,
     pub(super) replication_factor: Option<u32>,
+    pub(super) has_retention: bool,
 }
 
 pub(super) struct TestDistributor {
@@ -89,7 +90,7 @@ fn build(wanted: TestOptions, world: sim::World) -> TestDistributor {
         env: world.env.clone(),
         metrics: metrics.clone(),
         settings: Arc::new(settings),
-        limits: TenantLimits::new(wanted.limits, Default::default()),
+        limits: TenantLimits::new(wanted.limits, Default::default()).with_retention(wanted.has_retention),
         tenancy: Tenancy::new(true, "fake").unwrap(),
         open_dir: Arc::new(move |_| Ok(Arc::new(dir.clone()))),
         segments: Segments::new(catalog.clone(), &Default::default(), &metrics),

@@ -5,6 +5,7 @@ mod extras;
 mod grpc;
 mod harness;
 mod hostile;
+mod imports;
 mod limits;
 mod otlp;
 mod recorded;

@@ -259,11 +259,11 @@ impl Cluster {
         }
         let otherwise = match has_replicas {
             true => {
-                "accept the loss of their newest rows with `larchctl ring forget ADDRESS ID --accept-loss`"
+                "accept the loss of their newest rows with `larchctl ring forget --addr URL ID --accept-loss`"
                     .to_owned()
             }
             false => format!(
-                "they are forgotten after {}, or at once with `larchctl ring forget ADDRESS ID`",
+                "they are forgotten after {}, or at once with `larchctl ring forget --addr URL ID`",
                 self.settings.takeover_after
             ),
         };

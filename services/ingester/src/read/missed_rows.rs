@@ -74,14 +74,14 @@ pub(super) async fn read(shared: Arc<Shared>, gap: Gap, turns: Arc<FairQueue>) -
     read.await.unwrap_or_else(|_| vec![unknown_rows(upto)])
 }
 
-/// Returns `None` for records of other kinds and tenants, and for adopted rows, which tails get from their primary.
+/// Returns `None` for records of other kinds and tenants, for imports, and for adopted rows, which tails get from their primary.
 fn new_push(record: &[u8], tenant: &TenantId, node: NodeId) -> Option<AppendRequest> {
     if record::tenant_of_push(record) != Some(tenant.as_str().as_bytes()) {
         return None;
     }
     match record::decode(Bytes::copy_from_slice(record)).ok()?.content {
         Content::Push(_, PushOrigin::Primary(attempt)) if attempt.primary != node => None,
-        Content::Push(push, _) => Some(push),
+        Content::Push(push, _) if !push.is_import => Some(push),
         _ => None,
     }
 }

@@ -21,6 +21,7 @@ fn a_push() -> (TenantId, AppendRequest) {
         stamp: PushStamp(u128::MAX - 1),
         levels: vec!["info".to_owned()],
         streams: vec![stream],
+        is_import: false,
     };
     ("acme".parse().unwrap(), request)
 }

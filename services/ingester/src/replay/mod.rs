@@ -157,9 +157,13 @@ impl Replay {
         let limits = self.limits.limits(tenant);
         let tenant = tenants.find_or_create(tenant);
         for stream in &push.streams {
-            let limits = StreamLimits::new(&limits, &stream.policy, 1);
+            let limits = if push.is_import {
+                StreamLimits::of_import(&limits)
+            } else {
+                StreamLimits::new(&limits, &stream.policy, 1)
+            };
             let id = StreamId::of_canonical(&stream.labels);
-            tenant.streams.restore(id, stream.labels.len(), limits, now);
+            tenant.streams_of(&push).restore(id, stream.labels.len(), limits, now);
         }
         let rows = push.streams.iter().map(|stream| stream.entries.len() as u64).sum();
         match tenant.apply(&Arc::new(push), origin, position, now) {

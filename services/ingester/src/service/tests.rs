@@ -29,6 +29,7 @@ const APP: &str = "{app=\"a\"}";
 mod cleanup;
 mod copy_forward;
 mod hostile;
+mod imports;
 mod log_files;
 mod set_aside;
 mod shutdown;

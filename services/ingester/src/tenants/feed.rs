@@ -349,7 +349,7 @@ fn copy_push(request: &AppendRequest) -> AppendRequest {
         write_shards: stream.write_shards,
     };
     let streams = request.streams.iter().map(copy_stream).collect();
-    AppendRequest { stamp: request.stamp, levels: request.levels.clone(), streams }
+    AppendRequest { levels: request.levels.clone(), streams, ..*request }
 }
 
 /// Each row gets its own buffer, because a tail may keep only one row of a push.

@@ -79,6 +79,7 @@ impl Tenants {
         let mut idle = Vec::new();
         for tenant in self.all() {
             tenant.streams.forget_idle(now);
+            tenant.imported_streams.forget_idle(now);
             tenant.feed.forget_if_abandoned(now);
             if tenant.is_idle() {
                 idle.push(tenant.id.clone());

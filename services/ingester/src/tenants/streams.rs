@@ -124,6 +124,11 @@ impl<'l> StreamLimits<'l> {
             burst: or(own_burst, limits.per_stream_rate_limit_burst.as_u64()),
         }
     }
+
+    /// An import sends days of a stream in seconds, so only the distributor limits its rate.
+    pub(crate) fn of_import(limits: &LimitsSettings) -> StreamLimits<'l> {
+        StreamLimits { group: "", max_streams: limits.import_max_streams as usize, rate: 0, burst: 0 }
+    }
 }
 
 impl Streams {

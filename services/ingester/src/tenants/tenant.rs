@@ -19,6 +19,8 @@ pub(crate) struct Tenant {
     pub(crate) id: TenantId,
     /// Active streams and their limits.
     pub(crate) streams: Streams,
+    /// Streams of recent imports. A stream can be in both tables.
+    pub(crate) imported_streams: Streams,
     /// Latest pushes, for live tails.
     pub(crate) feed: Feed,
     pub(crate) rows: TenantRows,
@@ -65,6 +67,7 @@ impl Tenant {
         Self {
             id,
             streams: Streams::default(),
+            imported_streams: Streams::default(),
             feed: Feed::new(feeds),
             rows: TenantRows::new(),
             flushes: FlushState::default(),
@@ -98,15 +101,21 @@ impl Tenant {
             Ok(outcome)
         })?;
         // Tails have got adopted rows from their primary, possibly hours ago.
-        if !matches!(origin, PushOrigin::Adopted(_)) {
+        if !request.is_import && !matches!(origin, PushOrigin::Adopted(_)) {
             self.feed.offer(request, position, now);
         }
         Ok(outcome)
     }
 
+    /// The table that counts the streams of a push.
+    pub(crate) fn streams_of(&self, request: &AppendRequest) -> &Streams {
+        if request.is_import { &self.imported_streams } else { &self.streams }
+    }
+
     /// Whether the tenant has neither rows nor files nor tails here, and no stream was pushed to for a while.
     pub(crate) fn is_idle(&self) -> bool {
-        self.rows.is_empty() && self.feed.is_unused() && self.streams.counts().active == 0
+        let streams = self.streams.counts().active + self.imported_streams.counts().active;
+        self.rows.is_empty() && self.feed.is_unused() && streams == 0
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {

@@ -10,6 +10,7 @@ use larch_rpc::CallError;
 use larch_runtime::Env;
 use larch_types::ErrorKind;
 
+use crate::shared::capacity::Capacity;
 use crate::tenants::Tenant;
 use crate::tenants::rows::{FLUSH_BYTES, RowStats};
 
@@ -27,6 +28,17 @@ pub(super) fn check_flushes(tenant: &Tenant) -> Result<(), CallError> {
     }
     let text =
         "the tenant's rows cannot be written to segment files; pushes are refused until a flush succeeds";
+    Err(CallError::new(ErrorKind::TooMany, text))
+}
+
+/// Refuses imports as soon as flushes are behind, which leaves the remaining memory and disk to live pushes.
+pub(super) fn check_import(capacity: &Capacity, tenant: &Tenant) -> Result<(), CallError> {
+    let is_short = capacity.excess_memory() > 0 || capacity.is_short_of_disk();
+    if !is_short && wait_after(&tenant.rows.stats()).is_zero() {
+        return Ok(());
+    }
+    capacity.signal_shortage();
+    let text = "the ingester keeps its remaining memory and disk for live pushes: import again when some rows are flushed";
     Err(CallError::new(ErrorKind::TooMany, text))
 }
 

@@ -5,7 +5,9 @@ use larch_types::StreamId;
 use tracing::info;
 
 use super::Writer;
-use super::refusal::{MAX_TEXT_BYTES, over_a_limit, too_fast, too_many_label_bytes, too_many_streams};
+use super::refusal::{
+    MAX_TEXT_BYTES, over_a_limit, too_fast, too_many_imported_streams, too_many_label_bytes, too_many_streams,
+};
 use crate::shared::log::PendingPush;
 use crate::tenants::Tenant;
 use crate::tenants::streams::{StreamLimits, StreamPush, StreamRefusal};
@@ -29,7 +31,8 @@ pub(super) fn apply(
     let limits = writer.limits.limits(&tenant.id);
     let logs_new_streams = writer.limits.operational(&tenant.id).log_stream_creation;
     let now = writer.shared.env.clock.monotonic();
-    let primaries = tenant.streams.count_primaries(primaries, now);
+    let (streams, is_import) = (tenant.streams_of(&request), request.is_import);
+    let primaries = streams.count_primaries(primaries, now);
     let mut outcomes = vec![StreamOutcome::default(); request.streams.len()];
     let mut refused = Vec::new();
     let mut admitted = Vec::with_capacity(request.streams.len());
@@ -40,9 +43,13 @@ pub(super) fn apply(
             shards: stream.write_shards,
             bytes: line_bytes(&stream.entries),
         };
-        let limits = StreamLimits::new(&limits, &stream.policy, primaries);
-        let is_new = logs_new_streams && !tenant.streams.is_active(push.id);
-        match tenant.streams.admit(push, limits, now) {
+        let limits = if is_import {
+            StreamLimits::of_import(&limits)
+        } else {
+            StreamLimits::new(&limits, &stream.policy, primaries)
+        };
+        let is_new = logs_new_streams && !streams.is_active(push.id);
+        match streams.admit(push, limits, now) {
             Ok(()) => {
                 if is_new {
                     info!(tenant = %tenant.id, stream = stream.labels, "stream created");
@@ -60,6 +67,7 @@ pub(super) fn apply(
     for RefusedStream { place, stream, refusal, rate } in refused.into_iter().rev() {
         let failure = match refusal {
             _ if text_bytes >= MAX_TEXT_BYTES => over_a_limit(),
+            _ if is_import => too_many_imported_streams(&tenant.id, limits.import_max_streams),
             StreamRefusal::StreamLimit => too_many_streams(&tenant.id, &stream),
             StreamRefusal::LabelBytes { limit } => too_many_label_bytes(&tenant.id, limit),
             StreamRefusal::RateLimit => too_fast(&tenant.id, &stream, rate, writer.max_named_rows),
@@ -80,7 +88,7 @@ pub(super) fn refund(writer: &Writer, push: &PendingPush) {
     let now = writer.shared.env.clock.monotonic();
     for stream in &push.request.streams {
         let id = StreamId::of_canonical(&stream.labels);
-        push.tenant.streams.refund(id, line_bytes(&stream.entries), now);
+        push.tenant.streams_of(&push.request).refund(id, line_bytes(&stream.entries), now);
     }
 }
 

@@ -82,6 +82,9 @@ impl Writer {
         let tenant = tenants.find_or_create(tenant);
         capacity.check_share(&tenant, needed)?;
         backpressure::check_flushes(&tenant)?;
+        if request.is_import {
+            backpressure::check_import(capacity, &tenant)?;
+        }
         backpressure::wait_for_flushes(env, &tenant).await;
         check_rows(&tenant, &request)?;
         let primaries = attempt.as_ref().map_or(1, |attempt| attempt.primaries);

@@ -34,6 +34,15 @@ pub(super) fn too_many_label_bytes(tenant: &TenantId, limit: u64) -> Failure {
     Failure { kind: ErrorKind::TooMany, text }
 }
 
+/// For a new stream of an import. Loki has no imports.
+pub(super) fn too_many_imported_streams(tenant: &TenantId, limit: u32) -> Failure {
+    let text = format!(
+        "tenant {tenant} has imported too many streams in the last 30 minutes (limit: {limit}): wait, or raise \
+         its limit import_max_streams"
+    );
+    Failure { kind: ErrorKind::TooMany, text }
+}
+
 /// For a stream over its rate limit. The text names up to `max_named` rows; 0 names all.
 pub(super) fn too_fast(tenant: &TenantId, stream: &AppendStream, rate: u64, max_named: u32) -> Failure {
     let (limit, labels) = (ByteSize::bytes(rate), &stream.labels);

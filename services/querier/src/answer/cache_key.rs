@@ -58,7 +58,10 @@ fn reads(task: &Task, question: &Question) -> Option<Vec<Read>> {
         Question::Volume { any_of, .. } | Question::Stats { any_of } => {
             Some(vec![Read::all(any_of.clone(), task.range)])
         }
-        Question::Labels { .. } | Question::Estimate { .. } | Question::Patterns { .. } => None,
+        Question::Page(_)
+        | Question::Labels { .. }
+        | Question::Estimate { .. }
+        | Question::Patterns { .. } => None,
     }
 }
 

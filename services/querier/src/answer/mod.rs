@@ -1,6 +1,7 @@
 //! Answers pieces. Each kind of question has its own file.
 
 mod cache_key;
+mod entries;
 mod estimate;
 mod fields;
 mod invalid_stage;
@@ -8,6 +9,7 @@ mod labels;
 mod logs;
 mod metric;
 mod output;
+mod page;
 mod patterns;
 mod samples;
 mod statistics;
@@ -17,7 +19,9 @@ mod volume;
 
 use std::time::Duration;
 
-use larch_proto::{AnswerPath, NeedleGroup, QueryStatistics, Question, ResultSummary, Selector};
+use larch_proto::{
+    AnswerPath, NeedleGroup, PageQuestion, QueryStatistics, Question, ResultSummary, Selector,
+};
 use larch_rpc::CallError;
 use tracing::debug;
 
@@ -82,6 +86,7 @@ async fn answer_once(task: &Task, question: &Question, output: &Output) -> Resul
         Question::Logs { query, direction, limit, interval } => {
             logs::answer(task, query, *direction, *limit, *interval, output).await?
         }
+        Question::Page(question) => page::answer(task, question, output).await?,
         Question::Metric { query, start, end, step } => {
             metric::answer(task, query, *start, *end, *step, output).await?
         }
@@ -133,6 +138,7 @@ impl Execution {
 pub(crate) fn question_kind(question: &Question) -> &'static str {
     match question {
         Question::Logs { .. } => "logs",
+        Question::Page(_) => "page",
         Question::Metric { .. } => "metric",
         Question::Fields { .. } => "fields",
         Question::Labels { .. } => "labels",
@@ -150,7 +156,9 @@ pub(crate) fn question_bytes(question: &Question) -> usize {
         matchers.map(|matcher| matcher.name.len() + matcher.value.len()).sum()
     };
     match question {
-        Question::Logs { query, .. } | Question::Metric { query, .. } => query.len(),
+        Question::Logs { query, .. }
+        | Question::Page(PageQuestion { query, .. })
+        | Question::Metric { query, .. } => query.len(),
         Question::Fields { query, names } => query.len() + names.iter().map(String::len).sum::<usize>(),
         Question::Labels { any_of, .. }
         | Question::Volume { any_of, .. }
@@ -165,9 +173,10 @@ pub(crate) fn question_bytes(question: &Question) -> usize {
 /// Text of the query, for logs. Empty for questions that have only selectors.
 pub(crate) fn question_text(question: &Question) -> &str {
     match question {
-        Question::Logs { query, .. } | Question::Metric { query, .. } | Question::Fields { query, .. } => {
-            query
-        }
+        Question::Logs { query, .. }
+        | Question::Page(PageQuestion { query, .. })
+        | Question::Metric { query, .. }
+        | Question::Fields { query, .. } => query,
         Question::Labels { .. }
         | Question::Volume { .. }
         | Question::Stats { .. }

@@ -18,7 +18,7 @@ pub(super) fn of_metric_scan(scan: &MetricScan, passed: u64, run_ns: u64) -> Que
 }
 
 /// As [`of_metric_scan`], for a log query.
-pub(super) fn of_log_scan(scan: &LogScan) -> QueryStatistics {
+pub(super) fn of_log_scan<R>(scan: &LogScan<R>) -> QueryStatistics {
     new(scan.streams.table.len(), scan.totals, &scan.segments, &scan.heads, scan.passed, scan.run_ns)
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use larch_engine::{KnownStream, StreamLabels, StreamTable};
 use larch_rpc::CallError;
-use larch_types::{StreamId, TenantId};
+use larch_types::{ErrorKind, StreamId, TenantId};
 
 use crate::rows::{Budget, QueryContext, Stream, identify, invalid_plan};
 
@@ -40,6 +40,11 @@ impl KnownStreams {
     pub(super) fn new(context: &QueryContext) -> Self {
         let (has_several_tenants, budget) = (context.has_several_tenants(), context.budget());
         Self { table: StreamTable::default(), has_several_tenants, budget, new_bytes: 0 }
+    }
+
+    /// The stream of a row of the result.
+    pub(crate) fn get(&self, id: StreamId) -> Result<&KnownStream, CallError> {
+        self.table.find(id).ok_or_else(|| CallError::new(ErrorKind::Internal, "entry of an unknown stream"))
     }
 
     /// For streams of ingesters, whose memory is counted with their rows.

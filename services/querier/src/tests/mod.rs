@@ -9,6 +9,7 @@ mod fakes;
 mod harness;
 mod needed_labels;
 mod needles;
+mod pages;
 mod patterns;
 mod planner;
 mod questions;

@@ -7,7 +7,6 @@ use larch_api::{
 };
 use larch_logql::{Expr, StopFlag, parse_log};
 use larch_proto::{Direction, LabelsQuery};
-use larch_types::Span;
 
 use super::execute::{Execution, LogParams, QueryResult};
 use super::labels::{optional_selector, search};
@@ -52,7 +51,7 @@ async fn detect_fields(
     let logged = QueryParams::new(QueryType::DetectedFields, &params.query, bounds);
     execution.record.params = Some(QueryParams { limit, ..logged });
     execution.check_log_query(&expr, &params.query, limit)?;
-    let rows = LogParams { bounds, limit, direction: Direction::Backward, interval: Span::ZERO };
+    let rows = LogParams::new(bounds, limit, Direction::Backward);
     let QueryResult { results, statistics, .. } = execution.run_log_query(expr, &params.query, rows).await?;
     execution.record.statistics = statistics;
     let mut fields = FieldDetector::new(field_query);

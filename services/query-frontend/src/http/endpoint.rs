@@ -18,6 +18,8 @@ pub(super) enum Endpoint {
     DetectedFields,
     DetectedFieldValues { name: String },
     Fields,
+    Rows,
+    Context,
 }
 
 impl Endpoint {
@@ -39,6 +41,8 @@ impl Endpoint {
             Self::DetectedFields => "detected_fields",
             Self::DetectedFieldValues { .. } => "detected_field_values",
             Self::Fields => "fields",
+            Self::Rows => "rows",
+            Self::Context => "context",
         }
     }
 }

@@ -12,7 +12,7 @@ use super::endpoint::Endpoint;
 use super::execute::Execution;
 use super::request::{RawRequest, ReadRequest, read_tenants};
 use super::response::{error_response, json_response};
-use super::{detected, fields, index, labels, query};
+use super::{detected, fields, index, labels, query, rows};
 use crate::compute::run_request;
 use crate::error::ReadError;
 use crate::frontend::Frontend;
@@ -74,5 +74,7 @@ async fn dispatch(execution: &mut Execution<'_>, endpoint: &Endpoint) -> Result<
         Endpoint::DetectedFields => detected::fields(execution).await,
         Endpoint::DetectedFieldValues { name } => detected::values(execution, name).await,
         Endpoint::Fields => fields::top_values(execution).await,
+        Endpoint::Rows => rows::page(execution).await,
+        Endpoint::Context => rows::context(execution).await,
     }
 }

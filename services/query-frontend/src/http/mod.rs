@@ -13,6 +13,7 @@ mod query;
 mod request;
 mod response;
 mod routes;
+mod rows;
 mod rule_queries;
 
 pub(crate) use routes::routes;

@@ -44,7 +44,13 @@ pub(super) async fn range(execution: &mut Execution<'_>) -> Result<JsonBody, Rea
     execution.record.params = Some(QueryParams { step, limit, ..logged });
     match &expr {
         Expr::Log(_) => {
-            answer_log(execution, &query, expr, LogParams { bounds, limit, direction, interval }).await
+            answer_log(
+                execution,
+                &query,
+                expr,
+                LogParams { interval, ..LogParams::new(bounds, limit, direction) },
+            )
+            .await
         }
         Expr::Metric(_) => answer_metric(execution, &query, expr, Times { bounds, step }).await,
     }
@@ -61,7 +67,7 @@ pub(super) async fn instant(execution: &mut Execution<'_>) -> Result<JsonBody, R
         Expr::Log(_) => {
             let bounds = Bounds { start: time.minus(INSTANT_REACH), end: time };
             // Instant queries always return the newest rows.
-            let params = LogParams { bounds, limit, direction: Direction::Backward, interval: Span::ZERO };
+            let params = LogParams::new(bounds, limit, Direction::Backward);
             answer_log(execution, &query, expr, params).await
         }
         Expr::Metric(_) => answer_metric(execution, &query, expr, times).await,
@@ -75,7 +81,7 @@ pub(super) async fn legacy(execution: &mut Execution<'_>) -> Result<JsonBody, Re
     let (expr, query) = legacy_query(&query, request.form.get("regexp"))?;
     let logged = QueryParams::new(query_type_of(&expr), &query, bounds);
     execution.record.params = Some(QueryParams { limit, ..logged });
-    let params = LogParams { bounds, limit, direction, interval: Span::ZERO };
+    let params = LogParams::new(bounds, limit, direction);
     let (rows, _) = run_log(execution, &query, expr, params, false).await?;
     Ok(legacy_logs(rows, &execution.record.statistics))
 }

@@ -31,6 +31,8 @@ pub(crate) fn routes(frontend: Arc<Frontend>) -> Router {
         ("/loki/api/v1/detected_labels", Endpoint::DetectedLabels),
         ("/loki/api/v1/detected_fields", Endpoint::DetectedFields),
         ("/larch/api/v1/fields", Endpoint::Fields),
+        ("/larch/api/v1/rows", Endpoint::Rows),
+        ("/larch/api/v1/context", Endpoint::Context),
         ("/api/prom/query", Endpoint::LegacyQuery),
         ("/api/prom/label", Endpoint::Labels { legacy: true }),
         ("/api/prom/series", Endpoint::Series),

@@ -22,7 +22,7 @@ pub(crate) fn merge_rows(
     let mut merged = EntryBatch::default();
     let mut orders: Vec<StreamOrder> = Vec::new();
     for batch in results.iter_mut().flat_map(|piece| std::mem::take(&mut piece.entries)) {
-        let EntryBatch { streams, labels, entries } = batch;
+        let EntryBatch { streams, labels, entries, .. } = batch;
         let (first_stream, first_labels) = (index(merged.streams.len()), index(merged.labels.len()));
         for stream in streams {
             orders.push(order_of(&stream, has_several_tenants)?);
@@ -79,8 +79,12 @@ mod tests {
         let streams = vec![ResultStream { tenant: "t".parse().unwrap(), labels: stream.to_owned() }];
         let labels = vec![ResultLabels { stream: Vec::new(), metadata: Vec::new(), parsed: Vec::new() }];
         // Each row has its own batch, because indexes refer to the batch.
-        let batch =
-            |row| EntryBatch { streams: streams.clone(), labels: labels.clone(), entries: vec![entry(row)] };
+        let batch = |row| EntryBatch {
+            places: Vec::new(),
+            streams: streams.clone(),
+            labels: labels.clone(),
+            entries: vec![entry(row)],
+        };
         PieceResult { entries: rows.iter().map(batch).collect(), ..PieceResult::default() }
     }
 

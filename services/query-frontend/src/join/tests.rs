@@ -101,7 +101,11 @@ fn omits_rare_patterns() {
 #[test]
 fn sums_statistics() {
     let done = |rows, warnings: &[&str]| larch_proto::ResultSummary {
-        statistics: QueryStatistics { rows, wait_ns: 1, ..QueryStatistics::default() },
+        statistics: larch_proto::QueryStatistics {
+            rows,
+            wait_ns: 1,
+            ..larch_proto::QueryStatistics::default()
+        },
         warnings: warnings.iter().map(|text| (*text).to_owned()).collect(),
         ..larch_proto::ResultSummary::default()
     };

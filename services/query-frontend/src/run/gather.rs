@@ -149,6 +149,7 @@ fn estimate_bytes(part: &ResultPart) -> u64 {
                 + batch.entries.len() * size_of::<ResultEntry>()
                 + labels.map(pair_bytes).sum::<usize>()
                 + streams
+                + size_of_val(batch.places.as_slice())
         }
         ResultPart::Samples(series) => series.iter().map(series_bytes).sum(),
         ResultPart::Fields(batch) => batch.fields.iter().map(field_bytes).sum(),

@@ -36,7 +36,7 @@ pub(super) fn entries(rows: &[(i64, &str)]) -> ResultPart {
         line: bytes::Bytes::copy_from_slice(line.as_bytes()),
     };
     let entries = rows.iter().map(entry).collect();
-    ResultPart::Entries(EntryBatch { streams: Vec::new(), labels: vec![labels], entries })
+    ResultPart::Entries(EntryBatch { places: Vec::new(), streams: Vec::new(), labels: vec![labels], entries })
 }
 
 fn samples(series: &[(&str, &[(u32, f64)])]) -> ResultPart {

@@ -180,8 +180,12 @@ fn large_rows(batches: usize) -> Reply {
         line: line.clone(),
     };
     let labels = vec![larch_proto::ResultLabels::default()];
-    let batch =
-        larch_proto::EntryBatch { streams: Vec::new(), labels, entries: (0..10).map(entry).collect() };
+    let batch = larch_proto::EntryBatch {
+        places: Vec::new(),
+        streams: Vec::new(),
+        labels,
+        entries: (0..10).map(entry).collect(),
+    };
     let mut parts = vec![ResultPart::Entries(batch); batches];
     parts.push(done());
     Reply::Parts(parts)

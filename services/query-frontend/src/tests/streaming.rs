@@ -45,7 +45,7 @@ fn rows(gone: &Arc<AtomicUsize>) -> ResultPart {
         ResultEntry { stream: 0, labels: 0, timestamp, line }
     };
     let entries = (0..ROWS).map(entry).collect();
-    ResultPart::Entries(EntryBatch { streams: Vec::new(), labels: vec![labels], entries })
+    ResultPart::Entries(EntryBatch { places: Vec::new(), streams: Vec::new(), labels: vec![labels], entries })
 }
 
 fn request(encoding: &str) -> Request<Body> {

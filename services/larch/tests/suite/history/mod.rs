@@ -526,7 +526,7 @@ fn request(number: u128, rows: &[Row]) -> AppendRequest {
             level: None,
         });
     }
-    AppendRequest { stamp: PushStamp(number), levels: Vec::new(), streams }
+    AppendRequest { stamp: PushStamp(number), levels: Vec::new(), streams, is_import: false }
 }
 
 /// Returns one of a few random lines that do not compress, so that it can be pushed again.

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use larch_engine::{LogEntries, LogQuery, Overlaps};
-use larch_logql::{LogRow, Origin};
+use larch_logql::LogEvaluation;
 use larch_rpc::CallError;
 use larch_types::SegmentId;
 
@@ -37,9 +37,9 @@ const MAX_BATCH: usize = 8;
 const PREFETCHED_BATCHES: usize = 2;
 
 /// Result of a log query.
-pub(crate) struct LogScan {
+pub(crate) struct LogScan<R> {
     /// In the order of the result.
-    pub(crate) rows: Vec<(Origin, LogRow)>,
+    pub(crate) rows: Vec<R>,
     /// Number of rows that passed all stages.
     pub(crate) passed: u64,
     pub(crate) run_ns: u64,
@@ -49,7 +49,13 @@ pub(crate) struct LogScan {
     pub(crate) streams: KnownStreams,
 }
 
-pub(crate) async fn scan_logs(task: &Task, query: LogQuery, read: &Read) -> Result<LogScan, CallError> {
+/// `finish` takes the rows from the evaluation.
+pub(crate) async fn scan_logs<R: Send + 'static>(
+    task: &Task,
+    query: LogQuery,
+    read: &Read,
+    finish: fn(LogEvaluation) -> Vec<R>,
+) -> Result<LogScan<R>, CallError> {
     let OpenSources { reads, heads, segments } =
         task.context.open_sources(std::slice::from_ref(read)).await?;
     let clock = &*task.context.deps.env.clock;
@@ -69,9 +75,8 @@ pub(crate) async fn scan_logs(task: &Task, query: LogQuery, read: &Read) -> Resu
     totals.fetch_ns = nanos(clock.monotonic().since(begun));
     let begun = clock.monotonic();
     let (query, entries) = (Arc::clone(&scan.query), scan.threads.take_results());
-    let merged = task.cpu.run(move |_| {
-        query.merge(entries).map(|all| (all.passed(), all.duplicates(), all.finish_with_origins()))
-    });
+    let merged =
+        task.cpu.run(move |_| query.merge(entries).map(|all| (all.passed(), all.duplicates(), finish(all))));
     let (passed, duplicates, rows) = merged.await?.map_err(|error| to_call_error(&error))?;
     scan.chunk_totals.add_to(&mut totals);
     totals.duplicates += duplicates;

@@ -57,7 +57,7 @@ impl ChunkWork {
         let next_columns = vec![Column::Times, Column::Lines, Column::Head, Column::Narrow, Column::Wide];
         let mut work = Self { chunk, filtered: None, next_columns, pages: Vec::new() };
         if !query.has_filters() {
-            work.want_details();
+            work.want_details(query);
         }
         work
     }
@@ -84,13 +84,13 @@ impl ChunkWork {
         self.pages.extend(pages);
     }
 
-    /// Requests metadata and levels.
-    fn want_details(&mut self) {
+    /// Requests metadata and levels, and stamps if every row needs them.
+    fn want_details(&mut self, query: &LogQuery) {
         for page in self.chunk.place.directory.pages(Columns::ALL) {
             let is_detail = matches!(
                 page.column,
                 Column::Shapes | Column::Metadata(_) | Column::MetadataRest | Column::Levels
-            );
+            ) || (page.column == Column::Stamps && query.has_all_stamps());
             if is_detail && !self.next_columns.contains(&page.column) {
                 self.next_columns.push(page.column);
             }
@@ -118,7 +118,7 @@ impl ChunkWork {
                     return Ok(None);
                 }
                 if query.has_filters() {
-                    self.want_details();
+                    self.want_details(query);
                     self.next_columns
                         .retain(|column| !self.pages.iter().any(|(page, _)| page.column == *column));
                     self.filtered = Some((first, survivors));

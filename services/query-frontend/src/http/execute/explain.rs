@@ -9,6 +9,7 @@ use crate::run::PieceResult;
 pub(super) fn describe_piece(piece: &Piece) -> ExplainedPiece {
     let (question, query) = match &piece.question {
         Question::Logs { query, .. } => ("logs", query.clone()),
+        Question::Page(question) => ("page", question.query.clone()),
         Question::Metric { query, .. } => ("metric", query.clone()),
         Question::Fields { query, .. } => ("fields", query.clone()),
         Question::Labels { .. } => ("labels", String::new()),

@@ -2,7 +2,7 @@
 
 use larch_api::Bounds;
 use larch_logql::{Expr, reads_clock, scans};
-use larch_proto::{Direction, Piece, PieceTenant, Question};
+use larch_proto::{Direction, Page, PageQuestion, Piece, PieceTenant, Question};
 use larch_types::{Span, Timestamp};
 
 use super::estimate::rare_needles;
@@ -24,6 +24,14 @@ pub(in crate::http) struct LogParams {
     pub(in crate::http) direction: Direction,
     /// Minimum time between returned rows; zero returns all.
     pub(in crate::http) interval: Span,
+    /// Asks for the places of the rows. The caller sorts the results by them.
+    pub(in crate::http) page: Option<Page>,
+}
+
+impl LogParams {
+    pub(in crate::http) const fn new(bounds: Bounds, limit: u32, direction: Direction) -> Self {
+        Self { bounds, limit, direction, interval: Span::ZERO, page: None }
+    }
 }
 
 /// Needles count as rare if they leave less than this share of a piece: about 50 chunks by default.
@@ -39,6 +47,7 @@ struct LogQuery {
     direction: Direction,
     limit: u32,
     interval: Span,
+    page: Option<Page>,
 }
 
 impl Execution<'_> {
@@ -56,18 +65,19 @@ impl Execution<'_> {
         check_query(expr, text, &self.limits, &self.request.tags)
     }
 
-    /// Returns rows in the order of the answer, at most `limit`.
+    /// Returns rows in the order of the answer, at most `limit`. The shards of a page are not merged.
     pub(in crate::http) async fn run_log_query(
         &self,
         expr: Expr,
         text: &str,
         params: LogParams,
     ) -> Result<QueryResult, ReadError> {
-        let LogParams { bounds, limit, direction, interval } = params;
+        let LogParams { bounds, limit, direction, interval, page } = params;
         let Some(Bounds { start, end }) = self.clamp(bounds)? else { return Ok(QueryResult::default()) };
         let TenantSelection { tenants, expr, query: text } =
             select_tenants(&self.request.tenants, expr, text)?;
-        let query = LogQuery { tenants, expr, text, range: (start, end), direction, limit, interval };
+        let range = page.unwrap_or_default().narrow((start, end), direction);
+        let query = LogQuery { tenants, expr, text, range, direction, limit, interval, page };
         self.check_enabled()?;
         if query.tenants.is_empty() || query.range.0 >= query.range.1 {
             return Ok(self.finish(Vec::new(), PieceCounts::default()));
@@ -89,7 +99,7 @@ impl Execution<'_> {
             counts.ranges = number + 1;
             counts.shards += if is_sharded { shards as usize } else { 0 };
             let mut results = self.run_pieces(pieces, self.log_sharing(&query)).await?;
-            if is_sharded {
+            if is_sharded && page.is_none() {
                 merge_rows(&mut results, query.direction, missing, query.tenants.len() > 1)?;
             }
             missing = missing.saturating_sub(count_rows(&results));
@@ -124,7 +134,8 @@ impl Execution<'_> {
     }
 
     fn log_sharing(&self, query: &LogQuery) -> Sharing {
-        if reads_clock(&query.expr) {
+        // A page is rarely read twice, and an export would evict everything else from the cache.
+        if query.page.is_some() || reads_clock(&query.expr) {
             return Sharing::Private;
         }
         let cache = self.frontend.caches.results.as_ref();
@@ -140,14 +151,17 @@ fn build_log_pieces(
     limit: u32,
     shards: u32,
 ) -> impl Iterator<Item = Piece> {
-    let question = Question::Logs {
-        query: query.text.clone(),
-        direction: query.direction,
-        limit: u64::from(limit),
-        interval: query.interval,
+    let LogQuery { direction, interval, page, .. } = *query;
+    let (query, limit) = (query.text.clone(), u64::from(limit));
+    let question = match page {
+        Some(page) => Question::Page(PageQuestion { query, direction, limit, page }),
+        None => Question::Logs { query, direction, limit, interval },
     };
-    let shards = list_shards(shards).into_iter();
-    shards.map(move |shard| build_piece(template, question.clone(), range, shard))
+    let shards = match page.and_then(|page| page.shard()) {
+        Some(own) => vec![Some(own)],
+        None => list_shards(shards),
+    };
+    shards.into_iter().map(move |shard| build_piece(template, question.clone(), range, shard))
 }
 
 /// Returns the number of shards for one range, assuming that the bytes are spread evenly over time.

@@ -41,6 +41,7 @@ impl PieceList {
 fn text_bytes(piece: &Piece) -> usize {
     let question = match &piece.question {
         Question::Logs { query, .. } | Question::Metric { query, .. } => query.len(),
+        Question::Page(question) => question.query.len(),
         Question::Fields { query, names } => {
             query.len() + names.iter().map(|name| NAME_BYTES + name.len()).sum::<usize>()
         }
