@@ -117,12 +117,12 @@ fn check_recording(rule: &Rule) -> Result<(), String> {
     Ok(())
 }
 
-fn is_label_name(name: &str) -> bool {
+pub(crate) fn is_label_name(name: &str) -> bool {
     is_name(name, false) && name != "__name__"
 }
 
 /// Names of metrics may contain colons.
-fn is_name(name: &str, allows_colon: bool) -> bool {
+pub(crate) fn is_name(name: &str, allows_colon: bool) -> bool {
     let is_start = |c: char| c.is_ascii_alphabetic() || c == '_' || (allows_colon && c == ':');
     name.starts_with(is_start) && name.chars().all(|c| is_start(c) || c.is_ascii_digit())
 }

@@ -11,15 +11,16 @@ use crate::group::{Rule, RuleGroup};
 use crate::program::GroupProgram;
 use crate::read::{read_file, read_group};
 use crate::trial::{LogLine, Trial};
-use crate::write::write_group;
+use crate::write::{write_group, write_readable_group};
 
 /// Reads the bytes as a rule file and as a single group, then checks and evaluates the groups. Panics if a group
 /// changes when it is written and read again.
 pub fn fuzz_rules(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
     for group in read_file("fuzz", &text).unwrap_or_default().into_iter().chain(read_group(&text).ok()) {
-        let text = write_group(&group);
-        assert_eq!(read_group(&text).as_ref(), Ok(&group), "{text}");
+        for text in [write_group(&group), write_readable_group(&group)] {
+            assert_eq!(read_group(&text).as_ref(), Ok(&group), "{text}");
+        }
         evaluate(group);
     }
 }
@@ -44,7 +45,7 @@ fn evaluate(group: RuleGroup) -> Option<Vec<ActiveAlerts>> {
     let program = GroupProgram::new(Arc::new(group), &mut RuleBudget::default()).ok()?;
     let now = Timestamp::from_secs(1_790_823_600);
     let labels = Labels::from_pairs([("app", "shop")]).ok()?;
-    let line = LogLine { labels, time: now, line: "level=error took=5".to_owned() };
+    let line = LogLine::new(labels, now, "level=error took=5".to_owned());
     let external_labels = BTreeMap::from([("cluster".to_owned(), "eu".to_owned())]);
     let mut trial = Trial::new(&program, external_labels);
     let results = trial.evaluate(&[line], now);

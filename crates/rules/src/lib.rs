@@ -5,7 +5,7 @@
 //! ```
 //!
 //! The crate does no I/O, reads no clock and runs no queries on stored rows. Callers pass times and query results, so
-//! the same code runs in a ruler and in tests.
+//! the same code runs in a ruler and for a [`TestFile`].
 //!
 //! Rules come from tenants, so all work on them pays a [`RuleBudget`].
 //!
@@ -41,11 +41,13 @@ mod check;
 mod expansion;
 mod fuzz;
 mod group;
+mod lint;
 mod program;
 mod read;
 mod schedule;
 mod shared;
 mod templates;
+mod test_file;
 mod trial;
 mod write;
 
@@ -54,9 +56,11 @@ pub use budget::{OverBudget, RuleBudget, sample_bytes, series_bytes};
 pub use expansion::{Expansion, Progress};
 pub use fuzz::{fuzz_alert_template, fuzz_rules};
 pub use group::{Rule, RuleGroup, RuleNamespaces};
+pub use lint::RuleFiles;
 pub use program::{GroupProgram, InvalidRule, RuleError, RuleKind, RuleProgram, Series};
-pub use read::{InvalidRules, read_file, read_group};
+pub use read::{InvalidRules, read_file, read_group, read_namespaces};
 pub use schedule::Schedule;
 pub use shared::SharedQueries;
 pub use templates::TemplateContext;
-pub use write::{fingerprint, write_group, write_namespaces};
+pub use test_file::{CheckFailure, FileKind, RuleTest, TestFile};
+pub use write::{fingerprint, write_file, write_group, write_namespaces, write_readable_group};

@@ -1,11 +1,12 @@
 //! Reads groups of rules from YAML, of which JSON is a part.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use larch_config::{Node, Problem, parse_yaml};
 use larch_types::Span;
 
-use crate::group::{Rule, RuleGroup};
+use crate::group::{Rule, RuleGroup, RuleNamespaces};
 
 /// The text is not a group or file of rules. The message names the line.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -20,7 +21,7 @@ impl From<Problem> for InvalidRules {
 
 /// How to treat unknown keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum UnknownKeys {
+pub(crate) enum UnknownKeys {
     Refused,
     /// Clients of the API may be newer than this version.
     Ignored,
@@ -43,12 +44,36 @@ pub fn read_group(text: &str) -> Result<RuleGroup, InvalidRules> {
     read_node(&root, UnknownKeys::Ignored)
 }
 
-const GROUP_KEYS: [&str; 7] =
+/// Reads the API's list of groups by namespace. Unknown keys are ignored.
+pub fn read_namespaces(text: &str) -> Result<RuleNamespaces, InvalidRules> {
+    let root = parse_yaml("list of rules", text)?;
+    check_keys(&root, &[], UnknownKeys::Ignored)?;
+    let mut namespaces = RuleNamespaces::new();
+    for (namespace, _) in root.entries() {
+        for group in list(&root, namespace)? {
+            let group = read_node(group, UnknownKeys::Ignored)?;
+            namespaces.entry(namespace.to_owned()).or_default().push(Arc::new(group));
+        }
+    }
+    Ok(namespaces)
+}
+
+pub(crate) const GROUP_KEYS: [&str; 7] =
     ["name", "interval", "query_offset", "limit", "rules", "labels", "source_tenants"];
-const RULE_KEYS: [&str; 7] = ["record", "alert", "expr", "for", "keep_firing_for", "labels", "annotations"];
+pub(crate) const RULE_KEYS: [&str; 7] =
+    ["record", "alert", "expr", "for", "keep_firing_for", "labels", "annotations"];
 
 fn read_node(node: &Node, unknown: UnknownKeys) -> Result<RuleGroup, InvalidRules> {
     check_keys(node, &GROUP_KEYS, unknown)?;
+    let mut group = read_without_rules(node)?;
+    for rule in list(node, "rules")? {
+        check_keys(rule, &RULE_KEYS, unknown)?;
+        group.rules.push(read_rule(rule)?);
+    }
+    Ok(group)
+}
+
+pub(crate) fn read_without_rules(node: &Node) -> Result<RuleGroup, InvalidRules> {
     let mut group = RuleGroup {
         name: text(node, "name")?,
         interval: span(node, "interval")?,
@@ -58,18 +83,6 @@ fn read_node(node: &Node, unknown: UnknownKeys) -> Result<RuleGroup, InvalidRule
         labels: texts(node, "labels")?,
         source_tenants: Vec::new(),
     };
-    for rule in list(node, "rules")? {
-        check_keys(rule, &RULE_KEYS, unknown)?;
-        group.rules.push(Rule {
-            record: text(rule, "record")?,
-            alert: text(rule, "alert")?,
-            expr: text(rule, "expr")?,
-            hold: span(rule, "for")?,
-            keep_firing_for: span(rule, "keep_firing_for")?,
-            labels: texts(rule, "labels")?,
-            annotations: texts(rule, "annotations")?,
-        });
-    }
     for tenant in list(node, "source_tenants")? {
         let id = tenant.text().unwrap_or_default().parse();
         group.source_tenants.push(id.map_err(|error: larch_types::InvalidTenant| problem(tenant, error))?);
@@ -77,23 +90,44 @@ fn read_node(node: &Node, unknown: UnknownKeys) -> Result<RuleGroup, InvalidRule
     Ok(group)
 }
 
-fn problem(node: &Node, text: impl ToString) -> InvalidRules {
+pub(crate) fn read_rule(node: &Node) -> Result<Rule, InvalidRules> {
+    Ok(Rule {
+        record: text(node, "record")?,
+        alert: text(node, "alert")?,
+        expr: text(node, "expr")?,
+        hold: span(node, "for")?,
+        keep_firing_for: span(node, "keep_firing_for")?,
+        labels: texts(node, "labels")?,
+        annotations: texts(node, "annotations")?,
+    })
+}
+
+pub(crate) fn problem(node: &Node, text: impl ToString) -> InvalidRules {
     Problem::new(node.origin().clone(), "", text.to_string()).into()
 }
 
-fn check_keys(node: &Node, known: &[&str], unknown: UnknownKeys) -> Result<(), InvalidRules> {
+pub(crate) fn check_keys(node: &Node, known: &[&str], unknown: UnknownKeys) -> Result<(), InvalidRules> {
     if !node.is_mapping() {
         return Err(problem(node, format!("expected a mapping, found {}", node.describe())));
     }
     if unknown == UnknownKeys::Refused
-        && let Some((key, value)) = node.entries().find(|(key, _)| !known.contains(key))
+        && let Some(problem) = unknown_keys(node, known).next()
     {
-        return Err(problem(value, format!("unknown key {key}; known are {}", known.join(", "))));
+        return Err(problem);
     }
     Ok(())
 }
 
-fn list<'n>(node: &'n Node, key: &str) -> Result<&'n [Node], InvalidRules> {
+pub(crate) fn unknown_keys(node: &Node, known: &[&str]) -> impl Iterator<Item = InvalidRules> {
+    let mut copy = None;
+    node.entries().filter(|(key, _)| !known.contains(key)).map(move |(key, value)| {
+        // A taken value has the line of its key. That of a list or mapping is the next one.
+        let taken = copy.get_or_insert_with(|| node.clone()).take_below(key);
+        problem(taken.as_ref().unwrap_or(value), format!("unknown key {key}; known are {}", known.join(", ")))
+    })
+}
+
+pub(crate) fn list<'n>(node: &'n Node, key: &str) -> Result<&'n [Node], InvalidRules> {
     match node.child(key) {
         None => Ok(&[]),
         Some(child) if child.is_mapping() || child.text().is_some() => {
@@ -103,14 +137,14 @@ fn list<'n>(node: &'n Node, key: &str) -> Result<&'n [Node], InvalidRules> {
     }
 }
 
-fn text(node: &Node, key: &str) -> Result<String, InvalidRules> {
+pub(crate) fn text(node: &Node, key: &str) -> Result<String, InvalidRules> {
     match node.child(key) {
         None => Ok(String::new()),
         Some(child) => scalar(child, key),
     }
 }
 
-fn scalar(node: &Node, key: &str) -> Result<String, InvalidRules> {
+pub(crate) fn scalar(node: &Node, key: &str) -> Result<String, InvalidRules> {
     if node.is_null() {
         return Ok(String::new());
     }
@@ -119,7 +153,7 @@ fn scalar(node: &Node, key: &str) -> Result<String, InvalidRules> {
     text.map(str::to_owned)
 }
 
-fn texts(node: &Node, key: &str) -> Result<BTreeMap<String, String>, InvalidRules> {
+pub(crate) fn texts(node: &Node, key: &str) -> Result<BTreeMap<String, String>, InvalidRules> {
     let Some(child) = node.child(key).filter(|child| !child.is_null()) else { return Ok(BTreeMap::new()) };
     if !child.is_mapping() {
         return Err(problem(child, format!("{key} must be a mapping, not {}", child.describe())));
@@ -127,7 +161,7 @@ fn texts(node: &Node, key: &str) -> Result<BTreeMap<String, String>, InvalidRule
     child.entries().map(|(name, value)| Ok((name.to_owned(), scalar(value, name)?))).collect()
 }
 
-fn span(node: &Node, key: &str) -> Result<Span, InvalidRules> {
+pub(crate) fn span(node: &Node, key: &str) -> Result<Span, InvalidRules> {
     match text(node, key)?.as_str() {
         "" => Ok(Span::ZERO),
         text => {
@@ -137,7 +171,7 @@ fn span(node: &Node, key: &str) -> Result<Span, InvalidRules> {
     }
 }
 
-fn number(node: &Node, key: &str) -> Result<u64, InvalidRules> {
+pub(crate) fn number(node: &Node, key: &str) -> Result<u64, InvalidRules> {
     match text(node, key)?.as_str() {
         "" => Ok(0),
         text => {

@@ -205,10 +205,9 @@ mod tests {
         let labels = |app: &str| Labels::from_pairs([("a", "b"), ("app", app)]).unwrap();
         let now = Timestamp::from_secs(10_000);
         let lines: Vec<LogLine> = (0..100)
-            .map(|index| LogLine {
-                labels: labels(if index % 3 == 0 { "web" } else { "db" }),
-                time: Timestamp::from_secs(9_800 + index),
-                line: format!("line x{}", index % 7),
+            .map(|index| {
+                let labels = labels(if index % 3 == 0 { "web" } else { "db" });
+                LogLine::new(labels, Timestamp::from_secs(9_800 + index), format!("line x{}", index % 7))
             })
             .collect();
         let program = program(&[

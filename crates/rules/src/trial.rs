@@ -1,10 +1,11 @@
-//! Runs a group over given log lines, for fuzzing and tests.
+//! Runs a group over given log lines, for test files and for fuzzing.
 
 use std::collections::BTreeMap;
 use std::error::Error;
+use std::sync::Arc;
 
 use larch_logql::{
-    EvalError, EvalLimits, InputRow, MetricEvaluation, MetricExpr, Sample, Steps, parse_metric,
+    EvalError, EvalLimits, InputRow, MetricEvaluation, MetricExpr, Sample, Steps, parse_metric, reach,
 };
 use larch_types::{ByteSize, Labels, PushStamp, RowOrder, StreamId, Timestamp};
 
@@ -15,20 +16,25 @@ use crate::program::{GroupProgram, RuleKind, Series};
 use crate::shared::samples_of;
 use crate::templates::TemplateContext;
 
-/// A test has a few thousand lines.
+/// Enough for the samples of a million lines in one range.
 const MAX_MEMORY: ByteSize = ByteSize::mib(256);
 
-/// A log line of a test.
+/// A log line of a test, which may repeat.
+#[derive(Debug, Default)]
 pub(crate) struct LogLine {
-    pub(crate) labels: Labels,
-    pub(crate) time: Timestamp,
+    pub(crate) labels: Arc<Labels>,
+    /// Ascending.
+    pub(crate) times: Vec<Timestamp>,
     pub(crate) line: String,
+    pub(crate) metadata: BTreeMap<String, String>,
+    pub(crate) level: Option<String>,
 }
 
 /// A group with its alerts between two evaluations.
 pub(crate) struct Trial<'a> {
     program: &'a GroupProgram,
     external_labels: BTreeMap<String, String>,
+    pub(crate) external_url: &'a str,
     /// By rule.
     pub(crate) alerts: Vec<ActiveAlerts>,
 }
@@ -36,9 +42,20 @@ pub(crate) struct Trial<'a> {
 /// The samples of a recording rule. An alerting rule has none.
 pub(crate) type RuleResult = Result<Vec<Series>, Box<dyn Error>>;
 
+impl LogLine {
+    pub(crate) fn new(labels: Labels, time: Timestamp, line: String) -> Self {
+        Self { labels: Arc::new(labels), times: vec![time], line, ..Self::default() }
+    }
+}
+
 impl<'a> Trial<'a> {
     pub(crate) fn new(program: &'a GroupProgram, external_labels: BTreeMap<String, String>) -> Self {
-        Self { program, external_labels, alerts: vec![ActiveAlerts::default(); program.rules.len()] }
+        Self {
+            program,
+            external_labels,
+            external_url: "",
+            alerts: vec![ActiveAlerts::default(); program.rules.len()],
+        }
     }
 
     /// Evaluates the group at a time, which must be after that of the last call. Lines may be of any time: rules read
@@ -47,13 +64,20 @@ impl<'a> Trial<'a> {
         (0..self.program.rules.len()).map(|index| self.evaluate_rule(index, lines, now)).collect()
     }
 
-    fn evaluate_rule(&mut self, index: usize, lines: &[LogLine], now: Timestamp) -> RuleResult {
+    pub(crate) fn evaluate_rule(&mut self, index: usize, lines: &[LogLine], now: Timestamp) -> RuleResult {
         let (group, rule) = (&self.program.group, &self.program.rules[index]);
         let metric = rule.metric.as_ref().ok_or("rule result is not a vector or scalar")?;
         let samples = evaluate(metric, lines, now.minus(group.query_offset))?;
         let budget = &mut RuleBudget::default();
-        let RuleKind::Alerting(timing) = rule.kind else { return Ok(rule.records(&samples, budget)?) };
-        let context = TemplateContext { external_labels: &self.external_labels, external_url: "", now };
+        let RuleKind::Alerting(timing) = rule.kind else {
+            let (limit, series) = (group.limit, samples.len());
+            if limit > 0 && series as u64 > limit {
+                return Err(format!("exceeded limit of {limit} with {series} series").into());
+            }
+            return Ok(rule.records(&samples, budget)?);
+        };
+        let context =
+            TemplateContext { external_labels: &self.external_labels, external_url: self.external_url, now };
         let mut expansion = Expansion::new(samples);
         let found = loop {
             match expansion.advance(rule, &context, budget)? {
@@ -79,14 +103,23 @@ pub(crate) fn evaluate(
 ) -> Result<Vec<Sample>, EvalError> {
     let limits = EvalLimits { max_series: usize::MAX, max_range: None, max_memory: MAX_MEMORY };
     let mut evaluation = MetricEvaluation::new(metric, Steps::at(time), time, &limits)?;
-    evaluation.add(lines.iter().zip(0..).map(|(line, index)| InputRow {
-        stream: StreamId::of(&line.labels),
-        labels: &line.labels,
-        order: RowOrder { timestamp: line.time, stamp: PushStamp(0), index },
-        line: line.line.as_bytes(),
-        metadata: &[],
-        level: None,
-    }))?;
+    let (start, end) =
+        reach(metric).map_or((time, time), |reach| (time.minus(reach.back), time.minus(reach.front)));
+    for (line, index) in lines.iter().zip(0..) {
+        let [first, last] = [start, end].map(|edge| line.times.partition_point(|time| *time <= edge));
+        let Some(times) = line.times.get(first..last).filter(|times| !times.is_empty()) else { continue };
+        let metadata: Vec<(&str, &str)> =
+            line.metadata.iter().map(|(name, value)| (&**name, &**value)).collect();
+        let stream = StreamId::of(&line.labels);
+        evaluation.add(times.iter().map(|&timestamp| InputRow {
+            stream,
+            labels: &line.labels,
+            order: RowOrder { timestamp, stamp: PushStamp(0), index },
+            line: line.line.as_bytes(),
+            metadata: &metadata,
+            level: line.level.as_deref(),
+        }))?;
+    }
     Ok(samples_of(evaluation.finish()?))
 }
 
@@ -112,11 +145,8 @@ groups:
 "#;
         let program = GroupProgram::of_file(text);
         let labels = Labels::from_pairs([("app", "shop")]).unwrap();
-        let line = |seconds| LogLine {
-            labels: labels.clone(),
-            time: Timestamp::from_secs(seconds),
-            line: format!("error {seconds}"),
-        };
+        let line =
+            |seconds| LogLine::new(labels.clone(), Timestamp::from_secs(seconds), format!("error {seconds}"));
         let lines: Vec<LogLine> = (1..=150).step_by(10).map(line).collect();
         let mut trial = Trial::new(&program, BTreeMap::new());
         let mut states = Vec::new();

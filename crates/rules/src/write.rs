@@ -1,11 +1,21 @@
 //! Writes groups of rules as YAML, for clients and for storage.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use larch_types::{Span, TenantId};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::group::{Rule, RuleGroup, RuleNamespaces};
+
+/// How to write a text with several lines.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum LongTexts {
+    /// On one line. Fingerprints depend on this form.
+    Quoted,
+    /// Below `|`, for people.
+    Blocks,
+}
 
 /// Writes a mapping from namespace to groups.
 pub fn write_namespaces(namespaces: &RuleNamespaces) -> String {
@@ -13,7 +23,7 @@ pub fn write_namespaces(namespaces: &RuleNamespaces) -> String {
     for (namespace, groups) in namespaces {
         out.push_str(&format!("{}:\n", scalar(namespace)));
         for group in groups {
-            push_group(&mut out, group, "    - ", "      ");
+            push_group(&mut out, group, "    - ", "      ", LongTexts::Quoted);
         }
     }
     out
@@ -22,7 +32,24 @@ pub fn write_namespaces(namespaces: &RuleNamespaces) -> String {
 /// Writes a single group.
 pub fn write_group(group: &RuleGroup) -> String {
     let mut out = String::new();
-    push_group(&mut out, group, "", "");
+    push_group(&mut out, group, "", "", LongTexts::Quoted);
+    out
+}
+
+/// Writes a single group for people: texts keep their lines.
+pub fn write_readable_group(group: &RuleGroup) -> String {
+    let mut out = String::new();
+    push_group(&mut out, group, "", "", LongTexts::Blocks);
+    out
+}
+
+/// Writes a rule file that names its namespace.
+pub fn write_file(namespace: &str, groups: &[Arc<RuleGroup>]) -> String {
+    let mut out =
+        format!("namespace: {}\ngroups:{}\n", scalar(namespace), if groups.is_empty() { " []" } else { "" });
+    for group in groups {
+        push_group(&mut out, group, "    - ", "      ", LongTexts::Blocks);
+    }
     out
 }
 
@@ -32,7 +59,7 @@ pub fn fingerprint(tenant: &TenantId, namespace: &str, group: &RuleGroup) -> u64
 }
 
 /// `first` starts the first line, `indent` all others.
-fn push_group(out: &mut String, group: &RuleGroup, first: &str, indent: &str) {
+fn push_group(out: &mut String, group: &RuleGroup, first: &str, indent: &str, long: LongTexts) {
     out.push_str(&format!("{first}name: {}\n", scalar(&group.name)));
     push_span(out, indent, "interval", group.interval);
     push_span(out, indent, "query_offset", group.query_offset);
@@ -45,9 +72,9 @@ fn push_group(out: &mut String, group: &RuleGroup, first: &str, indent: &str) {
         out.push_str(&format!("{indent}rules:\n"));
     }
     for rule in &group.rules {
-        push_rule(out, rule, indent);
+        push_rule(out, rule, indent, long);
     }
-    push_texts(out, indent, "labels", &group.labels);
+    push_texts(out, indent, "labels", &group.labels, long);
     if !group.source_tenants.is_empty() {
         out.push_str(&format!("{indent}source_tenants:\n"));
         for tenant in &group.source_tenants {
@@ -56,7 +83,7 @@ fn push_group(out: &mut String, group: &RuleGroup, first: &str, indent: &str) {
     }
 }
 
-fn push_rule(out: &mut String, rule: &Rule, indent: &str) {
+fn push_rule(out: &mut String, rule: &Rule, indent: &str, long: LongTexts) {
     let mut first = format!("{indent}    - ");
     let indent = format!("{indent}      ");
     for (key, value) in [("record", &rule.record), ("alert", &rule.alert)] {
@@ -65,11 +92,11 @@ fn push_rule(out: &mut String, rule: &Rule, indent: &str) {
             first.clone_from(&indent);
         }
     }
-    out.push_str(&format!("{first}expr: {}\n", scalar(&rule.expr)));
+    out.push_str(&format!("{first}expr: {}\n", long_text(&rule.expr, &indent, long)));
     push_span(out, &indent, "for", rule.hold);
     push_span(out, &indent, "keep_firing_for", rule.keep_firing_for);
-    push_texts(out, &indent, "labels", &rule.labels);
-    push_texts(out, &indent, "annotations", &rule.annotations);
+    push_texts(out, &indent, "labels", &rule.labels, long);
+    push_texts(out, &indent, "annotations", &rule.annotations, long);
 }
 
 fn push_span(out: &mut String, indent: &str, key: &str, span: Span) {
@@ -78,14 +105,37 @@ fn push_span(out: &mut String, indent: &str, key: &str, span: Span) {
     }
 }
 
-fn push_texts(out: &mut String, indent: &str, key: &str, texts: &BTreeMap<String, String>) {
+fn push_texts(out: &mut String, indent: &str, key: &str, texts: &BTreeMap<String, String>, long: LongTexts) {
     if texts.is_empty() {
         return;
     }
     out.push_str(&format!("{indent}{key}:\n"));
+    let indent = format!("{indent}    ");
     for (name, value) in texts {
-        out.push_str(&format!("{indent}    {}: {}\n", scalar(name), scalar(value)));
+        out.push_str(&format!("{indent}{}: {}\n", scalar(name), long_text(value, &indent, long)));
     }
+}
+
+/// The value of a key with this indentation. A block cannot begin or end with white space, apart from one line feed.
+fn long_text(text: &str, indent: &str, long: LongTexts) -> String {
+    let body = text.strip_suffix('\n').unwrap_or(text);
+    let fits_block =
+        !body.is_empty() && body.trim() == body && body.chars().all(|c| c == '\n' || !is_special(c));
+    if long == LongTexts::Quoted || !text.contains('\n') || !fits_block {
+        return scalar(text);
+    }
+    let mut block = if body == text { "|-" } else { "|" }.to_owned();
+    for line in body.split('\n') {
+        block.push('\n');
+        if !line.is_empty() {
+            block.push_str(&format!("{indent}    {line}"));
+        }
+    }
+    block
+}
+
+fn is_special(c: char) -> bool {
+    c.is_control() || matches!(c, '\u{2028}' | '\u{2029}' | '\u{feff}')
 }
 
 /// The text as it is where YAML takes it for the same text, otherwise in double quotes.
@@ -116,7 +166,7 @@ fn quoted(text: &str) -> String {
             '\\' => out.push_str("\\\\"),
             '\n' => out.push_str("\\n"),
             '\t' => out.push_str("\\t"),
-            c if c.is_control() || matches!(c, '\u{2028}' | '\u{2029}' | '\u{feff}') => {
+            c if is_special(c) => {
                 out.push_str(&format!("\\u{:04x}", u32::from(c)));
             }
             c => out.push(c),
@@ -130,6 +180,18 @@ fn quoted(text: &str) -> String {
 mod tests {
     use super::*;
     use expect_test::expect;
+
+    #[test]
+    fn readable_texts_stay_the_same() {
+        for text in
+            ["a\n", "a\n  b", "a\n\n \n# b\n---\n", " a\nb", "a\n\n", "a\n ", "\n", "a\n\tb", "a\r\nb"]
+        {
+            let annotations = BTreeMap::from([("a".to_owned(), text.to_owned())]);
+            let rule = Rule { expr: text.to_owned(), annotations, ..Rule::default() };
+            let group = RuleGroup { rules: vec![rule], ..RuleGroup::default() };
+            assert_eq!(crate::read::read_group(&write_readable_group(&group)), Ok(group), "{text:?}");
+        }
+    }
 
     #[test]
     fn yaml_of_the_api() {
