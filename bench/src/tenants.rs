@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use larch_client::{BlockingClient, Client, ClientError, PushFormat, Query, TimeRange};
+use larch_client::{BlockingClient, Client, ClientError, PushFormat, Query, TimeRange, VolumeQuery};
 
 use crate::Result;
 use crate::flags::Flags;
@@ -153,7 +153,10 @@ impl Read {
                 let query = Query { step: Some("300".to_owned()), ..Query::new(text) };
                 client.query_range(&query, range).await.map(drop)
             }
-            Self::Volume => client.volume(ALL_APPS, range).await.map(drop),
+            Self::Volume => {
+                let query = VolumeQuery { selector: ALL_APPS.to_owned(), ..VolumeQuery::default() };
+                client.volume(&query, range).await.map(drop)
+            }
             Self::Stats => client.stats(ALL_APPS, range).await.map(drop),
         }
     }

@@ -83,22 +83,18 @@ fn queries_are_explained_and_asked_from_the_command_line() {
     assert!(json_of(&plain.body)["data"].get("explain").is_none());
 
     let address = larch.address().to_string();
-    let (is_good, text, errors) = larchctl(&["explain", &address, LINES]);
-    assert!(is_good && text.contains("path: columns") && text.contains("planned 1"), "{text} {errors}");
-    let (is_good, text, _) = larchctl(&["explain", &address, NOWHERE, "--json"]);
+    let (is_good, text, _) = larchctl(&["explain", "--addr", &address, NOWHERE, "-o", "jsonl"]);
     assert!(is_good);
-    assert_eq!(sum(&pieces(&json_of(&text)), "plan", "skipped_by_filters"), 1);
-    let (is_good, text, _) = larchctl(&["query", &address, LINES, "--limit", "2"]);
-    assert!(is_good && text.lines().count() == 2 && text.contains("order 19 accepted"), "{text}");
-    let (_, text, _) = larchctl(&["instant", &address, COUNT]);
-    assert!(text.starts_with("{} ") && text.ends_with(" 20\n"), "{text}");
-    assert_eq!(larchctl(&["labels", &address]).1, "app\nservice_name\n");
-    assert_eq!(larchctl(&["labels", &address, "app"]).1, "shop\n");
-    let (_, text, _) = larchctl(&["series", &address, r#"{app="shop"}"#]);
-    assert_eq!(json_of(&text), json!({"app": "shop", "service_name": "shop"}));
-    let (is_good, _, errors) = larchctl(&["query", &address, "{"]);
-    assert!(!is_good && errors.contains("400") && errors.contains("parse error"), "{errors}");
-    let (is_good, text, errors) = larchctl(&["check", &address, "--tenant", "shop"]);
+    assert_eq!(
+        sum(
+            &pieces(&json!({"pieces": Vec::from_iter(text.lines().map(json_of))})),
+            "plan",
+            "skipped_by_filters"
+        ),
+        1
+    );
+    assert_eq!(larchctl(&["query", "--addr", &address, "--instant", COUNT, "-o", "raw"]).1, "20\n");
+    let (is_good, text, errors) = larchctl(&["check", "--addr", &address, "--tenant", "shop"]);
     assert!(is_good && text.ends_with("accepted a line and returned it\n"), "{text} {errors}");
     larch.stop();
 }

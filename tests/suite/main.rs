@@ -15,6 +15,7 @@ mod explain;
 mod first_minutes;
 mod garbage;
 mod grpc_push;
+mod larchctl;
 mod losses;
 mod metrics;
 mod needles;

@@ -12,6 +12,7 @@ mod dev_cluster;
 mod failure;
 mod fuzz;
 mod http;
+mod mcp;
 mod panels;
 mod peers;
 mod repository;
@@ -62,7 +63,8 @@ cargo xtask COMMAND
   fuzz [TARGET]
           run one coverage-guided fuzz target, or all; it needs cargo-fuzz and a C++ compiler
             --seconds N      for each target, not 300
-  peers   run rules against Prometheus and Alertmanager, if they are installed, and then panels
+  peers   run rules against Prometheus and Alertmanager, and the Python client of MCP against larchctl,
+          if they are installed, and then panels
   panels [LARCH]
           let Prometheus scrape a cluster under load, and run the query of every panel;
           LARCH is a binary to use instead of a debug build
@@ -109,7 +111,8 @@ fn run(args: &[String]) -> Result<bool, Failure> {
         "fuzz" => fuzz::run(&find_root()?, rest),
         "peers" => {
             reject_arguments(command, rest)?;
-            Ok(peers::run(&find_root()?)? && panels::run(&find_root()?, rest)?)
+            let root = find_root()?;
+            Ok(peers::run(&root)? && mcp::run(&root)? && panels::run(&root, rest)?)
         }
         "dev" => {
             let options = dev::parse(rest)?;

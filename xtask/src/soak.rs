@@ -17,6 +17,9 @@ const SECONDS: &str = "60";
 /// Minimum duration of the object storage outage.
 const OUTAGE_SECONDS: &str = "10";
 
+/// Lines to copy from one server to another, while both and `larchctl` are killed.
+const IMPORT_LINES: &str = "1000000";
+
 /// Duration of the faults in network namespaces, unless the variable is set already.
 const NETWORK_SECONDS: (&str, &str) = ("LARCH_SOAK_NETWORK_SECONDS", "600");
 
@@ -40,8 +43,10 @@ fn all(root: &Path) -> Result<bool, Failure> {
         .env("LARCH_SOAK_NEEDLES", NEEDLES);
     Ok(passes(cargo)?
         && histories(root)?
+        && export(root)?
         && clients(root)?
         && outage(root)?
+        && import(root)?
         && attacks(root)?
         && cluster(root)?
         && network(root, false)?)
@@ -72,6 +77,13 @@ fn end_to_end(root: &Path, profile: &str, filter: &str) -> Command {
     test
 }
 
+/// Kills an export of a million lines.
+fn export(root: &Path) -> Result<bool, Failure> {
+    let mut test = end_to_end(root, "--release", "larchctl::export::");
+    test.env("LARCH_SOAK_EXPORT_LINES", "1000000");
+    passes(test)
+}
+
 /// Runs fifty clients of two tenants.
 fn clients(root: &Path) -> Result<bool, Failure> {
     let mut test = end_to_end(root, "--release", "clients::");
@@ -82,6 +94,12 @@ fn clients(root: &Path) -> Result<bool, Failure> {
 fn outage(root: &Path) -> Result<bool, Failure> {
     let mut test = end_to_end(root, "--release", "outage::");
     test.env("LARCH_SOAK_OUTAGE_SECONDS", OUTAGE_SECONDS);
+    passes(test)
+}
+
+fn import(root: &Path) -> Result<bool, Failure> {
+    let mut test = end_to_end(root, "--release", "larchctl::import::history");
+    test.env("LARCH_SOAK_IMPORT_LINES", IMPORT_LINES);
     passes(test)
 }
 

@@ -44,6 +44,14 @@ impl Scheme {
 }
 
 impl Endpoint {
+    /// Whether two addresses differ only in their spelling, as `localhost:80` and `http://127.0.0.1/` do.
+    pub fn is_same_server(&self, other: &Self) -> bool {
+        let is_loopback = |host: &str| ["localhost", "127.0.0.1", "::1"].contains(&host);
+        let is_same_host = self.host.eq_ignore_ascii_case(&other.host)
+            || (is_loopback(&self.host) && is_loopback(&other.host));
+        is_same_host && self.port == other.port && self.prefix == other.prefix
+    }
+
     /// The same scheme, port and prefix on another host. An IPv6 address needs its brackets.
     pub fn with_host(&self, host: &str) -> Result<Self, SetupError> {
         format!("{}://{host}:{}{}", self.scheme.name(), self.port, self.prefix).parse()

@@ -41,8 +41,10 @@ mod tls;
 mod transport;
 
 pub use api::{
-    Direction, FieldQuery, FieldsResponse, Json, LabelSet, List, Point, PushFormat, Query, QueryResponse,
-    QueryResult, Ring, Sample, Series, Stream, TimeRange, TopField, TopFields, TopValue,
+    CancelForce, CreatedDelete, DeleteReport, DeleteRequest, DetectedField, Direction, FieldQuery,
+    FieldsResponse, Json, LabelSet, List, Pattern, Point, PushFormat, Query, QueryResponse, QueryResult,
+    Ring, Row, RowContext, RowPage, Sample, Series, Stats, Stream, TimeRange, TopField, TopFields, TopValue,
+    VolumeQuery,
 };
 pub use blocking::BlockingClient;
 pub use body::Body;

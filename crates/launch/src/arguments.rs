@@ -1,6 +1,6 @@
 //! Command line flags that are no settings, and the parser for all arguments.
 
-use larch_config::{Arguments, FlagSpec, Schema, parse_arguments};
+use larch_config::{Arguments, FlagKind, FlagSpec, Schema, parse_arguments};
 use larch_settings::LOKI_FLAGS;
 
 const FLAGS: [FlagSpec; 14] = [
@@ -30,7 +30,41 @@ const fn switch(name: &'static str) -> FlagSpec {
 
 /// The schema tells which settings are switches, whose flags need no value. The error is the text to show.
 pub(crate) fn parse(arguments: &[String], schema: &Schema) -> Result<Arguments, String> {
-    let irregular = |name: &str| LOKI_FLAGS.iter().find(|(flag, _)| *flag == name).map(|(_, path)| *path);
-    let kind_of = |name: &str| schema.flag_kind(irregular(name).unwrap_or(name));
-    parse_arguments(arguments, &FLAGS, kind_of)
+    parse_arguments(arguments, &FLAGS, |name| kind_of(name, schema))
+}
+
+/// Returns the flags of the configuration with their values, and all other arguments.
+///
+/// `verify -config.file a.yaml --tenant t` gives `-config.file a.yaml` and `verify --tenant t`.
+pub(crate) fn separate(arguments: &[String], schema: &Schema) -> (Vec<String>, Vec<String>) {
+    let end = arguments.iter().position(|argument| argument == "--").unwrap_or(arguments.len());
+    let (mut rest, words) = arguments.split_at(end);
+    let (mut settings, mut others) = (Vec::new(), Vec::new());
+    let is_one_flag = |pair: &[String]| {
+        parse(pair, schema)
+            .is_ok_and(|parsed| parsed.words.is_empty() && parsed.own.len() + parsed.settings.len() == 1)
+    };
+    while let Some(argument) = rest.first() {
+        let (list, length) = match is_setting(argument, schema) {
+            true if rest.get(..2).is_some_and(is_one_flag) => (&mut settings, 2),
+            true => (&mut settings, 1),
+            false => (&mut others, 1),
+        };
+        list.extend_from_slice(&rest[..length]);
+        rest = &rest[length..];
+    }
+    others.extend_from_slice(words);
+    (settings, others)
+}
+
+/// A name with `.` or `_` counts even if it is mistyped, so that the error suggests the nearest setting.
+fn is_setting(argument: &str, schema: &Schema) -> bool {
+    let Some(flag) = argument.strip_prefix('-') else { return false };
+    let name = flag.split_once('=').map_or(flag, |(name, _)| name);
+    name.contains(['.', '_']) || (!name.starts_with('-') && kind_of(name, schema) != FlagKind::Unknown)
+}
+
+fn kind_of(name: &str, schema: &Schema) -> FlagKind {
+    let irregular = LOKI_FLAGS.iter().find(|(flag, _)| *flag == name);
+    schema.flag_kind(irregular.map_or(name, |(_, path)| path))
 }

@@ -30,8 +30,11 @@ pub struct Tool {
     pub catalog: Catalog,
     /// Limits with the overrides of all tenants.
     pub limits: TenantLimits,
-    /// Arguments that are not flags, in order.
-    pub words: Vec<String>,
+}
+
+/// Splits the command line of a tool into the flags of a server with their values, and all other arguments.
+pub fn separate_settings(arguments: &[String]) -> (Vec<String>, Vec<String>) {
+    arguments::separate(arguments, &schema(&mut Vec::new()))
 }
 
 /// Loads the settings like a server (`-config.file`, other flags, environment), opens the store, and runs the
@@ -40,7 +43,7 @@ pub fn with_store<T, F>(arguments: &[String], command: impl FnOnce(Tool) -> F) -
 where
     F: Future<Output = Result<T, String>>,
 {
-    let (loaded, words) = settings(arguments, &Environment::of_process())?;
+    let loaded = settings(arguments, &Environment::of_process())?;
     // Most likely, the user forgot the configuration.
     if loaded.config_file.is_none()
         && Path::new(&loaded.shared.common.storage.filesystem.chunks_directory)
@@ -48,7 +51,7 @@ where
     {
         require_store(&loaded)?;
     }
-    run(&loaded, words, command)
+    run(&loaded, command)
 }
 
 /// Like [`with_store`], but creates no directory: a store that does not exist must not look intact.
@@ -56,9 +59,9 @@ pub fn with_existing_store<T, F>(arguments: &[String], command: impl FnOnce(Tool
 where
     F: Future<Output = Result<T, String>>,
 {
-    let (loaded, words) = settings(arguments, &Environment::of_process())?;
+    let loaded = settings(arguments, &Environment::of_process())?;
     require_store(&loaded)?;
-    run(&loaded, words, command)
+    run(&loaded, command)
 }
 
 fn require_store(loaded: &LoadedSettings) -> Result<(), String> {
@@ -75,25 +78,18 @@ fn locate(loaded: &LoadedSettings) -> Result<Option<String>, String> {
     choose_store(&loaded.shared).and_then(|backend| backend.location()).map_err(|error| with_causes(&error))
 }
 
-fn run<T, F>(
-    loaded: &LoadedSettings,
-    words: Vec<String>,
-    command: impl FnOnce(Tool) -> F,
-) -> Result<T, String>
+fn run<T, F>(loaded: &LoadedSettings, command: impl FnOnce(Tool) -> F) -> Result<T, String>
 where
     F: Future<Output = Result<T, String>>,
 {
     let mut builder = tokio::runtime::Builder::new_multi_thread();
     let runtime = builder.enable_all().build().map_err(|error| format!("start worker threads: {error}"))?;
-    runtime.block_on(async { command(open(loaded, words).await?).await })
+    runtime.block_on(async { command(open(loaded).await?).await })
 }
 
 /// Loads the settings like a server and returns their S3 bucket, or `None` if they name another kind of store.
 pub fn configured_bucket(arguments: &[String]) -> Result<Option<S3Access>, String> {
-    let (loaded, words) = settings(arguments, &Environment::of_process())?;
-    if let Some(word) = words.first() {
-        return Err(format!("unexpected argument: {}", without_value(word)));
-    }
+    let loaded = settings(arguments, &Environment::of_process())?;
     let metrics = registry(&loaded.shared)?;
     let variable = |name: &str| loaded.environment.get(name).map(str::to_owned);
     choose_store(&loaded.shared)
@@ -108,24 +104,23 @@ impl Tool {
         let key = if is_file { "config.file" } else { "common.storage.filesystem.chunks_directory" };
         // Settings of the first store in the environment must not apply to a directory.
         let environment = if is_file { Environment::of_process() } else { Environment::default() };
-        let (loaded, _) = settings(&[format!("-{key}={target}")], &environment)?;
-        open(&loaded, Vec::new()).await
+        let loaded = settings(&[format!("-{key}={target}")], &environment)?;
+        open(&loaded).await
     }
 }
 
-fn settings(
-    arguments: &[String],
-    environment: &Environment,
-) -> Result<(LoadedSettings, Vec<String>), String> {
+fn settings(arguments: &[String], environment: &Environment) -> Result<LoadedSettings, String> {
     let mut program = Program { name: "larchctl", roles: Vec::new() };
     let schema = schema(&mut program.roles);
     let arguments = arguments::parse(arguments, &schema)?;
-    let loaded = load(&schema, &arguments, environment, &mut program)
-        .map_err(|problems| format!("failed parsing config: {problems}"))?;
-    Ok((loaded, arguments.words))
+    if let Some(word) = arguments.words.first() {
+        return Err(format!("unexpected argument: {}", without_value(word)));
+    }
+    load(&schema, &arguments, environment, &mut program)
+        .map_err(|problems| format!("failed parsing config: {problems}"))
 }
 
-async fn open(loaded: &LoadedSettings, words: Vec<String>) -> Result<Tool, String> {
+async fn open(loaded: &LoadedSettings) -> Result<Tool, String> {
     let (metrics, env) = (registry(&loaded.shared)?, Env::system());
     if let Some(root) = choose_store(&loaded.shared).map_err(|error| with_causes(&error))?.directory() {
         refuse_links(root)?;
@@ -136,7 +131,7 @@ async fn open(loaded: &LoadedSettings, words: Vec<String>) -> Result<Tool, Strin
     let options = store_options(&loaded.shared, &limits).map_err(|error| with_causes(&error))?;
     let store = Store::new(backing, options, env.clone(), &metrics);
     let catalog = Catalog::new(store.clone(), env.clone(), &metrics);
-    Ok(Tool { env, store, location: locate(loaded)?, catalog, limits, words })
+    Ok(Tool { env, store, location: locate(loaded)?, catalog, limits })
 }
 
 /// Larch creates no symbolic links. Through a planted one, a command would copy, replace or delete its user's files.

@@ -5,8 +5,8 @@ Their own readiness cannot do that: a pod on a new disk is ready while the inges
 {{- if gt (include "larch.ingesters" . | int) 1 }}
 {{- $component := dict "app.kubernetes.io/component" "ring-guard" }}
 {{- $address := printf "%s://%s-ingester:3100" (include "larch.toolScheme" .) (include "larch.name" .) }}
-{{- $probe := dict "exec" (dict "command" (list "larchctl" "ring" "status" $address)) "periodSeconds" 5 "timeoutSeconds" 15 "failureThreshold" 1 }}
-{{- $container := dict "name" "ring-guard" "command" (list "larchctl" "ring" "watch" $address) "readinessProbe" $probe }}
+{{- $probe := dict "exec" (dict "command" (list "larchctl" "ring" "status" "--addr" $address)) "periodSeconds" 5 "timeoutSeconds" 15 "failureThreshold" 1 }}
+{{- $container := dict "name" "ring-guard" "command" (list "larchctl" "ring" "watch" "--addr" $address) "readinessProbe" $probe }}
 apiVersion: apps/v1
 kind: Deployment
 metadata: {{- include "larch.metadata" (list . "ring-guard" $component) | nindent 2 }}

@@ -28,7 +28,7 @@
 {{- end }}
 
 {{- /* Ingesters that the new size removes are told to leave. The running pods may still have the other scheme. */}}
-{{- $addresses := list (printf "http://%s-ingester:3100" $name) (printf "https+insecure://%s-ingester:3100" $name) }}
+{{- $addresses := list "--addr" (printf "http://%s-ingester:3100" $name) "--fallback-addr" (printf "https+insecure://%s-ingester:3100" $name) }}
 {{- $command := concat (list "larchctl" "prepare-scale" (printf "%s-ingester" $name) (include "larch.ingesters" .)) $addresses (list "--allow-down") }}
 {{- $jobs = append $jobs (dict "container" (dict "name" "scale" "command" $command) "volumes" list "hook" "pre-upgrade,pre-rollback" "weight" "3") }}
 {{- range $suffix, $files := $copies }}

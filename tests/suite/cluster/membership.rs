@@ -91,7 +91,8 @@ fn a_tail_works_through_every_process() {
 fn an_operator_forgets_an_ingester_without_replicas() {
     let mut cluster = Cluster::start(&[GATEWAY, INGESTERS[0], INGESTERS[1]], "query_range: {max_retries: 1}");
     let (lost, address) = (cluster.ingester_id("b"), cluster.node("gateway").address().to_string());
-    let refused = larchctl(&["ring", "forget", &address, &lost]).expect_err("a running ingester stays");
+    let refused =
+        larchctl(&["ring", "forget", "--addr", &address, &lost]).expect_err("a running ingester stays");
     assert!(refused.contains("the ingester is running"), "{refused}");
     cluster.kill("b");
     let labels = || cluster.node("gateway").request("GET", "/loki/api/v1/labels", &[TENANT], "");
@@ -104,9 +105,11 @@ fn an_operator_forgets_an_ingester_without_replicas() {
     assert_eq!(cluster.node("a").request("POST", "/ring", &form, &format!("forget={lost}")).status, 302);
     assert_eq!(labels().status, 200);
     cluster.store.set_mode(StoreMode::Refuses);
-    let status = larchctl(&["ring", "status", &address]).expect("the other ingester knows that it is gone");
+    let status =
+        larchctl(&["ring", "status", "--addr", &address]).expect("the other ingester knows that it is gone");
     assert!(!status.contains(&lost), "{status}");
-    let refused = larchctl(&["ring", "status", &address, "--wait"]).expect_err("there are no copies");
+    let refused =
+        larchctl(&["ring", "status", "--addr", &address, "--wait"]).expect_err("there are no copies");
     assert!(refused.contains("replication_factor 1"), "{refused}");
 }
 
@@ -117,7 +120,7 @@ fn a_single_process_forgets_its_predecessor() {
     cluster.wipe("a");
     cluster.launch("a");
     cluster.wait_until_complete();
-    larchctl(&["check", &cluster.node("a").address().to_string(), "--tenant", "t"])
+    larchctl(&["check", "--addr", &cluster.node("a").address().to_string(), "--tenant", "t"])
         .expect("the process works");
 }
 
@@ -131,6 +134,6 @@ fn the_younger_of_two_processes_with_one_id_stops() {
     let (status, log) = cluster.take("clone").wait();
     assert!(!status.success() && log.iter().any(|line| line.contains("has the same id")), "{log:#?}");
     cluster.wait_until_complete();
-    larchctl(&["check", &cluster.node("gateway").address().to_string(), "--tenant", "t"])
+    larchctl(&["check", "--addr", &cluster.node("gateway").address().to_string(), "--tenant", "t"])
         .expect("the older one works");
 }

@@ -61,21 +61,23 @@ fn one_disk_after_the_other_is_wiped() {
             cluster.kill(name);
             cluster.wipe(name);
             cluster.launch(name);
-            let status = larchctl(&["ring", "status", &address]).expect_err("the old id is missing");
+            let status =
+                larchctl(&["ring", "status", "--addr", &address]).expect_err("the old id is missing");
             assert!(
                 status.lines().any(|line| line.starts_with(&lost) && line.contains("UNHEALTHY")),
                 "{status}"
             );
             load.wait_for_queries(10);
-            let wait = |timeout| larchctl(&["ring", "status", &address, "--wait", "--timeout", timeout]);
+            let wait =
+                |timeout| larchctl(&["ring", "status", "--addr", &address, "--wait", "--timeout", timeout]);
             let refused = wait("1s").expect_err("some rows have only one copy");
             assert!(refused.contains(&format!("in zone {name} ({lost})")), "{refused}");
-            larchctl(&["ring", "forget", &address, &lost]).expect("the others have all rows");
+            larchctl(&["ring", "forget", "--addr", &address, &lost]).expect("the others have all rows");
             assert!(!wait("1m").expect("the others upload its rows").contains(&format!("\n{lost}")));
             cluster.wait_until_complete();
         }
     });
-    assert_eq!(larchctl(&["ring", "status", &address]).expect("all are active").lines().count(), 4);
+    assert_eq!(larchctl(&["ring", "status", "--addr", &address]).expect("all are active").lines().count(), 4);
 }
 
 #[test]
@@ -128,9 +130,9 @@ fn the_loss_of_two_zones_needs_an_operator() {
     let parts =
         ["2 live replicas required", "find 1 (zone c)", "a (zone a, 127.0.0.1:", "b (zone b, 127.0.0.1:"];
     assert!(push.status == 503 && parts.iter().all(|part| push.body.contains(part)), "{push:?}");
-    let refused = larchctl(&["ring", "forget", &address, &lost]).expect_err("rows may be lost");
+    let refused = larchctl(&["ring", "forget", "--addr", &address, &lost]).expect_err("rows may be lost");
     assert!(refused.contains("--accept-loss"), "{refused}");
-    larchctl(&["ring", "forget", &address, &lost, "--accept-loss"]).expect("the operator decides");
+    larchctl(&["ring", "forget", "--addr", &address, &lost, "--accept-loss"]).expect("the operator decides");
     assert_eq!(load.count(0).status, 200);
 }
 

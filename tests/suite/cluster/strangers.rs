@@ -127,6 +127,6 @@ fn strangers_cannot_occupy_the_grpc_port() {
     cluster.add(GATEWAY);
     cluster.launch("gateway");
     cluster.wait_until_complete();
-    larchctl(&["check", &cluster.node("gateway").address().to_string(), "--tenant", "t"])
+    larchctl(&["check", "--addr", &cluster.node("gateway").address().to_string(), "--tenant", "t"])
         .expect("members get through");
 }

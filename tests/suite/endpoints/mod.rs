@@ -1,6 +1,7 @@
 //! Tests every read endpoint over HTTP: status, content type and exact body. In test cases, `@-60` means a
 //! minute ago.
 
+mod cursors;
 mod documented;
 mod fields;
 mod memory;

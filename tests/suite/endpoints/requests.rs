@@ -2,7 +2,7 @@
 
 use super::*;
 
-const READS: [&str; 18] = [
+const READS: [&str; 20] = [
     "/loki/api/v1/query_range",
     "/loki/api/v1/query",
     "/loki/api/v1/labels",
@@ -17,6 +17,8 @@ const READS: [&str; 18] = [
     "/loki/api/v1/detected_fields",
     "/loki/api/v1/detected_field/x/values",
     "/larch/api/v1/fields",
+    "/larch/api/v1/rows",
+    "/larch/api/v1/context",
     "/api/prom/query",
     "/api/prom/label",
     "/api/prom/label/app/values",
@@ -74,7 +76,9 @@ fn methods() {
         let answer = server.larch.request("PATCH", path, &[], "");
         assert_eq!((answer.status, answer.header("allow")), (405, Some(allowed)), "{path}");
     }
-    let form = r#"query={app="shop"}&match[]={app="shop"}&targetBytesPerShard=1MB"#;
+    let cursor = "ARQZHiMoLTI3PEFGS1BVWl9kaW5zeH2Ch4yRlpugpaqvtLm-w8jN0tfc4ebr8PX6_9aM";
+    let form =
+        &format!(r#"query={{app="shop"}}&match[]={{app="shop"}}&targetBytesPerShard=1MB&cursor={cursor}"#);
     for path in READS {
         server.check(&[Case { method: "POST", form, target: path, ..GET }]);
     }

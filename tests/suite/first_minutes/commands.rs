@@ -13,13 +13,15 @@ const OTHER_PROGRAMS: [&str; 8] =
     ["cargo", "sudo", "docker", "helm", "upgrade", "kubectl", "terraform", "tar"];
 
 /// Commands that do not run, by a part of their text.
-const EXCUSED: [(&str, &str); 2] = [
+const EXCUSED: [(&str, &str); 3] = [
     ("larchctl bucket", "needs a bucket; the tests of services/bucket run it"),
-    ("larchctl query|", "stands for several commands"),
+    ("[--addr URL]", "shows an optional flag"),
+    ("larchctl tail", "never ends; the tests of larchctl run it"),
 ];
 
 /// Commands with the id of an example, or for a cluster. They must be understood, and fail with this text.
-const FAILING: [(&str, &str); 4] = [
+const FAILING: [(&str, &str); 5] = [
+    ("delete cancel", "there is no request"),
     (" --wait", "not part of a cluster"),
     ("ring forget", "no ingester has the id"),
     (".seg", "the catalog does not name this object"),
@@ -60,7 +62,8 @@ fn commands_of(page: &str) -> Vec<String> {
         commands
             .extend(text.lines().filter_map(|line| line.trim_start().strip_prefix("$ ")).map(str::to_owned));
     }
-    let inline = Regex::new(r"`(larch(?:ctl)? [^`\n]*(?:-config\.file|ADDRESS)[^`\n]*)`").expect("a pattern");
+    let inline =
+        Regex::new(r"`(larch(?:ctl)? [^`\n]*(?:-config\.file|--addr URL)[^`\n]*)`").expect("a pattern");
     commands.extend(inline.captures_iter(&block.replace_all(page, "")).map(|found| found[1].to_owned()));
     commands
 }
@@ -101,7 +104,7 @@ fn documented_commands_work() {
     }
     assert!(commands.len() > 40, "{commands:#?}");
     // A restore needs a backup, and would wait for the delete requests.
-    let order = ["backup -config", "", "/backup", "api/v1/delete", "ingester/shutdown"];
+    let order = ["backup -config", "", "/backup", "api/v1/delete", "larchctl delete", "ingester/shutdown"];
     let is_backup = |command: &String| command.contains(order[0]);
     commands
         .sort_by_key(|text| order.iter().rposition(|part| text.contains(part)).filter(|_| !is_backup(text)));
@@ -112,12 +115,16 @@ fn documented_commands_work() {
         let settings = format!("{SETTINGS}common: {{path_prefix: {prefix}}}");
         std::fs::write(folder.join(format!("{file}.yaml")), settings).expect("a file");
     }
+    std::os::unix::fs::symlink(repository().join("examples"), folder.join("examples")).expect("a link");
+    for name in ["app.log", "app.log.1.gz", "api.log"] {
+        std::fs::write(folder.join(name), r#"{"level":"ERROR"}"#).expect("a file");
+    }
     let larch = start(shell(folder, "exec larch -config.file=larch.yaml"));
     let stream = json!({"stream": {"app": "shop"}, "values": [[now().nanos().to_string(), "first"]]});
     assert_eq!(push_json(&mut larch.client(), None, &[stream]).expect("an answer").status, 204);
     // The tests need no more than Rust, so these programs are optional.
     let has_curl = run(folder, "curl --url-query a=b --version && jq --version").is_ok();
-    let address = Regex::new(r"[\w-]+:3100|ADDRESS").expect("a pattern");
+    let address = Regex::new(r"[\w-]+:3100|\bURL\b").expect("a pattern");
     let mut problems = Vec::new();
     for command in commands {
         let is_foreign = command.split([' ', '\'']).any(|word| OTHER_PROGRAMS.contains(&word));
@@ -126,6 +133,9 @@ fn documented_commands_work() {
             continue;
         }
         let mut script = address.replace_all(&command, larch.address().to_string()).into_owned();
+        if script.contains("larchctl") {
+            script = format!("export LARCH_ADDR={}\n{script}", larch.address());
+        }
         for (placeholder, value) in PLACEHOLDERS {
             script = script.replace(placeholder, value);
         }

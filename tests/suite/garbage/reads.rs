@@ -10,7 +10,7 @@ use super::{SEED, Trial};
 const QUERY_RANGE: &str = "/loki/api/v1/query_range";
 
 /// All endpoints with parameters, except those that stop the process.
-const ENDPOINTS: [&str; 29] = [
+const ENDPOINTS: [&str; 31] = [
     QUERY_RANGE,
     "/loki/api/v1/query",
     "/api/prom/query",
@@ -30,6 +30,8 @@ const ENDPOINTS: [&str; 29] = [
     "/loki/api/v1/detected_fields",
     "/loki/api/v1/detected_field/app/values",
     "/larch/api/v1/fields",
+    "/larch/api/v1/rows",
+    "/larch/api/v1/context",
     "/loki/api/v1/tail",
     "/api/prom/tail",
     "/loki/api/v1/format_query",

@@ -3,7 +3,6 @@
 use http::Request;
 use http::header::CACHE_CONTROL;
 use http::request::Builder;
-use serde_json::Value;
 
 use super::call::Json;
 use super::results::{LabelSet, List, QueryResponse};
@@ -42,7 +41,7 @@ pub enum Direction {
 }
 
 /// Name and value. A parameter without a value is not sent.
-type Parameter<'a> = (&'a str, Option<&'a str>);
+pub(super) type Parameter<'a> = (&'a str, Option<&'a str>);
 
 impl Client {
     pub async fn query_range(
@@ -50,7 +49,7 @@ impl Client {
         query: &Query,
         range: &TimeRange,
     ) -> Result<Json<QueryResponse>, ClientError> {
-        self.get_json(query.request("query_range", &range.parameters())).await
+        self.get_json(query.request("/loki/api/v1/query_range", &range.parameters())).await
     }
 
     /// Evaluates a query at one time, or now.
@@ -59,11 +58,25 @@ impl Client {
         query: &Query,
         time: Option<&str>,
     ) -> Result<Json<QueryResponse>, ClientError> {
-        self.get_json(query.request("query", &[("time", time)])).await
+        self.get_json(query.request("/loki/api/v1/query", &[("time", time)])).await
+    }
+
+    /// The values of a label, or without a name the names of all. A selector narrows the streams.
+    pub async fn list_labels(
+        &self,
+        name: Option<&str>,
+        selector: Option<&str>,
+        range: &TimeRange,
+    ) -> Result<Json<List<String>>, ClientError> {
+        let path = match name {
+            Some(name) => format!("/loki/api/v1/label/{}/values", percent_encode(name)),
+            None => "/loki/api/v1/labels".to_owned(),
+        };
+        self.get_json(request(&path, &range.parameters(), &[("query", selector)])).await
     }
 
     pub async fn labels(&self, range: &TimeRange) -> Result<Json<List<String>>, ClientError> {
-        self.get_json(request("labels", &range.parameters(), &[])).await
+        self.list_labels(None, None, range).await
     }
 
     pub async fn label_values(
@@ -71,8 +84,7 @@ impl Client {
         name: &str,
         range: &TimeRange,
     ) -> Result<Json<List<String>>, ClientError> {
-        let path = format!("label/{}/values", percent_encode(name));
-        self.get_json(request(&path, &range.parameters(), &[])).await
+        self.list_labels(Some(name), None, range).await
     }
 
     /// Labels of the streams that match a selector.
@@ -81,21 +93,8 @@ impl Client {
         selector: &str,
         range: &TimeRange,
     ) -> Result<Json<List<LabelSet>>, ClientError> {
-        self.get_json(request("series", &range.parameters(), &[("match[]", Some(selector))])).await
-    }
-
-    /// Bytes of the streams that match a selector, as a vector.
-    pub async fn volume(
-        &self,
-        selector: &str,
-        range: &TimeRange,
-    ) -> Result<Json<QueryResponse>, ClientError> {
-        self.get_json(request("index/volume", &range.parameters(), &[("query", Some(selector))])).await
-    }
-
-    /// Numbers of `streams`, `chunks`, `entries` and `bytes` that match a selector.
-    pub async fn stats(&self, selector: &str, range: &TimeRange) -> Result<Json<Value>, ClientError> {
-        self.get_json(request("index/stats", &range.parameters(), &[("query", Some(selector))])).await
+        self.get_json(request("/loki/api/v1/series", &range.parameters(), &[("match[]", Some(selector))]))
+            .await
     }
 }
 
@@ -104,7 +103,7 @@ impl TimeRange {
         Self { start: Some(start.to_string()), end: Some(end.to_string()) }
     }
 
-    fn parameters(&self) -> [Parameter<'_>; 2] {
+    pub(super) fn parameters(&self) -> [Parameter<'_>; 2] {
         [("start", self.start.as_deref()), ("end", self.end.as_deref())]
     }
 }
@@ -114,7 +113,7 @@ impl Query {
         Self { text: text.into(), ..Self::default() }
     }
 
-    fn request(&self, path: &str, times: &[Parameter<'_>]) -> Builder {
+    pub(super) fn request(&self, path: &str, times: &[Parameter<'_>]) -> Builder {
         let limit = self.limit.map(|limit| limit.to_string());
         let direction = self.direction.map(|direction| match direction {
             Direction::Forward => "forward",
@@ -132,7 +131,7 @@ impl Query {
     }
 }
 
-fn request(path: &str, times: &[Parameter<'_>], others: &[Parameter<'_>]) -> Builder {
+pub(super) fn request(path: &str, times: &[Parameter<'_>], others: &[Parameter<'_>]) -> Builder {
     let parameters = times.iter().chain(others).filter_map(|(name, value)| Some((*name, (*value)?)));
-    Request::get(with_query(&format!("/loki/api/v1/{path}"), parameters))
+    Request::get(with_query(path, parameters))
 }

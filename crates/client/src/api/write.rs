@@ -1,11 +1,15 @@
-//! Calls that store lines and rules.
+//! Calls that store lines.
 
 use bytes::Bytes;
+use http::Request;
+use serde_json::Value;
 
-use super::call::JSON;
+use super::call::{JSON, Json};
 use crate::client::Client;
 use crate::error::ClientError;
-use crate::target::percent_encode;
+
+const IMPORT: &str = "/larch/api/v1/import";
+const PROTOBUF: &str = "application/x-protobuf";
 
 /// Encoding of a push.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,14 +24,18 @@ impl Client {
     pub async fn push(&self, format: PushFormat, body: impl Into<Bytes>) -> Result<(), ClientError> {
         let content_type = match format {
             PushFormat::Json => JSON,
-            PushFormat::Protobuf => "application/x-protobuf",
+            PushFormat::Protobuf => PROTOBUF,
         };
         self.post("/loki/api/v1/push", content_type, body.into()).await
     }
 
-    /// Creates or replaces a group of rules, given as YAML or JSON.
-    pub async fn set_rule_group(&self, namespace: &str, group: String) -> Result<(), ClientError> {
-        let path = format!("/loki/api/v1/rules/{}", percent_encode(namespace));
-        self.post(&path, "application/yaml", group.into()).await
+    /// Sends history in the encoding [`PushFormat::Protobuf`]. It is stored as it is, whatever its age.
+    pub async fn import(&self, body: impl Into<Bytes>) -> Result<(), ClientError> {
+        self.post(IMPORT, PROTOBUF, body.into()).await
+    }
+
+    /// The limits that decide what the tenant can import, by their names in `limits_config`.
+    pub async fn import_limits(&self) -> Result<Json<Value>, ClientError> {
+        self.get_json(Request::get(IMPORT)).await
     }
 }

@@ -31,7 +31,9 @@ fn calls_reach_their_routes_over_one_connection() {
         client.labels(&TimeRange::default()).await?;
         client.label_values("a/b", &range).await?;
         client.series("s", &range).await?;
-        client.volume("s", &range).await?;
+        client
+            .volume(&larch_client::VolumeQuery { selector: "s".to_owned(), ..Default::default() }, &range)
+            .await?;
         client.stats("s", &range).await?;
         client.push(PushFormat::Protobuf, "rows").await?;
         client.set_rule_group("n", String::new()).await?;

@@ -39,7 +39,7 @@ fn a_good_file() {
     let text = larchctl(&["segment", "inspect", file]);
     assert!(text.status.success());
     assert!(stdout(&text).contains("rows         10\n"), "{}", stdout(&text));
-    let json = larchctl(&["segment", "inspect", "--json", file]);
+    let json = larchctl(&["segment", "inspect", "-o", "json", file]);
     let json: serde_json::Value = serde_json::from_str(stdout(&json)).unwrap();
     let sections = json["sections"].as_array().unwrap();
     let sum: u64 = sections.iter().map(|section| section["bytes"].as_u64().unwrap()).sum();
@@ -61,7 +61,7 @@ fn a_bad_file_and_a_bad_command() {
     assert_eq!(output.status.code(), Some(1));
     let error = String::from_utf8(output.stderr).unwrap();
     assert!(error.ends_with("corrupt segment: times: the checksum does not match\n"), "{error}");
-    assert_eq!(larchctl(&["segment", "inspect", "no/such/file"]).status.code(), Some(1));
+    assert_eq!(larchctl(&["segment", "inspect", "no/such/file"]).status.code(), Some(2));
     assert_eq!(larchctl(&["segment", "inspect"]).status.code(), Some(2));
     assert_eq!(larchctl(&[]).status.code(), Some(2));
     assert!(larchctl(&["--help"]).status.success());

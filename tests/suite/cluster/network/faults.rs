@@ -133,7 +133,7 @@ impl Faults<'_> {
         let mut status = Ok(String::new());
         wait_until(RECOVERY_TIME, || {
             let address = self.machines.address(SERVERS[0]).to_string();
-            status = larchctl(&["ring", "status", &address, "--wait", "--timeout=5s"]);
+            status = larchctl(&["ring", "status", "--addr", &address, "--wait", "--timeout=5s"]);
             status.is_ok()
         });
         status.map_err(|text| self.report.violation("the ring does not recover", text)).is_ok()

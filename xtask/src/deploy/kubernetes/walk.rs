@@ -176,7 +176,7 @@ fn lost_disk(walk: &mut Walk<'_>, step: &Step) -> Result<(), Failure> {
             ensure(count == "3", "the pod on the new disk is not ready")
         })?;
         expect_budget("0")?;
-        namespace.larchctl(&["ring", "forget", &own_address(scheme), old])?;
+        namespace.larchctl(&["ring", "forget", "--addr", &own_address(scheme), old])?;
         until(PATIENCE, || expect_budget("1"))
     })
 }
@@ -190,7 +190,7 @@ fn tls(walk: &mut Walk<'_>, step: &Step) -> Result<(), Failure> {
     walk.client.during("tls: require it", Failures::Forbidden, || {
         namespace.upgrade(&["--set=tls.optional=false"])
     })?;
-    let plain = namespace.larchctl(&["ring", "status", &own_address("http")]);
+    let plain = namespace.larchctl(&["ring", "status", "--addr", &own_address("http")]);
     ensure(plain.is_err(), "port 3100 still speaks plain HTTP")
 }
 
@@ -247,7 +247,9 @@ fn delete_ingester(namespace: &Namespace, number: u32, grace_period: &str) -> Re
 
 /// Waits until all ingesters of the ring are active, and returns them.
 fn ingesters(namespace: &Namespace, scheme: &str) -> Result<Vec<Value>, Failure> {
-    let ring = until(PATIENCE, || namespace.larchctl(&["ring", "status", &own_address(scheme), "--json"]))?;
+    let ring = until(PATIENCE, || {
+        namespace.larchctl(&["ring", "status", "--addr", &own_address(scheme), "--output=json"])
+    })?;
     serde_json::from_str(&ring).map_err(|error| Failure::because("read the ring", error))
 }
 

@@ -163,7 +163,7 @@ fn an_interrupted_backup_removes_its_pin() {
         );
         let Output { status, stderr, .. } = child.wait_with_output().unwrap();
         assert_eq!(installation.files("/pins/"), [] as [PathBuf; 0]);
-        assert!(status.code() == Some(1) && String::from_utf8(stderr).unwrap().contains("interrupted"));
+        assert!(status.code() == Some(130) && String::from_utf8(stderr).unwrap().contains("interrupted"));
     }
 }
 
@@ -177,7 +177,7 @@ fn pins_are_listed_and_removed() {
     });
     let text = installation.expect(&["pins", "list"], 0, "expires 2001-09-09T01:46:40Z\n1 pins");
     let pin = text.split(' ').next().unwrap();
-    installation.expect(&["pins", "remove", "t/pins/other"], 1, "is not a pin");
+    installation.expect(&["pins", "remove", "t/pins/other"], 2, "is not a pin");
     installation.expect(&["pins", "remove", pin], 0, "removed 1 pins");
     installation.expect(&["pins", "list"], 0, "0 pins");
 }
@@ -187,8 +187,10 @@ fn neither_a_typo_nor_a_call_for_help_looks_like_work() {
     let installation = Installation::with_two_segments();
     let backup = installation.back_up();
     for command in [&["backup", &backup][..], &["restore", &backup], &["repair"], &["verify"]] {
-        installation.expect(&[command, &["--tenant", "typo"]].concat(), 1, "tenant typo has no objects");
-        installation.expect(&[command, &["--help"]].concat(), 0, "larchctl ring status");
+        installation.expect(&[command, &["--tenant", "typo"]].concat(), 2, "tenant typo has no objects");
+        for help in ["--help", "-help", "-h"] {
+            installation.expect(&[command, &[help]].concat(), 0, &format!("Usage: larchctl {}", command[0]));
+        }
     }
 }
 

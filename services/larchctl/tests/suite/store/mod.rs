@@ -1,5 +1,6 @@
 //! The commands on the store of an installation, as an operator runs them.
 
+mod arguments;
 mod backup;
 mod damage;
 mod repair;
@@ -123,7 +124,7 @@ fn flip(file: &Path) {
 #[test]
 fn verify_finds_what_is_wrong() {
     let installation = Installation::new();
-    assert_eq!(installation.larchctl(&["verify"]).0, 1, "there is no store yet");
+    assert_eq!(installation.larchctl(&["verify"]).0, 2, "there is no store yet");
     installation.with(async |_| Ok(()));
     assert_eq!(installation.larchctl(&["verify"]).0, 0, "nothing is stored yet");
     installation.with(async |tool: Tool| {
@@ -137,12 +138,12 @@ fn verify_finds_what_is_wrong() {
     assert_eq!(code, 0, "{text}");
     assert!(text.contains("orphan   t/seg/19700101/00000000000000000000000004.seg\n"), "{text}");
     assert!(text.contains("3 segments of 30 rows in"), "{text}");
-    let (code, text) = installation.larchctl(&["catalog", "show", "--json", "--tenant", "t"]);
+    let (code, text) = installation.larchctl(&["catalog", "show", "-o", "json", "--tenant", "t"]);
     let shown: serde_json::Value = serde_json::from_str(&text).unwrap();
     assert_eq!((code, shown[0]["segments"].as_array().unwrap().len()), (0, 3), "{text}");
     flip(&installation.files("00000000000000000000000001.seg")[0]);
     fs::remove_file(&installation.files("00000000000000000000000003.seg")[0]).unwrap();
-    let (code, text) = installation.larchctl(&["verify", "--json"]);
+    let (code, text) = installation.larchctl(&["verify", "-o", "json"]);
     let found: serde_json::Value = serde_json::from_str(&text).unwrap();
     let problems: Vec<(&str, &str)> = found["findings"]
         .as_array()
@@ -164,12 +165,12 @@ fn verify_finds_what_is_wrong() {
     let (code, text) = installation.larchctl(&["verify"]);
     assert!(code == 1 && text.contains("corrupt  t/cat/19700101/add-"), "{text}");
     assert_eq!(installation.larchctl(&["catalog"]).0, 2);
-    assert_eq!(installation.larchctl(&["verify", "word"]).0, 1);
+    assert_eq!(installation.larchctl(&["verify", "word"]).0, 2);
 }
 
 /// The ids of all live segments in the catalog.
 fn live(installation: &Installation) -> Vec<u128> {
-    let (code, text) = installation.larchctl(&["catalog", "show", "--json"]);
+    let (code, text) = installation.larchctl(&["catalog", "show", "-o", "json"]);
     assert_eq!(code, 0, "{text}");
     let shown: serde_json::Value = serde_json::from_str(&text).unwrap();
     let mut ids = Vec::new();
@@ -329,10 +330,10 @@ fn a_backup_is_restored() {
         let sums: serde_json::Value = serde_json::from_str(text).unwrap();
         (sums["copied"].as_u64().unwrap(), sums["present"].as_u64().unwrap())
     };
-    let (code, text) = installation.larchctl(&["backup", "--json", target]);
+    let (code, text) = installation.larchctl(&["backup", "-o", "json", target]);
     assert_eq!((code, copied(&text)), (0, (3, 0)), "a segment and two facts: {text}");
     installation.with(async |tool: Tool| add(&tool, segment(4, 40..50, &[], &[]), false).await);
-    let (_, text) = installation.larchctl(&["backup", "--json", target]);
+    let (_, text) = installation.larchctl(&["backup", "-o", "json", target]);
     assert_eq!(copied(&text), (2, 3), "only new objects are copied");
     assert!(installation.files("/pins/").is_empty());
     // The store is lost.
@@ -355,8 +356,8 @@ fn a_backup_is_restored() {
     assert_eq!(live(&installation), [1, 1, 2, 2, 4, 4]);
     let data = installation.folder.path().join("data");
     let (code, text) = installation.larchctl(&["backup", data.to_str().unwrap()]);
-    assert!(code == 1 && text.contains("is the store of the installation itself"), "{text}");
-    assert_eq!(installation.larchctl(&["restore", "--as", "x", target]).0, 1);
+    assert!(code == 2 && text.contains("is the store of the installation itself"), "{text}");
+    assert_eq!(installation.larchctl(&["restore", "--as", "x", target]).0, 2);
 }
 
 #[test]
@@ -402,5 +403,5 @@ fn backups_follow_edited_rules_and_restores_keep_newer_ones() {
     assert_eq!(fs::read_to_string(&rule).unwrap(), "x > 2");
     // The requests of one tenant must not delete the rows of another.
     let (code, text) = installation.larchctl(&["restore", "--deletes", "deletes.json", target]);
-    assert!(code == 1 && text.contains("name it with --tenant"), "{text}");
+    assert!(code == 2 && text.contains("name it with --tenant"), "{text}");
 }

@@ -65,7 +65,7 @@ fn objects_return_from_a_backup() {
         files.iter().for_each(|file| damage(file));
         installation.expect(
             &["repair", "--accept-loss", "--backup", "mistyped"],
-            1,
+            2,
             "open the backup mistyped",
         );
         let text = installation.expect(&["repair", "--backup", &backup], 0, "2 objects were repaired");
@@ -129,7 +129,7 @@ fn a_segment_without_a_copy_is_dropped_with_consent() {
     remove(&installation.segment_file(3));
     installation.expect(&["repair"], 1, "would give up 10 of 20 lines");
     assert_eq!(live(&installation), [3]);
-    let text = installation.expect(&["repair", "--accept-loss", "--json"], 0, "lost");
+    let text = installation.expect(&["repair", "--accept-loss", "-o", "json"], 0, "lost");
     let report: serde_json::Value = serde_json::from_str(&text).unwrap();
     let gap = serde_json::json!({
         "streams": r#"streams among {app="a"}"#, "first_time": "1970-01-01T00:00:00Z", "last_time": "1970-01-01T00:00:19Z",

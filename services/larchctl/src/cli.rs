@@ -1,0 +1,148 @@
+//! The commands, and the module that runs each.
+
+use std::ffi::OsString;
+
+use clap::{CommandFactory, Parser, Subcommand};
+use clap_complete::CompleteEnv;
+
+use crate::failure::Failure;
+use crate::import::ImportCommand;
+use crate::read::{explain, fields, format, labels, query, sizes, tail};
+use crate::{cluster, export, manuals, push, storage};
+
+/// Reads, writes and moves logs, and operates Larch. Commands that read also work against a Loki.
+#[derive(Debug, Parser)]
+#[command(name = "larchctl", version, max_term_width = 110, after_help = AFTER_HELP)]
+struct Cli {
+    #[command(subcommand)]
+    command: Command,
+}
+
+const AFTER_HELP: &str = r#"Examples:
+  larchctl labels
+  larchctl query '{app="shop"} |= "error"' --since 1h
+  make 2>&1 | larchctl push
+
+The server is http://localhost:3100, unless --addr, LARCH_ADDR or a profile names another.
+`larchctl help COMMAND` shows all flags of a command.
+
+Exit codes: 0 done, 1 a difference or a failed check, 2 a mistake in the arguments or the query, 3 the server or the network failed, 4 access denied, 130 interrupted."#;
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Print the lines or numbers that a query returns
+    Query(query::QueryArgs),
+    /// Print lines as they arrive
+    Tail(tail::TailArgs),
+    /// Write all lines of a query into a file
+    Export(export::ExportArgs),
+    /// Send lines from files or stdin
+    Push(push::PushArgs),
+    /// List the names of labels, or the values of one
+    Labels(labels::LabelsArgs),
+    /// List streams
+    Series(labels::SeriesArgs),
+    /// Count the fields of lines and their most frequent values
+    Fields(fields::FieldsArgs),
+    /// Group similar lines
+    Patterns(fields::PatternsArgs),
+    /// Count streams, lines and bytes
+    Stats(sizes::StatsArgs),
+    /// Show which services or streams write most
+    Volume(sizes::VolumeArgs),
+    /// Show what a query reads, and what it skips
+    Explain(explain::ExplainArgs),
+    /// Check and format a query
+    Fmt(format::FormatArgs),
+    /// Reports on errors, speed and security, from JSON lines of a server or of files
+    Analyze(Box<crate::analyze::AnalyzeArgs>),
+    /// Serves read-only tools to an AI agent, with the Model Context Protocol on stdin and stdout
+    Mcp(Box<crate::mcp::McpArgs>),
+    /// Copies history from another system
+    #[command(subcommand)]
+    Import(Box<ImportCommand>),
+    /// Check, test and upload alerting and recording rules
+    #[command(subcommand)]
+    Rules(crate::rules::RulesCommand),
+    /// Delete lines, and follow or cancel such requests
+    #[command(subcommand)]
+    Delete(crate::delete::DeleteCommand),
+    Check(cluster::CheckArgs),
+    #[command(subcommand)]
+    Ring(cluster::RingCommand),
+    #[command(flatten)]
+    Store(storage::StoreCommand),
+    #[command(subcommand)]
+    Segment(storage::SegmentCommand),
+    Bucket(storage::BucketArgs),
+    #[command(hide = true)]
+    PrepareScale(cluster::ScaleArgs),
+    #[command(hide = true)]
+    Zone(cluster::ZoneArgs),
+    /// Print the script that completes commands and labels in a shell
+    Completion(manuals::CompletionArgs),
+    /// Write manual pages
+    Man(manuals::ManArgs),
+}
+
+pub(crate) fn run() -> Result<(), Failure> {
+    CompleteEnv::with_factory(Cli::command).var(manuals::COMPLETE_VARIABLE).complete();
+    let mut arguments = with_command_first(std::env::args_os().collect());
+    let settings = storage::StoreCommand::take_settings(&mut arguments);
+    match Cli::parse_from(arguments).command {
+        Command::Query(args) => query::run(&args),
+        Command::Tail(args) => tail::run(&args),
+        Command::Export(args) => export::run(&args),
+        Command::Push(args) => push::run(args),
+        Command::Labels(args) => labels::labels(&args),
+        Command::Series(args) => labels::series(&args),
+        Command::Fields(args) => fields::fields(&args),
+        Command::Patterns(args) => fields::patterns(&args),
+        Command::Stats(args) => sizes::stats(&args),
+        Command::Volume(args) => sizes::volume(&args),
+        Command::Explain(args) => explain::run(&args),
+        Command::Fmt(args) => format::run(args),
+        Command::Analyze(command) => command.run(),
+        Command::Mcp(command) => command.run(),
+        Command::Import(command) => command.run(),
+        Command::Rules(command) => command.run(),
+        Command::Delete(command) => command.run(),
+        Command::Check(command) => command.run(),
+        Command::Ring(command) => command.run(),
+        Command::Store(command) => command.run(&settings),
+        Command::Segment(command) => command.run(),
+        Command::Bucket(command) => command.run(),
+        Command::PrepareScale(command) => command.run(),
+        Command::Zone(command) => command.run(),
+        Command::Completion(args) => manuals::completion(&args),
+        Command::Man(args) => manuals::man(&args, Cli::command()),
+    }
+}
+
+/// Users of logcli put flags before the command, as in `--addr URL query …`. This moves them behind it.
+fn with_command_first(mut words: Vec<OsString>) -> Vec<OsString> {
+    let cli = Cli::command();
+    let Some(first) = words.iter().skip(1).position(|word| cli.find_subcommand(word).is_some()) else {
+        return words;
+    };
+    if !words[1].as_encoded_bytes().starts_with(b"-") {
+        return words;
+    }
+    let mut command = &cli;
+    let mut names = 0;
+    while let Some(inner) = words.get(1 + first + names).and_then(|word| command.find_subcommand(word)) {
+        (command, names) = (inner, names + 1);
+    }
+    words[1..1 + first + names].rotate_right(names);
+    words
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_commands_are_well_formed() {
+        Cli::command().debug_assert();
+    }
+}

@@ -1,0 +1,245 @@
+//! `export`: writes all lines of a query into a file, oldest first.
+//!
+//! The range is cut into parts, which are read in parallel into a work folder and joined at the end. A checkpoint in that
+//! folder says how far each part is, so the same command continues after any interruption.
+
+mod checkpoint;
+
+use std::cell::RefCell;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use checkpoint::{Checkpoint, Part, WorkFolder};
+use clap::Args;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use larch_client::{Client, Direction, Row};
+use larch_logql::LogExpr;
+use larch_types::{ByteSize, Span, Timestamp};
+use tokio::time::Instant;
+
+use crate::complete::selectors;
+use crate::connect::ConnectArgs;
+use crate::failure::Failure;
+use crate::process::block_on;
+use crate::record::Record;
+use crate::rows::{PAGE_ROWS, RowReader, Selection};
+use crate::syntax::parse_log_query;
+use crate::terminal::{Progress, counted, note, warn};
+use crate::times::{Range, RangeArgs, format_utc};
+
+/// More parts than readers even out parts with few and with many lines.
+const PARTS_PER_READER: i64 = 4;
+
+/// Well below the default of `max_query_length`.
+const MAX_PART: Span = Span::from_days(7);
+
+/// An interruption repeats about so much work.
+const CHECKPOINT_EVERY: Duration = Duration::from_millis(500);
+
+/// The progress bar counts so many steps for each part.
+const STEPS: f64 = 1000.0;
+
+#[derive(Debug, Args)]
+#[command(after_help = r#"Examples:
+  larchctl export '{app="shop"}' shop.jsonl --since 1d
+  larchctl export '{env="prod"}' november.jsonl.zst --from 2026-11-01 --to 2026-12-01
+
+After an interruption, run the same command again. For stdout, use `larchctl query --limit 0 -o jsonl`."#)]
+pub(crate) struct ExportArgs {
+    /// LogQL, in single quotes
+    #[arg(add = selectors())]
+    query: String,
+    /// Gets one JSON object per line. The endings .zst and .gz compress it
+    file: PathBuf,
+    /// Number of requests at a time
+    #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u8).range(1..=64))]
+    parallel: u8,
+    /// Replaces the file, and discards an unfinished export to it
+    #[arg(short, long)]
+    force: bool,
+    #[command(flatten)]
+    range: RangeArgs,
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+struct Export<'a> {
+    client: Client,
+    query: LogExpr,
+    file: &'a Path,
+    folder: WorkFolder,
+    checkpoint: RefCell<Checkpoint>,
+    progress: Progress,
+}
+
+pub(crate) fn run(args: &ExportArgs) -> Result<(), Failure> {
+    let (query, range) = (parse_log_query(&args.query)?, args.range.resolve()?);
+    let file = args.file.as_path();
+    if file == Path::new("-") || std::fs::metadata(file).is_ok_and(|found| !found.is_file()) {
+        return Err(Failure::input(
+            file,
+            "an export needs a regular file; for stdout, use `larchctl query --limit 0 -o jsonl`",
+        ));
+    }
+    block_on(async {
+        let client = args.connect.connect_if_reachable().await?;
+        let server = args.connect.resolve(0)?;
+        let source = format!("{query} at {} {}", server.endpoint, server.options.tenant.unwrap_or_default());
+        let folder = WorkFolder::lock(file)?;
+        let checkpoint = match if args.force { None } else { folder.load()? } {
+            Some(checkpoint) => resume(checkpoint, &source, range, args)?,
+            None if file.is_file() && !args.force => {
+                folder.remove()?;
+                return Err(Failure::input(file, "the file exists; --force replaces it"));
+            }
+            None => Checkpoint::new(source, &cut(&client, &query, range, args.parallel).await),
+        };
+        folder.save(&checkpoint)?;
+        let parts = checkpoint.parts.len();
+        let progress = Progress::new(parts as u64 * STEPS as u64);
+        let export = Export { client, query, file, folder, checkpoint: RefCell::new(checkpoint), progress };
+        let reads = stream::iter(0..parts).map(|index| export.read_part(index));
+        reads.buffer_unordered(args.parallel.into()).try_collect::<()>().await?;
+        export.finish()
+    })
+}
+
+/// `--since` and a missing `--to` mean other times in each run, so only the times that the user has named must agree.
+fn resume(
+    checkpoint: Checkpoint,
+    source: &str,
+    range: Range,
+    args: &ExportArgs,
+) -> Result<Checkpoint, Failure> {
+    let (old, RangeArgs { from, to, .. }) = (checkpoint.range(), args.range);
+    let has_same_start = from.map_or(old.length() == range.length(), |from| from == old.start);
+    if checkpoint.source != source || !has_same_start || to.is_some_and(|to| to != old.end) {
+        let [start, end] = [old.start, old.end].map(format_utc);
+        let problem = format!(
+            "an unfinished export to this file has other arguments: {} --from {start} --to {end}. Use these, or discard it with --force",
+            checkpoint.source.trim_end()
+        );
+        return Err(Failure::input(&args.file, problem));
+    }
+    note(format_args!("Continuing after {}.", counted(checkpoint.rows(), "line")));
+    Ok(checkpoint)
+}
+
+/// The borders of the parts. They divide the time between the first and the last line of the selected streams.
+async fn cut(client: &Client, query: &LogExpr, range: Range, readers: u8) -> Vec<Timestamp> {
+    let mut ends = [range.start, range.end];
+    for (end, direction) in ends.iter_mut().zip([Direction::Forward, Direction::Backward]) {
+        let selection =
+            Selection { query: LogExpr { pipeline: Vec::new(), ..query.clone() }, range, direction };
+        // The whole range may be too long for one query. Its parts show all other errors.
+        let rows = RowReader::new(client, selection, None).with_limit(1).take(1).await.unwrap_or_default();
+        *end = rows.first().map_or(*end, |row| row.timestamp);
+    }
+    let [first, last] = ends;
+    let length = Span::from_nanos(last.since(first).nanos() / (i64::from(readers) * PARTS_PER_READER) + 1);
+    let (mut borders, mut border) = (vec![range.start], range.start);
+    while border < range.end {
+        let next = if border < first {
+            first
+        } else if border <= last {
+            border.plus(length)
+        } else {
+            range.end
+        };
+        border = next.min(border.plus(MAX_PART)).min(range.end);
+        borders.push(border);
+    }
+    borders
+}
+
+impl Export<'_> {
+    async fn read_part(&self, index: usize) -> Result<(), Failure> {
+        let mut part: Part = self.checkpoint.borrow().parts[index].clone();
+        if part.is_read {
+            return Ok(());
+        }
+        let path = self.folder.part_path(index);
+        let failed = |error| Failure::write(&path, error);
+        let mut file = checkpoint::open_at(&path, part.bytes)?;
+        let position = part
+            .position
+            .as_deref()
+            .map(str::parse)
+            .transpose()
+            .map_err(|error| Failure::input(&path, error))?;
+        let selection =
+            Selection { query: self.query.clone(), range: part.range(), direction: Direction::Forward };
+        let (mut reader, mut saved) = (RowReader::new(&self.client, selection, position), Instant::now());
+        while !part.is_read {
+            let rows = reader.next(PAGE_ROWS).await?;
+            if let Some(last) = rows.last() {
+                let bytes = encode(&rows, self.file).map_err(failed)?;
+                file.write_all(&bytes).map_err(failed)?;
+                part.rows += rows.len() as u64;
+                part.bytes += bytes.len() as u64;
+                part.reached = last.timestamp.nanos();
+            }
+            part.is_read = reader.is_finished();
+            if part.is_read || saved.elapsed() >= CHECKPOINT_EVERY {
+                file.sync_data().map_err(failed)?;
+                part.position = reader.position().map(ToString::to_string);
+                self.save(index, &part, &reader)?;
+                saved = Instant::now();
+            }
+        }
+        Ok(())
+    }
+
+    fn save(&self, index: usize, part: &Part, reader: &RowReader) -> Result<(), Failure> {
+        let mut checkpoint = self.checkpoint.borrow_mut();
+        checkpoint.parts[index] = part.clone();
+        checkpoint.warnings.extend(reader.warnings.iter().cloned());
+        let steps: f64 = checkpoint.parts.iter().map(|part| part.share() * STEPS).sum();
+        self.progress.set(steps as u64, summary(&checkpoint));
+        // A part without lines is quickly read again.
+        if part.rows > 0 { self.folder.save(&checkpoint) } else { Ok(()) }
+    }
+
+    fn finish(self) -> Result<(), Failure> {
+        let mut checkpoint = self.checkpoint.into_inner();
+        let empty = encode(&[], self.file).map_err(|error| Failure::write(self.file, error))?;
+        self.folder.join(&mut checkpoint, &empty, self.file)?;
+        drop(self.progress);
+        note(format_args!(
+            "Exported {} {} to {}.",
+            summary(&checkpoint),
+            checkpoint.range(),
+            self.file.display()
+        ));
+        warn(&checkpoint.warnings);
+        if checkpoint.warnings.is_empty() {
+            Ok(())
+        } else {
+            Err(Failure::Command("the file may lack lines".to_owned()))
+        }
+    }
+}
+
+fn summary(checkpoint: &Checkpoint) -> String {
+    let bytes = ByteSize::bytes(checkpoint.parts.iter().map(|part| part.bytes).sum());
+    format!("{} ({})", counted(checkpoint.rows(), "line"), bytes.to_iec())
+}
+
+/// Each page is compressed on its own, because a sequence of frames is a valid file in both formats.
+fn encode(rows: &[Row], file: &Path) -> std::io::Result<Vec<u8>> {
+    let mut text = Vec::new();
+    for row in rows {
+        serde_json::to_writer(&mut text, &Record::of(row))?;
+        text.push(b'\n');
+    }
+    match file.extension().and_then(|ending| ending.to_str()) {
+        Some("zst" | "zstd") => zstd::bulk::compress(&text, zstd::DEFAULT_COMPRESSION_LEVEL),
+        Some("gz") => {
+            let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+            encoder.write_all(&text)?;
+            encoder.finish()
+        }
+        _ => Ok(text),
+    }
+}

@@ -1,0 +1,86 @@
+//! Makes the rows of both servers comparable.
+
+use std::sync::Arc;
+
+use larch_client::{LabelSet, Row};
+use xxhash_rust::xxh3::xxh3_128;
+
+/// Labels that Loki adds to spread its load. With them, a line that was sent to both servers would appear twice.
+pub(super) const SHARD_LABELS: [&str; 4] =
+    ["__stream_shard__", "__time_shard__", "__backfill__", "__backfill_shard__"];
+
+/// Labels of the streams that Loki writes about other streams.
+pub(super) const INTERNAL_LABELS: [&str; 2] = ["__aggregated_metric__", "__pattern__"];
+
+/// Each server derives the level by its own settings. The second name appears if the stream has a label with the first.
+const LEVELS: [&str; 2] = ["detected_level", "detected_level_extracted"];
+
+pub(super) struct HashedRow {
+    /// Equal for rows that Larch stores as one.
+    pub(super) hash: u128,
+    pub(super) row: Row,
+}
+
+/// Removes internal streams and shard labels.
+pub(super) fn hash_rows(rows: Vec<Row>) -> Vec<HashedRow> {
+    let (mut hashed, mut bytes) = (Vec::with_capacity(rows.len()), Vec::new());
+    for mut row in rows {
+        if INTERNAL_LABELS.iter().any(|name| row.labels.contains_key(*name)) {
+            continue;
+        }
+        if SHARD_LABELS.iter().any(|name| row.labels.contains_key(*name)) {
+            Arc::make_mut(&mut row.labels).retain(|name, _| !SHARD_LABELS.contains(&name.as_str()));
+        }
+        bytes.clear();
+        bytes.extend(row.timestamp.nanos().to_le_bytes());
+        put_pairs(&mut bytes, &row.labels, &[]);
+        put_pairs(&mut bytes, &row.metadata, &LEVELS);
+        bytes.extend(row.line.as_bytes());
+        hashed.push(HashedRow { hash: xxh3_128(&bytes), row });
+    }
+    hashed
+}
+
+/// The separators cannot occur in UTF-8. Larch stores no empty values.
+fn put_pairs(bytes: &mut Vec<u8>, pairs: &LabelSet, skipped: &[&str]) {
+    for (name, value) in pairs {
+        if !value.is_empty() && !skipped.contains(&name.as_str()) {
+            for text in [name, value] {
+                bytes.extend(text.as_bytes());
+                bytes.push(0xfe);
+            }
+        }
+    }
+    bytes.push(0xff);
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn hash(labels: Value, time: &str, line: &str, metadata: Value) -> Option<u128> {
+        let streams = json!([{"stream": labels, "values": [[time, line, {"structuredMetadata": metadata}]]}]);
+        hash_rows(Row::from_streams(&streams).unwrap()).first().map(|row| row.hash)
+    }
+
+    #[test]
+    fn only_the_content_of_a_row_counts() {
+        let plain = hash(json!({"a": "1"}), "1", "x", json!({"b": "2"}));
+        for name in SHARD_LABELS {
+            let metadata = json!({"b": "2", "c": "", "detected_level": "info"});
+            assert_eq!(hash(json!({"a": "1", name: "7"}), "1", "x", metadata), plain);
+        }
+        for other in [
+            hash(json!({"a": "2"}), "1", "x", json!({"b": "2"})),
+            hash(json!({"a": "1"}), "2", "x", json!({"b": "2"})),
+            hash(json!({"a": "1"}), "1", "y", json!({"b": "2"})),
+            hash(json!({"a": "1"}), "1", "x", json!({"b": "3"})),
+            hash(json!({"a": "1", "b": "2"}), "1", "x", json!({})),
+        ] {
+            assert!(other.is_some() && other != plain);
+        }
+        assert_eq!(hash(json!({"a": "1", "__pattern__": "a"}), "1", "x", json!({})), None);
+    }
+}

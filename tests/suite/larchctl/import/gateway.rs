@@ -1,0 +1,178 @@
+//! Proxies for both servers of an import. They keep their address when the server restarts.
+
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::sync::Arc;
+
+use larch_testkit::http::{Client, DEADLINE};
+use parking_lot::{Condvar, Mutex};
+use serde_json::{Value, json};
+
+/// All faults occur within so many requests for lines.
+pub(super) const FAULT_PERIOD: usize = 40;
+
+pub(super) struct Request {
+    method: String,
+    pub(super) target: String,
+    headers: Vec<(String, String)>,
+    body: Vec<u8>,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Manner {
+    /// Hides `/larch/` and adds shard labels.
+    Loki,
+    /// Also adds warnings, errors and truncated bodies.
+    FaultyLoki,
+    /// Holds back the answers to imports when [`GatewayState::allowed_imports`] is 0.
+    Larch,
+}
+
+pub(super) struct Gateway {
+    pub(super) address: SocketAddr,
+    shared: Arc<(Mutex<GatewayState>, Condvar)>,
+}
+
+pub(super) struct GatewayState {
+    pub(super) server: SocketAddr,
+    /// Requests for lines so far.
+    pub(super) reads: usize,
+    /// Requests that the server did not answer.
+    pub(super) failures: usize,
+    pub(super) allowed_imports: usize,
+    /// Imports that are stored and wait for their answer. Clearing the list breaks their connections.
+    pub(super) held_imports: Vec<TcpStream>,
+}
+
+impl Gateway {
+    pub(super) fn start(server: SocketAddr, manner: Manner) -> Self {
+        let state = GatewayState {
+            server,
+            reads: 0,
+            failures: 0,
+            allowed_imports: usize::MAX,
+            held_imports: Vec::new(),
+        };
+        let shared = Arc::new((Mutex::new(state), Condvar::new()));
+        let own = Arc::clone(&shared);
+        let address = serve(move |request, client| {
+            let response = forward(&own.0, manner, request, client);
+            own.1.notify_all();
+            response
+        });
+        Self { address, shared }
+    }
+
+    pub(super) fn change<T>(&self, change: impl FnOnce(&mut GatewayState) -> T) -> T {
+        change(&mut self.shared.0.lock())
+    }
+
+    #[track_caller]
+    pub(super) fn wait_until(&self, is_reached: impl Fn(&GatewayState) -> bool) {
+        let (state, changed) = &*self.shared;
+        assert!(!changed.wait_while_for(&mut state.lock(), |state| !is_reached(state), DEADLINE).timed_out());
+    }
+}
+
+/// Answers one request on each connection, until the test ends.
+#[expect(clippy::disallowed_methods, reason = "the threads end with the test")]
+pub(super) fn serve(answer: impl Fn(&Request, &TcpStream) -> String + Send + Sync + 'static) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let (address, answer) = (listener.local_addr().expect("an address"), Arc::new(answer));
+    std::thread::spawn(move || {
+        for mut client in listener.incoming().flatten() {
+            let answer = Arc::clone(&answer);
+            std::thread::spawn(move || {
+                let response = answer(&read_request(&client)?, &client);
+                client.write_all(response.as_bytes())
+            });
+        }
+    });
+    address
+}
+
+pub(super) fn response(status: u16, body: &str) -> String {
+    format!("HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{body}", body.len())
+}
+
+fn read_request(client: &TcpStream) -> io::Result<Request> {
+    let mut reader = BufReader::new(client);
+    let mut lines = reader.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty());
+    let first = lines.next().unwrap_or_default();
+    let [method, target, _] = Vec::from_iter(first.split(' '))[..] else {
+        return Err(io::Error::other(first.clone()));
+    };
+    let split = |line: String| line.split_once(": ").map(|(name, value)| (name.to_owned(), value.to_owned()));
+    let mut headers = Vec::from_iter(lines.filter_map(split));
+    let length = headers.extract_if(.., |(name, _)| name == "content-length").last();
+    let mut body = vec![0; length.map_or(0, |(_, length)| length.parse().expect("a number"))];
+    reader.read_exact(&mut body)?;
+    Ok(Request { method: method.to_owned(), target: target.to_owned(), headers, body })
+}
+
+fn forward(state: &Mutex<GatewayState>, manner: Manner, request: &Request, client: &TcpStream) -> String {
+    let Request { method, target, headers, body } = request;
+    if manner != Manner::Larch && target.starts_with("/larch/") {
+        return response(404, "404 page not found");
+    }
+    let headers = Vec::from_iter(headers.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+    let server = state.lock().server;
+    let Ok(answer) = Client::new(server).send(method, target, &headers, body) else {
+        state.lock().failures += 1;
+        return response(502, "bad gateway");
+    };
+    let mut state = state.lock();
+    if method == "POST" && answer.status == 204 {
+        if state.allowed_imports == 0 {
+            state.held_imports.push(client.try_clone().expect("a socket"));
+            return String::new();
+        }
+        state.allowed_imports -= 1;
+    }
+    if manner == Manner::Larch || answer.status != 200 || !target.contains("/query_range") {
+        return response(answer.status, &answer.body);
+    }
+    state.reads += 1;
+    let turn = if manner == Manner::FaultyLoki { state.reads % FAULT_PERIOD } else { 0 };
+    drop(state);
+    with_fault(turn, with_shards(&answer.body))
+}
+
+/// Splits each stream in two.
+fn with_shards(body: &str) -> Value {
+    let mut body: Value = serde_json::from_str(body).expect("JSON");
+    let mut shards = Vec::new();
+    for mut stream in std::mem::take(body["data"]["result"].as_array_mut().expect("streams")) {
+        let values = std::mem::take(stream["values"].as_array_mut().expect("values"));
+        let (even, odd): (Vec<_>, Vec<_>) =
+            values.into_iter().partition(|value| value[1].as_str().expect("a line").len() % 2 == 0);
+        for (values, names) in
+            [(even, ["__stream_shard__", "__time_shard__"]), (odd, ["__backfill__", "__backfill_shard__"])]
+        {
+            let mut shard = stream.clone();
+            shard["values"] = values.into();
+            names.into_iter().for_each(|name| shard["stream"][name] = json!("1"));
+            shards.push(shard);
+        }
+    }
+    body["data"]["result"] = shards.into();
+    body
+}
+
+fn with_fault(turn: usize, mut body: Value) -> String {
+    if turn % 10 == 6 {
+        body["data"]["result"] = json!([]);
+        body["warnings"] = json!(["some chunks could not be read"]);
+    }
+    let body = body.to_string();
+    let half = &body[..body.floor_char_boundary(body.len() / 2)];
+    match turn {
+        3 => response(429, "too many outstanding requests"),
+        11 => response(200, &body).replace(&body, half),
+        // The length fits, as when a proxy has buffered a broken response.
+        19 => response(200, half),
+        27 => response(500, "failed to get s3 object"),
+        33 => response(504, "request timed out"),
+        _ => response(200, &body),
+    }
+}
