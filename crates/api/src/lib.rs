@@ -23,6 +23,7 @@
 //! ```
 
 mod answer;
+mod authority;
 mod cursor;
 mod fuzz;
 mod request;
@@ -44,6 +45,7 @@ pub use request::{
 pub use tail::{
     DroppedEntry, InvalidTail, MAX_TAIL_FRAME_ENTRIES, TailRequest, TailShape, fuzz_tail_request,
 };
+pub use authority::{Authority, Denial, OpenAuthority, SharedAuthority};
 pub use tenancy::{InvalidTenancy, ORG_ID, Tenancy, TenantError};
 
 /// The version of Loki's API that Larch serves. Grafana enables features by it.

@@ -13,6 +13,8 @@ pub enum Tenancy {
     Header,
     /// All requests belong to one tenant. The header is ignored.
     Single(TenantId),
+    /// Access control is on. Its layer has set the header, and has added the caller's authority to the request.
+    Granted,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -47,7 +49,7 @@ impl Tenancy {
     pub fn tenants(&self, headers: &HeaderMap) -> Result<TenantSet, TenantError> {
         match self {
             Self::Single(tenant) => Ok(tenant.clone().into()),
-            Self::Header => {
+            Self::Header | Self::Granted => {
                 let header = headers.get(ORG_ID).map(|value| String::from_utf8_lossy(value.as_bytes()));
                 header.as_deref().unwrap_or_default().parse().map_err(TenantError)
             }

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use axum::Router;
+use larch_access::Access;
 use larch_admin::{ConfigPages, RingPages, home_page};
 use larch_api::Tenancy;
 use larch_config::Effective;
@@ -15,6 +16,7 @@ use larch_runtime::{AdminPages, Env, MemberTrust, Process, Routes, Server, Start
 use larch_settings::SharedSettings;
 use larch_store::{Backend, Backing, Catalog, Deletes, OpenError, Segments, Store, StoreOptions};
 use larch_telemetry::{LevelHandle, Registry};
+use larch_types::TenantId;
 use larch_wal::{Dir, OsDir};
 
 use crate::cluster::{Announcement, find_place};
@@ -45,7 +47,7 @@ pub(crate) fn open_store(loaded: &LoadedSettings, metrics: &Registry) -> Result<
 /// Creates the process with its roles, servers and pages.
 pub(crate) fn assemble(
     program: &Program,
-    loaded: LoadedSettings,
+    mut loaded: LoadedSettings,
     env: &Env,
     metrics: &Registry,
     level: Option<LevelHandle>,
@@ -56,11 +58,10 @@ pub(crate) fn assemble(
     let options = store_options(&loaded.shared, &limits)?;
     let store = Store::new(backing, options, env.clone(), metrics);
     let catalog = Catalog::new(store.clone(), env.clone(), metrics);
+    let (tenancy, former_tenant) = choose_tenancy(&mut loaded)?;
     let settings = Arc::new(loaded.shared);
     let local = LocalTransport::new();
     let place = find_place(&settings, env, &local)?;
-    let tenancy = Tenancy::new(settings.top.auth_enabled, &settings.top.no_auth_tenant)
-        .map_err(|error| StartError::caused_by("read no_auth_tenant", error))?;
     let host = Host {
         env: env.clone(),
         metrics: metrics.clone(),
@@ -82,14 +83,19 @@ pub(crate) fn assemble(
     let process = Process::new(env.clone());
     let store_check = StoreCheck::new(program, &host, loaded.config_file)?;
     let mut roles = build_roles(program, &host)?;
-    let admin = operational_pages(&host, &process, loaded.effective, level);
+    let sweeps = program.role_names().contains(&"compactor");
+    let access = Arc::new(Access::new(&host, loaded.access, former_tenant, sweeps)?);
+    let admin = operational_pages(&host, &process, loaded.effective, level).merge(access.routes());
     // Receivers bound the size of forwarded bodies.
     let forwarder = Forwarder::new(&host);
     roles.http_self_bounded = roles.http_self_bounded.merge(forwarder.routes(&program.role_names()));
     let routes =
         Routes { admin, data: roles.http, self_bounded: roles.http_self_bounded, ..Routes::default() };
-    // The HTTP server starts first, so that operators can watch the process while the other parts start.
-    let http = Server::http(settings.server.clone(), env.clone(), metrics.clone(), routes);
+    if access.is_enabled() {
+        process.add(access.clone());
+    }
+    // The HTTP server starts early, so that operators can watch the process while the other parts start.
+    let http = Server::http(settings.server.clone(), env.clone(), metrics.clone(), access.protect(routes)?);
     process.add(Arc::new(http.trusting(member_trust(&host))));
     // Before all modules that use the store.
     if let Some(check) = store_check {
@@ -106,7 +112,7 @@ pub(crate) fn assemble(
         process.add(module);
     }
     if settings.serves_grpc || settings.has_cluster() {
-        let grpc = grpc_server(&host, &process, roles.grpc_for_clients, roles.grpc);
+        let grpc = grpc_server(&host, &process, &access, roles.grpc_for_clients, roles.grpc)?;
         process.add(Arc::new(grpc.on(place.grpc_socket)));
     }
     process.add(Arc::new(announcement));
@@ -127,10 +133,31 @@ fn add_gossip(process: &Process, program: &Program, host: &Host, gossip: Option<
     }
 }
 
-fn grpc_server(host: &Host, process: &Process, data: Router, internal: Router) -> Server {
-    let routes = Routes { admin: grpc_health::routes(process.clone()), data, internal, ..Routes::default() };
-    Server::grpc(host.settings.server.clone(), host.env.clone(), host.metrics.clone(), routes)
-        .trusting(member_trust(host))
+/// Access control turns tenants on. Also returns the one tenant that the process would have without it.
+fn choose_tenancy(loaded: &mut LoadedSettings) -> Result<(Tenancy, Option<TenantId>), StartError> {
+    let top = &mut loaded.shared.top;
+    let tenancy = Tenancy::new(top.auth_enabled, &top.no_auth_tenant)
+        .map_err(|error| StartError::caused_by("read no_auth_tenant", error))?;
+    if !loaded.access.is_enabled() {
+        return Ok((tenancy, None));
+    }
+    top.auth_enabled = true;
+    let former = if let Tenancy::Single(tenant) = tenancy { Some(tenant) } else { None };
+    Ok((Tenancy::Granted, former))
+}
+
+fn grpc_server(
+    host: &Host,
+    process: &Process,
+    access: &Access,
+    data: Router,
+    internal: Router,
+) -> Result<Server, StartError> {
+    let routes = access.protect(Routes { data, internal, ..Routes::default() })?;
+    // Readiness is public.
+    let routes = Routes { admin: grpc_health::routes(process.clone()), ..routes };
+    let server = Server::grpc(host.settings.server.clone(), host.env.clone(), host.metrics.clone(), routes);
+    Ok(server.trusting(member_trust(host)))
 }
 
 fn member_trust(host: &Host) -> MemberTrust {

@@ -8,10 +8,11 @@ use larch_store::Backend;
 
 use crate::allocator::release_memory_sooner;
 use crate::arguments;
-use crate::cluster::{missing_roles, warn_of_loopback};
+use crate::cluster::{is_loopback, missing_roles, warn_of_loopback};
 use crate::console::{print, print_error};
 use crate::health;
 use crate::load::{load, schema};
+use crate::loaded::LoadedSettings;
 use crate::metrics_list;
 use crate::program::Program;
 use crate::run::run;
@@ -108,6 +109,7 @@ fn start(program: &mut Program, schema: &Schema, arguments: &Arguments) -> ExitC
     warnings.extend(disable_replication(&mut loaded.shared));
     warnings.extend(missing_roles(&loaded.shared, &selection.roles));
     warnings.extend(warn_of_loopback(&loaded.shared));
+    warnings.extend(warn_of_open_port(&loaded));
     let SharedSettings { common, storage, schema: periods, .. } = &loaded.shared;
     warnings.extend(Backend::warn_of_unused_bucket(&common.storage, storage, periods));
     warnings.extend(program.roles.iter().flat_map(|role| role.warnings()));
@@ -119,6 +121,17 @@ fn start(program: &mut Program, schema: &Schema, arguments: &Arguments) -> ExitC
     }
     let reversed = arguments.switch("log-config-reverse-order");
     run(program, loaded, &warnings, reversed)
+}
+
+fn warn_of_open_port(loaded: &LoadedSettings) -> Option<String> {
+    let server = &loaded.shared.server;
+    let has_open_grpc = loaded.shared.serves_grpc && !is_loopback(&server.grpc_listen_address);
+    let is_open = !is_loopback(&server.http_listen_address) || has_open_grpc;
+    (is_open && !loaded.access.is_enabled()).then(|| {
+        "Larch listens beyond loopback without access.file, so everybody who reaches it can use every tenant: see \
+         docs/security.md"
+            .to_owned()
+    })
 }
 
 /// Sets the replication factor to 1 if the process has no seeds. Returns a warning if it was higher.

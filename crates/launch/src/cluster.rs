@@ -138,7 +138,7 @@ pub(crate) fn warn_of_loopback(settings: &SharedSettings) -> Option<String> {
     ))
 }
 
-fn is_loopback(host: &str) -> bool {
+pub(crate) fn is_loopback(host: &str) -> bool {
     host == "localhost" || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
 }
 

@@ -3,6 +3,7 @@
 use std::io;
 use std::path::Path;
 
+use larch_access::AccessSettings;
 use larch_config::{
     Arguments, Environment, Input, Node, Origin, Problem, Problems, Reader, Schema, Tree, expand_environment,
     parse_yaml, switch,
@@ -40,6 +41,7 @@ pub(crate) fn schema(roles: &mut [Box<dyn Role>]) -> Schema {
     let mut schema = Schema::default();
     let mut blocks = Blocks::declaring(&mut schema);
     SharedSettings::configure(&mut blocks);
+    blocks.section::<AccessSettings>("access");
     for role in roles {
         role.configure(&mut blocks);
     }
@@ -82,6 +84,7 @@ pub(crate) fn load(
     let mut reader = Reader::new(schema, &tree);
     let mut blocks = Blocks::reading(&mut reader);
     let mut shared = SharedSettings { serves_grpc, runs_all, ..SharedSettings::configure(&mut blocks) };
+    let access = blocks.section("access");
     // Opening the store reports invalid settings.
     let store = larch_store::Backend::choose(&shared.common.storage, &shared.storage, &shared.schema);
     shared.has_bucket = store.is_ok_and(|store| store.is_bucket());
@@ -103,6 +106,7 @@ pub(crate) fn load(
     }
     Ok(LoadedSettings {
         shared,
+        access,
         roles,
         effective,
         limits_node,

@@ -1,5 +1,6 @@
 //! The result of loading the settings.
 
+use larch_access::AccessSettings;
 use larch_config::{Effective, Environment, Node, Problem};
 use larch_role::TenantLimits;
 use larch_settings::SharedSettings;
@@ -9,6 +10,7 @@ use crate::targets::RoleSelection;
 /// The result of `load`.
 pub(crate) struct LoadedSettings {
     pub(crate) shared: SharedSettings,
+    pub(crate) access: AccessSettings,
     /// The roles to run, or why the target is invalid.
     pub(crate) roles: Result<RoleSelection, String>,
     pub(crate) effective: Effective,

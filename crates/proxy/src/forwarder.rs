@@ -13,7 +13,7 @@ use http::uri::PathAndQuery;
 use http::{HeaderMap, Method, StatusCode, request};
 use hyper::body::Incoming;
 use hyper::upgrade::OnUpgrade;
-use larch_api::Tenancy;
+use larch_api::{ORG_ID, Tenancy};
 use larch_membership::{Members, ServiceKind};
 use larch_role::{Host, TenantLimits};
 use larch_rpc::GrpcClientSettings;
@@ -136,7 +136,11 @@ impl Forwarder {
     /// Longest time for the client to send the request, and for the receiver to answer. The receiver has timeouts of
     /// its own, which are shorter; these are for processes that hang.
     fn timeouts(&self, headers: &HeaderMap) -> (Duration, Duration) {
-        let tenants = self.tenancy.tenants(headers);
+        let tenants = headers.get(ORG_ID).and_then(|header| header.to_str().ok()?.parse().ok());
+        let tenants = match &self.tenancy {
+            Tenancy::Single(tenant) => Some(TenantSet::from(tenant.clone())),
+            Tenancy::Header | Tenancy::Granted => tenants,
+        };
         let tenants = tenants.as_ref().map_or(&[][..], TenantSet::as_slice);
         let mut query = self.limits.default_limits().query_timeout;
         for tenant in tenants {
@@ -158,6 +162,7 @@ impl Forwarder {
         let client = headers::is_upgrade(request.headers()).then(|| hyper::upgrade::on(&mut request));
         let (mut head, body) = request.into_parts();
         headers::prepare_request(&mut head.headers, &head.extensions);
+        let is_vouched = larch_access::vouch(&mut head);
         let may_repeat = routes.only_reads || head.method == Method::GET;
         let mut body = match RequestBody::new(body, may_repeat).await {
             Ok(body) => body,
@@ -172,6 +177,13 @@ impl Forwarder {
                 Err(error) => return plain(StatusCode::BAD_REQUEST, format!("{error}\n")),
             };
             match running.connections.send(&address, request).await {
+                // This process has accepted the credential, and a collector would drop its batch after a 401.
+                Ok((response, _)) if is_vouched && response.status() == StatusCode::UNAUTHORIZED => {
+                    return unavailable(&format!(
+                        "the {role} does not accept the credential that this process has accepted: all processes need the \
+                         same access file and the right time"
+                    ));
+                }
                 Ok((response, lease)) => return running.respond(response, lease, client, max_silence),
                 // The client did not send its whole body. hyper also blames the user for a connection that was broken here.
                 Err(SendError { source, .. })

@@ -31,6 +31,9 @@ const OF_CONNECTION: [&str; 8] = [
 const OF_BROWSER: [&str; 6] =
     ["origin", "referer", "sec-fetch-site", "sec-fetch-mode", "sec-fetch-dest", "sec-fetch-user"];
 
+/// Headers that this process has checked. The receiver must see the same, whatever `Connection` names.
+const OF_ACCESS: [&str; 2] = ["x-scope-orgid", "x-prom-label-policy"];
+
 /// Whether the client asks for a websocket.
 pub(crate) fn is_upgrade(headers: &HeaderMap) -> bool {
     headers.get(UPGRADE).is_some_and(|protocol| protocol.as_bytes().eq_ignore_ascii_case(b"websocket"))
@@ -84,6 +87,7 @@ fn remove_of_connection(headers: &mut HeaderMap) {
     for value in headers.get_all(CONNECTION) {
         named.extend(value.to_str().unwrap_or_default().split(',').map(|name| name.trim().to_owned()));
     }
+    named.retain(|name| !OF_ACCESS.iter().any(|kept| kept.eq_ignore_ascii_case(name)));
     for name in OF_CONNECTION.into_iter().chain(named.iter().map(String::as_str)) {
         headers.remove(name);
     }

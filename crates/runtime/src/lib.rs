@@ -33,6 +33,7 @@ mod pause;
 mod process;
 mod random;
 mod read_threads;
+mod reload;
 mod scope;
 mod server;
 mod settings;
@@ -50,10 +51,11 @@ pub use pause::Pause;
 pub use process::{Budgets, Module, ModuleState, Process, StartError, StopPhase};
 pub use random::Random;
 pub use read_threads::ReadThreads;
+pub use reload::FileWatch;
 pub use scope::{Failure, LateTasks, Scope};
 
 pub use server::{
-    AdminPages, BodyError, BoundedBody, BuildDetails, MemberTrust, Routes, Server, json, plain,
+    AdminPages, BodyError, BoundedBody, BuildDetails, Guard, MemberTrust, Routes, Server, json, plain,
     raise_descriptor_limit,
 };
 pub use settings::{ClientAuthType, ServerSettings, ServerTlsSettings, TlsVersion, client_tls_files};

@@ -8,6 +8,7 @@
 //! <prefix>/<tenant>/{rules,alerts,deletes,usage,pins}/<part>[/<part>]
 //! <prefix>/.nodes/<name>
 //! <prefix>/.marks/<name>
+//! <prefix>/.access/<part>[/<part>...]
 //! ```
 //!
 //! Parts over 250 bytes are split into nested folders (`long_names`).
@@ -148,7 +149,12 @@ impl Key {
         Self { tenant: None, path: format!("{}{name}", Folder::marks()).into() }
     }
 
-    /// The tenant that owns the object. The node registry and marks have none.
+    /// An object of access control, such as `.access/keys/<id>`. Each part is encoded.
+    pub fn access(parts: &[&str]) -> Self {
+        Self { tenant: None, path: Folder::access(parts).0 }
+    }
+
+    /// The tenant that owns the object. The node registry, marks and objects of access control have none.
     pub fn tenant(&self) -> Option<&TenantId> {
         self.tenant.as_ref()
     }
@@ -171,6 +177,16 @@ impl Folder {
 
     pub(crate) fn marks() -> Self {
         Self(".marks".into())
+    }
+
+    /// A folder of access control. Each part is encoded.
+    pub fn access(parts: &[&str]) -> Self {
+        let mut path = ".access".to_owned();
+        for part in parts {
+            path.push('/');
+            encode(part, &mut path);
+        }
+        Self(path.into())
     }
 
     /// All objects of a tenant.

@@ -19,7 +19,7 @@ use crate::server::io::ClientTimeouts;
 use crate::server::listener::Bounds;
 use crate::server::observe::observe;
 use crate::server::observer::Observer;
-use crate::server::routes::Routes;
+use crate::server::routes::{Routes, guarded};
 use crate::settings::ServerSettings;
 
 pub(super) const ALPN: &[&[u8]] = &[b"h2"];
@@ -53,7 +53,7 @@ pub(super) fn bounds(settings: &ServerSettings) -> Bounds {
 const UNIMPLEMENTED: i32 = 12;
 
 pub(super) fn router(routes: Routes, gate: Gate, observer: Arc<Observer>) -> Router {
-    let public = routes.data.layer(from_fn_with_state(gate, pass_gate));
+    let public = guarded(routes.data.layer(from_fn_with_state(gate, pass_gate)), routes.guard.as_ref());
     // Members have a gate of their own, which clients cannot fill.
     let internal = routes.internal.layer(from_fn_with_state(Gate::new(MAX_IN_FLIGHT), pass_gate));
     routes

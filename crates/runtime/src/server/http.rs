@@ -24,7 +24,7 @@ use crate::server::listener::Bounds;
 use crate::server::observe::observe;
 use crate::server::observer::Observer;
 use crate::server::path::Redirect;
-use crate::server::routes::Routes;
+use crate::server::routes::{Routes, guarded};
 use crate::settings::ServerSettings;
 
 pub(super) const ALPN: &[&[u8]] = &[b"h2", b"http/1.1"];
@@ -76,11 +76,10 @@ pub(super) fn router(
         routes.layer(from_fn(move |request, next| bound_body(request, next, max_bytes, read_timeout)))
     };
     let data = bounded(routes.data, MAX_BODY_BYTES).merge(bounded(routes.self_bounded, u64::MAX));
-    let gated = data
-        .layer(from_fn_with_state(gate, pass_gate))
+    let gated = guarded(data.layer(from_fn_with_state(gate, pass_gate)), routes.guard.as_ref())
         .layer(from_fn_with_state(Arc::clone(&own_hosts), refuse_foreign_pages));
-    let admin =
-        bounded(routes.admin, MAX_BODY_BYTES).layer(from_fn_with_state(Arc::clone(&own_hosts), allow_links));
+    let admin = guarded(bounded(routes.admin, MAX_BODY_BYTES), routes.guard.as_ref())
+        .layer(from_fn_with_state(Arc::clone(&own_hosts), allow_links));
     let mut router = admin.merge(gated);
     router = router.fallback(async || not_found()).method_not_allowed_fallback(async || method_not_allowed());
     let prefix = settings.http_path_prefix.trim_end_matches('/');

@@ -30,4 +30,4 @@ pub use body::{BodyError, BoundedBody};
 pub use descriptors::raise_descriptor_limit;
 pub use handshake::MemberTrust;
 pub use port::Server;
-pub use routes::Routes;
+pub use routes::{Guard, Routes};

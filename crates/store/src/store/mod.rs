@@ -137,6 +137,16 @@ impl Store {
         Self::new(backing.clone(), options.clone(), env.clone(), &Registry::default())
     }
 
+    /// Another client of the same store, whose requests do not wait behind those of this one. A hold applies to both.
+    #[must_use]
+    pub fn with_own_slots(&self) -> Self {
+        let mut other = self.detached();
+        if let Some(client) = Arc::get_mut(&mut other.0) {
+            client.hold = self.0.hold.clone();
+        }
+        other
+    }
+
     /// Type and bucket of the store, for logs.
     pub fn name(&self) -> String {
         self.0.backing.to_string()

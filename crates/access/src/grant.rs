@@ -1,0 +1,275 @@
+//! Grants: roles for some tenants, optionally only for some streams.
+
+use std::fmt;
+
+use larch_logql::parse_any_selector;
+use larch_proto::{AccessPolicy, Selector};
+use larch_types::{TenantId, quoted};
+use serde::{Deserialize, Serialize};
+
+/// In place of a tenant: all tenants.
+const ALL_TENANTS: &str = "*";
+/// In place of a tenant: those in the token's tenant claim. No tenant has this name.
+const CLAIMED_TENANTS: &str = "$claim";
+
+/// Each piece of a query carries all selectors of its caller.
+const MAX_SELECTORS: usize = 100;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum AccessRole {
+    Read,
+    Write,
+    Rules,
+    Delete,
+    /// Metrics and status pages.
+    Monitor,
+    /// Keys, configuration and operations. Includes `Monitor`.
+    Admin,
+}
+
+/// A grant as the access file, a stored key and the API write it.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct GrantText {
+    pub(crate) tenants: Vec<String>,
+    pub(crate) roles: Vec<AccessRole>,
+    pub(crate) selectors: Vec<String>,
+}
+
+/// A validated grant.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Grant {
+    has_all_tenants: bool,
+    has_claimed_tenants: bool,
+    tenants: Vec<TenantId>,
+    /// Empty for all streams.
+    selectors: Vec<Selector>,
+    pub(crate) text: GrantText,
+}
+
+/// Whether grants may name the tenant claim.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Holder {
+    Person,
+    Other,
+}
+
+impl AccessRole {
+    fn is_for_cluster(self) -> bool {
+        matches!(self, Self::Monitor | Self::Admin)
+    }
+}
+
+impl fmt::Display for AccessRole {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Read => "read",
+            Self::Write => "write",
+            Self::Rules => "rules",
+            Self::Delete => "delete",
+            Self::Monitor => "monitor",
+            Self::Admin => "admin",
+        })
+    }
+}
+
+/// Validates the grants of one holder.
+pub(crate) fn compile_grants(texts: &[GrantText], holder: Holder) -> Result<Vec<Grant>, String> {
+    if texts.is_empty() {
+        return Err("it has no grants".to_owned());
+    }
+    if texts.iter().map(|text| text.selectors.len()).sum::<usize>() > MAX_SELECTORS {
+        return Err(format!("it has more than {MAX_SELECTORS} selectors; join some with =~"));
+    }
+    texts.iter().map(|text| Grant::compile(text, holder)).collect()
+}
+
+impl Grant {
+    fn compile(text: &GrantText, holder: Holder) -> Result<Self, String> {
+        check_roles(text)?;
+        let mut grant = Self {
+            has_all_tenants: false,
+            has_claimed_tenants: false,
+            tenants: Vec::new(),
+            selectors: Vec::new(),
+            text: text.clone(),
+        };
+        for name in &text.tenants {
+            match name.as_str() {
+                ALL_TENANTS => grant.has_all_tenants = true,
+                CLAIMED_TENANTS if holder == Holder::Person => grant.has_claimed_tenants = true,
+                CLAIMED_TENANTS => return Err(format!("only people with a token have a {CLAIMED_TENANTS}")),
+                _ => grant.tenants.push(exact_tenant(name)?),
+            }
+        }
+        for selector in &text.selectors {
+            let invalid = |reason: &dyn fmt::Display| format!("selector {}: {reason}", quoted(selector));
+            let matchers = parse_any_selector(selector).map_err(|error| invalid(&error))?;
+            if matchers.is_empty() {
+                return Err(invalid(&"it has no matcher; leave it out to grant all streams"));
+            }
+            grant.selectors.push(Selector { matchers });
+        }
+        Ok(grant)
+    }
+
+    /// The grant with the tenants of a token in place of `$claim`. A claim of `*` is only the tenant of this name.
+    pub(crate) fn with_claim(&self, claimed: &[TenantId]) -> Self {
+        let mut grant = self.clone();
+        if std::mem::take(&mut grant.has_claimed_tenants) {
+            grant.tenants.extend_from_slice(claimed);
+            grant.text.tenants.retain(|name| name != CLAIMED_TENANTS);
+            grant.text.tenants.extend(claimed.iter().map(ToString::to_string));
+        }
+        grant
+    }
+
+    pub(crate) fn has_role(&self, role: AccessRole) -> bool {
+        let roles = &self.text.roles;
+        roles.contains(&role) || (role == AccessRole::Monitor && roles.contains(&AccessRole::Admin))
+    }
+}
+
+fn check_roles(text: &GrantText) -> Result<(), String> {
+    if text.roles.is_empty() {
+        return Err("a grant needs roles: read, write, rules, delete, monitor or admin".to_owned());
+    }
+    let is_limited = text.tenants.iter().any(|name| name != ALL_TENANTS) || !text.selectors.is_empty();
+    for role in &text.roles {
+        if role.is_for_cluster() && is_limited {
+            return Err(format!(
+                "the role {role} covers the whole cluster, so tenants and selectors cannot limit it; give it a grant of \
+                 its own"
+            ));
+        }
+        if !role.is_for_cluster() && text.tenants.is_empty() {
+            return Err(format!("the role {role} needs tenants; \"{ALL_TENANTS}\" means all"));
+        }
+    }
+    Ok(())
+}
+
+/// Parses a tenant without the remark that a header may have: `shop:admin` must not become `shop`.
+pub(crate) fn exact_tenant(name: &str) -> Result<TenantId, String> {
+    match name.parse::<TenantId>() {
+        Ok(tenant) if tenant.as_str() == name => Ok(tenant),
+        Ok(_) => Err(format!("tenant {} contains a colon", quoted(name))),
+        Err(error) => Err(format!("tenant {}: {error}", quoted(name))),
+    }
+}
+
+/// The streams that grants allow for a tenant and a role. `None` if no grant applies.
+///
+/// With `must_be_named`, grants for all tenants do not count.
+pub(crate) fn policy_of(
+    grants: &[Grant],
+    tenant: &TenantId,
+    role: AccessRole,
+    must_be_named: bool,
+) -> Option<AccessPolicy> {
+    let mut any_of = Vec::new();
+    for grant in grants {
+        let covers = grant.tenants.contains(tenant) || (grant.has_all_tenants && !must_be_named);
+        if !covers || !grant.has_role(role) {
+            continue;
+        }
+        if grant.selectors.is_empty() {
+            return Some(AccessPolicy::Unrestricted);
+        }
+        any_of.extend_from_slice(&grant.selectors);
+    }
+    (!any_of.is_empty()).then_some(AccessPolicy::AnyOf(any_of))
+}
+
+/// The tenants for which grants have a role.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum GrantedTenants<'a> {
+    None,
+    One(&'a TenantId),
+    Several,
+    All,
+}
+
+pub(crate) fn tenants_with(grants: &[Grant], role: AccessRole) -> GrantedTenants<'_> {
+    let mut found = GrantedTenants::None;
+    for grant in grants.iter().filter(|grant| grant.has_role(role)) {
+        if grant.has_all_tenants {
+            return GrantedTenants::All;
+        }
+        for tenant in &grant.tenants {
+            found = match found {
+                GrantedTenants::None => GrantedTenants::One(tenant),
+                GrantedTenants::One(first) if first == tenant => found,
+                _ => GrantedTenants::Several,
+            };
+        }
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn compile(json: &str, holder: Holder) -> Result<Vec<Grant>, String> {
+        compile_grants(&serde_json::from_str::<Vec<GrantText>>(json).unwrap(), holder)
+    }
+
+    /// `None` for no access, 0 for all streams, and otherwise the number of selectors.
+    fn selectors(grants: &[Grant], tenant: &str, role: AccessRole) -> Option<usize> {
+        policy_of(grants, &tenant.parse().unwrap(), role, false).map(|policy| match policy {
+            AccessPolicy::Unrestricted => 0,
+            AccessPolicy::AnyOf(selectors) => selectors.len(),
+        })
+    }
+
+    #[test]
+    fn selectors_combine_for_each_tenant_and_role() {
+        let json = r#"[
+            {"tenants": ["*"], "roles": ["read"], "selectors": ["{env=\"dev\"}"]},
+            {"tenants": ["a"], "roles": ["read"], "selectors": ["{env!=\"prod\"}"]},
+            {"tenants": ["a"], "roles": ["write"]},
+            {"tenants": ["b"], "roles": ["read"]}]"#;
+        let grants = compile(json, Holder::Other).unwrap();
+        assert_eq!(selectors(&grants, "a", AccessRole::Read), Some(2));
+        assert_eq!(selectors(&grants, "a", AccessRole::Write), Some(0));
+        assert_eq!(selectors(&grants, "b", AccessRole::Read), Some(0));
+        assert_eq!(selectors(&grants, "b", AccessRole::Write), None);
+        assert_eq!(selectors(&grants, "c", AccessRole::Read), Some(1), "a grant for all keeps its selectors");
+        assert_eq!(policy_of(&grants, &"c".parse().unwrap(), AccessRole::Read, true), None);
+
+        assert_eq!(tenants_with(&grants, AccessRole::Read), GrantedTenants::All);
+        assert_eq!(tenants_with(&grants[1..], AccessRole::Read), GrantedTenants::Several);
+        assert_eq!(tenants_with(&grants, AccessRole::Write), GrantedTenants::One(&"a".parse().unwrap()));
+        assert_eq!(tenants_with(&grants, AccessRole::Rules), GrantedTenants::None);
+    }
+
+    #[test]
+    fn a_claim_cannot_name_all_tenants() {
+        let grants = compile(r#"[{"tenants": ["$claim"], "roles": ["read"]}]"#, Holder::Person).unwrap();
+        let grants = [grants[0].with_claim(&["*".parse().unwrap(), "a".parse().unwrap()])];
+        assert_eq!(selectors(&grants, "a", AccessRole::Read), Some(0));
+        assert_eq!(selectors(&grants, "b", AccessRole::Read), None);
+    }
+
+    #[test]
+    fn misleading_grants_are_refused() {
+        for (json, reason) in [
+            ("[]", "no grants"),
+            (r#"[{"tenants": ["a"]}]"#, "needs roles"),
+            (r#"[{"roles": ["read"]}]"#, "needs tenants"),
+            (r#"[{"tenants": ["a"], "roles": ["admin"]}]"#, "whole cluster"),
+            (r#"[{"roles": ["monitor"], "selectors": ["{a=\"b\"}"]}]"#, "whole cluster"),
+            (r#"[{"tenants": ["a:b"], "roles": ["read"]}]"#, "colon"),
+            (r#"[{"tenants": ["a|b"], "roles": ["read"]}]"#, "unsupported character"),
+            (r#"[{"tenants": [".."], "roles": ["read"]}]"#, "'..'"),
+            (r#"[{"tenants": ["$claim"], "roles": ["read"]}]"#, "only people"),
+            (r#"[{"tenants": ["a"], "roles": ["read"], "selectors": ["{}"]}]"#, "no matcher"),
+            (r#"[{"tenants": ["a"], "roles": ["read"], "selectors": ["{a=\"b\"} |= `c`"]}]"#, "selector"),
+        ] {
+            let error = compile(json, Holder::Other).unwrap_err();
+            assert!(error.contains(reason), "{json}: {error}");
+        }
+    }
+}

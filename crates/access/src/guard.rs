@@ -1,0 +1,247 @@
+//! The middleware in front of all routes.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::{ConnectInfo, MatchedPath, Request};
+use axum::middleware::Next;
+use axum::response::Response;
+use http::header::{CONTENT_TYPE, WWW_AUTHENTICATE};
+use http::request::Parts;
+use http::{HeaderValue, StatusCode};
+use larch_api::{Authority, Denial, ORG_ID, SharedAuthority};
+use larch_proto::AccessPolicy;
+use larch_runtime::plain;
+use larch_telemetry::{Counter, Family};
+use larch_types::{ByteSize, ErrorKind, TenantId, TenantSet, quoted};
+
+use crate::audit::{Audit, Call};
+use crate::authenticate::Authenticator;
+use crate::budget::{Account, Budgets};
+use crate::forwarding::{Voucher, take_identity};
+use crate::grant::{AccessRole, GrantedTenants, policy_of, tenants_with};
+use crate::principal::{Identity, Principal};
+use crate::routes::{Effect, Need, Requirement, requirement, scans};
+
+/// Decides about each request while access control is on.
+pub(crate) struct Gatekeeper {
+    pub(crate) authenticator: Arc<Authenticator>,
+    pub(crate) budgets: Arc<Budgets>,
+    pub(crate) audit: Arc<Audit>,
+    /// The tenant of requests without a header whose caller has all tenants. It has the rows from the time before
+    /// access control.
+    pub(crate) former_tenant: Option<TenantId>,
+    pub(crate) denials: Family<Counter, 1>,
+}
+
+/// The rights of one caller on one route.
+struct CallerAuthority {
+    authenticator: Arc<Authenticator>,
+    principal: Arc<Principal>,
+    need: Need,
+    tenants: Vec<TenantId>,
+    budget: Option<(Arc<Account>, ByteSize)>,
+}
+
+/// The pattern of the request's route, without `server.http_path_prefix`.
+pub(crate) fn route_of(request: &Request, prefix: &str) -> String {
+    let path = request.extensions().get::<MatchedPath>().map_or("", MatchedPath::as_str);
+    match path.strip_prefix(prefix) {
+        Some("") if !path.is_empty() => "/".to_owned(),
+        route => route.unwrap_or(path).to_owned(),
+    }
+}
+
+/// The middleware while access control is off.
+pub(crate) async fn refuse_remote_operations(route: &str, request: Request, next: Next) -> Response {
+    let is_operation = requirement(route, request.method()).is_some_and(|found| found.effect == Effect::Operation);
+    let peer = request.extensions().get::<ConnectInfo<SocketAddr>>();
+    if is_operation && !peer.is_some_and(|peer| peer.0.ip().to_canonical().is_loopback()) {
+        let text = "this call changes the process, so it must come from its own machine: connect to 127.0.0.1, set \
+                    access.file, or set access.allow_remote_operations\n";
+        return plain(StatusCode::FORBIDDEN, text);
+    }
+    next.run(request).await
+}
+
+impl Gatekeeper {
+    pub(crate) async fn guard(&self, route: &str, request: Request, next: Next) -> Response {
+        let Some(required) = requirement(route, request.method()) else {
+            return plain(StatusCode::FORBIDDEN, "no role grants this route\n");
+        };
+        if required.need == Need::Nothing {
+            return next.run(request).await;
+        }
+        let (mut head, body) = request.into_parts();
+        let authenticator = &self.authenticator;
+        let now = authenticator.env.clock.now();
+        let forwarded = take_identity(&mut head, &authenticator.file.load().secrets, now);
+        let is_forwarded = forwarded.is_some();
+
+        let mut call = Call { route, effect: required.effect, principal: None, tenants: &[] };
+        let principal = match self.authenticate(&head, forwarded, required).await {
+            Ok(principal) => Arc::new(principal),
+            Err(denial) => return self.deny(&call, &head, &denial),
+        };
+        call.principal = Some(&principal);
+        let authority = match self.authorize(&mut head, route, &principal, required.need).await {
+            Ok(authority) => Arc::new(authority),
+            Err(denial) => return self.deny(&call, &head, &denial),
+        };
+        call.tenants = &authority.tenants;
+
+        let file = Arc::clone(&authenticator.file);
+        head.extensions.insert(Voucher { identity: principal.identity.clone(), file, time: now });
+        head.extensions.insert(Arc::clone(&principal));
+        head.extensions.insert(Arc::clone(&authority) as SharedAuthority);
+        let request = Request::from_parts(head, body);
+        // The first process has written the record.
+        if is_forwarded { next.run(request).await } else { self.audit.record(&call, request, next).await }
+    }
+
+    async fn authenticate(
+        &self,
+        head: &Parts,
+        forwarded: Option<Identity>,
+        required: Requirement,
+    ) -> Result<Principal, Denial> {
+        let identity = match forwarded {
+            Some(identity) => identity,
+            None => self.authenticator.identify(head).await?,
+        };
+        self.authenticator.load(identity, required.effect == Effect::Push).await
+    }
+
+    /// Checks the roles of the caller, and sets the tenant header if it is missing.
+    async fn authorize(
+        &self,
+        head: &mut Parts,
+        route: &str,
+        principal: &Arc<Principal>,
+        need: Need,
+    ) -> Result<CallerAuthority, Denial> {
+        let mut authority = CallerAuthority {
+            authenticator: Arc::clone(&self.authenticator),
+            principal: Arc::clone(principal),
+            need,
+            tenants: Vec::new(),
+            budget: None,
+        };
+        match need {
+            Need::Nothing | Need::Credential => {}
+            Need::Cluster(role) if principal.grants.iter().any(|grant| grant.has_role(role)) => {}
+            Need::Cluster(role) => return Err(Denial::forbidden(format!("this call needs the role {role}"))),
+            Need::Tenant(role) | Need::WholeTenant(role) => {
+                authority.tenants = self.choose_tenants(head, principal, role)?.as_slice().to_vec();
+                for tenant in &authority.tenants {
+                    authority.policy(tenant)?;
+                }
+            }
+        }
+        if let (Identity::Key(id), Some(limit)) = (&principal.identity, principal.daily_scanned_bytes)
+            && need == Need::Tenant(AccessRole::Read)
+            && scans(route)
+        {
+            authority.budget = Some((self.budgets.account(*id).await, limit));
+            authority.charge(0)?;
+        }
+        Ok(authority)
+    }
+
+    fn choose_tenants(&self, head: &mut Parts, principal: &Principal, role: AccessRole) -> Result<TenantSet, Denial> {
+        let invalid = |text: &dyn ToString| Denial::new(ErrorKind::Invalid, text.to_string());
+        if let Some(header) = head.headers.get(ORG_ID).filter(|header| !header.is_empty()) {
+            return String::from_utf8_lossy(header.as_bytes()).parse().map_err(|error| invalid(&error));
+        }
+        let tenant = match (tenants_with(&principal.grants, role), &self.former_tenant) {
+            (GrantedTenants::One(tenant), _) | (GrantedTenants::All, Some(tenant)) => tenant,
+            (GrantedTenants::None, _) => return Err(Denial::forbidden(format!("this call needs the role {role}"))),
+            (GrantedTenants::Several | GrantedTenants::All, _) => {
+                return Err(invalid(&"no org id: the credential has several tenants, so name one in X-Scope-OrgID"));
+            }
+        };
+        head.headers.insert(ORG_ID, HeaderValue::from_str(tenant.as_str()).map_err(|error| invalid(&error))?);
+        Ok(tenant.clone().into())
+    }
+
+    fn deny(&self, call: &Call<'_>, head: &Parts, denial: &Denial) -> Response {
+        self.denials.with([denial.kind.name()]).inc();
+        self.audit.record_denial(call, head, denial);
+        if call.route == "/logproto.Pusher/Push" {
+            return grpc_refusal(denial);
+        }
+        if denial.kind == ErrorKind::Unauthenticated
+            && let Some(redirect) = self.authenticator.login.as_ref().and_then(|login| login.redirect_browser(head))
+        {
+            return redirect;
+        }
+        refusal(denial)
+    }
+}
+
+impl CallerAuthority {
+    fn policy_with(&self, principal: &Principal, tenant: &TenantId) -> Result<AccessPolicy, Denial> {
+        let role = match self.need {
+            Need::Tenant(role) | Need::WholeTenant(role) => role,
+            // `/flush/tenant` names a tenant.
+            Need::Cluster(AccessRole::Admin) => return Ok(AccessPolicy::Unrestricted),
+            Need::Nothing | Need::Credential | Need::Cluster(_) => {
+                return Err(Denial::forbidden("this route has no access to tenants"));
+            }
+        };
+        let lacks = |what: &str| {
+            Denial::forbidden(format!("this call needs the role {role} for the tenant {}{what}", quoted(tenant.as_str())))
+        };
+        let is_audit = self.authenticator.audit_tenant.as_ref() == Some(tenant);
+        match policy_of(&principal.grants, tenant, role, is_audit).ok_or_else(|| lacks(""))? {
+            _ if is_audit && role != AccessRole::Read => {
+                Err(Denial::forbidden("the tenant of the audit log can only be read"))
+            }
+            AccessPolicy::AnyOf(_) if self.need == Need::WholeTenant(role) => Err(lacks(", without selectors")),
+            policy => Ok(policy),
+        }
+    }
+}
+
+impl Authority for CallerAuthority {
+    fn policy(&self, tenant: &TenantId) -> Result<AccessPolicy, Denial> {
+        self.policy_with(&self.principal, tenant)
+    }
+
+    fn recheck(&self) -> Result<(), Denial> {
+        let current = self.authenticator.resolve(self.principal.identity.clone(), false)?;
+        for tenant in &self.tenants {
+            if self.policy_with(&current, tenant)? != self.policy(tenant)? {
+                return Err(Denial::forbidden("the grants of the credential have changed; connect again"));
+            }
+        }
+        Ok(())
+    }
+
+    fn charge(&self, bytes: u64) -> Result<(), Denial> {
+        self.budget.as_ref().map_or(Ok(()), |(account, limit)| account.charge(bytes, *limit))
+    }
+}
+
+pub(crate) fn refusal(denial: &Denial) -> Response {
+    let status = StatusCode::from_u16(denial.kind.http()).unwrap_or(StatusCode::FORBIDDEN);
+    let mut response = plain(status, format!("{denial}\n"));
+    if status == StatusCode::UNAUTHORIZED {
+        // A browser then asks for a password, which can be a key.
+        response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static("Basic realm=\"Larch\""));
+    }
+    response
+}
+
+fn grpc_refusal(denial: &Denial) -> Response {
+    let mut response = Response::new(Body::empty());
+    let headers = response.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
+    headers.insert("grpc-status", HeaderValue::from(denial.kind.grpc()));
+    let text = denial.text.replace(|c: char| c == '%' || !(' '..='~').contains(&c), "?");
+    if let Ok(text) = HeaderValue::try_from(text) {
+        headers.insert("grpc-message", text);
+    }
+    response
+}
