@@ -8,6 +8,9 @@
 //! | the same, or none as in older versions | none, so an outage or a restored bucket changes nothing |
 //! | another, but the own store has the ingester's registration | none: it is another address of the store, or a copy |
 //! | any other | holds the store, so that queries and `/ready` fail |
+//!
+//! With access control, every role reads keys from the store, and another store would turn valid keys into 401. So the
+//! store is held from the start until the first comparison.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -44,20 +47,28 @@ pub(crate) struct StoreMatch {
     listen_time: Duration,
     /// Readiness waits for the first comparison, because a rollout goes on after one successful probe.
     is_listening: Arc<AtomicBool>,
+    has_access: bool,
 }
 
 impl StoreMatch {
     /// `None` if the process has no seeds, runs an ingester, or does not use the store.
     pub(crate) fn new(host: &Host, roles: &[&str]) -> Option<Self> {
+        let has_access = host.settings.has_access;
         let runs = |kind: ServiceKind| roles.contains(&kind.role());
-        let applies =
-            host.settings.has_seeds() && !runs(ServiceKind::Ingester) && STORE_USERS.into_iter().any(runs);
+        let uses_store = has_access || STORE_USERS.into_iter().any(runs);
+        let applies = host.settings.has_seeds() && !runs(ServiceKind::Ingester) && uses_store;
+        if applies && has_access {
+            host.store.hold("waiting a few seconds for gossip from the ingesters".to_owned());
+            // Gossip needs the notes in the registry.
+            host.store.release_registry();
+        }
         applies.then(|| Self {
             env: host.env.clone(),
             members: host.members.clone(),
             store: host.store.clone(),
             listen_time: host.settings.memberlist.gossip_interval.to_std() * ROUNDS_TO_LISTEN,
             is_listening: Arc::new(AtomicBool::new(true)),
+            has_access,
         })
     }
 
@@ -80,6 +91,9 @@ impl StoreMatch {
                 .filter(|member| counts(member) && !accepted.contains(&member.process.store))
                 .collect();
             suspects = foreign.iter().map(|member| member.node).collect();
+            let has_listened = !self.is_listening.load(Ordering::Relaxed)
+                || view.active(ServiceKind::Ingester).count() > 0
+                || self.env.clock.monotonic() >= listen_until;
             if let Some(ingester) = foreign.first() {
                 let Err(reason) = self.compare(&registry, ingester).await else {
                     accepted.insert(ingester.process.store.clone());
@@ -89,10 +103,10 @@ impl StoreMatch {
                     error!("{reason}");
                 }
                 self.store.hold(reason);
-            } else {
+            } else if has_listened || !self.has_access {
                 self.store.release();
             }
-            if view.active(ServiceKind::Ingester).count() > 0 || self.env.clock.monotonic() >= listen_until {
+            if has_listened {
                 self.is_listening.store(false, Ordering::Relaxed);
             }
             drop(tokio::time::timeout(CHECK_EVERY, views.changed()).await);
@@ -165,6 +179,7 @@ mod tests {
                 store: Store::new(backing, StoreOptions::default(), world.env.clone(), &Registry::default()),
                 listen_time: Duration::from_secs(10),
                 is_listening: Arc::new(AtomicBool::new(true)),
+                has_access: false,
             };
             let scope = Scope::default();
             check.start(&scope).await.unwrap();
@@ -188,6 +203,29 @@ mod tests {
                 }]);
                 world.env.sleep(Duration::from_secs(15)).await;
                 assert_eq!(check.unready().is_none(), is_ready, "{store} {state:?}");
+            }
+            scope.close(Duration::from_secs(1)).await.unwrap();
+        });
+    }
+
+    #[test]
+    fn with_access_control_the_store_stays_held_until_the_first_comparison() {
+        run(1, async |world| {
+            let backing = Backing::other(Arc::new(world.store.clone()));
+            let check = StoreMatch {
+                env: world.env.clone(),
+                members: Members::of_process(process("s3://own")),
+                store: Store::new(backing, StoreOptions::default(), world.env.clone(), &Registry::default()),
+                listen_time: Duration::from_secs(10),
+                is_listening: Arc::new(AtomicBool::new(true)),
+                has_access: true,
+            };
+            check.store.hold("starting".to_owned());
+            let scope = Scope::default();
+            check.start(&scope).await.unwrap();
+            for is_held in [true, false] {
+                world.env.sleep(Duration::from_secs(6)).await;
+                assert_eq!(check.store.hold_reason().is_some(), is_held);
             }
             scope.close(Duration::from_secs(1)).await.unwrap();
         });

@@ -30,6 +30,8 @@ pub struct Tool {
     pub catalog: Catalog,
     /// Limits with the overrides of all tenants.
     pub limits: TenantLimits,
+    /// `access.file`. Empty while access control is off.
+    pub access_file: String,
 }
 
 /// Splits the command line of a tool into the flags of a server with their values, and all other arguments.
@@ -131,7 +133,7 @@ async fn open(loaded: &LoadedSettings) -> Result<Tool, String> {
     let options = store_options(&loaded.shared, &limits).map_err(|error| with_causes(&error))?;
     let store = Store::new(backing, options, env.clone(), &metrics);
     let catalog = Catalog::new(store.clone(), env.clone(), &metrics);
-    Ok(Tool { env, store, location: locate(loaded)?, catalog, limits })
+    Ok(Tool { env, store, location: locate(loaded)?, catalog, limits, access_file: loaded.access.file.clone() })
 }
 
 /// Larch creates no symbolic links. Through a planted one, a command would copy, replace or delete its user's files.

@@ -72,13 +72,15 @@ pub use key::{
     fuzz_names, parse_document_name, parse_segment_name,
 };
 pub use listing::{
-    CLOCK_PROBE, ObjectError, PartitionListing, TenantListing, list_partition, list_tenant, partitions_of,
+    CLOCK_PROBE, ObjectError, PartitionListing, TenantListing, list, list_partition, list_tenant,
+    partitions_of,
 };
 pub use maintenance::{
-    CheckTotals, Content, Copies, CopyDirection, CopyPart, CopyReport, CopyRoute, CopyTotals, Depth, Facts,
-    Finding, IntactCopy, Mark, Problem, Rebuild, RebuildMode, RebuildTotals, check_documents, check_segment,
-    check_tenant, copy_marks, copy_tenant, is_obsolete, is_repeated, list_pins, pin, pin_expiry, read_facts,
-    rebuild_tenant, sort_pins, unpin, upload_tenant,
+    AUDIT_CHECKPOINTS, CheckTotals, Content, Copies, CopyDirection, CopyPart, CopyReport, CopyRoute,
+    CopyTotals, Depth, Facts, Finding, IntactCopy, MAX_ACCESS_OBJECT_BYTES, Mark, Problem, Rebuild,
+    RebuildMode, RebuildTotals, check_documents, check_segment, check_tenant, copy_audit_log, copy_keys,
+    copy_marks, copy_tenant, has_access_objects, is_obsolete, is_repeated, list_pins, pin, pin_expiry,
+    read_facts, rebuild_tenant, sort_pins, unpin, upload_tenant,
 };
 pub use nodes::{NodeRecord, NodeRegistry, RegistryError, RegistryView};
 pub use notes::Note;

@@ -127,7 +127,8 @@ pub async fn partitions_of(store: &Store, tenant: &TenantId) -> Result<BTreeSet<
     Ok(partitions)
 }
 
-pub(crate) async fn list(store: &Store, folder: &Folder) -> Result<Vec<ListedObject>, ObjectError> {
+/// Lists all objects in a folder and its subfolders, sorted by name.
+pub async fn list(store: &Store, folder: &Folder) -> Result<Vec<ListedObject>, ObjectError> {
     let mut objects: Vec<ListedObject> = Vec::new();
     loop {
         let after = objects.last().map(|object| object.name.clone());

@@ -4,7 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use larch_runtime::Env;
-use larch_store::{Catalog, CopyTotals, Finding, Mark, Store, copy_marks, upload_tenant};
+use larch_store::{
+    Catalog, CopyDirection, CopyTotals, Finding, Mark, Store, copy_audit_log, copy_keys, copy_marks,
+    has_access_objects, upload_tenant,
+};
 use larch_telemetry::{Registry, Throttle};
 use larch_types::{FactId, TenantId};
 use tracing::{info, warn};
@@ -60,7 +63,13 @@ impl Target {
         if let Some(local) = &local
             && self.tenants(local).await?.is_empty()
         {
-            return Ok(Verdict::Accept);
+            if !has_access_objects(local).await.map_err(|error| error.to_string())? {
+                return Ok(Verdict::Accept);
+            }
+            // Keys and the audit log follow to any store, and are no reason to refuse a start.
+            if previous.mark.is_some() {
+                return Ok(Verdict::Upload(local.clone()));
+            }
         }
         let Some(mark) = previous.mark else {
             let Some(local) = local else { return Ok(Verdict::Accept) };
@@ -100,7 +109,7 @@ impl Target {
         Ok(Verdict::Accept)
     }
 
-    /// Copies all tenants of `local`, which is in `directory`. Can be interrupted and repeated.
+    /// Copies the keys, all tenants and the audit log of `local`, which is in `directory`. Can be interrupted and repeated.
     pub(super) async fn upload(&self, local: &Store, directory: &str) -> Result<(), String> {
         let task = format!("uploading the local store {directory} to {}", self.location);
         // Keeps the last failure visible while the bucket is away.
@@ -108,6 +117,11 @@ impl Target {
         Mark::UploadBegun.put(local).await.map_err(|error| format!("{task} has failed: {error}"))?;
         self.held.hold(task.clone());
         info!("{task}; queries fail until that is done");
+        // First, because other processes with this store do not wait for the upload.
+        let mut totals = CopyTotals::default();
+        Box::pin(copy_keys(local, &self.store, &mut totals))
+            .await
+            .map_err(|error| format!("{task} has failed: {error}"))?;
         let (tenants, throttle) = (self.tenants(local).await?, Throttle::new(1, LOG_PROGRESS_EVERY));
         for (index, tenant) in tenants.iter().enumerate() {
             let mut tell = |CopyTotals { copied, present, remaining, .. }: CopyTotals| {
@@ -129,6 +143,8 @@ impl Target {
                 ));
             }
         }
+        let audit_log = copy_audit_log((local, &self.store), CopyDirection::Restore, &mut totals);
+        Box::pin(audit_log).await.map_err(|error| format!("{task} has failed: {error}"))?;
         copy_marks(local, &self.store).await.map_err(|error| format!("{task} has failed: {error}"))?;
         Mark::Uploaded.put(local).await.map_err(|error| format!("{task} has failed: {error}"))?;
         info!(

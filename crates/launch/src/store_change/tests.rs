@@ -264,3 +264,28 @@ fn an_outage_blocks_no_start() {
         assert_eq!(started.check.unready(), None);
     });
 }
+
+#[test]
+fn keys_and_the_audit_log_follow_a_local_store_with_or_without_tenants() {
+    let objects: [&[&str]; 4] =
+        [&["keys", "1"], &["revoked", "1"], &["audit", "20260101", "a-1"], &["audit", "checkpoints", "a"]];
+    for (has_tenants, next) in [(true, BUCKET), (false, BUCKET), (false, OTHER_DIRECTORY)] {
+        run(1, async |world| {
+            let site = Site::new(world);
+            site.run(LOCAL, "").await.unwrap();
+            if has_tenants {
+                site.fill(LOCAL).await;
+            }
+            for parts in objects {
+                site.store(LOCAL).put(&Key::access(parts), "local".into()).await.unwrap();
+            }
+            let revoked_there = Key::access(&["revoked", "2"]);
+            site.store(next).put(&revoked_there, "next".into()).await.unwrap();
+            site.run(next, "").await.unwrap();
+            for parts in objects {
+                assert_eq!(site.store(next).get(&Key::access(parts), 100).await.unwrap(), "local");
+            }
+            site.store(next).head(&revoked_there).await.unwrap();
+        });
+    }
+}

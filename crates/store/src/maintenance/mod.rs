@@ -1,6 +1,7 @@
 //! Verifies and copies stored objects, finds intact copies of damaged ones, and rebuilds lost catalogs. Deletes only
 //! damaged facts.
 
+mod access;
 mod check;
 mod content;
 mod copies;
@@ -13,6 +14,7 @@ mod repair_fact;
 mod repeated;
 mod upload;
 
+pub use access::{AUDIT_CHECKPOINTS, MAX_ACCESS_OBJECT_BYTES, copy_audit_log, copy_keys, has_access_objects};
 pub use check::{CheckTotals, Facts, check_documents, check_segment, check_tenant, read_facts};
 pub use content::{Content, Depth, Finding, Problem};
 pub use copies::{Copies, IntactCopy};

@@ -1,5 +1,6 @@
 //! The commands `backup` and `restore`: copy the store to an archive, and back.
 
+use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use larch_client::ClientError;
 use larch_launch::Tool;
 use larch_store::{
     CopyDirection, CopyPart, CopyRoute, CopyTotals, DELETES_LEASE, DeleteDocument, DeleteState, Deletes,
-    Finding, NewDelete, ObjectError, copy_marks, copy_tenant,
+    Finding, NewDelete, ObjectError, copy_audit_log, copy_keys, copy_marks, copy_tenant,
 };
 use larch_types::{DeleteRequestId, Span, TenantId, Timestamp};
 use serde::Deserialize;
@@ -34,6 +35,7 @@ const RESTORE_EXAMPLES: &str = "  larchctl restore -config.file=larch.yaml /back
 /// Copy the store to a directory or another store
 ///
 /// It copies only new objects, so you can interrupt and repeat it. It leaves out damaged objects, and then exits with 1.
+/// Without --tenant, it also copies keys, revocations and the audit log.
 #[derive(Debug, Args)]
 #[command(after_help = store_help(BACKUP_EXAMPLES), mut_arg("addr", refuse_address), mut_arg("tenant", describe_tenant))]
 pub(crate) struct BackupArgs {
@@ -50,7 +52,7 @@ pub(crate) struct BackupArgs {
 
 /// Copy missing and corrupt objects back from a backup
 ///
-/// Deleted lines stay deleted. It exits with 1 if objects of the backup are damaged.
+/// Deleted lines stay deleted, and revoked keys revoked. It exits with 1 if objects of the backup are damaged.
 #[derive(Debug, Args)]
 #[command(after_help = store_help(RESTORE_EXAMPLES))]
 pub(crate) struct RestoreArgs {
@@ -105,6 +107,9 @@ impl BackupArgs {
         let tenants = choose_tenants(tool, tenant.as_slice()).await?;
         let mut transfer = Transfer::new(CopyDirection::Archive, tool, &archive);
         transfer.back_up(&tenants).await?;
+        if tenant.is_none() {
+            transfer.copy_access().await?;
+        }
         transfer.finish(tenants.len(), tenant.is_none(), self.report).await
     }
 }
@@ -128,6 +133,10 @@ impl RestoreArgs {
             ));
         }
         let mut transfer = Transfer::new(CopyDirection::Restore, &archive, tool);
+        // First, so that collectors can push while the rows return.
+        if self.tenants.tenant.is_none() {
+            transfer.copy_access().await?;
+        }
         transfer.restore(&tenants, &self).await?;
         transfer.finish(tenants.len(), self.tenants.tenant.is_none(), self.report).await
     }
@@ -242,10 +251,20 @@ impl<'a> Transfer<'a> {
         Ok(report.requests)
     }
 
-    /// Records the failure of one tenant. Fails if the others would fail too.
-    fn fail(&mut self, tenant: &TenantId, error: ObjectError) -> Result<(), Failure> {
+    /// Copies keys, revocations and the audit log.
+    async fn copy_access(&mut self) -> Result<(), Failure> {
+        let (from, to) = (&self.from.store, &self.to.store);
+        if let Err(error) = Box::pin(copy_keys(from, to, &mut self.totals)).await {
+            self.fail("keys", error)?;
+        }
+        let copied = Box::pin(copy_audit_log((from, to), self.direction, &mut self.totals)).await;
+        copied.or_else(|error| self.fail("audit log", error))
+    }
+
+    /// Records the failure of one tenant or other part. Fails if the others would fail too.
+    fn fail(&mut self, part: impl Display, error: ObjectError) -> Result<(), Failure> {
         let stops = is_outage(&error);
-        let failure = Failure::from(error).reword(|why| format!("{tenant}: {why}"));
+        let failure = Failure::from(error).reword(|why| format!("{part}: {why}"));
         if stops {
             return Err(failure.reword(|why| format!("copy {why}; run the command again")));
         }

@@ -2,6 +2,7 @@
 
 mod access;
 mod archive;
+mod audit;
 mod bucket;
 mod catalog;
 mod findings;
@@ -33,6 +34,8 @@ pub(crate) enum StoreCommand {
     Retention(retention::RetentionCommand),
     #[command(subcommand)]
     Pins(pins::PinsCommand),
+    #[command(subcommand)]
+    Audit(audit::AuditCommand),
 }
 
 impl StoreCommand {
@@ -72,6 +75,7 @@ impl StoreCommand {
             Self::Catalog(command) => command.run(tool).await,
             Self::Retention(command) => command.run(tool).await,
             Self::Pins(command) => command.run(tool).await,
+            Self::Audit(command) => command.run(tool).await,
         }
     }
 }

@@ -1,0 +1,204 @@
+//! Copies the parameters of a request, or the beginning of its body, while the handler reads it.
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use bytes::Bytes;
+use http::Method;
+use http::header::CONTENT_TYPE;
+use http::request::Parts;
+use http_body::Frame;
+use http_body_util::BodyExt;
+use parking_lot::Mutex;
+
+use super::record::{Call, Record, decode, prefix};
+use crate::routes::Effect;
+
+/// Dashboards with variables send queries of some kilobytes.
+const MAX_QUERY_BYTES: usize = 16 << 10;
+/// For all other parameters together. The query has its own room, so that padding cannot push it out.
+const MAX_OTHER_BYTES: usize = 4 << 10;
+/// For all parameters of a denied request. Strangers must not fill the disk.
+const MAX_DENIED_BYTES: usize = 1 << 10;
+/// Enough for a usual rule group.
+const MAX_BODY_BYTES: usize = 16 << 10;
+/// The JSON around a parameter.
+const PARAMETER_OVERHEAD: usize = 8;
+
+/// Larch reads no credential from a parameter, but clients of other systems send them there.
+const SECRET_NAMES: [&str; 7] = ["token", "password", "secret", "key", "auth", "credential", "signature"];
+
+pub(super) struct Capture {
+    url: Parameters,
+    /// `None` if the body is not recorded.
+    body: Option<Arc<Mutex<CapturedBody>>>,
+}
+
+enum CapturedBody {
+    Form(Parameters),
+    /// One byte more than is recorded tells that there is more.
+    Prefix(Vec<u8>),
+}
+
+/// Parses a form in pieces, with bounded memory.
+#[derive(Clone, Default)]
+struct Parameters {
+    query: Option<String>,
+    others: Vec<(String, String)>,
+    other_bytes: usize,
+    /// The encoded `name=value` that has not ended yet.
+    current: Vec<u8>,
+    is_truncated: bool,
+}
+
+impl Capture {
+    /// Returns the body for the handler. Nothing is read that the handler does not read.
+    pub(super) fn tee(call: &Call<'_>, head: &Parts, body: Body) -> (Self, Body) {
+        let mut url = Parameters::default();
+        url.feed(head.uri.query().unwrap_or_default().as_bytes());
+        let has_document = call.route.contains("/rules") || call.route.ends_with("/keys");
+        let captured = if call.effect == Effect::Change && has_document {
+            CapturedBody::Prefix(Vec::new())
+        } else if has_form(head) {
+            CapturedBody::Form(Parameters::default())
+        } else {
+            return (Self { url, body: None }, body);
+        };
+        let captured = Arc::new(Mutex::new(captured));
+        let shared = Arc::clone(&captured);
+        let copy = move |frame: &Frame<Bytes>| {
+            shared.lock().feed(frame.data_ref().map_or(&[][..], |data| &data[..]))
+        };
+        (Self { url, body: Some(captured) }, Body::new(body.inspect_frame(copy)))
+    }
+
+    /// Adds what has been read so far. As for handlers, the query in a form wins over that in the URL.
+    pub(super) fn describe(&self, record: &mut Record) {
+        if let Some(body) = &self.body {
+            match &*body.lock() {
+                CapturedBody::Form(form) => form.clone().describe(record),
+                CapturedBody::Prefix(bytes) if bytes.is_empty() => {}
+                CapturedBody::Prefix(bytes) => {
+                    record.truncated |= bytes.len() > MAX_BODY_BYTES;
+                    record.body = Some(prefix(&String::from_utf8_lossy(bytes), MAX_BODY_BYTES).to_owned());
+                }
+            }
+        }
+        self.url.clone().describe(record);
+    }
+}
+
+/// Adds the first parameters in the URL. The body of a denied request is never read.
+pub(super) fn describe_denied(head: &Parts, record: &mut Record) {
+    let (all, mut url) = (head.uri.query().unwrap_or_default(), Parameters::default());
+    url.feed(prefix(all, MAX_DENIED_BYTES).as_bytes());
+    url.describe(record);
+    record.truncated |= all.len() > MAX_DENIED_BYTES;
+}
+
+fn has_form(head: &Parts) -> bool {
+    let content_type =
+        head.headers.get(CONTENT_TYPE).map(|header| String::from_utf8_lossy(header.as_bytes()));
+    let media_type = content_type.as_deref().and_then(|text| text.split(';').next()).unwrap_or_default();
+    head.method != Method::GET && media_type.trim().eq_ignore_ascii_case("application/x-www-form-urlencoded")
+}
+
+impl CapturedBody {
+    fn feed(&mut self, bytes: &[u8]) {
+        match self {
+            Self::Form(form) => form.feed(bytes),
+            Self::Prefix(kept) => kept.extend(bytes.iter().take(MAX_BODY_BYTES + 1 - kept.len())),
+        }
+    }
+}
+
+impl Parameters {
+    fn feed(&mut self, bytes: &[u8]) {
+        for (index, piece) in bytes.split(|byte| *byte == b'&').enumerate() {
+            if index > 0 {
+                self.end_parameter();
+            }
+            // A byte is encoded in at most three. The margin is for the name, and shows that there is more.
+            let room = 3 * (MAX_QUERY_BYTES + 16) - self.current.len();
+            self.current.extend(piece.iter().take(room));
+        }
+    }
+
+    fn end_parameter(&mut self) {
+        if self.current.is_empty() {
+            return;
+        }
+        let mut parts = self.current.splitn(2, |byte| *byte == b'=').map(|part| decode(part, b' '));
+        let (name, mut value) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
+        self.current.clear();
+        if name == "query" && self.query.is_none() {
+            self.is_truncated |= value.len() > MAX_QUERY_BYTES;
+            self.query = Some(prefix(&value, MAX_QUERY_BYTES).to_owned());
+            return;
+        }
+        let Some(room) = MAX_OTHER_BYTES.checked_sub(self.other_bytes + name.len() + PARAMETER_OVERHEAD)
+        else {
+            self.is_truncated = true;
+            return;
+        };
+        let lower = name.to_ascii_lowercase();
+        if SECRET_NAMES.iter().any(|secret| lower.contains(secret)) {
+            value = "***".to_owned();
+        }
+        // Half of the room stays for later parameters.
+        let kept = prefix(&value, room / 2);
+        self.is_truncated |= kept.len() < value.len();
+        self.other_bytes += name.len() + kept.len() + PARAMETER_OVERHEAD;
+        self.others.push((name, kept.to_owned()));
+    }
+
+    fn describe(mut self, record: &mut Record) {
+        self.end_parameter();
+        record.truncated |= self.is_truncated;
+        match self.query {
+            Some(query) if record.query.is_some() => self.others.insert(0, ("query".to_owned(), query)),
+            Some(query) => record.query = Some(query),
+            None => {}
+        }
+        for (name, value) in self.others {
+            record.parameters.entry(name).or_default().push(value);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn describe(form: &str, piece: usize) -> Record {
+        let (mut parameters, mut record) = (Parameters::default(), Record::default());
+        form.as_bytes().chunks(piece).for_each(|chunk| parameters.feed(chunk));
+        parameters.describe(&mut record);
+        record
+    }
+
+    #[test]
+    fn a_form_can_arrive_in_any_pieces() {
+        for piece in 1..20 {
+            let record =
+                describe("match[]=a&&quer%79=%7Ba%3D%22b+c%22%7D&match[]=b&access_token=hunter2", piece);
+            assert_eq!(record.query.as_deref(), Some(r#"{a="b c"}"#));
+            assert_eq!(
+                format!("{:?}", record.parameters),
+                r#"{"access_token": ["***"], "match[]": ["a", "b"]}"#
+            );
+            assert!(!record.truncated);
+        }
+    }
+
+    #[test]
+    fn padding_does_not_hide_the_query() {
+        for padding in ["a=b&".repeat(50_000), format!("a={}&", "b".repeat(200_000))] {
+            let record = describe(&format!("{padding}query=up"), 1000);
+            assert_eq!((record.query.as_deref(), record.truncated), (Some("up"), true));
+            assert!(record.to_json().len() < 2 * MAX_OTHER_BYTES);
+        }
+        let record = describe(&format!("query={}", "%20".repeat(100_000)), 1000);
+        assert_eq!((record.query.unwrap().len(), record.truncated), (MAX_QUERY_BYTES, true));
+    }
+}

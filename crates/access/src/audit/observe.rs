@@ -1,0 +1,126 @@
+//! Follows a request to its end. The record is made on drop, so a client that disconnects is recorded too.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::task::{Context, Poll};
+
+use axum::body::Body;
+use axum::response::Response;
+use bytes::Bytes;
+use http_body::{Frame, SizeHint};
+use http_body_util::BodyExt;
+use larch_types::ErrorKind;
+
+use super::capture::Capture;
+use super::journal::{Journal, Rank};
+use super::record::{Caller, Note, Record};
+use super::summary::Summaries;
+
+/// The status of a request that has ended without a response, as in the server's metrics.
+const CANCELLED: u16 = 499;
+
+/// A request that gets a record of its own.
+pub(super) struct PendingRecord {
+    journal: Arc<Journal>,
+    record: Record,
+    rank: Rank,
+    capture: Capture,
+}
+
+/// A request that is counted in a summary.
+pub(super) struct PendingSummary<'a> {
+    summaries: &'a Summaries,
+    caller: Caller,
+    received: Arc<AtomicU64>,
+}
+
+struct CountedBody {
+    body: Body,
+    pending: PendingRecord,
+}
+
+impl PendingRecord {
+    pub(super) fn new(journal: &Arc<Journal>, mut record: Record, rank: Rank, capture: Capture) -> Self {
+        record.caller.status = Some(CANCELLED);
+        Self { journal: Arc::clone(journal), record, rank, capture }
+    }
+
+    /// A tail is recorded when it opens, because the response that switches to a WebSocket has no body.
+    pub(super) fn finish(mut self, response: Response) -> Response {
+        self.record.caller.status = Some(status_of(&response));
+        self.record.note = response.extensions().get::<Note>().map(|note| note.0.clone());
+        self.record.bytes = Some(0);
+        if response.status().is_informational() {
+            return response;
+        }
+        response.map(|body| Body::new(CountedBody { body, pending: self }))
+    }
+}
+
+impl Drop for PendingRecord {
+    fn drop(&mut self) {
+        self.capture.describe(&mut self.record);
+        self.journal.add(&self.record, self.rank);
+    }
+}
+
+impl<'a> PendingSummary<'a> {
+    /// Returns the body for the handler.
+    pub(super) fn new(summaries: &'a Summaries, mut caller: Caller, body: Body) -> (Self, Body) {
+        caller.status = Some(CANCELLED);
+        let received = Arc::new(AtomicU64::new(0));
+        let shared = Arc::clone(&received);
+        let count = move |frame: &Frame<Bytes>| {
+            shared.fetch_add(data_bytes(frame), Ordering::Relaxed);
+        };
+        (Self { summaries, caller, received }, Body::new(body.inspect_frame(count)))
+    }
+
+    pub(super) fn finish(mut self, response: &Response) {
+        self.caller.status = Some(status_of(response));
+    }
+}
+
+impl Drop for PendingSummary<'_> {
+    fn drop(&mut self) {
+        self.summaries.add_allowed(std::mem::take(&mut self.caller), self.received.load(Ordering::Relaxed));
+    }
+}
+
+impl http_body::Body for CountedBody {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        let polled = Pin::new(&mut self.body).poll_frame(cx);
+        if let (Poll::Ready(Some(Ok(frame))), Some(bytes)) = (&polled, &mut self.pending.record.bytes) {
+            *bytes += data_bytes(frame);
+        }
+        polled
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
+
+/// A failed gRPC call has the HTTP status 200, and its own status in a header.
+fn status_of(response: &Response) -> u16 {
+    let grpc = response.headers().get("grpc-status").and_then(|code| code.to_str().ok()?.parse::<i32>().ok());
+    match grpc {
+        None | Some(0) => response.status().as_u16(),
+        Some(code) => ErrorKind::from_grpc(code).http(),
+    }
+}
+
+fn data_bytes(frame: &Frame<Bytes>) -> u64 {
+    frame.data_ref().map_or(0, |data| data.len() as u64)
+}
