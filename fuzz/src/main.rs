@@ -29,6 +29,7 @@ const TEMPLATES: Source = Literals("crates/template/src");
 #[rustfmt::skip]
 const TARGETS: &[Target] = &[
     Target("accept", larch_telemetry::fuzz_accept, &[Literals("crates/telemetry/src/metrics/accept.rs")]),
+    Target("access_file", larch_access::fuzz_access_file, &[Literals("crates/access/src/file.rs")]),
     Target("alert_template", larch_rules::fuzz_alert_template, &[TEMPLATES, RULES]),
     Target("answer", larch_store::fuzz_answer, &[Literals("crates/store/src/http/answer.rs")]),
     Target("compressed", larch_distributor::fuzz_compressed, &[Examples(seeds::compressed)]),
@@ -55,6 +56,7 @@ const TARGETS: &[Target] = &[
     Target("stages", |bytes| larch_logql::stage::fuzz_stages(bytes).unwrap(), &[STAGES]),
     Target("tail_request", |bytes| _ = larch_api::fuzz_tail_request(bytes), &[Literals("crates/api/src/tail")]),
     Target("template", larch_template::fuzz_template, &[TEMPLATES]),
+    Target("token", larch_access::fuzz_token, &[Literals("crates/access/src/oidc")]),
     Target("trace_context", larch_types::fuzz_trace_context, &[Literals("crates/types/src/request.rs")]),
 ];
 

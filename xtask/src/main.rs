@@ -13,6 +13,7 @@ mod failure;
 mod fuzz;
 mod http;
 mod mcp;
+mod oidc;
 mod panels;
 mod peers;
 mod repository;
@@ -48,7 +49,7 @@ cargo xtask COMMAND
           build the image, install the chart into the cluster that KUBECONFIG names, and walk it
           through its life under load; also takes the options of image
             --steps FIRST..LAST  only these, or one, of: defaults, bucket, replicas, cluster, restarts, more,
-                                 fewer, mistakes, lost-disk, tls, old-disks, new-disks, single
+                                 fewer, mistakes, lost-disk, tls, access, old-disks, new-disks, single
             --load COMMAND       brings the image to the nodes: 'docker push', 'kind load docker-image'
             --previous NAME:TAG  image of an earlier commit, to upgrade from and to go back to
             --minio NAME:TAG     another image of MinIO, the S3 server of the test
@@ -63,8 +64,8 @@ cargo xtask COMMAND
   fuzz [TARGET]
           run one coverage-guided fuzz target, or all; it needs cargo-fuzz and a C++ compiler
             --seconds N      for each target, not 300
-  peers   run rules against Prometheus and Alertmanager, and the Python client of MCP against larchctl,
-          if they are installed, and then panels
+  peers   run rules against Prometheus and Alertmanager, the Python client of MCP against larchctl,
+          and tokens and logins against oidc-provider, if they are installed, and then panels
   panels [LARCH]
           let Prometheus scrape a cluster under load, and run the query of every panel;
           LARCH is a binary to use instead of a debug build
@@ -112,7 +113,7 @@ fn run(args: &[String]) -> Result<bool, Failure> {
         "peers" => {
             reject_arguments(command, rest)?;
             let root = find_root()?;
-            Ok(peers::run(&root)? && mcp::run(&root)? && panels::run(&root, rest)?)
+            Ok(peers::run(&root)? && mcp::run(&root)? && oidc::run(&root)? && panels::run(&root, rest)?)
         }
         "dev" => {
             let options = dev::parse(rest)?;

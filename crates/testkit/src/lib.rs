@@ -4,6 +4,7 @@
 //! - [`process`] and [`http`]: run a built binary and talk to it
 //! - [`recorded`]: compare responses with those recorded from Loki
 //! - [`settings`]: checks for every block of the configuration
+//! - [`jwt`]: signed tokens
 //! - [`fuzz`]: mutation testing for parsers
 //!
 //! ```
@@ -25,6 +26,7 @@
 
 pub mod fuzz;
 pub mod http;
+pub mod jwt;
 pub mod process;
 pub mod recorded;
 pub mod settings;

@@ -3,7 +3,7 @@
 use axum::Router;
 use axum::response::Response;
 use axum::routing::get;
-use http::header::ACCEPT;
+use http::header::{ACCEPT, COOKIE};
 use http::{HeaderMap, StatusCode};
 use larch_runtime::{ServerSettings, plain};
 
@@ -22,6 +22,8 @@ const PAGES: [(&str, &str); 4] = [
 ];
 /// Served only with `server.register_instrumentation`.
 const METRICS: (&str, &str) = ("/metrics", "metrics for Prometheus");
+/// The end of the name of the cookie that access control sets at a login.
+const LOGIN_COOKIE: &str = "larch-login=";
 
 /// Browsers get HTML, other clients plain text.
 pub fn home_page(settings: &ServerSettings) -> Router {
@@ -37,10 +39,16 @@ pub fn home_page(settings: &ServerSettings) -> Router {
     let page = format!(
         "<p>{ABOUT}<br>\n{ADVICE}</p>\n<ul>\n{links}</ul>\n<p><a href=\"{DOCUMENTATION}\">All endpoints</a></p>"
     );
-    let page = as_html("Larch", &page);
+    let logout =
+        format!("\n<form method=\"post\" action=\"{prefix}/logout\"><button>Log out</button></form>");
     let show = async move |headers: HeaderMap| -> Response {
         let accept = headers.get(ACCEPT).and_then(|accept| accept.to_str().ok()).unwrap_or_default();
-        if accept.contains("text/html") { html(page.clone()) } else { plain(StatusCode::OK, text.clone()) }
+        if !accept.contains("text/html") {
+            return plain(StatusCode::OK, text.clone());
+        }
+        let mut cookies = headers.get_all(COOKIE).iter().filter_map(|cookies| cookies.to_str().ok());
+        let logout = if cookies.any(|cookies| cookies.contains(LOGIN_COOKIE)) { &logout } else { "" };
+        html(as_html("Larch", &format!("{page}{logout}")))
     };
     Router::new().route("/", get(show))
 }
