@@ -158,7 +158,7 @@ automountServiceAccountToken: false
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: larch-config-b36bba7742
+  name: larch-config-bb4a669480
   namespace: larch
   labels:
     app.kubernetes.io/instance: larch
@@ -169,6 +169,8 @@ metadata:
     argocd.argoproj.io/sync-options: PruneLast=true
 data:
   config.yaml: |
+    access:
+      file: /etc/larch-access/access.yaml
     auth_enabled: true
     common:
       path_prefix: /var/larch
@@ -182,6 +184,7 @@ data:
       cluster_label: larch/larch
       join_members:
       - larch-gossip
+      previous_cluster_secret: bucket
     runtime_config:
       file: /etc/larch/overrides.yaml
     server:
@@ -450,6 +453,9 @@ spec:
         - watch
         - --addr
         - http://larch-ingester:3100
+        env:
+        - name: LARCH_TOKEN_FILE
+          value: /etc/larch-key/key
         image: ghcr.io/larch-db/larch:0.1.0
         imagePullPolicy: IfNotPresent
         name: ring-guard
@@ -476,6 +482,10 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
+        volumeMounts:
+        - mountPath: /etc/larch-key
+          name: key
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 10001
@@ -486,6 +496,13 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       terminationGracePeriodSeconds: 1
+      volumes:
+      - name: key
+        secret:
+          items:
+          - key: monitor-key
+            path: key
+          secretName: larch-access
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: apps/v1
@@ -528,6 +545,11 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.podIP
+        - name: LARCH__MEMBERLIST__CLUSTER_SECRET
+          valueFrom:
+            secretKeyRef:
+              key: cluster-secret
+              name: larch-access
         - name: LARCH__COMMON__RING__INSTANCE_AVAILABILITY_ZONE
           valueFrom:
             fieldRef:
@@ -537,7 +559,7 @@ spec:
         livenessProbe:
           failureThreshold: 6
           httpGet:
-            path: /services
+            path: /ready?alive
             port: http-metrics
             scheme: HTTP
           periodSeconds: 20
@@ -576,6 +598,9 @@ spec:
           readOnly: true
         - mountPath: /var/larch
           name: data
+        - mountPath: /etc/larch-access
+          name: access-file
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 10001
@@ -609,11 +634,17 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-b36bba7742
+              name: larch-config-bb4a669480
           - configMap:
               name: larch-overrides
       - emptyDir: {}
         name: data
+      - name: access-file
+        secret:
+          items:
+          - key: access.yaml
+            path: access.yaml
+          secretName: larch-access
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: apps/v1
@@ -656,6 +687,11 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.podIP
+        - name: LARCH__MEMBERLIST__CLUSTER_SECRET
+          valueFrom:
+            secretKeyRef:
+              key: cluster-secret
+              name: larch-access
         - name: LARCH__COMMON__RING__INSTANCE_AVAILABILITY_ZONE
           valueFrom:
             fieldRef:
@@ -665,7 +701,7 @@ spec:
         livenessProbe:
           failureThreshold: 6
           httpGet:
-            path: /services
+            path: /ready?alive
             port: http-metrics
             scheme: HTTP
           periodSeconds: 20
@@ -704,6 +740,9 @@ spec:
           readOnly: true
         - mountPath: /var/larch
           name: data
+        - mountPath: /etc/larch-access
+          name: access-file
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 10001
@@ -737,11 +776,17 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-b36bba7742
+              name: larch-config-bb4a669480
           - configMap:
               name: larch-overrides
       - emptyDir: {}
         name: data
+      - name: access-file
+        secret:
+          items:
+          - key: access.yaml
+            path: access.yaml
+          secretName: larch-access
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: apps/v1
@@ -784,6 +829,11 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.podIP
+        - name: LARCH__MEMBERLIST__CLUSTER_SECRET
+          valueFrom:
+            secretKeyRef:
+              key: cluster-secret
+              name: larch-access
         - name: LARCH__COMMON__RING__INSTANCE_AVAILABILITY_ZONE
           valueFrom:
             fieldRef:
@@ -793,7 +843,7 @@ spec:
         livenessProbe:
           failureThreshold: 6
           httpGet:
-            path: /services
+            path: /ready?alive
             port: http-metrics
             scheme: HTTP
           periodSeconds: 20
@@ -832,6 +882,9 @@ spec:
           readOnly: true
         - mountPath: /var/larch
           name: data
+        - mountPath: /etc/larch-access
+          name: access-file
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 10001
@@ -865,11 +918,17 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-b36bba7742
+              name: larch-config-bb4a669480
           - configMap:
               name: larch-overrides
       - emptyDir: {}
         name: data
+      - name: access-file
+        secret:
+          items:
+          - key: access.yaml
+            path: access.yaml
+          secretName: larch-access
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: apps/v1
@@ -911,6 +970,11 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.podIP
+        - name: LARCH__MEMBERLIST__CLUSTER_SECRET
+          valueFrom:
+            secretKeyRef:
+              key: cluster-secret
+              name: larch-access
         - name: LARCH__COMMON__RING__INSTANCE_AVAILABILITY_ZONE
           valueFrom:
             fieldRef:
@@ -920,7 +984,7 @@ spec:
         livenessProbe:
           failureThreshold: 6
           httpGet:
-            path: /services
+            path: /ready?alive
             port: http-metrics
             scheme: HTTP
           periodSeconds: 20
@@ -959,6 +1023,9 @@ spec:
           readOnly: true
         - mountPath: /var/larch
           name: data
+        - mountPath: /etc/larch-access
+          name: access-file
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 10001
@@ -992,11 +1059,17 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-b36bba7742
+              name: larch-config-bb4a669480
           - configMap:
               name: larch-overrides
       - emptyDir: {}
         name: data
+      - name: access-file
+        secret:
+          items:
+          - key: access.yaml
+            path: access.yaml
+          secretName: larch-access
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: apps/v1
@@ -1039,6 +1112,11 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.podIP
+        - name: LARCH__MEMBERLIST__CLUSTER_SECRET
+          valueFrom:
+            secretKeyRef:
+              key: cluster-secret
+              name: larch-access
         - name: LARCH__COMMON__RING__INSTANCE_AVAILABILITY_ZONE
           valueFrom:
             fieldRef:
@@ -1048,7 +1126,7 @@ spec:
         livenessProbe:
           failureThreshold: 6
           httpGet:
-            path: /services
+            path: /ready?alive
             port: http-metrics
             scheme: HTTP
           periodSeconds: 20
@@ -1087,6 +1165,9 @@ spec:
           readOnly: true
         - mountPath: /var/larch
           name: data
+        - mountPath: /etc/larch-access
+          name: access-file
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 10001
@@ -1120,11 +1201,17 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-b36bba7742
+              name: larch-config-bb4a669480
           - configMap:
               name: larch-overrides
       - emptyDir: {}
         name: data
+      - name: access-file
+        secret:
+          items:
+          - key: access.yaml
+            path: access.yaml
+          secretName: larch-access
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: autoscaling/v2
@@ -1226,6 +1313,11 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.podIP
+        - name: LARCH__MEMBERLIST__CLUSTER_SECRET
+          valueFrom:
+            secretKeyRef:
+              key: cluster-secret
+              name: larch-access
         - name: LARCH__COMMON__RING__INSTANCE_AVAILABILITY_ZONE
           valueFrom:
             fieldRef:
@@ -1235,7 +1327,7 @@ spec:
         livenessProbe:
           failureThreshold: 6
           httpGet:
-            path: /services
+            path: /ready?alive
             port: http-metrics
             scheme: HTTP
           periodSeconds: 20
@@ -1274,6 +1366,9 @@ spec:
           readOnly: true
         - mountPath: /var/larch
           name: data
+        - mountPath: /etc/larch-access
+          name: access-file
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 10001
@@ -1307,9 +1402,15 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-b36bba7742
+              name: larch-config-bb4a669480
           - configMap:
               name: larch-overrides
+      - name: access-file
+        secret:
+          items:
+          - key: access.yaml
+            path: access.yaml
+          secretName: larch-access
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: apps/v1
@@ -1359,6 +1460,11 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.podIP
+        - name: LARCH__MEMBERLIST__CLUSTER_SECRET
+          valueFrom:
+            secretKeyRef:
+              key: cluster-secret
+              name: larch-access
         - name: LARCH__COMMON__RING__INSTANCE_AVAILABILITY_ZONE
           valueFrom:
             fieldRef:
@@ -1368,7 +1474,7 @@ spec:
         livenessProbe:
           failureThreshold: 6
           httpGet:
-            path: /services
+            path: /ready?alive
             port: http-metrics
             scheme: HTTP
           periodSeconds: 20
@@ -1407,6 +1513,9 @@ spec:
           readOnly: true
         - mountPath: /var/larch
           name: data
+        - mountPath: /etc/larch-access
+          name: access-file
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 10001
@@ -1440,9 +1549,15 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-b36bba7742
+              name: larch-config-bb4a669480
           - configMap:
               name: larch-overrides
+      - name: access-file
+        secret:
+          items:
+          - key: access.yaml
+            path: access.yaml
+          secretName: larch-access
 ---
 # Source: larch/templates/network.yaml
 apiVersion: networking.k8s.io/v1
@@ -1472,6 +1587,18 @@ spec:
             backend: { service: { name: larch, port: { name: http-metrics } } }
           - path: /prometheus
             pathType: Prefix
+            backend: { service: { name: larch, port: { name: http-metrics } } }
+          - path: /larch
+            pathType: Prefix
+            backend: { service: { name: larch, port: { name: http-metrics } } }
+          - path: /login
+            pathType: Prefix
+            backend: { service: { name: larch, port: { name: http-metrics } } }
+          - path: /logout
+            pathType: Prefix
+            backend: { service: { name: larch, port: { name: http-metrics } } }
+          - path: /
+            pathType: Exact
             backend: { service: { name: larch, port: { name: http-metrics } } }
 ---
 # Source: larch/templates/monitoring.yaml
@@ -1742,6 +1869,34 @@ spec:
       for: 10m
       labels:
         severity: warning
+  - name: larch-access
+    rules:
+    - alert: LarchReloadFailed
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/access.md#larchreloadfailed
+        summary: The changed files for {{ $labels.files }} are invalid; their previous
+          version stays in use
+      expr: max by (cluster, namespace, files) (larch_reload_failed) > 0
+      for: 5m
+      labels:
+        severity: warning
+    - alert: LarchAccessUnavailable
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/access.md#larchaccessunavailable
+        summary: Credentials cannot be checked, so requests get 503
+      expr: sum by (cluster, namespace) (rate(larch_access_denials_total{reason="unavailable"}[2m]))
+        > 0
+      for: 5m
+      labels:
+        severity: warning
+    - alert: LarchAuditRecordsDropped
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/access.md#larchauditrecordsdropped
+        summary: The audit log is incomplete, because records were dropped
+      expr: sum by (cluster, namespace, pod, instance) (increase(larch_audit_dropped_records_total[15m]))
+        > 0
+      labels:
+        severity: warning
   - name: loki-requests
     rules:
     - expr: histogram_quantile(0.99, sum by (le, cluster, job) (rate(loki_request_duration_seconds_bucket[1m])))
@@ -1803,6 +1958,7 @@ spec:
     matchExpressions: [{ key: app.kubernetes.io/component, operator: Exists }]
   endpoints:
     - port: http-metrics
+      authorization: { credentials: { name: "larch-access", key: monitor-key } }
       relabelings:
         - sourceLabels: [__meta_kubernetes_namespace, __meta_kubernetes_pod_container_name]
           separator: /

@@ -151,7 +151,7 @@ automountServiceAccountToken: false
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: larch-config-307b77e589
+  name: larch-config-0a876cd0b8
   namespace: larch
   labels:
     app.kubernetes.io/instance: larch
@@ -162,6 +162,8 @@ metadata:
     argocd.argoproj.io/sync-options: PruneLast=true
 data:
   config.yaml: |
+    access:
+      file: /etc/larch-access/access.yaml
     auth_enabled: true
     common:
       path_prefix: /var/larch
@@ -173,6 +175,7 @@ data:
       cluster_label: larch/larch
       join_members:
       - larch-gossip
+      previous_cluster_secret: bucket
     runtime_config:
       file: /etc/larch/overrides.yaml
     server:
@@ -441,6 +444,9 @@ spec:
         - watch
         - --addr
         - http://larch-ingester:3100
+        env:
+        - name: LARCH_TOKEN_FILE
+          value: /etc/larch-key/key
         image: ghcr.io/larch-db/larch:0.1.0
         imagePullPolicy: IfNotPresent
         name: ring-guard
@@ -467,6 +473,10 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
+        volumeMounts:
+        - mountPath: /etc/larch-key
+          name: key
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 10001
@@ -477,6 +487,13 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       terminationGracePeriodSeconds: 1
+      volumes:
+      - name: key
+        secret:
+          items:
+          - key: monitor-key
+            path: key
+          secretName: larch-access
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: apps/v1
@@ -519,12 +536,17 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.podIP
+        - name: LARCH__MEMBERLIST__CLUSTER_SECRET
+          valueFrom:
+            secretKeyRef:
+              key: cluster-secret
+              name: larch-access
         image: ghcr.io/larch-db/larch:0.1.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6
           httpGet:
-            path: /services
+            path: /ready?alive
             port: http-metrics
             scheme: HTTP
           periodSeconds: 20
@@ -563,6 +585,9 @@ spec:
           readOnly: true
         - mountPath: /var/larch
           name: data
+        - mountPath: /etc/larch-access
+          name: access-file
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 10001
@@ -596,11 +621,17 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-307b77e589
+              name: larch-config-0a876cd0b8
           - configMap:
               name: larch-overrides
       - emptyDir: {}
         name: data
+      - name: access-file
+        secret:
+          items:
+          - key: access.yaml
+            path: access.yaml
+          secretName: larch-access
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: apps/v1
@@ -644,12 +675,17 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.podIP
+        - name: LARCH__MEMBERLIST__CLUSTER_SECRET
+          valueFrom:
+            secretKeyRef:
+              key: cluster-secret
+              name: larch-access
         image: ghcr.io/larch-db/larch:0.1.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6
           httpGet:
-            path: /services
+            path: /ready?alive
             port: http-metrics
             scheme: HTTP
           periodSeconds: 20
@@ -688,6 +724,9 @@ spec:
           readOnly: true
         - mountPath: /var/larch
           name: data
+        - mountPath: /etc/larch-access
+          name: access-file
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 10001
@@ -721,11 +760,17 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-307b77e589
+              name: larch-config-0a876cd0b8
           - configMap:
               name: larch-overrides
       - emptyDir: {}
         name: data
+      - name: access-file
+        secret:
+          items:
+          - key: access.yaml
+            path: access.yaml
+          secretName: larch-access
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: apps/v1
@@ -768,12 +813,17 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.podIP
+        - name: LARCH__MEMBERLIST__CLUSTER_SECRET
+          valueFrom:
+            secretKeyRef:
+              key: cluster-secret
+              name: larch-access
         image: ghcr.io/larch-db/larch:0.1.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6
           httpGet:
-            path: /services
+            path: /ready?alive
             port: http-metrics
             scheme: HTTP
           periodSeconds: 20
@@ -812,6 +862,9 @@ spec:
           readOnly: true
         - mountPath: /var/larch
           name: data
+        - mountPath: /etc/larch-access
+          name: access-file
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 10001
@@ -845,11 +898,17 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-307b77e589
+              name: larch-config-0a876cd0b8
           - configMap:
               name: larch-overrides
       - emptyDir: {}
         name: data
+      - name: access-file
+        secret:
+          items:
+          - key: access.yaml
+            path: access.yaml
+          secretName: larch-access
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: apps/v1
@@ -892,12 +951,17 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.podIP
+        - name: LARCH__MEMBERLIST__CLUSTER_SECRET
+          valueFrom:
+            secretKeyRef:
+              key: cluster-secret
+              name: larch-access
         image: ghcr.io/larch-db/larch:0.1.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6
           httpGet:
-            path: /services
+            path: /ready?alive
             port: http-metrics
             scheme: HTTP
           periodSeconds: 20
@@ -936,6 +1000,9 @@ spec:
           readOnly: true
         - mountPath: /var/larch
           name: data
+        - mountPath: /etc/larch-access
+          name: access-file
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 10001
@@ -969,11 +1036,17 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-307b77e589
+              name: larch-config-0a876cd0b8
           - configMap:
               name: larch-overrides
       - emptyDir: {}
         name: data
+      - name: access-file
+        secret:
+          items:
+          - key: access.yaml
+            path: access.yaml
+          secretName: larch-access
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: apps/v1
@@ -1016,12 +1089,17 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.podIP
+        - name: LARCH__MEMBERLIST__CLUSTER_SECRET
+          valueFrom:
+            secretKeyRef:
+              key: cluster-secret
+              name: larch-access
         image: ghcr.io/larch-db/larch:0.1.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6
           httpGet:
-            path: /services
+            path: /ready?alive
             port: http-metrics
             scheme: HTTP
           periodSeconds: 20
@@ -1060,6 +1138,9 @@ spec:
           readOnly: true
         - mountPath: /var/larch
           name: data
+        - mountPath: /etc/larch-access
+          name: access-file
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 10001
@@ -1093,11 +1174,17 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-307b77e589
+              name: larch-config-0a876cd0b8
           - configMap:
               name: larch-overrides
       - emptyDir: {}
         name: data
+      - name: access-file
+        secret:
+          items:
+          - key: access.yaml
+            path: access.yaml
+          secretName: larch-access
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: apps/v1
@@ -1153,12 +1240,17 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.podIP
+        - name: LARCH__MEMBERLIST__CLUSTER_SECRET
+          valueFrom:
+            secretKeyRef:
+              key: cluster-secret
+              name: larch-access
         image: ghcr.io/larch-db/larch:0.1.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6
           httpGet:
-            path: /services
+            path: /ready?alive
             port: http-metrics
             scheme: HTTP
           periodSeconds: 20
@@ -1197,6 +1289,9 @@ spec:
           readOnly: true
         - mountPath: /var/larch
           name: data
+        - mountPath: /etc/larch-access
+          name: access-file
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 10001
@@ -1230,9 +1325,15 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-307b77e589
+              name: larch-config-0a876cd0b8
           - configMap:
               name: larch-overrides
+      - name: access-file
+        secret:
+          items:
+          - key: access.yaml
+            path: access.yaml
+          secretName: larch-access
 ---
 # Source: larch/templates/workloads.yaml
 apiVersion: apps/v1
@@ -1282,12 +1383,17 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.podIP
+        - name: LARCH__MEMBERLIST__CLUSTER_SECRET
+          valueFrom:
+            secretKeyRef:
+              key: cluster-secret
+              name: larch-access
         image: ghcr.io/larch-db/larch:0.1.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6
           httpGet:
-            path: /services
+            path: /ready?alive
             port: http-metrics
             scheme: HTTP
           periodSeconds: 20
@@ -1326,6 +1432,9 @@ spec:
           readOnly: true
         - mountPath: /var/larch
           name: data
+        - mountPath: /etc/larch-access
+          name: access-file
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 10001
@@ -1359,9 +1468,15 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-307b77e589
+              name: larch-config-0a876cd0b8
           - configMap:
               name: larch-overrides
+      - name: access-file
+        secret:
+          items:
+          - key: access.yaml
+            path: access.yaml
+          secretName: larch-access
 ---
 # Source: larch/templates/network.yaml
 apiVersion: networking.k8s.io/v1
@@ -1375,6 +1490,7 @@ metadata:
     app.kubernetes.io/name: larch
     app.kubernetes.io/version: 0.1.0
 spec:
+  tls: [{ hosts: [logs.staging.example.com], secretName: larch-tls }]
   rules:
     - host: logs.staging.example.com
       http:
@@ -1390,4 +1506,16 @@ spec:
             backend: { service: { name: larch, port: { name: http-metrics } } }
           - path: /prometheus
             pathType: Prefix
+            backend: { service: { name: larch, port: { name: http-metrics } } }
+          - path: /larch
+            pathType: Prefix
+            backend: { service: { name: larch, port: { name: http-metrics } } }
+          - path: /login
+            pathType: Prefix
+            backend: { service: { name: larch, port: { name: http-metrics } } }
+          - path: /logout
+            pathType: Prefix
+            backend: { service: { name: larch, port: { name: http-metrics } } }
+          - path: /
+            pathType: Exact
             backend: { service: { name: larch, port: { name: http-metrics } } }

@@ -251,6 +251,52 @@ tests:
               summary: Rules of tenant shop in errors fail; their alerts do not fire
               runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/processes.md#larchrulesfail
 
+  - name: the access file stays broken, and a certificate is repaired at once
+    interval: 1m
+    input_series:
+      - { series: 'larch_reload_failed{files="access",pod="a"}', values: 0 1x20 }
+      - { series: 'larch_reload_failed{files="access",pod="b"}', values: 0 1x20 }
+      - { series: 'larch_reload_failed{files="http_tls",pod="a"}', values: 0x8 1 1 0x10 }
+    alert_rule_test:
+      - { eval_time: 3m, alertname: LarchReloadFailed }
+      - eval_time: 10m
+        alertname: LarchReloadFailed
+        exp_alerts:
+          - exp_labels: { files: access, severity: warning }
+            exp_annotations:
+              summary: The changed files for access are invalid; their previous version stays in use
+              runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/access.md#larchreloadfailed
+
+  - name: credentials cannot be checked; wrong keys and a short outage are no reason for an alert
+    interval: 1m
+    input_series:
+      - { series: 'larch_access_denials_total{namespace="logs",reason="unavailable"}', values: 0+5x20 }
+      - { series: 'larch_access_denials_total{namespace="attacked",reason="unauthenticated"}', values: 0+900x20 }
+      - { series: 'larch_access_denials_total{namespace="short",reason="unavailable"}', values: 0x4 9x15 }
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: LarchAccessUnavailable
+        exp_alerts:
+          - exp_labels: { namespace: logs, severity: warning }
+            exp_annotations:
+              summary: Credentials cannot be checked, so requests get 503
+              runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/access.md#larchaccessunavailable
+
+  - name: one audit record is dropped
+    interval: 1m
+    input_series:
+      - { series: 'larch_audit_dropped_records_total{reason="queue_full",pod="a"}', values: 0x4 1x30 }
+      - { series: 'larch_audit_dropped_records_total{reason="queue_full",pod="b"}', values: 7x35 }
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: LarchAuditRecordsDropped
+        exp_alerts:
+          - exp_labels: { pod: a, severity: warning }
+            exp_annotations:
+              summary: The audit log is incomplete, because records were dropped
+              runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/access.md#larchauditrecordsdropped
+      - { eval_time: 30m, alertname: LarchAuditRecordsDropped }
+
   - name: the 99th percentile has the name that Loki's dashboards read
     interval: 1m
     input_series:

@@ -1,6 +1,7 @@
 # Three zones and up to 50 MB/s of logs.
 mode: cluster
 tenants: true
+access: { secret: larch-access } # docs/install.md creates it under "Require keys"
 storage:
   s3: { bucket: larch-prod, region: eu-central-1 }
 disk: { size: 100Gi }

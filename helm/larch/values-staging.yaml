@@ -1,8 +1,9 @@
 # The shape of production with the smallest number of pods. Fits 5 MB/s of logs.
 mode: cluster
 tenants: true
+access: { secret: larch-access } # docs/install.md creates it under "Require keys"
 storage:
   s3: { bucket: larch-staging, region: eu-central-1 }
-ingress: { enabled: true, host: logs.staging.example.com }
+ingress: { enabled: true, host: logs.staging.example.com, tlsSecret: larch-tls }
 networkPolicy: { enabled: true }
 monitoring: { serviceMonitor: true, rules: true, dashboards: true }

@@ -17,6 +17,28 @@ image:
 
 tenants: false # true: every request names its tenant in the header X-Scope-OrgID
 
+# Keys, single sign-on and the audit log. Read "Require keys" in the install guide first.
+access:
+  # Secret with access.yaml, admin-key and cluster-secret, and with monitor-key for monitoring.serviceMonitor.
+  # It turns access control and tenants on. A change of access.yaml needs no restart.
+  secret: ""
+  enforce: true # false: the servers let everybody in; the first of two upgrades that turn access control off
+  proxyAuthenticates: false # true: allows ingress and httpRoute without `secret`, because a proxy checks all clients
+  # Empty values mean Larch's defaults. The secret of the client is oidc_client_secret in access.yaml.
+  oidc:
+    issuer: "" # for example https://login.example.com
+    audience: "" # that bearer tokens must have
+    groupsClaim: ""
+    tenantClaim: ""
+    clientId: "" # turns on the login of browsers
+    publicUrl: "" # for example https://logs.example.com; the provider must allow redirects to its /login/callback
+    scopes: []
+  # Records wait for their upload in /var/larch/audit, which is temporary in pods without a disk.
+  audit:
+    retention: "" # for example 365d
+    tenant: "" # also gets the records, for queries and alerts
+    trustedProxies: [] # networks whose X-Forwarded-For is believed, such as that of the ingress controller
+
 storage:
   # Without a bucket, a single process stores everything on its disk.
   s3: { bucket: "", region: "", endpoint: "", kmsKeyId: "" }
@@ -82,7 +104,7 @@ serviceAccount:
 
 service: { type: ClusterIP, annotations: {} }
 
-# Both route the APIs for tenants, and no operational pages.
+# Both route the APIs for tenants, and no operational pages. They need access.secret or access.proxyAuthenticates.
 ingress: { enabled: false, className: "", host: "", tlsSecret: "", annotations: {} }
 httpRoute: { enabled: false, parentRefs: [], hostnames: [], annotations: {} }
 

@@ -18,6 +18,13 @@
 {{- /* A push can be larger than the default limit of gRPC, 4 MB. */}}
 {{- $_ := set $chosen "server" (dict "grpc_server_max_recv_msg_size" "100MB" "grpc_server_max_send_msg_size" "100MB") -}}
 {{- end -}}
+{{- if include "larch.hasAccess" . -}}
+{{- $_ := set $chosen "access" (include "larch.accessConfig" . | fromYaml) -}}
+{{- end -}}
+{{- /* Pods from before access.secret, or from after it, know only the secret in the bucket. */}}
+{{- if include "larch.setsClusterSecret" . -}}
+{{- $_ := set $chosen.memberlist "previous_cluster_secret" "bucket" -}}
+{{- end -}}
 {{- if .Values.tls.secret -}}
 {{- $tls := dict "cert_file" "/etc/larch-tls/tls.crt" "key_file" "/etc/larch-tls/tls.key" -}}
 {{- $_ := merge $chosen (dict "server" (dict "http_tls_config" $tls)) -}}

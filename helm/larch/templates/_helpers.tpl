@@ -165,7 +165,7 @@ larch/roles.ingester.replicas: {{ .Values.roles | default dict | dig "ingester" 
 {{ if or .Values.tls.secret $tls.cert_file $tls.cert }}https{{ else }}http{{ end }}
 {{- end }}
 
-{{/* The scheme for larchctl. Like the kubelet's probes, it sends nothing secret and does not know the certificate's names. */}}
+{{/* The scheme for larchctl. Like the kubelet's probes, it does not know the certificate's names or its authority. */}}
 {{- define "larch.toolScheme" -}}
 {{ include "larch.scheme" . | replace "https" "https+insecure" }}
 {{- end }}

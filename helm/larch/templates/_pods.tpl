@@ -43,6 +43,10 @@ env:
   {{- if include "larch.store" . }}
   - { name: LARCH__COMMON__INSTANCE_ADDR, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
   {{- end }}
+  {{- if include "larch.setsClusterSecret" . }}
+  - name: LARCH__MEMBERLIST__CLUSTER_SECRET
+    valueFrom: { secretKeyRef: { name: {{ quote .Values.access.secret }}, key: cluster-secret } }
+  {{- end }}
   {{- range .Values.env }}
   - {{ toJson . }}
   {{- end }}
@@ -60,6 +64,10 @@ envFrom:
 volumeMounts:
   - { name: config, mountPath: /etc/larch, readOnly: true }
   - { name: data, mountPath: /var/larch }
+  {{- /* Kubernetes updates a mounted directory, but not a single file. */}}
+  {{- if include "larch.hasAccess" . }}
+  - { name: access-file, mountPath: /etc/larch-access, readOnly: true }
+  {{- end }}
   {{- if .Values.tls.secret }}
   - { name: tls, mountPath: /etc/larch-tls, readOnly: true }
   {{- end }}
@@ -70,6 +78,10 @@ volumeMounts:
   - {{ toJson . }}
   {{- end }}
 volumes:
+  {{- if include "larch.hasAccess" . }}
+  - name: access-file
+    secret: { secretName: {{ quote .Values.access.secret }}, items: [{ key: access.yaml, path: access.yaml }] }
+  {{- end }}
   {{- with .Values.tls.secret }}
   - { name: tls, secret: { secretName: {{ quote . }} } }
   {{- end }}
@@ -132,9 +144,9 @@ containers:
       httpGet: { path: /ready, port: http-metrics, scheme: {{ $scheme }} }
       periodSeconds: 5
       failureThreshold: 2
-    {{- /* /ready fails while the log is replayed, /services does not. */}}
+    {{- /* /ready fails while the log is replayed. /services needs a key under access control, and older images lack ?alive. */}}
     livenessProbe:
-      httpGet: { path: /services, port: http-metrics, scheme: {{ $scheme }} }
+      httpGet: { path: {{ if include "larch.hasAccess" $root }}"/ready?alive"{{ else }}/services{{ end }}, port: http-metrics, scheme: {{ $scheme }} }
       periodSeconds: 20
       timeoutSeconds: 5
       failureThreshold: 6

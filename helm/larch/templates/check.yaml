@@ -80,7 +80,7 @@
 {{- fail "\n\nrules have no effect with config.ruler.storage. Remove one of them." }}
 {{- end }}
 {{- $only := $config.no_auth_tenant | default "fake" | toString }}
-{{- if and (not $config.auth_enabled) (ne $tenant $only) }}
+{{- if and (not $config.auth_enabled) (not (include "larch.hasAccess" $)) (ne $tenant $only) }}
 {{- fail (printf "\n\nrules.%s: with tenants: false, all lines belong to the tenant %s. Move the rules to rules.%s, or set tenants: true." $tenant $only $only) }}
 {{- end }}
 {{- end }}
@@ -121,6 +121,7 @@
   "common.storage.filesystem.chunks_directory" "common.storage.object_store.filesystem.dir"
   "storage_config.filesystem.directory" "storage_config.object_store.filesystem.dir"
   "chunk_store_config.disk_cache.directory" "ingester.shutdown_marker_path" "ruler.rule_path" "ruler.wal.dir"
+  "access.audit.directory"
 }}
 {{- $path := include "larch.setting" (list $ $key) }}
 {{- $path = isAbs $path | ternary $path (print "/var/larch/" $path) | clean }}

@@ -28,9 +28,14 @@
 {{- end }}
 
 {{- /* Ingesters that the new size removes are told to leave. The running pods may still have the other scheme. */}}
-{{- $addresses := list "--addr" (printf "http://%s-ingester:3100" $name) "--fallback-addr" (printf "https+insecure://%s-ingester:3100" $name) }}
+{{- $schemes := list "http" "https+insecure" }}
+{{- /* A key must not travel as plain text while TLS answers. */}}
+{{- if and (include "larch.accessSecret" .) (eq (include "larch.scheme" .) "https") }}{{ $schemes = reverse $schemes }}{{ end }}
+{{- $addresses := list "--addr" (printf "%s://%s-ingester:3100" (first $schemes) $name) "--fallback-addr" (printf "%s://%s-ingester:3100" (last $schemes) $name) }}
 {{- $command := concat (list "larchctl" "prepare-scale" (printf "%s-ingester" $name) (include "larch.ingesters" .)) $addresses (list "--allow-down") }}
-{{- $jobs = append $jobs (dict "container" (dict "name" "scale" "command" $command) "volumes" list "hook" "pre-upgrade,pre-rollback" "weight" "3") }}
+{{- $key := include "larch.toolKey" (list . "admin-key") | fromYaml }}
+{{- $scale := merge (dict "name" "scale" "command" $command) $key.container }}
+{{- $jobs = append $jobs (dict "container" $scale "volumes" ($key.pod.volumes | default list) "hook" "pre-upgrade,pre-rollback" "weight" "3") }}
 {{- range $suffix, $files := $copies }}
 ---
 apiVersion: v1

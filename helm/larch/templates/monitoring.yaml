@@ -16,6 +16,9 @@ spec:
       scheme: https
       tlsConfig: { insecureSkipVerify: true }
       {{- end }}
+      {{- with include "larch.accessSecret" . }}
+      authorization: { credentials: { name: {{ quote . }}, key: monitor-key } }
+      {{- end }}
       relabelings:
         - sourceLabels: [__meta_kubernetes_namespace, __meta_kubernetes_pod_container_name]
           separator: /

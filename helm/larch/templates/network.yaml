@@ -1,5 +1,11 @@
 {{- $name := include "larch.name" . }}
 {{- $paths := list "/loki" "/otlp" "/api/prom" "/prometheus" }}
+{{- $pages := list }}
+{{- /* Keys, and the login, which ends at the home page. */}}
+{{- if include "larch.hasAccess" . }}
+{{- $paths = concat $paths (list "/larch" "/login" "/logout") }}
+{{- $pages = list "/" }}
+{{- end }}
 {{- $http := dict "name" "http-metrics" "port" 3100 }}
 {{- if eq (include "larch.scheme" .) "https" }}
 {{- $_ := set $http "appProtocol" "https" }}
@@ -56,9 +62,9 @@ spec:
     - host: {{ .host }}
       http:
         paths:
-          {{- range $paths }}
+          {{- range concat $paths $pages }}
           - path: {{ . }}
-            pathType: Prefix
+            pathType: {{ has . $pages | ternary "Exact" "Prefix" }}
             backend: { service: { name: {{ $name }}, port: { name: http-metrics } } }
           {{- end }}
 {{- end }}
@@ -77,8 +83,8 @@ spec:
   rules:
     - backendRefs: [{ name: {{ $name }}, port: 3100 }]
       matches:
-        {{- range $paths }}
-        - path: { type: PathPrefix, value: {{ . }} }
+        {{- range concat $paths $pages }}
+        - path: { type: {{ has . $pages | ternary "Exact" "PathPrefix" }}, value: {{ . }} }
         {{- end }}
 {{- end }}
 {{- end }}

@@ -3,8 +3,11 @@
 #   terraform init
 #   terraform apply -var cluster_name=prod -var name=acme-larch-logs
 #   terraform output -raw helm_values > storage.yaml
-#   helm install larch ../../../helm/larch -n larch --create-namespace \
-#     -f ../../../helm/larch/values-prod.yaml -f storage.yaml
+#
+# values-prod.yaml opens an ingress, so it needs the Secret larch-access. Create it as docs/install.md says under
+# "Require keys"; Terraform would keep the keys in its state. Then install:
+#
+#   helm install larch ../../../helm/larch -n larch -f ../../../helm/larch/values-prod.yaml -f storage.yaml
 
 terraform {
   required_version = ">= 1.9"

@@ -16,13 +16,13 @@ pub(super) const CHART: &str = "helm/larch";
 const OVERLAYS: [&str; 3] = ["dev", "staging", "prod"];
 
 /// Values for everything that no overlay uses.
-const EVERY_VALUE: &str = "--values=xtask/src/deploy/every-value.yaml";
+pub(super) const EVERY_VALUE: &str = "--values=xtask/src/deploy/every-value.yaml";
 
 /// Renders as if the Prometheus operator were installed.
-const WITH_OPERATOR: &str = "--api-versions=monitoring.coreos.com/v1";
+pub(super) const WITH_OPERATOR: &str = "--api-versions=monitoring.coreos.com/v1";
 
 /// Values that the chart must refuse, and a part of its message. All but the first two come on top of values-dev.yaml.
-const REFUSED: [(&str, &str); 38] = [
+const REFUSED: [(&str, &str); 47] = [
     ("mode=cluster", "storage.s3.bucket is empty"),
     ("replicas=3", "storage.s3.bucket is empty"),
     ("roles.ingester.scale.min=3,roles.ingester.scale.max=5", "roles.ingester.scale"),
@@ -61,6 +61,15 @@ const REFUSED: [(&str, &str); 38] = [
     ("retention=30d,config.limits_config.retention_period=1d", "retention has no effect"),
     ("retention=30d,config.compactor.retention_enabled=false", "retention has no effect"),
     ("roles.querier.scale.min=3,roles.querier.scale.max=2", "min is above max"),
+    ("ingress.enabled=true,ingress.host=a", "larchctl access init"),
+    ("ingress.enabled=true,ingress.host=a,access=null", "set access.proxyAuthenticates=true"),
+    ("httpRoute.enabled=true,httpRoute.parentRefs[0].name=a", "httpRoute.enabled: without access.secret"),
+    ("ingress.enabled=true,ingress.host=a,access.secret=a,access.enforce=false", "access.enforce=false"),
+    ("config.access.file=/a", "Set access.secret"),
+    ("access.oidc.issuer=https://a", "access.oidc has no effect"),
+    ("access.audit.tenant=audit", "access.audit has no effect"),
+    ("access.secret=a,access.oidc.isuer=https://a", "isuer"),
+    ("access.secret=a,config.access.audit.directory=/audit", "cannot write"),
 ];
 
 /// The newest version that the checks know, and the one for which `k8s/` is rendered.
@@ -109,7 +118,15 @@ pub(super) fn settings(root: &Path) -> Result<Outcome, Failure> {
         }
         let overrides = format!("-runtime-config.file={}", folder.join("overrides.yaml").display());
         let config = format!("-config.file={}", folder.join("config.yaml").display());
-        output(Command::new(&larch).args([&config, &overrides, "-verify-config"]))?;
+        let mut verify = Command::new(&larch);
+        verify.args([&config, &overrides, "-verify-config"]);
+        // A pod gets these two from a Secret.
+        if manifest.contains("/etc/larch-access/") {
+            let (file, secret) = (folder.join("access.yaml"), "a".repeat(32));
+            write(&file, &format!("secret: {secret}"))?;
+            verify.env("LARCH__ACCESS__FILE", file).env("LARCH__MEMBERLIST__CLUSTER_SECRET", secret);
+        }
+        output(&mut verify)?;
     }
     Ok(Outcome::Passed)
 }
@@ -201,7 +218,7 @@ fn all_renderings() -> impl Iterator<Item = (&'static str, Option<&'static str>,
     overlays.chain([("every-value", None, &[EVERY_VALUE][..])])
 }
 
-fn render(root: &Path, overlay: Option<&str>, extra: &[&str]) -> Result<Option<String>, Failure> {
+pub(super) fn render(root: &Path, overlay: Option<&str>, extra: &[&str]) -> Result<Option<String>, Failure> {
     output(helm(root, overlay, &["template", "larch", CHART]).args(extra))
 }
 
@@ -230,7 +247,7 @@ fn literal(document: &str, key: &str) -> Option<String> {
     Some(text)
 }
 
-fn no_helm() -> Outcome {
+pub(super) fn no_helm() -> Outcome {
     Outcome::Skipped(NO_HELM.to_owned())
 }
 

@@ -2,6 +2,17 @@
 fullnameOverride: logs
 replicas: 3
 tenants: true
+access:
+  secret: keys
+  oidc:
+    issuer: https://login.example.com
+    audience: logs
+    groupsClaim: realm_access.roles
+    tenantClaim: team
+    clientId: larch
+    publicUrl: https://logs.example.com
+    scopes: [openid, groups]
+  audit: { retention: 365d, tenant: audit, trustedProxies: [10.0.0.0/8] }
 retention: 30d
 storage: { s3: { bucket: logs, region: eu-central-1 }, secret: s3 }
 tls: { secret: certificate }

@@ -2,6 +2,7 @@
 //!
 //! The checks use the tools that this machine has, and name those that are missing.
 
+mod access;
 mod chart;
 mod flags;
 pub(crate) mod image;
@@ -28,12 +29,13 @@ struct Check {
     run: fn(&Path) -> Result<Outcome, Failure>,
 }
 
-const CHECKS: [Check; 11] = [
+const CHECKS: [Check; 12] = [
     Check { name: "chart: lint", run: chart::lint },
     Check { name: "chart: settings", run: chart::settings },
     Check { name: "chart: schemas of Kubernetes", run: chart::schemas },
     Check { name: "chart: schemas of operators", run: chart::operator_schemas },
     Check { name: "chart: refuses bad values", run: chart::refusals },
+    Check { name: "chart: access control", run: access::check },
     Check { name: "k8s: manifests are fresh", run: chart::manifests_are_fresh },
     Check { name: "rules", run: rules::check },
     Check { name: "terraform: format", run: terraform::format },

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::daemon::{now, until};
 use crate::deploy::tool::require;
@@ -68,6 +68,26 @@ impl Namespace {
         let file = |flag: &str, name: &str| format!("--{flag}={}", folder.path.join(name).display());
         self.kubectl(&["create", "secret", "tls", "tls", &file("cert", "tls.crt"), &file("key", "tls.key")])
             .map(drop)
+    }
+
+    /// Creates the Secret `access`, as `larchctl access init` and docs/install.md would.
+    pub(super) fn create_access_secret(&self) -> Result<(), Failure> {
+        let random = |bytes: &str| {
+            require(Command::new("openssl").args(["rand", "-hex", bytes])).map(|hex| hex.trim().to_owned())
+        };
+        let (folder, id) = (TemporaryFolder::new()?, random("8")?);
+        let key = folder.path.join("admin-key");
+        write(&key, &format!("larch_{id}_{}", random("32")?))?;
+        let digest = require(Command::new("openssl").args(["dgst", "-sha256", "-r"]).arg(key))?;
+        let grant = json!({"tenants": ["*"], "roles": ["read", "write", "admin"]});
+        let key = json!({"id": id, "name": "admin", "sha256": digest.split(' ').next(), "grants": [grant]});
+        write(
+            &folder.path.join("access.yaml"),
+            &json!({"secret": random("32")?, "keys": [key]}).to_string(),
+        )?;
+        write(&folder.path.join("cluster-secret"), &random("32")?)?;
+        let files = format!("--from-file={}", folder.path.display());
+        self.kubectl(&["create", "secret", "generic", "access", &files]).map(drop)
     }
 
     pub(super) fn install(&self, values: &[&str]) -> Result<(), Failure> {

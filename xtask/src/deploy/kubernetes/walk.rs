@@ -26,7 +26,7 @@ struct Walk<'a> {
 
 const TLS_VALUES: &str = "--set=tls.secret=tls";
 
-const STEPS: [Step; 13] = [
+const STEPS: [Step; 14] = [
     Step { name: "defaults", values: &[], run: defaults },
     Step { name: "bucket", values: &[S3_VALUES], run: bucket },
     Step { name: "replicas", values: &["--set=replicas=3"], run: upgrade_with_a_pause },
@@ -39,6 +39,7 @@ const STEPS: [Step; 13] = [
     Step { name: "mistakes", values: &[], run: mistakes },
     Step { name: "lost-disk", values: &[], run: lost_disk },
     Step { name: "tls", values: &[TLS_VALUES], run: tls },
+    Step { name: "access", values: &[], run: access },
     Step { name: "old-disks", values: &[], run: old_disks },
     Step { name: "new-disks", values: &[], run: new_disks },
     Step { name: "single", values: &["--set=mode=single,replicas=1,replicationFactor=1"], run: single },
@@ -192,6 +193,26 @@ fn tls(walk: &mut Walk<'_>, step: &Step) -> Result<(), Failure> {
     })?;
     let plain = namespace.larchctl(&["ring", "status", "--addr", &own_address("http")]);
     ensure(plain.is_err(), "port 3100 still speaks plain HTTP")
+}
+
+/// Turns access control on and off. The proxy of the API server removes credentials, so the client pauses in between.
+fn access(walk: &mut Walk<'_>, _: &Step) -> Result<(), Failure> {
+    let (namespace, client) = (walk.namespace, &mut walk.client);
+    let (secret, ingress) = ("--set=access.secret=access", "--set=ingress.enabled=true,ingress.host=logs");
+    expect_refusal(namespace, &[secret], "does not exist")?;
+    namespace.create_access_secret()?;
+    expect_refusal(namespace, &[secret, "--set=monitoring.serviceMonitor=true"], "no entry monitor-key")?;
+    expect_refusal(namespace, &[secret, ingress], "answers everybody")?;
+    namespace.upgrade(&[secret, "--set=roles.ingester.replicas=4"])?;
+    let is_refused = client.flush().is_err_and(|failure| failure.to_string().contains(": 401"));
+    ensure(is_refused, "a stranger does not get 401")?;
+    namespace.helm(&["test", "larch"])?;
+    expect_refusal(namespace, &["--set=access.secret="], "asks for credentials")?;
+    // The hook needs its key for this. The check after the step finds an ingester that has not left.
+    namespace.upgrade(&["--set=access.enforce=false,roles.ingester.replicas=3"])?;
+    client.during("access: remove the Secret", Failures::Forbidden, || {
+        namespace.upgrade(&["--set=access.secret=,access.enforce=true"])
+    })
 }
 
 fn old_disks(walk: &mut Walk<'_>, step: &Step) -> Result<(), Failure> {
