@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use larch_proto::AccessPolicy;
-use larch_types::{ErrorKind, TenantId};
+use larch_types::{ErrorKind, TenantId, quoted};
 
 /// The rights of one caller on one route. The access layer adds it to the extensions of a request as a
 /// [`SharedAuthority`].
@@ -17,6 +17,17 @@ pub trait Authority: Send + Sync {
 
     /// Counts scanned bytes. Fails once the daily budget is used up.
     fn charge(&self, bytes: u64) -> Result<(), Denial>;
+
+    /// Fails unless the caller may use all streams of the tenant.
+    fn require_whole(&self, tenant: &TenantId) -> Result<(), Denial> {
+        if self.policy(tenant)?.is_restricted() {
+            let tenant = quoted(tenant.as_str());
+            return Err(Denial::forbidden(format!(
+                "this call needs a grant for the tenant {tenant} without selectors"
+            )));
+        }
+        Ok(())
+    }
 }
 
 pub type SharedAuthority = Arc<dyn Authority>;

@@ -26,6 +26,7 @@ mod answer;
 mod authority;
 mod cursor;
 mod fuzz;
+mod policy;
 mod request;
 mod tail;
 mod tenancy;
@@ -36,7 +37,9 @@ pub use answer::{
     drilldown_limits, explains, format_answer, index_statistics, legacy_list, legacy_logs, logs, metric,
     name_list, patterns, row_context, row_page, series, shards, top_fields, volumes,
 };
+pub use authority::{Authority, Denial, OpenAuthority, SharedAuthority};
 pub use fuzz::fuzz_requests;
+pub use policy::{ALERT_HISTORY, INTERNAL_LABELS, hide_limits};
 pub use request::{
     Aggregation, Bounds, ContextRequest, DetectedFieldsRequest, EncodingFlags, FieldsRequest, Form,
     InstantRequest, InvalidDuration, InvalidForm, InvalidNumber, ParamError, PatternsRequest, QueryTags,
@@ -45,8 +48,7 @@ pub use request::{
 pub use tail::{
     DroppedEntry, InvalidTail, MAX_TAIL_FRAME_ENTRIES, TailRequest, TailShape, fuzz_tail_request,
 };
-pub use authority::{Authority, Denial, OpenAuthority, SharedAuthority};
-pub use tenancy::{InvalidTenancy, ORG_ID, Tenancy, TenantError};
+pub use tenancy::{InvalidTenancy, ORG_ID, ReadAccess, Tenancy, TenantAccess, TenantError};
 
 /// The version of Loki's API that Larch serves. Grafana enables features by it.
 pub const INTERFACE_VERSION: &str = "3.7.0";

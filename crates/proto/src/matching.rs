@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use larch_types::{MatchOp, Matcher, StreamShard, Timestamp};
 
-use crate::check::{list, missing, optional, to_list};
+use crate::check::{list, missing, to_list};
 use crate::{InvalidMessage, wire};
 
 /// Selects streams that match all matchers.
@@ -12,10 +12,28 @@ pub struct Selector {
     pub matchers: Vec<Matcher>,
 }
 
-/// Streams that the caller may see: those matching any of the selectors. Without selectors, none.
+/// Streams of a tenant that the caller may use.
+///
+/// Cache keys contain the `Debug` text, so it must show all selectors.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct AccessPolicy {
-    pub any_of: Vec<Selector>,
+pub enum AccessPolicy {
+    Unrestricted,
+    /// Streams that match any of the selectors. Without selectors, none.
+    AnyOf(Vec<Selector>),
+}
+
+impl AccessPolicy {
+    pub const fn is_restricted(&self) -> bool {
+        matches!(self, Self::AnyOf(_))
+    }
+
+    /// `None` if all streams are allowed.
+    pub fn selectors(&self) -> Option<&[Selector]> {
+        match self {
+            Self::Unrestricted => None,
+            Self::AnyOf(selectors) => Some(selectors),
+        }
+    }
 }
 
 /// Streams and time range of a read.
@@ -23,8 +41,7 @@ pub struct AccessPolicy {
 pub struct Selection {
     /// Selectors. A stream must match at least one of them. Empty selects all streams.
     pub any_of: Vec<Selector>,
-    /// `None` if the caller may see all data of the tenant.
-    pub policy: Option<AccessPolicy>,
+    pub policy: AccessPolicy,
     /// Inclusive.
     pub start: Timestamp,
     /// Exclusive.
@@ -135,17 +152,19 @@ impl TryFrom<wire::types::Selector> for Selector {
     }
 }
 
-impl From<AccessPolicy> for wire::types::AccessPolicy {
-    fn from(policy: AccessPolicy) -> Self {
-        Self { any_of: to_list(policy.any_of) }
-    }
+/// A message without a policy is unrestricted.
+pub(crate) fn policy(
+    field: &str,
+    policy: Option<wire::types::AccessPolicy>,
+) -> Result<AccessPolicy, InvalidMessage> {
+    let Some(policy) = policy else { return Ok(AccessPolicy::Unrestricted) };
+    list("any_of", policy.any_of).map(AccessPolicy::AnyOf).map_err(|error| error.inside(field))
 }
 
-impl TryFrom<wire::types::AccessPolicy> for AccessPolicy {
-    type Error = InvalidMessage;
-
-    fn try_from(policy: wire::types::AccessPolicy) -> Result<Self, InvalidMessage> {
-        Ok(Self { any_of: list("any_of", policy.any_of)? })
+pub(crate) fn to_policy(policy: AccessPolicy) -> Option<wire::types::AccessPolicy> {
+    match policy {
+        AccessPolicy::Unrestricted => None,
+        AccessPolicy::AnyOf(selectors) => Some(wire::types::AccessPolicy { any_of: to_list(selectors) }),
     }
 }
 
@@ -174,7 +193,7 @@ impl From<Selection> for wire::types::Selection {
     fn from(selection: Selection) -> Self {
         Self {
             any_of: to_list(selection.any_of),
-            policy: selection.policy.map(Into::into),
+            policy: to_policy(selection.policy),
             start_ns: selection.start.nanos(),
             end_ns: selection.end.nanos(),
             shard: to_shard(selection.shard),
@@ -189,7 +208,7 @@ impl TryFrom<wire::types::Selection> for Selection {
         let (start, end) = range(selection.start_ns, selection.end_ns)?;
         Ok(Self {
             any_of: list("any_of", selection.any_of)?,
-            policy: optional("policy", selection.policy)?,
+            policy: policy("policy", selection.policy)?,
             start,
             end,
             shard: shard("shard", selection.shard)?,

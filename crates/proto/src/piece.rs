@@ -4,10 +4,8 @@ use std::time::Duration;
 
 use larch_types::{NodeId, RequestId, Span, StreamShard, TenantId, Timestamp, TraceContext};
 
-use crate::check::{
-    list, missing, node_id, optional, required, span, tenant, to_id, to_list, to_nanos, to_span,
-};
-use crate::matching::{direction, range, shard, to_direction, to_shard};
+use crate::check::{list, missing, node_id, required, span, tenant, to_id, to_list, to_nanos, to_span};
+use crate::matching::{direction, policy, range, shard, to_direction, to_policy, to_shard};
 use crate::result::cache_key;
 use crate::{
     AccessPolicy, Direction, InvalidMessage, LabelsQuery, NeedleGroup, PageQuestion, PieceId, Selector, wire,
@@ -31,8 +29,7 @@ pub enum Assignment {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct PieceTenant {
     pub tenant: TenantId,
-    /// `None` if the caller may see all data of the tenant.
-    pub policy: Option<AccessPolicy>,
+    pub policy: AccessPolicy,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -159,7 +156,7 @@ impl TryFrom<wire::query::Assignment> for Assignment {
 
 impl From<PieceTenant> for wire::query::PieceTenant {
     fn from(tenant: PieceTenant) -> Self {
-        Self { tenant: tenant.tenant.as_str().to_owned(), policy: tenant.policy.map(Into::into) }
+        Self { tenant: tenant.tenant.as_str().to_owned(), policy: to_policy(tenant.policy) }
     }
 }
 
@@ -167,7 +164,7 @@ impl TryFrom<wire::query::PieceTenant> for PieceTenant {
     type Error = InvalidMessage;
 
     fn try_from(piece: wire::query::PieceTenant) -> Result<Self, InvalidMessage> {
-        Ok(Self { tenant: tenant("tenant", &piece.tenant)?, policy: optional("policy", piece.policy)? })
+        Ok(Self { tenant: tenant("tenant", &piece.tenant)?, policy: policy("policy", piece.policy)? })
     }
 }
 

@@ -7,10 +7,11 @@ use std::time::Duration;
 use axum::body::Body;
 use axum::extract::ConnectInfo;
 use bytes::Bytes;
+use http::request::Parts;
 use http::{HeaderMap, Request};
-use larch_api::Tenancy;
+use larch_api::{Tenancy, TenantAccess};
 use larch_limits::LimitsSettings;
-use larch_proto::{AppendRequest, AppendStream};
+use larch_proto::{AccessPolicy, AppendRequest, AppendStream};
 use larch_role::{Host, TenantLimits};
 use larch_rpc::CallContext;
 use larch_runtime::{BufferPool, Env};
@@ -40,6 +41,7 @@ use crate::stream_rates::{PushedPart, StreamRates};
 use crate::task::PushTask;
 use crate::usage::UsageTracker;
 use crate::workers::Workers;
+use crate::write_policy::WritePolicies;
 
 /// Result of a push that was not rejected as a whole.
 #[derive(Debug)]
@@ -47,7 +49,7 @@ pub(crate) enum PushOutcome {
     All,
     /// Parts were rejected; the text lists them.
     Partly(String),
-    /// Only blocked streams were rejected.
+    /// Blocked streams were rejected, or streams that the writer may not push.
     Blocked {
         status: u16,
         text: String,
@@ -57,6 +59,7 @@ pub(crate) enum PushOutcome {
 /// A received push.
 struct Arrival {
     origin: Origin,
+    granted: AccessPolicy,
     head: Head,
     body: Bytes,
     /// Address of the client, if it is logged.
@@ -67,7 +70,8 @@ struct Arrival {
 
 pub(crate) struct Distributor {
     env: Env,
-    tenancy: Tenancy,
+    pub(crate) tenancy: Tenancy,
+    write_policies: WritePolicies,
     limits: TenantLimits,
     settings: DistributorSettings,
     inflight: Inflight,
@@ -106,6 +110,7 @@ impl Distributor {
         Self {
             env: host.env.clone(),
             tenancy: host.tenancy.clone(),
+            write_policies: WritePolicies::default(),
             limits: host.limits.clone(),
             inflight: Inflight::new(
                 settings.max_inflight_bytes.as_u64(),
@@ -154,7 +159,10 @@ impl Distributor {
         endpoint: Endpoint,
     ) -> Result<PushOutcome, PushError> {
         let (parts, body) = request.into_parts();
-        let tenant = self.tenancy.tenant(&parts.headers)?;
+        let TenantAccess { tenant, policy: granted, .. } = match endpoint {
+            Endpoint::Import => self.tenancy.whole_tenant(&parts.headers, &parts.extensions)?,
+            _ => self.tenancy.write_access(&parts.headers, &parts.extensions)?,
+        };
         let process = async {
             if endpoint == Endpoint::Import && self.limits.limits(&tenant).import_rate_mb <= 0.0 {
                 return Err(ImportRefusal::Off(tenant.clone()).into());
@@ -166,7 +174,7 @@ impl Distributor {
             let origin = self.origin(tenant.clone(), parts.extensions.get::<RequestId>());
             let peer = parts.extensions.get::<ConnectInfo<SocketAddr>>().map(|info| info.0);
             let address = self.address(&tenant, &parts.headers, peer);
-            self.process(Arrival { origin, head, body, address, held }).await
+            self.process(Arrival { origin, granted, head, body, address, held }).await
         };
         self.watch(&tenant, endpoint, process).await
     }
@@ -177,34 +185,31 @@ impl Distributor {
     /// After cancellation, parts of the push may or may not be stored.
     pub(crate) async fn push_message(
         &self,
+        TenantAccess { tenant, policy: granted, .. }: TenantAccess,
         headers: &HeaderMap,
         request: Option<RequestId>,
         peer: Option<SocketAddr>,
         message: Bytes,
     ) -> Result<PushOutcome, PushError> {
-        let tenant = self.tenancy.tenant(headers)?;
         let process = async {
             let head = Head::read(headers, Endpoint::Pusher)?;
             let held = self.hold(&tenant)?;
             held.grow(message.len())?;
             let origin = self.origin(tenant.clone(), request.as_ref());
             let address = self.address(&tenant, headers, peer);
-            self.process(Arrival { origin, head, body: message, address, held }).await
+            self.process(Arrival { origin, granted, head, body: message, address, held }).await
         };
         self.watch(&tenant, Endpoint::Pusher, process).await
     }
 
     /// Returns the limits that decide what the tenant can import, as JSON.
-    pub(crate) fn import_limits(&self, headers: &HeaderMap) -> Result<String, PushError> {
-        Ok(import::describe_limits(&self.tenancy.tenant(headers)?, &self.limits))
+    pub(crate) fn import_limits(&self, head: &Parts) -> Result<String, PushError> {
+        let access = self.tenancy.whole_tenant(&head.headers, &head.extensions)?;
+        Ok(import::describe_limits(&access.tenant, &self.limits))
     }
 
-    /// Registers a gRPC push while its message arrives.
-    pub(crate) fn begin_message(&self, headers: &HeaderMap) -> Result<HeldBytes, PushError> {
-        self.hold(&self.tenancy.tenant(headers)?)
-    }
-
-    fn hold(&self, tenant: &TenantId) -> Result<HeldBytes, PushError> {
+    /// Registers a push, so that its memory can be counted.
+    pub(crate) fn hold(&self, tenant: &TenantId) -> Result<HeldBytes, PushError> {
         Ok(if self.has_tenants { self.inflight.hold_for(tenant) } else { self.inflight.hold() }?)
     }
 
@@ -266,7 +271,9 @@ impl Distributor {
     }
 
     async fn process(&self, arrival: Arrival) -> Result<PushOutcome, PushError> {
-        let Arrival { origin, head, body, address, held } = arrival;
+        let Arrival { origin, granted, head, body, address, held } = arrival;
+        head.check_grant(&granted)?;
+        let granted = self.write_policies.get(&self.env, &granted).await?;
         // Invalid settings expire nothing.
         let retention = head.is_import().then(|| self.limits.retention(&origin.tenant).unwrap_or_default());
         let task = PushTask {
@@ -277,6 +284,7 @@ impl Distributor {
             labels_hash: None,
             compiled: self.limits_cache.get(self.limits.limits(&origin.tenant)),
             head,
+            granted,
             held,
             now: self.env.clock.now(),
             monotonic: self.env.clock.monotonic(),
@@ -320,7 +328,16 @@ impl Distributor {
         task: &PushTask,
         checked: CheckedPush,
     ) -> Result<PushOutcome, PushError> {
-        let CheckedPush { levels, mut streams, accepted_streams, accepted, problems, blocked, .. } = checked;
+        let CheckedPush {
+            levels,
+            mut streams,
+            accepted_streams,
+            accepted,
+            problems,
+            has_denied,
+            blocked,
+            ..
+        } = checked;
         if !streams.is_empty() {
             let is_import = task.head.is_import();
             if is_import {
@@ -343,6 +360,13 @@ impl Distributor {
             if let Some(failure) = sent.failure {
                 return Err(PushError::Ingester(failure));
             }
+        }
+        // The other streams are stored, because collectors drop a batch after a 403.
+        if has_denied {
+            return Ok(PushOutcome::Blocked {
+                status: ErrorKind::Forbidden.http(),
+                text: problems.to_string(),
+            });
         }
         if !problems.is_empty() {
             return Ok(PushOutcome::Partly(problems.to_string()));

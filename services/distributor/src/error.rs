@@ -1,7 +1,7 @@
 //! Errors that reject a whole push, with the messages that clients expect.
 
 use http::StatusCode;
-use larch_api::TenantError;
+use larch_api::{Denial, TenantError};
 use larch_logql::InvalidName;
 use larch_rpc::CallError;
 use larch_types::{ErrorKind, quoted};
@@ -21,6 +21,8 @@ pub(crate) enum PushError {
     Busy,
     #[error(transparent)]
     Tenant(#[from] TenantError),
+    #[error(transparent)]
+    Denied(#[from] Denial),
     #[error(transparent)]
     ContentType(#[from] InvalidMediaType),
     #[error("Content-Encoding {} not supported", quoted(.0))]
@@ -75,6 +77,7 @@ impl PushError {
         match self {
             Self::Busy => ErrorKind::Unavailable,
             Self::Tenant(error) => error.kind(),
+            Self::Denied(denial) => denial.kind,
             Self::BodyTooLarge { .. }
             | Self::Decompressed(_)
             | Self::Labels(LabelError::TooLarge { .. })

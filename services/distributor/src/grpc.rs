@@ -19,11 +19,11 @@ use futures_util::{StreamExt, TryStreamExt};
 use http::header::USER_AGENT;
 use http::{HeaderMap, HeaderValue, Request, Response};
 use http_body_util::BodyExt;
-use larch_api::ORG_ID;
+use larch_api::TenantAccess;
 use larch_proto::PushRequest;
 use larch_rpc::{CallError, Pushes, TenantContext};
 use larch_runtime::{BodyError, BoundedBody};
-use larch_types::{ErrorKind, RequestId};
+use larch_types::{ErrorKind, RequestId, TenantId};
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::server::{Grpc, UnaryService};
 use tonic::{Code, Status};
@@ -46,18 +46,22 @@ async fn push(State(pusher): State<Pusher>, request: Request<Body>) -> Result<Re
     let request_id = request.extensions().get::<RequestId>().cloned();
     let peer = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|info| info.0);
     let (parts, body) = request.into_parts();
-    let request = match count_message(&pusher.distributor, &headers, body) {
+    let access = match pusher.distributor.tenancy.write_access(&headers, &parts.extensions) {
+        Ok(access) => access,
+        Err(error) => return Ok(status(error.kind(), &error.to_string()).into_http()),
+    };
+    let request = match count_message(&pusher.distributor, &access.tenant, body) {
         Ok(body) => Request::from_parts(parts, body),
         Err(error) => return Ok(status(error.kind(), &error.to_string()).into_http()),
     };
-    let call = Call { distributor: pusher.distributor, headers, request_id, peer };
+    let call = Call { distributor: pusher.distributor, access, headers, request_id, peer };
     let mut server = Grpc::new(RawCodec).max_decoding_message_size(pusher.max_message);
     Ok(server.unary(call, request).await.map(Body::new))
 }
 
 /// Applies the limits on memory and time to a message while tonic collects it.
-fn count_message(distributor: &Distributor, headers: &HeaderMap, body: Body) -> Result<Body, PushError> {
-    let held = distributor.begin_message(headers)?;
+fn count_message(distributor: &Distributor, tenant: &TenantId, body: Body) -> Result<Body, PushError> {
+    let held = distributor.hold(tenant)?;
     let count = move |data: Result<Bytes, BodyError>| -> Result<Bytes, PushError> {
         let data = data.map_err(|error| match error {
             BodyError::Late => PushError::BodyLate,
@@ -73,6 +77,7 @@ fn count_message(distributor: &Distributor, headers: &HeaderMap, body: Body) -> 
 /// A call with its metadata.
 struct Call {
     distributor: Arc<Distributor>,
+    access: TenantAccess,
     headers: HeaderMap,
     request_id: Option<RequestId>,
     /// Address of the client.
@@ -86,9 +91,10 @@ impl UnaryService<Bytes> for Call {
     fn call(&mut self, request: tonic::Request<Bytes>) -> Self::Future {
         let distributor = Arc::clone(&self.distributor);
         let (headers, request_id) = (std::mem::take(&mut self.headers), self.request_id.take());
-        let peer = self.peer;
+        let (access, peer) = (self.access.clone(), self.peer);
         Box::pin(async move {
-            let outcome = distributor.push_message(&headers, request_id, peer, request.into_inner()).await;
+            let outcome =
+                distributor.push_message(access, &headers, request_id, peer, request.into_inner()).await;
             match refusal(outcome) {
                 // A `PushResponse` is empty.
                 None => Ok(tonic::Response::new(Bytes::new())),
@@ -104,13 +110,10 @@ pub(crate) struct OwnPushes(pub(crate) Arc<Distributor>);
 #[async_trait]
 impl Pushes for OwnPushes {
     async fn push(&self, context: TenantContext, request: PushRequest) -> Result<(), CallError> {
-        let mut headers = HeaderMap::new();
-        if let Ok(tenant) = HeaderValue::from_str(context.tenant.as_str()) {
-            headers.insert(ORG_ID, tenant);
-        }
+        let (access, mut headers) = (self.0.tenancy.member_access(context.tenant), HeaderMap::new());
         headers.insert(USER_AGENT, HeaderValue::from_static("larch"));
         let request_id = Some(context.call.request);
-        let outcome = Box::pin(self.0.push_message(&headers, request_id, None, request.body)).await;
+        let outcome = Box::pin(self.0.push_message(access, &headers, request_id, None, request.body)).await;
         refusal(outcome).map_or(Ok(()), |(kind, text)| Err(CallError::new(kind, text)))
     }
 }

@@ -2,6 +2,8 @@
 
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE, USER_AGENT};
 use http::{HeaderMap, HeaderName};
+use larch_api::Denial;
+use larch_proto::AccessPolicy;
 use larch_telemetry::MAX_LABEL_VALUE_BYTES;
 
 use crate::decode::Dialect;
@@ -108,6 +110,16 @@ impl Head {
             backfill: if endpoint == Endpoint::Import { None } else { backfill(headers)? },
             user_agent: user_agent(headers),
         })
+    }
+
+    /// Refuses the headers that choose other limits, if the writer has a label policy.
+    pub(crate) fn check_grant(&self, granted: &AccessPolicy) -> Result<(), Denial> {
+        let name = match (&self.policy, &self.backfill) {
+            (Some(_), _) if granted.is_restricted() => "X-Loki-Ingestion-Policy",
+            (_, Some(_)) if granted.is_restricted() => "X-Loki-Backfill-Shard",
+            _ => return Ok(()),
+        };
+        Err(Denial::forbidden(format!("the header {name} needs a grant without selectors")))
     }
 
     pub(crate) fn is_import(&self) -> bool {

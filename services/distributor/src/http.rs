@@ -7,8 +7,9 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
+use http::Request;
 use http::header::CONTENT_TYPE;
-use http::{HeaderMap, Request};
+use http::request::Parts;
 use larch_runtime::plain;
 
 use crate::decode::Dialect;
@@ -44,8 +45,8 @@ async fn import(State(distributor): State<Arc<Distributor>>, request: Request<Bo
     answer(distributor.push(request, Endpoint::Import).await)
 }
 
-async fn import_limits(State(distributor): State<Arc<Distributor>>, headers: HeaderMap) -> Response {
-    match distributor.import_limits(&headers) {
+async fn import_limits(State(distributor): State<Arc<Distributor>>, head: Parts) -> Response {
+    match distributor.import_limits(&head) {
         Ok(limits) => ([(CONTENT_TYPE, "application/json")], limits).into_response(),
         Err(error) => answer(Err(error)),
     }

@@ -39,6 +39,7 @@ mod stream_rates;
 mod task;
 mod usage;
 mod workers;
+mod write_policy;
 
 #[cfg(test)]
 mod tests;

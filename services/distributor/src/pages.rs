@@ -6,8 +6,8 @@ use axum::Router;
 use axum::extract::State;
 use axum::response::Response;
 use axum::routing::get;
-use http::{HeaderMap, StatusCode};
-use larch_api::Tenancy;
+use http::{Extensions, HeaderMap, StatusCode};
+use larch_api::{Tenancy, TenantAccess};
 use larch_runtime::plain;
 use larch_types::Timestamp;
 use serde_json::json;
@@ -35,9 +35,14 @@ async fn usage_of_all(State(pages): State<Arc<Pages>>) -> Response {
     larch_runtime::json(StatusCode::OK, &json!({ "since": pages.started.to_string(), "tenants": tenants }))
 }
 
-async fn usage(State(pages): State<Arc<Pages>>, headers: HeaderMap) -> Response {
-    match pages.tenancy.tenant(&headers) {
-        Ok(tenant) => {
+async fn usage(State(pages): State<Arc<Pages>>, headers: HeaderMap, extensions: Extensions) -> Response {
+    match pages.tenancy.single_read_access(&headers, &extensions) {
+        // The totals include hidden streams, too.
+        Ok(access) if access.policy.is_restricted() => plain(
+            StatusCode::FORBIDDEN,
+            "usage covers all streams of a tenant, so it needs a grant without selectors\n",
+        ),
+        Ok(TenantAccess { tenant, .. }) => {
             let mut usage = pages.usage.of_tenant(&tenant);
             usage["since"] = json!(pages.started.to_string());
             larch_runtime::json(StatusCode::OK, &usage)

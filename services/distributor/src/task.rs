@@ -24,6 +24,7 @@ use crate::metrics::{Metrics, PushStep};
 use crate::pushed::{PushedEntry, PushedLabels, PushedStream};
 use crate::service_name::{SERVICE_NAME, log_discovery};
 use crate::usage::UsageTracker;
+use crate::write_policy::WritePolicy;
 
 type LabelledStream = (Arc<StreamLabels>, Vec<PushedEntry>);
 
@@ -31,6 +32,8 @@ type LabelledStream = (Arc<StreamLabels>, Vec<PushedEntry>);
 pub(crate) struct PushTask {
     pub(crate) tenant: TenantId,
     pub(crate) head: Head,
+    /// `None` if the writer may push all streams.
+    pub(crate) granted: Option<Arc<WritePolicy>>,
     pub(crate) compiled: Arc<CompiledLimits>,
     /// Set for an import of a tenant whose rows expire.
     pub(crate) retention: Option<Retention>,
@@ -67,8 +70,9 @@ impl PushTask {
         }
         let Self { tenant, head, compiled, now, metrics, usage, .. } = &self;
         let policy = head.policy.as_deref().and_then(|name| compiled.named_policy(name));
-        let retention = self.retention.as_ref();
-        let against = CheckContext { tenant, compiled, head, policy, retention, now: *now, metrics, usage };
+        let (retention, granted) = (self.retention.as_ref(), self.granted.as_deref());
+        let against =
+            CheckContext { tenant, compiled, head, granted, policy, retention, now: *now, metrics, usage };
         let checked = check(&against, streams, &unreadable)?;
         if checked.streams.is_empty() {
             metrics.without_streams(tenant, PushStep::AfterCheck);

@@ -69,7 +69,12 @@ fn is_small(task: &PushTask, body: &[u8]) -> bool {
     if task.head.compression != Compression::None {
         return false;
     }
-    let max = if task.compiled.limits.label_rules.is_active() { TINY_BODY_BYTES } else { SMALL_BODY_BYTES };
+    let has_regexes = task.granted.as_ref().is_some_and(|granted| granted.is_costly);
+    let max = if has_regexes || task.compiled.limits.label_rules.is_active() {
+        TINY_BODY_BYTES
+    } else {
+        SMALL_BODY_BYTES
+    };
     match task.head.format {
         BodyFormat::Json(_) | BodyFormat::Message => body.len() <= max,
         BodyFormat::Protobuf => snap::raw::decompress_len(body).is_ok_and(|size| size <= max),

@@ -10,8 +10,9 @@ use bytes::Bytes;
 use futures_util::TryStreamExt;
 use larch_limits::{LimitsSettings, StreamRetention};
 use larch_proto::{
-    CountedLabels, Direction, LabelSummary, LabelsQuery, Needle, NeedleGroup, Partition, PlanEstimateRequest,
-    PlanLabelsRequest, PlanRequest, PlanScope, PlanTarget, PlannedSegment, SegmentEntry, Selection, Selector,
+    AccessPolicy, CountedLabels, Direction, LabelSummary, LabelsQuery, Needle, NeedleGroup, Partition,
+    PlanEstimateRequest, PlanLabelsRequest, PlanRequest, PlanScope, PlanTarget, PlannedSegment, SegmentEntry,
+    Selection, Selector,
 };
 use larch_role::TenantLimits;
 use larch_rpc::{CallContext, CallError, Deadline, Planner, TenantContext};
@@ -171,7 +172,7 @@ fn scope(selector: &str, start: i64, end: i64) -> PlanScope {
     let matchers = larch_logql::parse_any_selector(selector).unwrap();
     let selection = Selection {
         any_of: vec![Selector { matchers }],
-        policy: None,
+        policy: AccessPolicy::Unrestricted,
         start: Timestamp::from_secs(start),
         end: Timestamp::from_secs(end),
         shard: None,

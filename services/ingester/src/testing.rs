@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use larch_proto::{AppendEntry, AppendRequest, AppendStream, Needle, NeedleGroup, Pair, Selection, Selector};
+use larch_proto::{
+    AccessPolicy, AppendEntry, AppendRequest, AppendStream, Needle, NeedleGroup, Pair, Selection, Selector,
+};
 use larch_types::{MatchOp, Matcher, PushStamp, Timestamp};
 
 /// One row: stream, time and line.
@@ -51,7 +53,7 @@ pub(crate) fn selection(matchers: &[(&str, MatchOp, &str)], start: i64, end: i64
     };
     Selection {
         any_of,
-        policy: None,
+        policy: AccessPolicy::Unrestricted,
         start: Timestamp::from_nanos(start),
         end: Timestamp::from_nanos(end),
         shard: None,

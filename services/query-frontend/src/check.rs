@@ -2,16 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use larch_api::{Bounds, QueryTags};
+use larch_api::{Bounds, INTERNAL_LABELS, QueryTags};
 use larch_limits::{BlockedQuery, QueryKind};
 use larch_logql::{Expr, Flavor, Regex, Scan, Stage, reach, scans};
 use larch_types::{Matcher, Span, Timestamp};
 
 use crate::limits::{LimitError, ReadLimits};
 use crate::observe::{QueryType, fnv1};
-
-/// Labels of streams that Loki writes about other streams.
-const INTERNAL_LABELS: [&str; 2] = ["__aggregated_metric__", "__pattern__"];
 
 /// Returns the type of a query for limits, metrics and logs.
 pub(crate) fn query_type_of(expr: &Expr) -> QueryType {

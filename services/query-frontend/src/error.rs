@@ -1,6 +1,6 @@
 //! Errors of the query API, with the messages that Loki's clients expect.
 
-use larch_api::{ParamError, TenantError};
+use larch_api::{Denial, ParamError, TenantError};
 use larch_logql::{BudgetError, EvalError, ParseError};
 use larch_rpc::CallError;
 use larch_types::ErrorKind;
@@ -8,10 +8,16 @@ use larch_types::ErrorKind;
 use crate::limits::LimitError;
 use crate::queue::QueueError;
 
+/// A querier that stops at its limit of bytes begins its error with this text of Loki.
+const PIECE_TOO_LARGE: &str = "query too large to execute on a single querier";
+
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub(crate) enum ReadError {
     #[error(transparent)]
     Tenant(#[from] TenantError),
+    /// The caller's daily budget is used up.
+    #[error(transparent)]
+    Budget(Denial),
     #[error("http: request body too large")]
     BodyTooLarge,
     #[error("the client disconnected while sending the request body")]
@@ -63,6 +69,7 @@ impl ReadError {
     pub(crate) fn kind(&self) -> ErrorKind {
         match self {
             Self::Tenant(error) => error.kind(),
+            Self::Budget(denial) => denial.kind,
             Self::BodyTooLarge => ErrorKind::TooLarge,
             Self::Param(error) => error.kind(),
             Self::Parse(error) => error.kind(),
@@ -76,6 +83,20 @@ impl ReadError {
             Self::Lost(_) => ErrorKind::Unavailable,
             Self::Malformed(_) | Self::Panicked => ErrorKind::Internal,
             Self::VolumeDisabled => ErrorKind::NotFound,
+        }
+    }
+
+    /// The error for a caller with a label policy. Sizes of reads depend on hidden streams.
+    pub(crate) fn without_sizes(self) -> Self {
+        match self {
+            Self::Limit(
+                LimitError::QueryBytes { .. }
+                | LimitError::PieceBytes { .. }
+                | LimitError::UnshardableBytes { .. }
+                | LimitError::ShardBytes { .. },
+            ) => LimitError::Bytes.into(),
+            Self::Piece(error) if error.text().starts_with(PIECE_TOO_LARGE) => LimitError::Bytes.into(),
+            other => other,
         }
     }
 }

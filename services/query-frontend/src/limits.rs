@@ -177,6 +177,12 @@ pub(crate) enum LimitError {
         .requested.to_iec(), .limit.to_iec()
     )]
     ShardBytes { requested: ByteSize, limit: ByteSize },
+    /// Replaces the errors that quote sizes.
+    #[error(
+        "the query would read too many bytes; consider adding more specific stream selectors or reduce the time \
+         range of the query"
+    )]
+    Bytes,
 }
 
 impl LimitError {

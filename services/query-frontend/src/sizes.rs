@@ -75,7 +75,14 @@ mod tests {
     fn a_size_applies_to_similar_queries_for_a_minute() {
         let sizes = RecentSizes::default();
         let key = |tenant: &str| {
-            sizes.key(&[PieceTenant { tenant: tenant.parse().unwrap(), policy: None }], &[], &[])
+            sizes.key(
+                &[PieceTenant {
+                    tenant: tenant.parse().unwrap(),
+                    policy: larch_proto::AccessPolicy::Unrestricted,
+                }],
+                &[],
+                &[],
+            )
         };
         let range = |start, end| (Timestamp::from_secs(start), Timestamp::from_secs(end));
         let at = |seconds| Monotonic::from_start(Duration::from_secs(seconds));

@@ -3,6 +3,7 @@
 //! Their rows have the tenant as the label `__tenant_id__`. Matchers on that label select among the tenants
 //! of the request. They are evaluated here and removed, because stored streams do not have the label.
 
+use larch_api::ReadAccess;
 use larch_logql::{Expr, LabelMatcher, ParseError, SemanticError, check_matcher_regexes, parse, scans};
 use larch_proto::{AccessPolicy, PieceTenant};
 use larch_types::{Matcher, ORIGINAL_TENANT_LABEL, TENANT_LABEL, TenantId, TenantSet};
@@ -19,7 +20,7 @@ pub(crate) struct TenantSelection {
 
 /// Selects the tenants of a query. `text` is the text of `expr`.
 pub(crate) fn select_tenants(
-    tenants: &TenantSet,
+    access: &ReadAccess,
     mut expr: Expr,
     text: &str,
 ) -> Result<TenantSelection, ReadError> {
@@ -31,9 +32,9 @@ pub(crate) fn select_tenants(
     };
     let names_tenant =
         |matcher: &Matcher| matcher.name == TENANT_LABEL || matcher.name == ORIGINAL_TENANT_LABEL;
-    let changes =
-        tenants.single().is_err() && selectors.iter().any(|matchers| matchers.iter().any(names_tenant));
-    let tenants = select_tenants_of_selectors(tenants, selectors)?;
+    let changes = access.tenants.single().is_err()
+        && selectors.iter().any(|matchers| matchers.iter().any(names_tenant));
+    let tenants = select_tenants_of_selectors(access, selectors)?;
     let query = if changes { expr.to_string() } else { text.to_owned() };
     if changes {
         // The remaining selector may match all streams, which is not allowed.
@@ -45,11 +46,12 @@ pub(crate) fn select_tenants(
 /// Selects the tenants of plain selectors. A selector with matchers on the tenant only selects all their
 /// streams.
 pub(crate) fn select_tenants_of_selectors(
-    tenants: &TenantSet,
+    access: &ReadAccess,
     selectors: Vec<&mut Vec<Matcher>>,
 ) -> Result<Vec<PieceTenant>, ReadError> {
+    let tenants = &access.tenants;
     if tenants.single().is_ok() {
-        return Ok(visible(tenants, tenants.as_slice()));
+        return Ok(visible(access, tenants.as_slice()));
     }
     let mut chosen: Option<Vec<TenantId>> = None;
     for matchers in selectors {
@@ -60,7 +62,7 @@ pub(crate) fn select_tenants_of_selectors(
         chosen = Some(here);
     }
     let chosen = chosen.unwrap_or_else(|| tenants.as_slice().to_vec());
-    Ok(visible(tenants, &chosen))
+    Ok(visible(access, &chosen))
 }
 
 /// Returns the tenants that match, and removes the matchers on the tenant. A matcher on
@@ -81,14 +83,15 @@ fn choose(tenants: &TenantSet, matchers: &mut Vec<Matcher>) -> Result<Vec<Tenant
 
 /// Returns the tenants of a piece. Queriers add the tenant label only if a piece names several tenants. If
 /// just one of several is selected, this adds another one without any visible rows.
-fn visible(named: &TenantSet, chosen: &[TenantId]) -> Vec<PieceTenant> {
-    let mut tenants: Vec<PieceTenant> =
-        chosen.iter().map(|tenant| PieceTenant { tenant: tenant.clone(), policy: None }).collect();
+fn visible(access: &ReadAccess, chosen: &[TenantId]) -> Vec<PieceTenant> {
+    let mut tenants: Vec<PieceTenant> = chosen
+        .iter()
+        .map(|tenant| PieceTenant { tenant: tenant.clone(), policy: access.policy(tenant) })
+        .collect();
     if let [alone] = chosen
-        && let Some(other) = named.as_slice().iter().find(|tenant| *tenant != alone)
+        && let Some(other) = access.tenants.as_slice().iter().find(|tenant| *tenant != alone)
     {
-        let nothing = AccessPolicy { any_of: Vec::new() };
-        tenants.push(PieceTenant { tenant: other.clone(), policy: Some(nothing) });
+        tenants.push(PieceTenant { tenant: other.clone(), policy: AccessPolicy::AnyOf(Vec::new()) });
     }
     tenants
 }
@@ -99,13 +102,15 @@ mod tests {
 
     /// Returns the tenants, with a star if their rows are hidden, and the query; or the error.
     fn selected(header: &str, query: &str) -> Result<(String, String), String> {
-        let tenants: TenantSet = header.parse().unwrap();
+        let access = ReadAccess::unrestricted(header.parse().unwrap());
         let selected =
-            select_tenants(&tenants, parse(query).unwrap(), query).map_err(|error| error.to_string())?;
+            select_tenants(&access, parse(query).unwrap(), query).map_err(|error| error.to_string())?;
         let names: Vec<String> = selected
             .tenants
             .iter()
-            .map(|tenant| format!("{}{}", tenant.tenant, if tenant.policy.is_some() { "*" } else { "" }))
+            .map(|tenant| {
+                format!("{}{}", tenant.tenant, if tenant.policy.is_restricted() { "*" } else { "" })
+            })
             .collect();
         Ok((names.join(" "), selected.query))
     }
@@ -145,8 +150,9 @@ mod tests {
         let error = selected("a|b", r#"{__tenant_id__="a"}"#).unwrap_err();
         assert!(error.starts_with("parse error : queries require at least one regexp"), "{error}");
         let mut alone = larch_logql::parse_selector(r#"{__tenant_id__="a"}"#).unwrap();
-        let tenants = select_tenants_of_selectors(&"a|b".parse().unwrap(), vec![&mut alone]).unwrap();
+        let access = ReadAccess::unrestricted("a|b".parse().unwrap());
+        let tenants = select_tenants_of_selectors(&access, vec![&mut alone]).unwrap();
         assert_eq!((tenants.len(), alone.len()), (2, 0));
-        assert!(tenants[0].policy.is_none() && tenants[1].policy.is_some());
+        assert!(!tenants[0].policy.is_restricted() && tenants[1].policy.is_restricted());
     }
 }

@@ -9,6 +9,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
+use larch_api::ALERT_HISTORY;
 use larch_logql::MemoryPool;
 use larch_membership::ServiceKind;
 use larch_proto::{PushRequest, encode_loki_push};
@@ -72,11 +73,8 @@ impl History {
 
     async fn write(&self, id: &GroupId, transitions: Vec<Transition>) -> Result<(), CallError> {
         let _turn = self.pushes.turn(&id.tenant).await;
-        let labels = Labels::from_pairs([
-            ("service_name", "alert-history"),
-            ("rule_namespace", &id.namespace),
-            ("rule_group", &id.name),
-        ]);
+        let labels =
+            Labels::from_pairs([ALERT_HISTORY, ("rule_namespace", &id.namespace), ("rule_group", &id.name)]);
         let body = self.workers.run(&id.tenant, move |_| {
             let lines: Vec<(Timestamp, String)> =
                 transitions.iter().map(|transition| (transition.at, line(transition).to_string())).collect();

@@ -6,8 +6,8 @@ use axum::Router;
 use axum::extract::{Query, State};
 use axum::response::Response;
 use axum::routing::get;
-use http::{HeaderMap, StatusCode};
-use larch_api::Tenancy;
+use http::{Extensions, HeaderMap, StatusCode};
+use larch_api::{Tenancy, TenantAccess, hide_limits};
 use larch_config::{Effective, difference, mask_urls, to_yaml};
 use larch_role::TenantLimits;
 use larch_runtime::plain;
@@ -49,11 +49,16 @@ async fn config(State(pages): State<Arc<ConfigPages>>, Query(query): Query<Confi
     plain(StatusCode::OK, text)
 }
 
-async fn tenant_limits(State(pages): State<Arc<ConfigPages>>, headers: HeaderMap) -> Response {
-    match pages.tenancy.tenant(&headers) {
-        Ok(tenant) => {
+async fn tenant_limits(
+    State(pages): State<Arc<ConfigPages>>,
+    headers: HeaderMap,
+    extensions: Extensions,
+) -> Response {
+    match pages.tenancy.single_read_access(&headers, &extensions) {
+        Ok(TenantAccess { tenant, policy, .. }) => {
             Span::current().record("tenant", tenant.as_str());
             let mut limits = pages.limits.limits(&tenant).published(&pages.published);
+            hide_limits(&mut limits, &policy);
             limits.values_mut().for_each(mask_urls);
             plain(StatusCode::OK, to_yaml(&limits))
         }

@@ -25,6 +25,8 @@ pub struct ExplainedPiece {
     /// Reasons why no faster path was possible.
     pub reasons: Vec<String>,
     pub cost: QueryStatistics,
+    /// If false, only the times of the cost are written.
+    pub shows_scans: bool,
     /// Time in the queue.
     pub queued: Duration,
 }
@@ -75,6 +77,9 @@ fn write_piece(out: &mut Vec<u8>, piece: &ExplainedPiece) {
     out.extend_from_slice(b",\"why_not_faster\":");
     string_array(out, &piece.reasons);
     for (name, figures) in groups(piece) {
+        if name != TIMES && !piece.shows_scans {
+            continue;
+        }
         out.extend_from_slice(b",\"");
         out.extend_from_slice(name.as_bytes());
         out.extend_from_slice(b"\":{");
@@ -88,6 +93,8 @@ fn write_piece(out: &mut Vec<u8>, piece: &ExplainedPiece) {
     }
     out.push(b'}');
 }
+
+const TIMES: &str = "nanoseconds";
 
 type Figures = Vec<(&'static str, u64)>;
 
@@ -141,7 +148,7 @@ fn groups(piece: &ExplainedPiece) -> [(&'static str, Figures); 5] {
             ],
         ),
         (
-            "nanoseconds",
+            TIMES,
             vec![
                 ("queued", queued),
                 ("waited", cost.wait_ns),
@@ -179,6 +186,7 @@ mod tests {
             path: AnswerPath::Columns,
             reasons: vec!["kept: it was not asked before".to_owned()],
             cost,
+            shows_scans: true,
             queued: Duration::from_nanos(5),
         };
         let mut out = Vec::new();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use larch_proto::QueryStatistics;
+use larch_proto::{AnswerPath, QueryStatistics};
 
 use super::explain::{ExplainedPiece, explain};
 use super::numbers::{fraction, whole};
@@ -30,6 +30,21 @@ pub struct Statistics {
 }
 
 impl Statistics {
+    /// The part that a caller with a label policy may see. Streams share chunks and text filters, so the number of chunks
+    /// or bytes that a search reads can confirm a guessed word in a hidden stream.
+    #[must_use]
+    pub fn without_scans(&self) -> Self {
+        let hide = |piece: &ExplainedPiece| ExplainedPiece {
+            shows_scans: false,
+            // Both depend on the segments, and reasons quote numbers of rows.
+            path: AnswerPath::Unknown,
+            reasons: Vec::new(),
+            ..piece.clone()
+        };
+        let explained = self.explained.as_ref().map(|pieces| pieces.iter().map(hide).collect());
+        Self { exec: self.exec, queue: self.queue, entries: self.entries, explained, ..Self::default() }
+    }
+
     /// Bytes of all lines and metadata that were read.
     pub fn bytes(&self) -> u64 {
         self.cost.line_bytes.saturating_add(self.cost.metadata_bytes)

@@ -35,7 +35,7 @@ impl Form {
             }
             let end = part.iter().position(|byte| *byte == b'=').unwrap_or(part.len());
             let value = part.get(end + 1..).unwrap_or_default();
-            pairs.push((decode(&part[..end])?, decode(value)?));
+            pairs.push((decode_escapes(&part[..end])?, decode_escapes(value)?));
         }
         Ok(Self(pairs))
     }
@@ -54,7 +54,7 @@ fn is_ampersand(byte: &u8) -> bool {
     *byte == b'&'
 }
 
-fn decode(text: &[u8]) -> Result<String, InvalidForm> {
+pub(crate) fn decode_escapes(text: &[u8]) -> Result<String, InvalidForm> {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text;
     while let Some((first, after)) = rest.split_first() {

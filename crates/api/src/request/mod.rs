@@ -11,6 +11,7 @@ mod rows;
 mod tags;
 mod values;
 
+pub(crate) use form::decode_escapes;
 pub(crate) use query::{limit, number_or, timestamp_or};
 
 pub use error::ParamError;

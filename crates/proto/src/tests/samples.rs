@@ -66,7 +66,7 @@ fn selector(random: &mut Random<'_>) -> Selector {
 }
 
 fn policy(random: &mut Random<'_>) -> AccessPolicy {
-    AccessPolicy { any_of: random.list(selector) }
+    random.maybe(|random| random.list(selector)).map_or(AccessPolicy::Unrestricted, AccessPolicy::AnyOf)
 }
 
 fn shard(random: &mut Random<'_>) -> StreamShard {
@@ -78,7 +78,7 @@ fn selection(random: &mut Random<'_>) -> Selection {
     let (start, end) = range(random);
     Selection {
         any_of: random.list(selector),
-        policy: random.maybe(policy),
+        policy: policy(random),
         start,
         end,
         shard: random.maybe(shard),
@@ -471,7 +471,7 @@ pub(super) fn assignment(random: &mut Random<'_>) -> Assignment {
     }
     let (start, end) = range(random);
     let piece_tenant =
-        |random: &mut Random<'_>| PieceTenant { tenant: tenant(random), policy: random.maybe(policy) };
+        |random: &mut Random<'_>| PieceTenant { tenant: tenant(random), policy: policy(random) };
     Assignment::Piece(Box::new(Piece {
         id,
         tenants: random.list_of_one_or_more(piece_tenant),

@@ -10,12 +10,12 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use futures_util::stream::{StreamExt, iter, once};
 use larch_proto::{
-    AppendRequest, AppendResponse, Assignment, Estimate, EstimateRequest, Failure, FlushRequest,
-    FlushResponse, HistogramBatch, HistogramRequest, LabelsRequest, Piece, PieceId, PieceTenant,
-    PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlannedSegment,
-    PullRequest, Question, ReadBatch, ReadHead, ReadRequest, ReportHead, ReportResponse, ResultPart,
-    RingDigest, Row, RowBatch, StateResponse, StreamOutcome, SubscribeRequest, TailEvent, TailStart,
-    TextBatch, WalPosition,
+    AccessPolicy, AppendRequest, AppendResponse, Assignment, Estimate, EstimateRequest, Failure,
+    FlushRequest, FlushResponse, HistogramBatch, HistogramRequest, LabelsRequest, Piece, PieceId,
+    PieceTenant, PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest, PlanRequest,
+    PlannedSegment, PullRequest, Question, ReadBatch, ReadHead, ReadRequest, ReportHead, ReportResponse,
+    ResultPart, RingDigest, Row, RowBatch, StateResponse, StreamOutcome, SubscribeRequest, TailEvent,
+    TailStart, TextBatch, WalPosition,
 };
 use larch_rpc::{
     CallContext, CallError, CallStream, Ingester, Planner, StreamResponse, Tail, TenantContext, WorkQueue,
@@ -344,7 +344,10 @@ impl WorkQueue for Echo {
         let text = self.call(context, request).await?;
         let piece = Piece {
             id: PieceId(number(&text)),
-            tenants: vec![PieceTenant { tenant: "acme".parse().unwrap(), policy: None }],
+            tenants: vec![PieceTenant {
+                tenant: "acme".parse().unwrap(),
+                policy: AccessPolicy::Unrestricted,
+            }],
             question: Question::Stats { any_of: Vec::new() },
             start: Timestamp::EPOCH,
             end: Timestamp::MAX,

@@ -37,7 +37,7 @@ fn selector(op: MatchOp) -> Selector {
 fn selection() -> Selection {
     Selection {
         any_of: vec![selector(MatchOp::Equal), selector(MatchOp::NotRegex)],
-        policy: Some(AccessPolicy { any_of: vec![selector(MatchOp::Regex)] }),
+        policy: AccessPolicy::AnyOf(vec![selector(MatchOp::Regex)]),
         start: Timestamp::from_nanos(-1),
         end: Timestamp::MAX,
         shard: StreamShard::new(3, 8),

@@ -78,7 +78,7 @@ impl CompileError {
 /// Whether compiling and applying the selection and the needles may take much longer than reading the rows. They must then
 /// not run on async threads.
 pub fn is_costly(selection: &Selection, needles: &[NeedleGroup]) -> bool {
-    let selectors = selection.any_of.iter().chain(selection.policy.iter().flat_map(|policy| &policy.any_of));
+    let selectors = selection.any_of.iter().chain(selection.policy.selectors().unwrap_or_default());
     let mut matchers = selectors.flat_map(|selector| &selector.matchers);
     let needles = needles.iter().flat_map(NeedleGroup::lengths);
     let lengths = matchers.clone().map(|matcher| matcher.value.len()).chain(needles);
@@ -89,10 +89,9 @@ pub fn is_costly(selection: &Selection, needles: &[NeedleGroup]) -> bool {
 
 impl StreamSelection {
     pub fn new(selection: &Selection) -> Result<Self, CompileError> {
-        let policy = selection.policy.as_ref();
         Ok(Self {
             any_of: compile(&selection.any_of)?,
-            policy: policy.map(|policy| compile(&policy.any_of)).transpose()?,
+            policy: selection.policy.selectors().map(compile).transpose()?,
             start: selection.start,
             end: selection.end,
             shard: selection.shard,
@@ -231,6 +230,8 @@ fn may_all_match(matchers: &[(Matcher, LabelMatcher)], summaries: &[LabelSummary
 
 #[cfg(test)]
 mod tests {
+    use larch_proto::AccessPolicy;
+
     use super::*;
 
     #[test]
@@ -240,8 +241,13 @@ mod tests {
             [(r#"{a="b", c=~".+", d!~"x|y", e=~".*"}"#, false), (r"{a=~`\pL{100}`}", true), (&many, true)]
         {
             let any_of = vec![Selector { matchers: larch_logql::parse_selector(selector).unwrap() }];
-            let selection =
-                Selection { any_of, policy: None, start: Timestamp::MIN, end: Timestamp::MAX, shard: None };
+            let selection = Selection {
+                any_of,
+                policy: AccessPolicy::Unrestricted,
+                start: Timestamp::MIN,
+                end: Timestamp::MAX,
+                shard: None,
+            };
             assert_eq!(is_costly(&selection, &[]), want, "{selector}");
         }
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use larch_membership::{Member, ServiceKind};
-use larch_proto::{CountedLabels, HistogramRequest, PlanEstimateRequest, PlanScope, Selection};
+use larch_proto::{AccessPolicy, CountedLabels, HistogramRequest, PlanEstimateRequest, PlanScope, Selection};
 use larch_role::Host;
 use larch_rpc::{CallContext, CallError, Deadline, TenantContext};
 use larch_types::{Address, DeleteRequestId, RequestId, TenantId, Timestamp, TraceContext};
@@ -45,7 +45,7 @@ pub(super) async fn confirm(host: &Host, tenant: &TenantId, id: DeleteRequestId)
 async fn ask(host: &Host, tenant: &TenantId, id: DeleteRequestId, member: &Member) -> Result<(), CallError> {
     let nothing = Selection {
         any_of: Vec::new(),
-        policy: None,
+        policy: AccessPolicy::Unrestricted,
         start: Timestamp::EPOCH,
         end: Timestamp::EPOCH,
         shard: None,

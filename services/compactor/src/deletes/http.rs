@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use http::header::CONTENT_TYPE;
 use http::{HeaderName, HeaderValue, Request, StatusCode};
-use larch_api::Form;
+use larch_api::{Form, TenantError};
 use larch_engine::request_id;
 use larch_limits::DeletionMode;
 use larch_logql::RowFilter;
@@ -135,8 +135,11 @@ async fn cancel(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Re
 impl DeleteApi {
     /// The tenant and the parameters in the URL. Bodies are ignored.
     fn open(&self, request: &Request<Body>) -> Result<(TenantId, Form), Failure> {
-        let tenant = self.host.tenancy.tenant(request.headers());
-        let tenant = tenant.map_err(|error| refuse(StatusCode::UNAUTHORIZED, error))?;
+        let tenant = match self.host.tenancy.whole_tenant(request.headers(), request.extensions()) {
+            Ok(access) => access.tenant,
+            Err(TenantError::Invalid(error)) => return Err(refuse(StatusCode::UNAUTHORIZED, error)),
+            Err(TenantError::Denied(denial)) => return Err(refuse(StatusCode::FORBIDDEN, denial)),
+        };
         if self.host.limits.limits(&tenant).deletion_mode == DeletionMode::Disabled {
             return Err(refuse(StatusCode::FORBIDDEN, "deletion is not available for this tenant"));
         }

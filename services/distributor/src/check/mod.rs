@@ -23,6 +23,7 @@ use crate::labels::StreamLabels;
 use crate::metrics::{Account, Metrics, Reason, Volume};
 use crate::pushed::{PushedEntry, PushedTime};
 use crate::usage::{UsageLabel, UsageTracker};
+use crate::write_policy::WritePolicy;
 
 pub(crate) use problems::{IngestionBlock, Problems};
 
@@ -31,6 +32,8 @@ pub(crate) struct CheckContext<'c> {
     pub(crate) tenant: &'c TenantId,
     pub(crate) compiled: &'c CompiledLimits,
     pub(crate) head: &'c Head,
+    /// `None` if the writer may push all streams.
+    pub(crate) granted: Option<&'c WritePolicy>,
     /// Policy that the client has chosen for all streams.
     pub(crate) policy: Option<Arc<str>>,
     /// The only limit on the age of imported rows.
@@ -57,6 +60,8 @@ pub(crate) struct CheckedPush {
     /// Accepted rows by policy and retention.
     pub(crate) accepted: Vec<AcceptedVolume>,
     pub(crate) problems: Problems,
+    /// Whether the problems include a stream that the writer may not push.
+    pub(crate) has_denied: bool,
     pub(crate) blocked: Option<IngestionBlock>,
     /// Size of the push before anything was removed.
     pub(crate) received: Volume,

@@ -12,6 +12,8 @@ use crate::pushed::PushedTime;
 /// as text.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Problem<'s> {
+    #[error("stream '{stream}' is outside the selectors that the credential may write")]
+    NotGranted { stream: &'s str },
     #[error("error at least one label pair is required per stream")]
     NoLabels,
     #[error("entry for stream '{stream}' has {count} label names; limit {limit}")]
@@ -68,6 +70,7 @@ pub(crate) enum Problem<'s> {
 impl Problem<'_> {
     pub(crate) fn reason(&self) -> Reason {
         match self {
+            Self::NotGranted { .. } => Reason::NotGranted,
             Self::NoLabels => Reason::MissingLabels,
             Self::LabelNames { .. } => Reason::LabelNames,
             Self::LabelName { .. } => Reason::LabelName,

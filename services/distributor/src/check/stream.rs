@@ -52,6 +52,7 @@ impl CheckedPush {
         self.rows = self.rows.saturating_add(entries.len() as u32);
         if let Some(problem) = stream_problem(against, labels, &accepted) {
             against.discard(accepted.account(tenant, head), problem.reason(), received);
+            self.has_denied |= matches!(problem, Problem::NotGranted { .. });
             self.problems.add(&problem);
             return Ok(());
         }
@@ -226,6 +227,9 @@ fn stream_problem<'s>(
     accepted: &'s AcceptedVolume,
 ) -> Option<Problem<'s>> {
     let (tenant, limits) = (against.tenant, &against.compiled.limits);
+    if against.granted.is_some_and(|granted| !granted.allows(labels)) {
+        return Some(Problem::NotGranted { stream: &labels.text });
+    }
     // History cannot get the labels that are required today.
     let missing = || missing_labels(tenant, limits, labels, accepted).filter(|_| !against.head.is_import());
     let duplicate =

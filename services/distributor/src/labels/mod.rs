@@ -4,6 +4,7 @@ mod error;
 mod lex;
 mod parse;
 
+use larch_api::INTERNAL_LABELS;
 use larch_logql::service_name;
 use larch_types::{Labels, quote_into, quoted};
 
@@ -18,8 +19,6 @@ use parse::{InvalidLabelText, MAX_LABELS};
 /// Label of backfilled streams. Clients cannot set it.
 const BACKFILL: &str = "__backfill__";
 const BACKFILL_SHARD: &str = "__backfill_shard__";
-/// Labels of the streams that Loki writes about other streams. Any client can set them, so they lift no limit.
-const INTERNAL: [&str; 2] = ["__aggregated_metric__", "__pattern__"];
 
 /// Size limit for the labels of a stream: 2^24 bytes, which Loki reports as 17 MB.
 const MAX_LABEL_BYTES: usize = 1 << 24;
@@ -80,9 +79,9 @@ impl StreamLabels {
         Ok(Self { labels, text, duplicate, denied, is_discovered })
     }
 
-    /// Returns true for internal streams.
+    /// Returns true for the streams that Loki writes about other streams. Clients can push them, so they lift no limit.
     pub(crate) fn is_internal(&self) -> bool {
-        INTERNAL.iter().any(|name| self.labels.get(name).is_some())
+        INTERNAL_LABELS.iter().any(|name| self.labels.get(name).is_some())
     }
 }
 

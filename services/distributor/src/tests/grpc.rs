@@ -12,7 +12,7 @@ use tower::ServiceExt;
 use super::harness::{TestDistributor, TestOptions, with_distributor};
 use super::wire::{WireEntry, WirePair, WirePush, WireStream, WireTime};
 
-fn stream(labels: &str, lines: &[(i64, &[u8])]) -> WireStream {
+pub(super) fn stream(labels: &str, lines: &[(i64, &[u8])]) -> WireStream {
     let entry = |(time, line): &(i64, &[u8])| WireEntry {
         timestamp: Some(WireTime::from_nanos(*time)),
         line: line.to_vec(),
@@ -22,12 +22,12 @@ fn stream(labels: &str, lines: &[(i64, &[u8])]) -> WireStream {
     WireStream { labels: labels.as_bytes().to_vec(), entries: lines.iter().map(entry).collect(), hash: 9 }
 }
 
-fn message(streams: Vec<WireStream>) -> Vec<u8> {
+pub(super) fn message(streams: Vec<WireStream>) -> Vec<u8> {
     WirePush { streams, format: "loki".to_owned() }.encode_to_vec()
 }
 
 /// Sends a message without its gRPC frame and returns the status and its text.
-async fn call(distributor: &TestDistributor, tenant: Option<&str>, bytes: &[u8]) -> (i32, String) {
+pub(super) async fn call(distributor: &TestDistributor, tenant: Option<&str>, bytes: &[u8]) -> (i32, String) {
     let mut frame = BytesMut::new();
     frame.put_u8(0);
     frame.put_u32(bytes.len() as u32);

@@ -289,6 +289,7 @@ fn settings() -> SharedSettings {
         ingester_client: Default::default(),
         serves_grpc: false,
         has_bucket: false,
+        has_access: false,
         runs_all: true,
     }
 }

@@ -8,6 +8,7 @@ mod hostile;
 mod imports;
 mod limits;
 mod otlp;
+mod policies;
 mod recorded;
 mod replicas;
 pub(crate) mod wire;

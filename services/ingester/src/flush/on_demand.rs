@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::{Either, select};
 use larch_logql::QueryBudget;
-use larch_proto::{FlushRequest, FlushResponse, Selection};
+use larch_proto::{AccessPolicy, FlushRequest, FlushResponse, Selection};
 use larch_rpc::CallError;
 use larch_runtime::Scope;
 use larch_store::StreamSelection;
@@ -57,7 +57,7 @@ async fn flush(flusher: &Flusher, request: &FlushRequest) -> Result<FlushRespons
         [] => None,
         any_of => Some(compile_selection(&Selection {
             any_of: any_of.to_vec(),
-            policy: None,
+            policy: AccessPolicy::Unrestricted,
             start: Timestamp::MIN,
             end: Timestamp::MAX,
             shard: None,

@@ -8,7 +8,7 @@ use axum::extract::State;
 use axum::response::Response;
 use axum::routing::{any, get, post};
 use http::{Request, StatusCode};
-use larch_api::{Form, Tenancy};
+use larch_api::{Form, Tenancy, TenantError};
 use larch_logql::parse_selector;
 use larch_proto::{FlushRequest, Selector};
 use larch_role::Host;
@@ -52,8 +52,9 @@ async fn flush(State(state): State<Arc<HttpState>>) -> Response {
 
 /// Flushes and uploads the rows of one tenant before it answers.
 async fn flush_tenant(State(state): State<Arc<HttpState>>, request: Request<Body>) -> Response {
-    let tenant = match state.tenancy.tenant(request.headers()) {
-        Ok(tenant) => tenant,
+    let tenant = match state.tenancy.whole_tenant(request.headers(), request.extensions()) {
+        Ok(access) => access.tenant,
+        Err(TenantError::Denied(denial)) => return plain(StatusCode::FORBIDDEN, format!("{denial}\n")),
         // Other endpoints answer 401 for a missing tenant. Here Loki answers 400.
         Err(error) => return plain(StatusCode::BAD_REQUEST, format!("{error}\n")),
     };

@@ -269,11 +269,11 @@ fn matchers_policy_and_shard_select_streams() {
     assert_eq!(selected(&same, &[("env", MatchOp::NotRegex, ".*")]), "");
     let policy = |selection: &mut larch_proto::Selection| {
         let allowed = crate::testing::selection(&[("env", MatchOp::NotEqual, "")], 0, 0).any_of;
-        selection.policy = Some(larch_proto::AccessPolicy { any_of: allowed });
+        selection.policy = larch_proto::AccessPolicy::AnyOf(allowed);
     };
     assert_eq!(selected(&policy, &[]), "02");
     let nothing = |selection: &mut larch_proto::Selection| {
-        selection.policy = Some(larch_proto::AccessPolicy { any_of: Vec::new() });
+        selection.policy = larch_proto::AccessPolicy::AnyOf(Vec::new());
     };
     assert_eq!(selected(&nothing, &[]), "");
     let mut parts = String::new();

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-use larch_proto::{CountedLabels, HistogramRequest, Selection};
+use larch_proto::{AccessPolicy, CountedLabels, HistogramRequest, Selection};
 use larch_rpc::{CallError, Deadline, Ingester, TenantContext};
 use larch_types::{DeleteRequestId, ErrorKind, NodeId, Timestamp};
 
@@ -45,7 +45,13 @@ impl MissedDeletes {
         context.call.deadline = context.call.deadline.min(Deadline::after(LOAD_TIMEOUT));
         let (start, end) = (Timestamp::EPOCH, Timestamp::EPOCH);
         let request = HistogramRequest {
-            selection: Selection { any_of: Vec::new(), policy: None, start, end, shard: None },
+            selection: Selection {
+                any_of: Vec::new(),
+                policy: AccessPolicy::Unrestricted,
+                start,
+                end,
+                shard: None,
+            },
             minutes_per_cell: NonZeroU32::MIN,
             deletes_known: ids.clone(),
             labels: CountedLabels::default(),

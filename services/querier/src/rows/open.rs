@@ -19,7 +19,7 @@ use super::chunks::{Reader, ReceivedPages};
 use super::context::{OPEN_AT_ONCE, QueryContext};
 use super::merge::MergedRows;
 use super::planner::{plan, plan_scope};
-use super::reads::Read;
+use super::reads::{Read, open_selector_bytes};
 use super::source::{Origin, Source};
 use super::statistics::{PlanExtent, SegmentTotals, nanos};
 use super::stored::StoredRows;
@@ -180,8 +180,13 @@ impl QueryContext {
         reads: &'a [Read],
         chunks: Option<ChunkOffer>,
     ) -> Result<Vec<TenantRead<'a>>, CallError> {
+        // Each read has a copy of its tenant's policy.
+        let policies = self.tenants.iter().filter_map(|tenant| tenant.policy.selectors());
+        let mut bytes = policies.map(open_selector_bytes).sum::<u64>() * reads.len() as u64;
         if self.has_several_tenants() {
-            let bytes = reads.iter().map(Read::open_bytes).sum::<u64>() * self.tenants.len() as u64;
+            bytes += reads.iter().map(Read::open_bytes).sum::<u64>() * self.tenants.len() as u64;
+        }
+        if bytes > 0 {
             self.memory.take(bytes).map_err(|error| super::to_call_error(&error.into()))?;
         }
         let mut calls = Vec::new();

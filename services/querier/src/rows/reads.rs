@@ -49,12 +49,16 @@ impl Read {
 
     /// Memory of the read while it is open, without rows. Each tenant of a query has its own copy, also of the regexes.
     pub(crate) fn open_bytes(&self) -> u64 {
-        let matchers = self.any_of.iter().flat_map(|selector| &selector.matchers);
-        let texts: usize =
-            matchers.clone().map(|one| size_of_val(one) + one.name.len() + one.value.len()).sum();
         let needles: usize = self.needles.iter().map(NeedleGroup::bytes).sum();
-        (CALL_BYTES + SELECTOR_COPIES * (texts + needles)) as u64 + matcher_regex_bytes(matchers)
+        (CALL_BYTES + SELECTOR_COPIES * needles) as u64 + open_selector_bytes(&self.any_of)
     }
+}
+
+/// Memory of selectors in an open read.
+pub(super) fn open_selector_bytes(any_of: &[Selector]) -> u64 {
+    let matchers = any_of.iter().flat_map(|selector| &selector.matchers);
+    let texts: usize = matchers.clone().map(|one| size_of_val(one) + one.name.len() + one.value.len()).sum();
+    (SELECTOR_COPIES * texts) as u64 + matcher_regex_bytes(matchers)
 }
 
 /// The read of a log query. It has a limit only if every row with the needles is part of the result.

@@ -18,5 +18,5 @@ pub(crate) fn rename_tenant_label(matchers: &mut [Matcher]) {
 /// Whether the caller may see any stream of the tenant. The frontend adds an invisible tenant if only one is
 /// left, so that results still have the tenant label.
 pub(crate) fn is_visible(tenant: &PieceTenant) -> bool {
-    tenant.policy.as_ref().is_none_or(|policy| !policy.any_of.is_empty())
+    tenant.policy.selectors().is_none_or(|any_of| !any_of.is_empty())
 }

@@ -54,7 +54,7 @@ impl Session {
         let mut context = QueryContext {
             deps: Arc::clone(deps),
             call: self.call_context(timeout)?,
-            tenants: vec![PieceTenant { tenant: self.tenant.clone(), policy: None }],
+            tenants: vec![PieceTenant { tenant: self.tenant.clone(), policy: self.policy.clone() }],
             shard: None,
             memory: QueryBudget::of_tenant(max_memory, &deps.memory, &self.tenant, cpu.stop_flag()),
             max_bytes: 0,
@@ -102,7 +102,11 @@ impl Session {
         let evaluation = cpu.run(move |_| LogEvaluation::new(&log, params, &limits)).await?;
         let evaluation = evaluation.map_err(|error| to_call_error(&error))?.within(&context.memory);
         let mut open = self.open_without_gap(context, &read, subscriber, live).await?;
-        let evaluation = feed(cpu, &mut open.rows, evaluation).await?;
+        let evaluation = feed(cpu, &mut open.rows, evaluation).await;
+        let read = open.rows.totals();
+        // The rows are read already. A budget that is used up now stops the next request.
+        drop(self.authority.charge(read.line_bytes.saturating_add(read.metadata_bytes)));
+        let evaluation = evaluation?;
         cpu.run(move |_| evaluation.finish_with_origins()).await
     }
 

@@ -2,16 +2,15 @@
 
 use std::sync::Arc;
 
-use axum::Extension;
 use axum::extract::ws::WebSocketUpgrade;
 use axum::extract::ws::rejection::WebSocketUpgradeRejection;
 use axum::extract::{RawQuery, State};
 use axum::response::Response;
-use http::{HeaderMap, StatusCode};
-use larch_api::{EncodingFlags, Form, InvalidTail, TailRequest, TailShape};
+use http::{Extensions, HeaderMap, StatusCode};
+use larch_api::{EncodingFlags, Form, INTERNAL_LABELS, InvalidTail, TailRequest, TailShape, TenantAccess};
 use larch_logql::LogExpr;
 use larch_runtime::plain;
-use larch_types::{ErrorKind, RequestId, TenantId, Timestamp};
+use larch_types::{ErrorKind, RequestId, Timestamp};
 use tracing::Span;
 
 use super::Tails;
@@ -35,34 +34,34 @@ type Upgrade = Result<WebSocketUpgrade, WebSocketUpgradeRejection>;
 pub(super) async fn current(
     State(tails): State<Arc<Tails>>,
     headers: HeaderMap,
-    id: Option<Extension<RequestId>>,
+    extensions: Extensions,
     query: RawQuery,
     upgrade: Upgrade,
 ) -> Response {
     let shape = TailShape::Current(EncodingFlags::read(&headers));
-    begin(tails, &headers, id, query, upgrade, shape).await
+    begin(tails, &headers, &extensions, query, upgrade, shape).await
 }
 
 pub(super) async fn legacy(
     State(tails): State<Arc<Tails>>,
     headers: HeaderMap,
-    id: Option<Extension<RequestId>>,
+    extensions: Extensions,
     query: RawQuery,
     upgrade: Upgrade,
 ) -> Response {
-    begin(tails, &headers, id, query, upgrade, TailShape::Legacy).await
+    begin(tails, &headers, &extensions, query, upgrade, TailShape::Legacy).await
 }
 
 async fn begin(
     tails: Arc<Tails>,
     headers: &HeaderMap,
-    id: Option<Extension<RequestId>>,
+    extensions: &Extensions,
     query: RawQuery,
     upgrade: Upgrade,
     shape: TailShape,
 ) -> Response {
     let is_long = query.0.as_ref().is_some_and(|query| query.len() > LONG_QUERY_BYTES);
-    let (tenant, request) = match check_request(&tails, headers, query, is_long).await {
+    let (access, request) = match check_request(&tails, headers, extensions, query, is_long).await {
         Ok(valid) => valid,
         Err(refusal) => return refusal.into_response(),
     };
@@ -74,8 +73,10 @@ async fn begin(
         return Refusal { kind: ErrorKind::Unavailable, text }.into_response();
     };
     let random = &tails.deps.env.random;
-    let id = id.map_or_else(|| RequestId::from_random(random.next_u64()), |Extension(id)| id);
-    let session = Session { tails, tenant, request, shape, id, span: Span::current() };
+    let id =
+        extensions.get::<RequestId>().cloned().unwrap_or_else(|| RequestId::from_random(random.next_u64()));
+    let TenantAccess { tenant, policy, authority } = access;
+    let session = Session { tails, tenant, policy, authority, request, shape, id, span: Span::current() };
     upgrade
         .max_message_size(MAX_MESSAGE_BYTES)
         .max_frame_size(MAX_MESSAGE_BYTES)
@@ -112,20 +113,23 @@ impl From<InvalidTail> for Refusal {
 async fn check_request(
     tails: &Tails,
     headers: &HeaderMap,
+    extensions: &Extensions,
     RawQuery(query): RawQuery,
     is_long: bool,
-) -> Result<(TenantId, TailRequest), Refusal> {
-    let tenant = tails.tenancy.tenant(headers).map_err(|error| {
+) -> Result<(TenantAccess, TailRequest), Refusal> {
+    let access = tails.tenancy.single_read_access(headers, extensions).map_err(|error| {
         // Loki ends this error with a line break, because its authentication middleware writes it.
         let end = if error.kind() == ErrorKind::Unauthenticated { "\n" } else { "" };
         Refusal { kind: error.kind(), text: format!("{error}{end}") }
     })?;
     let now = tails.deps.env.clock.now();
-    let parsed =
-        tails.parsers.run(&tenant, || is_long, async move { parse_request(query.as_deref(), now) }).await;
+    let parsed = tails
+        .parsers
+        .run(&access.tenant, || is_long, async move { parse_request(query.as_deref(), now) })
+        .await;
     let request = parsed
         .map_err(|_| Refusal { kind: ErrorKind::Internal, text: "parsing the query failed".to_owned() })??;
-    Ok((tenant, request))
+    Ok((access, request))
 }
 
 fn parse_request(query: Option<&str>, now: Timestamp) -> Result<TailRequest, Refusal> {
@@ -140,6 +144,5 @@ fn parse_request(query: Option<&str>, now: Timestamp) -> Result<TailRequest, Ref
 
 /// Whether the query selects streams that Larch writes itself.
 fn names_internal_stream(query: &LogExpr) -> bool {
-    let is_internal = |name: &str| name == "__aggregated_metric__" || name == "__pattern__";
-    query.matchers.iter().any(|matcher| is_internal(&matcher.name))
+    query.matchers.iter().any(|matcher| INTERNAL_LABELS.contains(&matcher.name.as_str()))
 }

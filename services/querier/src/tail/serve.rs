@@ -17,6 +17,7 @@ use super::socket::drive;
 /// Close codes of the websocket protocol.
 const INTERNAL_ERROR: u16 = 1011;
 const GOING_AWAY: u16 = 1001;
+const POLICY_VIOLATION: u16 = 1008;
 
 /// A control frame has at most 125 bytes, and the code takes two.
 const MAX_REASON_BYTES: usize = 123;
@@ -47,11 +48,18 @@ async fn serve_inside(session: Session, socket: WebSocket, scope: Scope) {
             let drive = pin!(drive(&mut sink, &mut stream, waiting));
             let max_duration = session.tails.deps.config.querier.tail_max_duration.to_std();
             let timeout = pin!(tokio::time::sleep(max_duration));
-            let ended = scope.until_cancelled(select(feed, select(drive, timeout))).await;
+            let denial = pin!(session.wait_for_denial());
+            // The denial is polled first, so that a busy feed cannot delay it.
+            let ended = scope.until_cancelled(select(select(denial, feed), select(drive, timeout))).await;
             // A feed that runs while the process stops may first see that its ingester has left.
             match ended.filter(|_| !scope.is_cancelled()) {
                 None => TailEnd::Close { code: GOING_AWAY, reason: "the server is stopping".to_owned() },
-                Some(Either::Left((reason, _))) => TailEnd::Close { code: INTERNAL_ERROR, reason },
+                Some(Either::Left((Either::Left((denial, _)), _))) => {
+                    TailEnd::Close { code: POLICY_VIOLATION, reason: denial.text }
+                }
+                Some(Either::Left((Either::Right((reason, _)), _))) => {
+                    TailEnd::Close { code: INTERNAL_ERROR, reason }
+                }
                 Some(Either::Right((Either::Left(_), _))) => TailEnd::Disconnected,
                 Some(Either::Right((Either::Right(_), _))) => {
                     let reason = "reached tail max duration limit".to_owned();

@@ -3,15 +3,21 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use larch_api::{TailRequest, TailShape};
+use larch_api::{Denial, SharedAuthority, TailRequest, TailShape};
+use larch_proto::AccessPolicy;
 use larch_rpc::{CallContext, CallError, Deadline};
 use larch_types::{ErrorKind, RequestId, TenantId, Timestamp, TraceContext};
 
 use super::Tails;
 
+/// How often a tail checks that its credential is still valid.
+const RECHECK_EVERY: Duration = Duration::from_secs(1);
+
 pub(super) struct Session {
     pub(super) tails: Arc<Tails>,
     pub(super) tenant: TenantId,
+    pub(super) policy: AccessPolicy,
+    pub(super) authority: SharedAuthority,
     pub(super) request: TailRequest,
     pub(super) shape: TailShape,
     pub(super) id: RequestId,
@@ -42,6 +48,16 @@ impl Session {
             ));
         }
         Ok(start)
+    }
+
+    /// Returns when the credential has expired or is revoked, or its grants have changed.
+    pub(super) async fn wait_for_denial(&self) -> Denial {
+        loop {
+            self.tails.deps.env.sleep(RECHECK_EVERY).await;
+            if let Err(denial) = self.authority.recheck() {
+                return denial;
+            }
+        }
     }
 
     pub(super) fn call_context(&self, timeout: Duration) -> Result<CallContext, CallError> {

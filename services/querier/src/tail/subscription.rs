@@ -62,7 +62,7 @@ impl Subscriber {
         let (start, end) = (Timestamp::MIN, Timestamp::MAX);
         Self {
             context: TenantContext { tenant: session.tenant.clone(), call },
-            selection: Selection { any_of, policy: None, start, end, shard: None },
+            selection: Selection { any_of, policy: session.policy.clone(), start, end, shard: None },
             needles: log_needles(query),
             began: session.tails.deps.env.clock.monotonic(),
         }

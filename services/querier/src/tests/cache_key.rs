@@ -1,6 +1,6 @@
 //! Cache keys and estimates.
 
-use larch_proto::{Direction, Estimate, Piece, Question, ResultPart, ResultSummary};
+use larch_proto::{AccessPolicy, Direction, Estimate, Piece, Question, ResultPart, ResultSummary};
 use larch_types::{Span, Timestamp};
 
 use super::fakes::{FakeIngester, PushedRow};
@@ -68,6 +68,25 @@ async fn an_answer_is_known_by_its_segments() {
     keys.sort_unstable();
     keys.dedup();
     assert_eq!(keys.len(), 4, "each question has its own");
+    harness.stop().await;
+}
+
+#[tokio::test]
+async fn each_policy_has_its_own_key() {
+    let harness = Harness::new(vec![FakeIngester::new(1, Vec::new())]);
+    harness.planner.announce(1, &[row(10, "x 1")]).await;
+    harness.start();
+    let any_of = |text| AccessPolicy::AnyOf(vec![selector(text)]);
+    let mut keys = Vec::new();
+    for (id, policy) in
+        (1..).zip([AccessPolicy::Unrestricted, any_of(r#"{app="a"}"#), any_of(r#"{app=~"a|b"}"#)])
+    {
+        let mut asked = Piece { is_cacheable: true, ..piece(id, &["t"], questions().remove(0)) };
+        asked.tenants[0].policy = policy;
+        let key = harness.ask(asked).await.1.expect("an answer").cache_key.expect("a key");
+        assert!(!keys.contains(&key));
+        keys.push(key);
+    }
     harness.stop().await;
 }
 

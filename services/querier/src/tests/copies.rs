@@ -104,8 +104,8 @@ async fn policies_and_shards_reach_the_ingester() {
     harness.start();
     let question = || logs(r#"{app=~".+"}"#, Direction::Forward, 1000);
     let mut hidden = piece(1, &["t"], question());
-    let policy = larch_proto::AccessPolicy { any_of: vec![selector(r#"{app="b"}"#)] };
-    hidden.tenants = vec![PieceTenant { tenant: "t".parse().unwrap(), policy: Some(policy) }];
+    let policy = larch_proto::AccessPolicy::AnyOf(vec![selector(r#"{app="b"}"#)]);
+    hidden.tenants = vec![PieceTenant { tenant: "t".parse().unwrap(), policy }];
     assert_eq!(entries(harness.ask(hidden).await).len(), 5);
     let mut whole = 0;
     for index in 0..4 {

@@ -345,8 +345,8 @@ async fn counts_take_the_place_of_rows() {
     assert_eq!(rows, 100);
     // Rows that the policy hides are not counted.
     let mut hidden = piece(3, &["t"], metric(query, (30, 210, 30)));
-    let policy = larch_proto::AccessPolicy { any_of: vec![selector(r#"{app="b"}"#)] };
-    hidden.tenants = vec![PieceTenant { tenant: "t".parse().unwrap(), policy: Some(policy) }];
+    let policy = larch_proto::AccessPolicy::AnyOf(vec![selector(r#"{app="b"}"#)]);
+    hidden.tenants = vec![PieceTenant { tenant: "t".parse().unwrap(), policy }];
     assert_eq!(shown(harness.ask(hidden).await).0, []);
     harness.stop().await;
 }

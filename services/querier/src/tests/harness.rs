@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use larch_limits::{LimitsSettings, OperationalSettings};
 use larch_membership::{Members, ServiceKind};
-use larch_proto::{Assignment, Piece, PieceId, PieceTenant, Question, Selector};
+use larch_proto::{AccessPolicy, Assignment, Piece, PieceId, PieceTenant, Question, Selector};
 use larch_role::TenantLimits;
 use larch_rpc::LocalTransport;
 use larch_runtime::{Env, Scope};
@@ -113,7 +113,8 @@ impl Harness {
 
 /// A piece that covers all times.
 pub(super) fn piece(id: u64, tenants: &[&str], question: Question) -> Piece {
-    let tenant = |tenant: &&str| PieceTenant { tenant: tenant.parse().unwrap(), policy: None };
+    let tenant =
+        |tenant: &&str| PieceTenant { tenant: tenant.parse().unwrap(), policy: AccessPolicy::Unrestricted };
     Piece {
         id: PieceId(id),
         tenants: tenants.iter().map(tenant).collect(),

@@ -215,7 +215,7 @@ async fn several_tenants_carry_their_names() {
     // If only one tenant is visible, the frontend adds an invisible one, so that results keep the tenant
     // label.
     let mut alone = piece(71, &["t", "u"], by_tenant);
-    alone.tenants[0].policy = Some(AccessPolicy { any_of: Vec::new() });
+    alone.tenants[0].policy = AccessPolicy::AnyOf(Vec::new());
     let found = series(harness.ask(alone.clone()).await);
     assert_eq!(found, [("__tenant_id__=u".to_owned(), vec![0], vec![1.0])]);
     let reads = harness.ingesters[0].requests.lock().len();

@@ -2,18 +2,18 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use async_trait::async_trait;
 use futures_util::stream::unfold;
 use futures_util::{SinkExt, StreamExt};
-use larch_api::Tenancy;
+use larch_api::{Authority, Denial, SharedAuthority, Tenancy};
 use larch_limits::LimitsSettings;
 use larch_membership::ServiceKind;
-use larch_proto::{DroppedRow, SubscribeRequest, TailEvent, TailStart, WalPosition};
+use larch_proto::{AccessPolicy, DroppedRow, SubscribeRequest, TailEvent, TailStart, WalPosition};
 use larch_rpc::{CallError, StreamResponse, Tail, TenantContext};
 use larch_runtime::Scope;
-use larch_types::{ErrorKind, NodeId, Span, Timestamp};
+use larch_types::{ErrorKind, NodeId, Span, TenantId, Timestamp};
 use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::net::{TcpListener, TcpStream};
@@ -113,7 +113,30 @@ impl Tail for FakeTail {
     }
 }
 
+/// A caller with all streams.
+#[derive(Default)]
+struct Caller {
+    is_revoked: AtomicBool,
+    scanned: AtomicU64,
+}
+
+impl Authority for Caller {
+    fn policy(&self, _: &TenantId) -> Result<AccessPolicy, Denial> {
+        Ok(AccessPolicy::Unrestricted)
+    }
+
+    fn recheck(&self) -> Result<(), Denial> {
+        if self.is_revoked.load(Ordering::Relaxed) { Err(Denial::unauthenticated("revoked")) } else { Ok(()) }
+    }
+
+    fn charge(&self, bytes: u64) -> Result<(), Denial> {
+        self.scanned.fetch_add(bytes, Ordering::Relaxed);
+        Ok(())
+    }
+}
+
 struct TailHarness {
+    caller: Arc<Caller>,
     querier: Harness,
     tails: Vec<Arc<FakeTail>>,
     address: String,
@@ -136,13 +159,14 @@ impl TailHarness {
         service.start(&scope);
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        let router = service.routes();
+        let caller = Arc::new(Caller::default());
+        let router = service.routes().layer(axum::Extension(Arc::clone(&caller) as SharedAuthority));
         let stop = scope.clone();
         scope.spawn("server", async move {
             let stopped = async move { stop.cancelled().await };
             axum::serve(listener, router).with_graceful_shutdown(stopped).await.unwrap();
         });
-        Self { querier: harness, tails, address, service, scope }
+        Self { caller, querier: harness, tails, address, service, scope }
     }
 
     async fn one(rows: Vec<PushedRow>) -> Self {
@@ -236,6 +260,36 @@ async fn rows_from_before_then_live_ones() {
     assert_eq!(harness.querier.deps.metrics.tails.get(), 1);
     client.socket.close(None).await.unwrap();
     while client.socket.next().await.is_some() {}
+    harness.stop().await;
+}
+
+#[tokio::test]
+async fn a_policy_applies_to_the_backlog_and_the_subscription() {
+    let hidden = PushedRow::new(
+        "t",
+        r#"{app="a", env="prod"}"#,
+        crate::tests::harness::now().nanos() / 1_000_000_000 - 200,
+        "hidden",
+    );
+    let harness = TailHarness::one(vec![hidden, row(1)]).await;
+    let headers = [("x-scope-orgid", "t"), ("x-prom-label-policy", r#"t:{env!="prod"}"#)];
+    let mut client = harness.try_connect(&format!("/loki/api/v1/tail?{QUERY}"), &headers).await.unwrap();
+    assert_eq!(client.lines(1).await, numbers(1..2));
+    let policy = harness.tails[0].requests.lock()[0].selection.policy.clone();
+    assert!(policy.selectors().unwrap()[0].matchers.iter().any(|matcher| matcher.name == "env"));
+    drop(client);
+    harness.stop().await;
+}
+
+#[tokio::test]
+async fn a_tail_pays_for_its_backlog_and_ends_with_its_credential() {
+    let harness = TailHarness::one(vec![row(1), row(2)]).await;
+    let mut client = harness.connect(QUERY).await;
+    assert_eq!(client.lines(2).await, numbers(1..3));
+    assert!(harness.caller.scanned.load(Ordering::Relaxed) >= 12);
+    harness.caller.is_revoked.store(true, Ordering::Relaxed);
+    assert_eq!(client.close_reason().await, (1008, "revoked".to_owned()));
+    drop(client);
     harness.stop().await;
 }
 

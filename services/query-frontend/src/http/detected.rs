@@ -22,7 +22,7 @@ pub(super) async fn labels(execution: &mut Execution<'_>) -> Result<JsonBody, Re
     let selectors = optional_selector(&params.query)?;
     let mut results = search(execution, selectors, params.bounds, LabelsQuery::Series).await?;
     let sets = join::label_sets(&join::texts(&mut results))?;
-    let has_tenant_label = execution.request.tenants.single().is_err();
+    let has_tenant_label = execution.request.access.tenants.single().is_err();
     Ok(JsonBody::whole(detected_labels(&detect_labels(&sets, has_tenant_label))))
 }
 
@@ -62,5 +62,5 @@ async fn detect_fields(
         }
         Ok(fields)
     };
-    compute(execution.frontend, &execution.request.tenants, detect).await?
+    compute(execution.frontend, &execution.request.access.tenants, detect).await?
 }

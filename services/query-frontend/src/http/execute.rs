@@ -8,6 +8,7 @@ mod metadata;
 mod metric;
 mod pieces;
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use larch_api::{Bounds, ExplainedPiece, Statistics, explains};
@@ -67,7 +68,7 @@ impl<'a> Execution<'a> {
             tags: request.tags.clone(),
             headers: request.logged_headers.clone(),
         };
-        let mut limits = frontend.limits_of(&request.tenants);
+        let mut limits = frontend.limits_of(&request.access.tenants);
         if let Some(own) = &request.header_limits {
             limits.tighten(own);
         }
@@ -81,6 +82,12 @@ impl<'a> Execution<'a> {
             started: frontend.env.clock.monotonic(),
             explained: explains(&request.form).then(Mutex::default),
         }
+    }
+
+    /// The statistics for the response. Logs and metrics get all of them.
+    pub(super) fn shown_statistics(&self) -> Cow<'_, Statistics> {
+        let all = &self.record.statistics;
+        if self.request.access.is_restricted() { Cow::Owned(all.without_scans()) } else { Cow::Borrowed(all) }
     }
 
     /// Returns the part of the range within the lookback limit, or `None` if the answer is empty.
@@ -134,6 +141,7 @@ impl<'a> Execution<'a> {
             parallelism: self.limits.parallelism,
             memory: Arc::clone(&self.request.memory),
             sharing,
+            authority: Arc::clone(&self.request.access.authority),
         };
         let results = self.frontend.runner.run(job).await?;
         if let Some(explained) = &self.explained {

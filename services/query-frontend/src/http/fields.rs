@@ -22,8 +22,8 @@ pub(super) async fn top_values(execution: &mut Execution<'_>) -> Result<JsonBody
     execution.record.statistics = statistics;
     let baseline = params.baseline.map(|_| list_batches(results.split_off(of_selection)));
     let rank = move |stop: &StopFlag| rank_fields(list_batches(results), baseline, &params, stop);
-    let top = compute(execution.frontend, &execution.request.tenants, rank).await?;
-    Ok(top_fields(top, &execution.record.statistics, &warnings))
+    let top = compute(execution.frontend, &execution.request.access.tenants, rank).await?;
+    Ok(top_fields(top, &execution.shown_statistics(), &warnings))
 }
 
 fn list_batches(results: Vec<PieceResult>) -> Vec<FieldBatch> {

@@ -27,9 +27,10 @@ pub(super) async fn format_query(State(frontend): State<Arc<Frontend>>, request:
 }
 
 async fn receive(frontend: &Frontend, request: Request) -> Result<Response, ReadError> {
-    let tenants = frontend.tenancy.tenants(request.headers());
+    let tenants =
+        frontend.tenancy.read_access(request.headers(), request.extensions()).map(|access| access.tenants);
     let tenants: TenantSet = tenants.or_else(|error| NO_TENANT.parse().map_err(|_| error))?;
-    let raw = RawRequest::receive(frontend, tenants.clone(), request).await?;
+    let raw = RawRequest::receive(frontend, &tenants, request).await?;
     let (memory, bytes) = (Arc::clone(&raw.memory), raw.parameter_bytes());
     run_request(frontend, &tenants, &memory, bytes, async move { answer(&raw) }).await
 }

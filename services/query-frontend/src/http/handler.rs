@@ -5,12 +5,12 @@ use std::sync::Arc;
 use axum::extract::Request;
 use axum::response::Response;
 use http::{HeaderName, HeaderValue};
-use larch_api::JsonBody;
+use larch_api::{JsonBody, ReadAccess};
 use tracing::Span;
 
 use super::endpoint::Endpoint;
 use super::execute::Execution;
-use super::request::{RawRequest, ReadRequest, read_tenants};
+use super::request::{RawRequest, ReadRequest, read_access};
 use super::response::{error_response, json_response};
 use super::{detected, fields, index, labels, query, rows};
 use crate::compute::run_request;
@@ -30,15 +30,21 @@ async fn receive(
     endpoint: Endpoint,
     request: Request,
 ) -> Result<Response, ReadError> {
-    let tenants = read_tenants(&frontend, request.headers())?;
-    let raw = RawRequest::receive(&frontend, tenants.clone(), request).await?;
-    let (memory, bytes) = (Arc::clone(&raw.memory), raw.parameter_bytes());
-    let work = Box::pin(answer(Arc::clone(&frontend), endpoint, raw));
+    let access = read_access(&frontend, &request)?;
+    let tenants = access.tenants.clone();
+    let raw = RawRequest::receive(&frontend, &tenants, request).await?;
+    let (memory, bytes) = (Arc::clone(&raw.memory), raw.parameter_bytes() + access.policy_bytes());
+    let work = Box::pin(answer(Arc::clone(&frontend), endpoint, access, raw));
     run_request(&frontend, &tenants, &memory, bytes, work).await
 }
 
-async fn answer(frontend: Arc<Frontend>, endpoint: Endpoint, raw: RawRequest) -> Result<Response, ReadError> {
-    let request = ReadRequest::parse(&frontend, raw)?;
+async fn answer(
+    frontend: Arc<Frontend>,
+    endpoint: Endpoint,
+    access: ReadAccess,
+    raw: RawRequest,
+) -> Result<Response, ReadError> {
+    let request = ReadRequest::parse(&frontend, access, raw)?;
     Span::current().record("tenant", request.user.as_str());
     let mut execution = Execution::begin(&frontend, &request, endpoint.name());
     let mut response = match dispatch(&mut execution, &endpoint).await {
@@ -47,7 +53,7 @@ async fn answer(frontend: Arc<Frontend>, endpoint: Endpoint, raw: RawRequest) ->
             if error == ReadError::Limit(LimitError::Blocked) {
                 frontend.observer.metrics.blocked.with([&request.user]).inc();
             }
-            error_response(&error)
+            error_response(&if request.access.is_restricted() { error.without_sizes() } else { error })
         }
     };
     if let Some(value) = execution.record.server_timing().and_then(|text| HeaderValue::try_from(text).ok()) {

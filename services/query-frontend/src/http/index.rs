@@ -7,8 +7,8 @@ use axum::response::Response;
 use larch_api::INTERFACE_VERSION;
 use larch_api::{
     Aggregation, JsonBody, PatternsRequest, SelectorRequest, VolumeRequest,
-    drilldown_limits as limits_answer, index_statistics, patterns as pattern_answer, shards as shard_answer,
-    volumes,
+    drilldown_limits as limits_answer, hide_limits, index_statistics, patterns as pattern_answer,
+    shards as shard_answer, volumes,
 };
 use larch_logql::{Expr, LogExpr, ParseError, parse_any_selector, parse_selector};
 use larch_proto::{Estimate, Question};
@@ -44,6 +44,10 @@ async fn count(
     let Some(StreamSelection { tenants, any_of, range }) = selection else { return Ok(total) };
     for piece in execution.run_metadata_query(tenants, Question::Stats { any_of }, range).await? {
         add_estimate(&mut total, &piece.stats);
+    }
+    // Hidden streams decide how many chunks the visible rows are spread over.
+    if execution.request.access.is_restricted() {
+        total.chunks = 0;
     }
     Ok(total)
 }
@@ -101,9 +105,10 @@ pub(super) async fn patterns(execution: &mut Execution<'_>) -> Result<JsonBody, 
 
 /// Returns the limits that a tenant may read.
 pub(super) async fn drilldown_limits(State(frontend): State<Arc<Frontend>>, request: Request) -> Response {
-    match frontend.tenancy.tenant(request.headers()) {
-        Ok(tenant) => {
-            let limits = frontend.limits.limits(&tenant).published(&frontend.published);
+    match frontend.tenancy.single_read_access(request.headers(), request.extensions()) {
+        Ok(access) => {
+            let mut limits = frontend.limits.limits(&access.tenant).published(&frontend.published);
+            hide_limits(&mut limits, &access.policy);
             json_response(JsonBody::whole(limits_answer(limits, INTERFACE_VERSION)), None)
         }
         Err(error) => error_response(&error.into()),

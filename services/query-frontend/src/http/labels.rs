@@ -26,7 +26,7 @@ pub(super) async fn values(
 ) -> Result<JsonBody, ReadError> {
     let params = SelectorRequest::read(&execution.request.form, execution.request.now)?;
     let values = if name == TENANT_LABEL {
-        execution.request.tenants.as_slice().iter().map(ToString::to_string).collect()
+        execution.request.access.tenants.as_slice().iter().map(ToString::to_string).collect()
     } else {
         find_texts(execution, &params, LabelsQuery::Values(name.to_owned())).await?
     };

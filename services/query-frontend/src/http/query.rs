@@ -83,7 +83,7 @@ pub(super) async fn legacy(execution: &mut Execution<'_>) -> Result<JsonBody, Re
     execution.record.params = Some(QueryParams { limit, ..logged });
     let params = LogParams::new(bounds, limit, direction);
     let (rows, _) = run_log(execution, &query, expr, params, false).await?;
-    Ok(legacy_logs(rows, &execution.record.statistics))
+    Ok(legacy_logs(rows, &execution.shown_statistics()))
 }
 
 /// Adds the filter that old clients send as a separate parameter.
@@ -111,7 +111,7 @@ async fn answer_log(
 ) -> Result<JsonBody, ReadError> {
     let flags = &execution.request.flags;
     let (rows, warnings) = run_log(execution, query, expr, params, flags.categorizes()).await?;
-    Ok(logs(rows, flags, &execution.record.statistics, &warnings))
+    Ok(logs(rows, flags, &execution.shown_statistics(), &warnings))
 }
 
 /// Returns the rows of a log query with its warnings, and records its cost.
@@ -151,7 +151,7 @@ async fn answer_metric(
     times: Times,
 ) -> Result<JsonBody, ReadError> {
     let (answer, warnings) = evaluate_metric(execution, query, expr, times).await?;
-    Ok(metric(answer, times.bounds.end, &execution.record.statistics, &warnings))
+    Ok(metric(answer, times.bounds.end, &execution.shown_statistics(), &warnings))
 }
 
 /// Returns the answer of a metric query with its warnings, and records its cost.
@@ -184,7 +184,7 @@ async fn run_metric(
     expr: Expr,
     times: Times,
 ) -> Result<(MetricAnswer, QueryResult), ReadError> {
-    let TenantSelection { tenants, expr, query } = select_tenants(&execution.request.tenants, expr, query)?;
+    let TenantSelection { tenants, expr, query } = select_tenants(&execution.request.access, expr, query)?;
     // Selecting tenants never changes the type of a query.
     let Expr::Metric(expr) = expr else { return Ok((empty_answer(times.step), QueryResult::default())) };
     // Queriers report an error beyond this limit. Logs Drilldown accepts partial results, so it has no limit

@@ -9,9 +9,9 @@ use http::header::{ACCEPT, CACHE_CONTROL, CONTENT_TYPE};
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, Method};
 use http_body_util::Limited;
-use larch_api::{EncodingFlags, Form, ParamError, QueryTags};
+use larch_api::{EncodingFlags, Form, ParamError, QueryTags, ReadAccess, TenantError};
 use larch_logql::QueryBudget;
-use larch_runtime::BodyError;
+use larch_runtime::{BodyError, SECRET_HEADERS};
 use larch_telemetry::outgoing_trace;
 use larch_types::{InvalidTenant, RequestId, TenantSet, Timestamp, TraceContext};
 use tracing::Span;
@@ -23,7 +23,6 @@ use crate::limits::RequestLimits;
 
 /// A request that was received completely, but is not parsed yet.
 pub(super) struct RawRequest {
-    pub(super) tenants: TenantSet,
     pub(super) memory: Arc<QueryBudget>,
     parts: Parts,
     /// Empty unless it is a form.
@@ -31,7 +30,7 @@ pub(super) struct RawRequest {
 }
 
 pub(super) struct ReadRequest {
-    pub(super) tenants: TenantSet,
+    pub(super) access: ReadAccess,
     /// Tenants joined with `|`. The queue serves these in turn.
     pub(super) user: String,
     pub(super) form: Form,
@@ -53,11 +52,11 @@ impl RawRequest {
     /// Receives the body. It counts as the tenant's memory while it arrives, because a client can withhold its end.
     pub(super) async fn receive(
         frontend: &Frontend,
-        tenants: TenantSet,
+        tenants: &TenantSet,
         request: Request,
     ) -> Result<Self, ReadError> {
         let (parts, frames) = request.into_parts();
-        let (memory, mut body) = (frontend.new_budget(paying_tenant(&tenants)), Vec::new());
+        let (memory, mut body) = (frontend.new_budget(paying_tenant(tenants)), Vec::new());
         let content_type = read_header(&parts.headers, CONTENT_TYPE);
         let media_type = content_type.split(';').next().unwrap_or_default().trim();
         if parts.method == Method::POST
@@ -72,7 +71,7 @@ impl RawRequest {
                 body.extend_from_slice(&frame);
             }
         }
-        Ok(Self { tenants, memory, parts, body })
+        Ok(Self { memory, parts, body })
     }
 
     pub(super) fn parameter_bytes(&self) -> usize {
@@ -86,15 +85,16 @@ impl RawRequest {
 }
 
 impl ReadRequest {
-    pub(super) fn parse(frontend: &Frontend, raw: RawRequest) -> Result<Self, ReadError> {
+    pub(super) fn parse(frontend: &Frontend, access: ReadAccess, raw: RawRequest) -> Result<Self, ReadError> {
         let form = raw.form()?;
-        let RawRequest { tenants, memory, parts, .. } = raw;
-        let user = tenants.as_slice().iter().map(|tenant| tenant.as_str()).collect::<Vec<_>>().join("|");
+        let RawRequest { memory, parts, .. } = raw;
+        let user =
+            access.tenants.as_slice().iter().map(|tenant| tenant.as_str()).collect::<Vec<_>>().join("|");
         let random = &frontend.env.random;
         let allows_limits = frontend.config.frontend.per_request_limits_enabled;
         let id = parts.extensions.get::<RequestId>().cloned();
         let read = Self {
-            tenants,
+            access,
             user,
             form,
             tags: QueryTags::read(&parts.headers),
@@ -117,10 +117,13 @@ impl ReadRequest {
 /// Longer header values are truncated in logs.
 const MAX_LOGGED_HEADER_BYTES: usize = 1024;
 
-/// Returns the configured headers as `name=value`.
+/// Returns the configured headers as `name=value`, except those with credentials.
 fn format_logged_headers(frontend: &Frontend, headers: &HeaderMap) -> String {
     let mut out = String::new();
     for name in &frontend.config.frontend.log_query_request_headers {
+        if SECRET_HEADERS.iter().any(|secret| name.eq_ignore_ascii_case(secret)) {
+            continue;
+        }
         for value in headers.get_all(name.as_str()) {
             let value = String::from_utf8_lossy(value.as_bytes());
             let separator = if out.is_empty() { "" } else { "," };
@@ -131,12 +134,12 @@ fn format_logged_headers(frontend: &Frontend, headers: &HeaderMap) -> String {
     out
 }
 
-pub(super) fn read_tenants(frontend: &Frontend, headers: &HeaderMap) -> Result<TenantSet, ReadError> {
-    let tenants = frontend.tenancy.tenants(headers)?;
-    if tenants.single().is_err() && !frontend.config.frontend.multi_tenant_queries_enabled {
-        return Err(larch_api::TenantError(InvalidTenant::Several).into());
+pub(super) fn read_access(frontend: &Frontend, request: &Request) -> Result<ReadAccess, ReadError> {
+    let access = frontend.tenancy.read_access(request.headers(), request.extensions())?;
+    if access.tenants.single().is_err() && !frontend.config.frontend.multi_tenant_queries_enabled {
+        return Err(TenantError::Invalid(InvalidTenant::Several).into());
     }
-    Ok(tenants)
+    Ok(access)
 }
 
 /// Maps a read error to `BodyTooLarge` if the endpoint's or the server's size limit was reached.

@@ -64,7 +64,8 @@ pub(super) fn error_response(error: &ReadError) -> Response {
     let status = StatusCode::from_u16(error.kind().http()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let end = if error.kind() == ErrorKind::Unauthenticated { "\n" } else { "" };
     let mut response = plain(status, format!("{error}{end}"));
-    if error.kind() == ErrorKind::TooMany {
+    // A budget does not return within a second.
+    if error.kind() == ErrorKind::TooMany && !matches!(error, ReadError::Budget(_)) {
         response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1"));
     }
     response

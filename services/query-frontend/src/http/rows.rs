@@ -34,7 +34,7 @@ pub(super) async fn page(execution: &mut Execution<'_>) -> Result<JsonBody, Read
         }
     };
     let next = rows.last().filter(|_| rows.len() == limit as usize).map(|row| row.place);
-    Ok(row_page(rows, next, &reader.execution.record.statistics, &reader.warnings))
+    Ok(row_page(rows, next, &reader.execution.shown_statistics(), &reader.warnings))
 }
 
 pub(super) async fn context(execution: &mut Execution<'_>) -> Result<JsonBody, ReadError> {
@@ -59,7 +59,7 @@ pub(super) async fn context(execution: &mut Execution<'_>) -> Result<JsonBody, R
     let row = after.iter().position(|row| row.place.is_same_row(&cursor)).map(|index| after.remove(index));
     after.truncate(after_limit as usize);
     let context = RowContext { before, row, after };
-    Ok(row_context(&context, &reader.execution.record.statistics, &reader.warnings))
+    Ok(row_context(&context, &reader.execution.shown_statistics(), &reader.warnings))
 }
 
 /// A client with a cursor can ask for the rest, so too many rows are no error.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use http::{HeaderMap, HeaderValue};
-use larch_api::{Form, QueryTags};
+use larch_api::{Form, QueryTags, ReadAccess};
 use larch_logql::{MetricAnswer, Sample};
 use larch_proto::{InstantRequest, InstantResponse, InstantSample, Pair};
 use larch_rpc::{CallError, Queries, TenantContext};
@@ -29,7 +29,7 @@ impl Queries for RuleQueries {
     ) -> Result<InstantResponse, CallError> {
         let frontend = &self.0;
         let read = read_request(frontend, context, &request)?;
-        let (tenants, memory) = (read.tenants.clone(), Arc::clone(&read.memory));
+        let (tenants, memory) = (read.access.tenants.clone(), Arc::clone(&read.memory));
         let bytes = request.query.len();
         let work = Box::pin(answer(Arc::clone(frontend), read, request));
         let found = run_request(frontend, &tenants, &memory, bytes, work).await;
@@ -68,7 +68,7 @@ fn read_request(
     }
     Ok(ReadRequest {
         memory: frontend.new_budget(paying_tenant(&tenants)),
-        tenants,
+        access: ReadAccess::unrestricted(tenants),
         user,
         form: Form::default(),
         tags: QueryTags::read(&headers),

@@ -33,7 +33,7 @@ struct FlightTable {
 const MAX_OPEN: usize = 100_000;
 
 /// Builds a key from all fields that affect the result, including limits, which can turn it into an error.
-/// Texts are quoted, so different pieces never have the same key.
+/// The tenants include their label policies. Texts are quoted, so different pieces never have the same key.
 pub(super) fn piece_key(piece: &Piece) -> Arc<str> {
     let Piece { tenants, question, start, end, shard, max_bytes, max_series, no_cache, .. } = piece;
     let range = (start.nanos(), end.nanos());

@@ -10,6 +10,7 @@ mod series;
 use std::sync::Arc;
 
 use futures_util::{StreamExt, stream};
+use larch_api::SharedAuthority;
 use larch_logql::QueryBudget;
 use larch_proto::Piece;
 use larch_rpc::Deadline;
@@ -46,6 +47,8 @@ pub(crate) struct Job {
     /// Memory limit of the query.
     pub(crate) memory: Arc<QueryBudget>,
     pub(crate) sharing: Sharing,
+    /// Pays for the scanned bytes.
+    pub(crate) authority: SharedAuthority,
 }
 
 /// Whether other queries may use a result.
@@ -78,7 +81,9 @@ impl Runner {
     pub(crate) async fn run(&self, mut job: Job) -> Result<Vec<PieceResult>, ReadError> {
         let at_once = usize::try_from(job.parallelism.max(1)).unwrap_or(usize::MAX);
         let pieces = std::mem::take(&mut job.pieces);
-        let mut series = SeriesCount::of(&pieces);
+        // An earlier job of the same query may have used up the budget.
+        job.authority.charge(0).map_err(ReadError::Budget)?;
+        let (mut series, count) = (SeriesCount::of(&pieces), pieces.len());
         let mut running = Vec::with_capacity(pieces.len());
         for (index, piece) in pieces.into_iter().enumerate() {
             let answer = self.run_piece(&job, piece);
@@ -90,6 +95,12 @@ impl Runner {
             let mut running = stream::iter(running).buffer_unordered(at_once);
             while let Some((index, answer)) = running.next().await {
                 let answer = answer?;
+                let cost = &answer.summary.statistics;
+                let charged = job.authority.charge(cost.line_bytes.saturating_add(cost.metadata_bytes));
+                // Refusing a complete answer would save nothing.
+                if results.len() + 1 < count {
+                    charged.map_err(ReadError::Budget)?;
+                }
                 series.add(&answer.samples)?;
                 results.push((index, answer));
             }

@@ -16,14 +16,14 @@ use super::harness::{Reply, TestFrontend, TestOptions, done, settle, with_defaul
 const RANGE: &str = "/loki/api/v1/query_range";
 const LOGS: &str = r#"{app="x"}"#;
 
-fn with_cache(test: impl AsyncFnOnce(TestFrontend)) {
+pub(super) fn with_cache(test: impl AsyncFnOnce(TestFrontend)) {
     let mut options = TestOptions::default();
     options.config.query_range.cache_results = true;
     with_frontend(options, test);
 }
 
 /// A worker that reports this version of the stored data.
-fn stored(number: Arc<AtomicU32>) -> impl Fn(&Piece) -> Reply + Send + Sync + 'static {
+pub(super) fn stored(number: Arc<AtomicU32>) -> impl Fn(&Piece) -> Reply + Send + Sync + 'static {
     move |piece: &Piece| {
         let key = u128::from(number.load(Ordering::Relaxed));
         let cache_key = (piece.is_cacheable && key > 0).then_some(key);

@@ -183,7 +183,7 @@ impl TestFrontend {
     }
 }
 
-fn encoded(parameters: &[(&str, &str)]) -> String {
+pub(super) fn encoded(parameters: &[(&str, &str)]) -> String {
     let mut out = String::new();
     for (name, value) in parameters {
         for (text, end) in [(name, '='), (value, '&')] {
@@ -321,6 +321,7 @@ fn settings() -> SharedSettings {
         ingester_client: Default::default(),
         serves_grpc: false,
         has_bucket: false,
+        has_access: false,
         runs_all: true,
     }
 }

@@ -5,6 +5,7 @@ mod caching;
 mod harness;
 mod limits;
 mod pieces;
+mod policies;
 mod queueing;
 mod recorded;
 mod requests;

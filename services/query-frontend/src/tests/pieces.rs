@@ -129,10 +129,10 @@ fn selectors_and_ranges_of_labels() {
 
 /// Returns the tenants, with a star if their rows are hidden.
 fn tenants_of(piece: &Piece) -> Vec<String> {
-    let name = |tenant: &larch_proto::PieceTenant| match &tenant.policy {
+    let name = |tenant: &larch_proto::PieceTenant| match tenant.policy.selectors() {
         None => tenant.tenant.to_string(),
-        Some(policy) => {
-            assert!(policy.any_of.is_empty());
+        Some(any_of) => {
+            assert!(any_of.is_empty());
             format!("{}*", tenant.tenant)
         }
     };

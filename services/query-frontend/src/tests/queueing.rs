@@ -508,12 +508,18 @@ fn logs_one_line_per_query() {
 
 #[test]
 fn logs_statistics_and_headers_if_enabled() {
-    let headers = [("X-Grafana-User", "ann"), ("authorization", "secret")];
+    let headers = [
+        ("X-Grafana-User", "ann"),
+        ("Authorization", "secret"),
+        ("Cookie", "secret"),
+        ("Proxy-Authorization", "secret"),
+        ("X-Larch-Identity", "secret"),
+    ];
     for tells in [false, true] {
         let mut options = TestOptions::default();
         options.config.frontend.query_stats_enabled = tells;
         options.config.frontend.log_queries_longer_than = Span::from_secs(-1);
-        options.config.frontend.log_query_request_headers = vec!["X-Grafana-User".to_owned()];
+        options.config.frontend.log_query_request_headers = headers.map(|(name, _)| name.to_owned()).into();
         let trace = with_frontend(options, async |frontend| {
             frontend.worker(1, 1, nothing);
             let answer = frontend.get_as("acme", RANGE, &[("query", LOGS)], &headers).await;

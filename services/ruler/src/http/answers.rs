@@ -5,10 +5,12 @@ use std::time::Duration;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use http::StatusCode;
 use http::header::{CONTENT_TYPE, HeaderValue};
-use http::{HeaderMap, StatusCode};
-use larch_api::TenantError;
+use http::request::Parts;
+use larch_api::{Authority, TenantAccess, TenantError};
 use larch_logql::Memory;
+use larch_rules::RuleGroup;
 use larch_runtime::{json, plain};
 use larch_types::TenantId;
 use serde_json::{Value, json as value};
@@ -79,9 +81,18 @@ impl IntoResponse for Refusal {
     }
 }
 
-/// The tenant of a request to the rules, with errors as plain text.
-pub(super) fn tenant(ruler: &Ruler, headers: &HeaderMap) -> Result<TenantId, Refusal> {
-    ruler.tenancy.tenant(headers).map_err(|error| Refusal::Text(status(&error), error.to_string()))
+/// The tenant of a request to the rules, with errors as plain text. Rules read all streams, so the caller needs all.
+pub(super) fn access(ruler: &Ruler, head: &Parts) -> Result<TenantAccess, Refusal> {
+    let access = ruler.tenancy.whole_tenant(&head.headers, &head.extensions);
+    access.map_err(|error| Refusal::Text(status(&error), error.to_string()))
+}
+
+/// A group's queries and alerts reveal the logs of its source tenants, so the caller needs all streams of these too.
+pub(super) fn check_source_grants(authority: &dyn Authority, group: &RuleGroup) -> Result<(), Refusal> {
+    let granted = group.source_tenants.iter().try_for_each(|source| authority.require_whole(source));
+    granted.map_err(|denial| {
+        Refusal::Text(StatusCode::FORBIDDEN, format!("the group has source_tenants: {denial}"))
+    })
 }
 
 pub(super) fn status(error: &TenantError) -> StatusCode {

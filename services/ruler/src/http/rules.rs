@@ -6,8 +6,9 @@ use std::sync::Arc;
 use axum::extract::{FromRequest, Path, RawQuery, Request, State};
 use axum::response::Response;
 use bytes::Bytes;
-use http::{HeaderMap, StatusCode};
-use larch_api::Form;
+use http::StatusCode;
+use http::request::Parts;
+use larch_api::{Authority, Form, TenantAccess};
 use larch_logql::Memory;
 use larch_rules::{
     GroupProgram, Rule, RuleBudget, RuleGroup, RuleNamespaces, read_group, write_group, write_namespaces,
@@ -15,7 +16,7 @@ use larch_rules::{
 use larch_types::TenantId;
 use tracing::info;
 
-use super::answers::{MAX_WAIT, Refusal, accepted, tenant, turn, yaml};
+use super::answers::{MAX_WAIT, Refusal, accepted, access, check_source_grants, turn, yaml};
 use super::states::announce;
 use crate::ruler::Ruler;
 use crate::store::{MAX_GROUP_BYTES, StoredGroup};
@@ -33,47 +34,44 @@ struct CheckedGroup {
     text: String,
 }
 
-pub(super) async fn list(
-    State(ruler): State<Arc<Ruler>>,
-    headers: HeaderMap,
-    RawQuery(query): RawQuery,
-) -> Answer {
-    let tenant = tenant(&ruler, &headers)?;
-    listed(&ruler, &tenant, None, query).await
+pub(super) async fn list(State(ruler): State<Arc<Ruler>>, RawQuery(query): RawQuery, head: Parts) -> Answer {
+    listed(&ruler, &access(&ruler, &head)?, None, query).await
 }
 
 pub(super) async fn list_namespace(
     State(ruler): State<Arc<Ruler>>,
     Path(namespace): Path<String>,
-    headers: HeaderMap,
     RawQuery(query): RawQuery,
+    head: Parts,
 ) -> Answer {
-    let tenant = tenant(&ruler, &headers)?;
+    let access = access(&ruler, &head)?;
     check_name("namespace", &namespace)?;
-    listed(&ruler, &tenant, Some(namespace), query).await
+    listed(&ruler, &access, Some(namespace), query).await
 }
 
 pub(super) async fn show_group(
     State(ruler): State<Arc<Ruler>>,
     Path((namespace, group)): Path<(String, String)>,
-    headers: HeaderMap,
+    head: Parts,
 ) -> Answer {
-    let tenant = tenant(&ruler, &headers)?;
+    let TenantAccess { tenant, authority, .. } = access(&ruler, &head)?;
     check_names(&namespace, &group)?;
     let requests = &ruler.requests;
     let _turn = turn(&requests.listings, &tenant).await?;
     let group =
         ruler.rules.objects("GetRuleGroup")?.read(&tenant, &namespace, &group, &requests.workers).await?;
     let group = group.ok_or_else(|| Refusal::not_found("group does not exist"))?;
+    check_source_grants(&*authority, &group)?;
     yaml(requests.workers.run(&tenant, move |_| write_group(&group)).await?, requests.memory.of(&tenant))
 }
 
 pub(super) async fn set_group(
     State(ruler): State<Arc<Ruler>>,
     Path(namespace): Path<String>,
+    head: Parts,
     request: Request,
 ) -> Answer {
-    let tenant = tenant(&ruler, request.headers())?;
+    let TenantAccess { tenant, authority, .. } = access(&ruler, &head)?;
     check_name("namespace", &namespace)?;
     // Before the body is read, so that waiting requests take no memory.
     let turn = turn(&ruler.requests.changes, &tenant).await?;
@@ -83,7 +81,7 @@ pub(super) async fn set_group(
     let (inner, inner_tenant) = (Arc::clone(&ruler), tenant.clone());
     let checked = ruler.requests.workers.run(&tenant, move |is_stopped| {
         let mut budget = RuleBudget::new(inner.requests.memory.of(&inner_tenant), is_stopped);
-        checked(&inner, &inner_tenant, &body, &mut budget)
+        checked(&inner, &inner_tenant, &*authority, &body, &mut budget)
     });
     let group = checked.await??;
     let objects = ruler.rules.objects("SetRuleGroup")?;
@@ -99,9 +97,9 @@ pub(super) async fn set_group(
 pub(super) async fn delete_group(
     State(ruler): State<Arc<Ruler>>,
     Path((namespace, group)): Path<(String, String)>,
-    headers: HeaderMap,
+    head: Parts,
 ) -> Answer {
-    let tenant = tenant(&ruler, &headers)?;
+    let tenant = access(&ruler, &head)?.tenant;
     check_names(&namespace, &group)?;
     if !ruler.rules.objects("DeleteRuleGroup")?.delete(&tenant, &namespace, &group).await? {
         return Err(Refusal::not_found("group does not exist"));
@@ -114,9 +112,9 @@ pub(super) async fn delete_group(
 pub(super) async fn delete_namespace(
     State(ruler): State<Arc<Ruler>>,
     Path(namespace): Path<String>,
-    headers: HeaderMap,
+    head: Parts,
 ) -> Answer {
-    let tenant = tenant(&ruler, &headers)?;
+    let tenant = access(&ruler, &head)?.tenant;
     check_name("namespace", &namespace)?;
     let objects = ruler.rules.objects("DeleteRuleGroup")?;
     let mut groups = objects.list(&tenant).await?;
@@ -134,7 +132,7 @@ pub(super) async fn delete_namespace(
 
 async fn listed(
     ruler: &Ruler,
-    tenant: &TenantId,
+    TenantAccess { tenant, authority, .. }: &TenantAccess,
     namespace: Option<String>,
     query: Option<String>,
 ) -> Answer {
@@ -142,6 +140,9 @@ async fn listed(
     let _turn = turn(&requests.listings, tenant).await?;
     let mut namespaces = ruler.load_rules(tenant, &requests.workers).await?;
     namespaces.retain(|name, _| namespace.as_ref().is_none_or(|wanted| name == wanted));
+    for groups in namespaces.values_mut() {
+        groups.retain(|group| check_source_grants(&**authority, group).is_ok());
+    }
     let memory = requests.memory.of(tenant);
     requests.workers.run(tenant, move |_| shown(namespaces, query.as_deref(), memory)).await?
 }
@@ -194,6 +195,7 @@ fn check_sources(ruler: &Ruler, tenant: &TenantId, group: &RuleGroup) -> Result<
 fn checked(
     ruler: &Ruler,
     tenant: &TenantId,
+    authority: &dyn Authority,
     body: &[u8],
     budget: &mut RuleBudget<'_>,
 ) -> Result<CheckedGroup, Refusal> {
@@ -212,6 +214,7 @@ fn checked(
     if let Some(error) = program.log_query_error() {
         return Err(Refusal::invalid(error));
     }
+    check_source_grants(authority, &program.group)?;
     check_sources(ruler, tenant, &program.group)?;
     let text = write_group(&program.group);
     check_size(text.len())?;

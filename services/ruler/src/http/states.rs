@@ -7,8 +7,9 @@ use std::time::Duration;
 use axum::extract::{RawQuery, State};
 use axum::response::Response;
 use futures_util::future::{join_all, try_join_all};
-use http::{HeaderMap, StatusCode};
-use larch_api::Form;
+use http::StatusCode;
+use http::request::Parts;
+use larch_api::{Authority, Form, TenantAccess};
 use larch_membership::ServiceKind;
 use larch_rpc::CallError;
 use larch_rules::{ActiveAlert, AlertState, RuleKind, RuleProgram};
@@ -25,14 +26,17 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// A client that stores a group waits for the announcement.
 const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// Only groups with source tenants have this key, which Mimir has too.
+const SOURCE_TENANTS: &str = "sourceTenants";
+
 const NEVER: &str = "0001-01-01T00:00:00Z";
 
 pub(super) async fn rules(
     State(ruler): State<Arc<Ruler>>,
-    headers: HeaderMap,
     RawQuery(query): RawQuery,
+    head: Parts,
 ) -> Result<Response, Refusal> {
-    let tenant = tenant(&ruler, &headers)?;
+    let access = access(&ruler, &head)?;
     let invalid = |text: String| Refusal::Json { status: StatusCode::BAD_REQUEST, kind: "bad_data", text };
     let form =
         Form::parse(b"", query.as_deref().unwrap_or_default()).map_err(|error| invalid(error.to_string()))?;
@@ -46,7 +50,7 @@ pub(super) async fn rules(
     let is_wanted = |list: &BTreeSet<String>, value: &Value| {
         list.is_empty() || value.as_str().is_some_and(|value| list.contains(value))
     };
-    listed(&ruler, &tenant, "groups", move |mut found| {
+    listed(&ruler, &access, "groups", move |mut found| {
         found.retain(|group| is_wanted(&files, &group["file"]) && is_wanted(&groups, &group["name"]));
         for group in &mut found {
             if let Some(rules) = group["rules"].as_array_mut() {
@@ -64,9 +68,9 @@ pub(super) async fn rules(
     .await
 }
 
-pub(super) async fn alerts(State(ruler): State<Arc<Ruler>>, headers: HeaderMap) -> Result<Response, Refusal> {
-    let tenant = tenant(&ruler, &headers)?;
-    listed(&ruler, &tenant, "alerts", |groups| {
+pub(super) async fn alerts(State(ruler): State<Arc<Ruler>>, head: Parts) -> Result<Response, Refusal> {
+    let access = access(&ruler, &head)?;
+    listed(&ruler, &access, "alerts", |groups| {
         let mut alerts = Vec::new();
         for mut group in groups {
             for rule in group["rules"].as_array_mut().into_iter().flatten() {
@@ -86,8 +90,8 @@ fn wanted(form: &Form, name: &str) -> BTreeSet<String> {
     form.all(name).chain(form.all(&with_brackets)).map(str::to_owned).collect()
 }
 
-fn tenant(ruler: &Ruler, headers: &HeaderMap) -> Result<TenantId, Refusal> {
-    ruler.tenancy.tenant(headers).map_err(|error| match status(&error) {
+fn access(ruler: &Ruler, head: &Parts) -> Result<TenantAccess, Refusal> {
+    ruler.tenancy.whole_tenant(&head.headers, &head.extensions).map_err(|error| match status(&error) {
         StatusCode::UNAUTHORIZED => Refusal::Text(StatusCode::UNAUTHORIZED, error.to_string()),
         status => Refusal::Json { status, kind: "bad_data", text: error.to_string() },
     })
@@ -97,7 +101,7 @@ fn tenant(ruler: &Ruler, headers: &HeaderMap) -> Result<TenantId, Refusal> {
 /// not answer, because its alerts would look resolved.
 async fn listed(
     ruler: &Ruler,
-    tenant: &TenantId,
+    TenantAccess { tenant, authority, .. }: &TenantAccess,
     key: &'static str,
     select: impl FnOnce(Vec<Value>) -> Vec<Value> + Send + 'static,
 ) -> Result<Response, Refusal> {
@@ -116,14 +120,24 @@ async fn listed(
         };
         groups.extend(answers.map_err(failed)?.into_iter().flatten());
     }
-    let memory = ruler.requests.memory.of(tenant);
+    let (memory, authority) = (ruler.requests.memory.of(tenant), Arc::clone(authority));
     let answer = ruler.requests.workers.run(tenant, move |_| {
         groups.extend(shown_groups(&own));
+        groups.retain(|group| may_see(&*authority, group));
         let name = |group: &Value, key: &str| group[key].as_str().unwrap_or_default().to_owned();
         groups.sort_by_cached_key(|group| (name(group, "file"), name(group, "name")));
         success(key, select(groups), memory)
     });
     answer.await?
+}
+
+/// Alerts show results of a group's source tenants, so the caller needs all streams of these.
+fn may_see(authority: &dyn Authority, group: &Value) -> bool {
+    let mut sources = group[SOURCE_TENANTS].as_array().into_iter().flatten();
+    sources.all(|name| {
+        let source = name.as_str().and_then(|name| name.parse::<TenantId>().ok());
+        source.is_some_and(|source| authority.require_whole(&source).is_ok())
+    })
 }
 
 /// Makes all rulers load the rules of a tenant: one that has none of its groups does so when it is asked for them. The
@@ -150,7 +164,7 @@ fn shown_group(group: &RunningGroup) -> Value {
         .zip(&status.rules)
         .map(|(rule, status)| shown_rule(rule, status))
         .collect();
-    json!({
+    let mut shown = json!({
         "name": group.id.name,
         "file": group.id.namespace,
         "rules": rules,
@@ -158,7 +172,12 @@ fn shown_group(group: &RunningGroup) -> Value {
         "limit": group.group().limit,
         "lastEvaluation": time(status.evaluated_at),
         "evaluationTime": status.took.as_secs_f64(),
-    })
+    });
+    let sources = &group.group().source_tenants;
+    if !sources.is_empty() {
+        shown[SOURCE_TENANTS] = sources.iter().map(TenantId::as_str).collect();
+    }
+    shown
 }
 
 fn shown_rule(rule: &RuleProgram, status: &RuleStatus) -> Value {

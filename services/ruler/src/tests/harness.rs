@@ -9,7 +9,7 @@ use axum::Router;
 use axum::body::Body;
 use http::Request;
 use http_body_util::BodyExt;
-use larch_api::Tenancy;
+use larch_api::{SharedAuthority, Tenancy};
 use larch_limits::LimitsSettings;
 use larch_membership::{Members, ServiceKind};
 use larch_proto::{InstantRequest, InstantResponse, InstantSample, Pair, PushRequest};
@@ -176,6 +176,12 @@ impl Pushes for Frontend {
 }
 
 impl Node {
+    /// The same ruler, for requests of this caller.
+    pub(super) fn for_caller(&self, authority: SharedAuthority) -> Self {
+        let router = self.router.clone().layer(axum::Extension(authority));
+        Self { router, modules: Vec::new(), scope: Scope::default() }
+    }
+
     pub(super) async fn send(&self, method: &str, path: &str, body: &str) -> Answer {
         self.send_as("acme", method, path, body).await
     }
@@ -248,6 +254,7 @@ fn settings() -> SharedSettings {
         ingester_client: Default::default(),
         serves_grpc: false,
         has_bucket: false,
+        has_access: false,
         runs_all: true,
     }
 }

@@ -1,6 +1,7 @@
 //! Rulers in a simulated cluster.
 
 mod api;
+mod grants;
 mod harness;
 mod hostile;
 mod memory;

@@ -15,7 +15,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use larch_proto::{
-    AppendEntry, AppendRequest, AppendStream, CountedLabels, FlushRequest, HistogramRequest, Selection,
+    AccessPolicy, AppendEntry, AppendRequest, AppendStream, CountedLabels, FlushRequest, HistogramRequest,
+    Selection,
 };
 use larch_role::{Host, Service};
 use larch_rpc::{CallContext, CallError, Deadline, Ingester, TenantContext};
@@ -262,7 +263,7 @@ impl History {
         let created = deletes.create(&tenant(of), id, new).await;
         let selection = Selection {
             any_of: Vec::new(),
-            policy: None,
+            policy: AccessPolicy::Unrestricted,
             start: Timestamp::EPOCH,
             end: Timestamp::EPOCH,
             shard: None,

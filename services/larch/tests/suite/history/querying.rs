@@ -9,8 +9,8 @@ use futures_util::stream::unfold;
 use larch_api::Tenancy;
 use larch_membership::{Members, ServiceKind};
 use larch_proto::{
-    Assignment, Direction, Piece, PieceId, PieceTenant, PullRequest, Question, ReportHead, ReportResponse,
-    ResultPart,
+    AccessPolicy, Assignment, Direction, Piece, PieceId, PieceTenant, PullRequest, Question, ReportHead,
+    ReportResponse, ResultPart,
 };
 use larch_role::{Host, TenantLimits};
 use larch_rpc::{CallContext, CallError, CallStream, LocalTransport, WorkQueue};
@@ -73,6 +73,7 @@ fn settings() -> SharedSettings {
         ingester_client: Default::default(),
         serves_grpc: false,
         has_bucket: false,
+        has_access: false,
         runs_all: true,
     }
 }
@@ -187,7 +188,7 @@ impl Queue {
         let context = context(tenant);
         let piece = Piece {
             id,
-            tenants: vec![PieceTenant { tenant: context.tenant, policy: None }],
+            tenants: vec![PieceTenant { tenant: context.tenant, policy: AccessPolicy::Unrestricted }],
             question,
             start: BASE.plus(Span::from_hours(-24)),
             end: end().plus(Span::from_hours(24)),

@@ -36,7 +36,9 @@ impl Execution<'_> {
                 any_of.push(selector);
             }
         }
-        let bytes = self.estimate_bytes(tenants, any_of, rare_needles(&scans), range).await?;
+        // Hidden streams can put a needle into a chunk. The size would then decide on limits and pieces, which the caller sees.
+        let needles = if self.request.access.is_restricted() { Vec::new() } else { rare_needles(&scans) };
+        let bytes = self.estimate_bytes(tenants, any_of, needles, range).await?;
         let limit = self.limits.query_bytes;
         if limit > 0 && bytes > limit {
             let (requested, limit) = (ByteSize::bytes(bytes), ByteSize::bytes(limit));

@@ -27,6 +27,7 @@ pub(super) fn describe_piece(piece: &Piece) -> ExplainedPiece {
         path: AnswerPath::Unknown,
         reasons: Vec::new(),
         cost: Default::default(),
+        shows_scans: true,
         queued: Default::default(),
     }
 }

@@ -19,7 +19,7 @@ impl Execution<'_> {
         params: &FieldsRequest,
     ) -> Result<(QueryResult, usize), ReadError> {
         let TenantSelection { tenants, expr, query } =
-            select_tenants(&self.request.tenants, expr, &params.query)?;
+            select_tenants(&self.request.access, expr, &params.query)?;
         self.check_enabled()?;
         let question = Question::Fields { query, names: params.names.clone() };
         let template = self.piece_template(tenants, 0);

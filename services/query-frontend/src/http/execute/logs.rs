@@ -75,7 +75,7 @@ impl Execution<'_> {
         let LogParams { bounds, limit, direction, interval, page } = params;
         let Some(Bounds { start, end }) = self.clamp(bounds)? else { return Ok(QueryResult::default()) };
         let TenantSelection { tenants, expr, query: text } =
-            select_tenants(&self.request.tenants, expr, text)?;
+            select_tenants(&self.request.access, expr, text)?;
         let range = page.unwrap_or_default().narrow((start, end), direction);
         let query = LogQuery { tenants, expr, text, range, direction, limit, interval, page };
         self.check_enabled()?;

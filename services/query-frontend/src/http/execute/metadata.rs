@@ -31,7 +31,7 @@ impl Execution<'_> {
         for matchers in &selectors {
             check_internal(matchers, &self.request.tags)?;
         }
-        let tenants = select_tenants_of_selectors(&self.request.tenants, selectors.iter_mut().collect())?;
+        let tenants = select_tenants_of_selectors(&self.request.access, selectors.iter_mut().collect())?;
         let any_of = selectors.into_iter().map(|matchers| Selector { matchers }).collect();
         let Some(Bounds { start, end }) = self.clamp(bounds)? else { return Ok(None) };
         Ok(Some(StreamSelection { tenants, any_of, range: (start, end) }))

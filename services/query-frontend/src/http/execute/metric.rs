@@ -172,7 +172,7 @@ impl Execution<'_> {
         }
         let (now, plan) = (self.request.now, plan.clone());
         let (pool, tenant) =
-            (Arc::clone(&self.frontend.merges), paying_tenant(&self.request.tenants).clone());
+            (Arc::clone(&self.frontend.merges), paying_tenant(&self.request.access.tenants).clone());
         // Merging thousands of steps of hundreds of series would delay other requests.
         let join = move |stop: &StopFlag| {
             // The same expression always gives the same split.
@@ -182,7 +182,7 @@ impl Execution<'_> {
             let whole = whole.within(&QueryBudget::of_tenant(MERGE_MEMORY, &pool, &tenant, stop.clone()));
             join::subqueries(whole, &mut results, &origins, step, stop)
         };
-        let joined = compute(self.frontend, &self.request.tenants, join).await??;
+        let joined = compute(self.frontend, &self.request.access.tenants, join).await??;
         joined.ok_or_else(|| ReadError::Malformed("the split of the query changed".to_owned()))
     }
 
@@ -191,13 +191,13 @@ impl Execution<'_> {
         let limits = EvalLimits { max_series: usize::MAX, max_range: None, max_memory: CONSTANT_MEMORY };
         let now = self.request.now;
         let (pool, tenant) =
-            (Arc::clone(&self.frontend.merges), paying_tenant(&self.request.tenants).clone());
+            (Arc::clone(&self.frontend.merges), paying_tenant(&self.request.access.tenants).clone());
         let evaluate = move |stop: &StopFlag| {
             let budget = QueryBudget::of_tenant(CONSTANT_MEMORY, &pool, &tenant, stop.clone());
             let evaluation = MetricEvaluation::new(&query.expr, query.steps, now, &limits)?;
             evaluation.within(&budget).finish_while(|| !stop.is_set())
         };
-        compute(self.frontend, &self.request.tenants, evaluate).await??.ok_or(ReadError::Cancelled)
+        compute(self.frontend, &self.request.access.tenants, evaluate).await??.ok_or(ReadError::Cancelled)
     }
 }
 

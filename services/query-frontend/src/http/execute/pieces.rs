@@ -4,7 +4,7 @@
 use std::mem::size_of;
 
 use larch_logql::Memory;
-use larch_proto::{LabelsQuery, NeedleGroup, Piece, Question, Selector};
+use larch_proto::{LabelsQuery, NeedleGroup, Piece, PieceTenant, Question, Selector};
 use larch_types::Matcher;
 
 use crate::error::ReadError;
@@ -56,8 +56,11 @@ fn text_bytes(piece: &Piece) -> usize {
             selector_bytes(any_of)
         }
     };
-    let tenants: usize = piece.tenants.iter().map(|one| NAME_BYTES + one.tenant.as_str().len()).sum();
-    question + tenants + piece.query_tags.len()
+    question + piece.tenants.iter().map(tenant_bytes).sum::<usize>() + piece.query_tags.len()
+}
+
+fn tenant_bytes(PieceTenant { tenant, policy }: &PieceTenant) -> usize {
+    NAME_BYTES + tenant.as_str().len() + policy.selectors().map_or(0, selector_bytes)
 }
 
 fn selector_bytes(any_of: &[Selector]) -> usize {
