@@ -1,4 +1,4 @@
-//! gRPC calls without TLS, as collectors and strangers make them. The caller encodes the messages.
+//! gRPC calls, as collectors and strangers make them. The caller encodes the messages.
 
 use std::net::SocketAddr;
 
@@ -8,7 +8,7 @@ use hyper::body::Frame;
 use larch_testkit::http::DEADLINE;
 use tonic::body::Body;
 use tonic::codegen::tokio_stream::pending;
-use tonic::transport::Channel;
+use tonic::transport::{Channel, ClientTlsConfig, Endpoint};
 use tonic::{Code, Status};
 use tower::ServiceExt;
 
@@ -22,8 +22,32 @@ pub fn call_grpc(
     tenant: Option<&str>,
     message: &[u8],
 ) -> Result<Bytes, Status> {
+    call_once(&plain(address), method, tenant, message)
+}
+
+/// Like [`call_grpc`], with TLS.
+pub fn call_grpc_with_tls(
+    address: SocketAddr,
+    tls: ClientTlsConfig,
+    method: &str,
+    message: &[u8],
+) -> Result<Bytes, Status> {
+    let endpoint = Channel::from_shared(format!("https://{address}")).expect("an address");
+    call_once(&endpoint.tls_config(tls).expect("valid certificates"), method, None, message)
+}
+
+fn plain(address: SocketAddr) -> Endpoint {
+    Channel::from_shared(format!("http://{address}")).expect("an address")
+}
+
+fn call_once(
+    endpoint: &Endpoint,
+    method: &str,
+    tenant: Option<&str>,
+    message: &[u8],
+) -> Result<Bytes, Status> {
     let framed = [&[0], &(message.len() as u32).to_be_bytes()[..], message].concat();
-    let call = call(address, method, tenant, Body::new(Full::new(Bytes::from(framed))));
+    let call = call(endpoint, method, tenant, Body::new(Full::new(Bytes::from(framed))));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     runtime.block_on(async { tokio::time::timeout(DEADLINE, call).await }).expect("a response in time")
 }
@@ -31,16 +55,16 @@ pub fn call_grpc(
 /// Starts a call on a new connection and never sends its message. Resolves when the server ends it.
 pub async fn stall_grpc(address: SocketAddr, method: &str, tenant: &str) -> Result<Bytes, Status> {
     let silence = StreamBody::new(pending::<Result<Frame<Bytes>, Status>>());
-    call(address, method, Some(tenant), Body::new(silence)).await
+    call(&plain(address), method, Some(tenant), Body::new(silence)).await
 }
 
-async fn call(address: SocketAddr, method: &str, tenant: Option<&str>, body: Body) -> Result<Bytes, Status> {
+async fn call(endpoint: &Endpoint, method: &str, tenant: Option<&str>, body: Body) -> Result<Bytes, Status> {
     let mut request =
         http::Request::post(method).header("content-type", "application/grpc").header("te", "trailers");
     if let Some(tenant) = tenant {
         request = request.header("x-scope-orgid", tenant);
     }
-    let channel = Channel::from_shared(format!("http://{address}")).expect("an address").connect_lazy();
+    let channel = endpoint.connect_lazy();
     let response = channel.oneshot(request.body(body).expect(method)).await;
     let (head, body) = response.map_err(|error| Status::from_error(error.into()))?.into_parts();
     let body = body.collect().await?;

@@ -22,7 +22,7 @@ pub use cases::{check_against_list, ids_listed, read_cases, text};
 pub use clock::{now, time_marks_resolved};
 pub use cluster::{Cluster, Node, REPLICATED, node};
 pub use encode::{deflate, expand, gunzip, gzip, protobuf_field, push_request, snappy_literals, varint};
-pub use grpc::{call_grpc, stall_grpc};
+pub use grpc::{call_grpc, call_grpc_with_tls, stall_grpc};
 pub use larch_client::TailEvent;
 pub use push::{PUSH, push_json, push_protobuf};
 pub use pushes::{RECORDED_PUSHES, RECORDED_PUSHES_NOT_YET, replay_pushes};

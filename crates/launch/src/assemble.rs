@@ -162,7 +162,8 @@ fn grpc_server(
 
 fn member_trust(host: &Host) -> MemberTrust {
     let accepts_certificates = host.settings.members_have_certificates();
-    MemberTrust { keyring: host.members.keyring().clone(), accepts_certificates }
+    let member_names = host.settings.memberlist.member_certificate_names.clone();
+    MemberTrust { keyring: host.members.keyring().clone(), accepts_certificates, member_names }
 }
 
 /// Builds all roles and joins their parts.

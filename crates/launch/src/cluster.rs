@@ -10,7 +10,7 @@ use if_addrs::Interface;
 use larch_membership::{Gossip, GossipOptions, MemberState, Members, ProcessInfo, ServiceKind};
 use larch_role::Host;
 use larch_rpc::{ClusterTransport, LocalTransport, Transport};
-use larch_runtime::{Env, Module, Scope, StartError};
+use larch_runtime::{ClientCertificates, Env, Module, Scope, StartError};
 use larch_segment::FormatVersion;
 use larch_settings::SharedSettings;
 use larch_store::{Backend, Note};
@@ -18,6 +18,7 @@ use larch_types::{Address, NodeId};
 
 use crate::allocator::anonymous_memory;
 use crate::isolation::Isolation;
+use crate::secret::Secrets;
 use crate::version;
 
 /// Roles that announce themselves under their own node id.
@@ -72,6 +73,7 @@ pub(crate) fn find_place(
             grpc_socket: None,
         });
     }
+    Secrets::check(settings)?;
     let ip = match own_ip(settings) {
         Err(_) if !settings.has_seeds() => Ipv4Addr::LOCALHOST.into(),
         ip => ip?,
@@ -237,6 +239,9 @@ impl Module for Announcement {
 
     fn start<'a>(&'a self, scope: &'a Scope) -> BoxFuture<'a, Result<(), StartError>> {
         Box::pin(async {
+            // All roles have created their clients by now.
+            let clients = self.members.keyring().certificates();
+            ClientCertificates::watch(clients, "grpc_client_tls", &self.host.env, &self.host.metrics, scope);
             for (kind, node) in &self.services {
                 self.members.join(*kind, *node, self.here.clone());
             }

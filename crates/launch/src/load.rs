@@ -84,7 +84,8 @@ pub(crate) fn load(
     let mut reader = Reader::new(schema, &tree);
     let mut blocks = Blocks::reading(&mut reader);
     let mut shared = SharedSettings { serves_grpc, runs_all, ..SharedSettings::configure(&mut blocks) };
-    let access = blocks.section("access");
+    let access: AccessSettings = blocks.section("access");
+    shared.has_access = access.is_enabled();
     // Opening the store reports invalid settings.
     let store = larch_store::Backend::choose(&shared.common.storage, &shared.storage, &shared.schema);
     shared.has_bucket = store.is_ok_and(|store| store.is_bucket());

@@ -2,7 +2,7 @@
 //!
 //! Older versions use no key for calls, and none for gossip unless a secret is configured. So that they can be upgraded one
 //! by one, a cluster is *open* to them if its bucket has ingesters but was never closed. It closes for good once all
-//! members have keys.
+//! members have keys. A process with access control is never open.
 
 use std::fs::OpenOptions;
 use std::io::{self, Write};
@@ -89,6 +89,27 @@ impl Secrets {
     /// Every process has the metric.
     pub(crate) fn declare(metrics: &Registry) {
         metrics.gauge(OPEN).with([]);
+    }
+
+    /// Refuses settings with which a stranger could become a member, and so bypass access control.
+    ///
+    /// A single process may keep the secret in its bucket: it is closed from the start, and needs no further setting.
+    pub(crate) fn check(settings: &SharedSettings) -> Result<(), StartError> {
+        let memberlist = &settings.memberlist;
+        if settings.has_access && settings.has_seeds() && memberlist.cluster_secret.is_empty() {
+            return Err(StartError::new(
+                "a cluster with access.file needs memberlist.cluster_secret, because its members bypass access control: \
+                 give all processes the same value from `openssl rand -hex 32`. To restart a running cluster one process \
+                 at a time, also set memberlist.previous_cluster_secret to `bucket` until all have it",
+            ));
+        }
+        if settings.has_access && memberlist.previous_cluster_secret.reveal() == NO_SECRET {
+            return Err(StartError::new(
+                "memberlist.previous_cluster_secret is `none`, so strangers could join and bypass access.file: give all \
+                 processes the secret first, and then remove this setting",
+            ));
+        }
+        Ok(())
     }
 
     async fn start(&self, scope: &Scope) -> Result<(), StartError> {
@@ -309,8 +330,9 @@ impl BucketSecret {
                 .cloned()
                 .collect();
             let had_no_secret = self.is_open == Some(true) && self.configured.is_empty();
-            keys.allows_plain_gossip = had_no_secret || previous == NO_SECRET;
-            keys.is_closed = self.is_open == Some(false) && previous != NO_SECRET;
+            let has_access = self.module.settings.has_access;
+            keys.allows_plain_gossip = !has_access && (had_no_secret || previous == NO_SECRET);
+            keys.is_closed = has_access || (self.is_open == Some(false) && previous != NO_SECRET);
         });
     }
 

@@ -27,6 +27,9 @@ pub struct MemberlistSettings {
     pub cluster_secret: Secret,
     /// A second secret that is accepted during a rotation. `bucket` is the one in the bucket, and `none` is no secret.
     pub previous_cluster_secret: Secret,
+    /// DNS or URI names of the client certificates that make a member on the gRPC port. Empty accepts every certificate
+    /// of its CA, but none with `access.file`; members then use the secret.
+    pub member_certificate_names: Vec<String>,
     /// Must stay off: gossip uses UDP, and is always encrypted.
     pub tls_enabled: bool,
 }
@@ -44,6 +47,7 @@ impl Default for MemberlistSettings {
             cluster_label: String::new(),
             cluster_secret: Secret::default(),
             previous_cluster_secret: Secret::default(),
+            member_certificate_names: Vec::new(),
             tls_enabled: false,
         }
     }
@@ -106,6 +110,7 @@ mod tests {
             cluster_label: ""
             cluster_secret: ""
             previous_cluster_secret: ""
+            member_certificate_names: []
             tls_enabled: false
         "#]]
         .assert_eq(&defaults::<MemberlistSettings>());

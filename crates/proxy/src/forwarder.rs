@@ -17,8 +17,10 @@ use larch_api::{ORG_ID, Tenancy};
 use larch_membership::{Members, ServiceKind};
 use larch_role::{Host, TenantLimits};
 use larch_rpc::GrpcClientSettings;
-use larch_runtime::{Env, MemberConnector, Module, Scope, ServerSettings, StartError, StopPhase, plain};
-use larch_telemetry::{Counter, Family, Spec};
+use larch_runtime::{
+    ClientCertificates, Env, MemberConnector, Module, Scope, ServerSettings, StartError, StopPhase, plain,
+};
+use larch_telemetry::{Counter, Family, Registry, Spec};
 use larch_types::{Address, Span, TenantSet, with_causes};
 use tracing::debug;
 
@@ -31,6 +33,7 @@ use crate::tunnel;
 /// Forwards the requests of one process.
 pub struct Forwarder {
     env: Env,
+    metrics: Registry,
     server: ServerSettings,
     /// TLS of connections to other processes.
     client: GrpcClientSettings,
@@ -69,6 +72,7 @@ impl Forwarder {
     pub fn new(host: &Host) -> Arc<Self> {
         Arc::new(Self {
             env: host.env.clone(),
+            metrics: host.metrics.clone(),
             server: host.settings.server.clone(),
             client: host.settings.ingester_client.grpc_client_config.clone(),
             tenancy: host.tenancy.clone(),
@@ -113,6 +117,8 @@ impl Forwarder {
             keyring: Some(self.members.keyring().clone()),
             certificates,
             prefers_certificates,
+            // The HTTP port has no members.
+            member_names: Vec::new(),
         })
     }
 
@@ -263,7 +269,10 @@ impl Module for Forwarder {
 
     fn start<'a>(&'a self, scope: &'a Scope) -> BoxFuture<'a, Result<(), StartError>> {
         Box::pin(async {
-            let connections = Connections::new(scope.clone(), self.connector()?, &self.server);
+            let connector = self.connector()?;
+            let clients = Vec::from_iter(connector.certificates.clone());
+            ClientCertificates::watch(clients, "forwarder_tls", &self.env, &self.metrics, scope);
+            let connections = Connections::new(scope.clone(), connector, &self.server);
             self.running.get_or_init(|| Links { connections, tunnels: scope.child() });
             Ok(())
         })

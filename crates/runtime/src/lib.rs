@@ -55,13 +55,13 @@ pub use reload::FileWatch;
 pub use scope::{Failure, LateTasks, Scope};
 
 pub use server::{
-    AdminPages, BodyError, BoundedBody, BuildDetails, Guard, MemberTrust, Routes, Server, json, plain,
-    raise_descriptor_limit,
+    AdminPages, BodyError, BoundedBody, BuildDetails, Guard, MemberTrust, Routes, SECRET_HEADERS, Server,
+    json, plain, raise_descriptor_limit,
 };
 pub use settings::{ClientAuthType, ServerSettings, ServerTlsSettings, TlsVersion, client_tls_files};
 pub use signal::Signals;
 pub use tls::{
-    ClientCertificates, ClientTls, ClusterKey, Keyring, Keys, MEMBER_PROTOCOL, MemberConnector, Stream,
-    TlsError,
+    CertificateNames, ClientCertificates, ClientTls, ClusterKey, Keyring, Keys, MEMBER_PROTOCOL,
+    MemberConnector, Stream, TlsError,
 };
 pub use watch::OrderedWatch;

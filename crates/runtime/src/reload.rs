@@ -73,10 +73,58 @@ impl Job for FileWatch {
         match &result {
             Ok(()) if self.loaded.is_empty() => {}
             Ok(()) => info!(files = self.name, "reloaded changed files"),
-            Err(error) => error!(files = self.name, error, "changed files are invalid; their previous version stays in use"),
+            Err(error) => error!(
+                files = self.name,
+                error, "changed files are invalid; their previous version stays in use"
+            ),
         }
         self.failed.set(i64::from(result.is_err()));
         self.loaded.clone_from(&self.seen);
         Next::Wait
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use parking_lot::Mutex;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_change_is_loaded_once_after_it_has_settled() {
+        let folder = tempfile::tempdir().unwrap();
+        let (path, loads) = (folder.path().join("number"), Arc::new(Mutex::new(Vec::new())));
+        let (file, all) = (path.clone(), Arc::clone(&loads));
+        let reload = move || {
+            let text = std::fs::read_to_string(&file).map_err(|error| error.to_string())?;
+            all.lock().push(text.parse::<u32>().map_err(|error| error.to_string())?);
+            Ok(())
+        };
+        let mut watch =
+            FileWatch::new(&Env::system(), &Registry::default(), "test", vec![path.clone()], reload);
+        // The content at each poll, all loads until then, and the metric.
+        for (content, loaded, failed) in [
+            (Some("1"), &[][..], 0),
+            (Some("1"), &[1], 0),
+            (Some("1"), &[1], 0),
+            (Some("2"), &[1], 0),
+            (Some("23"), &[1], 0),
+            (Some("23"), &[1, 23], 0),
+            (Some("broken"), &[1, 23], 0),
+            (Some("broken"), &[1, 23], 1),
+            (None, &[1, 23], 1),
+            (None, &[1, 23], 1),
+            (Some("23"), &[1, 23], 1),
+            (Some("23"), &[1, 23, 23], 0),
+        ] {
+            match content {
+                Some(text) => std::fs::write(&path, text).unwrap(),
+                None => drop(std::fs::remove_file(&path)),
+            }
+            watch.run_once(Timestamp::EPOCH).await;
+            assert_eq!((&loads.lock()[..], watch.failed.get()), (loaded, failed), "{content:?}");
+        }
     }
 }

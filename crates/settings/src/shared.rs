@@ -32,6 +32,8 @@ pub struct SharedSettings {
     pub runs_all: bool,
     /// Whether the object store is one that other machines can use too.
     pub has_bucket: bool,
+    /// Whether access control is on.
+    pub has_access: bool,
 }
 
 impl SharedSettings {
@@ -53,6 +55,7 @@ impl SharedSettings {
             serves_grpc: true,
             runs_all: false,
             has_bucket: false,
+            has_access: false,
         }
     }
 
@@ -82,13 +85,19 @@ impl SharedSettings {
             .map_err(|error| StartError::caused_by("set up TLS of a gRPC client", error))?;
         settings.connector.keyring = Some(members.keyring().clone());
         settings.connector.prefers_certificates = self.members_have_certificates() && has_certificate(client);
+        settings.connector.member_names.clone_from(&self.memberlist.member_certificate_names);
+        if let Some(certificates) = &settings.connector.certificates {
+            members.keyring().add_certificates(certificates.clone());
+        }
         Ok(GrpcTransport::new(settings))
     }
 
     /// Otherwise only collectors have certificates, if anybody does.
     pub fn members_have_certificates(&self) -> bool {
         let verifies = self.server.grpc_tls_config.client_auth_type.verifies();
-        self.has_seeds() && verifies && has_certificate(&self.ingester_client.grpc_client_config)
+        // Members bypass access control, and their authority may sign for collectors too.
+        let is_safe = !self.has_access || !self.memberlist.member_certificate_names.is_empty();
+        self.has_seeds() && verifies && is_safe && has_certificate(&self.ingester_client.grpc_client_config)
     }
 }
 

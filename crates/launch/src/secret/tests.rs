@@ -15,7 +15,16 @@ fn store(world: &World) -> Store {
 }
 
 async fn start(world: &World, scope: &Scope, current: &str, previous: &str) -> Secrets {
-    let mut settings = SharedSettings::default();
+    start_from(SharedSettings::default(), world, scope, current, previous).await
+}
+
+async fn start_from(
+    mut settings: SharedSettings,
+    world: &World,
+    scope: &Scope,
+    current: &str,
+    previous: &str,
+) -> Secrets {
     settings.memberlist.join_members = vec!["seed".to_owned()];
     settings.memberlist.cluster_secret = Secret::new(current);
     settings.memberlist.previous_cluster_secret = Secret::new(previous);
@@ -180,5 +189,19 @@ fn a_process_without_the_secret_says_why_it_waits() {
         world.store.refuse(0);
         world.env.sleep(Duration::from_secs(10)).await;
         assert_eq!(secrets.unready(), None);
+    });
+}
+
+#[test]
+fn an_old_cluster_is_never_open_with_access_control() {
+    run(1, async |world| {
+        add_ingester(&world).await;
+        let (scope, settings) =
+            (Scope::default(), SharedSettings { has_access: true, ..SharedSettings::default() });
+        let secrets = start_from(settings, &world, &scope, "configured", "bucket").await;
+        secrets.members.set_others(vec![ingester(true)]);
+        world.env.sleep(Duration::from_mins(2)).await;
+        let keys = secrets.members.keyring().get();
+        assert!(keys.is_closed && !keys.allows_plain_calls() && !keys.allows_plain_gossip);
     });
 }

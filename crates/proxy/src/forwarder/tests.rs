@@ -66,6 +66,7 @@ async fn forwarder(distributor: SocketAddr) -> Arc<Forwarder> {
         members,
         forwarded: metrics.counter(FORWARDED),
         failed: metrics.counter(FAILED),
+        metrics,
         running: OnceLock::new(),
     });
     forwarder.start(&Scope::default()).await.unwrap();

@@ -1,7 +1,6 @@
 //! Connection parameters, and their conversion from the configuration.
 
 use std::num::NonZeroUsize;
-use std::sync::Arc;
 use std::time::Duration;
 
 use larch_runtime::{ClientCertificates, ClientTls, MEMBER_PROTOCOL, MemberConnector, TlsError};
@@ -100,10 +99,8 @@ impl GrpcClientSettings {
             insecure_skip_verify: self.tls_insecure_skip_verify,
             min_version: self.tls_min_version,
         };
-        let mut config = tls.config()?;
-        config.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
         let server_name = (!self.tls_server_name.is_empty()).then(|| self.tls_server_name.clone());
-        Ok(ClientCertificates { config: Arc::new(config), server_name })
+        ClientCertificates::read(tls, protocols, server_name)
     }
 }
 

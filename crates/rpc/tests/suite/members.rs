@@ -66,7 +66,8 @@ async fn processes_need_one_secret_in_common() {
         (None, &["a", "plain"], true),
     ] {
         let scope = Scope::default();
-        let trust = MemberTrust { keyring: keyring(receiver), accepts_certificates: true };
+        let trust =
+            MemberTrust { keyring: keyring(receiver), accepts_certificates: true, member_names: Vec::new() };
         let address = serve(&scope, trust, ServerTlsSettings::default()).await;
         assert_eq!(is_served(&client(caller.map(keyring)), &address).await, works, "{caller:?} {receiver:?}");
     }
@@ -110,14 +111,14 @@ async fn a_certificate_makes_a_member_only_if_members_have_certificates() {
     };
     for accepts_certificates in [true, false] {
         let scope = Scope::default();
-        let trust = MemberTrust { keyring: keyring(&["a"]), accepts_certificates };
+        let trust = MemberTrust { keyring: keyring(&["a"]), accepts_certificates, member_names: Vec::new() };
         let address = serve(&scope, trust, tls.clone()).await;
         let with = |settings| GrpcTransport::new(GrpcSettings::from_client(settings).unwrap());
         assert_eq!(is_served(&with(&known), &address).await, accepts_certificates);
         assert!(!is_served(&with(&anonymous), &address).await);
         assert!(!is_served(&client(None), &address).await);
         // During a rollout of certificates, the key reaches the servers that do not take them yet.
-        let without_tls = MemberTrust { keyring: keyring(&["a"]), accepts_certificates: false };
+        let without_tls = MemberTrust { keyring: keyring(&["a"]), ..MemberTrust::default() };
         let without_tls = serve(&scope, without_tls, ServerTlsSettings::default()).await;
         for (secret, address, works) in
             [("a", &address, true), ("b", &address, accepts_certificates), ("a", &without_tls, true)]

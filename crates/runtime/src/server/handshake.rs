@@ -5,18 +5,21 @@
 //! | the peer sends | it gets | and is a member |
 //! |---|---|---|
 //! | a TLS hello that names a cluster key | TLS with this key | yes |
-//! | another TLS hello | TLS with the configured certificate, if there is one | with a trusted certificate |
+//! | another TLS hello | TLS with the configured certificate, if there is one | with a member's certificate |
 //! | plain text | plain text, unless the port requires TLS | no |
 
 use std::io;
+use std::pin::pin;
 use std::sync::Arc;
 
-use rustls::ServerConfig;
+use futures_util::future::select;
+use rustls::pki_types::CertificateDer;
 use rustls::server::Acceptor;
 use tokio::net::TcpStream;
+use tokio::sync::watch;
 use tokio_rustls::LazyConfigAcceptor;
 
-use crate::tls::{ClusterKey, KEY_DOMAIN, Keyring, Stream, buffered};
+use crate::tls::{CertificateNames, ClusterKey, KEY_DOMAIN, Keyring, PortTls, Stream, buffered};
 
 /// First byte of a TLS handshake. No HTTP request starts with it.
 const TLS_HANDSHAKE: u8 = 0x16;
@@ -27,6 +30,8 @@ pub struct MemberTrust {
     pub keyring: Keyring,
     /// Whether a verified client certificate makes a member.
     pub accepts_certificates: bool,
+    /// If there are any, the certificate also needs one of these names. Its authority may sign for collectors too.
+    pub member_names: Vec<String>,
 }
 
 /// The reason why a peer counts as a member.
@@ -38,16 +43,30 @@ pub(super) enum Credential {
 }
 
 pub(super) struct Handshake {
-    /// The configured certificate of the port.
-    pub(super) certificate: Option<Arc<ServerConfig>>,
+    /// The configured certificate of the port, in its latest valid version.
+    pub(super) certificate: Option<watch::Sender<Arc<PortTls>>>,
     pub(super) allows_plain_text: bool,
     pub(super) trust: MemberTrust,
 }
 
 pub(super) struct AcceptedStream {
     pub(super) stream: Box<dyn Stream>,
+    pub(super) peer: Peer,
+}
+
+/// The identity that a peer has proved.
+#[derive(Default)]
+pub(super) struct Peer {
     /// `None` for a stranger.
     pub(super) credential: Option<Credential>,
+    pub(super) certificate: Option<PeerCertificate>,
+}
+
+/// A verified client certificate.
+pub(super) struct PeerCertificate {
+    pub(super) names: CertificateNames,
+    chain: Vec<CertificateDer<'static>>,
+    verified_by: Arc<PortTls>,
 }
 
 impl Handshake {
@@ -56,7 +75,8 @@ impl Handshake {
         let keys = self.trust.keyring.get();
         let unchecked = keys.allows_plain_calls().then_some(Credential::Unchecked);
         if self.allows_plain_text && first_byte != TLS_HANDSHAKE {
-            return Ok(AcceptedStream { stream: Box::new(stream), credential: unchecked });
+            let peer = Peer { credential: unchecked, certificate: None };
+            return Ok(AcceptedStream { stream: Box::new(stream), peer });
         }
         let start = LazyConfigAcceptor::new(Acceptor::default(), buffered(stream)).await?;
         let name = start.client_hello().server_name().unwrap_or_default().to_owned();
@@ -66,17 +86,43 @@ impl Handshake {
                 return Err(io::Error::other("the peer has another secret"));
             };
             let stream = start.into_stream(Arc::clone(&key.server)).await?;
-            return Ok(AcceptedStream { stream: Box::new(stream), credential: Some(Credential::Key(key)) });
+            let peer = Peer { credential: Some(Credential::Key(key)), certificate: None };
+            return Ok(AcceptedStream { stream: Box::new(stream), peer });
         }
-        let certificate = self.certificate.clone().ok_or_else(|| io::Error::other("the port has no TLS"))?;
-        let stream = start.into_stream(certificate).await?;
-        let is_trusted = self.trust.accepts_certificates && stream.get_ref().1.peer_certificates().is_some();
-        let credential = if is_trusted { Some(Credential::Certificate) } else { unchecked };
-        Ok(AcceptedStream { stream: Box::new(stream), credential })
+        let versions = self.certificate.as_ref().ok_or_else(|| io::Error::other("the port has no TLS"))?;
+        let tls = Arc::clone(&versions.borrow());
+        let stream = start.into_stream(Arc::clone(&tls.config)).await?;
+        // A port asks for certificates only if it verifies them.
+        let certificate = stream.get_ref().1.peer_certificates().map(|chain| PeerCertificate {
+            names: CertificateNames::of_chain(chain),
+            chain: chain.to_vec(),
+            verified_by: tls,
+        });
+        let is_member = self.trust.accepts_certificates
+            && certificate.as_ref().is_some_and(|shown| shown.names.is_member(&self.trust.member_names));
+        let credential = if is_member { Some(Credential::Certificate) } else { unchecked };
+        Ok(AcceptedStream { stream: Box::new(stream), peer: Peer { credential, certificate } })
     }
 
-    /// Resolves when the credential no longer makes a member.
-    pub(super) async fn expiry(&self, credential: Option<&Credential>) {
+    /// Resolves when the proof of a peer is no longer valid.
+    pub(super) async fn expiry(&self, peer: &Peer) {
+        let credential = pin!(self.credential_expiry(peer.credential.as_ref()));
+        select(credential, pin!(self.certificate_expiry(peer.certificate.as_ref()))).await;
+    }
+
+    /// Verifies the certificate again after each reload, which may have removed its authority.
+    async fn certificate_expiry(&self, certificate: Option<&PeerCertificate>) {
+        let (Some(certificate), Some(versions)) = (certificate, &self.certificate) else {
+            return std::future::pending().await;
+        };
+        let refuses = |tls: &Arc<PortTls>| {
+            !Arc::ptr_eq(tls, &certificate.verified_by) && !tls.trusts(&certificate.chain)
+        };
+        // Waiting fails only without a sender, and `self` holds that.
+        drop(versions.subscribe().wait_for(refuses).await);
+    }
+
+    async fn credential_expiry(&self, credential: Option<&Credential>) {
         let keyring = &self.trust.keyring;
         match credential {
             Some(Credential::Key(key)) => keyring.wait_until(|keys| !keys.keys.contains(key)).await,

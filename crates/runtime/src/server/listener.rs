@@ -22,7 +22,7 @@ use tracing::{debug, warn};
 use crate::Scope;
 use crate::server::body::keep_with_body;
 use crate::server::connections::{Admission, CLOSE_TIME, Connection, Connections};
-use crate::server::handshake::{AcceptedStream, Credential, Handshake};
+use crate::server::handshake::{AcceptedStream, Handshake, Peer};
 use crate::server::io::{ClientTimeouts, GuardedIo};
 use crate::server::path::{PathCleanup, clean};
 use crate::server::unread::UnreadAnswers;
@@ -147,7 +147,7 @@ struct ConnectionServer {
 enum CloseReason {
     Stop,
     Age,
-    /// The peer is no longer a member.
+    /// The key or the certificate of the peer is no longer trusted.
     Expired,
     /// It was idle for too long, or another client needs its permit.
     Idle,
@@ -165,7 +165,8 @@ impl ConnectionServer {
     ) -> std::io::Result<Option<AcceptedStream>> {
         // Responses are written in large pieces, so waiting for more data would only delay them.
         stream.set_nodelay(true)?;
-        let closed = pin!(self.asked_to_close(connection, None, scope));
+        let unknown = Peer::default();
+        let closed = pin!(self.asked_to_close(connection, &unknown, scope));
         let handshake = Box::pin(async {
             let mut first = [0];
             stream.peek(&mut first).await?;
@@ -180,31 +181,34 @@ impl ConnectionServer {
     async fn serve(
         &self,
         stream: TcpStream,
-        peer: SocketAddr,
+        address: SocketAddr,
         admission: Admission,
         scope: &Scope,
     ) -> Result<(), ConnectionError> {
         let connection = admission.entry.connection.clone();
         connection.set_stranger(self.bounds.has_members);
         let accepted = self.accept(stream, &connection, scope).await?;
-        let Some(AcceptedStream { stream, credential }) = accepted else { return Ok(()) };
-        let credential = credential.filter(|_| self.bounds.has_members);
-        connection.set_stranger(self.bounds.has_members && credential.is_none());
+        let Some(AcceptedStream { stream, mut peer }) = accepted else { return Ok(()) };
+        peer.credential = peer.credential.filter(|_| self.bounds.has_members);
+        connection.set_stranger(self.bounds.has_members && peer.credential.is_none());
         let Admission { permit, entry: _entry } = admission;
         let io = TokioIo::new(GuardedIo::new(stream, self.bounds.timeouts, connection.clone(), permit));
         let unread = UnreadAnswers::default();
         let service = service_fn(|mut request: Request<Incoming>| {
             request.extensions_mut().insert(connection.clone());
+            if let Some(certificate) = &peer.certificate {
+                request.extensions_mut().insert(certificate.names.clone());
+            }
             let (router, active, unread) = (self.router.clone(), connection.begin_request(), unread.clone());
             async move {
-                let response = answer(router, request.map(Body::new), peer).await;
+                let response = answer(router, request.map(Body::new), address).await;
                 let watched = |body| unread.watch(keep_with_body(body, active));
                 Ok::<_, std::convert::Infallible>(response.map(watched))
             }
         });
         let mut serving = pin!(self.builder.serve_connection_with_upgrades(io, service));
         let done = pin!(async {
-            let asked = pin!(self.asked_to_close(&connection, credential.as_ref(), scope));
+            let asked = pin!(self.asked_to_close(&connection, &peer, scope));
             match select(serving.as_mut(), asked).await {
                 Either::Left((done, _)) => done,
                 Either::Right((reason, _)) => {
@@ -223,15 +227,9 @@ impl ConnectionServer {
         }
     }
 
-    async fn asked_to_close(
-        &self,
-        connection: &Connection,
-        credential: Option<&Credential>,
-        scope: &Scope,
-    ) -> CloseReason {
+    async fn asked_to_close(&self, connection: &Connection, peer: &Peer, scope: &Scope) -> CloseReason {
         let (idle, closed) = (pin!(connection.idle_for(self.bounds.idle)), pin!(connection.must_close()));
-        let (expired, aged) =
-            (pin!(self.handshake.expiry(credential)), pin!(tokio::time::sleep(self.bounds.age)));
+        let (expired, aged) = (pin!(self.handshake.expiry(peer)), pin!(tokio::time::sleep(self.bounds.age)));
         match select(pin!(scope.cancelled()), select(select(expired, aged), select(idle, closed))).await {
             Either::Left(_) => CloseReason::Stop,
             Either::Right((Either::Left((Either::Left(_), _)), _)) => CloseReason::Expired,

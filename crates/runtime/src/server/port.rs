@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use larch_telemetry::Registry;
+use larch_types::with_causes;
 use parking_lot::Mutex;
 use tokio::net::TcpListener;
+use tokio::sync::watch;
 use tracing::info;
 
 use crate::server::gate::{Gate, MAX_IN_FLIGHT};
@@ -16,14 +18,15 @@ use crate::server::listener::{Listener, declare};
 use crate::server::observer::{Observer, Protocol};
 use crate::server::routes::Routes;
 use crate::server::{grpc, http};
-use crate::settings::ServerSettings;
-use crate::tls::server_config;
-use crate::{Env, Module, Scope, StartError, StopPhase};
+use crate::settings::{ServerSettings, ServerTlsSettings};
+use crate::tls::PortTls;
+use crate::{Env, FileWatch, Module, Scope, StartError, StopPhase};
 
 /// The HTTP or the gRPC port.
 pub struct Server {
     protocol: Protocol,
     settings: ServerSettings,
+    env: Env,
     trust: MemberTrust,
     socket: Option<std::net::TcpListener>,
     metrics: Registry,
@@ -50,10 +53,10 @@ impl Server {
         routes: Routes,
     ) -> Self {
         declare(&metrics);
-        let observer = Observer::new(env, protocol, &settings, &metrics);
+        let observer = Observer::new(env.clone(), protocol, &settings, &metrics);
         let (gate, routes) = (Gate::new(MAX_IN_FLIGHT), Mutex::new(Some(routes)));
         let (trust, socket, address) = Default::default();
-        Self { protocol, settings, trust, socket, metrics, gate, observer, routes, address }
+        Self { protocol, settings, env, trust, socket, metrics, gate, observer, routes, address }
     }
 
     /// Lets the other processes of a cluster connect.
@@ -113,9 +116,45 @@ impl Server {
         let protocol = self.protocol.label();
         let allows_plain_text =
             tls.is_none() || (self.protocol == Protocol::Http && settings.http_tls_optional);
-        let handshake = Handshake { certificate: tls, allows_plain_text, trust: self.trust.clone() };
+        let certificate = tls.map(|tls| self.watch_tls(tls, alpn, scope));
+        let handshake = Handshake { certificate, allows_plain_text, trust: self.trust.clone() };
         Listener { protocol, socket, handshake, bounds, router, metrics: self.metrics.clone() }.spawn(scope);
         Ok(())
+    }
+
+    /// Replaces `first` whenever its files change.
+    fn watch_tls(
+        &self,
+        first: PortTls,
+        alpn: &'static [&[u8]],
+        scope: &Scope,
+    ) -> watch::Sender<Arc<PortTls>> {
+        let versions = watch::Sender::new(Arc::new(first));
+        let (tls, min_version) =
+            (tls_of(self.protocol, &self.settings).clone(), self.settings.tls_min_version);
+        let paths: Vec<_> = tls.files_at("").into_iter().map(|file| file.path).collect();
+        if paths.is_empty() {
+            return versions;
+        }
+        let name = match self.protocol {
+            Protocol::Http => "http_tls",
+            Protocol::Grpc => "grpc_tls",
+        };
+        let sender = versions.clone();
+        let reload = move || {
+            let new = PortTls::read(&tls, min_version, alpn).map_err(|error| with_causes(&error))?;
+            sender.send_replace(Arc::new(new));
+            Ok(())
+        };
+        FileWatch::new(&self.env, &self.metrics, name, paths, reload).spawn(scope);
+        versions
+    }
+}
+
+fn tls_of(protocol: Protocol, settings: &ServerSettings) -> &ServerTlsSettings {
+    match protocol {
+        Protocol::Http => &settings.http_tls_config,
+        Protocol::Grpc => &settings.grpc_tls_config,
     }
 }
 
@@ -124,13 +163,10 @@ fn load_tls(
     protocol: Protocol,
     settings: &ServerSettings,
     alpn: &[&[u8]],
-) -> Result<Option<Arc<rustls::ServerConfig>>, StartError> {
-    let tls = match protocol {
-        Protocol::Http => &settings.http_tls_config,
-        Protocol::Grpc => &settings.grpc_tls_config,
-    };
-    server_config(tls, settings.tls_min_version, alpn)
-        .map_err(|error| StartError::caused_by(format!("set up TLS of the {} port", protocol.name()), error))
+) -> Result<Option<PortTls>, StartError> {
+    let tls = tls_of(protocol, settings);
+    let read = tls.is_enabled().then(|| PortTls::read(tls, settings.tls_min_version, alpn)).transpose();
+    read.map_err(|error| StartError::caused_by(format!("set up TLS of the {} port", protocol.name()), error))
 }
 
 fn adopt(socket: &std::net::TcpListener) -> std::io::Result<TcpListener> {

@@ -90,7 +90,7 @@ impl ServerTlsSettings {
         ensure(!kind.verifies() || has_ca, &format!("{at}client_ca_file"), "is missing")
     }
 
-    pub(super) fn files_at(&self, at: &str) -> Vec<NamedFile> {
+    pub(crate) fn files_at(&self, at: &str) -> Vec<NamedFile> {
         named_files(
             at,
             &[

@@ -7,7 +7,7 @@ use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signat
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 
-use super::{Pem, TlsError, pair_error, provider, versions};
+use super::{CertificateNames, Pem, TlsError, pair_error, provider, versions};
 use crate::settings::TlsVersion;
 
 /// TLS settings of a client. Missing paths are empty.
@@ -26,6 +26,11 @@ pub struct ClientTls<'a> {
 impl ClientTls<'_> {
     /// Reads the files.
     pub fn config(&self) -> Result<ClientConfig, TlsError> {
+        self.read().map(|(config, _)| config)
+    }
+
+    /// Also returns the names of the client's own certificate.
+    pub(super) fn read(&self) -> Result<(ClientConfig, CertificateNames), TlsError> {
         let provider = provider();
         let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(versions(self.min_version))
@@ -36,12 +41,13 @@ impl ClientTls<'_> {
             builder.with_root_certificates(self.authorities()?)
         };
         if self.cert_path.is_empty() {
-            return Ok(builder.with_no_client_auth());
+            return Ok((builder.with_no_client_auth(), CertificateNames::default()));
         }
         let (chain, key) = (Pem::read(self.cert_path)?, Pem::read(self.key_path)?);
-        builder
-            .with_client_auth_cert(chain.certificates()?, key.key()?)
-            .map_err(|error| pair_error(&chain, &key, error))
+        let certificates = chain.certificates()?;
+        let names = CertificateNames::of_chain(&certificates);
+        let config = builder.with_client_auth_cert(certificates, key.key()?);
+        Ok((config.map_err(|error| pair_error(&chain, &key, error))?, names))
     }
 
     fn authorities(&self) -> Result<RootCertStore, TlsError> {

@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-use super::{Keyring, Stream, buffered};
+use super::{ClientCertificates, Keyring, Stream, buffered};
 
 /// Application protocol (ALPN) that a gRPC port chooses if certificates make members there. It means HTTP/2.
 pub const MEMBER_PROTOCOL: &[u8] = b"larch-member";
@@ -24,22 +24,19 @@ pub struct MemberConnector {
     /// Whether certificates identify the members. Keys are then for those that are not restarted with certificates yet.
     /// Otherwise certificates are only for members that cannot use a key.
     pub prefers_certificates: bool,
-}
-
-/// TLS with configured certificates.
-#[derive(Debug, Clone)]
-pub struct ClientCertificates {
-    pub config: Arc<ClientConfig>,
-    /// Name that the server's certificate must contain. `None` means the host of the address.
-    pub server_name: Option<String>,
+    /// See [`MemberTrust`](crate::MemberTrust). With a certificate that has none of these names, the process uses keys.
+    pub member_names: Vec<String>,
 }
 
 impl MemberConnector {
     /// The caller must set a timeout.
     pub async fn connect(&self, address: &Address) -> io::Result<Box<dyn Stream>> {
         let Some(keyring) = &self.keyring else { return self.connect_without_key(address).await };
-        if let Some(certificates) = self.certificates.as_ref().filter(|_| self.prefers_certificates) {
-            let wanted = certificates.config.alpn_protocols.first().map(Vec::as_slice);
+        if let Some(certificates) = self.certificates.as_ref().filter(|_| self.prefers_certificates)
+            && let current = certificates.current()
+            && current.names.is_member(&self.member_names)
+        {
+            let wanted = current.config.alpn_protocols.first().map(Vec::as_slice);
             match certificates.start_tls(connect_tcp(address).await?, address).await {
                 Ok(stream) if stream.get_ref().1.alpn_protocol() == wanted => return Ok(Box::new(stream)),
                 Ok(_) | Err(_) => {}
@@ -71,7 +68,8 @@ type TlsConnection = TlsStream<BufReader<TcpStream>>;
 
 impl ClientCertificates {
     async fn start_tls(&self, stream: TcpStream, address: &Address) -> io::Result<TlsConnection> {
-        start_tls(stream, &self.config, self.server_name.as_deref().unwrap_or(address.host())).await
+        let name = self.server_name.as_deref().unwrap_or(address.host());
+        start_tls(stream, &self.current().config, name).await
     }
 }
 

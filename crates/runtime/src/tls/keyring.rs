@@ -6,9 +6,10 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
-use super::ClusterKey;
+use super::{ClientCertificates, ClusterKey};
 
 /// The current keys of a process. Clones share the same state.
 #[derive(Debug, Clone, Default)]
@@ -19,6 +20,7 @@ struct KeyWatch {
     keys: watch::Sender<Keys>,
     unknown_key: Notify,
     unknown_keys: AtomicU64,
+    certificates: Mutex<Vec<ClientCertificates>>,
 }
 
 /// Contents of a keyring. The default trusts nobody.
@@ -57,6 +59,15 @@ impl Keyring {
     pub async fn wait_until(&self, is_reached: impl FnMut(&Keys) -> bool) {
         // Waiting fails only without a sender, and `self` holds that.
         drop(self.0.keys.subscribe().wait_for(is_reached).await);
+    }
+
+    /// Registers the certificates of a gRPC client, so that the process can reload them. Call it before the start.
+    pub fn add_certificates(&self, certificates: ClientCertificates) {
+        self.0.certificates.lock().push(certificates);
+    }
+
+    pub fn certificates(&self) -> Vec<ClientCertificates> {
+        self.0.certificates.lock().clone()
     }
 
     /// Notes that a peer has used a key that is missing here. The secret in the bucket may have changed.

@@ -1,9 +1,11 @@
 //! TLS with configured certificates, and with the secret of the cluster. Errors name the file that caused them.
 
+mod certificates;
 mod client;
 mod cluster_key;
 mod connector;
 mod keyring;
+mod names;
 mod server;
 
 use std::io;
@@ -19,12 +21,14 @@ use tokio::net::TcpStream;
 
 use crate::settings::TlsVersion;
 
+pub use certificates::ClientCertificates;
 pub use client::ClientTls;
 pub use cluster_key::ClusterKey;
 pub(crate) use cluster_key::KEY_DOMAIN;
-pub use connector::{ClientCertificates, MEMBER_PROTOCOL, MemberConnector};
+pub use connector::{MEMBER_PROTOCOL, MemberConnector};
 pub use keyring::{Keyring, Keys};
-pub(crate) use server::server_config;
+pub use names::CertificateNames;
+pub(crate) use server::PortTls;
 
 /// Reasons why TLS cannot be configured.
 #[derive(Debug, thiserror::Error)]

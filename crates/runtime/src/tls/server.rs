@@ -2,34 +2,56 @@
 
 use std::sync::Arc;
 
+use rustls::ServerConfig;
 use rustls::crypto::CryptoProvider;
-use rustls::server::WebPkiClientVerifier;
+use rustls::pki_types::CertificateDer;
 use rustls::server::danger::ClientCertVerifier;
+use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 
 use super::{Pem, TlsError, pair_error, provider, versions};
 use crate::settings::{ClientAuthType, ServerTlsSettings, TlsVersion};
 
-/// `None` if the port serves plain text.
-pub(crate) fn server_config(
-    settings: &ServerTlsSettings,
-    min_version: TlsVersion,
-    alpn: &[&[u8]],
-) -> Result<Option<Arc<rustls::ServerConfig>>, TlsError> {
-    if !settings.is_enabled() {
-        return Ok(None);
+/// One version of the certificate, the key and the client authorities of a port.
+pub(crate) struct PortTls {
+    pub(crate) config: Arc<ServerConfig>,
+    verifier: Arc<dyn ClientCertVerifier>,
+}
+
+impl PortTls {
+    pub(crate) fn read(
+        settings: &ServerTlsSettings,
+        min_version: TlsVersion,
+        alpn: &[&[u8]],
+    ) -> Result<Self, TlsError> {
+        let provider = provider();
+        let verifier = verifier(settings, Arc::clone(&provider))?;
+        let builder = ServerConfig::builder_with_provider(provider)
+            .with_protocol_versions(versions(min_version))
+            .map_err(TlsError::Versions)?
+            .with_client_cert_verifier(Arc::clone(&verifier));
+        let chain = given("the certificate", &settings.cert, &settings.cert_file)?;
+        let key = given("the key", settings.key.reveal(), &settings.key_file)?;
+        let mut config = builder
+            .with_single_cert(chain.certificates()?, key.key()?)
+            .map_err(|error| pair_error(&chain, &key, error))?;
+        config.alpn_protocols = alpn.iter().map(|name| name.to_vec()).collect();
+        // A resumed session skips the verification, so it would outlive the client's certificate and its authority.
+        if settings.client_auth_type.verifies() {
+            config.session_storage = Arc::new(NoServerSessionStorage {});
+            config.send_tls13_tickets = 0;
+        }
+        Ok(Self { config: Arc::new(config), verifier })
     }
-    let provider = provider();
-    let builder = rustls::ServerConfig::builder_with_provider(Arc::clone(&provider))
-        .with_protocol_versions(versions(min_version))
-        .map_err(TlsError::Versions)?
-        .with_client_cert_verifier(verifier(settings, provider)?);
-    let chain = given("the certificate", &settings.cert, &settings.cert_file)?;
-    let key = given("the key", settings.key.reveal(), &settings.key_file)?;
-    let mut config = builder
-        .with_single_cert(chain.certificates()?, key.key()?)
-        .map_err(|error| pair_error(&chain, &key, error))?;
-    config.alpn_protocols = alpn.iter().map(|name| name.to_vec()).collect();
-    Ok(Some(Arc::new(config)))
+
+    /// Whether a handshake would accept the certificates of a client now.
+    pub(crate) fn trusts(&self, chain: &[CertificateDer<'_>]) -> bool {
+        let (Some((own, issuers)), Some(now)) =
+            (chain.split_first(), self.config.time_provider.current_time())
+        else {
+            return false;
+        };
+        self.verifier.verify_client_cert(own, issuers, now).is_ok()
+    }
 }
 
 fn verifier(
