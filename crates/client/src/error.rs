@@ -53,6 +53,11 @@ pub enum ClientError {
 }
 
 impl ClientError {
+    /// Whether the key has used up its daily budget. Unlike other 429s, this one lasts until the end of the day.
+    pub fn is_over_budget(&self) -> bool {
+        matches!(self, Self::Status { status: StatusCode::TOO_MANY_REQUESTS, text } if text.contains("daily budget"))
+    }
+
     pub(crate) fn broken(server: &impl ToString, error: &dyn Error) -> Self {
         let mut cause = error.to_string();
         let mut next = error.source();

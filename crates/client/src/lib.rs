@@ -41,10 +41,10 @@ mod tls;
 mod transport;
 
 pub use api::{
-    CancelForce, CreatedDelete, DeleteReport, DeleteRequest, DetectedField, Direction, FieldQuery,
-    FieldsResponse, Json, LabelSet, List, Pattern, Point, PushFormat, Query, QueryResponse, QueryResult,
-    Ring, Row, RowContext, RowPage, Sample, Series, Stats, Stream, TimeRange, TopField, TopFields, TopValue,
-    VolumeQuery,
+    Caller, CancelForce, CreatedDelete, CreatedKey, DeleteReport, DeleteRequest, DetectedField, Direction,
+    FieldQuery, FieldsResponse, Grant, Json, LabelSet, List, ListedKey, NewKey, Pattern, Point, PushFormat,
+    Query, QueryResponse, QueryResult, Ring, Row, RowContext, RowPage, Sample, Series, Stats, Stream,
+    TimeRange, TopField, TopFields, TopValue, VolumeQuery,
 };
 pub use blocking::BlockingClient;
 pub use body::Body;

@@ -67,6 +67,11 @@ enum Command {
     /// Delete lines, and follow or cancel such requests
     #[command(subcommand)]
     Delete(crate::delete::DeleteCommand),
+    #[command(subcommand)]
+    Access(crate::access::AccessCommand),
+    #[command(subcommand)]
+    Key(crate::access::KeyCommand),
+    Whoami(crate::access::WhoamiArgs),
     Check(cluster::CheckArgs),
     #[command(subcommand)]
     Ring(cluster::RingCommand),
@@ -107,6 +112,9 @@ pub(crate) fn run() -> Result<(), Failure> {
         Command::Import(command) => command.run(),
         Command::Rules(command) => command.run(),
         Command::Delete(command) => command.run(),
+        Command::Access(command) => command.run(),
+        Command::Key(command) => command.run(),
+        Command::Whoami(command) => command.run(),
         Command::Check(command) => command.run(),
         Command::Ring(command) => command.run(),
         Command::Store(command) => command.run(&settings),

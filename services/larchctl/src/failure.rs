@@ -72,10 +72,17 @@ impl From<ClientError> for Failure {
                 StatusCode::UNAUTHORIZED if text.contains("no org id") => {
                     Self::Denied("the server needs a tenant: set --tenant or LARCH_TENANT".to_owned())
                 }
-                StatusCode::UNAUTHORIZED => {
-                    Self::Denied(format!("{error}\nSet LARCH_TOKEN, or LARCH_USERNAME and LARCH_PASSWORD."))
-                }
+                StatusCode::UNAUTHORIZED => Self::Denied(format!(
+                    "{error}\nSet LARCH_TOKEN to a key or a token, or set LARCH_USERNAME and LARCH_PASSWORD."
+                )),
+                StatusCode::FORBIDDEN if text.contains("needs the role") => Self::Denied(format!(
+                    "{error}\n`larchctl whoami` shows your grants. To use another key, set LARCH_TOKEN."
+                )),
                 StatusCode::FORBIDDEN => Self::Denied(error.to_string()),
+                _ if error.is_over_budget() => Self::Denied(error.to_string()),
+                StatusCode::BAD_REQUEST if text.starts_with("no org id") => Self::Usage(
+                    "the credential has several tenants: choose one with --tenant or LARCH_TENANT".to_owned(),
+                ),
                 StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE => Self::Usage(text.clone()),
                 _ => Self::Server(error.to_string()),
             },

@@ -2,6 +2,7 @@
 //!
 //! It talks to servers only through their public API. Results go to stdout, and everything else to stderr.
 
+mod access;
 mod analyze;
 mod cli;
 mod cluster;

@@ -103,6 +103,7 @@ impl Peer {
             ClientError::Status { status, .. } => match status {
                 StatusCode::UNAUTHORIZED => Failure::Denied(format!("{text}\nCheck {identity}.")),
                 StatusCode::FORBIDDEN => Failure::Denied(text),
+                _ if error.is_over_budget() => Failure::Denied(text),
                 StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE => Failure::Usage(text),
                 _ => Failure::Server(text),
             },
@@ -123,7 +124,7 @@ fn is_transient(error: &ClientError) -> bool {
     match error {
         ClientError::Connect { .. } | ClientError::Broken { .. } | ClientError::Timeout { .. } => true,
         ClientError::Status { status, .. } => {
-            *status == StatusCode::TOO_MANY_REQUESTS || status.is_server_error()
+            (*status == StatusCode::TOO_MANY_REQUESTS && !error.is_over_budget()) || status.is_server_error()
         }
         // A server that fails after its status line can only end the body early, or append its error.
         ClientError::Decode(error) => !error.is_data(),
