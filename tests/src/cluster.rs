@@ -70,6 +70,8 @@ pub struct Cluster {
     pub store: StoreServer,
     /// Processes start from this file instead of the binary under test. It runs the roles of their target.
     pub other_binary: Option<PathBuf>,
+    /// The header `Authorization` with which the test waits for the processes, if access control is on.
+    pub authorization: Option<String>,
 }
 
 /// Ports of one process: HTTP, gRPC, gossip.
@@ -104,6 +106,7 @@ impl Cluster {
             folder: tempfile::tempdir().expect("a folder"),
             store: StoreServer::start(),
             other_binary: None,
+            authorization: None,
         };
         for (file, seeds) in [("larch.yaml", SEEDS), ("single.yaml", 0)] {
             let configuration = cluster.configuration(settings, seeds);
@@ -203,10 +206,13 @@ ingester: {{wal: {{disk_full_threshold: 0}}}}
         for server in self.running.values() {
             server.get_until("/ready", |answer| answer.status == 200);
         }
+        let mut headers = vec![("accept", "application/json")];
+        headers.extend(self.authorization.as_deref().map(|value| ("authorization", value)));
         for server in self.running.values() {
             for (page, role) in RINGS {
                 let members = self.grpc_addresses(role);
-                server.get_json_until(page, |ring| {
+                server.request_until(page, &headers, |answer| {
+                    let Ok(ring) = &serde_json::from_str::<Value>(&answer.body) else { return false };
                     // Queries need all ingesters of the ring, so it must have no others.
                     let is_exact = role != "ingester" || ring["shards"][members.len()].is_null();
                     is_exact && members.iter().all(|address| is_active(ring, address))
@@ -214,7 +220,9 @@ ingester: {{wal: {{disk_full_threshold: 0}}}}
             }
             // Pages of other rings do not exist. A process that knows no member answers 503.
             for path in ["/loki/api/v1/push", "/loki/api/v1/tail"] {
-                server.get_until(path, |answer| answer.status != 503);
+                let headers = [&headers[..], &[("x-scope-orgid", "probe")]].concat();
+                let headers = if self.authorization.is_some() { &headers[..] } else { &[] };
+                server.request_until(path, headers, |answer| answer.status != 503);
             }
         }
     }
