@@ -137,7 +137,11 @@ impl Search {
         let response: Value =
             serde_json::from_str(response.text()).map_err(larch_client::ClientError::from)?;
         let is_empty = response["data"]["result"] == json!([]) && response["warnings"].get(0).is_none();
-        Ok((!is_empty, response["data"]["stats"]["summary"]["totalBytesProcessed"].as_u64()))
+        let summary = &response["data"]["stats"]["summary"];
+        // A caller with a label policy gets 0 for all numbers, also for the splits, of which a query has at least one.
+        let scanned =
+            summary["totalBytesProcessed"].as_u64().filter(|bytes| *bytes > 0 || summary["splits"] != 0);
+        Ok((!is_empty, scanned))
     }
 
     /// Reads the beginning of the remaining range until `found` has `wanted` rows.
