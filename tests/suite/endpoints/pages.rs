@@ -17,6 +17,7 @@ fn pages_without_a_tenant() {
     let broken = "{\"status\":\"invalid-query\",\"error\":\"parse error at line 1, col 6: syntax error: unexpected $end, expecting STRING\"}\n";
     server.check(&[
         page("/ready", TEXT, Body::Is("ready\n")),
+        page("/ready?alive", TEXT, Body::Is("alive\n")),
         page("/services", TEXT, Body::Begins("server => Running\n")),
         page("/config", TEXT, Body::Begins("target: all\nauth_enabled: true\n")),
         page("/config?mode=diff", TEXT, Body::Begins("server:\n")),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::rejection::FormRejection;
-use axum::extract::{Form, Query, State};
+use axum::extract::{Form, Query, RawQuery, State};
 use axum::response::Response;
 use axum::routing::get;
 use http::{HeaderMap, StatusCode};
@@ -55,7 +55,11 @@ impl AdminPages {
     }
 }
 
-async fn ready(State(pages): State<Arc<AdminPages>>) -> Response {
+async fn ready(State(pages): State<Arc<AdminPages>>, RawQuery(query): RawQuery) -> Response {
+    // For liveness probes. They have no credential, and the other pages need one under access control.
+    if query.as_deref() == Some("alive") {
+        return plain(StatusCode::OK, "alive\n");
+    }
     match pages.process.readiness() {
         Ok(()) => plain(StatusCode::OK, "ready\n"),
         Err(reason) => plain(StatusCode::SERVICE_UNAVAILABLE, format!("{reason}\n")),

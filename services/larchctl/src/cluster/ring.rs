@@ -37,7 +37,7 @@ const WATCH_EXAMPLES: &str = "Examples:
   larchctl ring watch --addr larch-1:3100";
 
 const FORGET_EXAMPLES: &str = "Examples:
-  larchctl ring forget --addr larch-1:3100 01KD8X3V5T0Q7M2N4P6R8S9W1Y";
+  larchctl ring forget --addr localhost:3100 01KD8X3V5T0Q7M2N4P6R8S9W1Y";
 
 /// Show the ingesters of a cluster, or declare one lost
 #[derive(Debug, Subcommand)]

@@ -59,7 +59,8 @@ impl ScaleArgs {
                         surplus(&ring, &self.statefulset, self.replicas).map_err(Failure::Command)?;
                     return prepare(&entry.resolve(0)?, &surplus).await;
                 }
-                Err(denied @ Failure::Denied(_)) if !self.allow_down => return Err(denied),
+                // A cluster that refuses the key is not down.
+                Err(denied @ Failure::Denied(_)) => return Err(denied),
                 Err(error) => errors.push(error.to_string().replace('\n', "\n  ")),
             }
         }

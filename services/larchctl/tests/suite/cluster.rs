@@ -43,7 +43,7 @@ fn exit_codes_tell_a_sick_ring_from_a_missing_server() {
     for line in ["ring status", "ring status --wait --timeout 1ms", "ring forget A", "check"] {
         check(DOWN, line, 3, "cannot connect");
     }
-    for line in ["ring status", "ring status --wait", "prepare-scale a 3"] {
+    for line in ["ring status", "ring status --wait", "prepare-scale a 3", "prepare-scale a 3 --allow-down"] {
         check(&locked, line, 4, "403");
     }
 }
