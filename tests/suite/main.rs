@@ -2,6 +2,7 @@
 
 #![allow(clippy::expect_used, reason = "a test fails by panicking")]
 
+mod access;
 mod alerts;
 mod attacks;
 mod client_calls;

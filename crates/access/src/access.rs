@@ -10,6 +10,7 @@ use larch_role::Host;
 use larch_runtime::{FileWatch, Guard, Module, Routes, Scope, StartError, StopPhase, spawn_job};
 use larch_telemetry::Spec;
 use larch_types::TenantId;
+use tokio::sync::Semaphore;
 use tracing::{debug, warn};
 
 use crate::api;
@@ -17,13 +18,13 @@ use crate::audit::Audit;
 use crate::authenticate::Authenticator;
 use crate::budget::Budgets;
 use crate::file::AccessFile;
-use crate::guard::{Gatekeeper, refuse_remote_operations, route_of};
+use crate::guard::{Gatekeeper, MAX_WAITING_BYTES, refuse_remote_operations, route_of};
 use crate::login::Login;
 use crate::oidc::Provider;
 use crate::password::PasswordChecker;
 use crate::routes::requirement;
 use crate::settings::AccessSettings;
-use crate::stored::{REFRESH_EVERY, StoredCredentials};
+use crate::stored::StoredCredentials;
 use crate::sweep::{SWEEP_EVERY, Sweep};
 
 const DENIALS: Spec<1> = Spec {
@@ -53,7 +54,8 @@ impl Access {
         FileWatch::declare(&host.metrics);
         host.metrics.counter(DENIALS);
         Audit::declare(&host.metrics);
-        let keeper = settings.is_enabled().then(|| build(host, &settings, former_tenant)).transpose()?.map(Arc::new);
+        let keeper =
+            settings.is_enabled().then(|| build(host, &settings, former_tenant)).transpose()?.map(Arc::new);
         Ok(Self { host: host.clone(), settings, sweeps, keeper })
     }
 
@@ -63,8 +65,10 @@ impl Access {
 
     /// Keys, `whoami` and the login. They belong with the operational pages, which links may lead to.
     pub fn routes(&self) -> Router {
-        let Some(keeper) = &self.keeper else { return api::routes_without_access() };
-        let login = keeper.authenticator.login.as_ref().map(Login::routes).unwrap_or_default();
+        let Some(keeper) = &self.keeper else {
+            return api::routes_without_access().merge(Login::routes_when_off());
+        };
+        let login = keeper.authenticator.login.as_ref().map_or_else(Login::routes_when_off, Login::routes);
         api::routes(Arc::clone(keeper)).merge(login)
     }
 
@@ -72,7 +76,9 @@ impl Access {
     pub fn protect(&self, routes: Routes) -> Result<Routes, StartError> {
         let paths = routes.paths();
         if let Some(path) = paths.iter().find(|path| requirement(path, &Method::GET).is_none()) {
-            return Err(StartError::new(format!("the route {path} has no role in crates/access/src/routes.rs")));
+            return Err(StartError::new(format!(
+                "the route {path} has no role in crates/access/src/routes.rs"
+            )));
         }
         debug!(routes = paths.join(" "), "each route has a role");
         Ok(Routes { guard: self.guard(), ..routes })
@@ -97,7 +103,8 @@ impl Access {
 
     async fn start(&self, keeper: &Arc<Gatekeeper>, scope: &Scope) -> Result<(), StartError> {
         let Host { env, metrics, store, .. } = &self.host;
-        keeper.audit.start(scope).await?;
+        let audit = &keeper.audit;
+        audit.start(scope).await?;
         if let Some(provider) = &keeper.authenticator.provider {
             provider.start(scope);
         }
@@ -106,26 +113,27 @@ impl Access {
         let reload = move || AccessFile::read(&settings.file).map(|new| file.store(Arc::new(new)));
         FileWatch::new(env, metrics, "access", vec![self.settings.file.clone().into()], reload).spawn(scope);
 
-        let (keeper, stop, clock) = (Arc::clone(keeper), scope.clone(), env.clone());
-        scope.spawn("check revocations", async move {
-            let forever = async {
-                loop {
-                    let work = join(keeper.authenticator.stored.refresh(), keeper.budgets.save());
-                    join(Box::pin(work), clock.sleep(REFRESH_EVERY)).await;
-                }
-            };
-            stop.until_cancelled(forever).await;
+        let (keeper, stop) = (Arc::clone(keeper), scope.clone());
+        scope.spawn("follow revocations and budgets", async move {
+            let work = join(keeper.authenticator.stored.refresh_forever(), keeper.budgets.save_forever());
+            stop.until_cancelled(Box::pin(work)).await;
         });
         if self.sweeps {
             spawn_job(scope, env, SWEEP_EVERY, Sweep { store: store.clone() });
+            audit.start_retention(scope);
         }
         Ok(())
     }
 }
 
-fn build(host: &Host, settings: &AccessSettings, former_tenant: Option<TenantId>) -> Result<Gatekeeper, StartError> {
+fn build(
+    host: &Host,
+    settings: &AccessSettings,
+    former_tenant: Option<TenantId>,
+) -> Result<Gatekeeper, StartError> {
     let Host { env, store, .. } = host;
-    let file = AccessFile::read(&settings.file).map_err(|reason| StartError::new(format!("access.file: {reason}")))?;
+    let file = AccessFile::read(&settings.file)
+        .map_err(|reason| StartError::new(format!("access.file: {reason}")))?;
     let provider = Provider::new(&settings.oidc, env)?.map(Arc::new);
     if file.has_people() && provider.is_none() {
         warn!("groups, subjects and everyone in the access file have no effect without access.oidc.issuer");
@@ -147,10 +155,11 @@ fn build(host: &Host, settings: &AccessSettings, former_tenant: Option<TenantId>
             login,
             audit_tenant: audit.tenant().cloned(),
         }),
-        budgets: Arc::new(Budgets::new(env.clone(), store.clone())),
+        budgets: Arc::new(Budgets::new(env.clone(), store.with_own_slots())),
         audit,
         former_tenant,
         denials: host.metrics.counter(DENIALS),
+        waiting: Semaphore::new(MAX_WAITING_BYTES),
     })
 }
 

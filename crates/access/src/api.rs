@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::{DefaultBodyLimit, Path, State};
 use axum::response::Response;
-use axum::routing::{any, delete, get};
+use axum::routing::{delete, get};
 use axum::{Extension, Router};
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
@@ -22,10 +22,6 @@ use crate::guard::{Gatekeeper, refusal};
 use crate::key::{CredentialId, KeyRecord};
 use crate::principal::{Identity, Principal};
 use crate::stored::{MAX_RECORD_BYTES, Stored, StoredError};
-
-const KEYS: &str = "/larch/api/v1/keys";
-const ONE_KEY: &str = "/larch/api/v1/keys/{id}";
-const WHOAMI: &str = "/larch/api/v1/whoami";
 
 /// Records that a listing reads at once.
 const PARALLEL_READS: usize = 32;
@@ -49,11 +45,12 @@ pub(crate) fn routes(keeper: Arc<Gatekeeper>) -> Router {
     let create = async move |State(keeper): Keeper, Extension(caller): Caller, body: Bytes| {
         answer(create(&keeper, &caller, &body).await)
     };
-    let revoke = async move |State(keeper): Keeper, Path(id): Path<String>| answer(revoke(&keeper, &id).await);
+    let revoke =
+        async move |State(keeper): Keeper, Path(id): Path<String>| answer(revoke(&keeper, &id).await);
     Router::new()
-        .route(KEYS, get(list).post(create))
-        .route(ONE_KEY, delete(revoke))
-        .route(WHOAMI, get(whoami))
+        .route("/larch/api/v1/keys", get(list).post(create))
+        .route("/larch/api/v1/keys/{id}", delete(revoke))
+        .route("/larch/api/v1/whoami", get(whoami))
         // A record is longer than its request.
         .layer(DefaultBodyLimit::max(MAX_RECORD_BYTES / 2))
         .with_state(keeper)
@@ -63,8 +60,11 @@ pub(crate) fn routes(keeper: Arc<Gatekeeper>) -> Router {
 pub(crate) fn routes_without_access() -> Router {
     let text = "access control is off: write a file with `larchctl access init access.yaml`, and start Larch with \
                 -access.file=access.yaml\n";
-    let explain = any(async move || plain(StatusCode::NOT_FOUND, text));
-    Router::new().route(KEYS, explain.clone()).route(ONE_KEY, explain.clone()).route(WHOAMI, explain)
+    let explain = async move || plain(StatusCode::NOT_FOUND, text);
+    Router::new()
+        .route("/larch/api/v1/keys", get(explain).post(explain))
+        .route("/larch/api/v1/keys/{id}", delete(explain))
+        .route("/larch/api/v1/whoami", get(explain))
 }
 
 async fn whoami(State(keeper): Keeper, Extension(caller): Caller) -> Response {
@@ -79,7 +79,10 @@ async fn whoami(State(keeper): Keeper, Extension(caller): Caller) -> Response {
     });
     match &caller.identity {
         // Scanned bytes depend on hidden streams.
-        Identity::Key(id) if caller.daily_scanned_bytes.is_some() && grants.iter().all(|grant| grant.selectors.is_empty()) => {
+        Identity::Key(id)
+            if caller.daily_scanned_bytes.is_some()
+                && grants.iter().all(|grant| grant.selectors.is_empty()) =>
+        {
             answer["scanned_bytes_today"] = keeper.budgets.account(*id).await.scanned().into();
         }
         Identity::Person(person) => answer["groups"] = json!(person.groups),
@@ -114,14 +117,16 @@ async fn create(keeper: &Gatekeeper, caller: &Principal, body: &[u8]) -> Result<
 async fn list(keeper: &Gatekeeper) -> Result<Response, Denial> {
     let (file, stored) = (keeper.authenticator.file.load_full(), &keeper.authenticator.stored);
     let failed = |error: StoredError| failed("list the keys", &error);
-    let (ids, revoked) = (stored.list("keys").await.map_err(failed)?, stored.list("revoked").await.map_err(failed)?);
+    let (ids, revoked) =
+        (stored.list("keys").await.map_err(failed)?, stored.list("revoked").await.map_err(failed)?);
     let is_revoked = |id: CredentialId| revoked.contains(&id) || file.denied.contains(&id.to_string());
 
     let mut keys = Vec::new();
     for key in file.keys.values() {
         keys.push(describe(&key.record, "file", file.denied.contains(&key.record.id)));
     }
-    let mut records = stream::iter(ids).map(|id| async move { (id, stored.read(id).await) }).buffered(PARALLEL_READS);
+    let mut records =
+        stream::iter(ids).map(|id| async move { (id, stored.read(id).await) }).buffered(PARALLEL_READS);
     while let Some((id, record)) = records.next().await {
         let record = match record {
             Ok(Some(key)) => key.record,

@@ -1,5 +1,6 @@
 //! Finds the identity behind the credential of a request, and its current grants.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use base64::Engine;
@@ -14,12 +15,15 @@ use crate::file::{AccessFile, CurrentFile};
 use crate::key::{CredentialId, KEY_PREFIX, KnownKey};
 use crate::login::Login;
 use crate::oidc::Provider;
-use crate::password::PasswordChecker;
+use crate::password::{Attempt, PasswordChecker};
 use crate::principal::{Identity, Person, Principal};
 use crate::stored::{Stored, StoredCredentials};
 
 /// The forwarder of another process sets it.
 const FORWARDED: &str = "x-larch-forwarded";
+
+/// Above the longest token.
+const MAX_CREDENTIAL_BYTES: usize = 20 << 10;
 
 pub(crate) struct Authenticator {
     pub(crate) env: Env,
@@ -33,13 +37,18 @@ pub(crate) struct Authenticator {
 
 impl Authenticator {
     /// Verifies the first credential that a request has: the header `Authorization`, a cookie, or a certificate.
-    pub(crate) async fn identify(&self, head: &Parts) -> Result<Identity, Denial> {
+    pub(crate) async fn identify(&self, head: &Parts, address: Option<IpAddr>) -> Result<Identity, Denial> {
         if let Some(header) = head.headers.get(AUTHORIZATION) {
+            if header.len() > MAX_CREDENTIAL_BYTES {
+                return Err(Denial::unauthenticated("the header Authorization is too long"));
+            }
             let (scheme, value) = header.to_str().unwrap_or_default().split_once(' ').unwrap_or_default();
             return match scheme.to_ascii_lowercase().as_str() {
                 "bearer" => self.identify_bearer(value.trim()).await,
-                "basic" => self.identify_basic(value.trim()).await,
-                _ => Err(Denial::unauthenticated("the header Authorization must have a Bearer or Basic credential")),
+                "basic" => self.identify_basic(value.trim(), address).await,
+                _ => Err(Denial::unauthenticated(
+                    "the header Authorization must have a Bearer or Basic credential",
+                )),
             };
         }
         if let Some(person) = self.login.as_ref().and_then(|login| login.read_cookie(&head.headers)) {
@@ -64,13 +73,16 @@ impl Authenticator {
 
     async fn identify_bearer(&self, token: &str) -> Result<Identity, Denial> {
         match &self.provider {
-            Some(provider) if !token.starts_with(KEY_PREFIX) => Ok(Identity::Person(provider.verify(token).await?)),
+            Some(provider) if !token.starts_with(KEY_PREFIX) => {
+                Ok(Identity::Person(provider.verify(token).await?))
+            }
             _ => self.identify_key(token).await,
         }
     }
 
-    async fn identify_basic(&self, encoded: &str) -> Result<Identity, Denial> {
-        let text = BASE64.decode(encoded).ok().and_then(|bytes| String::from_utf8(bytes).ok()).unwrap_or_default();
+    async fn identify_basic(&self, encoded: &str, address: Option<IpAddr>) -> Result<Identity, Denial> {
+        let text =
+            BASE64.decode(encoded).ok().and_then(|bytes| String::from_utf8(bytes).ok()).unwrap_or_default();
         let (name, password) = text.split_once(':').unwrap_or_default();
         if CredentialId::of_key(password).is_some() {
             return self.identify_key(password).await;
@@ -79,7 +91,10 @@ impl Authenticator {
         let user = file.users.get(name);
         // An unknown name takes as long as a known one.
         if let Some(checked) = user.or(file.users.values().next())
-            && self.passwords.matches(&checked.password, password, user.is_some()).await?
+            && self
+                .passwords
+                .matches(&checked.password, &Attempt { address, name, password }, user.is_some())
+                .await?
         {
             return Ok(Identity::User(name.to_owned()));
         }
@@ -89,7 +104,9 @@ impl Authenticator {
     /// An unknown id and a wrong secret get the same answer.
     async fn identify_key(&self, text: &str) -> Result<Identity, Denial> {
         let Some(id) = CredentialId::of_key(text) else {
-            return Err(Denial::unauthenticated("the token is no key: keys look like larch_<16 digits>_<64 digits>"));
+            return Err(Denial::unauthenticated(
+                "the token is no key: keys look like larch_<16 digits>_<64 digits>",
+            ));
         };
         if !self.file.load().keys.contains_key(&id) {
             self.stored.load(Stored::Key(id)).await?;
@@ -114,23 +131,30 @@ impl Authenticator {
             return Err(Denial::unauthenticated("the access file denies this credential"));
         }
         let removed = || Denial::unauthenticated("the credential is no longer in the access file");
-        let (name, grants) = match &identity {
+        let (name, grants, hash) = match &identity {
             Identity::Key(id) => {
-                let key = file.keys.get(id).cloned().or_else(|| self.stored.key(*id)).ok_or_else(invalid_key)?;
+                let key =
+                    file.keys.get(id).cloned().or_else(|| self.stored.key(*id)).ok_or_else(invalid_key)?;
                 return self.check(principal_of_key(&key), &file, is_push);
             }
-            Identity::Person(person) => return self.check(self.principal_of_person(person, &file), &file, is_push),
-            Identity::User(name) => (name, &file.users.get(name).ok_or_else(removed)?.grants),
-            Identity::Certificate(name) => (name, file.certificates.get(name).ok_or_else(removed)?),
+            Identity::Person(person) => {
+                return self.check(self.principal_of_person(person, &file), &file, is_push);
+            }
+            Identity::User(name) => {
+                let user = file.users.get(name).ok_or_else(removed)?;
+                (name, &user.grants, Some(Arc::clone(&user.password.text)))
+            }
+            Identity::Certificate(name) => (name, file.certificates.get(name).ok_or_else(removed)?, None),
         };
         let (name, grants) = (name.clone(), Arc::clone(grants));
-        Ok(Principal { identity, name, expires: None, grants, daily_scanned_bytes: None })
+        Ok(Principal { identity, name, hash, expires: None, grants, daily_scanned_bytes: None })
     }
 
     fn principal_of_person(&self, person: &Arc<Person>, file: &AccessFile) -> Principal {
         Principal {
             identity: Identity::Person(Arc::clone(person)),
             name: person.name.clone(),
+            hash: None,
             expires: Some(Timestamp::from_secs(person.expires)),
             grants: file.grants_of(person, self.audit_tenant.as_ref()),
             daily_scanned_bytes: None,
@@ -140,7 +164,10 @@ impl Authenticator {
     /// Checks expiry and revocation.
     fn check(&self, principal: Principal, file: &AccessFile, is_push: bool) -> Result<Principal, Denial> {
         if let Some(expiry) = principal.expires.filter(|expiry| *expiry <= self.env.clock.now()) {
-            return Err(Denial::unauthenticated(format!("the {} expired at {expiry}", principal.identity.kind())));
+            return Err(Denial::unauthenticated(format!(
+                "the {} expired at {expiry}",
+                principal.identity.kind()
+            )));
         }
         if let Some(stored) = stored_as(&principal.identity, file) {
             self.stored.verify(stored, is_push)?;
@@ -154,6 +181,7 @@ fn principal_of_key(key: &KnownKey) -> Principal {
     Principal {
         identity: Identity::Key(key.id),
         name: if record.name.is_empty() { &record.id } else { &record.name }.clone(),
+        hash: Some(record.sha256.as_str().into()),
         expires: key.expires,
         grants: Arc::clone(&key.grants),
         daily_scanned_bytes: record.daily_scanned_bytes,

@@ -90,6 +90,13 @@ impl Budgets {
         account
     }
 
+    pub(crate) async fn save_forever(&self) {
+        loop {
+            self.env.sleep(MAX_AGE).await;
+            self.save().await;
+        }
+    }
+
     /// Writes the numbers that have changed, and forgets past days.
     pub(crate) async fn save(&self) {
         let today = self.env.clock.now().day();
@@ -109,7 +116,8 @@ impl Budgets {
     async fn save_one(&self, account: &Account) -> Result<(), StoreError> {
         let own = account.own.load(Ordering::Relaxed);
         if own != account.saved.load(Ordering::Relaxed) {
-            let key = Key::access(&["scanned", &account.day.to_string(), &account.id.to_string(), &self.process]);
+            let key =
+                Key::access(&["scanned", &account.day.to_string(), &account.id.to_string(), &self.process]);
             self.store.put(&key, own.to_string().into()).await?;
             account.saved.store(own, Ordering::Relaxed);
         }

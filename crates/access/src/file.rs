@@ -87,7 +87,8 @@ impl AccessFile {
             problem.path = problem.path.trim_start_matches('.').to_owned();
             problem.to_string()
         };
-        let (empty, node) = (parse_yaml(path, "").map_err(describe)?, parse_yaml(path, text).map_err(describe)?);
+        let (empty, node) =
+            (parse_yaml(path, "").map_err(describe)?, parse_yaml(path, text).map_err(describe)?);
         let (text, unknown) = read_over(&empty, &node, &IgnoredKeys::default(), "").map_err(describe)?;
         if let Some(problem) = unknown.into_iter().next() {
             return Err(describe(problem));
@@ -96,7 +97,11 @@ impl AccessFile {
     }
 
     fn compile(text: FileText) -> Result<Self, String> {
-        if [&text.secret].into_iter().chain(&text.previous_secrets).any(|secret| secret.reveal().len() < MIN_SECRET_BYTES) {
+        if [&text.secret]
+            .into_iter()
+            .chain(&text.previous_secrets)
+            .any(|secret| secret.reveal().len() < MIN_SECRET_BYTES)
+        {
             return Err(format!(
                 "secret and previous_secrets need {MIN_SECRET_BYTES} random characters or more, as from `openssl rand -hex 32`"
             ));
@@ -107,6 +112,9 @@ impl AccessFile {
             if let Some(twin) = keys.insert(key.id, Arc::new(key)) {
                 return Err(format!("keys: the id {} appears twice", twin.id));
             }
+        }
+        if text.denied.iter().any(|entry| CredentialId::of_key(entry).is_some()) {
+            return Err("denied: name a key by its id, which is the part between the underscores".to_owned());
         }
         let has_everyone = !text.everyone.is_empty();
         let everyone = has_everyone.then(|| compile_grants(&text.everyone, Holder::Person)).transpose();
@@ -202,6 +210,11 @@ keys:
     FirstFile { text, admin_key: Secret::new(key) }
 }
 
+/// Returns the reason why a server would refuse this text. `path` appears in it.
+pub fn check_access_file(path: &str, text: &str) -> Result<(), String> {
+    AccessFile::parse(path, text).map(drop)
+}
+
 /// Fuzz target for the access file.
 pub fn fuzz_access_file(bytes: &[u8]) {
     drop(AccessFile::parse("access.yaml", &String::from_utf8_lossy(bytes)));
@@ -229,23 +242,33 @@ mod tests {
     #[test]
     fn mistakes_are_errors() {
         for (more, reason) in [
-            ("groups: [{name: a, grants: [{tenants: [a], roles: [read], selector: ['{a=\"b\"}']}]}]", "unknown key"),
+            (
+                "groups: [{name: a, grants: [{tenants: [a], roles: [read], selector: ['{a=\"b\"}']}]}]",
+                "unknown key",
+            ),
             ("groups: [{name: a, grants: [{tenants: [a], roles: [reed]}]}]", "reed"),
             ("groups: [{grants: [{tenants: [a], roles: [read]}]}]", "name of its own"),
             ("certificates: [{name: a}]", "no grants"),
-            ("users: [{name: a, password_hash: hunter2, grants: [{roles: [admin]}]}]", "larchctl access hash"),
+            (
+                "users: [{name: a, password_hash: hunter2, grants: [{roles: [admin]}]}]",
+                "larchctl access hash",
+            ),
             ("previous_secrets: [hunter2]", "32 random characters"),
         ] {
             let error = with(more).err().expect(more);
             assert!(error.starts_with("access.yaml") && error.contains(reason), "{error}");
             assert!(!error.contains("hunter2"), "{error}");
         }
-        assert!(AccessFile::parse("access.yaml", "").is_err(), "a truncated file must not replace a good one");
+        assert!(
+            AccessFile::parse("access.yaml", "").is_err(),
+            "a truncated file must not replace a good one"
+        );
     }
 
     #[test]
     fn a_selector_keeps_its_commas() {
-        let file = with("everyone: [{tenants: [a], roles: [read], selectors: ['{a=\"b\", c=\"d\"}']}]").unwrap();
+        let file =
+            with("everyone: [{tenants: [a], roles: [read], selectors: ['{a=\"b\", c=\"d\"}']}]").unwrap();
         assert_eq!(file.everyone[0].text.selectors, [r#"{a="b", c="d"}"#]);
     }
 

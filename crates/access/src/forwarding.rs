@@ -36,7 +36,8 @@ pub fn vouch(head: &mut Parts) -> bool {
     let Some(voucher) = head.extensions.get::<Voucher>() else { return false };
     let expiry = voucher.time.millis().saturating_add(VALID_MILLIS);
     let payload = BASE64.encode(serde_json::json!([expiry, voucher.identity]).to_string());
-    let key = hmac::Key::new(hmac::HMAC_SHA256, &voucher.file.load().secrets.current_key(Purpose::Forwarding));
+    let key =
+        hmac::Key::new(hmac::HMAC_SHA256, &voucher.file.load().secrets.current_key(Purpose::Forwarding));
     let signature = BASE64.encode(hmac::sign(&key, signed_text(head, &payload).as_bytes()));
     let Ok(mut value) = HeaderValue::try_from(format!("{payload}.{signature}")) else { return false };
     value.set_sensitive(true);
@@ -49,7 +50,9 @@ pub(crate) fn take_identity(head: &mut Parts, secrets: &Secrets, now: Timestamp)
     let header = head.headers.remove(IDENTITY)?;
     let (payload, signature) = header.to_str().ok()?.split_once('.')?;
     let (text, signature) = (signed_text(head, payload), BASE64.decode(signature).ok()?);
-    let verifies = |key: &[u8; 32]| hmac::verify(&hmac::Key::new(hmac::HMAC_SHA256, key), text.as_bytes(), &signature).is_ok();
+    let verifies = |key: &[u8; 32]| {
+        hmac::verify(&hmac::Key::new(hmac::HMAC_SHA256, key), text.as_bytes(), &signature).is_ok()
+    };
     if !secrets.accepted_keys(Purpose::Forwarding).iter().any(verifies) {
         return None;
     }
@@ -84,7 +87,11 @@ mod tests {
         let (identity, time) = (Identity::User("grafana".to_owned()), Timestamp::from_secs(1000));
         let mut sent = head("GET", "/loki/api/v1/delete?a=b");
         assert!(!vouch(&mut sent));
-        sent.extensions.insert(Voucher { identity: identity.clone(), file: Arc::new(ArcSwap::from_pointee(file(1))), time });
+        sent.extensions.insert(Voucher {
+            identity: identity.clone(),
+            file: Arc::new(ArcSwap::from_pointee(file(1))),
+            time,
+        });
         assert!(vouch(&mut sent));
 
         let receive = |method: &str, uri: &str, secrets: &Secrets, secs: i64| {

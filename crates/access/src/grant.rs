@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use larch_logql::parse_any_selector;
+use larch_logql::{check_matcher_regexes, parse_any_selector};
 use larch_proto::{AccessPolicy, Selector};
 use larch_types::{TenantId, quoted};
 use serde::{Deserialize, Serialize};
@@ -82,7 +82,11 @@ pub(crate) fn compile_grants(texts: &[GrantText], holder: Holder) -> Result<Vec<
     if texts.iter().map(|text| text.selectors.len()).sum::<usize>() > MAX_SELECTORS {
         return Err(format!("it has more than {MAX_SELECTORS} selectors; join some with =~"));
     }
-    texts.iter().map(|text| Grant::compile(text, holder)).collect()
+    let grants = texts.iter().map(|text| Grant::compile(text, holder)).collect::<Result<Vec<_>, _>>()?;
+    let selectors = grants.iter().flat_map(|grant| &grant.selectors);
+    check_matcher_regexes(selectors.flat_map(|selector| &selector.matchers))
+        .map_err(|error| format!("its selectors together: {error}"))?;
+    Ok(grants)
 }
 
 impl Grant {
@@ -134,6 +138,10 @@ impl Grant {
 fn check_roles(text: &GrantText) -> Result<(), String> {
     if text.roles.is_empty() {
         return Err("a grant needs roles: read, write, rules, delete, monitor or admin".to_owned());
+    }
+    let can_select = text.roles.iter().any(|role| !matches!(role, AccessRole::Rules | AccessRole::Delete));
+    if !can_select && !text.selectors.is_empty() {
+        return Err("the roles rules and delete cover all streams, so selectors cannot limit them".to_owned());
     }
     let is_limited = text.tenants.iter().any(|name| name != ALL_TENANTS) || !text.selectors.is_empty();
     for role in &text.roles {

@@ -1,13 +1,15 @@
 //! The middleware in front of all routes.
 
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
 
 use axum::body::Body;
 use axum::extract::{ConnectInfo, MatchedPath, Request};
 use axum::middleware::Next;
 use axum::response::Response;
-use http::header::{CONTENT_TYPE, WWW_AUTHENTICATE};
+use futures_util::future::poll_immediate;
+use http::header::{CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use http::request::Parts;
 use http::{HeaderValue, StatusCode};
 use larch_api::{Authority, Denial, ORG_ID, SharedAuthority};
@@ -15,6 +17,7 @@ use larch_proto::AccessPolicy;
 use larch_runtime::plain;
 use larch_telemetry::{Counter, Family};
 use larch_types::{ByteSize, ErrorKind, TenantId, TenantSet, quoted};
+use tokio::sync::Semaphore;
 
 use crate::audit::{Audit, Call};
 use crate::authenticate::Authenticator;
@@ -22,7 +25,12 @@ use crate::budget::{Account, Budgets};
 use crate::forwarding::{Voucher, take_identity};
 use crate::grant::{AccessRole, GrantedTenants, policy_of, tenants_with};
 use crate::principal::{Identity, Principal};
-use crate::routes::{Effect, Need, Requirement, requirement, scans};
+use crate::routes::{Effect, Need, requirement, scans};
+
+/// Memory of the requests that wait for the store, the provider or a password hash: some thousands of usual ones.
+pub(crate) const MAX_WAITING_BYTES: usize = 64 << 20;
+/// An estimate for the task and buffers of a request.
+const REQUEST_BYTES: usize = 16 << 10;
 
 /// Decides about each request while access control is on.
 pub(crate) struct Gatekeeper {
@@ -33,6 +41,8 @@ pub(crate) struct Gatekeeper {
     /// access control.
     pub(crate) former_tenant: Option<TenantId>,
     pub(crate) denials: Family<Counter, 1>,
+    /// Has one permit for each of `MAX_WAITING_BYTES`.
+    pub(crate) waiting: Semaphore,
 }
 
 /// The rights of one caller on one route.
@@ -55,7 +65,8 @@ pub(crate) fn route_of(request: &Request, prefix: &str) -> String {
 
 /// The middleware while access control is off.
 pub(crate) async fn refuse_remote_operations(route: &str, request: Request, next: Next) -> Response {
-    let is_operation = requirement(route, request.method()).is_some_and(|found| found.effect == Effect::Operation);
+    let is_operation =
+        requirement(route, request.method()).is_some_and(|found| found.effect == Effect::Operation);
     let peer = request.extensions().get::<ConnectInfo<SocketAddr>>();
     if is_operation && !peer.is_some_and(|peer| peer.0.ip().to_canonical().is_loopback()) {
         let text = "this call changes the process, so it must come from its own machine: connect to 127.0.0.1, set \
@@ -70,6 +81,9 @@ impl Gatekeeper {
         let Some(required) = requirement(route, request.method()) else {
             return plain(StatusCode::FORBIDDEN, "no role grants this route\n");
         };
+        if route == "/ready" {
+            return Box::pin(self.ready(request, next)).await;
+        }
         if required.need == Need::Nothing {
             return next.run(request).await;
         }
@@ -80,13 +94,20 @@ impl Gatekeeper {
         let is_forwarded = forwarded.is_some();
 
         let mut call = Call { route, effect: required.effect, principal: None, tenants: &[] };
-        let principal = match self.authenticate(&head, forwarded, required).await {
+        let principal = match self.authenticate(&head, forwarded, required.effect == Effect::Push).await {
             Ok(principal) => Arc::new(principal),
             Err(denial) => return self.deny(&call, &head, &denial),
         };
         call.principal = Some(&principal);
         let authority = match self.authorize(&mut head, route, &principal, required.need).await {
             Ok(authority) => Arc::new(authority),
+            Err(denial) if denial.kind == ErrorKind::TooMany => {
+                // Clients must not try again before the daily budget is renewed.
+                let seconds = now.day().next().start().since(now).to_std().as_secs() + 1;
+                let mut response = self.deny(&call, &head, &denial);
+                response.headers_mut().insert(RETRY_AFTER, seconds.into());
+                return response;
+            }
             Err(denial) => return self.deny(&call, &head, &denial),
         };
         call.tenants = &authority.tenants;
@@ -104,13 +125,38 @@ impl Gatekeeper {
         &self,
         head: &Parts,
         forwarded: Option<Identity>,
-        required: Requirement,
+        is_push: bool,
     ) -> Result<Principal, Denial> {
-        let identity = match forwarded {
-            Some(identity) => identity,
-            None => self.authenticator.identify(head).await?,
-        };
-        self.authenticator.load(identity, required.effect == Effect::Push).await
+        let mut work = pin!(async {
+            let identity = match forwarded {
+                Some(identity) => identity,
+                None => self.authenticator.identify(head, self.audit.client_address(head)).await?,
+            };
+            self.authenticator.load(identity, is_push).await
+        });
+        // Most credentials are known. The others wait before any limit on requests in flight applies.
+        if let Some(result) = poll_immediate(&mut work).await {
+            return result;
+        }
+        let headers: usize = head.headers.iter().map(|(name, value)| name.as_str().len() + value.len()).sum();
+        let bytes = REQUEST_BYTES + headers + head.uri.query().map_or(0, str::len) + head.uri.path().len();
+        let room = self.waiting.try_acquire_many(u32::try_from(bytes).unwrap_or(u32::MAX));
+        let _room =
+            room.map_err(|_| Denial::unavailable("too many credentials wait to be checked; try again"))?;
+        work.await
+    }
+
+    /// The reason why a process is not ready names buckets and members, so it needs the role `monitor`.
+    async fn ready(&self, request: Request, next: Next) -> Response {
+        let (head, body) = request.into_parts();
+        let response = next.run(Request::from_parts(head.clone(), body)).await;
+        let is_monitor =
+            |caller: Principal| caller.grants.iter().any(|grant| grant.has_role(AccessRole::Monitor));
+        if response.status().is_success() || self.authenticate(&head, None, false).await.is_ok_and(is_monitor)
+        {
+            return response;
+        }
+        plain(response.status(), "not ready; callers with the role monitor get the reason\n")
     }
 
     /// Checks the roles of the caller, and sets the tenant header if it is missing.
@@ -149,16 +195,25 @@ impl Gatekeeper {
         Ok(authority)
     }
 
-    fn choose_tenants(&self, head: &mut Parts, principal: &Principal, role: AccessRole) -> Result<TenantSet, Denial> {
+    fn choose_tenants(
+        &self,
+        head: &mut Parts,
+        principal: &Principal,
+        role: AccessRole,
+    ) -> Result<TenantSet, Denial> {
         let invalid = |text: &dyn ToString| Denial::new(ErrorKind::Invalid, text.to_string());
         if let Some(header) = head.headers.get(ORG_ID).filter(|header| !header.is_empty()) {
             return String::from_utf8_lossy(header.as_bytes()).parse().map_err(|error| invalid(&error));
         }
         let tenant = match (tenants_with(&principal.grants, role), &self.former_tenant) {
             (GrantedTenants::One(tenant), _) | (GrantedTenants::All, Some(tenant)) => tenant,
-            (GrantedTenants::None, _) => return Err(Denial::forbidden(format!("this call needs the role {role}"))),
+            (GrantedTenants::None, _) => {
+                return Err(Denial::forbidden(format!("this call needs the role {role}")));
+            }
             (GrantedTenants::Several | GrantedTenants::All, _) => {
-                return Err(invalid(&"no org id: the credential has several tenants, so name one in X-Scope-OrgID"));
+                return Err(invalid(
+                    &"no org id: the credential has several tenants, so name one in X-Scope-OrgID",
+                ));
             }
         };
         head.headers.insert(ORG_ID, HeaderValue::from_str(tenant.as_str()).map_err(|error| invalid(&error))?);
@@ -172,7 +227,8 @@ impl Gatekeeper {
             return grpc_refusal(denial);
         }
         if denial.kind == ErrorKind::Unauthenticated
-            && let Some(redirect) = self.authenticator.login.as_ref().and_then(|login| login.redirect_browser(head))
+            && let Some(redirect) =
+                self.authenticator.login.as_ref().and_then(|login| login.redirect_browser(head))
         {
             return redirect;
         }
@@ -191,14 +247,19 @@ impl CallerAuthority {
             }
         };
         let lacks = |what: &str| {
-            Denial::forbidden(format!("this call needs the role {role} for the tenant {}{what}", quoted(tenant.as_str())))
+            Denial::forbidden(format!(
+                "this call needs the role {role} for the tenant {}{what}",
+                quoted(tenant.as_str())
+            ))
         };
         let is_audit = self.authenticator.audit_tenant.as_ref() == Some(tenant);
         match policy_of(&principal.grants, tenant, role, is_audit).ok_or_else(|| lacks(""))? {
             _ if is_audit && role != AccessRole::Read => {
                 Err(Denial::forbidden("the tenant of the audit log can only be read"))
             }
-            AccessPolicy::AnyOf(_) if self.need == Need::WholeTenant(role) => Err(lacks(", without selectors")),
+            AccessPolicy::AnyOf(_) if self.need == Need::WholeTenant(role) => {
+                Err(lacks(", without selectors"))
+            }
             policy => Ok(policy),
         }
     }
@@ -211,6 +272,9 @@ impl Authority for CallerAuthority {
 
     fn recheck(&self) -> Result<(), Denial> {
         let current = self.authenticator.resolve(self.principal.identity.clone(), false)?;
+        if current.hash != self.principal.hash {
+            return Err(Denial::unauthenticated("the credential was replaced"));
+        }
         for tenant in &self.tenants {
             if self.policy_with(&current, tenant)? != self.policy(tenant)? {
                 return Err(Denial::forbidden("the grants of the credential have changed; connect again"));
@@ -244,4 +308,42 @@ fn grpc_refusal(denial: &Denial) -> Response {
         headers.insert("grpc-message", text);
     }
     response
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::Router;
+    use axum::middleware::from_fn;
+    use tower::ServiceExt;
+
+    use super::*;
+
+    async fn status(method: &str, route: &'static str, peer: &str) -> u16 {
+        let guard =
+            from_fn(move |request: Request, next: Next| refuse_remote_operations(route, request, next));
+        let router = Router::new().fallback(async || "done").layer(guard);
+        let request = Request::builder().method(method).header("x-forwarded-for", "127.0.0.1");
+        let request = request.extension(ConnectInfo(peer.parse::<SocketAddr>().unwrap()));
+        router.oneshot(request.body(Body::empty()).unwrap()).await.unwrap().status().as_u16()
+    }
+
+    #[tokio::test]
+    async fn without_access_only_local_callers_change_the_process() {
+        for (method, route) in [
+            ("GET", "/ingester/shutdown"),
+            ("DELETE", "/ingester/prepare_shutdown"),
+            ("POST", "/ring"),
+            ("POST", "/compactor/ring"),
+            ("POST", "/log_level"),
+        ] {
+            assert_eq!(status(method, route, "10.0.0.1:1").await, 403, "{route}");
+            for local in ["127.0.0.1:1", "[::1]:1", "[::ffff:127.0.0.1]:1"] {
+                assert_eq!(status(method, route, local).await, 200, "{route}");
+            }
+        }
+        for route in ["/ring", "/log_level", "/flush", "/loki/api/v1/labels"] {
+            assert_eq!(status("GET", route, "10.0.0.1:1").await, 200, "{route}");
+        }
+        assert_eq!(status("POST", "/ingester/prepare_shutdown", "10.0.0.1:1").await, 200, "the chart's hook");
+    }
 }

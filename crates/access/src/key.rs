@@ -69,7 +69,9 @@ impl FromStr for CredentialId {
     /// The error does not quote the text, which may be a whole key.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let number = u64::from_str_radix(text, 16).ok().filter(|_| is_hex(text, 16));
-        number.map(Self).ok_or("an id has 16 hexadecimal digits: it is the part of a key between the underscores")
+        number
+            .map(Self)
+            .ok_or("an id has 16 hexadecimal digits: it is the part of a key between the underscores")
     }
 }
 

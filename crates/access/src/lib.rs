@@ -30,7 +30,9 @@ mod stored;
 mod sweep;
 
 pub use access::Access;
-pub use file::{FirstFile, first_file, fuzz_access_file};
+pub use audit::{AuditFinding, AuditReport, AuditVerifier, OpenChain, read_audit_day};
+pub use file::{FirstFile, check_access_file, first_file, fuzz_access_file};
 pub use forwarding::vouch;
+pub use oidc::fuzz_token;
 pub use password::hash_password;
 pub use settings::AccessSettings;

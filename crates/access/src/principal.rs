@@ -40,6 +40,8 @@ pub(crate) struct Person {
 pub(crate) struct Principal {
     pub(crate) identity: Identity,
     pub(crate) name: String,
+    /// The hash of its key or password. Tails end when that is replaced.
+    pub(crate) hash: Option<Arc<str>>,
     pub(crate) expires: Option<Timestamp>,
     pub(crate) grants: Arc<[Grant]>,
     pub(crate) daily_scanned_bytes: Option<ByteSize>,

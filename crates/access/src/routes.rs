@@ -54,6 +54,8 @@ pub(crate) fn requirement(route: &str, method: &Method) -> Option<Requirement> {
         "/metrics" | "/services" | "/memberlist" | "/distributor/usage" | "/compactor/status" => {
             (Need::Cluster(Monitor), Effect::Read)
         }
+        // The chart's hook calls this from another pod, also that of an older release. It stops nothing and loses no row.
+        "/ingester/prepare_shutdown" if method == Method::POST => (Need::Cluster(Admin), Effect::Change),
         _ if STATE_ROUTES.contains(&route) && reads => (Need::Cluster(Monitor), Effect::Read),
         _ if STATE_ROUTES.contains(&route) => (Need::Cluster(Admin), Effect::Operation),
         "/config" => (Need::Cluster(Admin), Effect::Read),
@@ -72,7 +74,10 @@ pub(crate) fn requirement(route: &str, method: &Method) -> Option<Requirement> {
 pub(crate) fn scans(route: &str) -> bool {
     !matches!(
         route,
-        "/loki/api/v1/format_query" | "/loki/api/v1/drilldown-limits" | "/config/tenant/v1/limits" | "/larch/api/v1/usage"
+        "/loki/api/v1/format_query"
+            | "/loki/api/v1/drilldown-limits"
+            | "/config/tenant/v1/limits"
+            | "/larch/api/v1/usage"
     )
 }
 

@@ -9,22 +9,24 @@
 //! Objects are only added, so no writer needs compare-and-swap. Listings may lag, so objects are fetched by name.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::join3;
 use futures_util::{StreamExt, stream};
 use larch_api::Denial;
 use larch_runtime::Env;
 use larch_store::{Folder, Key, Store, StoreError};
 use larch_types::{ErrorKind, Monotonic, with_causes};
 use parking_lot::Mutex;
+use tokio::sync::OnceCell;
 use tracing::warn;
 
 use crate::key::{CredentialId, KeyRecord, KnownKey};
 
 /// Interval at which credentials in use are checked for a revocation.
-pub(crate) const REFRESH_EVERY: Duration = Duration::from_secs(10);
+const REFRESH_EVERY: Duration = Duration::from_secs(10);
 /// A request waits for a check if the last attempt is older. With a timeout, this stays below the promised 30 s.
 const MAX_CHECK_AGE: Duration = Duration::from_secs(20);
 /// A credential is trusted for this long after the store's last answer about it.
@@ -41,7 +43,7 @@ const MAX_LISTED: usize = 50_000;
 pub(crate) const MAX_RECORD_BYTES: usize = 256 << 10;
 /// Ids without a key that strangers can make this process fetch, per `REFRESH_EVERY`.
 const MAX_GUESSES: u32 = 100;
-/// Requests to the store that run at once for callers, and again for the refresh.
+/// Checks that a refresh runs at once.
 const PARALLEL_REQUESTS: usize = 32;
 
 /// A credential that can be revoked in the store.
@@ -55,10 +57,12 @@ pub(crate) struct StoredCredentials {
     env: Env,
     store: Store,
     known: Mutex<BTreeMap<Stored, Known>>,
-    /// Callers with the same id take the same lock, so that they share one fetch.
-    fetches: [tokio::sync::Mutex<()>; PARALLEL_REQUESTS],
-    guesses: tokio::sync::Mutex<Guesses>,
+    /// The fetches under way. Callers with the same credential share one.
+    fetches: Mutex<BTreeMap<Stored, Weak<Fetch>>>,
+    guesses: Mutex<Guesses>,
 }
+
+type Fetch = OnceCell<Result<(), Denial>>;
 
 #[derive(Clone)]
 struct Known {
@@ -71,13 +75,13 @@ struct Known {
     used: Monotonic,
 }
 
-/// Fetches of unknown ids in the current interval.
+/// Limits the fetches of ids that this process does not know.
 #[derive(Default)]
 struct Guesses {
-    since: Option<Monotonic>,
+    /// Since the last refresh.
     count: u32,
-    /// All keys, listed once the limit is reached. Strangers then cannot lock out keys that exist.
-    listed: Option<BTreeSet<CredentialId>>,
+    /// All keys, listed while the limit is reached. Strangers then cannot lock out keys that exist.
+    listed: BTreeSet<CredentialId>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -114,18 +118,21 @@ impl StoredCredentials {
             return Ok(());
         }
         let is_known = self.known.lock().contains_key(&credential);
-        let fetch = async {
-            let lock = &self.fetches[(credential.id().0 % PARALLEL_REQUESTS as u64) as usize];
-            let _turn = lock.lock().await;
-            if self.is_fresh(credential) {
-                return Ok(());
-            }
+        let shared = {
+            let mut fetches = self.fetches.lock();
+            let shared = fetches.get(&credential).and_then(Weak::upgrade).unwrap_or_default();
+            fetches.insert(credential, Arc::downgrade(&shared));
+            shared
+        };
+        let fetch = || async move {
             if let (Stored::Key(id), false) = (credential, is_known) {
-                self.admit_guess(id).await?;
+                self.admit_guess(id)?;
             }
             self.check(credential).await.map_err(|_| outage())
         };
-        match tokio::time::timeout(STORE_TIMEOUT, fetch).await.unwrap_or_else(|_| Err(outage())) {
+        let result = tokio::time::timeout(STORE_TIMEOUT, Box::pin(shared.get_or_init(fetch))).await;
+        self.fetches.lock().remove(&credential);
+        match result.cloned().unwrap_or_else(|_| Err(outage())) {
             // `verify` decides how long the old answer is good for.
             Err(_) if is_known => {
                 self.note_attempt(credential);
@@ -148,15 +155,23 @@ impl StoredCredentials {
         known.used = now;
         match credential {
             Stored::Key(_) if known.is_revoked => Err(Denial::unauthenticated("the key is revoked")),
-            Stored::Login(_) if known.is_revoked => Err(Denial::unauthenticated("the login has ended; log in again")),
+            Stored::Login(_) if known.is_revoked => {
+                Err(Denial::unauthenticated("the login has ended; log in again"))
+            }
             Stored::Key(_) if is_push => Ok(()),
             _ if now.since(known.answered) > MAX_OUTAGE => Err(outage()),
             _ => Ok(()),
         }
     }
 
+    pub(crate) async fn refresh_forever(&self) {
+        loop {
+            Box::pin(join3(self.refresh(), self.renew_guesses(), self.env.sleep(REFRESH_EVERY))).await;
+        }
+    }
+
     /// Checks the credentials in use for revocations, those that have waited longest first.
-    pub(crate) async fn refresh(&self) {
+    async fn refresh(&self) {
         let now = self.env.clock.monotonic();
         let mut due = Vec::new();
         for (credential, known) in self.known.lock().iter() {
@@ -232,21 +247,24 @@ impl StoredCredentials {
         }
     }
 
-    async fn admit_guess(&self, id: CredentialId) -> Result<(), Denial> {
-        let (mut guesses, now) = (self.guesses.lock().await, self.env.clock.monotonic());
-        if guesses.since.is_none_or(|since| now.since(since) >= REFRESH_EVERY) {
-            *guesses = Guesses { since: Some(now), ..Guesses::default() };
+    async fn renew_guesses(&self) {
+        // Callers that hang up leave their entries behind.
+        self.fetches.lock().retain(|_, fetch| fetch.strong_count() > 0);
+        let count = std::mem::take(&mut self.guesses.lock().count);
+        if count >= MAX_GUESSES
+            && let Ok(listed) = self.list("keys").await
+        {
+            self.guesses.lock().listed = listed;
+        }
+    }
+
+    fn admit_guess(&self, id: CredentialId) -> Result<(), Denial> {
+        let mut guesses = self.guesses.lock();
+        if guesses.listed.contains(&id) {
+            return Ok(());
         }
         if guesses.count < MAX_GUESSES {
             guesses.count += 1;
-            return Ok(());
-        }
-        if guesses.listed.is_none() {
-            // A listing that fails or is cancelled is not repeated in this interval.
-            guesses.listed = Some(BTreeSet::new());
-            guesses.listed = Some(self.list("keys").await.map_err(|_| outage())?);
-        }
-        if guesses.listed.as_ref().is_some_and(|listed| listed.contains(&id)) {
             return Ok(());
         }
         // The key may be newer than the listing, so this is no 401.

@@ -56,6 +56,14 @@ impl HeaderPolicies {
         Ok(Self { by_tenant, bytes_left: MAX_NARROWED_BYTES })
     }
 
+    /// A header for other tenants would restrict nothing, although its sender relies on it.
+    pub(crate) fn check_tenants(&self, tenants: &[TenantId]) -> Result<(), Denial> {
+        if self.by_tenant.is_empty() || tenants.iter().any(|tenant| self.by_tenant.contains_key(tenant)) {
+            return Ok(());
+        }
+        Err(invalid("it names no tenant of the request"))
+    }
+
     /// The streams that both the grant and the header allow.
     pub(crate) fn narrow(
         &mut self,

@@ -107,6 +107,7 @@ impl Tenancy {
         let (authority, tenants) = (self.authority(extensions)?, self.tenants(headers)?);
         let single = if let Self::Single(tenant) = self { Some(tenant) } else { None };
         let mut requested = HeaderPolicies::read(headers, single)?;
+        requested.check_tenants(tenants.as_slice())?;
         let (mut policies, mut selectors) = (BTreeMap::new(), 0);
         for tenant in tenants.as_slice() {
             // Hiding comes first, so that the header cannot name a stream that the grant does not name.

@@ -133,7 +133,14 @@ async fn open(loaded: &LoadedSettings) -> Result<Tool, String> {
     let options = store_options(&loaded.shared, &limits).map_err(|error| with_causes(&error))?;
     let store = Store::new(backing, options, env.clone(), &metrics);
     let catalog = Catalog::new(store.clone(), env.clone(), &metrics);
-    Ok(Tool { env, store, location: locate(loaded)?, catalog, limits, access_file: loaded.access.file.clone() })
+    Ok(Tool {
+        env,
+        store,
+        location: locate(loaded)?,
+        catalog,
+        limits,
+        access_file: loaded.access.file.clone(),
+    })
 }
 
 /// Larch creates no symbolic links. Through a planted one, a command would copy, replace or delete its user's files.

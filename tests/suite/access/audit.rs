@@ -54,7 +54,7 @@ fn the_record(records: &[Value], fields: Value) -> &Value {
     let fields = fields.as_object().expect("an object");
     let found: Vec<&Value> =
         records.iter().filter(|record| fields.iter().all(|(name, value)| record[name] == *value)).collect();
-    assert!(found.len() == 1, "{} records have {fields:?}: {records:#?}", found.len());
+    assert!(found.len() == 1, "{} records have {fields:?}: {}", found.len(), json!(records));
     found[0]
 }
 
@@ -168,7 +168,7 @@ fn a_forwarded_request_is_recorded_once_and_one_command_verifies_the_cluster() {
     cluster.stop_all(true);
 
     let records = records(cluster.folder());
-    the_record(&records, json!({"route": PUSH}));
+    the_record(&records, json!({"route": PUSH, "method": "POST"}));
     let read = the_record(&records, json!({"query": SHOP}));
     assert_eq!((&read["process"], &read["principal"]), (&json!("ingester"), &json!("ada")));
     assert_eq!(records.iter().filter(|record| record["event"] == "stop").count(), nodes.len());
@@ -330,4 +330,19 @@ fn keys_and_the_log_survive_a_restore_and_a_revocation_always_wins() {
     assert_eq!(statuses(&larch), [200, 401, 401]);
     larch.stop();
     the_record(&records(folder.path()), json!({"note": format!("created key {}", id_of(&kept))}));
+}
+
+#[test]
+fn one_credential_cannot_fill_the_log_or_pad_a_change() {
+    let Guarded { larch, folder: _folder } = Guarded::start("compactor: {retention_enabled: true}", "");
+    let key = create_key(&larch, json!({"tenants": ["shop"], "roles": ["delete"]}));
+    let padded = format!("/loki/api/v1/delete?start=1&query={}%7Ba%3D%22b%22%7D", "+".repeat(17_000));
+    check(&call(&larch, &key, "", "POST", &padded, ""), 400, "too long for the audit log");
+
+    // Each record has about 100 kB. Enough rounds for a minute that ends meanwhile.
+    let large = format!("{WHOAMI}?query={}", "%01".repeat(16_384));
+    let refused =
+        (0..1000).map(|_| call(&larch, &key, "", "GET", &large, "")).find(|answer| answer.status != 200);
+    check(&refused.expect("a refusal"), 429, "share of the audit log");
+    check(&call(&larch, ADMIN, "", "GET", WHOAMI, ""), 200, "admin");
 }

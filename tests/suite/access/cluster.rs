@@ -25,18 +25,24 @@ fn a_revocation_reaches_all_processes_and_open_tails() {
     }
     // The forwarder removes the headers that `Connection` names.
     let authorization = bearer(&key);
-    let hiding = [("authorization", &*authorization), ("connection", "authorization, x-larch-identity, x-scope-orgid")];
+    let hiding = [
+        ("authorization", &*authorization),
+        ("connection", "authorization, x-larch-identity, x-scope-orgid"),
+    ];
     check(&cluster.node("ingester").request("GET", "/loki/api/v1/labels", &hiding, ""), 200, "app");
 
     let target = with_query("/loki/api/v1/tail", [("query", SHOP)]);
-    let open = |name| Socket::open(cluster.node(name).address(), &target, &[("authorization", &authorization)]);
+    let open =
+        |name| Socket::open(cluster.node(name).address(), &target, &[("authorization", &authorization)]);
     let mut tails = ["querier", "frontend"].map(open);
     revoke(cluster.node("gateway"), &key);
     for tail in &mut tails {
         assert!(wait_for_close(tail).contains("revoked"));
     }
     for node in NODES {
-        cluster.node(node.name).request_until(WHOAMI, &[("authorization", &authorization)], |answer| answer.status == 401);
+        cluster
+            .node(node.name)
+            .request_until(WHOAMI, &[("authorization", &authorization)], |answer| answer.status == 401);
     }
 }
 
@@ -44,7 +50,8 @@ fn a_revocation_reaches_all_processes_and_open_tails() {
 fn an_outage_of_the_store_is_no_401() {
     let cluster = start_cluster(&NODES, "", "");
     let grant = json!({"tenants": ["shop"], "roles": ["write"]});
-    let (known, new) = (create_key(cluster.node("gateway"), grant.clone()), create_key(cluster.node("gateway"), grant));
+    let (known, new) =
+        (create_key(cluster.node("gateway"), grant.clone()), create_key(cluster.node("gateway"), grant));
     let push = |key| push_line(cluster.node("frontend"), key, "shop", json!({"app": "shop"}), "line");
     check(&push(&known), 204, "");
 
@@ -59,12 +66,14 @@ fn an_outage_of_the_store_is_no_401() {
 #[test]
 fn different_access_files_are_no_401() {
     let mut cluster = start_cluster(&NODES, "", "");
-    let other = access_file("").replace("a-secret", "another-secret").replace("00000000000000ad", "00000000000000ae");
+    let other =
+        access_file("").replace("a-secret", "another-secret").replace("00000000000000ad", "00000000000000ae");
     cluster.stop("distributor");
     let elsewhere = cluster.folder().join("elsewhere");
     std::fs::create_dir_all(elsewhere.join("distributor")).expect("a folder");
     std::fs::write(elsewhere.join("access.yaml"), other).expect("write the file");
-    std::fs::copy(cluster.folder().join("larch.yaml"), elsewhere.join("larch.yaml")).expect("copy the settings");
+    std::fs::copy(cluster.folder().join("larch.yaml"), elsewhere.join("larch.yaml"))
+        .expect("copy the settings");
     cluster.launch_with("distributor", |command| command.current_dir(elsewhere.join("distributor")));
 
     let headers = [("authorization", &*bearer(ADMIN)), ("x-scope-orgid", "shop")];

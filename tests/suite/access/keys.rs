@@ -27,8 +27,14 @@ fn a_key_has_only_its_tenants() {
     check(&larch.request("GET", "/loki/api/v1/labels", &as_password, ""), 200, "app");
 
     // A tenant with rows and one without get the same answer.
-    for (tenant, missing) in [("bank", "bank"), ("nobody", "nobody"), ("shop|bank", "bank"), ("bank:shop", "bank"), ("*", "*")] {
-        check(&query(&larch, &key, tenant, SHOP), 403, &format!("needs the role read for the tenant \"{missing}\"\n"));
+    for (tenant, missing) in
+        [("bank", "bank"), ("nobody", "nobody"), ("shop|bank", "bank"), ("bank:shop", "bank"), ("*", "*")]
+    {
+        check(
+            &query(&larch, &key, tenant, SHOP),
+            403,
+            &format!("needs the role read for the tenant \"{missing}\"\n"),
+        );
     }
     for tenant in ["../bank", "shop/../bank", "%2e%2e%2fbank", "%252e%252e", ".."] {
         assert_eq!(query(&larch, &key, tenant, SHOP).status, 400, "{tenant}");
@@ -62,7 +68,10 @@ fn wrong_credentials_reveal_nothing() {
 fn keys_are_listed_without_secrets_and_survive_a_restart() {
     let Guarded { larch, folder } = Guarded::start("", "");
     let grants = json!([{"tenants": ["shop"], "roles": ["read"], "selectors": [SHOP]}]);
-    let kept = create_key_from(&larch, &json!({"name": "grafana", "grants": grants, "expires": "2200-01-01T00:00:00Z"}));
+    let kept = create_key_from(
+        &larch,
+        &json!({"name": "grafana", "grants": grants, "expires": "2200-01-01T00:00:00Z"}),
+    );
     let gone = create_key(&larch, json!({"tenants": ["shop"], "roles": ["write"]}));
     revoke(&larch, &gone);
     let (_, log) = larch.stop();
@@ -76,7 +85,8 @@ fn keys_are_listed_without_secrets_and_survive_a_restart() {
     let listed = call(&larch, ADMIN, "", "GET", KEYS, "");
     assert!(!listed.body.contains("sha256") && !listed.body.contains("larch_"), "{listed:?}");
     let keys = parse(&listed)["keys"].as_array().expect("keys").clone();
-    let is_revoked = |key: &str| keys.iter().find(|one| one["id"] == id_of(key)).map(|one| one["revoked"] == true);
+    let is_revoked =
+        |key: &str| keys.iter().find(|one| one["id"] == id_of(key)).map(|one| one["revoked"] == true);
     assert_eq!([ADMIN, &kept, &gone].map(is_revoked), [Some(false), Some(false), Some(true)]);
 }
 
@@ -94,10 +104,18 @@ fn invalid_requests_for_keys_are_refused() {
         check(&call(&larch, ADMIN, "", "POST", KEYS, &request.to_string()), 400, reason);
     }
     // A member cannot create any key, so no stronger one either.
-    let member = create_key(&larch, json!({"tenants": ["*"], "roles": ["read", "write", "rules", "delete", "monitor"]}));
+    let member = create_key(
+        &larch,
+        json!({"tenants": ["*"], "roles": ["read", "write", "rules", "delete", "monitor"]}),
+    );
     check(&call(&larch, &member, "", "POST", KEYS, &json!({"grants": grants}).to_string()), 403, "admin");
 
-    for (id, status) in [("..%2F..%2Fshop", 400), ("%252e%252e%252fshop", 400), ("1111111111111111", 404), (id_of(ADMIN), 409)] {
+    for (id, status) in [
+        ("..%2F..%2Fshop", 400),
+        ("%252e%252e%252fshop", 400),
+        ("1111111111111111", 404),
+        (id_of(ADMIN), 409),
+    ] {
         assert_eq!(call(&larch, ADMIN, "", "DELETE", &format!("{KEYS}/{id}"), "").status, status, "{id}");
     }
 }
@@ -108,7 +126,9 @@ fn a_namespace_cannot_lead_to_another_tenant() {
     let group = "name: hidden\nrules: [{alert: A, expr: 'vector(1) > 0'}]";
     check(&call(&larch, ADMIN, "bank", "POST", "/loki/api/v1/rules/space", group), 202, "");
     let key = create_key(&larch, json!({"tenants": ["shop"], "roles": ["rules"]}));
-    for namespace in ["..%2F..%2Fbank%2Frules%2Fspace", "..%252F..%252Fbank%252Frules%252Fspace", "..%2Fbank%2Fspace"] {
+    for namespace in
+        ["..%2F..%2Fbank%2Frules%2Fspace", "..%252F..%252Fbank%252Frules%252Fspace", "..%2Fbank%2Fspace"]
+    {
         let path = format!("/loki/api/v1/rules/{namespace}");
         assert!(!call(&larch, &key, "", "GET", &path, "").body.contains("hidden"), "{namespace}");
         call(&larch, &key, "", "DELETE", &path, "");
@@ -151,7 +171,10 @@ fn the_file_is_reloaded_and_a_broken_one_is_ignored() {
     std::fs::write(guarded.file(), with_user("")).expect("write the file");
     larch.request_until(WHOAMI, &ali, |answer| answer.status == 200);
     for (name, password) in [("ali", "open"), ("ali", ""), ("cassim", "open sesame")] {
-        assert_eq!(larch.request("GET", WHOAMI, &[("authorization", &basic(name, password))], "").status, 401);
+        assert_eq!(
+            larch.request("GET", WHOAMI, &[("authorization", &basic(name, password))], "").status,
+            401
+        );
     }
 
     let mut tail = Socket::open(larch.address(), &with_query("/loki/api/v1/tail", [("query", SHOP)]), &ali);
@@ -169,7 +192,8 @@ fn the_file_is_reloaded_and_a_broken_one_is_ignored() {
     assert!(wait_for_close(&mut tail).contains("grants"));
 
     let key = create_key(larch, json!({"tenants": ["shop"], "roles": ["write"]}));
-    std::fs::write(guarded.file(), access_file(&format!("denied: ['{}']", id_of(&key)))).expect("write the file");
+    std::fs::write(guarded.file(), access_file(&format!("denied: ['{}']", id_of(&key))))
+        .expect("write the file");
     larch.request_until(WHOAMI, &[("authorization", &bearer(&key))], |answer| answer.status == 401);
 }
 

@@ -87,7 +87,14 @@ fn bearer(key: &str) -> String {
 }
 
 /// Sends a request with a key or token. An empty tenant sends no header.
-fn call(larch: &ServerProcess, key: &str, tenant: &str, method: &str, path: &str, body: &str) -> HttpResponse {
+fn call(
+    larch: &ServerProcess,
+    key: &str,
+    tenant: &str,
+    method: &str,
+    path: &str,
+    body: &str,
+) -> HttpResponse {
     let authorization = bearer(key);
     let mut headers = vec![("authorization", authorization.as_str())];
     headers.extend((!tenant.is_empty()).then_some(("x-scope-orgid", tenant)));
@@ -132,5 +139,8 @@ fn parse(answer: &HttpResponse) -> Value {
 
 #[track_caller]
 fn check(answer: &HttpResponse, status: u16, text: &str) {
-    assert!(answer.status == status && answer.body.contains(text), "wanted {status} with {text:?}: {answer:?}");
+    assert!(
+        answer.status == status && answer.body.contains(text),
+        "wanted {status} with {text:?}: {answer:?}"
+    );
 }

@@ -52,7 +52,7 @@ const QUERIES: [&str; 9] = [
     r#"{app="shop"} | logfmt | user="zanzibar""#,
     r#"{app="shop"} | trace="zanzibar""#,
     r#"{env="prod"}"#,
-    r#"{service_name=~".+"} != "order""#,
+    r#"{service_name=~".+"} |= "order""#,
     r#"sum by (env) (count_over_time({app=~".+"}[5m]))"#,
     r#"sum by (user) (count_over_time({app=~".+"} | logfmt [5m]))"#,
     r#"bytes_over_time({app="shop"} |= "zanzibar" [5m])"#,
@@ -99,7 +99,7 @@ fn fill<'s>(servers: [&'s ServerProcess; 2]) -> [Twin<'s>; 2] {
     push(servers[1], "shop", &hidden.map(|labels| stream(labels, "zanzibar")));
     servers.map(|larch| {
         push(larch, "shop", &visible);
-        push(larch, "open", &[stream(json!({"app": "bank", "env": "prod"}), "eve")]);
+        push(larch, "open", &[stream(json!({"app": "bank", "env": "prod"}), "zoe")]);
         let grants = json!([
             {"tenants": ["shop"], "roles": ["read"], "selectors": [r#"{env!="prod"}"#]},
             {"tenants": ["open"], "roles": ["read"]},
@@ -229,7 +229,7 @@ fn check_twins(twins: &[Twin<'_>; 2], rows_are: &str) {
         }
         let rows = plain[RANGE].to_string();
         assert!(
-            rows.contains("ann") && rows.contains("bob") && rows.contains("eve") == (tenants != "shop"),
+            rows.contains("ann") && rows.contains("bob") && rows.contains("zoe") == (tenants != "shop"),
             "{rows}"
         );
     }
@@ -283,9 +283,9 @@ fn hidden_streams_in_sealed_chunks_change_no_answer() {
 
 #[test]
 fn hidden_streams_change_no_forwarded_answer() {
-    let nodes = [node("all", "larch", "a"), node("gateway", "larch-index-gateway", "a")];
+    let nodes = [node("all", "larch", "a"), node("distributor", "larch-distributor", "a")];
     let clusters = [(); 2].map(|()| start_cluster(&nodes, SETTINGS, ""));
-    let twins = fill(clusters.each_ref().map(|cluster| cluster.node("gateway")));
+    let twins = fill(clusters.each_ref().map(|cluster| cluster.node("distributor")));
     check_twins(&twins, "fresh");
     clusters.iter().for_each(|cluster| flush(cluster.node("all")));
     check_twins(&twins, "stored");
@@ -312,7 +312,7 @@ fn check_only_dev(answer: &HttpResponse) {
 #[test]
 fn a_grant_for_all_tenants_keeps_its_selectors() {
     let Guarded { larch, folder: _folder } = Guarded::start(SETTINGS, "");
-    let roles = ["read", "write", "rules", "delete"];
+    let roles = ["read", "write"];
     let key = create_key(&larch, json!({"tenants": ["*"], "roles": roles, "selectors": [r#"{env="dev"}"#]}));
     ["a", "b"].into_iter().for_each(|tenant| push_both(&larch, tenant));
     for tenants in ["a", "b", "a|b"] {
@@ -320,11 +320,6 @@ fn a_grant_for_all_tenants_keeps_its_selectors() {
     }
     check(&push_line(&larch, &key, "new", json!({"env": "dev"}), "line"), 204, "");
     check(&push_line(&larch, &key, "new", json!({"env": "prod"}), "line"), 403, "outside the selectors");
-    for path in
-        ["/loki/api/v1/rules", "/prometheus/api/v1/alerts", "/loki/api/v1/delete", "/larch/api/v1/import"]
-    {
-        check(&call(&larch, &key, "a", "GET", path, ""), 403, "without selectors");
-    }
 }
 
 /// vmauth had this flaw with the filters that it adds to a URL.

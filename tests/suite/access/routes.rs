@@ -27,7 +27,8 @@ ruler: {enable_api: true}
 
 /// The routes that the process has registered on a port, with a value for each parameter. The HTTP port is the first.
 fn registered(larch: &ServerProcess, port: usize) -> Vec<String> {
-    let line = larch.log.iter().filter(|line| line.contains("each route has a role")).nth(port).expect("routes");
+    let line =
+        larch.log.iter().filter(|line| line.contains("each route has a role")).nth(port).expect("routes");
     let list = line.split_once("routes=").expect("a list").1.trim_start_matches('"');
     let paths = list.split('"').next().unwrap_or_default().split(' ').filter(|path| path.starts_with('/'));
     paths.map(|path| path.replace(['{', '}'], "")).collect()
@@ -50,7 +51,8 @@ fn no_binary_answers_a_stranger() {
         for path in registered(&larch, 0).into_iter().filter(|path| !PUBLIC.contains(&path.as_str())) {
             for headers in strangers {
                 let statuses = METHODS.map(|method| larch.request(method, &path, headers, "").status);
-                let is_closed = statuses.contains(&401) && statuses.iter().all(|status| [401, 405].contains(status));
+                let is_closed =
+                    statuses.contains(&401) && statuses.iter().all(|status| [401, 405].contains(status));
                 assert!(is_closed, "{name} {path}: {statuses:?}");
             }
             // The process blocks if nobody reads its log.
@@ -61,7 +63,8 @@ fn no_binary_answers_a_stranger() {
         let line = larch.log.iter().find(|line| line.contains("serving gRPC")).expect("a gRPC port");
         let address = line.split(' ').find_map(|field| field.strip_prefix("address=")?.parse().ok());
         for method in registered(&larch, 1).into_iter().filter(|method| method != "/") {
-            let refused = call_grpc(address.expect("an address"), &method, Some("shop"), b"").expect_err(&method);
+            let refused =
+                call_grpc(address.expect("an address"), &method, Some("shop"), b"").expect_err(&method);
             assert_eq!(refused.code(), tonic::Code::Unauthenticated, "{name} {method}");
             all.insert(method);
         }
@@ -106,8 +109,11 @@ fn each_call_needs_its_role() {
     }
 
     let roles = ["read", "write", "rules", "delete"];
-    let key = create_key(&larch, json!({"tenants": ["shop"], "roles": roles, "selectors": [r#"{env="dev"}"#]}));
-    for path in ["/loki/api/v1/rules", "/prometheus/api/v1/alerts", "/loki/api/v1/delete", "/larch/api/v1/import"] {
+    let key =
+        create_key(&larch, json!({"tenants": ["shop"], "roles": roles, "selectors": [r#"{env="dev"}"#]}));
+    for path in
+        ["/loki/api/v1/rules", "/prometheus/api/v1/alerts", "/loki/api/v1/delete", "/larch/api/v1/import"]
+    {
         check(&call(&larch, &key, "shop", "GET", path, ""), 403, "without selectors");
     }
 }
@@ -116,7 +122,8 @@ fn each_call_needs_its_role() {
 fn a_path_prefix_changes_nothing() {
     let folder = tempfile::tempdir().expect("a folder");
     std::fs::write(folder.path().join("access.yaml"), access_file("")).expect("write the access file");
-    let settings = "{common: {path_prefix: ./data}, server: {http_path_prefix: /logs}, access: {file: access.yaml}}";
+    let settings =
+        "{common: {path_prefix: ./data}, server: {http_path_prefix: /logs}, access: {file: access.yaml}}";
     let larch = ServerProcess::start(with_config(binary("larch"), folder.path(), settings));
     larch.get_until("/logs/ready", |answer| answer.status == 200);
     for path in ["/logs", "/logs/metrics", "/logs/loki/api/v1/labels"] {

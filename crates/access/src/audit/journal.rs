@@ -1,5 +1,6 @@
 //! The bounded queue of records, and the task that writes them to the disk in batches.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -11,7 +12,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 use tracing::error;
 
-use super::record::Record;
+use super::record::{Caller, Record};
 use super::spool::Spool;
 use super::tenant::TenantFeed;
 
@@ -22,6 +23,10 @@ const CHAIN_BYTES: u64 = 256;
 /// A healthy disk syncs within a second.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(10);
 const LOG_EVERY: Duration = Duration::from_mins(1);
+
+/// Bytes of records that one credential may cause in a minute: some 400 usual queries a second. Without a bound, one caller
+/// could fill the disk and then act without a record.
+const ALLOWANCE: u64 = 16 << 20;
 
 const WRITTEN: Spec<0> = Spec {
     name: "larch_audit_records_total",
@@ -64,6 +69,8 @@ pub(super) struct Journal {
     max_disk_bytes: u64,
     feed: Option<Arc<TenantFeed>>,
     queue: Mutex<Queue>,
+    /// Bytes in this minute, by credential.
+    spent: Mutex<BTreeMap<String, u64>>,
     has_work: Notify,
     /// Wakes the upload after the record of a change.
     pub(super) has_change: Notify,
@@ -138,6 +145,7 @@ impl Journal {
             max_disk_bytes: max_disk.as_u64(),
             feed,
             queue: Mutex::default(),
+            spent: Mutex::default(),
             has_work: Notify::new(),
             has_change: Notify::new(),
             unreported: AtomicU64::new(0),
@@ -150,13 +158,13 @@ impl Journal {
 
     /// Never waits. A record without room is dropped and counted.
     pub(super) fn add(&self, record: &Record, rank: Rank) {
-        self.enqueue(Entry { json: record.to_json(), rank, synced: None });
+        self.enqueue(self.entry(record, rank, None));
     }
 
     /// Returns once the record and all before it are durable. After an error, the record may still be written.
     pub(super) async fn add_synced(&self, record: &Record, rank: Rank) -> Result<(), String> {
         let (sender, receiver) = oneshot::channel();
-        self.enqueue(Entry { json: record.to_json(), rank, synced: Some(sender) });
+        self.enqueue(self.entry(record, rank, Some(sender)));
         let Ok(Ok(result)) = tokio::time::timeout(SYNC_TIMEOUT, receiver).await else {
             let reason = format!("the disk has not synced the audit log within {SYNC_TIMEOUT:?}");
             self.complain(&reason);
@@ -194,6 +202,25 @@ impl Journal {
     /// Updates the metric, and reports earlier drops if there is room now.
     pub(super) fn wake(&self) {
         self.has_work.notify_one();
+    }
+
+    pub(super) fn has_allowance(&self, caller: &Caller) -> bool {
+        caller
+            .credential_id
+            .as_ref()
+            .is_none_or(|id| self.spent.lock().get(id).is_none_or(|spent| *spent < ALLOWANCE))
+    }
+
+    pub(super) fn renew_allowances(&self) {
+        self.spent.lock().clear();
+    }
+
+    fn entry(&self, record: &Record, rank: Rank, synced: Option<oneshot::Sender<Result<(), Loss>>>) -> Entry {
+        let entry = Entry { json: record.to_json(), rank, synced };
+        if let Some(id) = &record.caller.credential_id {
+            *self.spent.lock().entry(id.clone()).or_default() += entry.bytes();
+        }
+        entry
     }
 
     fn enqueue(&self, entry: Entry) {

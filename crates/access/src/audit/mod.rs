@@ -29,6 +29,7 @@ mod tenant;
 mod upload;
 mod verify;
 
+use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -41,7 +42,7 @@ use larch_api::Denial;
 use larch_role::Host;
 use larch_runtime::{Scope, StartError, StopPhase, plain};
 use larch_telemetry::Registry;
-use larch_types::TenantId;
+use larch_types::{ErrorKind, TenantId};
 use tracing::{info, warn};
 
 use self::address::{Network, client_address};
@@ -103,6 +104,11 @@ impl Audit {
 
     pub(crate) fn tenant(&self) -> Option<&TenantId> {
         self.feed.as_deref().map(TenantFeed::tenant)
+    }
+
+    /// The address of the caller, behind trusted proxies.
+    pub(crate) fn client_address(&self, head: &Parts) -> Option<IpAddr> {
+        client_address(head, &self.trusted_proxies)
     }
 
     /// Fails only if no directory can be used. It does not wait for the store.
@@ -186,7 +192,7 @@ impl Audit {
     /// Runs an allowed request and records it.
     pub(crate) async fn record(&self, call: &Call<'_>, request: Request, next: Next) -> Response {
         let (head, body) = request.into_parts();
-        let caller = Caller::new(call, &head, client_address(&head, &self.trusted_proxies));
+        let caller = Caller::new(call, &head, self.client_address(&head));
         if call.effect == Effect::Push || call.route == "/metrics" {
             let (pending, body) = PendingSummary::new(&self.summaries, caller, body);
             let response = next.run(Request::from_parts(head, body)).await;
@@ -195,13 +201,21 @@ impl Audit {
         }
 
         let Some(Running { journal, .. }) = self.running.get() else { return refusal() };
+        let rank = rank_of(call, &head);
+        if rank != Rank::Admin && !journal.has_allowance(&caller) {
+            let text = "this credential has used up its share of the audit log; try again in a minute";
+            return self.refuse(call, &head, &Denial::new(ErrorKind::TooMany, text));
+        }
         let mut record = Record::of_request(&caller, &head, self.host.env.clock.now());
         let (capture, body) = Capture::tee(call, &head, body);
-        let rank = rank_of(call, &head);
         if rank != Rank::Read {
             record.event = "begin";
             let mut begin = record.clone();
             capture.describe(&mut begin);
+            if begin.truncated {
+                let text = "the parameters are too long for the audit log; shorten them";
+                return self.refuse(call, &head, &Denial::new(ErrorKind::Invalid, text));
+            }
             record.event = "end";
             if let Err(reason) = journal.add_synced(&begin, rank).await {
                 // `begin` may still reach the disk, and must not look like a call that ran.
@@ -217,7 +231,7 @@ impl Audit {
 
     pub(crate) fn record_denial(&self, call: &Call<'_>, head: &Parts, denial: &Denial) {
         let Some(Running { journal, .. }) = self.running.get() else { return };
-        let mut caller = Caller::new(call, head, client_address(head, &self.trusted_proxies));
+        let mut caller = Caller::new(call, head, self.client_address(head));
         caller.deny(head, denial);
         if self.summaries.add_denial(&caller) {
             let mut record = Record::of_request(&caller, head, self.host.env.clock.now());
@@ -226,8 +240,15 @@ impl Audit {
         }
     }
 
+    fn refuse(&self, call: &Call<'_>, head: &Parts, denial: &Denial) -> Response {
+        self.record_denial(call, head, denial);
+        let status = StatusCode::from_u16(denial.kind.http()).unwrap_or(StatusCode::FORBIDDEN);
+        plain(status, format!("{denial}\n"))
+    }
+
     fn write_summaries(&self) {
         let Some(Running { journal, .. }) = self.running.get() else { return };
+        journal.renew_allowances();
         for record in self.summaries.take(self.host.env.clock.now()) {
             journal.add(&record, Rank::Read);
         }

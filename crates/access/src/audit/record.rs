@@ -38,7 +38,7 @@ pub(super) struct Caller {
     #[serde(skip_serializing_if = "Option::is_none")]
     credential: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    credential_id: Option<String>,
+    pub(super) credential_id: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) address: Option<IpAddr>,
     #[serde(skip_serializing_if = "String::is_empty")]

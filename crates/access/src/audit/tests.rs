@@ -152,7 +152,7 @@ fn each_kind_of_tampering_is_found_at_its_place() {
 
 #[test]
 fn synced_records_survive_a_crash_at_any_step_of_the_upload() {
-    for calls in 0..12 {
+    for calls in 0..20 {
         run(calls, async |world| {
             let first = Process::start(&world);
             first.write(Rank::Change).await.unwrap();
@@ -169,7 +169,8 @@ fn synced_records_survive_a_crash_at_any_step_of_the_upload() {
             second.journal.add_last().await.unwrap();
             second.uploader.upload_all().await.unwrap();
             let report = second.verify().await;
-            assert_eq!((places(&report).as_str(), report.chains, report.open_chains.len()), ("", 2, 1));
+            // A failed sync begins a further chain.
+            assert_eq!((places(&report).as_str(), report.chains - report.open_chains.len() as u64), ("", 1));
             assert!(report.records >= 3, "after {calls} calls");
         });
     }

@@ -13,7 +13,7 @@ use http::header::{AUTHORIZATION, CACHE_CONTROL, LOCATION, REFERRER_POLICY, SET_
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use larch_runtime::{Env, StartError, plain};
-use larch_types::{Timestamp, quoted, with_causes};
+use larch_types::{ErrorKind, Timestamp, quoted, with_causes};
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq;
@@ -229,7 +229,7 @@ impl Login {
     async fn end(&self, head: &Parts) -> Response {
         let mut response =
             plain(StatusCode::OK, "You are logged out of Larch, but not out of your provider.\n");
-        if let Some(id) = self.read_cookie(&head.headers).and_then(|person| person.login)
+        if let Some(id) = self.open_login(head).await
             && let Err(error) = self.stored.revoke(Stored::Login(id)).await
         {
             warn!(error = %with_causes(&error), login = %id, "cannot revoke a login");
@@ -238,6 +238,15 @@ impl Login {
             response = plain(StatusCode::SERVICE_UNAVAILABLE, text);
         }
         with_cookies(response, [self.person.clear(), self.just_returned.clear()])
+    }
+
+    /// `None` if the login has ended already. An old cookie must not cause writes at will.
+    async fn open_login(&self, head: &Parts) -> Option<CredentialId> {
+        let person = self.read_cookie(&head.headers)?;
+        let id = person.login.filter(|_| Timestamp::from_secs(person.expires) > self.env.clock.now())?;
+        let login = Stored::Login(id);
+        let state = self.stored.load(login).await.and_then(|()| self.stored.verify(login, false));
+        (!state.is_err_and(|denial| denial.kind == ErrorKind::Unauthenticated)).then_some(id)
     }
 
     fn answer(&self, result: Result<Response, Setback>) -> Response {

@@ -110,7 +110,9 @@ impl<'a> Token<'a> {
 
     pub(super) fn is_signed_by(&self, keys: &[PublicKey]) -> bool {
         let is_candidate = |key: &&PublicKey| {
+            let is_rsa = matches!(key.material, Material::Rsa { .. });
             (self.key_id.is_none() || key.id == self.key_id)
+                && is_rsa == matches!(self.algorithm.scheme, Scheme::Rsa(_))
                 && key.algorithm.as_ref().is_none_or(|name| name == self.algorithm.name)
         };
         keys.iter().filter(is_candidate).take(MAX_CANDIDATES).any(|key| self.verifies_with(key))

@@ -158,7 +158,7 @@ fn the_policy_header_only_narrows() {
         ("a", &[r#"a:{env="prod"}"#], ""),
         ("a", &[r#"a:{env=~".+"}"#], "dev test"),
         ("a", &[r#"a:{service_name="alert-history"}"#], ""),
-        ("a", &[r#"b:{env="prod"}"#], "dev test"),
+        ("a", &[r#"b:{env="prod"}"#, r#"a:{team="y"}"#], "test"),
         ("b", &[r#"b:{env="prod"}"#, r#"b:{env="dev"}"#], "dev prod"),
         ("b", &[r#"b:{env="prod"}, b:{team="y"%2C env="test"}"#], "test prod"),
         ("b", &[r#"b:{env!="prod"}"#], "dev test"),
@@ -166,6 +166,8 @@ fn the_policy_header_only_narrows() {
         let headers = headers(tenant.as_bytes(), policies);
         assert_eq!(read(&Tenancy::Granted, &headers, &grants).unwrap(), want, "{policies:?}");
     }
+    let mistyped = headers(b"b", &[r#"bb:{env="dev"}"#]);
+    assert_eq!(read(&Tenancy::Granted, &mistyped, &grants).unwrap_err().kind(), ErrorKind::Invalid);
 }
 
 #[test]

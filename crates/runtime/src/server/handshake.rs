@@ -110,16 +110,18 @@ impl Handshake {
         select(credential, pin!(self.certificate_expiry(peer.certificate.as_ref()))).await;
     }
 
-    /// Verifies the certificate again after each reload, which may have removed its authority.
+    /// Verifies the certificate again each minute, as it can expire, and after each reload, which may remove its authority.
     async fn certificate_expiry(&self, certificate: Option<&PeerCertificate>) {
         let (Some(certificate), Some(versions)) = (certificate, &self.certificate) else {
             return std::future::pending().await;
         };
-        let refuses = |tls: &Arc<PortTls>| {
-            !Arc::ptr_eq(tls, &certificate.verified_by) && !tls.trusts(&certificate.chain)
-        };
-        // Waiting fails only without a sender, and `self` holds that.
-        drop(versions.subscribe().wait_for(refuses).await);
+        let mut versions = versions.subscribe();
+        let mut is_verified = Arc::ptr_eq(&versions.borrow_and_update(), &certificate.verified_by);
+        while is_verified || versions.borrow_and_update().trusts(&certificate.chain) {
+            // Waiting fails only without a sender, and `self` holds that.
+            drop(tokio::time::timeout(std::time::Duration::from_mins(1), versions.changed()).await);
+            is_verified = false;
+        }
     }
 
     async fn credential_expiry(&self, credential: Option<&Credential>) {

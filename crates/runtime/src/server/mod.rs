@@ -29,5 +29,6 @@ pub use answers::{json, plain};
 pub use body::{BodyError, BoundedBody};
 pub use descriptors::raise_descriptor_limit;
 pub use handshake::MemberTrust;
+pub use observer::SECRET_HEADERS;
 pub use port::Server;
 pub use routes::{Guard, Routes};

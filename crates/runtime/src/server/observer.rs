@@ -64,7 +64,8 @@ const SIZE_BUCKETS: [f64; 8] =
 const FAILURES_LOGGED_A_SECOND: u32 = 5;
 
 /// Never logged, because they contain credentials.
-const SECRET_HEADERS: [&str; 4] = ["authorization", "cookie", "proxy-authorization", "x-csrf-token"];
+pub const SECRET_HEADERS: [&str; 5] =
+    ["authorization", "cookie", "proxy-authorization", "x-csrf-token", "x-larch-identity"];
 
 impl Observer {
     pub(crate) fn new(

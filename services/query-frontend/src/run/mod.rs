@@ -17,6 +17,8 @@ use larch_rpc::Deadline;
 use larch_types::Timestamp;
 
 pub(crate) use caches::{Caches, ResultCache};
+use tokio::time::Instant;
+
 pub(crate) use gather::{PieceResult, add_estimate};
 
 use crate::error::ReadError;
@@ -68,6 +70,24 @@ pub(crate) struct CachePolicy {
     pub(crate) until: Timestamp,
 }
 
+/// Charges for pieces that fail or are cancelled. They report no bytes, so their time stands in for these.
+struct UnreportedScan<'a> {
+    authority: &'a SharedAuthority,
+    /// The end of the last piece that was charged. `None` once all were.
+    since: Option<Instant>,
+}
+
+/// About what one core scans row by row: 100 MB/s.
+const BYTES_PER_MILLISECOND: u128 = 100_000;
+
+impl Drop for UnreportedScan<'_> {
+    fn drop(&mut self) {
+        let bytes = self.since.map_or(0, |since| since.elapsed().as_millis() * BYTES_PER_MILLISECOND);
+        // The query has failed already.
+        drop(self.authority.charge(u64::try_from(bytes).unwrap_or(u64::MAX)));
+    }
+}
+
 impl Runner {
     pub(crate) fn new(queue: Arc<Queue>, metrics: Metrics, max_tries: u32) -> Self {
         Self { queue, metrics, max_tries, flights: Arc::default() }
@@ -93,8 +113,11 @@ impl Runner {
             let mut results = Vec::with_capacity(running.len());
             // Results are handled as they arrive, so that an error is returned immediately.
             let mut running = stream::iter(running).buffer_unordered(at_once);
+            let mut unreported =
+                UnreportedScan { authority: &job.authority, since: (count > 0).then(Instant::now) };
             while let Some((index, answer)) = running.next().await {
                 let answer = answer?;
+                unreported.since = (results.len() + 1 < count).then(Instant::now);
                 let cost = &answer.summary.statistics;
                 let charged = job.authority.charge(cost.line_bytes.saturating_add(cost.metadata_bytes));
                 // Refusing a complete answer would save nothing.
