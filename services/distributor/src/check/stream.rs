@@ -137,10 +137,12 @@ impl CheckedPush {
                 timestamp = duplicates.moved(rows.last(), timestamp, &entry.line);
             }
             let sizes = metadata.iter().map(|pair| pair.name.as_bytes().len() + pair.value.as_bytes().len());
+            // The client chose this level, so it counts like metadata.
+            let level_bytes = imported_level.as_ref().map_or(0, |level| level.as_bytes().len());
             accepted.volume.add(Volume {
                 rows: 1,
                 line_bytes: entry.line.len() as u64,
-                metadata_bytes: sizes.sum::<usize>() as u64,
+                metadata_bytes: (sizes.sum::<usize>() + level_bytes) as u64,
             });
             rows.push(AppendEntry { timestamp, line: entry.line, metadata, index, level });
         }

@@ -136,6 +136,19 @@ fn imports_and_pushes_have_separate_rates() {
 }
 
 #[test]
+fn an_imported_level_counts_against_the_rate() {
+    with_distributor(options(json!({"ingestion_burst_size_mb": 1})), async |distributor| {
+        let level = "x".repeat(250);
+        let entries = vec![entry(distributor.now(), "", &[("detected_level", level.as_str())]); 5000];
+        let answer = distributor.push(IMPORT, &[PROTOBUF], body(APP, entries)).await;
+        assert!(
+            answer.status == 413 && answer.text.starts_with("the import has 1250000 bytes"),
+            "{answer:?}"
+        );
+    });
+}
+
+#[test]
 fn shows_only_a_retention_that_has_an_effect() {
     for (has_retention, period) in [(true, "2d"), (false, "0s")] {
         let options = TestOptions { has_retention, ..options(json!({"retention_period": "2d"})) };
