@@ -1,6 +1,6 @@
 //! The commands, and the module that runs each.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 
 use clap::{CommandFactory, Parser, Subcommand};
 use clap_complete::CompleteEnv;
@@ -122,9 +122,9 @@ pub(crate) fn run() -> Result<(), Failure> {
 /// Users of logcli put flags before the command, as in `--addr URL query …`. This moves them behind it.
 fn with_command_first(mut words: Vec<OsString>) -> Vec<OsString> {
     let cli = Cli::command();
-    let Some(first) = words.iter().skip(1).position(|word| cli.find_subcommand(word).is_some()) else {
-        return words;
-    };
+    let is_command =
+        |pair: &[OsString]| cli.find_subcommand(&pair[1]).is_some() && !takes_value(&cli, &pair[0]);
+    let Some(first) = words.windows(2).position(is_command) else { return words };
     if !words[1].as_encoded_bytes().starts_with(b"-") {
         return words;
     }
@@ -137,6 +137,18 @@ fn with_command_first(mut words: Vec<OsString>) -> Vec<OsString> {
     words
 }
 
+/// Whether any command has this word as a flag whose value is the next word.
+fn takes_value(command: &clap::Command, word: &OsStr) -> bool {
+    let is_named = |flag: &clap::Arg| {
+        let names = flag.get_long().into_iter().chain(flag.get_all_aliases().unwrap_or_default());
+        let mut forms =
+            names.map(|name| format!("--{name}")).chain(flag.get_short().map(|letter| format!("-{letter}")));
+        forms.any(|form| word == form.as_str())
+    };
+    command.get_arguments().any(|flag| flag.get_action().takes_values() && is_named(flag))
+        || command.get_subcommands().any(|inner| takes_value(inner, word))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -144,5 +156,21 @@ mod tests {
     #[test]
     fn the_commands_are_well_formed() {
         Cli::command().debug_assert();
+    }
+
+    #[test]
+    fn flags_move_behind_the_command() {
+        for (words, want) in [
+            ("--tenant check labels", "labels --tenant check"),
+            ("--org-id query --addr=a rules list", "rules list --org-id query --addr=a"),
+            ("--tls-skip-verify labels check", "labels --tls-skip-verify check"),
+            ("--tenant=a -l tail push", "push --tenant=a -l tail"),
+            ("--tenant check", "--tenant check"),
+            ("labels --tenant check", "labels --tenant check"),
+        ] {
+            let all =
+                |words: &str| Vec::from_iter(format!("larchctl {words}").split(' ').map(OsString::from));
+            assert_eq!(with_command_first(all(words)), all(want));
+        }
     }
 }
