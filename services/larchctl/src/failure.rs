@@ -72,9 +72,9 @@ impl From<ClientError> for Failure {
                 StatusCode::UNAUTHORIZED if text.contains("no org id") => {
                     Self::Denied("the server needs a tenant: set --tenant or LARCH_TENANT".to_owned())
                 }
-                StatusCode::UNAUTHORIZED => {
-                    Self::Denied(format!("{error}\nSet LARCH_TOKEN, or LARCH_USERNAME and LARCH_PASSWORD."))
-                }
+                StatusCode::UNAUTHORIZED => Self::Denied(format!(
+                    "{error}\nSet LARCH_TOKEN, or LARCH_USERNAME and LARCH_PASSWORD. They are not sent to LOKI_ADDR, or to another server than LARCH_ADDR."
+                )),
                 StatusCode::FORBIDDEN => Self::Denied(error.to_string()),
                 StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE => Self::Usage(text.clone()),
                 _ => Self::Server(error.to_string()),

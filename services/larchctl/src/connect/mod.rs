@@ -1,7 +1,7 @@
 //! Finds the server, the tenant and the credentials.
 //!
 //! Flags win. The rest comes from the profile that the user names, or else from `LARCH_*` and then logcli's variables. The
-//! profile `default` counts only if none of these has an address, so that its credentials reach no other server.
+//! profile `default` counts only if none of these has an address. Credentials that no flag names reach only their own server.
 
 mod profiles;
 mod source;
@@ -95,7 +95,7 @@ pub(crate) struct ConnectArgs {
 
 /// The settings of one source: the flags, a set of variables, or a profile.
 #[derive(Default, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "a section such as [prod]")]
 struct Settings {
     addr: Option<String>,
     tenant: Option<String>,
@@ -164,18 +164,16 @@ impl ConnectArgs {
         variable: &dyn Fn(&str) -> Option<String>,
     ) -> Result<Server, Failure> {
         let mut sources = vec![self.settings()];
-        if let Some(name) = self.profile.clone().or_else(|| variable("LARCH_PROFILE")) {
-            sources.push(profiles::read_named(&name, variable)?);
-        } else {
-            let (larch, logcli) =
-                (read_variables(LARCH_VARIABLES, variable)?, read_variables(LOGCLI_VARIABLES, variable)?);
-            // Both sets then describe different servers, as during a move.
-            let is_other_server = larch.addr.is_some() && logcli.addr.is_some() && larch.addr != logcli.addr;
-            sources.push(larch);
-            sources.extend((!is_other_server).then_some(logcli));
-            if sources.iter().all(|source| source.addr.is_none()) {
-                sources.extend(profiles::read_default(variable)?);
+        if let Some(name) = &self.profile {
+            sources.push(profiles::read_named(name, variable)?);
+        } else if let Some(name) = variable("LARCH_PROFILE") {
+            let mut profile = profiles::read_named(&name, variable)?;
+            if are_different(&self.addr, &profile.addr) {
+                profile.forget_credentials();
             }
+            sources.push(profile);
+        } else {
+            sources.extend(read_environment(&self.addr, variable)?);
         }
         let mut server = combine(&sources, default_retries)?;
         if let Some(timeout) = self.request_timeout {
@@ -205,10 +203,56 @@ impl ConnectArgs {
     }
 }
 
+impl Settings {
+    fn forget_credentials(&mut self) {
+        (self.username, self.password, self.token) = (None, None, None);
+        (self.password_file, self.token_file, self.cert, self.key) = (None, None, None, None);
+    }
+}
+
 impl Server {
     pub(crate) fn connect(self) -> Result<Client, Failure> {
         Ok(Client::new(self.endpoint, &self.options)?)
     }
+}
+
+/// The sources that follow the flags if no profile is named. `flag` is the value of `--addr`.
+fn read_environment(
+    flag: &Option<String>,
+    variable: &dyn Fn(&str) -> Option<String>,
+) -> Result<Vec<Settings>, Failure> {
+    let (mut larch, mut logcli) =
+        (read_variables(LARCH_VARIABLES, variable)?, read_variables(LOGCLI_VARIABLES, variable)?);
+    // The sets then describe different servers, as during a move.
+    if are_different(&larch.addr, &logcli.addr) {
+        let unused = if are_same(flag, &logcli.addr) { &mut larch } else { &mut logcli };
+        *unused = Settings::default();
+    }
+    let Some(address) = flag.clone().or(larch.addr.clone()).or(logcli.addr.clone()) else {
+        let default = profiles::read_default(variable)?;
+        if default.as_ref().is_some_and(|profile| profile.addr.is_some()) {
+            logcli.forget_credentials();
+        }
+        return Ok([larch, logcli].into_iter().chain(default).collect());
+    };
+    let (address, others) = (Some(address), [logcli.addr.clone(), larch.addr.clone()]);
+    for (set, other) in [&mut larch, &mut logcli].into_iter().zip(others) {
+        if are_different(&set.addr, &address) || (set.addr.is_none() && are_same(&other, &address)) {
+            set.forget_credentials();
+        }
+    }
+    Ok(vec![larch, logcli])
+}
+
+/// Whether both addresses are set, and name one server.
+fn are_same(one: &Option<String>, other: &Option<String>) -> bool {
+    let parse = |address: &Option<String>| address.as_ref()?.parse::<Endpoint>().ok();
+    parse(one).zip(parse(other)).is_some_and(|(one, other)| one.is_same_server(&other))
+}
+
+/// Whether both addresses are set, and name two servers.
+fn are_different(one: &Option<String>, other: &Option<String>) -> bool {
+    one.is_some() && other.is_some() && !are_same(one, other)
 }
 
 fn read_variables(names: [&str; 12], variable: &dyn Fn(&str) -> Option<String>) -> Result<Settings, Failure> {
@@ -355,6 +399,23 @@ mod tests {
             ("--addr other:1", "", "other:1 - -"),
             ("", "LOKI_ADDR=loki:1 LOKI_ORG_ID=a LOKI_USERNAME=u LOKI_PASSWORD=p", "loki:1 a u:p"),
             ("", "LOKI_ADDR=loki:1 LOKI_BEARER_TOKEN=t LARCH_ADDR=larch:1", "larch:1 - -"),
+            ("", "LOKI_BEARER_TOKEN=t LOKI_ORG_ID=a LARCH_ADDR=larch:1", "larch:1 a -"),
+            ("", "LOKI_ADDR=loki:1 LARCH_TOKEN=t", "loki:1 - -"),
+            ("", "LOKI_ADDR=loki:1 LOKI_USERNAME=u LARCH_PASSWORD=p", "loki:1 - u:"),
+            ("", "LOKI_ADDR=loki:1 LOKI_BEARER_TOKEN=t LARCH_ADDR=http://loki:1/", "http://loki:1/ - t"),
+            ("", "LOKI_BEARER_TOKEN=t", "home:1 - home-token"),
+            ("", "LARCH_ADDR=larch:1 LOKI_CLIENT_KEY_PATH=key", "larch:1 - -"),
+            ("--addr other:1", "LOKI_ADDR=loki:1 LOKI_BEARER_TOKEN=t", "other:1 - -"),
+            ("--addr other:1", "LARCH_ADDR=larch:1 LARCH_TENANT=a LARCH_TOKEN=t", "other:1 a -"),
+            ("--addr other:1", "LARCH_TOKEN=t", "other:1 - t"),
+            ("--addr other:1", "LOKI_BEARER_TOKEN=t", "other:1 - t"),
+            ("--addr other:1", "LARCH_PROFILE=prod", "other:1 shop -"),
+            ("--addr other:1 --profile prod", "", "other:1 shop me:from-file"),
+            (
+                "--addr loki:1",
+                "LARCH_ADDR=larch:1 LARCH_TOKEN=t LOKI_ADDR=loki:1 LOKI_BEARER_TOKEN=u",
+                "loki:1 - u",
+            ),
             ("--org-id b --username v", "LOKI_ORG_ID=a LARCH_TOKEN=t LARCH_PASSWORD=p", "home:1 b v:p"),
             ("--profile prod", "LARCH_ADDR=larch:1 LARCH_TOKEN=t", "https://prod shop me:from-file"),
             ("--tls-skip-verify", "LARCH_PROFILE=prod", "https+insecure://prod shop me:from-file"),

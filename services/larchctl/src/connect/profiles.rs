@@ -46,9 +46,12 @@ fn read(path: &Path, variable: Variables<'_>) -> Result<BTreeMap<String, Setting
         read => read.map_err(|error| Failure::input(path, error))?,
     };
     let mut profiles: BTreeMap<String, Settings> = toml::from_str(&text).map_err(|error| {
-        // The full error quotes the line, which may have a secret.
+        // The full error quotes the line, and `invalid type: string "x", expected u32` a value. Both may be secret.
         let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
-        Failure::input(path, format!("line {}: {}", before.matches('\n').count() + 1, error.message()))
+        let message = error.message();
+        let has_value = message.starts_with("invalid type") || message.starts_with("invalid value");
+        let start = if has_value { message.rfind("expected ").unwrap_or(message.len()) } else { 0 };
+        Failure::input(path, format!("line {}: {}", before.matches('\n').count() + 1, &message[start..]))
     })?;
     for profile in profiles.values_mut() {
         let Settings { password_file, token_file, ca_cert, cert, key, .. } = profile;
@@ -60,4 +63,27 @@ fn read(path: &Path, variable: Variables<'_>) -> Result<BTreeMap<String, Setting
         }
     }
     Ok(profiles)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn errors_quote_no_value() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("profiles.toml");
+        for (text, want) in [
+            ("token = '4711'", "line 1: expected a section such as [prod]"),
+            ("[a]\npassword = 4711", "line 2: expected a string"),
+            ("[a]\nretries = 'x, expected 4711'", "line 2: expected u32"),
+            ("[a]\nretries = -4711", "line 2: expected u32"),
+            ("[a]\ntoken = x4711", "line 2: "),
+        ] {
+            std::fs::write(&path, text).unwrap();
+            let error = read(&path, &|_| None).err().unwrap().to_string();
+            let problem = error.strip_prefix(&format!("{}: ", path.display())).unwrap();
+            assert!(problem.starts_with(want) && !problem.contains("4711"), "{problem}");
+        }
+    }
 }

@@ -2,7 +2,9 @@
 
 use clap::Args;
 
-use super::{ConnectArgs, LOGCLI_VARIABLES, Server, Settings, combine, profiles, read_variables};
+use super::{
+    ConnectArgs, LOGCLI_VARIABLES, Server, Settings, are_different, combine, profiles, read_variables,
+};
 use crate::failure::Failure;
 use crate::process::variable;
 
@@ -38,9 +40,7 @@ impl SourceArgs {
             sources.push(profiles::read_named(name, variable)?);
         } else {
             let logcli = read_variables(LOGCLI_VARIABLES, variable)?;
-            let is_other_server =
-                self.source.is_some() && logcli.addr.is_some() && self.source != logcli.addr;
-            sources.extend((!is_other_server).then_some(logcli));
+            sources.extend((!are_different(&self.source, &logcli.addr)).then_some(logcli));
         }
         if sources.iter().all(|source| source.addr.is_none()) {
             return Err(Failure::Usage("name the Loki to copy from: set --source or LOKI_ADDR".to_owned()));
