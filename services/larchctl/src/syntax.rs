@@ -1,8 +1,8 @@
 //! Parses queries before they are sent, and shows where a mistake is.
 
 use larch_client::LabelSet;
-use larch_logql::{Expr, LogExpr, ParseError};
-use larch_types::quoted;
+use larch_logql::{Expr, LogExpr, ParseError, Stage};
+use larch_types::{Span, quoted};
 
 use crate::failure::Failure;
 use crate::terminal::escape;
@@ -35,6 +35,21 @@ pub(crate) fn parse_selector(text: &str) -> Result<String, Failure> {
 /// The selector of a query, without its stages.
 pub(crate) fn selector_of(query: &LogExpr) -> String {
     LogExpr { matchers: query.matchers.clone(), pipeline: Vec::new() }.to_string()
+}
+
+/// `sum by (route) (count_over_time({app="shop"} [60000ms]))`
+///
+/// The sum keeps many streams below `max_query_series`. Lines with errors count too: one of them would fail the query.
+pub(crate) fn counting_query(query: &LogExpr, by: &[String], window: Span) -> String {
+    let drop_errors = if may_give_errors(query) { " | drop __error__, __error_details__" } else { "" };
+    let grouping = if by.is_empty() { String::new() } else { format!(" by ({}) ", by.join(", ")) };
+    let millis = window.to_std().as_millis();
+    format!("sum{grouping}(count_over_time({query}{drop_errors} [{millis}ms]))")
+}
+
+/// Line filters give no errors, and without further stages the server can count from its index.
+pub(crate) fn may_give_errors(query: &LogExpr) -> bool {
+    query.pipeline.iter().any(|stage| !matches!(stage, Stage::LineFilter(_)))
 }
 
 /// `{app="shop", env="prod"}`

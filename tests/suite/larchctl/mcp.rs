@@ -184,6 +184,15 @@ fn each_tool_answers() {
 }
 
 #[test]
+fn a_value_that_cannot_be_compared_does_not_fail_a_count() {
+    let larch = start_shop();
+    let mut agent = Agent::start(larch.address(), &[]);
+    let answer = agent.call("count", hour(json!({"query": r#"{zone="a"} | zone > 5"#})));
+    assert!(!answer.is_error && answer.text.starts_with("2 lines"), "{}", answer.text);
+    agent.finish();
+}
+
+#[test]
 fn mistakes_say_how_to_correct_them() {
     let larch = start_shop();
     for address in both_addresses(&larch) {

@@ -5,12 +5,12 @@
 use std::collections::BTreeSet;
 
 use larch_client::{Client, ClientError, Direction, Query, QueryResponse, QueryResult};
-use larch_logql::{LogExpr, Stage};
+use larch_logql::LogExpr;
 use larch_types::Span;
 
 use crate::failure::Failure;
 use crate::rows::{PAGE_ROWS, RowReader, Selection, is_too_large};
-use crate::syntax::format_labels;
+use crate::syntax::{counting_query, format_labels, may_give_errors};
 use crate::terminal::{Progress, counted, escape, note};
 use crate::times::{Range, format_time, format_utc};
 
@@ -105,11 +105,8 @@ impl Count {
     }
 }
 
-/// The sum keeps many streams below `max_query_series`. Lines with errors are deleted too, and must not fail the count.
 async fn count_window(client: &Client, query: &LogExpr, window: Range) -> Result<QueryResponse, ClientError> {
-    let millis = window.length().nanos() / MILLISECOND.nanos();
-    let drop_errors = if may_give_errors(query) { " | drop __error__, __error_details__" } else { "" };
-    let text = format!("sum(count_over_time({query}{drop_errors} [{millis}ms]))");
+    let text = counting_query(query, &[], window.length());
     // A range of LogQL includes its end, and not its start.
     let time = format_utc(window.end.minus(Span::from_nanos(1)));
     client.query_instant(&Query { skips_cache: true, ..Query::new(text) }, Some(&time)).await?.decode()
@@ -123,9 +120,4 @@ fn read_count(result: &QueryResult) -> Option<u64> {
 /// The text is that of `max_query_range`.
 fn needs_shorter_window(error: &ClientError) -> bool {
     is_too_large(error) || error.to_string().contains("[interval] value exceeds limit")
-}
-
-/// Line filters give no errors, and without further stages the server can count from its index.
-fn may_give_errors(query: &LogExpr) -> bool {
-    query.pipeline.iter().any(|stage| !matches!(stage, Stage::LineFilter(_)))
 }

@@ -8,7 +8,7 @@ use larch_client::{
     Client, ClientError, FieldQuery, FieldsResponse, LabelSet, Point, Query, QueryResult, TopField,
     VolumeQuery,
 };
-use larch_logql::{LogExpr, Stage};
+use larch_logql::LogExpr;
 use larch_types::{ByteSize, Span, Timestamp};
 use serde_json::{Value, json};
 
@@ -18,7 +18,7 @@ use super::answer::{
 use super::arguments::{Arguments, invalid, widen};
 use super::budget::Backend;
 use crate::rows::lacks_endpoint;
-use crate::syntax::selector_of;
+use crate::syntax::{counting_query, selector_of};
 use crate::times::{Range, format_utc};
 
 /// Twice the labels of a Kubernetes cluster.
@@ -202,17 +202,6 @@ fn list_fields(FieldsResponse { data, warnings }: FieldsResponse, range: Range) 
 fn describe_field(name: &str, kind: &str, sources: &[String]) -> Value {
     let [name, kind, source] = [name, kind, &sources.join(", ")].map(|text| cut(text, VALUE_BYTES));
     json!({"name": name, "type": kind, "source": source})
-}
-
-/// `sum by (route) (count_over_time({app="shop"} [60000ms]))`
-fn counting_query(query: &LogExpr, by: &[String], window: Span) -> String {
-    let has_parser =
-        query.pipeline.iter().any(|stage| !matches!(stage, Stage::LineFilter(_) | Stage::LabelFilter(_)));
-    // One line that the parser rejects would fail the whole query.
-    let tolerance = if has_parser { " | drop __error__, __error_details__" } else { "" };
-    let grouping = if by.is_empty() { String::new() } else { format!(" by ({}) ", by.join(", ")) };
-    let millis = window.to_std().as_millis();
-    format!("sum{grouping}(count_over_time({query}{tolerance} [{millis}ms]))")
 }
 
 /// Larch counts by labels, metadata and levels without scanning lines. Loki does not.
