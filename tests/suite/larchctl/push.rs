@@ -1,6 +1,6 @@
 //! `push` sends files and pipes.
 
-use larch_tests::gzip;
+use larch_tests::{Receiver, gzip};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::*;
@@ -42,4 +42,16 @@ fn lines_arrive_while_the_pipe_is_open() {
     kill_process(Pid::from_child(&child), Signal::INT).expect("a signal");
     assert_eq!(child.wait().expect("it ends").code(), Some(130));
     assert_eq!(lines_of(&larch, r#"{job="larchctl"}"#), "first\nbefore Ctrl-C\n");
+}
+
+#[test]
+fn the_copy_is_whole_if_the_server_fails() {
+    let denying = Receiver::start();
+    denying.set_status(403);
+    // More than one push holds.
+    let input = "a line of a long build\n".repeat(100_000);
+    for (address, code) in [(denying.address(), 4), (([127, 0, 0, 1], 1).into(), 3)] {
+        let outcome = run_with_input(larchctl(address, &["push", "--tee"]), &input);
+        assert_eq!((outcome.code, outcome.stdout.len()), (Some(code), input.len()), "{}", outcome.stderr);
+    }
 }

@@ -53,7 +53,7 @@ pub(crate) struct PushArgs {
     /// The input comes from `larchctl export`. Lines keep their times and labels, instead of getting the current time
     #[arg(long)]
     exported: bool,
-    /// Also copies the input to stdout
+    /// Also copies the input to stdout, even if the server fails
     #[arg(long)]
     tee: bool,
     /// Longer lines are split
@@ -82,11 +82,27 @@ pub(crate) fn run(mut args: PushArgs) -> Result<(), Failure> {
         std::fs::metadata(file).map_err(|error| Failure::input(file, error))?;
     }
     block_on_with_grace(GRACE, async |stop| {
-        let client = args.connect.connect_if_reachable().await?;
+        let (client, tees) = match args.connect.connect_if_reachable().await {
+            Err(failure) if !args.tee => return Err(failure),
+            client => (client, args.tee),
+        };
         let selector = (!args.exported).then(|| format_labels(&LabelSet::from_iter(args.labels.clone())));
         let (sender, mut entries) = channel(QUEUED_LINES);
         let reader = tokio::task::spawn_blocking(move || read_all(&args, &sender));
-        let Totals { rows, refused_pushes } = send_all(&client, &mut entries, &stop).await?;
+        let sent = match client {
+            Ok(client) => send_all(&client, &mut entries, &stop).await,
+            Err(failure) => Err(failure),
+        };
+        let Totals { rows, refused_pushes } = match sent {
+            // An exit would kill the writer of the pipe, such as a build.
+            Err(failure) if tees => {
+                drop(entries);
+                note("warning: the push has failed. The copy to stdout goes on.");
+                stop.run_until_cancelled(reader).await;
+                return Err(failure);
+            }
+            totals => totals?,
+        };
         if refused_pushes > 0 {
             return Err(Failure::Command(format!(
                 "the server refused some of the {}",
@@ -146,7 +162,7 @@ async fn send_all(
     }
 }
 
-/// Ends early if the receiver is gone.
+/// Ends early if the receiver is gone, and nobody reads the copy.
 fn read_all(args: &PushArgs, sender: &Sender<Entry>) -> Result<(), Failure> {
     let max_bytes = if args.exported { MAX_RECORD_BYTES } else { args.max_line_size.as_u64().max(1) };
     let (mut last_time, mut tees) = (Timestamp::MIN, args.tee);
@@ -173,7 +189,7 @@ fn read_all(args: &PushArgs, sender: &Sender<Entry>) -> Result<(), Failure> {
                 last_time = now().max(last_time.plus(Span::from_nanos(1)));
                 Entry { labels: Arc::clone(&labels), timestamp: last_time, line, metadata: LabelSet::new() }
             };
-            if sender.blocking_send(entry).is_err() {
+            if sender.blocking_send(entry).is_err() && !tees {
                 return Ok(());
             }
         }
