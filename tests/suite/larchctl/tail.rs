@@ -81,13 +81,17 @@ fn fetches_the_lines_that_the_server_drops() {
     const COUNT: usize = 30_000;
     let larch = Larch::with_settings("per_stream_rate_limit: 1GB, per_stream_rate_limit_burst: 1GB", "");
     push(&larch, now().nanos() - SECOND, &["first"]);
-    let tail = Tail::start(larch.address(), &["--since", "1m"]);
+    let tail = Tail::start(larch.address(), &["--since", "5m"]);
     assert_eq!(tail.read(1), ["first"]);
     // More than the buffers of the server and the sockets hold.
     let lines = || (0..COUNT).map(|n| format!("{n:05} {}", "x".repeat(1000)));
-    larch.push(json!({"app": "shop"}), (now().nanos()..).zip(lines()));
+    // The server lists only a few of the lines that it drops, and not this late one.
+    let late = |(time, line): (i64, String)| {
+        (if line.starts_with("27500") { time - 60 * SECOND } else { time }, line)
+    };
+    larch.push(json!({"app": "shop"}), (now().nanos()..).zip(lines()).map(late));
     let mut got = tail.read(COUNT);
     got.sort();
     assert!(got.into_iter().eq(lines()));
-    tail.stop();
+    assert!(tail.stop().contains("The server has dropped lines"));
 }

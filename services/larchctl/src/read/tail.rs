@@ -181,7 +181,7 @@ impl Follower {
                 "At least {lost} from before {floor} stay missing. `larchctl query` finds them."
             ));
         }
-        self.fill(oldest.min(self.complete_until)).await
+        self.fill(oldest.min(self.complete_until.minus(MAX_SKEW))).await
     }
 
     async fn print_newest(&mut self, lines: usize, begun: Timestamp) -> Result<(), Failure> {
