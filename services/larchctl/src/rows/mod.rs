@@ -19,6 +19,9 @@ use crate::times::Range;
 /// The default of `max_entries_limit_per_query`.
 pub(crate) const PAGE_ROWS: usize = 5000;
 
+/// The length of lines is unknown before the first page. Lines of 256 KB, the default limit, then take 32 MB.
+pub(crate) const FIRST_PAGE_ROWS: usize = 128;
+
 /// A page of long lines should not take much more memory than this.
 const PAGE_BYTES: usize = 4 << 20;
 
@@ -87,7 +90,7 @@ impl RowReader {
             position,
             buffer,
             skipped,
-            page_rows: PAGE_ROWS,
+            page_rows: FIRST_PAGE_ROWS,
             limit: usize::MAX,
             warnings,
         }
@@ -155,8 +158,7 @@ impl RowReader {
             }
             page => page?,
         };
-        let bytes: usize = page.rows.iter().map(|row| row.line.len()).sum();
-        self.page_rows = (PAGE_BYTES * page.rows.len().max(1) / bytes.max(1)).clamp(1, PAGE_ROWS);
+        self.page_rows = next_page_rows(self.page_rows, &page.rows);
         self.source = page.next.map_or(Source::Finished, Source::Cursor);
         self.warnings.extend(page.warnings);
         self.buffer = page.rows.into();
@@ -196,6 +198,18 @@ impl RowReader {
         let tied = rows.iter().rev().take_while(|row| row.timestamp == last.timestamp).count();
         self.position = Some(Position::Count { timestamp: last.timestamp, rows: earlier + tied });
     }
+}
+
+/// The limit for the page after one with this limit and these rows. It is at most eight times their number, because a few
+/// short lines say little about the next ones.
+fn next_page_rows(limit: usize, rows: &[Row]) -> usize {
+    let size = |row: &Row| {
+        let pairs = row.metadata.iter().chain(&row.parsed);
+        row.line.len() + pairs.map(|(name, value)| name.len() + value.len()).sum::<usize>()
+    };
+    let bytes: usize = rows.iter().map(size).sum();
+    let fitting = (PAGE_BYTES * rows.len()).checked_div(bytes).unwrap_or(PAGE_ROWS);
+    limit.max(8 * rows.len()).min(fitting).clamp(1, PAGE_ROWS)
 }
 
 /// Whether the server is a Loki, or a proxy lets only Loki's paths through. Proxies answer unknown paths in many ways.

@@ -3,14 +3,15 @@
 //! Paging by timestamp loses or repeats rows that share one. So a response counts only if it has fewer rows than its limit
 //! and no warning. Otherwise the slice shrinks. A slice of one nanosecond is split by stream.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 
 use http::StatusCode;
 use larch_client::{Client, ClientError, Direction, LabelSet, Query, Row, RowPage};
 use larch_logql::LogExpr;
 use larch_types::{MatchOp, Matcher, Span, Timestamp};
 
-use super::{PAGE_ROWS, Selection};
+use super::{FIRST_PAGE_ROWS, PAGE_ROWS, Selection, next_page_rows};
 use crate::failure::Failure;
 use crate::syntax::{format_labels, selector_of};
 use crate::times::{Range, format_utc};
@@ -19,6 +20,9 @@ const NANOSECOND: Span = Span::from_nanos(1);
 
 /// Fewer rows would need more attempts to find a slice that fits.
 const MIN_ROWS: usize = 100;
+
+/// The same for very long lines. With 256 KB each, so many fill a page.
+const MIN_LONG_ROWS: usize = 16;
 
 /// Limit for the rows of one stream and timestamp, which must fit into one response.
 const MAX_TIED_ROWS: usize = 320_000;
@@ -34,8 +38,12 @@ pub(crate) struct Slices {
     length: Span,
     /// The server's `max_entries_limit_per_query`, once it has named it.
     max_rows: usize,
+    /// So many rows of the recent length fit into a page.
+    page_rows: usize,
     /// The unread streams of the next nanosecond, if it has too many rows for one response.
     streams: VecDeque<LogExpr>,
+    /// The numbers of rows that this full response had, and that the reads of single streams have not returned yet.
+    awaited: BTreeMap<Arc<LabelSet>, usize>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -56,7 +64,15 @@ struct Attempt {
 impl Slices {
     pub(crate) fn new(client: &Client, selection: Selection) -> Self {
         let length = selection.range.length();
-        Self { client: client.clone(), selection, length, max_rows: usize::MAX, streams: VecDeque::new() }
+        Self {
+            client: client.clone(),
+            selection,
+            length,
+            max_rows: usize::MAX,
+            page_rows: FIRST_PAGE_ROWS,
+            streams: VecDeque::new(),
+            awaited: BTreeMap::new(),
+        }
     }
 
     /// The time that has not been read completely.
@@ -73,24 +89,26 @@ impl Slices {
     /// # Cancel safety
     /// After an error or a drop, the next call reads the same rows.
     pub(crate) async fn next(&mut self, wanted: usize) -> Result<Vec<Row>, SliceError> {
-        let limit = wanted.saturating_mul(2).clamp(MIN_ROWS, PAGE_ROWS);
         let mut halvings = 0;
         while self.streams.is_empty() {
             if self.is_finished() {
                 return Ok(Vec::new());
             }
             let (slice, query) = (self.slice(self.length), self.selection.query.clone());
-            let problem = match self.read(&query, slice, limit).await {
+            let problem = match self.read(&query, slice, self.limit(wanted)).await {
                 Ok(attempt) if attempt.is_full() => {
-                    self.shrink(slice, &attempt).await?;
+                    // Short lines raise the limit, and the slice may fit then.
+                    if self.limit(wanted) <= attempt.limit {
+                        self.shrink(slice, &attempt.page.rows, self.limit(wanted)).await?;
+                    }
                     continue;
                 }
-                Ok(Attempt { page, limit }) if page.warnings.is_empty() => {
+                Ok(Attempt { page, .. }) if page.warnings.is_empty() => {
                     self.pass(slice);
-                    self.length = next_length(slice.length(), page.rows.len(), limit);
+                    self.length = next_length(slice.length(), page.rows.len(), self.limit(wanted));
                     return Ok(page.rows);
                 }
-                Ok(attempt) => attempt.incomplete(slice),
+                Ok(attempt) => SliceError::warned(slice, &attempt.page.warnings),
                 Err(error) if is_too_large(&error) => error.into(),
                 Err(error) => return Err(error.into()),
             };
@@ -103,10 +121,14 @@ impl Slices {
         self.next_stream().await
     }
 
-    /// Chooses a smaller slice after a full response. Its rows only tell how dense they are.
-    async fn shrink(&mut self, slice: Range, Attempt { page, limit }: &Attempt) -> Result<(), SliceError> {
+    fn limit(&self, wanted: usize) -> usize {
+        wanted.saturating_mul(2).max(MIN_ROWS).min(self.page_rows.max(MIN_LONG_ROWS)).min(self.max_rows)
+    }
+
+    /// Chooses a smaller slice for the next `limit`, after a full response. Its rows only tell how dense they are.
+    async fn shrink(&mut self, slice: Range, rows: &[Row], limit: usize) -> Result<(), SliceError> {
         if slice.length() > NANOSECOND {
-            let fitting = page.rows.get(limit * 3 / 4).map_or(Span::ZERO, |row| self.distance(row.timestamp));
+            let fitting = rows.get(limit * 3 / 4).map_or(Span::ZERO, |row| self.distance(row.timestamp));
             self.length = fitting.min(Span::from_nanos(slice.length().nanos() / 2)).max(NANOSECOND);
             return Ok(());
         }
@@ -128,6 +150,9 @@ impl Slices {
         }
         let names: BTreeSet<&String> = streams.iter().flat_map(LabelSet::keys).collect();
         self.streams = streams.iter().map(|labels| only_stream(query, labels, &names)).collect();
+        for row in rows {
+            *self.awaited.entry(Arc::clone(&row.labels)).or_default() += 1;
+        }
         Ok(())
     }
 
@@ -142,11 +167,12 @@ impl Slices {
                 // This slice cannot shrink, but gets as many attempts as one that can.
                 warnings += 1;
                 if warnings > MAX_HALVINGS {
-                    return Err(attempt.incomplete(slice));
+                    return Err(SliceError::warned(slice, &attempt.page.warnings));
                 }
                 continue;
             }
             if !attempt.is_full() {
+                self.count_returned(&attempt.page.rows, slice.start)?;
                 self.streams.pop_front();
                 if self.streams.is_empty() {
                     self.pass(slice);
@@ -172,6 +198,34 @@ impl Slices {
         }
     }
 
+    /// Fails at the last stream if rows are still awaited. The server's list of streams may be incomplete.
+    fn count_returned(&mut self, rows: &[Row], time: Timestamp) -> Result<(), SliceError> {
+        let subtract = |awaited: &mut BTreeMap<Arc<LabelSet>, usize>| {
+            for row in rows {
+                if let Some(count) = awaited.get_mut(&row.labels) {
+                    *count = count.saturating_sub(1);
+                }
+            }
+        };
+        if self.streams.len() > 1 {
+            subtract(&mut self.awaited);
+            return Ok(());
+        }
+        // After an error, the next call must find the same numbers.
+        let mut awaited = self.awaited.clone();
+        subtract(&mut awaited);
+        if let Some((labels, _)) = awaited.iter().find(|(_, count)| **count > 0) {
+            return Err(SliceError::Incomplete(format!(
+                "the server has lines of {} at {}, but does not return them stream by stream: raise its limit \
+                 max_entries_limit_per_query, or add a filter",
+                format_labels(labels),
+                format_utc(time)
+            )));
+        }
+        self.awaited.clear();
+        Ok(())
+    }
+
     async fn read(&mut self, query: &LogExpr, slice: Range, limit: usize) -> Result<Attempt, ClientError> {
         loop {
             let limit = limit.min(self.max_rows);
@@ -181,7 +235,10 @@ impl Slices {
                 ..Query::new(query.to_string())
             };
             let error = match self.client.query_rows(&query, &slice.parameters()).await {
-                Ok(page) => return Ok(Attempt { page, limit }),
+                Ok(page) => {
+                    self.page_rows = next_page_rows(self.page_rows, &page.rows);
+                    return Ok(Attempt { page, limit });
+                }
                 Err(error) => error,
             };
             self.max_rows =
@@ -227,11 +284,12 @@ impl Attempt {
     fn is_full(&self) -> bool {
         self.page.rows.len() >= self.limit
     }
+}
 
-    fn incomplete(&self, slice: Range) -> SliceError {
-        let ([start, end], warnings) =
-            ([slice.start, slice.end].map(format_utc), self.page.warnings.join("; "));
-        SliceError::Incomplete(format!(
+impl SliceError {
+    pub(crate) fn warned(slice: Range, warnings: &[String]) -> Self {
+        let ([start, end], warnings) = ([slice.start, slice.end].map(format_utc), warnings.join("; "));
+        Self::Incomplete(format!(
             "the lines from {start} to {end} may be incomplete, because the server warns: {warnings}"
         ))
     }
