@@ -56,6 +56,10 @@ impl Range {
         self.start >= self.end
     }
 
+    pub(crate) fn overlaps(self, other: Self) -> bool {
+        self.start < other.end && other.start < self.end
+    }
+
     pub(crate) fn length(self) -> Span {
         self.end.since(self.start)
     }

@@ -209,7 +209,7 @@ fn explain(error: ClientError, client: &Client) -> Failure {
     }
 }
 
-fn range_of(request: &DeleteRequest) -> Range {
+pub(crate) fn range_of(request: &DeleteRequest) -> Range {
     let exact =
         request.exact_range.as_ref().and_then(|[start, end]| start.parse().ok().zip(end.parse().ok()));
     let (start, end): (Timestamp, Timestamp) =

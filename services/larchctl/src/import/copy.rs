@@ -8,12 +8,13 @@ use std::collections::HashSet;
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use larch_client::{Direction, Query, QueryResult, Row};
+use larch_client::{Direction, Query, QueryResult, Row, RowPage};
 use larch_limits::Retention;
 use larch_logql::LogExpr;
-use larch_types::{Labels, Span, Timestamp};
+use larch_types::{Span, Timestamp};
 
-use super::identity::{HashedRow, hash_rows};
+use super::deletes::Deletes;
+use super::identity::{HashedRow, hash_rows, labels_of};
 use super::journal::{Checkpoint, Journal};
 use super::peer::{PARALLEL_REQUESTS, Peer, optional};
 use super::plan::Plan;
@@ -22,8 +23,8 @@ use super::target::CLOCK_MARGIN;
 use crate::failure::Failure;
 use crate::process::now;
 use crate::push::batch::Batch;
-use crate::rows::{PAGE_ROWS, Selection, Slices};
-use crate::syntax::format_labels;
+use crate::rows::{FIRST_PAGE_ROWS, PAGE_ROWS, Selection, SliceError, Slices};
+use crate::syntax::{counting_query, format_labels};
 use crate::terminal::{Progress, counted};
 use crate::times::{Range, format_time, format_utc};
 
@@ -34,6 +35,7 @@ pub(super) struct Copier {
     pub(super) source: Peer,
     pub(super) target: Peer,
     pub(super) retention: Retention,
+    pub(super) deletes: Deletes,
     pub(super) only_compares: bool,
     pub(super) journal: RefCell<Journal>,
     pub(super) progress: Progress,
@@ -61,23 +63,30 @@ impl Copier {
         let earlier = self.journal.borrow_mut().take(&nothing.selector, start);
         let mut done = earlier.filter(|_| !self.only_compares).unwrap_or_else(|| nothing.clone());
         self.count(|tally| tally.resumed += done.lines);
-        let mut slices =
-            slices(&self.source, selector, Range { start: Timestamp::from_nanos(done.upto), ..hour });
-        let mut lines = done.lines;
+        let range = Range { start: Timestamp::from_nanos(done.upto), ..hour };
+        let selection = Selection { query: selector.clone(), range, direction: Direction::Forward };
+        let (mut slices, mut lines) = (Slices::new(&self.source.client, selection), done.lines);
+        let record_failure = |slice| self.journal.borrow().record_failure(&nothing.selector, slice);
         while !slices.is_finished() {
-            let start = slices.remaining().start;
+            let unread = slices.remaining();
             let Some(rows) = self.report(self.read_slice(&mut slices).await)? else {
+                record_failure(unread)?;
                 self.journal.borrow().record(&done)?;
                 break;
             };
-            let slice = Range { start, end: slices.remaining().start };
+            let slice = Range { end: slices.remaining().start, ..unread };
             lines += rows.len() as u64;
-            let is_verified = self.report(self.copy_slice(selector, slice, rows).await)?.is_some();
-            // The checkpoint stays before a slice that has failed.
-            if is_verified && done.upto == start.nanos() {
-                (done.upto, done.lines) = (slice.end.nanos(), lines);
+            // The checkpoint stays before a slice that has failed. It also stays before skipped rows, because the retention
+            // may grow and a delete request may be cancelled.
+            match self.report(self.copy_slice(selector, slice, rows).await)? {
+                None => record_failure(slice)?,
+                Some(0) if done.upto == slice.start.nanos() => {
+                    (done.upto, done.lines) = (slice.end.nanos(), lines)
+                }
+                Some(_) => {}
             }
             if slices.is_finished() && self.count_differs(selector, hour, lines).await? {
+                record_failure(hour)?;
                 done = nothing.clone();
             }
             self.journal.borrow().record(&done)?;
@@ -103,14 +112,17 @@ impl Copier {
 
     /// Larch is read first. That saves the import of lines that were sent to both servers, and also keeps them single if
     /// their sender has set `detected_level`, which Loki's response does not tell.
-    async fn copy_slice(&self, selector: &LogExpr, slice: Range, rows: Vec<Row>) -> Result<(), Failure> {
+    ///
+    /// Returns the number of rows that it skips because they are expired or deleted.
+    async fn copy_slice(&self, selector: &LogExpr, slice: Range, rows: Vec<Row>) -> Result<usize, Failure> {
         let (read, mut rows) = (rows.len(), hash_rows(rows));
         self.count(|tally| tally.internal += (read - rows.len()) as u64);
         let mut known = HashSet::new();
         rows.retain(|row| known.insert(row.hash));
-        self.skip_expired(&mut rows);
+        let mut skipped = self.skip_expired(&mut rows);
         let extra = self.remove_stored(selector, slice, &known, &mut rows).await?;
         self.count(|tally| tally.extra += extra);
+        skipped += self.skip_deleted(&mut rows);
         let mut refusal = None;
         if !rows.is_empty() && !self.only_compares {
             let sent = rows.len();
@@ -118,9 +130,9 @@ impl Copier {
             self.remove_stored(selector, slice, &known, &mut rows).await?;
             self.count(|tally| tally.copied += (sent - rows.len()) as u64);
             // Retries can take minutes.
-            self.skip_expired(&mut rows);
+            skipped += self.skip_expired(&mut rows);
         }
-        let Some(HashedRow { row, .. }) = rows.first() else { return Ok(()) };
+        let Some(HashedRow { row, .. }) = rows.first() else { return Ok(skipped) };
         self.count(|tally| tally.missing += rows.len() as u64);
         Err(Failure::Problems(format!(
             "Larch lacks {}, the first at {} in {}{}",
@@ -139,20 +151,38 @@ impl Copier {
         known: &HashSet<u128>,
         rows: &mut Vec<HashedRow>,
     ) -> Result<u64, Failure> {
-        let (mut slices, mut stored, mut extra) = (slices(&self.target, selector, slice), HashSet::new(), 0);
-        while !slices.is_finished() {
-            let page = self.target.ask(&self.progress, async || slices.next(PAGE_ROWS).await).await?;
-            for HashedRow { hash, .. } in hash_rows(page) {
+        let (mut stored, mut extra, mut cursor) = (HashSet::new(), 0, None::<String>);
+        // A page with as many rows as the slice has a size that fits in memory.
+        let limit = Some((known.len() + 1).clamp(FIRST_PAGE_ROWS, PAGE_ROWS) as u64);
+        let query = Query { limit, direction: Some(Direction::Forward), ..Query::new(selector.to_string()) };
+        loop {
+            let request = async || self.read_stored(&query, slice, cursor.as_deref()).await;
+            let page = self.target.ask(&self.progress, request).await?;
+            for HashedRow { hash, .. } in hash_rows(page.rows) {
                 if known.contains(&hash) {
                     stored.insert(hash);
                 } else {
                     extra += 1;
                 }
             }
+            cursor = page.next;
+            if cursor.is_none() {
+                break;
+            }
         }
         let verified = rows.extract_if(.., |row| stored.contains(&row.hash)).count();
         self.count(|tally| tally.verified += verified as u64);
         Ok(extra)
+    }
+
+    async fn read_stored(
+        &self,
+        query: &Query,
+        slice: Range,
+        cursor: Option<&str>,
+    ) -> Result<RowPage, SliceError> {
+        let page = self.target.client.rows(query, &slice.parameters(), cursor).await?;
+        if page.warnings.is_empty() { Ok(page) } else { Err(SliceError::warned(slice, &page.warnings)) }
     }
 
     /// Returns the first refusal of lines that exceed a limit. Larch stores the other lines of such an import.
@@ -175,26 +205,30 @@ impl Copier {
         Ok(refusal)
     }
 
-    fn skip_expired(&self, rows: &mut Vec<HashedRow>) {
-        let Some(shortest) = self.retention.shortest() else { return };
+    fn skip_expired(&self, rows: &mut Vec<HashedRow>) -> usize {
+        let Some(shortest) = self.retention.shortest() else { return 0 };
         let soon = now().plus(CLOCK_MARGIN);
         let is_expired = |row: &Row| {
-            let labels =
-                Labels::from_pairs(row.labels.iter().map(|(name, value)| (name.as_str(), value.as_str())));
-            let expiry = labels.ok().and_then(|labels| self.retention.expiry(&labels, soon));
+            let expiry = labels_of(row).and_then(|labels| self.retention.expiry(&labels, soon));
             expiry.is_some_and(|expiry| row.timestamp < expiry)
         };
         let expired = rows
             .extract_if(.., |old| old.row.timestamp < soon.minus(shortest) && is_expired(&old.row))
             .count();
         self.count(|tally| tally.expired += expired as u64);
+        expired
+    }
+
+    fn skip_deleted(&self, rows: &mut Vec<HashedRow>) -> usize {
+        let deleted = rows.extract_if(.., |hashed| self.deletes.hide(&hashed.row)).count();
+        self.count(|tally| tally.deleted += deleted as u64);
+        deleted
     }
 
     /// Compares the number of lines that Loki has returned with its own count. A difference fails no slice, because Loki
     /// may count a replicated line twice.
     async fn count_differs(&self, selector: &LogExpr, hour: Range, lines: u64) -> Result<bool, Failure> {
-        let millis = hour.end.millis() - hour.start.millis();
-        let query = Query::new(format!("sum(count_over_time({selector}[{millis}ms]))"));
+        let query = Query::new(counting_query(selector, &[], hour.length()));
         // The range of a metric query includes its end and excludes its start.
         let time = format_utc(hour.end.minus(Span::from_nanos(1)));
         let request = async || {
@@ -237,8 +271,4 @@ impl Copier {
         self.progress
             .set(tally.parts, format!("{} verified", counted(tally.verified + tally.resumed, "line")));
     }
-}
-
-fn slices(peer: &Peer, selector: &LogExpr, range: Range) -> Slices {
-    Slices::new(&peer.client, Selection { query: selector.clone(), range, direction: Direction::Forward })
 }

@@ -1,8 +1,11 @@
 //! Makes the rows of both servers comparable.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use larch_client::{LabelSet, Row};
+use larch_logql::{normalized_name, readable_value};
+use larch_types::Labels;
 use xxhash_rust::xxh3::xxh3_128;
 
 /// Labels that Loki adds to spread its load. With them, a line that was sent to both servers would appear twice.
@@ -21,7 +24,7 @@ pub(super) struct HashedRow {
     pub(super) row: Row,
 }
 
-/// Removes internal streams and shard labels.
+/// Removes internal streams and shard labels, and gives metadata the form in which Larch stores it.
 pub(super) fn hash_rows(rows: Vec<Row>) -> Vec<HashedRow> {
     let (mut hashed, mut bytes) = (Vec::with_capacity(rows.len()), Vec::new());
     for mut row in rows {
@@ -31,6 +34,7 @@ pub(super) fn hash_rows(rows: Vec<Row>) -> Vec<HashedRow> {
         if SHARD_LABELS.iter().any(|name| row.labels.contains_key(*name)) {
             Arc::make_mut(&mut row.labels).retain(|name, _| !SHARD_LABELS.contains(&name.as_str()));
         }
+        normalize(&mut row.metadata);
         bytes.clear();
         bytes.extend(row.timestamp.nanos().to_le_bytes());
         put_pairs(&mut bytes, &row.labels, &[]);
@@ -39,6 +43,22 @@ pub(super) fn hash_rows(rows: Vec<Row>) -> Vec<HashedRow> {
         hashed.push(HashedRow { hash: xxh3_128(&bytes), row });
     }
     hashed
+}
+
+/// `None` if Larch would refuse them.
+pub(super) fn labels_of(row: &Row) -> Option<Labels> {
+    Labels::from_pairs(row.labels.iter().map(|(name, value)| (name.as_str(), value.as_str()))).ok()
+}
+
+/// A name without a normal form stays, so that Larch's refusal names it.
+fn normalize(metadata: &mut LabelSet) {
+    let normal = |(name, value): (String, String)| {
+        let name = if let Ok(Cow::Owned(normal)) = normalized_name(&name) { normal } else { name };
+        let value =
+            if let Cow::Owned(readable) = readable_value(value.as_bytes()) { readable } else { value };
+        (name, value)
+    };
+    *metadata = std::mem::take(metadata).into_iter().map(normal).collect();
 }
 
 /// The separators cannot occur in UTF-8. Larch stores no empty values.
@@ -82,5 +102,14 @@ mod tests {
             assert!(other.is_some() && other != plain);
         }
         assert_eq!(hash(json!({"a": "1", "__pattern__": "a"}), "1", "x", json!({})), None);
+    }
+
+    #[test]
+    fn metadata_counts_as_larch_stores_it() {
+        for (sent, stored) in
+            [(json!({"b": "x\u{fffd}y"}), json!({"b": "x y"})), (json!({"b.c": "1"}), json!({"b_c": "1"}))]
+        {
+            assert_eq!(hash(json!({"a": "1"}), "1", "x", sent), hash(json!({"a": "1"}), "1", "x", stored));
+        }
     }
 }

@@ -1,11 +1,13 @@
-//! The journal of an import: a line that names both servers, and a line of JSON for each verified slice.
+//! The journal of an import: a line that names both servers, and a line of JSON for each slice.
 //!
 //! ```text
 //! larchctl import from Loki at loki:3100 to Larch at larch:3100
 //! {"selector":"{app=~\".+\"}","start":1790812800000000000,"upto":1790813000000000000,"lines":3750}
+//! {"selector":"{app=~\".+\"}","failed":[1790813000000000000,1790813200000000000]}
 //! ```
 //!
-//! The last line for a selector and a start counts. Losing lines only repeats work, because equal rows merge.
+//! The last checkpoint for a selector and a start counts. A failed slice voids the earlier checkpoints that overlap it,
+//! because runs with other ranges have other starts and selectors. Losing checkpoints only repeats work: equal rows merge.
 
 use std::collections::HashMap;
 use std::fs::{File, TryLockError};
@@ -14,7 +16,9 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use super::plan::are_disjoint;
 use crate::failure::Failure;
+use crate::times::Range;
 
 /// Larch has all lines of the selector from `start` to `upto`, in nanoseconds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,6 +28,13 @@ pub(super) struct Checkpoint {
     pub(super) upto: i64,
     /// Lines that Loki returned for this time.
     pub(super) lines: u64,
+}
+
+/// Larch may lack lines of the selector between these times, in nanoseconds.
+#[derive(Serialize, Deserialize)]
+struct FailedSlice {
+    selector: String,
+    failed: [i64; 2],
 }
 
 pub(super) struct Journal {
@@ -62,8 +73,13 @@ impl Journal {
 
     /// Returns when the checkpoint is on disk.
     pub(super) fn record(&self, checkpoint: &Checkpoint) -> Result<(), Failure> {
-        let line = serde_json::to_string(checkpoint).map_err(io::Error::from);
-        line.and_then(|line| self.append(&(line + "\n"))).map_err(|error| Failure::write(&self.path, error))
+        self.append_json(checkpoint)
+    }
+
+    /// Makes later runs read the slice again.
+    pub(super) fn record_failure(&self, selector: &str, slice: Range) -> Result<(), Failure> {
+        let failed = [slice.start.nanos(), slice.end.nanos()];
+        self.append_json(&FailedSlice { selector: selector.to_owned(), failed })
     }
 
     /// Returns `false` if the file has another header.
@@ -80,6 +96,10 @@ impl Journal {
             reader.read_until(b'\n', &mut line)?;
             if let Ok(checkpoint) = serde_json::from_slice::<Checkpoint>(&line) {
                 self.earlier.insert((checkpoint.selector.clone(), checkpoint.start), checkpoint);
+            } else if let Ok(FailedSlice { selector, failed: [start, end] }) = serde_json::from_slice(&line) {
+                self.earlier.retain(|_, done| {
+                    done.upto <= start || end <= done.start || are_disjoint(&done.selector, &selector)
+                });
             }
         }
         // A crash has torn the last line. It must not swallow the next one.
@@ -87,6 +107,11 @@ impl Journal {
             self.append("\n")?;
         }
         Ok(true)
+    }
+
+    fn append_json(&self, record: &impl Serialize) -> Result<(), Failure> {
+        let line = serde_json::to_string(record).map_err(io::Error::from);
+        line.and_then(|line| self.append(&(line + "\n"))).map_err(|error| Failure::write(&self.path, error))
     }
 
     fn append(&self, text: &str) -> io::Result<()> {

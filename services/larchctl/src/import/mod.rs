@@ -1,6 +1,7 @@
 //! `import loki`: copies the history of one tenant through Loki's query API, and verifies the copy.
 
 mod copy;
+mod deletes;
 mod identity;
 mod journal;
 mod peer;
@@ -20,6 +21,7 @@ use crate::process::{block_on, now};
 use crate::terminal::{Progress, confirm, note, print};
 use crate::times::{Range, RangeArgs};
 use copy::Copier;
+use deletes::Deletes;
 use journal::Journal;
 use peer::{Peer, Side};
 use plan::Plan;
@@ -89,18 +91,28 @@ impl LokiArgs {
         limits.check_range(range, &retention)?;
 
         let plan = Plan::make(&source, range).await?;
+        // A wrong tenant looks the same, and must not pass for a verified copy.
+        if plan.count_parts() == 0 {
+            return Err(Failure::Command(format!(
+                "{source} has no lines in this range: check the range, --source-tenant, and Loki's max_query_lookback"
+            )));
+        }
         let route = format!("from {source} to {target}");
         note(format_args!("{} {route}\n{plan}", if self.verify { "Compare" } else { "Copy" }));
         if !self.verify && !self.yes && !confirm("Start?")? {
             return Err(Failure::Command("nothing was copied".to_owned()));
         }
+        let journal = RefCell::new(Journal::open(&self.journal, &route)?);
+        let progress = Progress::new(plan.count_parts());
+        let deletes = Deletes::read(&target, &progress, range).await?;
         let copier = Copier {
             source,
             target,
             retention,
+            deletes,
             only_compares: self.verify,
-            journal: RefCell::new(Journal::open(&self.journal, &route)?),
-            progress: Progress::new(plan.count_parts()),
+            journal,
+            progress,
             tally: RefCell::default(),
         };
         let tally = copier.run(&plan).await?;

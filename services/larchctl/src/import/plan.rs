@@ -117,6 +117,15 @@ fn cover(mut names: Vec<String>) -> Vec<LogExpr> {
     selectors
 }
 
+/// Whether no stream can match both selectors of [`cover`]. They may come from different plans.
+pub(super) fn are_disjoint(one: &str, other: &str) -> bool {
+    let [Ok(one), Ok(other)] = [one, other].map(larch_logql::parse_log) else { return false };
+    // One of them then requires the label, and the other its absence.
+    one.matchers
+        .iter()
+        .any(|left| other.matchers.iter().any(|right| left.name == right.name && left.op != right.op))
+}
+
 /// Cuts a range at the multiples of `step` since 1970. The newest piece comes first.
 fn split(mut range: Range, step: Span) -> Vec<Range> {
     let mut pieces = Vec::new();

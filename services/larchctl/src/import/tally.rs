@@ -10,10 +10,11 @@ pub(super) struct Tally {
     /// Found in both servers, including the copied ones.
     pub(super) verified: u64,
     pub(super) copied: u64,
-    /// Not read again, because the journal lists them.
+    /// Not read again, because the journal lists their slices. These include internal lines.
     pub(super) resumed: u64,
     pub(super) internal: u64,
     pub(super) expired: u64,
+    pub(super) deleted: u64,
     /// Only in Larch.
     pub(super) extra: u64,
     /// Only in Loki.
@@ -35,9 +36,10 @@ impl Tally {
         let next =
             if only_compares { "Import without --verify" } else { "Remove the cause, and import again" };
         for (number, noun, text) in [
-            (self.resumed, "line", "verified earlier, as the journal says."),
+            (self.resumed, "line", "not read again: the journal lists their slices as finished."),
             (self.internal, "line", "skipped: streams that Loki writes about other streams."),
             (self.expired, "line", "skipped: beyond the retention of their stream in Larch."),
+            (self.deleted, "line", "skipped: hidden by a delete request in Larch."),
             (self.extra, "line", "only in Larch."),
             (self.differing_counts, "hourly count", "in Loki different from the lines that it returned."),
             (self.refused_counts, "hourly count", "refused by Loki, and not compared."),

@@ -74,6 +74,27 @@ impl Gateway {
     }
 }
 
+/// A proxy that lets a test change each successful response. `change` also gets the target of the request.
+pub(crate) fn rewriting(
+    server: SocketAddr,
+    hides_larch: bool,
+    change: impl Fn(&str, &mut Value) + Send + Sync + 'static,
+) -> SocketAddr {
+    serve(move |Request { method, target, headers, body }, _| {
+        if hides_larch && target.starts_with("/larch/") {
+            return response(404, "404 page not found");
+        }
+        let headers = Vec::from_iter(headers.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+        let answer = Client::new(server).send(method, target, &headers, body).expect("an answer");
+        if answer.status != 200 {
+            return response(answer.status, &answer.body);
+        }
+        let mut body = serde_json::from_str(&answer.body).expect("JSON");
+        change(target, &mut body);
+        response(200, &body.to_string())
+    })
+}
+
 /// Answers one request on each connection, until the test ends.
 #[expect(clippy::disallowed_methods, reason = "the threads end with the test")]
 pub(super) fn serve(answer: impl Fn(&Request, &TcpStream) -> String + Send + Sync + 'static) -> SocketAddr {

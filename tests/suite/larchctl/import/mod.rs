@@ -1,6 +1,7 @@
 //! `import loki`, from a Larch behind a proxy that acts as a Loki.
 
-mod gateway;
+pub(super) mod gateway;
+mod resume;
 
 use std::collections::BTreeSet;
 
@@ -17,7 +18,11 @@ const HOUR: i64 = 3600 * SECOND;
 
 /// Streams of an old Loki have no `service_name`.
 const SOURCE: &str = "discover_service_name: [], per_stream_rate_limit: 0";
-const TARGET: &str = "import_rate_mb: 1000, per_stream_rate_limit: 0, max_entries_limit_per_query: 1000000";
+const TARGET: &str = "import_rate_mb: 1000, per_stream_rate_limit: 0";
+
+/// Only [`read`] needs this limit.
+const READABLE_TARGET: &str =
+    "import_rate_mb: 1000, per_stream_rate_limit: 0, max_entries_limit_per_query: 1000000";
 
 /// Labels of the stream, time, line and metadata.
 type Line = (Value, i64, String, Value);
@@ -133,7 +138,7 @@ fn history_arrives_once_despite_faults_and_kills() {
     let count: i64 =
         std::env::var("LARCH_SOAK_IMPORT_LINES").map_or(3000, |text| text.parse().expect("a number"));
     let mut lines = history(count);
-    let (source, target) = (Larch::with_settings(SOURCE, ""), Larch::with_settings(TARGET, ""));
+    let (source, target) = (Larch::with_settings(SOURCE, ""), Larch::with_settings(READABLE_TARGET, ""));
     let (older, newer) = lines.split_at(lines.len() / 2);
     push(&source, older);
     source.flush();
@@ -169,8 +174,7 @@ fn history_arrives_once_despite_faults_and_kills() {
     assert!(output.status.success(), "{report}");
     assert!(loki.change(|state| state.reads) > FAULT_PERIOD);
 
-    let shape =
-        Regex::new(r"^Verified (\d+) lines: .*\n(\d+) lines verified earlier.*\n$").expect("a pattern");
+    let shape = Regex::new(r"^Verified (\d+) lines: .*\n(\d+) lines not read again.*\n$").expect("a pattern");
     let (_, numbers) = shape.captures(&report).expect(&report).extract::<2>();
     assert_eq!(
         numbers.map(|number| number.parse::<usize>().expect("a number")).iter().sum::<usize>(),
@@ -209,6 +213,15 @@ fn reports_what_differs_and_copies_it_later() {
 }
 
 #[test]
+fn verifies_more_lines_with_one_timestamp_than_a_query_of_larch_returns() {
+    let source = Larch::with_settings(SOURCE, "");
+    let target = Larch::with_settings(&format!("{TARGET}, max_entries_limit_per_query: 100"), "");
+    source.push(json!({"app": "shop"}), (0..250).map(|number| (START, format!("tied {number}"))));
+    let report = run(import(&target, source.address(), &[&DAY[..], &["--yes"]].concat())).ok();
+    assert_eq!(report, "Verified 250 lines: 250 copied, 0 in Larch already.\n");
+}
+
+#[test]
 fn refuses_before_it_reads() {
     let (off, target) = (
         Larch::start(),
@@ -226,6 +239,7 @@ fn refuses_before_it_reads() {
         import(&target, loki, &["--since", "1h", "--source-tenant", "a|b"]),
         import(&target, target.address(), &["--since", "1h", "--addr", &loki.to_string()]),
         import(&target, denying, &["--since", "1h"]),
+        import(&target, loki, &["--since", "1h", "--yes"]),
     ];
     expect_file!["../expected/import_refusals.txt"].assert_eq(&commands.map(transcript).concat());
 }
@@ -256,7 +270,7 @@ fn copies_the_recorded_responses_of_loki() {
     let mut cases = read_cases(include_str!("../../../conformance/cases.jsonl"));
     cases.retain(|case| case["feature"] == "categorize");
     assert_eq!(cases.len(), 4);
-    let target = Larch::with_settings(TARGET, "");
+    let target = Larch::with_settings(READABLE_TARGET, "");
     for case in cases {
         let body = case["expect"]["body"].clone();
         let want = lines_of(&body);
