@@ -2,10 +2,13 @@
 
 use std::io::Read;
 use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use larch_testkit::http::DEADLINE;
 
+use super::import::gateway::rewriting;
 use super::proxy::Proxy;
 use super::terminal::run_on_terminal;
 use super::*;
@@ -63,19 +66,19 @@ fn check_content(file: &Path, count: i64) {
     assert!(rows == want, "{} lines instead of {count}", rows.len());
 }
 
+/// The parts in the checkpoint that have lines.
+fn saved_parts(file: &Path) -> Vec<Value> {
+    let text =
+        std::fs::read(file.with_added_extension("unfinished").join("checkpoint.json")).unwrap_or_default();
+    let checkpoint: Value = serde_json::from_slice(&text).unwrap_or_default();
+    checkpoint["parts"].as_array().into_iter().flatten().filter(|part| part["rows"] != 0).cloned().collect()
+}
+
 /// Kills an export as soon as its checkpoint has more than `rows` lines. Returns their new number.
 fn kill_after(mut command: Command, file: &Path, rows: u64) -> u64 {
     let mut child = command.stderr(Stdio::null()).spawn().expect("it starts");
     for _ in 0..DEADLINE.as_millis() {
-        let text = std::fs::read(file.with_added_extension("unfinished").join("checkpoint.json"))
-            .unwrap_or_default();
-        let checkpoint: Value = serde_json::from_slice(&text).unwrap_or_default();
-        let saved = checkpoint["parts"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .filter_map(|part| part["rows"].as_u64())
-            .sum();
+        let saved = saved_parts(file).iter().filter_map(|part| part["rows"].as_u64()).sum();
         if saved > rows {
             child.kill().and_then(|()| child.wait()).expect("it ends");
             return saved;
@@ -104,6 +107,42 @@ fn an_export_survives_kills() {
         assert!(last.code == Some(0) && last.stderr.starts_with("Continuing after"), "{last:?}");
         check_content(&file, line_count());
         assert!(!file.with_added_extension("unfinished").is_dir());
+    }
+}
+
+#[test]
+fn an_export_continues_in_the_middle_of_a_part() {
+    const COUNT: i64 = 24_000;
+    let larch = fill(COUNT);
+    for hides_larch in [false, true] {
+        let file = larch.folder.path().join("shop.jsonl");
+        std::fs::write(&file, "an older export").expect("a file");
+        let is_broken = Arc::new(AtomicBool::new(true));
+        let (watched, breaks) = (file.clone(), Arc::clone(&is_broken));
+        let address = rewriting(larch.address(), hides_larch, move |_, body| {
+            if breaks.load(Ordering::SeqCst) && !saved_parts(&watched).is_empty() {
+                *body = json!("broken");
+            }
+        });
+        let command = || export(address, &file, &["--force", "--parallel=1"]);
+        assert_eq!(run(command()).code, Some(3));
+        let parts = saved_parts(&file);
+        assert!(parts.len() == 1 && parts[0]["is_read"] == false, "{parts:?}");
+        is_broken.store(false, Ordering::SeqCst);
+
+        // The checkpoint has the same length, but is of a day long ago.
+        let stale = run(larchctl(address, &["export", ALL, file.to_str().expect("UTF-8"), "--since", "1d"]));
+        assert!(stale.code == Some(2) && stale.stderr.contains("more than a day ago"), "{stale:?}");
+
+        let last = run(command());
+        let first_line = last.stderr.lines().next().unwrap_or_default();
+        assert!(
+            last.code == Some(0)
+                && first_line.starts_with("Continuing after")
+                && first_line.ends_with("from 2026-10-01 00:00:00 to 2026-10-02 00:00:00."),
+            "{last:?}"
+        );
+        check_content(&file, COUNT);
     }
 }
 

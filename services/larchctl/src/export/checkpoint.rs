@@ -165,5 +165,5 @@ pub(super) fn open_at(path: &Path, bytes: u64) -> Result<File, Failure> {
 }
 
 fn damaged(path: &Path, problem: impl std::fmt::Display) -> Failure {
-    Failure::Command(format!("{}: {problem}; --force starts the export again", path.display()))
+    Failure::Command(format!("{}: {problem}; remove its folder to start the export again", path.display()))
 }

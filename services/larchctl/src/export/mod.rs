@@ -37,6 +37,9 @@ const MAX_PART: Span = Span::from_days(7);
 /// An interruption repeats about so much work.
 const CHECKPOINT_EVERY: Duration = Duration::from_millis(500);
 
+/// After so long, `--since 1d` more likely means a new export than the unfinished one.
+const MAX_AGE: Span = Span::from_days(1);
+
 /// The progress bar counts so many steps for each part.
 const STEPS: f64 = 1000.0;
 
@@ -55,7 +58,7 @@ pub(crate) struct ExportArgs {
     /// Number of requests at a time
     #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u8).range(1..=64))]
     parallel: u8,
-    /// Replaces the file, and discards an unfinished export to it
+    /// Replaces the file, and discards an unfinished export to it that cannot be continued
     #[arg(short, long)]
     force: bool,
     #[command(flatten)]
@@ -87,8 +90,16 @@ pub(crate) fn run(args: &ExportArgs) -> Result<(), Failure> {
         let server = args.connect.resolve(0)?;
         let source = format!("{query} at {} {}", server.endpoint, server.options.tenant.unwrap_or_default());
         let folder = WorkFolder::lock(file)?;
-        let checkpoint = match if args.force { None } else { folder.load()? } {
-            Some(checkpoint) => resume(checkpoint, &source, range, args)?,
+        let unfinished = match load_unfinished(&folder, &source, range, args) {
+            Err(_) if args.force => None,
+            unfinished => unfinished?,
+        };
+        let checkpoint = match unfinished {
+            Some(checkpoint) => {
+                let (rows, range) = (counted(checkpoint.rows(), "line"), checkpoint.range());
+                note(format_args!("Continuing after {rows} of the range {range}."));
+                checkpoint
+            }
             None if file.is_file() && !args.force => {
                 folder.remove()?;
                 return Err(Failure::input(file, "the file exists; --force replaces it"));
@@ -105,25 +116,31 @@ pub(crate) fn run(args: &ExportArgs) -> Result<(), Failure> {
     })
 }
 
+/// Fails if the folder has an export that these arguments do not continue.
+///
 /// `--since` and a missing `--to` mean other times in each run, so only the times that the user has named must agree.
-fn resume(
-    checkpoint: Checkpoint,
+fn load_unfinished(
+    folder: &WorkFolder,
     source: &str,
     range: Range,
     args: &ExportArgs,
-) -> Result<Checkpoint, Failure> {
+) -> Result<Option<Checkpoint>, Failure> {
+    let Some(checkpoint) = folder.load()? else { return Ok(None) };
     let (old, RangeArgs { from, to, .. }) = (checkpoint.range(), args.range);
     let has_same_start = from.map_or(old.length() == range.length(), |from| from == old.start);
-    if checkpoint.source != source || !has_same_start || to.is_some_and(|to| to != old.end) {
-        let [start, end] = [old.start, old.end].map(format_utc);
-        let problem = format!(
-            "an unfinished export to this file has other arguments: {} --from {start} --to {end}. Use these, or discard it with --force",
-            checkpoint.source.trim_end()
-        );
-        return Err(Failure::input(&args.file, problem));
-    }
-    note(format_args!("Continuing after {}.", counted(checkpoint.rows(), "line")));
-    Ok(checkpoint)
+    let problem = if checkpoint.source != source || !has_same_start || to.is_some_and(|to| to != old.end) {
+        "has other arguments"
+    } else if old.end.plus(MAX_AGE) < range.end {
+        "has a range that ended more than a day ago"
+    } else {
+        return Ok(Some(checkpoint));
+    };
+    let [start, end] = [old.start, old.end].map(format_utc);
+    let text = format!(
+        "an unfinished export to this file {problem}: {} --from {start} --to {end}. Use these, or discard it with --force",
+        checkpoint.source.trim_end()
+    );
+    Err(Failure::input(&args.file, text))
 }
 
 /// The borders of the parts. They divide the time between the first and the last line of the selected streams.
@@ -170,7 +187,8 @@ impl Export<'_> {
             .map_err(|error| Failure::input(&path, error))?;
         let selection =
             Selection { query: self.query.clone(), range: part.range(), direction: Direction::Forward };
-        let (mut reader, mut saved) = (RowReader::new(&self.client, selection, position), Instant::now());
+        // The first page is saved at once, so that even a run that fails soon makes progress.
+        let (mut reader, mut next_save) = (RowReader::new(&self.client, selection, position), Instant::now());
         while !part.is_read {
             let rows = reader.next(PAGE_ROWS).await?;
             if let Some(last) = rows.last() {
@@ -181,11 +199,11 @@ impl Export<'_> {
                 part.reached = last.timestamp.nanos();
             }
             part.is_read = reader.is_finished();
-            if part.is_read || saved.elapsed() >= CHECKPOINT_EVERY {
+            if part.is_read || Instant::now() >= next_save {
                 file.sync_data().map_err(failed)?;
                 part.position = reader.position().map(ToString::to_string);
                 self.save(index, &part, &reader)?;
-                saved = Instant::now();
+                next_save = Instant::now() + CHECKPOINT_EVERY;
             }
         }
         Ok(())
