@@ -1,9 +1,11 @@
 //! The commands of `larchctl`, run against a server as users run them.
 
 mod analyze;
+mod around;
 mod delete;
 mod export;
 mod import;
+mod incomplete;
 mod mcp;
 mod proxy;
 mod push;

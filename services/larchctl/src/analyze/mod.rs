@@ -5,6 +5,7 @@ mod record;
 mod report;
 mod tally;
 
+use std::collections::BTreeSet;
 use std::io::{self, IsTerminal};
 use std::path::Path;
 
@@ -19,7 +20,9 @@ use crate::failure::Failure;
 use crate::process::block_on;
 use crate::rows::{PAGE_ROWS, RowReader, Selection};
 use crate::syntax::parse_log_query;
-use crate::terminal::{Cell, Format, Out, OutputArgs, Progress, Style, Table, counted, escape, note};
+use crate::terminal::{
+    Cell, Format, Out, OutputArgs, Progress, Style, Table, check_complete, counted, escape, note,
+};
 use crate::times::{Range, RangeArgs};
 
 const EXAMPLES: &str = r#"Examples:
@@ -67,9 +70,9 @@ struct FilterArgs {
 
 impl AnalyzeArgs {
     pub(crate) fn run(&self) -> Result<(), Failure> {
-        let mut report = Report::new(&self.report, &self.fields);
+        let (mut report, mut warnings) = (Report::new(&self.report, &self.fields), BTreeSet::new());
         match self.sources.as_slice() {
-            [query] if is_query(query) => block_on(self.read_server(query, &mut report))?,
+            [query] if is_query(query) => block_on(self.read_server(query, &mut report, &mut warnings))?,
             sources if sources.iter().any(|source| is_query(source)) => {
                 return Err(Failure::Usage(
                     "give either one query or files. Put single quotes around a query".to_owned(),
@@ -86,12 +89,18 @@ impl AnalyzeArgs {
         report.warnings().iter().for_each(|warning| note(format_args!("warning: {warning}")));
         let mut out = Out::new(self.output.color);
         match self.output.format {
-            Format::Text => write_text(&mut out, &report.sections()),
-            format => to_table(report.sections()).write(&mut out, format),
+            Format::Text => write_text(&mut out, &report.sections())?,
+            format => to_table(report.sections()).write(&mut out, format)?,
         }
+        check_complete(&warnings)
     }
 
-    async fn read_server(&self, query: &str, report: &mut Report<'_>) -> Result<(), Failure> {
+    async fn read_server(
+        &self,
+        query: &str,
+        report: &mut Report<'_>,
+        warnings: &mut BTreeSet<String>,
+    ) -> Result<(), Failure> {
         let (query, range) = (parse_log_query(query)?, self.range.resolve()?);
         let selection = Selection { query, range, direction: Direction::Forward };
         let mut reader = RowReader::new(&self.connect.connect()?, selection, None);
@@ -106,7 +115,7 @@ impl AnalyzeArgs {
                 progress.set(done, counted(report.read, "record"));
             }
         }
-        reader.warnings.iter().for_each(|warning| progress.note(format_args!("warning: {warning}")));
+        *warnings = reader.warnings;
         Ok(())
     }
 

@@ -203,7 +203,8 @@ pub(super) async fn context(
         entry["requested"] = true.into();
         entries.push(entry);
     } else {
-        title.push_str(" The line itself has been deleted.");
+        title
+            .push_str(" The line itself has been deleted, or cannot be told from others with its timestamp.");
     }
     for row in context.after {
         entries.push(list(seen, &line.selector, row, LINE_BYTES).await);

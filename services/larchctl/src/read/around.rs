@@ -1,16 +1,18 @@
 //! Prints matches with their neighbours in the same stream, as grep does with `-A`, `-B` and `-C`.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use clap::Args;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_client::{Client, LabelSet, Row, RowContext};
 use larch_logql::LogExpr;
+use larch_types::Timestamp;
 
 use super::printer::{Role, RowPrinter};
 use crate::failure::Failure;
 use crate::rows::read_context;
+use crate::terminal::{counted, note};
 
 /// Limit for the rows that are joined into groups before they are printed.
 const ROWS_AT_ONCE: usize = 20_000;
@@ -34,22 +36,33 @@ pub(crate) struct AroundArgs {
     context: Option<u16>,
 }
 
+#[derive(Default)]
 pub(super) struct Around {
     before: usize,
     after: usize,
-    /// The last printed row of each stream, as it is stored.
-    printed: HashMap<Arc<LabelSet>, Row>,
-    /// The stream of the very last one.
+    /// Joined, and not printed yet.
+    groups: Vec<Group>,
+    /// The index of each stream's last group, if it can grow.
+    open: HashMap<Arc<LabelSet>, usize>,
+    /// Rows that were joined since groups were last printed.
+    new_rows: usize,
+    /// The last joined row of each stream, as it is stored.
+    last_rows: HashMap<Arc<LabelSet>, Row>,
+    /// The stream of the last printed group.
     last_stream: Option<Arc<LabelSet>>,
+    /// Matches that were not found among the stored rows.
+    unplaced: u64,
+    warnings: BTreeSet<String>,
 }
 
 /// Adjacent rows of a stream.
-struct Group<'a> {
+struct Group {
+    /// Empty for a match that stands alone.
     stream: Arc<LabelSet>,
-    /// Whether it begins right after the last printed row of its stream.
+    /// Whether it begins right after the previous group of its stream.
     is_sequel: bool,
     /// Each as it is stored, and as the query returned it if it is a match.
-    rows: Vec<(Row, Option<&'a Row>)>,
+    rows: Vec<(Row, Option<Row>)>,
 }
 
 impl AroundArgs {
@@ -58,12 +71,12 @@ impl AroundArgs {
         self.context.or(self.before_context).or(self.after_context)?;
         let [before, after] =
             [self.before_context, self.after_context].map(|count| count.or(self.context).unwrap_or(0).into());
-        Some(Around { before, after, printed: HashMap::new(), last_stream: None })
+        Some(Around { before, after, ..Around::default() })
     }
 }
 
 impl Around {
-    /// Matches must arrive oldest first.
+    /// Matches must arrive oldest first. [`Self::finish`] prints the last of them.
     pub(super) async fn print(
         &mut self,
         client: &Client,
@@ -77,56 +90,98 @@ impl Around {
                 matches.iter().map(|row| read_context(client, query, row, self.before + 1, self.after));
             let contexts: Vec<RowContext> =
                 stream::iter(reads).buffered(PARALLEL_REQUESTS).try_collect().await?;
-            if self.printed.len() > MAX_STREAMS {
-                self.printed.clear();
+            if self.last_rows.len() > MAX_STREAMS {
+                self.last_rows.clear();
             }
-            for group in self.join(matches, contexts) {
-                let previous = self.last_stream.replace(Arc::clone(&group.stream));
-                if previous.is_some_and(|previous| !group.is_sequel || previous != group.stream) {
-                    printer.separate()?;
-                }
-                for (stored, matched) in &group.rows {
-                    printer.print(
-                        matched.unwrap_or(stored),
-                        if matched.is_some() { Role::Match } else { Role::Neighbour },
-                    )?;
-                }
+            for (matched, context) in matches.iter().zip(contexts) {
+                self.join(matched, context);
             }
-            printer.out.flush()?;
+            if let Some(last) = matches.last().filter(|_| self.new_rows >= ROWS_AT_ONCE) {
+                let undecided = self.take_undecided(last.timestamp);
+                self.print_groups(printer)?;
+                self.open.extend(undecided.iter().map(|group| Arc::clone(&group.stream)).zip(0..));
+                self.groups = undecided;
+            }
         }
         Ok(())
     }
 
-    fn join<'a>(&mut self, matches: &'a [Row], contexts: Vec<RowContext>) -> Vec<Group<'a>> {
-        let mut groups: Vec<Group<'a>> = Vec::new();
-        let mut open: HashMap<Arc<LabelSet>, usize> = HashMap::new();
-        for (matched, RowContext { before, row, after, .. }) in matches.iter().zip(contexts) {
-            let stored = row.unwrap_or_else(|| matched.clone());
-            let (stream, extra) = (Arc::clone(&stored.labels), before.len().saturating_sub(self.before));
-            let mut rows = Vec::from_iter(before.into_iter().chain([stored.clone()]).chain(after));
-            let overlap = self.printed.get(&stream).and_then(|last| rows.iter().position(|row| row == last));
-            self.printed.extend(rows.last().map(|last| (Arc::clone(&stream), last.clone())));
-            rows.drain(..overlap.map_or(extra, |place| place + 1));
-            let place = match open.get(&stream) {
-                Some(place) if overlap.is_some() => *place,
-                _ if rows.is_empty() => continue,
-                _ => {
-                    groups.push(Group {
-                        stream: Arc::clone(&stream),
-                        is_sequel: overlap.is_some(),
-                        rows: Vec::new(),
-                    });
-                    groups.len() - 1
-                }
-            };
-            open.insert(stream, place);
-            let group = &mut groups[place].rows;
-            group.extend(rows.into_iter().map(|row| (row, None)));
-            if let Some((_, role)) = group.iter_mut().rfind(|(row, _)| *row == stored) {
-                *role = Some(matched);
+    /// Returns the warnings of the server.
+    pub(super) fn finish(mut self, printer: &mut RowPrinter) -> Result<BTreeSet<String>, Failure> {
+        self.print_groups(printer)?;
+        if self.unplaced > 0 {
+            note(format_args!(
+                "{} printed without neighbours: deleted meanwhile, or changed by the query and not alone at its timestamp.",
+                counted(self.unplaced, "line")
+            ));
+        }
+        Ok(self.warnings)
+    }
+
+    fn join(&mut self, matched: &Row, RowContext { before, row, after, warnings }: RowContext) {
+        self.warnings.extend(warnings);
+        let Some(stored) = row else {
+            self.unplaced += 1;
+            return self.add_alone(matched);
+        };
+        let (stream, extra) = (Arc::clone(&stored.labels), before.len().saturating_sub(self.before));
+        let mut rows = Vec::from_iter(before.into_iter().chain([stored.clone()]).chain(after));
+        let overlap = self.last_rows.get(&stream).and_then(|last| rows.iter().position(|row| row == last));
+        self.last_rows.extend(rows.last().map(|last| (Arc::clone(&stream), last.clone())));
+        rows.drain(..overlap.map_or(extra, |place| place + 1));
+        self.new_rows += rows.len();
+        let place = self.open.get(&stream).copied().filter(|_| overlap.is_some()).unwrap_or_else(|| {
+            let is_sequel = overlap.is_some();
+            self.groups.push(Group { stream: Arc::clone(&stream), is_sequel, rows: Vec::new() });
+            self.groups.len() - 1
+        });
+        self.open.insert(stream, place);
+        let group = &mut self.groups[place].rows;
+        group.extend(rows.into_iter().map(|row| (row, None)));
+        match group.iter_mut().rfind(|(row, _)| *row == stored) {
+            Some((_, role)) => *role = Some(matched.clone()),
+            // It has been printed as a neighbour.
+            None => self.add_alone(matched),
+        }
+    }
+
+    fn add_alone(&mut self, matched: &Row) {
+        let rows = vec![(matched.clone(), Some(matched.clone()))];
+        self.groups.push(Group { stream: Arc::default(), is_sequel: false, rows });
+        self.open.remove(&matched.labels);
+        self.new_rows += 1;
+    }
+
+    /// Splits off the neighbours that may turn out to be matches, as far as they fit in memory. `reached` is the time of the
+    /// last known match.
+    fn take_undecided(&mut self, reached: Timestamp) -> Vec<Group> {
+        let (mut undecided, mut room) = (Vec::new(), ROWS_AT_ONCE);
+        for (place, Group { stream, is_sequel, rows }) in self.groups.iter_mut().enumerate() {
+            let last_decided = rows.iter().rposition(|(row, role)| role.is_some() || row.timestamp < reached);
+            let start = last_decided.map_or(0, |last| last + 1);
+            if self.open.get(&*stream) == Some(&place) && (1..=room).contains(&(rows.len() - start)) {
+                room -= rows.len() - start;
+                let is_sequel = *is_sequel || start > 0;
+                undecided.push(Group { stream: Arc::clone(stream), is_sequel, rows: rows.split_off(start) });
             }
         }
-        groups
+        undecided
+    }
+
+    fn print_groups(&mut self, printer: &mut RowPrinter) -> Result<(), Failure> {
+        self.open.clear();
+        self.new_rows = 0;
+        for group in self.groups.drain(..).filter(|group| !group.rows.is_empty()) {
+            let previous = self.last_stream.replace(Arc::clone(&group.stream));
+            if previous.is_some_and(|previous| !group.is_sequel || previous != group.stream) {
+                printer.separate()?;
+            }
+            for (stored, matched) in &group.rows {
+                let role = if matched.is_some() { Role::Match } else { Role::Neighbour };
+                printer.print(matched.as_ref().unwrap_or(stored), role)?;
+            }
+        }
+        printer.out.flush()
     }
 }
 

@@ -10,7 +10,7 @@ use crate::failure::Failure;
 use crate::process::block_on;
 use crate::rows::lacks_endpoint;
 use crate::syntax::{parse_log_query, parse_selector};
-use crate::terminal::{Cell, Out, OutputArgs, Table, counted, grouped, note, warn};
+use crate::terminal::{Cell, Out, OutputArgs, Table, check_complete, counted, grouped, note};
 use crate::times::{Range, RangeArgs};
 
 /// In the overview, so that a field fits on a line.
@@ -61,16 +61,18 @@ pub(crate) fn fields(args: &FieldsArgs) -> Result<(), Failure> {
     let query = FieldQuery { text, names: args.names.clone(), limit, ..FieldQuery::default() };
     block_on(async {
         let client = args.connect.connect()?;
+        let mut warnings = Vec::new();
         let table = match client.fields(&query, &range.parameters()).await.and_then(|json| json.decode()) {
             Ok(response) => {
-                warn(&response.warnings);
+                warnings = response.warnings;
                 describe_limits(&response.data, &args.names, range);
                 if args.names.is_empty() { overview(&response.data) } else { top_values(&response.data) }
             }
             Err(error) if lacks_endpoint(&error) => detected_fields(&client, &query, range).await?,
             Err(error) => return Err(error.into()),
         };
-        table.write(&mut Out::new(args.output.color), args.output.format)
+        table.write(&mut Out::new(args.output.color), args.output.format)?;
+        check_complete(&warnings)
     })
 }
 

@@ -1,5 +1,7 @@
 //! `query`: prints the lines or the numbers that a query returns.
 
+use std::collections::BTreeSet;
+
 use clap::Args;
 use larch_client::{Client, Direction, Query, Row};
 use larch_logql::{Expr, LogExpr};
@@ -14,7 +16,7 @@ use crate::failure::Failure;
 use crate::process::block_on;
 use crate::rows::{PAGE_ROWS, RowReader, Selection};
 use crate::syntax::parse_query;
-use crate::terminal::{counted, note, warn};
+use crate::terminal::{check_complete, counted, note};
 use crate::times::{Range, RangeArgs, format_utc, parse_duration};
 
 /// As in the API.
@@ -65,6 +67,7 @@ struct Lines {
     printer: RowPrinter,
     around: Option<Around>,
     count: usize,
+    warnings: BTreeSet<String>,
 }
 
 pub(crate) fn run(args: &QueryArgs) -> Result<(), Failure> {
@@ -101,8 +104,7 @@ async fn print_numbers(args: &QueryArgs, range: Range) -> Result<(), Failure> {
     };
     let response = response.decode()?;
     print_result(&response.result, args.print.output, range)?;
-    warn(&response.warnings);
-    Ok(())
+    check_complete(&response.warnings)
 }
 
 async fn print_lines(args: &QueryArgs, query: LogExpr, range: Range) -> Result<(), Failure> {
@@ -110,22 +112,24 @@ async fn print_lines(args: &QueryArgs, query: LogExpr, range: Range) -> Result<(
     let client =
         if limit == 0 { args.connect.connect_if_reachable().await? } else { args.connect.connect()? };
     let printer = RowPrinter::new(&args.print, &query);
-    let mut lines = Lines { client, query, printer, around: args.around.start(), count: 0 };
-    let has_more = match limit {
-        _ if args.reverse => lines.stream(range, Direction::Backward, limit).await?,
-        1.. if !args.forward => lines.newest(range, limit).await?,
-        _ => lines.stream(range, Direction::Forward, limit).await?,
+    let mut lines =
+        Lines { client, query, printer, around: args.around.start(), count: 0, warnings: BTreeSet::new() };
+    let read = match limit {
+        _ if args.reverse => lines.stream(range, Direction::Backward, limit).await,
+        1.. if !args.forward => lines.newest(range, limit).await,
+        _ => lines.stream(range, Direction::Forward, limit).await,
     };
-    if args.print.quiet {
-        return Ok(());
-    }
-    if lines.count == 0 {
+    // Groups that were read before a failure are printed too.
+    let finished = lines.around.take().map(|around| around.finish(&mut lines.printer)).transpose();
+    let has_more = read?;
+    lines.warnings.extend(finished?.unwrap_or_default());
+    if lines.count == 0 && !args.print.quiet {
         note(format_args!("No lines match {range}."));
-    } else if has_more {
+    } else if has_more && !args.print.quiet {
         let (end, shown) = (if args.forward { "oldest" } else { "newest" }, counted(limit as u64, "line"));
         note(format_args!("More lines match than the {end} {shown}. --limit 0 prints all."));
     }
-    Ok(())
+    check_complete(&lines.warnings)
 }
 
 impl Lines {
@@ -141,7 +145,7 @@ impl Lines {
             missing -= rows.len();
             self.print(rows).await?;
         }
-        warn(&reader.warnings);
+        self.warnings.append(&mut reader.warnings);
         Ok(has_more)
     }
 
@@ -166,7 +170,7 @@ impl Lines {
         }
         oldest.reverse();
         self.print(oldest).await?;
-        warn(&reader.warnings);
+        self.warnings.append(&mut reader.warnings);
         if let Some(start) = forgotten.filter(|start| *start < range.end) {
             self.stream(Range { start, ..range }, Direction::Forward, 0).await?;
         }

@@ -10,7 +10,7 @@ use crate::connect::ConnectArgs;
 use crate::failure::Failure;
 use crate::process::block_on;
 use crate::syntax::parse_selector;
-use crate::terminal::{Cell, Out, OutputArgs, Table, note, warn};
+use crate::terminal::{Cell, Out, OutputArgs, Table, check_complete, note};
 use crate::times::{RangeArgs, parse_duration};
 
 /// Servers give this label to every stream by default.
@@ -79,9 +79,9 @@ pub(crate) fn volume(args: &VolumeArgs) -> Result<(), Failure> {
     let query = VolumeQuery { selector, by: args.by.clone(), limit: Some(args.limit), step };
     block_on(async {
         let response = args.connect.connect()?.volume(&query, &range.parameters()).await?.decode()?;
-        warn(&response.warnings);
         let (QueryResult::Vector(samples), None) = (&response.result, args.step) else {
-            return print_result(&response.result, args.output, range);
+            print_result(&response.result, args.output, range)?;
+            return check_complete(&response.warnings);
         };
         let mut table = Table::new(&["bytes", "labels"]);
         for sample in samples {
@@ -94,6 +94,6 @@ pub(crate) fn volume(args: &VolumeArgs) -> Result<(), Failure> {
         } else if samples.len() as u64 == args.limit {
             note("There may be more groups. Raise --limit to see them.");
         }
-        Ok(())
+        check_complete(&response.warnings)
     })
 }

@@ -16,6 +16,8 @@ use crate::times::Range;
 const WINDOW: Span = Span::from_days(1);
 
 /// The neighbours of a row that `query` has returned, in its stream and without the query's stages.
+///
+/// The row itself is `None` if it is deleted, or if a server without a cursor has several rows that it could be.
 pub(crate) async fn read_context(
     client: &Client,
     query: &LogExpr,
@@ -40,10 +42,9 @@ pub(crate) async fn read_context(
     };
     let tied = Range { start: row.timestamp, end: row.timestamp.plus(Span::from_nanos(1)) };
     let mut earlier = read(tied, Direction::Forward, usize::MAX).await?;
-    // A stage may have changed the line. The first row of its time then stands for it.
-    let place = earlier.iter().position(|other| other.line == row.line).unwrap_or(0);
-    let mut later = earlier.split_off(place);
-    let row = (!later.is_empty()).then(|| later.remove(0));
+    let place = find(&earlier, row);
+    let mut later = earlier.split_off(place.unwrap_or(0));
+    let row = place.map(|_| later.remove(0));
     earlier.reverse();
     earlier.extend(
         read(Range { end: tied.start, ..range }, Direction::Backward, before.saturating_sub(earlier.len()))
@@ -57,4 +58,11 @@ pub(crate) async fn read_context(
     earlier.reverse();
     later.truncate(after);
     Ok(RowContext { before: earlier, row, after: later, warnings: Vec::new() })
+}
+
+/// The place of a row among the stored rows of its stream and time. Stages may have changed its line and metadata.
+fn find(tied: &[Row], row: &Row) -> Option<usize> {
+    let same_row = tied.iter().position(|other| other.line == row.line && other.metadata == row.metadata);
+    let same_line = || tied.iter().position(|other| other.line == row.line);
+    same_row.or_else(same_line).or((tied.len() == 1).then_some(0))
 }

@@ -126,6 +126,16 @@ pub(crate) fn warn<'a>(warnings: impl IntoIterator<Item = &'a String>) {
     }
 }
 
+/// Shows the warnings after a result, and fails if there are any. A script must not take such a result for the whole.
+pub(crate) fn check_complete<'a>(warnings: impl IntoIterator<Item = &'a String>) -> Result<(), Failure> {
+    let mut warnings = warnings.into_iter().peekable();
+    if warnings.peek().is_none() {
+        return Ok(());
+    }
+    warn(warnings);
+    Err(Failure::Command("the result may be incomplete".to_owned()))
+}
+
 /// Asks a question on the terminal. Without one, the user must have passed `--yes`.
 pub(crate) fn confirm(question: &str) -> Result<bool, Failure> {
     if !io::stdin().is_terminal() {
