@@ -13,6 +13,8 @@ pub struct WalPoint {
     pub node: NodeId,
     /// Last record that was received.
     pub position: WalPosition,
+    /// From the [`TailStart`] of the subscription that has sent this position.
+    pub process_start: Option<Timestamp>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,6 +34,8 @@ pub struct TailStart {
     pub node: NodeId,
     /// Last record before the first event.
     pub position: WalPosition,
+    /// Identifies the process. A node that restarts on an older copy of its disk uses positions again.
+    pub process_start: Option<Timestamp>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -53,7 +57,11 @@ pub struct DroppedRow {
 
 impl From<WalPoint> for wire::ingest::WalPoint {
     fn from(point: WalPoint) -> Self {
-        Self { node_id: to_id(point.node.as_u128()), wal_position: point.position.0 }
+        Self {
+            node_id: to_id(point.node.as_u128()),
+            wal_position: point.position.0,
+            process_start_ns: point.process_start.map(Timestamp::nanos),
+        }
     }
 }
 
@@ -61,7 +69,11 @@ impl TryFrom<wire::ingest::WalPoint> for WalPoint {
     type Error = InvalidMessage;
 
     fn try_from(point: wire::ingest::WalPoint) -> Result<Self, InvalidMessage> {
-        Ok(Self { node: node_id("node_id", &point.node_id)?, position: WalPosition(point.wal_position) })
+        Ok(Self {
+            node: node_id("node_id", &point.node_id)?,
+            position: WalPosition(point.wal_position),
+            process_start: point.process_start_ns.map(Timestamp::from_nanos),
+        })
     }
 }
 
@@ -90,11 +102,19 @@ impl TryFrom<wire::ingest::SubscribeRequest> for SubscribeRequest {
 }
 
 fn start(start: wire::ingest::TailStart) -> Result<TailStart, InvalidMessage> {
-    Ok(TailStart { node: node_id("node_id", &start.node_id)?, position: WalPosition(start.wal_position) })
+    Ok(TailStart {
+        node: node_id("node_id", &start.node_id)?,
+        position: WalPosition(start.wal_position),
+        process_start: start.process_start_ns.map(Timestamp::from_nanos),
+    })
 }
 
 fn to_start(start: TailStart) -> wire::ingest::TailStart {
-    wire::ingest::TailStart { node_id: to_id(start.node.as_u128()), wal_position: start.position.0 }
+    wire::ingest::TailStart {
+        node_id: to_id(start.node.as_u128()),
+        wal_position: start.position.0,
+        process_start_ns: start.process_start.map(Timestamp::nanos),
+    }
 }
 
 fn dropped(dropped: wire::ingest::TailDropped) -> TailEvent {

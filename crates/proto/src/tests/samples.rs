@@ -307,7 +307,11 @@ pub(super) fn state_response(random: &mut Random<'_>) -> StateResponse {
 // === tail ===
 
 pub(super) fn subscribe_request(random: &mut Random<'_>) -> SubscribeRequest {
-    let from = |random: &mut Random<'_>| WalPoint { node: node(random), position: WalPosition(random.u64()) };
+    let from = |random: &mut Random<'_>| WalPoint {
+        node: node(random),
+        position: WalPosition(random.u64()),
+        process_start: random.maybe(time),
+    };
     SubscribeRequest {
         selection: selection(random),
         needles: needles(random),
@@ -317,7 +321,7 @@ pub(super) fn subscribe_request(random: &mut Random<'_>) -> SubscribeRequest {
 }
 
 pub(super) fn tail_start(random: &mut Random<'_>) -> TailStart {
-    TailStart { node: node(random), position: WalPosition(random.u64()) }
+    TailStart { node: node(random), position: WalPosition(random.u64()), process_start: random.maybe(time) }
 }
 
 pub(super) fn tail_event(random: &mut Random<'_>) -> TailEvent {

@@ -400,7 +400,8 @@ impl Tail for Echo {
         };
         let dropped =
             TailEvent::Dropped { rows: 3, examples: Vec::new(), position: WalPosition(number(&text)) };
-        let head = TailStart { node: node(), position: WalPosition(1) };
+        let head =
+            TailStart { node: node(), position: WalPosition(1), process_start: Some(Timestamp::EPOCH) };
         Ok(StreamResponse { head, body: self.body(vec![rows(1), dropped, rows(0)]) })
     }
 }

@@ -144,7 +144,11 @@ pub(crate) fn plan() -> larch_proto::PlanRequest {
 }
 
 pub(crate) fn subscribe() -> SubscribeRequest {
-    let from = WalPoint { node: NodeId::from_u128(9), position: WalPosition(u64::MAX) };
+    let from = WalPoint {
+        node: NodeId::from_u128(9),
+        position: WalPosition(u64::MAX),
+        process_start: Some(Timestamp::MAX),
+    };
     SubscribeRequest { selection: selection(), needles: needles(), from: Some(from), missed_for: None }
 }
 

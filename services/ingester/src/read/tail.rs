@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::{Either, select};
 use futures_util::stream::{self, Stream, StreamExt};
-use larch_proto::{RowBatch, SubscribeRequest, TailEvent, TailStart, WalPosition};
+use larch_proto::{RowBatch, SubscribeRequest, TailEvent, TailStart, WalPoint, WalPosition};
 use larch_rpc::{CallError, StreamResponse};
 use larch_runtime::FairQueue;
 use larch_store::is_costly;
@@ -43,7 +43,7 @@ pub(super) fn subscribe(
     let is_missed = |time: Monotonic| request.missed_for.is_some_and(|missed| now.since(time) <= missed);
     let id_start = shared.node.id_start();
     let from = match request.from.filter(|from| from.node == node) {
-        Some(from) => Some(from.position.min(shared.log.last_record())),
+        Some(from) => Some(resume_after(shared, from)),
         None => is_missed(id_start.time).then_some(id_start.position),
     };
     let (changes, has_stopped) = (tenant.feed.changes(), shared.node.has_stopped.subscribe());
@@ -65,10 +65,19 @@ pub(super) fn subscribe(
         _ => {}
     }
     let shared = Arc::clone(shared);
-    let head = TailStart { node, position };
+    let head = TailStart { node, position, process_start: Some(shared.node.started) };
     let subscription =
         Subscription { shared, node, tenant, listener, filter, changes, has_stopped, has_ended: false };
     Ok(StreamResponse { head, body: missed.chain(subscription.events()).map(Ok).boxed() })
+}
+
+/// The last record of this log that the tail has seen.
+///
+/// The tail may have seen records of an earlier process that the disk has lost. This process gives their positions to new
+/// rows.
+fn resume_after(shared: &Shared, from: WalPoint) -> WalPosition {
+    let has_restarted = from.process_start.is_some_and(|start| start != shared.node.started);
+    from.position.min(if has_restarted { shared.log.last_replayed() } else { shared.log.last_record() })
 }
 
 /// An open tail. Dropping it closes the tail.

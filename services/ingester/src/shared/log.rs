@@ -157,6 +157,11 @@ impl IngesterLog {
         self.restart.start.max(of_files).max(self.applied())
     }
 
+    /// Position of the last record of earlier processes.
+    pub(crate) fn last_replayed(&self) -> WalPosition {
+        self.restart.start
+    }
+
     /// Whether this process has written all records after the position.
     pub(crate) fn has_written_all_after(&self, position: WalPosition) -> bool {
         position >= self.restart.start

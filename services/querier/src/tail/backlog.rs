@@ -9,14 +9,14 @@ use std::time::Duration;
 
 use larch_logql::{Direction as Order, EvalLimits, LogEvaluation, LogParams, LogRow, Origin, QueryBudget};
 use larch_membership::ServiceKind;
-use larch_proto::{Direction, PieceTenant, WalPoint, WalPosition};
+use larch_proto::{Direction, PieceTenant, WalPoint};
 use larch_rpc::CallError;
 use larch_store::MAX_VIEW_AGE;
 use larch_types::{ErrorKind, NodeId, Span, Timestamp};
 use tracing::debug;
 
 use super::session::Session;
-use super::subscription::{Subscriber, Subscription};
+use super::subscription::{LiveIngester, Subscriber};
 use crate::cpu::Cpu;
 use crate::feed::feed;
 use crate::rows::{
@@ -32,12 +32,6 @@ pub(super) struct Backlog {
     /// Oldest first. The origin identifies copies of a row.
     pub(super) rows: Vec<(Origin, LogRow)>,
     pub(super) live: BTreeMap<NodeId, LiveIngester>,
-}
-
-pub(super) struct LiveIngester {
-    /// Position of the last record that the backlog covers.
-    pub(super) covered: WalPosition,
-    pub(super) subscription: Subscription,
 }
 
 impl Session {
@@ -120,7 +114,7 @@ impl Session {
             let mut has_gap = false;
             for AnswerHead { node, head, .. } in &open.heads {
                 if !live.contains_key(node) {
-                    let from = WalPoint { node: head.node, position: head.wal_position };
+                    let from = WalPoint { node: head.node, position: head.wal_position, process_start: None };
                     live.insert(*node, self.subscribe(*node, from, subscriber).await?);
                 }
                 if let Some(live) = live.get_mut(node) {

@@ -1,6 +1,6 @@
 //! Turns the backlog and live rows of a tail into frames. Sorts rows by time and removes copies.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,17 +8,17 @@ use std::time::Duration;
 use futures_util::future::{Either, select};
 use larch_logql::{LabelSet, LivePipeline, LogRow, QueryBudget, StopFlag};
 use larch_membership::{ServiceKind, View};
-use larch_proto::{RowBatch, TailEvent, WalPosition};
+use larch_proto::{RowBatch, TailEvent};
 use larch_rpc::CallError;
 use larch_runtime::Scope;
 use larch_types::{Labels, NodeId, Timestamp};
 use tokio::sync::{mpsc, watch};
 
-use super::backlog::{Backlog, LiveIngester};
+use super::backlog::Backlog;
 use super::buffer::Buffer;
 use super::seen_rows::{RowKey, SeenRows};
 use super::session::Session;
-use super::subscription::{Event, Subscriber, Subscription, position};
+use super::subscription::{Event, LiveIngester, Subscriber};
 use crate::cpu::Cpu;
 use crate::rows::{Budget, InputRows, Streams, rows_of_batch, to_call_error};
 
@@ -39,8 +39,6 @@ pub(super) struct Feed<'a> {
     buffer: Buffer,
     seen: SeenRows,
     streams: Streams,
-    /// Last log position of each ingester that the backlog covers.
-    covered: BTreeMap<NodeId, WalPosition>,
     /// All ingesters that the tail has seen. One that has left may return with rows.
     followed: BTreeSet<NodeId>,
 }
@@ -69,7 +67,6 @@ impl<'a> Feed<'a> {
             buffer: Buffer::new(session.request.delay.to_std(), session.tails.shares.clone()),
             seen: SeenRows::default(),
             streams: Streams::new(false),
-            covered: BTreeMap::new(),
             followed: BTreeSet::new(),
         }
     }
@@ -119,9 +116,8 @@ impl<'a> Feed<'a> {
 
     /// Adds the rows from before the tail, and follows the ingesters that returned them.
     fn add_backlog(&mut self, backlog: Backlog, subscriber: &Subscriber, events: &mpsc::Sender<Event>) {
-        for (node, LiveIngester { covered, subscription }) in backlog.live {
-            self.covered.insert(node, covered);
-            self.follow_ingester(node, Some(subscription), subscriber, events);
+        for (node, live) in backlog.live {
+            self.follow_ingester(node, Some(live), subscriber, events);
         }
         let now = self.session.tails.deps.env.clock.monotonic();
         let seen_rows = self.session.tails.shares.seen_rows();
@@ -185,31 +181,26 @@ impl<'a> Feed<'a> {
     fn follow_ingester(
         &mut self,
         node: NodeId,
-        subscription: Option<Subscription>,
+        live: Option<LiveIngester>,
         subscriber: &Subscriber,
         events: &mpsc::Sender<Event>,
     ) {
         let (subscriber, events) = (subscriber.clone(), events.clone());
         let (scope, deps) = (self.scope.clone(), Arc::clone(&self.session.tails.deps));
         self.scope.spawn("tail of an ingester", async move {
-            scope.until_cancelled(subscriber.follow(&deps, node, subscription, events)).await;
+            scope.until_cancelled(subscriber.follow(&deps, node, live, events)).await;
         });
         self.followed.insert(node);
     }
 
     async fn add_event(&mut self, event: Event, pipeline: LivePipeline) -> Result<LivePipeline, CallError> {
-        let Event::Ingester { node, event } = event else {
-            self.report_gap();
-            return Ok(pipeline);
-        };
         match event {
-            TailEvent::Dropped { examples, .. } if examples.is_empty() => {
+            Event::Gap => {
                 self.report_gap();
                 Ok(pipeline)
             }
-            _ if self.covered.get(&node).is_some_and(|covered| position(&event) <= *covered) => Ok(pipeline),
-            TailEvent::Rows { batch, .. } => self.add_rows(batch, pipeline).await,
-            TailEvent::Dropped { examples, .. } => {
+            Event::Ingester(TailEvent::Rows { batch, .. }) => self.add_rows(batch, pipeline).await,
+            Event::Ingester(TailEvent::Dropped { examples, .. }) => {
                 for row in examples {
                     let labels: Labels = row.labels.parse().unwrap_or_default();
                     self.buffer.drop_row(row.timestamp, Arc::new(LabelSet::from(&labels)));

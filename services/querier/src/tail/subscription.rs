@@ -34,11 +34,15 @@ pub(super) struct Subscriber {
     began: Monotonic,
 }
 
+/// The first subscription to an ingester that has answered the read of the backlog.
+pub(super) struct LiveIngester {
+    /// Position of the last record that the backlog covers.
+    pub(super) covered: WalPosition,
+    pub(super) subscription: Subscription,
+}
+
 pub(super) enum Event {
-    Ingester {
-        node: NodeId,
-        event: TailEvent,
-    },
+    Ingester(TailEvent),
     /// The tail may have missed rows.
     Gap,
 }
@@ -90,15 +94,16 @@ impl Subscriber {
         deps.transport.tail(address).subscribe(self.context.clone(), request).await
     }
 
-    /// Sends the events of one ingester until it is cancelled. Starts with `subscription` if there is one.
+    /// Sends the events of one ingester until it is cancelled. Starts with `live` if there is one.
     pub(super) async fn follow(
         self,
         deps: &Deps,
         node: NodeId,
-        mut subscription: Option<Subscription>,
+        live: Option<LiveIngester>,
         events: mpsc::Sender<Event>,
     ) {
         let clock = &deps.env.clock;
+        let (mut covered, mut subscription) = live.map(|live| (live.covered, live.subscription)).unzip();
         let (mut last, mut wait) = (None, FIRST_WAIT);
         let mut outage = Outage { since: self.began, is_broken: false, is_reported: false };
         loop {
@@ -114,7 +119,7 @@ impl Subscriber {
             }
             if let Some(subscription) = subscription.take() {
                 let _open = deps.metrics.tailed_ingesters.hold(1);
-                let forwarded = forward(node, subscription, &mut last, &events).await;
+                let forwarded = forward(node, subscription, covered.take(), &mut last, &events).await;
                 let is_broken =
                     forwarded.inspect_err(|error| debug!(%node, %error, "lost an ingester")).is_err();
                 outage = Outage { since: clock.monotonic(), is_broken, is_reported: false };
@@ -133,9 +138,13 @@ impl Subscriber {
 }
 
 /// Succeeds if the ingester ends the subscription, which it does after its last row.
+///
+/// Skips the rows up to `covered`. That holds for one subscription only: the next one may come from a process that has
+/// lost these records and uses their positions again.
 async fn forward(
     node: NodeId,
     Subscription { head, mut body }: Subscription,
+    covered: Option<WalPosition>,
     last: &mut Option<WalPoint>,
     events: &mpsc::Sender<Event>,
 ) -> Result<(), CallError> {
@@ -143,15 +152,25 @@ async fn forward(
     if last.is_some_and(|last| head.position > last.position) {
         drop(events.send(Event::Gap).await);
     }
-    *last = Some(WalPoint { node, position: head.position });
+    let point = |position: WalPosition| WalPoint {
+        node,
+        position: position.max(covered.unwrap_or_default()),
+        process_start: head.process_start,
+    };
+    *last = Some(point(head.position));
     while let Some(event) = body.try_next().await? {
-        *last = Some(WalPoint { node, position: position(&event) });
-        drop(events.send(Event::Ingester { node, event }).await);
+        *last = Some(point(position(&event)));
+        let event = match event {
+            TailEvent::Dropped { examples, .. } if examples.is_empty() => Event::Gap,
+            _ if covered.is_some_and(|covered| position(&event) <= covered) => continue,
+            event => Event::Ingester(event),
+        };
+        drop(events.send(event).await);
     }
     Ok(())
 }
 
-pub(super) fn position(event: &TailEvent) -> WalPosition {
+fn position(event: &TailEvent) -> WalPosition {
     match event {
         TailEvent::Rows { position, .. } | TailEvent::Dropped { position, .. } => *position,
     }

@@ -16,7 +16,7 @@ use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 
 use super::client::{TENANTS, number_of, post};
 use super::cluster::Cluster;
-use super::schedules::{MINUTE, P, READER, THREE, schedule};
+use super::schedules::{B, C, MINUTE, P, READER, THREE, schedule};
 
 /// A tail of the first tenant. It is closed when dropped.
 pub(crate) struct Tail {
@@ -156,6 +156,50 @@ fn a_tail_is_told_about_an_ingester_that_returns_without_its_rows() {
         cluster.sleep(MINUTE).await;
         assert!(tail.check(cluster));
     });
+}
+
+#[test]
+fn a_tail_gets_a_row_at_the_position_of_a_lost_one() {
+    // The tail knows the lost positions from its live rows or from its backlog. It reconnects before or after their reuse.
+    for (is_backlog, is_unseen) in [(false, true), (true, false), (true, true), (false, false)] {
+        schedule(THREE, async |cluster| {
+            cluster.write().await;
+            cluster.sleep(10).await;
+            // Positions jump at a restart. Both starts from this snapshot jump to the same one.
+            cluster.kill(P).await;
+            let snapshot = cluster.ingesters[P].snapshot();
+            cluster.boot(P).await;
+            cluster.wait_until_ready().await;
+            let node = cluster.ingesters[P].node();
+            let early_tail = if is_backlog { None } else { Some(Tail::open(cluster).await) };
+            // No other ingester sees these writes, so P keeps its id.
+            cluster.disconnect(P, &[B, C]);
+            for _ in 0..5 {
+                cluster.write().await;
+            }
+            let tail = match early_tail {
+                Some(tail) => tail,
+                None => Tail::open(cluster).await,
+            };
+            cluster.sleep(1).await;
+            cluster.kill(P).await;
+            cluster.ingesters[P].restore(&cluster.world, &snapshot);
+            cluster.world.net.heal_all();
+            // The bucket would be a witness too.
+            cluster.world.store.refuse(1000);
+            if is_unseen {
+                cluster.disconnect_gateway(READER, &[P]);
+            }
+            cluster.boot(P).await;
+            cluster.sleep(15).await;
+            assert!(cluster.ingesters[P].is_ready());
+            cluster.write().await;
+            cluster.world.net.heal_all();
+            cluster.sleep(15).await;
+            assert_eq!(cluster.ingesters[P].node(), node);
+            assert!(!tail.check(cluster));
+        });
+    }
 }
 
 #[test]
