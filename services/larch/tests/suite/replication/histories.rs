@@ -469,9 +469,12 @@ impl History {
             }
             // The answers can differ in rows of failed pushes, which a backup adopts at any time.
             let after = query(1).await;
+            // The first gateway may have found a segment with such rows between its query and its total.
+            let again = query(0).await;
+            let returned = &(&before | &after) | &again;
             for (gateway, total, mut sum) in sums {
                 let expected = client.sum(total, before.intersection(&after).copied())
-                    ..=client.sum(total, before.union(&after).copied());
+                    ..=client.sum(total, returned.iter().copied());
                 // The second gateway may have found a segment with such rows only after its totals.
                 if gateway == 1 && sum < *expected.start() {
                     sum = client
