@@ -7,14 +7,21 @@ use super::client::push_tiny_streams;
 use super::cluster::Cluster;
 use super::histories::number_of;
 use super::machine::Options;
+use super::schedules::ADOPTED;
 
 /// Streams of each tenant, with one row each.
 const STREAMS: u64 = 100;
 
 /// Budgets of the whole cluster, with all copies.
 const BYTES_PER_STREAM: u64 = 2048;
-const REQUESTS_PER_TENANT: u64 = 20;
-const REQUESTS_PER_SECOND: u64 = 50;
+/// After the outage.
+const REQUESTS_PER_TENANT: u64 = 10;
+/// During the outage, for any number of tenants: each of three ingesters runs 32 uploads (`concurrent_flushes`), and
+/// each of these tries less than once a second.
+const REQUESTS_PER_SECOND: u64 = 3 * 32;
+
+/// The pushes of this many tenants are still in the log of a primary that restarts after their flush.
+const FEW_TENANTS: u64 = 200;
 
 const OUTAGE_MINUTES: u64 = 10;
 const RECOVERY_MINUTES: u64 = 10;
@@ -22,7 +29,7 @@ const RECOVERY_MINUTES: u64 = 10;
 /// `cargo xtask soak` has 10,000 tenants and a million streams.
 #[test]
 fn many_tenants_stay_in_budget_through_an_outage_with_restarts() {
-    let tenants = number_of("LARCH_SOAK_HISTORIES").unwrap_or(200).min(10_000);
+    let tenants = number_of("LARCH_SOAK_HISTORIES").unwrap_or(FEW_TENANTS).min(10_000);
     run(0, async |world: World| {
         let options = Options { shard_size: 1, seal_bytes: 256 << 10, ..Options::default() };
         let mut cluster = Cluster::start(world, &["a", "b", "c"], options).await;
@@ -32,32 +39,48 @@ fn many_tenants_stay_in_budget_through_an_outage_with_restarts() {
                 204
             );
         }
-        let requests_before = cluster.world.fuse.calls();
+        let (at_start, mut adopted) = (cluster.world.fuse.calls(), 0);
         cluster.world.store.refuse(1000);
         for minute in 0..OUTAGE_MINUTES {
             assert_bytes_in_budget(&cluster, tenants);
             if minute % 4 == 0 {
-                cluster.kill(minute as usize / 4).await;
-                cluster.boot(minute as usize / 4).await;
+                let ingester = minute as usize / 4;
+                // The counter starts again with the process.
+                adopted += cluster.ingesters[ingester].metric(ADOPTED) as u64;
+                cluster.kill(ingester).await;
+                cluster.boot(ingester).await;
                 cluster.flush().await;
             }
             cluster.sleep(60).await;
         }
+        let at_return = cluster.world.fuse.calls();
         cluster.world.store.refuse(0);
         cluster.flush().await;
         cluster.sleep(RECOVERY_MINUTES * 60).await;
 
         assert_bytes_in_budget(&cluster, tenants);
-        let requests = cluster.world.fuse.calls() - requests_before;
-        let budget = REQUESTS_PER_TENANT * tenants + REQUESTS_PER_SECOND * OUTAGE_MINUTES * 60;
-        assert!(requests <= budget, "{requests} requests");
-        assert_eq!(cluster.stored_rows().await, tenants * STREAMS);
+        let (in_outage, in_recovery) = (at_return - at_start, cluster.world.fuse.calls() - at_return);
+        assert!(in_outage <= REQUESTS_PER_SECOND * OUTAGE_MINUTES * 60, "{in_outage} requests in the outage");
+        assert!(in_recovery <= REQUESTS_PER_TENANT * tenants, "{in_recovery} requests after the outage");
+        // A primary that restarts knows only the attempts in its log. Its backups adopt the others, even if they are flushed.
+        adopted += cluster.metric(ADOPTED) as u64;
+        assert!(tenants > FEW_TENANTS || adopted == 0, "{adopted} rows are adopted");
+        assert_eq!(count_stored_rows(&cluster, tenants).await, tenants * STREAMS + adopted);
         // A primary that restarts after a flush settles nothing. Its backups adopt within twice `max_chunk_age`.
         cluster.sleep(5 * 3600).await;
+        count_stored_rows(&cluster, tenants).await;
         assert_bytes_in_budget(&cluster, tenants);
         assert_eq!(cluster.metric("larch_ingester_unsettled_bytes") as u64, 0);
         cluster.end().await;
     });
+}
+
+/// Panics unless the store has the rows of each tenant, at most once from each replica. No compactor removes the copies.
+async fn count_stored_rows(cluster: &Cluster, tenants: u64) -> u64 {
+    let stored = cluster.stored_rows_by_tenant().await;
+    assert_eq!(stored.len() as u64, tenants);
+    assert_eq!(stored.iter().find(|rows| !(STREAMS..=3 * STREAMS).contains(*rows)), None);
+    stored.iter().sum()
 }
 
 fn assert_bytes_in_budget(cluster: &Cluster, tenants: u64) {

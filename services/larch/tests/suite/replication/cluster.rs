@@ -144,15 +144,22 @@ impl Cluster {
 
     /// Rows in live segments, duplicates included.
     pub(crate) async fn stored_rows(&self) -> u64 {
+        self.stored_rows_by_tenant().await.iter().sum()
+    }
+
+    pub(crate) async fn stored_rows_by_tenant(&self) -> Vec<u64> {
         let store = self.gateways[0].process().host.store.clone();
-        let (catalog, mut rows) = (Catalog::new(store, self.world.env.clone(), &Registry::default()), 0);
+        let catalog = Catalog::new(store, self.world.env.clone(), &Registry::default());
+        let mut counts = Vec::new();
         for tenant in catalog.tenants().await.expect("tenants") {
+            let mut rows = 0;
             for partition in catalog.partitions(&tenant).await.expect("partitions") {
                 let view = catalog.view(&tenant, partition, Duration::ZERO).await.expect("a view");
                 rows += view.segments().map(|entry| entry.rows).sum::<u64>();
             }
+            counts.push(rows);
         }
-        rows
+        counts
     }
 
     /// Frees the memory of all processes, and fails if one of their tasks has panicked.
