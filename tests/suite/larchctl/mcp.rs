@@ -34,21 +34,33 @@ struct Answer {
 impl Agent {
     fn start(address: SocketAddr, flags: &[&str]) -> Self {
         let mut command = larchctl(address, &[&["mcp"], flags].concat());
-        let mut process =
-            command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
-        let (requests, responses) = (process.stdin.take(), BufReader::new(process.stdout.take().unwrap()));
+        let mut process = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null())
+            .spawn()
+            .expect("the server follows the protocol");
+        let (requests, responses) = (
+            process.stdin.take(),
+            BufReader::new(process.stdout.take().expect("the server follows the protocol")),
+        );
         let mut agent = Self { process, requests, responses, last_id: 0, transcript: String::new() };
         let client = json!({"name": "test", "version": "1"});
         let hello = json!({"protocolVersion": "2025-06-18", "capabilities": {}, "clientInfo": client});
         let welcome = agent.request("initialize", hello);
-        assert!(welcome["result"]["instructions"].as_str().unwrap().contains("<untrusted-log-data>"));
+        assert!(
+            welcome["result"]["instructions"]
+                .as_str()
+                .expect("the server follows the protocol")
+                .contains("<untrusted-log-data>")
+        );
         agent.send(json!({"method": "notifications/initialized"}));
         agent
     }
 
     fn send(&mut self, mut message: Value) {
         message["jsonrpc"] = json!("2.0");
-        writeln!(self.requests.as_ref().unwrap(), "{message}").unwrap();
+        writeln!(self.requests.as_ref().expect("the server follows the protocol"), "{message}").unwrap();
     }
 
     /// Fails if stdout has anything but the response.
@@ -56,7 +68,7 @@ impl Agent {
         self.last_id += 1;
         self.send(json!({"id": self.last_id, "method": method, "params": parameters}));
         let mut line = String::new();
-        self.responses.read_line(&mut line).unwrap();
+        self.responses.read_line(&mut line).expect("the server follows the protocol");
         let response: Value = serde_json::from_str(&line).expect(&line);
         assert_eq!(response["id"], self.last_id, "{line}");
         response
@@ -64,8 +76,10 @@ impl Agent {
 
     fn call(&mut self, tool: &str, arguments: Value) -> Answer {
         let result = &self.request("tools/call", json!({"name": tool, "arguments": arguments}))["result"];
-        let (text, is_error) =
-            (result["content"][0]["text"].as_str().unwrap().to_owned(), result["isError"] == true);
+        let (text, is_error) = (
+            result["content"][0]["text"].as_str().expect("the server follows the protocol").to_owned(),
+            result["isError"] == true,
+        );
         self.transcript
             .push_str(&format!("> {tool} {arguments}\n{}{text}\n\n", if is_error { "ERROR " } else { "" }));
         Answer { text, is_error }
@@ -91,19 +105,22 @@ impl Agent {
         let transcript = std::mem::take(&mut self.transcript);
         let transcript =
             transcript.replace(r#","from":"2026-10-01T00:00:00Z","to":"2026-10-01T01:00:00Z""#, "");
-        Regex::new(r"\b[cl][0-9a-f]{5}-\d+").unwrap().replace_all(&transcript, "ID").into_owned()
+        Regex::new(r"\b[cl][0-9a-f]{5}-\d+")
+            .expect("the server follows the protocol")
+            .replace_all(&transcript, "ID")
+            .into_owned()
     }
 
     fn finish(mut self) {
         self.requests = None;
-        assert_eq!(self.process.wait().unwrap().code(), Some(0));
+        assert_eq!(self.process.wait().expect("the server follows the protocol").code(), Some(0));
     }
 }
 
 impl Answer {
     fn entries(&self) -> Vec<Value> {
         let entries = self.text.lines().filter(|line| line.starts_with('{'));
-        entries.map(|line| serde_json::from_str(line).unwrap()).collect()
+        entries.map(|line| serde_json::from_str(line).expect("the server follows the protocol")).collect()
     }
 
     fn cursor(&self) -> Option<&str> {
@@ -112,7 +129,11 @@ impl Answer {
 }
 
 fn lines_of(pages: &[Answer]) -> Vec<String> {
-    pages.iter().flat_map(Answer::entries).map(|entry| entry["line"].as_str().unwrap().to_owned()).collect()
+    pages
+        .iter()
+        .flat_map(Answer::entries)
+        .map(|entry| entry["line"].as_str().expect("the server follows the protocol").to_owned())
+        .collect()
 }
 
 /// Adds the hour that begins at [`START`].
@@ -147,7 +168,13 @@ fn start_shop() -> Larch {
 fn lists_read_only_tools() {
     let mut agent = Agent::start(SocketAddr::from(([127, 0, 0, 1], 1)), &[]);
     let tools = agent.request("tools/list", json!({}))["result"]["tools"].take();
-    assert!(tools.as_array().unwrap().iter().all(|tool| tool["annotations"]["readOnlyHint"] == true));
+    assert!(
+        tools
+            .as_array()
+            .expect("the server follows the protocol")
+            .iter()
+            .all(|tool| tool["annotations"]["readOnlyHint"] == true)
+    );
     expect_file!["expected/mcp-tools.txt"].assert_eq(&format!("{tools:#}\n"));
     assert_eq!(agent.request("tools/call", json!({"name": "delete"}))["error"]["code"], -32602);
     let answer = agent.call("services", json!({}));
@@ -228,7 +255,10 @@ fn mistakes_say_how_to_correct_them() {
 #[expect(clippy::disallowed_methods, reason = "the command reads the real clock")]
 fn short_pages_return_each_line_of_the_first_range_once() {
     let larch = Larch::start();
-    let now = || SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_nanos() as i64;
+    let now = || {
+        SystemTime::now().duration_since(UNIX_EPOCH).expect("the server follows the protocol").as_nanos()
+            as i64
+    };
     let (earlier, lines) =
         (now() - 60 * SECOND, Vec::from_iter((0..130).map(|n| format!("{n:03} {:<<9000}", ""))));
     for (number, address) in both_addresses(&larch).into_iter().enumerate() {
@@ -294,17 +324,19 @@ fn calls_stay_within_the_limit_of_scanned_bytes() {
 
 #[test]
 fn a_deadline_or_a_cancellation_ends_the_request() {
-    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-    let mut agent = Agent::start(silent.local_addr().unwrap(), &["--timeout", "10m"]);
+    let silent = TcpListener::bind("127.0.0.1:0").expect("the server follows the protocol");
+    let mut agent =
+        Agent::start(silent.local_addr().expect("the server follows the protocol"), &["--timeout", "10m"]);
     agent.send(json!({"id": "slow", "method": "tools/call", "params": {"name": "services"}}));
-    let (mut connection, _) = silent.accept().unwrap();
+    let (mut connection, _) = silent.accept().expect("the server follows the protocol");
     agent.send(json!({"method": "notifications/cancelled", "params": {"requestId": "slow"}}));
-    connection.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+    connection.set_read_timeout(Some(Duration::from_secs(60))).expect("the server follows the protocol");
     connection.read_to_end(&mut Vec::new()).expect("the connection closes");
     agent.request("ping", json!({}));
     agent.finish();
 
-    let mut agent = Agent::start(silent.local_addr().unwrap(), &["--timeout", "100ms"]);
+    let mut agent =
+        Agent::start(silent.local_addr().expect("the server follows the protocol"), &["--timeout", "100ms"]);
     let answer = agent.call("search", json!({"query": SHOP}));
     assert!(answer.is_error && answer.text.contains("within 100ms. Shorten"), "{}", answer.text);
     agent.finish();
