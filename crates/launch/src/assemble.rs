@@ -82,21 +82,19 @@ pub(crate) fn assemble(
     let announcement = Announcement::new(&host, place.gossip.clone(), &program.role_names());
     let process = Process::new(env.clone());
     let store_check = StoreCheck::new(program, &host, loaded.config_file)?;
-    let mut roles = build_roles(program, &host)?;
+    let roles = build_roles(program, &host)?;
     let sweeps = program.role_names().contains(&"compactor");
     let access = Arc::new(Access::new(&host, loaded.access, former_tenant, sweeps)?);
     let admin = operational_pages(&host, &process, loaded.effective, level).merge(access.routes());
-    // Receivers bound the size of forwarded bodies.
     let forwarder = Forwarder::new(&host);
-    roles.http_self_bounded = roles.http_self_bounded.merge(forwarder.routes(&program.role_names()));
-    let routes =
-        Routes { admin, data: roles.http, self_bounded: roles.http_self_bounded, ..Routes::default() };
-    if access.is_enabled() {
-        process.add(access.clone());
-    }
-    // The HTTP server starts early, so that operators can watch the process while the other parts start.
-    let http = Server::http(settings.server.clone(), env.clone(), metrics.clone(), access.protect(routes)?);
-    process.add(Arc::new(http.trusting(member_trust(&host))));
+    // Receivers bound the size of forwarded bodies.
+    let self_bounded = roles.http_self_bounded.merge(forwarder.routes(&program.role_names()));
+    add_http(
+        &process,
+        &host,
+        &access,
+        Routes { admin, data: roles.http, self_bounded, ..Routes::default() },
+    )?;
     // Before all modules that use the store.
     if let Some(check) = store_check {
         process.add(Arc::new(check));
@@ -121,6 +119,17 @@ pub(crate) fn assemble(
 
 fn open_on_disk() -> OpenDir {
     Arc::new(|path: &Path| OsDir::open(path).map(|dir| Arc::new(dir) as Arc<dyn Dir>))
+}
+
+/// The HTTP server starts early, so that operators can watch the process while the other parts start.
+fn add_http(process: &Process, host: &Host, access: &Arc<Access>, routes: Routes) -> Result<(), StartError> {
+    if access.is_enabled() {
+        process.add(access.clone());
+    }
+    let routes = access.protect(routes)?;
+    let server = Server::http(host.settings.server.clone(), host.env.clone(), host.metrics.clone(), routes);
+    process.add(Arc::new(server.trusting(member_trust(host))));
+    Ok(())
 }
 
 /// Adds gossip, after the secret that it needs and before the check that reads it.

@@ -73,7 +73,7 @@ impl From<ClientError> for Failure {
                     Self::Denied("the server needs a tenant: set --tenant or LARCH_TENANT".to_owned())
                 }
                 StatusCode::UNAUTHORIZED => Self::Denied(format!(
-                    "{error}\nSet LARCH_TOKEN to a key or a token, or set LARCH_USERNAME and LARCH_PASSWORD."
+                    "{error}\nSet LARCH_TOKEN to a key or a token, or set LARCH_USERNAME and LARCH_PASSWORD. They are not sent to LOKI_ADDR, or to another server than LARCH_ADDR."
                 )),
                 StatusCode::FORBIDDEN if text.contains("needs the role") => Self::Denied(format!(
                     "{error}\n`larchctl whoami` shows your grants. To use another key, set LARCH_TOKEN."

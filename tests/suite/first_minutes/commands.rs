@@ -13,7 +13,12 @@ const OTHER_PROGRAMS: [&str; 8] =
     ["cargo", "sudo", "docker", "helm", "upgrade", "kubectl", "terraform", "tar"];
 
 /// Commands that do not run, by a part of their text.
-const EXCUSED: [(&str, &str); 3] = [
+const EXCUSED: [(&str, &str); 8] = [
+    ("-access.file", "needs access control; its tests run it"),
+    ("larchctl access", "the same"),
+    ("larchctl audit", "the same"),
+    ("larchctl key", "the same"),
+    ("larchctl whoami", "the same"),
     ("larchctl bucket", "needs a bucket; the tests of services/bucket run it"),
     ("[--addr URL]", "shows an optional flag"),
     ("larchctl tail", "never ends; the tests of larchctl run it"),
