@@ -14,9 +14,10 @@ use serde_json::json;
 const MARKER: &str = "<!-- Generated from the code: UPDATE_EXPECT=1 cargo test -p larch the_page_lists -->\n";
 
 /// The struct of each block, in the order of the page. The empty name is the top of the file.
-const BLOCKS: [(&str, &str); 22] = [
+const BLOCKS: [(&str, &str); 23] = [
     ("", "TopSettings"),
     ("server", "ServerSettings"),
+    ("access", "AccessSettings"),
     ("common", "CommonSettings"),
     ("memberlist", "MemberlistSettings"),
     ("limits_config", "LimitsSettings"),
