@@ -8,7 +8,7 @@ use clap_complete::CompleteEnv;
 use crate::failure::Failure;
 use crate::import::ImportCommand;
 use crate::read::{explain, fields, format, labels, query, sizes, tail};
-use crate::{cluster, export, manuals, push, storage};
+use crate::{cluster, export, habits, manuals, push, storage};
 
 /// Reads, writes and moves logs, and operates Larch. Commands that read also work against a Loki.
 #[derive(Debug, Parser)]
@@ -94,7 +94,7 @@ pub(crate) fn run() -> Result<(), Failure> {
     CompleteEnv::with_factory(Cli::command).var(manuals::COMPLETE_VARIABLE).complete();
     let mut arguments = with_command_first(std::env::args_os().collect());
     let settings = storage::StoreCommand::take_settings(&mut arguments);
-    match Cli::parse_from(arguments).command {
+    match parse(arguments)?.command {
         Command::Query(args) => query::run(&args),
         Command::Tail(args) => tail::run(&args),
         Command::Export(args) => export::run(&args),
@@ -124,6 +124,26 @@ pub(crate) fn run() -> Result<(), Failure> {
         Command::Zone(command) => command.run(),
         Command::Completion(args) => manuals::completion(&args),
         Command::Man(args) => manuals::man(&args, Cli::command()),
+    }
+}
+
+/// Help and most mistakes end the process here.
+fn parse(mut words: Vec<OsString>) -> Result<Cli, Failure> {
+    let error = match Cli::try_parse_from(&words) {
+        Ok(cli) => return Ok(cli),
+        Err(error) => error,
+    };
+    let word = habits::unknown_word(&error).unwrap_or_default();
+    if let Some(cure) = habits::cure(&word) {
+        return Err(Failure::Usage(format!("there is no `{word}` here: {cure}")));
+    }
+    // In logcli, each command takes this flag. Those without it have nothing to leave out.
+    match words.iter().position(|given| ["-q", "--quiet"].contains(&&*word) && *given == *word) {
+        Some(quiet) => {
+            words.remove(quiet);
+            parse(words)
+        }
+        None => error.exit(),
     }
 }
 

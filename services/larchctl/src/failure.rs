@@ -84,8 +84,17 @@ impl From<ClientError> for Failure {
                     "the credential has several tenants: choose one with --tenant or LARCH_TENANT".to_owned(),
                 ),
                 StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE => Self::Usage(text.clone()),
+                StatusCode::NOT_FOUND if text.starts_with("404 page") => Self::Server(format!(
+                    "{error}\nCheck the address, which has no path such as /loki/api/v1/push: --addr or LARCH_ADDR."
+                )),
                 _ => Self::Server(error.to_string()),
             },
+            ClientError::Broken { cause, .. } if cause.contains("invalid HTTP version") => {
+                Self::Server(format!("{error}\nIf the server uses TLS, begin its address with https://."))
+            }
+            ClientError::Decode(_) => Self::Server(format!(
+                "{error}\nCheck that the address is that of the HTTP port: --addr or LARCH_ADDR."
+            )),
             ClientError::InvalidRequest(_) => Self::Usage(error.to_string()),
             ClientError::Connect { .. } => Self::Server(format!(
                 "{error}\nCheck that the server runs, and its address: --addr or LARCH_ADDR."

@@ -12,6 +12,7 @@ mod consent;
 mod delete;
 mod export;
 mod failure;
+mod habits;
 mod import;
 mod input;
 mod manuals;

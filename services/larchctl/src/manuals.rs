@@ -1,6 +1,6 @@
 //! `completion` and `man`: write the files that shells and `man` read.
 
-use std::io;
+use std::io::{self, Write};
 use std::path::PathBuf;
 
 use clap::{Args, Command};
@@ -11,6 +11,16 @@ use crate::terminal::stdout_failure;
 
 /// A shell sets this variable when it runs `larchctl` to complete a word.
 pub(crate) const COMPLETE_VARIABLE: &str = "LARCHCTL_COMPLETE";
+
+/// After an only candidate, bash closes the quote, although the query goes on. Of two, it inserts the common part.
+const KEEP_QUOTE_OPEN: &str = r#"_larchctl() {
+    _clap_complete_larchctl "$@"
+    if [[ ${#COMPREPLY[@]} == 1 && ${COMPREPLY[0]} == *'{'* ]]; then
+        COMPREPLY+=("${COMPREPLY[0]} ")
+    fi
+}
+complete -o nospace -o bashdefault -F _larchctl larchctl
+"#;
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples, for ~/.bashrc, ~/.zshrc and ~/.config/fish/config.fish:
@@ -37,7 +47,11 @@ pub(crate) fn completion(args: &CompletionArgs) -> Result<(), Failure> {
         .completer(&args.shell)
         .ok_or_else(|| Failure::Usage(format!("unknown shell {}", args.shell)))?;
     let name = "larchctl";
-    shell.write_registration(COMPLETE_VARIABLE, name, name, name, &mut io::stdout()).map_err(stdout_failure)
+    shell
+        .write_registration(COMPLETE_VARIABLE, name, name, name, &mut io::stdout())
+        .map_err(stdout_failure)?;
+    let more = if args.shell == "bash" { KEEP_QUOTE_OPEN } else { "" };
+    io::stdout().write_all(more.as_bytes()).map_err(stdout_failure)
 }
 
 pub(crate) fn man(args: &ManArgs, command: Command) -> Result<(), Failure> {

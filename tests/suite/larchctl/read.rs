@@ -226,3 +226,16 @@ fn shells_complete_labels_and_man_has_pages() {
             .contains("since")
     );
 }
+
+#[test]
+fn habits_from_logcli_work_or_get_a_cure() {
+    let larch = Larch::start();
+    larch.run(&["labels", "-q"]).ok();
+    larch.run(&["stats", SHOP, "--quiet"]).ok();
+    for (words, cure) in
+        [(&["instant-query", SHOP][..], "query --instant"), (&["query", SHOP, "--timezone=UTC"], "TZ=UTC")]
+    {
+        let outcome = larch.run(words);
+        assert!(outcome.code == Some(2) && outcome.stderr.contains(cure), "{}", outcome.stderr);
+    }
+}

@@ -77,6 +77,12 @@ pub(crate) fn run(mut args: PushArgs) -> Result<(), Failure> {
     if args.labels.is_empty() && !args.exported {
         args.labels.push(("job".to_owned(), "larchctl".to_owned()));
     }
+    if let Some((name, _)) = args.labels.iter().find(|(_, value)| value.contains(',') && value.contains('='))
+    {
+        crate::terminal::note(format_args!(
+            "warning: the comma is part of the label {name}; repeat -l for more labels"
+        ));
+    }
     // A typo in the last name must not leave half of the files pushed.
     for file in args.files.iter().filter(|file| *file != Path::new("-")) {
         std::fs::metadata(file).map_err(|error| Failure::input(file, error))?;

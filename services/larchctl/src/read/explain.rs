@@ -85,6 +85,9 @@ pub(crate) fn run(args: &ExplainArgs) -> Result<(), Failure> {
 fn print_text(out: &mut Out, pieces: &[Value]) -> Result<(), Failure> {
     table(pieces).write(out, Format::Text)?;
     out.line("")?;
+    if pieces.iter().any(|piece| piece["read"].is_null()) {
+        return out.line("The counts of chunks and lines are withheld, because your grant has selectors.");
+    }
     // An estimate plans the same chunks as the pieces that follow it.
     let reads = || pieces.iter().filter(|piece| piece["question"] != "estimate");
     for (title, group, name) in TOTALS {
