@@ -145,6 +145,11 @@ fn build(
         None => None,
     };
     let audit = Arc::new(Audit::new(&settings.audit, host, &file)?);
+    if former_tenant.is_some() && audit.tenant() == former_tenant.as_ref() {
+        return Err(StartError::new(
+            "access.audit.tenant is no_auth_tenant, which has the rows from before access control; choose another",
+        ));
+    }
     Ok(Gatekeeper {
         authenticator: Arc::new(Authenticator {
             env: env.clone(),

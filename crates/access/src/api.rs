@@ -17,7 +17,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::audit::Note;
-use crate::grant::GrantText;
+use crate::grant::{EMPTY_SELECTORS, GrantText};
 use crate::guard::{Gatekeeper, refusal};
 use crate::key::{CredentialId, KeyRecord};
 use crate::principal::{Identity, Principal};
@@ -95,6 +95,10 @@ async fn create(keeper: &Gatekeeper, caller: &Principal, body: &[u8]) -> Result<
     let invalid = |reason: String| Denial::new(ErrorKind::Invalid, format!("invalid key: {reason}"));
     let NewKey { name, grants, expires, daily_scanned_bytes } =
         serde_json::from_slice(body).map_err(|error| invalid(error.to_string()))?;
+    let written: Value = serde_json::from_slice(body).unwrap_or_default();
+    if written["grants"].as_array().into_iter().flatten().any(|grant| grant["selectors"] == json!([])) {
+        return Err(invalid(EMPTY_SELECTORS.to_owned()));
+    }
     let env = &keeper.authenticator.env;
     let (text, drawn) = KeyRecord::draw(&env.random);
     let (creator, created) = (Some(caller.name.clone()), Some(env.clock.now().to_string()));

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use larch_config::{IgnoredKeys, Problem, parse_yaml, read_over};
+use larch_config::{IgnoredKeys, Node, Problem, parse_yaml, read_over};
 use larch_runtime::Random;
 use larch_types::{Secret, Section, TenantId, quoted};
 use serde::{Deserialize, Serialize};
 
-use crate::grant::{Grant, GrantText, Holder, compile_grants, exact_tenant};
-use crate::key::{CredentialId, KeyRecord, KnownKey, random_hex};
+use crate::grant::{EMPTY_SELECTORS, Grant, GrantText, Holder, compile_grants, exact_tenant};
+use crate::key::{CredentialId, KEY_PREFIX, KeyRecord, KnownKey, random_hex};
 use crate::password::Password;
 use crate::principal::Person;
 use crate::secrets::Secrets;
@@ -93,6 +93,9 @@ impl AccessFile {
         if let Some(problem) = unknown.into_iter().next() {
             return Err(describe(problem));
         }
+        if let Some(empty) = find_empty_selectors(&node) {
+            return Err(format!("{}: {EMPTY_SELECTORS}", empty.origin()));
+        }
         Self::compile(text).map_err(|reason| format!("{path}: {reason}"))
     }
 
@@ -106,6 +109,11 @@ impl AccessFile {
                 "secret and previous_secrets need {MIN_SECRET_BYTES} random characters or more, as from `openssl rand -hex 32`"
             ));
         }
+        if text.secret.reveal().contains("${") {
+            return Err(
+                "secret: variables are not replaced in the access file; write the secret itself".to_owned()
+            );
+        }
         let mut keys = BTreeMap::new();
         for (index, record) in text.keys.into_iter().enumerate() {
             let key = record.compile().map_err(|reason| format!("keys: entry {}: {reason}", index + 1))?;
@@ -113,7 +121,8 @@ impl AccessFile {
                 return Err(format!("keys: the id {} appears twice", twin.id));
             }
         }
-        if text.denied.iter().any(|entry| CredentialId::of_key(entry).is_some()) {
+        let is_key = |entry: &String| entry.starts_with(KEY_PREFIX) && entry.len() >= KEY_PREFIX.len() + 16;
+        if text.denied.iter().any(is_key) {
             return Err("denied: name a key by its id, which is the part between the underscores".to_owned());
         }
         let has_everyone = !text.everyone.is_empty();
@@ -144,6 +153,13 @@ impl AccessFile {
         let named = of_groups.chain(self.subjects.get(&person.subject)).flat_map(|grants| grants.iter());
         self.everyone.iter().chain(named).map(|grant| grant.with_claim(&claimed)).collect()
     }
+}
+
+fn find_empty_selectors(node: &Node) -> Option<&Node> {
+    let is_empty =
+        |list: &&Node| list.elements().is_empty() && list.text().is_none_or(|text| text.trim().is_empty());
+    let mut children = node.entries().map(|(_, child)| child).chain(node.elements());
+    node.child("selectors").filter(is_empty).or_else(|| children.find_map(find_empty_selectors))
 }
 
 fn compile_users(texts: Vec<UserText>) -> Result<BTreeMap<String, User>, String> {
@@ -248,6 +264,9 @@ mod tests {
             ),
             ("groups: [{name: a, grants: [{tenants: [a], roles: [reed]}]}]", "reed"),
             ("groups: [{grants: [{tenants: [a], roles: [read]}]}]", "name of its own"),
+            ("everyone: [{tenants: [a], roles: [read], selectors: []}]", "selectors is empty"),
+            ("everyone:\n- tenants: [a]\n  roles: [read]\n  selectors:\n", "selectors is empty"),
+            ("denied: [larch_0123456789abcdef]", "by its id"),
             ("certificates: [{name: a}]", "no grants"),
             (
                 "users: [{name: a, password_hash: hunter2, grants: [{roles: [admin]}]}]",

@@ -12,6 +12,9 @@ const ALL_TENANTS: &str = "*";
 /// In place of a tenant: those in the token's tenant claim. No tenant has this name.
 const CLAIMED_TENANTS: &str = "$claim";
 
+/// Removing the last selector must not grant all streams by accident.
+pub(crate) const EMPTY_SELECTORS: &str = "selectors is empty; add one, or leave it out to grant all streams";
+
 /// Each piece of a query carries all selectors of its caller.
 const MAX_SELECTORS: usize = 100;
 

@@ -90,6 +90,8 @@ pub(crate) enum StoredError {
     Store(#[from] StoreError),
     #[error("the object store has not answered within {STORE_TIMEOUT:?}")]
     Timeout,
+    #[error("the object store has lost its keys")]
+    Emptied,
     #[error("the record {key} is damaged: {reason}")]
     Damaged { key: Key, reason: String },
 }
@@ -271,6 +273,15 @@ impl StoredCredentials {
         Err(Denial::new(ErrorKind::TooMany, "too many unknown keys were tried; try again in ten seconds"))
     }
 
+    /// A lost mount looks like a store without this key. But keys are never deleted, so that store lacks the others too.
+    async fn confirm_absence(&self) -> Result<(), StoredError> {
+        let knows_key = matches!(self.known.lock().first_key_value(), Some((Stored::Key(_), _)));
+        if knows_key && self.store.list(&Folder::access(&["keys"]), None, 1).await?.objects.is_empty() {
+            return Err(StoredError::Emptied);
+        }
+        Ok(())
+    }
+
     /// Asks the store about a credential, and remembers the answer.
     async fn check(&self, credential: Stored) -> Result<(), StoredError> {
         let begun = self.env.clock.monotonic();
@@ -279,7 +290,7 @@ impl StoredCredentials {
                 Some(key) => Some(key),
                 None => match self.read(id).await.inspect_err(warn_of_damage)? {
                     Some(key) => Some(Arc::new(key)),
-                    None => return Ok(()),
+                    None => return self.confirm_absence().await,
                 },
             },
             Stored::Login(_) => None,

@@ -97,6 +97,7 @@ pub(crate) fn load(
             if runs { Blocks::reading(&mut reader) } else { Blocks::reading_unchecked(&mut reader) };
         role.configure(&mut blocks);
     }
+    refuse_empty_access_file(&tree, &mut reader);
     refuse_ring_stores(&tree, &mut reader);
     refuse_short_heartbeat_timeout(&shared.common.ring, shared.memberlist.gossip_interval, &mut reader);
     let mut warnings = [tree.warnings(), &reader.warnings()].concat();
@@ -117,6 +118,21 @@ pub(crate) fn load(
         retention_enabled,
         config_file: arguments.value("config.file").filter(|_| has_file).map(str::to_owned),
     })
+}
+
+/// An unset variable of a shell must not turn access control off.
+fn refuse_empty_access_file(tree: &Tree, reader: &mut Reader<'_>) {
+    let is_empty = |node: &Node| {
+        matches!(node.origin(), Origin::Flag(_) | Origin::Environment(_))
+            && node.text().is_none_or(str::is_empty)
+    };
+    if tree.get("access.file").is_some_and(is_empty) {
+        reader.refuse(
+            "access",
+            "file",
+            "is empty; name a file, or remove the setting to let everybody in".to_owned(),
+        );
+    }
 }
 
 /// The first of the files in `-config.file` that exists.

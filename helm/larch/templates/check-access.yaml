@@ -17,7 +17,7 @@
 {{- fail (printf "\n\n%s.enabled: without access.secret, everybody who reaches it could read and write all logs. If a proxy in front of Larch authenticates all clients, set access.proxyAuthenticates=true. Otherwise run these commands, and set access.secret=larch-access. %s\n\n%s\n" $entrance $guide $commands) }}
 {{- end }}
 
-{{- if include "larch.setting" (list . "access.file") }}
+{{- if or (include "larch.setting" (list . "access.file")) (hasKey (.Values.config | default dict | dig "access" dict | default dict) "file") }}
 {{- fail "\n\naccess.file: probes and hooks must know about access control, so remove this setting from config and env. Set access.secret." }}
 {{- end }}
 {{- range $name, $values := pick $access "oidc" "audit" }}

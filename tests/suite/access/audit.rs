@@ -336,7 +336,7 @@ fn keys_and_the_log_survive_a_restore_and_a_revocation_always_wins() {
 fn one_credential_cannot_fill_the_log_or_pad_a_change() {
     let Guarded { larch, folder: _folder } = Guarded::start("compactor: {retention_enabled: true}", "");
     let key = create_key(&larch, json!({"tenants": ["shop"], "roles": ["delete"]}));
-    let padded = format!("/loki/api/v1/delete?start=1&query={}%7Ba%3D%22b%22%7D", "+".repeat(17_000));
+    let padded = format!("/loki/api/v1/delete?{}start=1&query=%7Ba%3D%22b%22%7D", "a=b&".repeat(2000));
     check(&call(&larch, &key, "", "POST", &padded, ""), 400, "too long for the audit log");
 
     // Each record has about 100 kB. Enough rounds for a minute that ends meanwhile.

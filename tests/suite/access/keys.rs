@@ -96,6 +96,10 @@ fn invalid_requests_for_keys_are_refused() {
     let grants = json!([{"tenants": ["shop"], "roles": ["read"]}]);
     for (request, reason) in [
         (json!({}), "no grants"),
+        (
+            json!({"grants": [{"tenants": ["shop"], "roles": ["read"], "selectors": []}]}),
+            "selectors is empty",
+        ),
         (json!({"grants": grants, "expires": "2001-01-01T00:00:00Z"}), "in the past"),
         (json!({"grants": grants, "sha256": "00"}), "unknown field"),
         (json!({"grants": [{"tenants": ["shop"], "roles": ["read"], "selector": [SHOP]}]}), "unknown field"),
@@ -160,7 +164,7 @@ fn the_file_is_reloaded_and_a_broken_one_is_ignored() {
     hash.stdin.take().expect("a pipe").write_all(b"open sesame\n").expect("write the password");
     let hash = String::from_utf8(hash.wait_with_output().expect("a hash").stdout).expect("text");
     let with_user = |selectors: &str| {
-        let grant = format!("{{tenants: [shop], roles: [read], selectors: [{selectors}]}}");
+        let grant = format!("{{tenants: [shop], roles: [read], {selectors}}}");
         access_file(&format!("users: [{{name: ali, password_hash: '{}', grants: [{grant}]}}]", hash.trim()))
     };
 
@@ -187,7 +191,7 @@ fn the_file_is_reloaded_and_a_broken_one_is_ignored() {
     wait_for_metric(1);
     assert_eq!(larch.request("GET", WHOAMI, &ali, "").status, 200);
 
-    std::fs::write(guarded.file(), with_user(r#"'{env="dev"}'"#)).expect("write the file");
+    std::fs::write(guarded.file(), with_user(r#"selectors: ['{env="dev"}']"#)).expect("write the file");
     wait_for_metric(0);
     assert!(wait_for_close(&mut tail).contains("grants"));
 
@@ -228,4 +232,18 @@ fn a_budget_stops_reads_but_not_pushes_and_survives_a_restart() {
     let larch = start_in(folder.path(), "larch", "", &["-access.file=access.yaml"]);
     let after = parse(&call(&larch, &key, "", "GET", WHOAMI, ""));
     assert!(after["scanned_bytes_today"] == before["scanned_bytes_today"] || now().day() != day, "{after}");
+}
+
+#[test]
+fn settings_that_would_defeat_access_control_are_refused() {
+    let folder = tempfile::tempdir().expect("a folder");
+    std::fs::write(folder.path().join("access.yaml"), access_file("")).expect("write the access file");
+    for (flag, reason) in [("-access.file=", "is empty"), ("-access.audit.tenant=fake", "rows from before")] {
+        let settings = "{auth_enabled: false, common: {path_prefix: ./data}, access: {file: access.yaml}}";
+        let output =
+            with_config(binary("larch"), folder.path(), settings).args(["-verify-config", flag]).output();
+        let output = output.expect("larch runs");
+        let text = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && text.contains(reason), "{flag}: {text}");
+    }
 }

@@ -9,14 +9,13 @@ use http::header::CONTENT_TYPE;
 use http::request::Parts;
 use http_body::Frame;
 use http_body_util::BodyExt;
+use larch_logql::MAX_QUERY_BYTES;
 use parking_lot::Mutex;
 
 use super::record::{Call, Record, decode, prefix};
 use crate::routes::Effect;
 
-/// Dashboards with variables send queries of some kilobytes.
-const MAX_QUERY_BYTES: usize = 16 << 10;
-/// For all other parameters together. The query has its own room, so that padding cannot push it out.
+/// For all parameters but the query. That has room for the longest that can run, so that padding cannot hide it.
 const MAX_OTHER_BYTES: usize = 4 << 10;
 /// For all parameters of a denied request. Strangers must not fill the disk.
 const MAX_DENIED_BYTES: usize = 1 << 10;
@@ -198,7 +197,7 @@ mod tests {
             assert_eq!((record.query.as_deref(), record.truncated), (Some("up"), true));
             assert!(record.to_json().len() < 2 * MAX_OTHER_BYTES);
         }
-        let record = describe(&format!("query={}", "%20".repeat(100_000)), 1000);
+        let record = describe(&format!("query={}", "%20".repeat(200_000)), 1000);
         assert_eq!((record.query.unwrap().len(), record.truncated), (MAX_QUERY_BYTES, true));
     }
 }

@@ -150,3 +150,17 @@ fn processes_share_a_daily_budget() {
         assert_eq!(second.account(id).await.scanned(), 0);
     });
 }
+
+#[test]
+fn a_store_that_has_vanished_is_no_401() {
+    sim::run(1, |world: World| async move {
+        let process = process(&world);
+        let (known, unknown) = (create(&world, &process).await, create(&world, &process).await);
+        assert_eq!(request(&process, known, true).await, 200);
+        assert_eq!(request(&process, Stored::Key(CredentialId(1)), true).await, 401);
+        for key in [known, unknown] {
+            store(&world).delete(&record_key(key.id())).await.unwrap();
+        }
+        assert_eq!(request(&process, unknown, true).await, 503);
+    });
+}

@@ -21,6 +21,7 @@ pub struct Grant {
     pub tenants: Vec<String>,
     pub roles: Vec<String>,
     /// A stream must match one of them. Empty for all streams.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub selectors: Vec<String>,
 }
 
