@@ -109,7 +109,6 @@ fn start(program: &mut Program, schema: &Schema, arguments: &Arguments) -> ExitC
     warnings.extend(disable_replication(&mut loaded.shared));
     warnings.extend(missing_roles(&loaded.shared, &selection.roles));
     warnings.extend(warn_of_loopback(&loaded.shared));
-    warnings.extend(warn_of_open_port(&loaded));
     let SharedSettings { common, storage, schema: periods, .. } = &loaded.shared;
     warnings.extend(Backend::warn_of_unused_bucket(&common.storage, storage, periods));
     warnings.extend(program.roles.iter().flat_map(|role| role.warnings()));
@@ -119,6 +118,7 @@ fn start(program: &mut Program, schema: &Schema, arguments: &Arguments) -> ExitC
     if arguments.switch("verify-config") {
         return verify(program, loaded, &warnings);
     }
+    warnings.extend(warn_of_open_port(&loaded));
     let reversed = arguments.switch("log-config-reverse-order");
     run(program, loaded, &warnings, reversed)
 }

@@ -136,11 +136,14 @@ fn a_path_prefix_changes_nothing() {
 fn an_open_port_without_access_gets_a_warning() {
     let folder = tempfile::tempdir().expect("a folder");
     std::fs::write(folder.path().join("access.yaml"), access_file("")).expect("write the access file");
-    let open = "-server.http-listen-address=0.0.0.0";
-    for (flags, warnings) in [(&[][..], 0), (&[open], 1), (&[open, "-access.file=access.yaml"], 0)] {
-        let output = binary("larch").current_dir(folder.path()).arg("-verify-config").args(flags).output();
+    // No machine has this address, so the start fails after its warnings and opens no port.
+    let open = "-server.http-listen-address=203.0.113.1";
+    for (flags, warnings) in [(&[open][..], 1), (&[open, "-access.file=access.yaml"], 0)] {
+        let output = binary("larch").current_dir(folder.path()).args(flags).output();
         let text = String::from_utf8_lossy(&output.expect("larch runs").stderr).into_owned();
-        assert!(text.ends_with("config is valid\n"), "{text}");
+        assert!(text.contains("listen on 203.0.113.1"), "{text}");
         assert_eq!(text.matches("beyond loopback without access.file").count(), warnings, "{text}");
     }
+    let larch = start_in(folder.path(), "larch", "", &[]);
+    assert!(!larch.log.concat().contains("beyond loopback"));
 }
