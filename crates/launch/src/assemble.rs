@@ -55,8 +55,7 @@ pub(crate) fn assemble(
 ) -> Result<Process, StartError> {
     let limits = loaded.tenant_limits();
     let overrides = OverridesModule::new(&loaded, limits.clone(), env.clone(), metrics);
-    let options = store_options(&loaded.shared, &limits)?;
-    let store = Store::new(backing, options, env.clone(), metrics);
+    let store = Store::new(backing, store_options(&loaded.shared, &limits)?, env.clone(), metrics);
     let catalog = Catalog::new(store.clone(), env.clone(), metrics);
     let (tenancy, former_tenant) = choose_tenancy(&mut loaded)?;
     let settings = Arc::new(loaded.shared);
