@@ -60,7 +60,8 @@ impl Agent {
 
     fn send(&mut self, mut message: Value) {
         message["jsonrpc"] = json!("2.0");
-        writeln!(self.requests.as_ref().expect("the server follows the protocol"), "{message}").unwrap();
+        writeln!(self.requests.as_ref().expect("the server follows the protocol"), "{message}")
+            .expect("the server follows the protocol");
     }
 
     /// Fails if stdout has anything but the response.
