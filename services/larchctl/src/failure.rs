@@ -15,7 +15,7 @@ pub(crate) enum Failure {
     /// The command ran and found a difference or a problem. This is its report, which goes to stdout and may be empty.
     #[error("{0}")]
     Problems(String),
-    /// The command could not do its work, for a reason that is none of those below.
+    /// The command failed for any other reason.
     #[error("{0}")]
     Command(String),
     /// An argument, a query or an input file is invalid.

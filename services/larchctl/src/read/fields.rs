@@ -146,7 +146,7 @@ fn top_values(data: &TopFields) -> Table {
     table
 }
 
-/// What a Loki can tell.
+/// Lists fields through Loki's `detected_fields`.
 async fn detected_fields(client: &Client, query: &FieldQuery, range: Range) -> Result<Table, Failure> {
     let fields = client.detected_fields(&query.text, &range.parameters()).await?;
     note("This server does not count values. These are the fields of the newest 100 lines.");
