@@ -17,6 +17,13 @@ pub(crate) struct PortTls {
     verifier: Arc<dyn ClientCertVerifier>,
 }
 
+impl ServerTlsSettings {
+    /// Reads the files, for a listener that does not speak HTTP.
+    pub fn server_config(&self) -> Result<Arc<ServerConfig>, TlsError> {
+        PortTls::read(self, TlsVersion::default(), &[]).map(|tls| tls.config)
+    }
+}
+
 impl PortTls {
     pub(crate) fn read(
         settings: &ServerTlsSettings,
