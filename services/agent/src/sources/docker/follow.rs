@@ -1,0 +1,175 @@
+//! Reads the logs of one container until it has stopped.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use http_body_util::BodyExt;
+use larch_pipeline::Stream;
+use larch_telemetry::Spec;
+use larch_types::Timestamp;
+use tokio::time::{Instant, timeout_at};
+
+use super::api::{Api, ApiError};
+use super::assemble::{Assembler, Cursor, Line};
+use super::container::Inspection;
+use super::pieces::{InvalidLogs, Splitter};
+use crate::intake::{Entry, Feed, Job, Stopped, Target};
+use crate::sources::lines::{BATCH_BYTES, OVERHEAD_BYTES, errors, report};
+
+/// Lines wait this long for others to share their sync.
+const LINGER: Duration = Duration::from_millis(50);
+/// The first and the longest pause after a failure.
+const MIN_PAUSE: Duration = Duration::from_millis(250);
+const MAX_PAUSE: Duration = Duration::from_secs(15);
+
+const ENTRIES: Spec<0> = Spec {
+    name: "promtail_docker_target_entries_total",
+    help: "Lines read through Docker's API.",
+    labels: [],
+};
+const INVALID: Spec<0> = Spec {
+    name: "promtail_docker_target_parsing_errors_total",
+    help: "Lines from Docker's API without a valid time.",
+    labels: [],
+};
+
+#[derive(Debug, thiserror::Error)]
+enum ReadError {
+    #[error(transparent)]
+    Api(#[from] ApiError),
+    #[error(transparent)]
+    Logs(#[from] InvalidLogs),
+    #[error(transparent)]
+    Stopped(#[from] Stopped),
+}
+
+pub(super) struct Follower {
+    pub(super) job: Job,
+    pub(super) api: Arc<Api>,
+    pub(super) id: String,
+    pub(super) feed: Feed,
+    pub(super) target: Arc<Target>,
+    /// For stdout and stderr. `None` if a rule drops the stream.
+    pub(super) streams: [Option<Arc<Stream>>; 2],
+    /// A container without a cursor that ended before this time is history, and is not read.
+    pub(super) first_start: Timestamp,
+}
+
+impl Follower {
+    /// Returns when all lines of a stopped or removed container are stored.
+    pub(super) async fn run(&self) -> Result<(), Stopped> {
+        let saved = self.feed.cursor().await?;
+        let mut assembler = Assembler::new(Cursor::parse(saved.as_deref().unwrap_or_default()));
+        self.target.update(|state| state.details.extend(saved.clone().map(|cursor| ("position", cursor))));
+        let (mut started_at, mut pause) = (None, MIN_PAUSE);
+        loop {
+            let before = assembler.cursor();
+            let outcome = self.read_run(saved.is_some(), &mut started_at, &mut assembler).await;
+            if assembler.cursor() != before {
+                pause = MIN_PAUSE;
+            }
+            match outcome {
+                Ok(true) => {}
+                Ok(false) | Err(ReadError::Api(ApiError::NotFound)) => break,
+                Err(ReadError::Stopped(stopped)) => return Err(stopped),
+                Err(error) => {
+                    errors(&self.job, "docker", "read").inc();
+                    report(&self.target, Some(error.to_string()));
+                }
+            }
+            self.job.env.sleep(pause).await;
+            pause = MAX_PAUSE.min(pause * 2);
+        }
+        self.store(assembler.finish(), &assembler).await?;
+        report(&self.target, None);
+        self.target.update(|state| _ = state.details.insert("running", false.to_string()));
+        Ok(())
+    }
+
+    /// Reads one response, and returns whether the container was running. If so, another response must follow,
+    /// because one that follows a container can end before its last lines.
+    async fn read_run(
+        &self,
+        has_cursor: bool,
+        started_at: &mut Option<String>,
+        assembler: &mut Assembler,
+    ) -> Result<bool, ReadError> {
+        let Inspection { state: run, config } =
+            self.api.get(&format!("/containers/{}/json", self.id)).await?;
+        if !has_cursor && run.has_ended_before(self.first_start) {
+            return Ok(false);
+        }
+        if started_at.replace(run.started_at.clone()).is_some_and(|earlier| earlier != run.started_at) {
+            self.store(assembler.finish(), assembler).await?;
+        }
+        *assembler = Assembler::new(assembler.cursor());
+        report(&self.target, None);
+        self.target.update(|state| _ = state.details.insert("running", run.running.to_string()));
+        let (id, follow, since) = (&self.id, u8::from(run.running), assembler.cursor().since);
+        let path =
+            format!("/containers/{id}/logs?stdout=1&stderr=1&timestamps=1&follow={follow}&since={since}");
+        let mut lines = Vec::new();
+        let outcome = self.read_response(&path, Splitter::new(config.tty), assembler, &mut lines).await;
+        self.store(lines, assembler).await?;
+        outcome.map(|()| run.running)
+    }
+
+    /// Leaves the lines that it has not stored in `lines`.
+    async fn read_response(
+        &self,
+        path: &str,
+        mut splitter: Splitter,
+        assembler: &mut Assembler,
+        lines: &mut Vec<Line>,
+    ) -> Result<(), ReadError> {
+        let mut body = self.api.open(path).await?;
+        let (mut pieces, mut bytes, mut deadline) = (Vec::new(), 0, None);
+        loop {
+            let frame = match deadline {
+                Some(deadline) if bytes < BATCH_BYTES => timeout_at(deadline, body.frame()).await.ok(),
+                Some(_) => None,
+                None => Some(body.frame().await),
+            };
+            let chunk = match frame {
+                Some(Some(frame)) => {
+                    frame.map_err(|error| self.api.broken(&error))?.into_data().unwrap_or_default()
+                }
+                Some(None) => break,
+                None => {
+                    self.store(std::mem::take(lines), assembler).await?;
+                    (bytes, deadline) = (0, None);
+                    continue;
+                }
+            };
+            let outcome = splitter.push(&chunk, &mut pieces);
+            for line in pieces.drain(..).filter_map(|piece| assembler.push(piece)) {
+                bytes += line.text.len() + OVERHEAD_BYTES;
+                lines.push(line);
+                deadline.get_or_insert_with(|| Instant::now() + LINGER);
+            }
+            outcome?;
+        }
+        lines.extend(splitter.finish().and_then(|piece| assembler.push(piece)));
+        Ok(())
+    }
+
+    async fn store(&self, lines: Vec<Line>, assembler: &Assembler) -> Result<(), Stopped> {
+        if lines.is_empty() {
+            return Ok(());
+        }
+        let count = |wanted: fn(&Line) -> bool| lines.iter().filter(|line| wanted(line)).count() as u64;
+        self.job.registry.counter(ENTRIES).with([]).add(lines.len() as u64);
+        self.job.registry.counter(INVALID).with([]).add(count(|line| line.time.is_none()));
+        errors(&self.job, "docker", "line_too_long").add(count(|line| line.is_cut));
+        let mut entries = Vec::new();
+        for line in lines {
+            if let Some(stream) = self.streams[line.stream].clone() {
+                entries.push(Entry { stream, timestamp: line.time, line: line.text, metadata: Vec::new() });
+            }
+        }
+        let cursor = assembler.cursor().to_string();
+        self.feed.store(entries, Some(cursor.clone())).await?;
+        self.target.update(|state| _ = state.details.insert("position", cursor));
+        Ok(())
+    }
+}

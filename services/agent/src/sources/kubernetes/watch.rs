@@ -1,0 +1,128 @@
+//! Watches the pods of this node, and publishes their files.
+//!
+//! A file whose pod is unknown is held: open, but unread. So a rule that drops the pod is never bypassed, and the
+//! lines survive even if the kubelet deletes the file before the API answers.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use kube::Api;
+use kube::runtime::WatchStreamExt;
+use kube::runtime::watcher::{self, Event};
+use tokio::time::{Instant, timeout};
+
+use super::pod::Pod;
+use crate::intake::{Discovered, Job, LabelMap, Stopped, TargetKind};
+use crate::sources::lines::{errors, report};
+
+/// The kubelet removes the files of a deleted pod within about two minutes. Until then they must not count as unknown.
+const KEEP_DELETED: Duration = Duration::from_mins(5);
+/// Five times the pods that a node runs at once by default.
+const MAX_DELETED: usize = 550;
+/// How often deleted pods are checked for their age while nothing happens.
+const TICK: Duration = Duration::from_secs(30);
+/// Events that have already arrived are published together, up to this number.
+const EVENTS_AT_ONCE: usize = 256;
+
+/// One watch, of one namespace or of all.
+pub(super) struct Watch {
+    pub(super) name: String,
+    pub(super) api: Api<Pod>,
+    pub(super) config: watcher::Config,
+    pub(super) log_directory: String,
+    /// Matches the files of all pods that the watch could report.
+    pub(super) held: String,
+    /// If so, the watch never reports some of these pods. Their files are held only while it fails.
+    pub(super) has_selectors: bool,
+    /// If so, it must at least find the agent's own pod.
+    pub(super) sees_whole_node: bool,
+}
+
+/// Targets by the uid of their pod.
+#[derive(Default)]
+struct Pods {
+    present: BTreeMap<String, Vec<LabelMap>>,
+    /// Collects a new list, which replaces `present` when it is complete.
+    listed: BTreeMap<String, Vec<LabelMap>>,
+    deleted: VecDeque<(Instant, String, Vec<LabelMap>)>,
+}
+
+impl Watch {
+    pub(super) async fn run(self, job: Job) -> Result<(), Stopped> {
+        let (target, mut discovery) =
+            (job.target(TargetKind::Discovery, &self.name), job.discovery(&self.name));
+        let events = watcher::watcher(self.api.clone(), self.config.clone()).default_backoff();
+        let mut events = events.ready_chunks(EVENTS_AT_ONCE).boxed();
+        let (mut pods, mut published, mut is_current) = (Pods::default(), None, false);
+        loop {
+            let held = Vec::from_iter((!self.has_selectors || !is_current).then(|| self.held.clone()));
+            let discovered = Discovered { targets: pods.targets(), held };
+            if published.as_ref() != Some(&discovered) {
+                discovery.publish(discovered.clone()).await?;
+                published = Some(discovered);
+            }
+            for event in timeout(TICK, events.next()).await.ok().flatten().unwrap_or_default() {
+                is_current = matches!(event, Ok(Event::InitDone | Event::Apply(_) | Event::Delete(_)));
+                match event {
+                    Ok(event) => pods.apply(event, &self.log_directory),
+                    // Watches expire routinely, and a new list follows.
+                    Err(watcher::Error::WatchError(status)) if status.code == 410 => {}
+                    Err(error) => {
+                        errors(&job, "kubernetes", "discovery").inc();
+                        report(&target, Some(describe(&error)));
+                    }
+                }
+            }
+            if is_current {
+                let name = &job.hostname;
+                let problem = || format!("no pod runs on a node named {name}: set HOSTNAME to spec.nodeName");
+                report(&target, (self.sees_whole_node && pods.present.is_empty()).then(problem));
+                target.update(|state| _ = state.details.insert("pods", pods.present.len().to_string()));
+            }
+        }
+    }
+}
+
+impl Pods {
+    fn apply(&mut self, event: Event<Pod>, log_directory: &str) {
+        let entry = |pod: Pod| (pod.metadata.uid.clone().unwrap_or_default(), pod.targets(log_directory));
+        match event {
+            Event::Init => self.listed.clear(),
+            Event::InitApply(pod) => self.listed.extend([entry(pod)]),
+            Event::InitDone => {
+                for (uid, targets) in std::mem::replace(&mut self.present, std::mem::take(&mut self.listed)) {
+                    self.deleted.push_back((Instant::now(), uid, targets));
+                }
+            }
+            Event::Apply(pod) => self.present.extend([entry(pod)]),
+            Event::Delete(pod) => {
+                let (uid, targets) = entry(pod);
+                // A last state can lack the address, and must not change the labels of the last lines.
+                let targets = self.present.remove(&uid).unwrap_or(targets);
+                self.deleted.push_back((Instant::now(), uid, targets));
+            }
+        }
+        // A pod also comes back if it matches a selector again.
+        self.deleted.retain(|(_, uid, _)| !self.present.contains_key(uid));
+    }
+
+    fn targets(&mut self) -> Vec<LabelMap> {
+        self.deleted.retain(|(since, _, _)| since.elapsed() < KEEP_DELETED);
+        self.deleted.drain(..self.deleted.len().saturating_sub(MAX_DELETED));
+        let deleted = self.deleted.iter().map(|(_, _, targets)| targets);
+        self.present.values().chain(deleted).flatten().cloned().collect()
+    }
+}
+
+fn describe(error: &watcher::Error) -> String {
+    use watcher::Error::{InitialListFailed, WatchStartFailed};
+    match error {
+        InitialListFailed(kube::Error::Api(status)) | WatchStartFailed(kube::Error::Api(status))
+            if matches!(status.code, 401 | 403) =>
+        {
+            format!("{}: allow the agent's service account to list and watch pods", status.message)
+        }
+        _ => format!("the Kubernetes API fails ({error}): the files of new pods wait until it answers"),
+    }
+}

@@ -1,0 +1,124 @@
+//! The HTTP port of a receiver, and the bounds on the bodies of its requests.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::body::Body;
+use axum::middleware::map_response;
+use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
+use futures_util::StreamExt;
+use http::header::RETRY_AFTER;
+use http::{HeaderValue, StatusCode};
+use larch_runtime::{Module, Routes, Server, ServerSettings, plain};
+use larch_telemetry::{Registry, Spec};
+use larch_types::with_causes;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use super::lines::report;
+use crate::intake::{Job, TargetKind};
+
+/// Maximum size of a body, before and after decompression. Shippers send batches of 1 to 4 MiB.
+pub(super) const MAX_BODY_BYTES: usize = 16 << 20;
+
+/// Memory for all bodies of one receiver.
+const BODIES_BYTES: usize = 2 * MAX_BODY_BYTES;
+
+/// The applications of one machine need few. Idle connections make room for new ones.
+pub(super) const DEFAULT_CONNECTIONS: u32 = 256;
+
+const REQUESTS: Spec<2> = Spec {
+    name: "larch_agent_receiver_requests_total",
+    help: "Requests to the receivers of pushes and OTLP.",
+    labels: ["job", "status_code"],
+};
+
+/// The reason why a request failed.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Refusal {
+    #[error("{0}")]
+    Invalid(String),
+    #[error("{0}")]
+    Unsupported(String),
+    #[error("the request is too large: send at most 16 MiB, and fewer lines at once")]
+    TooLarge,
+    #[error("the agent cannot take more lines at present: try again later")]
+    Busy,
+}
+
+impl Refusal {
+    pub(super) fn status(&self) -> StatusCode {
+        match self {
+            Self::Invalid(_) => StatusCode::BAD_REQUEST,
+            Self::Unsupported(_) => StatusCode::UNSUPPORTED_MEDIA_TYPE,
+            Self::TooLarge => StatusCode::PAYLOAD_TOO_LARGE,
+            Self::Busy => StatusCode::SERVICE_UNAVAILABLE,
+        }
+    }
+}
+
+impl IntoResponse for Refusal {
+    fn into_response(self) -> Response {
+        let mut response = plain(self.status(), format!("{self}\n"));
+        if self == Self::Busy {
+            response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1"));
+        }
+        response
+    }
+}
+
+/// Reads bodies within one budget of memory. Clones share it.
+#[derive(Clone)]
+pub(super) struct Bodies(Arc<Semaphore>);
+
+impl Default for Bodies {
+    fn default() -> Self {
+        Self(Arc::new(Semaphore::new(BODIES_BYTES)))
+    }
+}
+
+impl Bodies {
+    /// The body counts until the permit is dropped. Only bytes that have arrived count, so that an announced length
+    /// reserves nothing.
+    pub(super) async fn read(&self, body: Body) -> Result<(Bytes, OwnedSemaphorePermit), Refusal> {
+        let reserve =
+            |bytes: usize| Arc::clone(&self.0).try_acquire_many_owned(bytes as u32).or(Err(Refusal::Busy));
+        let (mut pieces, mut bytes, mut held) = (body.into_data_stream(), Vec::new(), reserve(0)?);
+        while let Some(piece) = pieces.next().await {
+            let piece = piece.map_err(|error| Refusal::Invalid(error.to_string()))?;
+            if bytes.len() + piece.len() > MAX_BODY_BYTES {
+                return Err(Refusal::TooLarge);
+            }
+            held.merge(reserve(piece.len())?);
+            bytes.extend_from_slice(&piece);
+        }
+        Ok((bytes.into(), held))
+    }
+}
+
+/// Opens the port, which has the server's limits on connections, heads and time, and lists it as a target.
+pub(super) async fn serve(
+    settings: ServerSettings,
+    router: Router,
+    kind: TargetKind,
+    job: &Job,
+) -> Result<(), String> {
+    let (requests, name) = (job.registry.counter(REQUESTS), Arc::clone(&job.name));
+    let count = move |response: Response| {
+        requests.with([&name, response.status().as_str()]).inc();
+        std::future::ready(response)
+    };
+    let routes = Routes { data: router.layer(map_response(count)), ..Routes::default() };
+    // The metrics of this port would mix with those of the agent's own pages.
+    let server = Server::http(settings, job.env.clone(), Registry::default(), routes);
+    server.start(&job.scope).await.map_err(|error| with_causes(&error))?;
+    let address = server.address().map(|address| address.to_string()).unwrap_or_default();
+    tracing::info!(job = &*job.name, address, "receiving {kind:?}");
+    let target = job.target(kind, &address);
+    report(&target, None);
+    job.spawn("receiver", async move {
+        let _target = target;
+        std::future::pending::<()>().await;
+    });
+    Ok(())
+}
