@@ -34,9 +34,9 @@ pub use published::{PUBLISHED_LIMITS, shown_url};
 pub use retention::{InvalidRetention, Retention};
 pub use settings::{
     AlertmanagerClientSettings, AlertmanagerSettings, AttributeAction, AttributesSettings,
-    AuthorizationSettings, BasicAuthSettings, BlockedQuery, BlockedUntil, DeletionMode, DeniedAction,
-    GenericFields, LabelRules, LimitsSettings, OperationalSettings, OtlpLimits, PolicyLimits, PriorityStream,
-    QueryKind, QueueSettings, RateStrategy, RelabelAction, RelabelSettings, RemoteWriteSettings,
-    RemoteWriteTls, ResourceAttributes, RuntimeConfigSettings, ShardStreamsSettings, SseType,
-    StreamRetention,
+    AuthorizationSettings, BasicAuthSettings, BlockedQuery, BlockedUntil, BuiltInPattern, DeletionMode,
+    DeniedAction, GenericFields, IngestAction, IngestRule, LabelRules, LimitsSettings, MAX_INGEST_RULES,
+    OperationalSettings, OtlpLimits, PolicyLimits, PriorityStream, QueryKind, QueueSettings, RateStrategy,
+    RelabelAction, RelabelSettings, RemoteWriteSettings, RemoteWriteTls, ResourceAttributes,
+    RuntimeConfigSettings, ShardStreamsSettings, SseType, StreamRetention,
 };

@@ -28,7 +28,8 @@ pub const PUBLISHED_LIMITS: [&str; 18] = [
 ];
 
 /// Limits that are text. Durations and sizes are numbers, although they print as text.
-const TEXTS: [&str; 7] = [
+const TEXTS: [&str; 8] = [
+    "ingest_rules_key",
     "ingestion_rate_strategy",
     "max_line_size_truncate_identifier",
     "block_ingestion_until",

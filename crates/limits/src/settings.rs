@@ -3,6 +3,7 @@
 mod alertmanager;
 mod check;
 mod discovery;
+mod ingest_rules;
 mod labels;
 mod limits;
 mod operational;
@@ -14,9 +15,11 @@ mod retention;
 mod runtime_config;
 mod sharding;
 
-pub use alertmanager::{AlertmanagerClientSettings, AlertmanagerSettings, RelabelAction, RelabelSettings};
+pub use alertmanager::{AlertmanagerClientSettings, AlertmanagerSettings};
 pub use discovery::GenericFields;
+pub use ingest_rules::{BuiltInPattern, IngestAction, IngestRule, MAX_INGEST_RULES};
 pub use labels::{DeniedAction, LabelRules};
+pub use larch_relabel::{RelabelAction, RelabelSettings};
 pub use limits::{LimitsSettings, RateStrategy, SseType};
 pub use operational::OperationalSettings;
 pub use otlp::{AttributeAction, AttributesSettings, OtlpLimits, ResourceAttributes};

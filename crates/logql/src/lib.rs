@@ -77,12 +77,14 @@ pub use eval::{
 pub use fields::{FieldParser, FieldPlan, NeededLabel, ParserKind, Verdict};
 pub use fuzz::fuzz_parse;
 pub use order::{front_filters, run_order};
-pub use parse::{parse, parse_any_selector, parse_log, parse_metric, parse_selector, parse_selectors};
+pub use parse::{
+    parse, parse_any_log, parse_any_selector, parse_log, parse_metric, parse_selector, parse_selectors,
+};
 pub use pattern::{InvalidPattern, Pattern, PatternPart};
 pub use print::pretty;
 pub use regex::{
     AnyOf, Flavor, LabelMatcher, Needle, Regex, RegexError, RegexFault, RequiredNeedles,
-    compile_for_template, fuzz_regex,
+    compile_for_template, fuzz_regex, translate_regex,
 };
 pub use regexes::{check_matcher_regexes, matcher_regex_bytes, needs_automaton};
 pub use row_filter::RowFilter;

@@ -61,6 +61,12 @@ pub(crate) fn read_documents(base: &Base, files: &[NamedText]) -> Result<Documen
                         let warnings = warn_of_retention(&path, |key| node.below(key), &limits);
                         document.without_effect.extend(warnings);
                     }
+                    document.without_effect.extend(warn_of_lost_redaction(
+                        &path,
+                        node,
+                        &base.limits,
+                        &limits,
+                    ));
                     document.overrides.set_limits(tenant, limits);
                 }
             }
@@ -146,6 +152,10 @@ fn read_tenant<S: Section>(
     }
     let (settings, unknown) = read_over::<S>(base, &given, ignored, path)?;
     for problem in unknown {
+        // A rule without its misspelled key could store a secret, or drop too much.
+        if problem.path.starts_with(&format!("{path}.ingest_rule")) {
+            return Err(problem.into());
+        }
         let text = format!("ignored: {}", problem.text);
         document.ignored.push(Problem { text, ..problem });
     }
@@ -153,8 +163,30 @@ fn read_tenant<S: Section>(
     match settings.check() {
         Ok(()) => Ok(settings),
         Err(invalid) => {
-            let origin = given.child(&invalid.key).unwrap_or(&given).origin().clone();
+            let origin = nearest(&given, &invalid.key).origin().clone();
             Err(Problem::new(origin, format!("{path}.{}", invalid.key), invalid.reason).into())
         }
     }
+}
+
+/// The value at a dotted path or, if it is missing, the closest one around it.
+fn nearest<'n>(node: &'n Node, path: &str) -> &'n Node {
+    let around = || path.rsplit_once('.').map_or(node, |(outer, _)| nearest(node, outer));
+    node.below(path).unwrap_or_else(around)
+}
+
+/// A tenant's rules replace those for all tenants, so adding a rule can turn redaction off.
+fn warn_of_lost_redaction(
+    path: &str,
+    given: &Node,
+    all: &LimitsSettings,
+    own: &LimitsSettings,
+) -> Option<Problem> {
+    let mut hiding = all.ingest_rules.iter().filter(|rule| rule.action.hides_values());
+    let lost = hiding.find(|rule| own.ingest_rules.iter().all(|kept| kept.name != rule.name))?;
+    let text = format!(
+        "replaces the rules of limits_config, so the rule {} does not apply; repeat it here to keep it",
+        lost.name
+    );
+    Some(Problem::new(nearest(given, "ingest_rules").origin().clone(), format!("{path}.ingest_rules"), text))
 }

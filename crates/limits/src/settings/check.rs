@@ -11,6 +11,7 @@ impl Section for LimitsSettings {
         check_spans(self)?;
         check_otlp(self)?;
         self.label_rules.check()?;
+        self.check_ingest_rules()?;
         ensure(self.usage_labels.len() <= MAX_USAGE_LABELS, "usage_labels", "must be at most 10 labels")?;
         check_selectors(self)?;
         check_ruler(self)?;

@@ -6,8 +6,8 @@ use larch_types::{ByteSize, Secret, Span};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AlertmanagerSettings, BlockedQuery, BlockedUntil, DeletionMode, GenericFields, LabelRules, OtlpLimits,
-    PolicyLimits, PriorityStream, RemoteWriteSettings, ShardStreamsSettings, StreamRetention,
+    AlertmanagerSettings, BlockedQuery, BlockedUntil, DeletionMode, GenericFields, IngestRule, LabelRules,
+    OtlpLimits, PolicyLimits, PriorityStream, RemoteWriteSettings, ShardStreamsSettings, StreamRetention,
 };
 
 /// The limits of a tenant. `0` means no limit unless a field says otherwise.
@@ -60,6 +60,10 @@ pub struct LimitsSettings {
     pub discover_generic_fields: GenericFields,
     /// Corrects labels of pushed streams, and denies those with too many values.
     pub label_rules: LabelRules,
+    /// Rules that drop, sample or redact incoming lines. A tenant's list replaces the list for all tenants.
+    pub ingest_rules: Vec<IngestRule>,
+    /// Key for the masks and pseudonyms of `ingest_rules`: at least 32 random characters.
+    pub ingest_rules_key: Secret,
     /// Labels for which accepted lines and bytes are counted by value, for billing.
     pub usage_labels: Vec<String>,
     /// Splits fast streams into shards on several ingesters.
@@ -280,6 +284,8 @@ impl Default for LimitsSettings {
             log_level_from_json_max_depth: 2,
             discover_generic_fields: GenericFields::default(),
             label_rules: LabelRules::default(),
+            ingest_rules: Vec::new(),
+            ingest_rules_key: Secret::default(),
             usage_labels: Vec::new(),
             shard_streams: ShardStreamsSettings::default(),
             enforced_labels: Vec::new(),

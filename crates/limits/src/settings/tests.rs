@@ -41,6 +41,8 @@ fn limits_defaults_are_those_of_loki() {
         label_rules.max_values_of: {}
         label_rules.values_window: "1h"
         label_rules.denied_action: "structured_metadata"
+        ingest_rules: []
+        ingest_rules_key: ""
         usage_labels: []
         shard_streams.enabled: true
         shard_streams.logging_enabled: false

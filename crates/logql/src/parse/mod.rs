@@ -51,6 +51,15 @@ pub fn parse_log(query: &str) -> Result<LogExpr, ParseError> {
     }
 }
 
+/// As `parse_log`, but the selector may select all streams: `{} |= "x"`.
+pub fn parse_any_log(query: &str) -> Result<LogExpr, ParseError> {
+    match read(query)? {
+        (Expr::Log(log), None | Some(SemanticError::SelectsEverything)) => Ok(log),
+        (Expr::Log(_), Some(reason)) => Err(reason.into()),
+        (Expr::Metric(_), _) => Err(ParseError::NotALogQuery),
+    }
+}
+
 /// Parses a query that must be a metric query.
 pub fn parse_metric(query: &str) -> Result<MetricExpr, ParseError> {
     match parse(query)? {
