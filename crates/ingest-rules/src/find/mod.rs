@@ -1,0 +1,151 @@
+//! Finds the values that rules hide.
+//!
+//! Each built-in pattern is searched once, however many rules name it. Each search jumps from one rare byte to the next,
+//! and takes linear time.
+
+mod addresses;
+mod cards;
+mod found;
+mod markers;
+mod names;
+mod parents;
+mod values;
+
+use larch_limits::{BuiltInPattern, IngestAction, IngestRule};
+use larch_logql::{LineFilter, LineOp, LineOperand, compile_for_template, line_search};
+use larch_template::Matcher;
+
+use crate::error::{InvalidRule, RuleError};
+use crate::gate::{Gate, best_literals};
+use crate::meter::Meter;
+use crate::rule_set::RuleSet;
+use crate::unescape::Unescaped;
+
+pub(crate) use found::{Findings, Found, Shape};
+use markers::Markers;
+pub(crate) use names::Names;
+
+/// The worst case of one search, as for a template. A regex of 4,000 states may search a line of 256 KB.
+const MAX_REGEX_STEPS: usize = 1_000_000;
+
+/// The name of the group that a regex hides.
+const VALUE_GROUP: &str = "value";
+
+/// The searches of all rules that hide values.
+#[derive(Debug)]
+pub(crate) struct Finder {
+    pub(crate) redacting: RuleSet,
+    /// The rules that name each built-in pattern.
+    patterns: Vec<(BuiltInPattern, RuleSet)>,
+    names: Names,
+    markers: Markers,
+    regexes: Vec<RuleRegex>,
+    with_regex: RuleSet,
+    regex_gate: Gate,
+}
+
+#[derive(Debug)]
+struct RuleRegex {
+    rule: usize,
+    name: String,
+    matcher: Matcher,
+    group: Option<usize>,
+}
+
+impl Finder {
+    pub(crate) fn new(rules: &[IngestRule]) -> Result<Self, InvalidRule> {
+        let (mut names, mut regexes, mut literals) = (Names::default(), Vec::new(), Vec::new());
+        let mut patterns: Vec<(BuiltInPattern, RuleSet)> = Vec::new();
+        for (place, rule) in rules.iter().enumerate() {
+            for pattern in &rule.patterns {
+                names.add_pattern(*pattern, place);
+                match patterns.iter_mut().find(|(known, _)| known == pattern) {
+                    Some((_, naming)) => *naming |= RuleSet::of(place),
+                    None => patterns.push((*pattern, RuleSet::of(place))),
+                }
+            }
+            for field in &rule.fields {
+                names.add_field(field, place);
+            }
+            if !rule.regex.is_empty() {
+                regexes.push(RuleRegex::new(place, rule)?);
+                let operands = vec![LineOperand::Text(rule.regex.as_str().into())];
+                let search = line_search(&LineFilter { op: LineOp::Regex, operands });
+                literals.push((place, best_literals(search.required)));
+            }
+        }
+        Ok(Self {
+            redacting: (0..rules.len()).filter(|rule| rules[*rule].action == IngestAction::Redact).collect(),
+            patterns,
+            names,
+            markers: Markers::new(),
+            with_regex: regexes.iter().map(|regex| regex.rule).collect(),
+            regexes,
+            regex_gate: Gate::new(literals),
+        })
+    }
+
+    /// Returns the rule that hides the whole value of a label or of metadata.
+    pub(crate) fn rule_for_name(&self, name: &[u8], rules: RuleSet) -> Option<usize> {
+        self.strictest(self.names.rules_for(name, rules))
+    }
+
+    pub(crate) fn find(
+        &self,
+        text: &Unescaped<'_>,
+        rules: RuleSet,
+        meter: &mut Meter<'_>,
+    ) -> Result<Vec<Found>, RuleError> {
+        let mut findings = Findings::new(text);
+        self.names.find(&mut findings, rules, |naming| self.strictest(naming));
+        let (mut tokens, mut passwords) = (None, None);
+        for (pattern, naming) in &self.patterns {
+            let Some(rule) = self.strictest(*naming & rules) else { continue };
+            match pattern {
+                BuiltInPattern::Token => tokens = Some(rule),
+                BuiltInPattern::Password => passwords = Some(rule),
+                BuiltInPattern::Email => addresses::find_emails(&mut findings, rule),
+                BuiltInPattern::Ip => addresses::find_ips(&mut findings, rule),
+                BuiltInPattern::Card => cards::find_cards(&mut findings, rule),
+            }
+        }
+        self.markers.find(&mut findings, tokens, passwords);
+        let possible = self.regex_gate.pass(rules & self.with_regex, &text.bytes);
+        for regex in self.regexes.iter().filter(|regex| possible.contains(regex.rule)) {
+            regex.find(&mut findings, meter)?;
+        }
+        findings.finish()
+    }
+
+    /// A mask reveals less than a pseudonym.
+    fn strictest(&self, rules: RuleSet) -> Option<usize> {
+        (rules & self.redacting).first().or(rules.first())
+    }
+}
+
+impl RuleRegex {
+    fn new(place: usize, rule: &IngestRule) -> Result<Self, InvalidRule> {
+        let regex = compile_for_template(&rule.regex)
+            .map_err(|error| InvalidRule { rule: rule.name.clone(), reason: error.message })?;
+        let group = regex.names.iter().position(|name| name.as_deref() == Some(VALUE_GROUP));
+        Ok(Self { rule: place, name: rule.name.clone(), matcher: regex.matcher, group })
+    }
+
+    fn find(&self, findings: &mut Findings<'_, '_>, meter: &mut Meter<'_>) -> Result<(), RuleError> {
+        let text = &*findings.text.bytes;
+        if self.matcher.group_steps(text.len()) > MAX_REGEX_STEPS {
+            return Err(RuleError::TooCostly(self.name.clone()));
+        }
+        meter.spend(text.len())?;
+        for found in self.matcher.find_iter(text) {
+            // The search for the next match may read all of the rest.
+            meter.spend(text.len() - found.start)?;
+            let value = match self.group {
+                Some(group) => self.matcher.groups(text, found).get(group),
+                None => Some(found),
+            };
+            findings.add(value.unwrap_or_default(), self.rule, Shape::Loose);
+        }
+        Ok(())
+    }
+}

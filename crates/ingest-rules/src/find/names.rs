@@ -1,0 +1,260 @@
+//! Finds values by their names: `"password":"…"`, `api_key=…`, `'Authorization': '…'`, `--token …`.
+//!
+//! Names are compared without case, dots, dashes and underscores, so `user_id` is also `userId`. A built-in name is the end
+//! of a name: `token` finds `access_token`, but not `token_lifetime`.
+
+use std::ops::Range;
+use std::sync::LazyLock;
+
+use larch_limits::BuiltInPattern;
+use memchr::{memchr2_iter, memmem};
+
+use super::found::Findings;
+use super::parents::Parents;
+use super::values::{Assignment, OpenQuotes, is_name_byte, is_quote, read_value};
+use crate::rule_set::RuleSet;
+use crate::unescape::Unescaped;
+
+const PASSWORD_NAMES: &str = "password passwords password1 password2 passwordhash passwordconfirm passwordconfirmation \
+    passwd pwd passphrase passcode dbpass smtppass userpass pin otp totp otpcode totpcode mfacode 2facode onetimecode \
+    verificationcode resetcode recoverycode backupcode";
+const TOKEN_NAMES: &str = "token secret apikey accesskey secretkey privatekey signingkey encryptionkey accountkey \
+    authorization credential credentials jwt cookie cookies jsessionid phpsessid amzsignature";
+const CARD_NAMES: &str = "cardnumber cvv cvc";
+
+/// A shorter built-in name must be a whole word, because `spin` has no `pin`.
+const MIN_SUFFIX_BYTES: usize = 5;
+
+static DASHES: LazyLock<memmem::Finder<'static>> = LazyLock::new(|| memmem::Finder::new("--"));
+
+#[derive(Debug, Default)]
+pub(crate) struct Names {
+    names: Vec<Name>,
+    rules: RuleSet,
+    /// A bit for the last two letters of each name. It rules out most names of a line at once.
+    endings: [u32; 32],
+}
+
+#[derive(Debug)]
+struct Name {
+    /// In lower case, without separators.
+    letters: Vec<u8>,
+    is_built_in: bool,
+    rules: RuleSet,
+}
+
+/// How the end of a wanted name and a written one agree.
+enum Overlap {
+    None,
+    /// The wanted name starts at this offset of the written one.
+    Whole(usize),
+    /// The written name is the end of the wanted one, of which this many letters remain.
+    Tail(usize),
+}
+
+impl Names {
+    pub(super) fn add_pattern(&mut self, pattern: BuiltInPattern, rule: usize) {
+        let names = match pattern {
+            BuiltInPattern::Password => PASSWORD_NAMES,
+            BuiltInPattern::Token => TOKEN_NAMES,
+            BuiltInPattern::Card => CARD_NAMES,
+            BuiltInPattern::Email | BuiltInPattern::Ip => "",
+        };
+        names.split_whitespace().for_each(|name| self.add(name, true, rule));
+    }
+
+    pub(crate) fn add_field(&mut self, name: &str, rule: usize) {
+        self.add(name, false, rule);
+    }
+
+    fn add(&mut self, name: &str, is_built_in: bool, rule: usize) {
+        let letters: Vec<u8> =
+            name.bytes().filter(|byte| !is_separator(*byte)).map(|byte| byte.to_ascii_lowercase()).collect();
+        match letters[..] {
+            [.., first, last] => self.endings[slot(last)] |= 1 << slot(first),
+            [last] => self.endings[slot(last)] = u32::MAX,
+            [] => return,
+        }
+        self.rules |= RuleSet::of(rule);
+        match self.names.iter_mut().find(|known| known.letters == letters && known.is_built_in == is_built_in)
+        {
+            Some(known) => known.rules |= RuleSet::of(rule),
+            None => self.names.push(Name { letters, is_built_in, rules: RuleSet::of(rule) }),
+        }
+    }
+
+    /// Returns those of the rules that name a label or metadata. Its dots may have become underscores, so a field must be
+    /// the whole name.
+    pub(crate) fn rules_for(&self, written: &[u8], rules: RuleSet) -> RuleSet {
+        let mut naming = RuleSet::default();
+        if (rules & self.rules).is_empty() || !self.may_end_with_name(written) {
+            return naming;
+        }
+        for name in &self.names {
+            if let Overlap::Whole(start) = overlap(&name.letters, written)
+                && if name.is_built_in { name.may_start_at(written, start) } else { is_start(written, start) }
+            {
+                naming |= name.rules;
+            }
+        }
+        naming & rules
+    }
+
+    /// Finds the values in a text. `choose` picks one of the rules that name a value.
+    pub(crate) fn find(
+        &self,
+        findings: &mut Findings<'_, '_>,
+        rules: RuleSet,
+        choose: impl Fn(RuleSet) -> Option<usize>,
+    ) {
+        if (rules & self.rules).is_empty() {
+            return;
+        }
+        let text = findings.text;
+        let assigned = memchr2_iter(b':', b'=', &text.bytes).filter_map(|at| self.assignment_at(text, at));
+        self.read_values(findings, assigned, |naming| choose(naming & rules));
+        let flags = DASHES.find_iter(&text.bytes).filter_map(|at| flag_at(text, at));
+        self.read_values(findings, flags, |naming| choose(naming & rules));
+    }
+
+    fn read_values(
+        &self,
+        findings: &mut Findings<'_, '_>,
+        assignments: impl Iterator<Item = Assignment>,
+        choose: impl Fn(RuleSet) -> Option<usize>,
+    ) {
+        let text = findings.text;
+        let (mut quotes, mut parents, mut hidden) = (OpenQuotes::default(), Parents::default(), 0);
+        for assignment in assignments {
+            // Reading a value again for each name in it would take quadratic time.
+            if assignment.separator < hidden {
+                continue;
+            }
+            let Some(rule) = choose(self.rules_in_text(text, &assignment, &mut parents)) else { continue };
+            if let Some((range, shape)) = read_value(text, &assignment, &mut quotes) {
+                hidden = range.end;
+                findings.add(range, rule, shape);
+            }
+        }
+    }
+
+    /// Reads the name before a colon or an equals sign, if it may be a wanted one.
+    fn assignment_at(&self, text: &Unescaped<'_>, separator: usize) -> Option<Assignment> {
+        let last = text.run_start(separator, |byte| byte == b' ');
+        // `"user[password]":` and `form['password']=`.
+        let end = text.run_start(last, |byte| is_quote(byte) || byte == b']');
+        if !self.may_end_with_name(&text.bytes[..end]) {
+            return None;
+        }
+        let name = text.run_start(end, is_name_byte)..end;
+        let quote = is_quote(text.before(last)).then(|| last - 1);
+        let is_colon = text.bytes[separator] == b':';
+        // `token::parse` and `/etc/passwd: no such file`.
+        let is_path = text.byte(separator + 1) == b':' || text.before(name.start) == b'/';
+        if is_colon && quote.is_none() && is_path {
+            return None;
+        }
+        let from = separator + if text.bytes[separator..].starts_with(b"=>") { 2 } else { 1 };
+        // In `password= user=ann`, the password is empty.
+        let from = match (quote, is_colon || last < separator) {
+            (Some(_), _) => text.run_end(from, |byte| byte.is_ascii_whitespace()),
+            (None, true) => text.run_end(from, |byte| byte == b' ' || byte == b'\t'),
+            (None, false) => from,
+        };
+        Some(Assignment { name, quote, separator, from })
+    }
+
+    fn may_end_with_name(&self, text: &[u8]) -> bool {
+        match *text {
+            [.., first, last] if first.is_ascii_alphanumeric() => {
+                self.endings[slot(last)] >> slot(first) & 1 == 1
+            }
+            [.., last] => self.endings[slot(last)] != 0,
+            [] => false,
+        }
+    }
+
+    fn rules_in_text(&self, text: &Unescaped<'_>, assignment: &Assignment, parents: &mut Parents) -> RuleSet {
+        let (written, mut naming) = (&text.bytes[assignment.name.clone()], RuleSet::default());
+        for name in &self.names {
+            let is_named = match overlap(&name.letters, written) {
+                Overlap::Whole(start) => name.may_start_at(written, start),
+                Overlap::Tail(rest) if !name.is_built_in && rest < name.letters.len() => {
+                    is_below(&name.letters[..rest], text, parents.at(text, assignment.separator))
+                }
+                Overlap::Tail(_) | Overlap::None => false,
+            };
+            if is_named {
+                naming |= name.rules;
+            }
+        }
+        naming
+    }
+}
+
+impl Name {
+    fn may_start_at(&self, written: &[u8], start: usize) -> bool {
+        let Some(before) = written[..start].last() else { return true };
+        if !self.is_built_in {
+            return *before == b'.' || is_start(written, start);
+        }
+        let is_hump = !before.is_ascii_uppercase() && written[start].is_ascii_uppercase();
+        self.letters.len() >= MIN_SUFFIX_BYTES || is_separator(*before) || is_hump
+    }
+}
+
+/// Reads `--password x` or `"--password", "x"`.
+fn flag_at(text: &Unescaped<'_>, at: usize) -> Option<Assignment> {
+    if is_name_byte(text.before(at)) {
+        return None;
+    }
+    let name = at + 2..text.run_end(at + 2, is_name_byte);
+    let is_listed = is_quote(text.byte(name.end)) && text.byte(name.end + 1) == b',';
+    let separator = name.end + usize::from(is_listed);
+    let from = text.run_end(separator + usize::from(is_listed), |byte| byte == b' ');
+    let is_in_list = is_quote(text.before(at)) && is_quote(text.byte(from));
+    let has_value = if is_listed { is_in_list } else { from > separator && text.byte(from) != b'-' };
+    has_value.then(|| Assignment { quote: is_listed.then_some(name.end), name, separator, from })
+}
+
+/// Whether the innermost names around a value spell these letters.
+fn is_below(mut letters: &[u8], text: &Unescaped<'_>, parents: &[Range<usize>]) -> bool {
+    for parent in parents.iter().rev() {
+        // A key of dots could be as long as the line, and would be read again for each value below it.
+        let written = &text.bytes[parent.start.max(parent.end.saturating_sub(4 * letters.len()))..parent.end];
+        match overlap(letters, written) {
+            Overlap::Whole(start) => return is_start(written, start) || written[start - 1] == b'.',
+            Overlap::Tail(rest) => letters = &letters[..rest],
+            Overlap::None => return false,
+        }
+    }
+    false
+}
+
+fn overlap(letters: &[u8], written: &[u8]) -> Overlap {
+    let mut rest = letters.len();
+    for (at, byte) in written.iter().enumerate().rev().filter(|(_, byte)| !is_separator(**byte)) {
+        rest -= 1;
+        if byte.to_ascii_lowercase() != letters[rest] {
+            return Overlap::None;
+        }
+        if rest == 0 {
+            return Overlap::Whole(at);
+        }
+    }
+    Overlap::Tail(rest)
+}
+
+/// Whether only separators come before an offset, as in `_id` and `--id`.
+fn is_start(written: &[u8], start: usize) -> bool {
+    written[..start].iter().all(|byte| is_separator(*byte))
+}
+
+fn is_separator(byte: u8) -> bool {
+    matches!(byte, b'_' | b'-' | b'.')
+}
+
+/// Equal for both cases of a letter.
+fn slot(byte: u8) -> usize {
+    usize::from(byte % 32)
+}

@@ -1,0 +1,176 @@
+//! Reads the value after a name, in JSON, logfmt, URLs, headers, and the printed objects of programming languages.
+//!
+//! These formats are often nested, so a value ends at the latest where the string around it ends. In case of doubt, more is
+//! hidden.
+
+use std::ops::Range;
+
+use memchr::memchr_iter;
+
+use super::found::Shape;
+use crate::unescape::Unescaped;
+
+/// Values that only say that there is none.
+const NO_VALUES: [&[u8]; 9] =
+    [b"null", b"true", b"false", b"None", b"True", b"False", b"nil", b"<nil>", b"undefined"];
+
+/// Words after which the credentials of an `Authorization` header follow.
+const SCHEMES: [&[u8]; 5] = [b"bearer", b"basic", b"token", b"apikey", b"negotiate"];
+
+/// A name, and the place of its value.
+pub(super) struct Assignment {
+    pub(super) name: Range<usize>,
+    /// The quote that ends the name.
+    pub(super) quote: Option<usize>,
+    pub(super) separator: usize,
+    /// The start of the value, or of its quote.
+    pub(super) from: usize,
+}
+
+/// Tracks which strings are open. It reads the text only as far as it is asked, and only once.
+#[derive(Default)]
+pub(super) struct OpenQuotes {
+    read: usize,
+    /// A bit for each depth.
+    depths: u32,
+}
+
+impl OpenQuotes {
+    fn at(&mut self, text: &Unescaped<'_>, position: usize) -> u32 {
+        for offset in memchr_iter(b'"', &text.bytes[self.read..position]) {
+            let bit = 1 << text.depth(self.read + offset);
+            self.depths = (self.depths ^ bit) & (2 * bit - 1);
+        }
+        self.read = position;
+        self.depths
+    }
+}
+
+struct Reader<'r, 't> {
+    text: &'r Unescaped<'t>,
+    /// The depths of the strings around the value.
+    open: u32,
+    /// Characters that are escaped more deeply than the separator belong to the value: `%26` in `pin=1%262`.
+    depth: u8,
+}
+
+/// Separators must come in ascending order.
+pub(super) fn read_value(
+    text: &Unescaped<'_>,
+    assignment: &Assignment,
+    quotes: &mut OpenQuotes,
+) -> Option<(Range<usize>, Shape)> {
+    let Assignment { name, quote, separator, from } = assignment;
+    let mut open = quotes.at(text, *separator);
+    if let Some(at) = quote.filter(|at| text.bytes[*at] == b'"') {
+        // The name's string is closed, even if a stray quote before it suggests otherwise.
+        open &= (1 << text.depth(at)) - 1;
+    }
+    let reader = Reader { text, open, depth: text.depth(*separator) };
+    let opener = reader.opening_quote(*from);
+    if is_quote(text.byte(opener)) {
+        return reader.opens_string(opener).then(|| (opener + 1..reader.string_end(opener), Shape::Text));
+    }
+    let is_cookie =
+        text.bytes[name.clone()].last_chunk::<6>().is_some_and(|end| end.eq_ignore_ascii_case(b"cookie"));
+    let (end, shape) = match (quote, text.byte(*from)) {
+        (Some(_), b'[' | b'{' | b'(') => (reader.brackets_end(*from), Shape::Bare { quote: *quote }),
+        (Some(_), _) => {
+            (reader.end(*from, |byte, _| b" \t\r\n,]})".contains(&byte)), Shape::Bare { quote: *quote })
+        }
+        (None, b'[' | b'{') => (reader.word_end(reader.brackets_end(*from)), Shape::Loose),
+        (None, _) if is_cookie && text.bytes[*separator] == b':' => {
+            (reader.end(*from, |byte, _| b"\r\n".contains(&byte)), Shape::Loose)
+        }
+        (None, _) => (reader.words_end(*from), Shape::Loose),
+    };
+    (!NO_VALUES.contains(&&text.bytes[*from..end])).then_some((*from..end, shape))
+}
+
+impl Reader<'_, '_> {
+    /// Skips what comes before the quote of `b'…'` and `Secret("…")`.
+    fn opening_quote(&self, from: usize) -> usize {
+        let word_end = self.text.run_end(from, |byte| byte.is_ascii_alphabetic());
+        let at = match (&self.text.bytes[from..word_end], self.text.byte(word_end)) {
+            (b"b" | b"u", _) => word_end,
+            ([_, ..], b'(') => word_end + 1,
+            _ => from,
+        };
+        if is_quote(self.text.byte(at)) && !self.ends_outer_string(at) { at } else { from }
+    }
+
+    /// In `"msg":"enter a password:"`, the last quote opens none.
+    fn opens_string(&self, at: usize) -> bool {
+        let next = self.text.byte(at + 1);
+        !self.ends_outer_string(at) || !(next.is_ascii_whitespace() || b"\0,:]}\"".contains(&next))
+    }
+
+    fn ends_outer_string(&self, at: usize) -> bool {
+        self.text.byte(at) == b'"' && self.open >> self.text.depth(at) != 0
+    }
+
+    /// The position of the closing quote. A string that was cut ends with the string around it.
+    fn string_end(&self, opener: usize) -> usize {
+        let (quote, depth) = (self.text.bytes[opener], self.text.depth(opener));
+        let closes = |at: &usize| match self.text.bytes[*at] {
+            byte if byte == quote => self.text.depth(*at) <= depth,
+            _ => self.ends_outer_string(*at),
+        };
+        (opener + 1..self.text.bytes.len()).find(closes).unwrap_or(self.text.bytes.len())
+    }
+
+    fn brackets_end(&self, from: usize) -> usize {
+        let (mut at, mut level) = (from, 0);
+        while at < self.text.bytes.len() && !self.ends_outer_string(at) {
+            match self.text.bytes[at] {
+                b'[' | b'{' | b'(' => level += 1,
+                b']' | b'}' | b')' if level == 1 => return at + 1,
+                b']' | b'}' | b')' => level -= 1,
+                byte if is_quote(byte) => {
+                    at = self.string_end(at);
+                    if at == self.text.bytes.len() || self.ends_outer_string(at) {
+                        break;
+                    }
+                }
+                _ => {}
+            }
+            at += 1;
+        }
+        at
+    }
+
+    /// One word, or two for `Basic dXNlcg==`.
+    fn words_end(&self, from: usize) -> usize {
+        let end = self.word_end(from);
+        let is_scheme = SCHEMES.iter().any(|scheme| scheme.eq_ignore_ascii_case(&self.text.bytes[from..end]));
+        if is_scheme && self.text.byte(end) == b' ' { self.word_end(end + 1) } else { end }
+    }
+
+    /// A password may contain punctuation. So a word ends only at a blank, or before the next name: `&user=`.
+    fn word_end(&self, from: usize) -> usize {
+        let starts_pair = |at: usize| {
+            let end = self.text.run_end(at, is_name_byte);
+            end > at && b"=:".contains(&self.text.byte(end))
+        };
+        let end = self.end(from, |byte, at| {
+            byte.is_ascii_whitespace() || (b"&;,".contains(&byte) && starts_pair(at + 1))
+        });
+        end - self.text.bytes[from..end].iter().rev().take_while(|byte| b",;)]}'".contains(byte)).count()
+    }
+
+    fn end(&self, from: usize, is_end: impl Fn(u8, usize) -> bool) -> usize {
+        let ends = |at: &usize| {
+            self.ends_outer_string(*at)
+                || (is_end(self.text.bytes[*at], *at) && self.text.depth(*at) <= self.depth)
+        };
+        (from..self.text.bytes.len()).find(ends).unwrap_or(self.text.bytes.len())
+    }
+}
+
+pub(super) fn is_quote(byte: u8) -> bool {
+    matches!(byte, b'"' | b'\'' | b'`')
+}
+
+pub(super) fn is_name_byte(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-' | b'.' | 0x80..)
+}

@@ -1,0 +1,80 @@
+//! The compiled rules of a tenant.
+
+use larch_limits::{IngestAction, IngestRule, LimitsSettings, MAX_INGEST_RULES};
+use larch_types::{Labels, Secret};
+
+use crate::error::InvalidRule;
+use crate::find::Finder;
+use crate::gate::Gate;
+use crate::rule_set::RuleSet;
+use crate::sample::Sampler;
+use crate::selector::Selector;
+
+/// Threads share them. A [`RuleRun`](crate::RuleRun) applies them.
+#[derive(Debug)]
+pub struct IngestRules {
+    pub(crate) rules: Vec<CompiledRule>,
+    pub(crate) key: Secret,
+    pub(crate) finder: Finder,
+    /// Has the literals of the selectors.
+    pub(crate) gate: Gate,
+    pub(crate) dropping: RuleSet,
+    pub(crate) hiding: RuleSet,
+    pub(crate) moving: RuleSet,
+    pub(crate) with_filters: RuleSet,
+    pub(crate) with_label_literals: RuleSet,
+}
+
+#[derive(Debug)]
+pub(crate) struct CompiledRule {
+    pub(crate) written: IngestRule,
+    pub(crate) selector: Selector,
+    pub(crate) sampler: Option<Sampler>,
+}
+
+impl IngestRules {
+    /// Compiles `ingest_rules`. Large regexes can make this take a second.
+    pub fn new(limits: &LimitsSettings) -> Result<Self, InvalidRule> {
+        let mut rules = Vec::with_capacity(limits.ingest_rules.len());
+        for rule in &limits.ingest_rules {
+            let invalid = |reason: String| InvalidRule { rule: rule.name.clone(), reason };
+            if rules.len() == MAX_INGEST_RULES {
+                return Err(invalid(format!("a tenant can have at most {MAX_INGEST_RULES} rules")));
+            }
+            // With a known key, readers could try all short secrets.
+            if rule.action.hides_values() && limits.ingest_rules_key.is_empty() {
+                return Err(invalid("it needs a key; set ingest_rules_key".to_owned()));
+            }
+            rules.push(CompiledRule {
+                selector: rule.query().and_then(|query| Selector::new(&query, limits)).map_err(invalid)?,
+                sampler: (rule.action == IngestAction::Sample).then(|| Sampler::new(rule)),
+                written: rule.clone(),
+            });
+        }
+        let those =
+            |test: fn(&CompiledRule) -> bool| (0..rules.len()).filter(|at| test(&rules[*at])).collect();
+        Ok(Self {
+            key: limits.ingest_rules_key.clone(),
+            finder: Finder::new(&limits.ingest_rules)?,
+            gate: Gate::new(rules.iter().map(|rule| rule.selector.literals.clone()).enumerate()),
+            dropping: those(|rule| rule.written.action.drops_lines()),
+            hiding: those(|rule| rule.written.action.hides_values()),
+            moving: those(|rule| rule.written.action == IngestAction::MoveToMetadata),
+            with_filters: those(|rule| rule.selector.has_filters()),
+            with_label_literals: those(|rule| {
+                rule.selector.has_label_literals && !rule.selector.literals.is_empty()
+            }),
+            rules,
+        })
+    }
+
+    /// Returns the rule at a place that a run has reported.
+    pub fn rule(&self, place: usize) -> &IngestRule {
+        &self.rules[place].written
+    }
+
+    /// Returns those of the rules whose matchers select a stream.
+    pub(crate) fn selecting(&self, rules: RuleSet, labels: &Labels) -> RuleSet {
+        rules.places().filter(|rule| self.rules[*rule].selector.selects_stream(labels)).collect()
+    }
+}
