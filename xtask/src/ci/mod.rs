@@ -1,6 +1,8 @@
 //! `cargo xtask ci`: runs all CI steps in order and stops at the first failure.
 
+mod applications;
 mod deny;
+mod interface;
 mod test_run;
 
 use std::io::{self, Write};
@@ -26,13 +28,15 @@ struct StepReport {
     skipped: Vec<String>,
 }
 
-const STEPS: [Step; 7] = [
+const STEPS: [Step; 9] = [
     Step { name: "format", run: format },
     Step { name: "clippy", run: clippy },
     Step { name: "tidy", run: check_sources },
     Step { name: "deny", run: deny::run },
     Step { name: "tests", run: test_run::run },
     Step { name: "metric names", run: metric_names },
+    Step { name: "interface", run: interface::run },
+    Step { name: "applications", run: applications::run },
     Step { name: "deploy", run: deployment },
 ];
 
@@ -75,6 +79,11 @@ fn run_steps(root: &Path, steps: &[Step], out: &mut dyn Write) -> io::Result<boo
         writeln!(out, "skipped: {line}")?;
     }
     Ok(true)
+}
+
+fn skip(part: &str) -> StepReport {
+    println!("skipped {part}");
+    StepReport { skipped: vec![part.to_owned()], ..StepReport::default() }
 }
 
 fn seconds(duration: Duration) -> String {
