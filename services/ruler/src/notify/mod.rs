@@ -6,13 +6,13 @@
 mod alertmanager;
 mod discovery;
 mod queue;
-mod relabel;
 mod resolver;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use larch_limits::{AlertmanagerSettings, shown_url};
+use larch_relabel::Relabeling;
 use larch_role::{Host, TenantLimits};
 use larch_runtime::{Env, Scope};
 use larch_telemetry::{Counter, DURATION_BUCKETS, Family, Gauge, Histogram, Registry, Spec};
@@ -24,7 +24,6 @@ use crate::settings::RulerSettings;
 use alertmanager::Alertmanager;
 use discovery::discover;
 use queue::Queue;
-pub(crate) use relabel::{InvalidRelabeling, Relabeling};
 
 /// An alert as Alertmanagers get it.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -5,11 +5,11 @@ use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use larch_limits::{RemoteWriteSettings, shown_url};
 use larch_proto::{decode_remote_write, encode_remote_write};
+use larch_relabel::{InvalidRelabeling, Relabeling};
 use larch_types::TenantId;
 
 use crate::credentials::{Credentials, SecretSource, split_credentials};
 use crate::endpoint::{Endpoint, EndpointError, EndpointSettings};
-use crate::notify::Relabeling;
 
 pub(super) struct RemoteClient {
     pub(super) endpoint: Endpoint,
@@ -26,7 +26,7 @@ pub(super) enum RemoteWriteError {
     #[error("X-Scope-OrgID cannot be set, because it names the tenant")]
     OrgId,
     #[error(transparent)]
-    Relabeling(#[from] crate::notify::InvalidRelabeling),
+    Relabeling(#[from] InvalidRelabeling),
     #[error("compress the request: {0}")]
     Snappy(#[from] snap::Error),
     #[error("encode the request: {0}")]
