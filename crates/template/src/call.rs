@@ -38,6 +38,7 @@ impl<'a> Exec<'a, '_> {
             args: &values,
             input: self.input,
             alert: self.alert,
+            digests: self.digests,
             regexes: self.regexes,
             budget: &mut self.budget,
         };

@@ -6,7 +6,7 @@
 use crate::alert::AlertInput;
 use crate::ast::{Branch, Command, ErrorSource, Node, Number, Operand, OperandKind, Pipe};
 use crate::budget::{Budget, OverBudget, append};
-use crate::functions::Regexes;
+use crate::functions::{Digests, Regexes};
 use crate::go::quote_bytes;
 use crate::input::Input;
 use crate::parse::{MAX_DEPTH, Trees};
@@ -48,6 +48,7 @@ pub(crate) struct Exec<'a, 'o> {
     pub(crate) source: &'a str,
     pub(crate) trees: &'a Trees,
     pub(crate) regexes: &'a Regexes,
+    pub(crate) digests: Option<&'a Digests>,
     pub(crate) input: &'o Input<'a>,
     /// Only for templates of alerts.
     pub(crate) alert: Option<&'o AlertInput<'a>>,
@@ -66,6 +67,7 @@ pub(crate) fn execute<'a>(
     source: &'a str,
     trees: &'a Trees,
     regexes: &'a Regexes,
+    digests: Option<&'a Digests>,
     input: &Input<'a>,
     alert: Option<&AlertInput<'a>>,
     out: &mut Vec<u8>,
@@ -75,6 +77,7 @@ pub(crate) fn execute<'a>(
         source,
         trees,
         regexes,
+        digests,
         input,
         alert,
         budget: Budget::new(input.is_stopped),

@@ -44,7 +44,7 @@ mod value;
 
 pub use alert::{AlertInput, AlertSample, AlertWork};
 pub use exec::ExecError;
-pub use functions::{RegexCompiler, expand};
+pub use functions::{Digests, RegexCompiler, expand};
 pub use go::{
     InvalidFloat, InvalidSize, RegexText, Rune, decode_rune, format_float, parse_float, parse_size,
     quote_bytes, trim_space, underscores_separate_digits,
@@ -54,3 +54,4 @@ pub use input_usage::InputUsage;
 pub use matcher::{CompileError, Groups, Matcher, MatcherLimits, Regex};
 pub use parse::ParseError;
 pub use template::{Template, fuzz_template};
+pub use time::TimeParser;

@@ -3,7 +3,7 @@
 use crate::alert::{AlertInput, VARIABLES};
 use crate::ast::{Node, OperandKind};
 use crate::exec::{self, ExecError};
-use crate::functions::{Dialect, RegexCompiler, Regexes};
+use crate::functions::{Dialect, Digests, RegexCompiler, Regexes};
 use crate::input::Input;
 use crate::input_usage::{self, InputUsage};
 use crate::matcher::{CompileError, Matcher, MatcherLimits, Regex};
@@ -14,6 +14,7 @@ pub struct Template {
     source: Box<str>,
     trees: Trees,
     regexes: Regexes,
+    digests: Option<Digests>,
 }
 
 impl Template {
@@ -27,6 +28,16 @@ impl Template {
         Self::parse_dialect(Dialect::Alert, name, &format!("{VARIABLES}{text}"), compile)
     }
 
+    /// Parses a template of a collector's stage, which can also call `Hash` and `Sha2Hash`.
+    pub fn parse_collector(
+        name: &str,
+        text: &str,
+        compile: RegexCompiler,
+        digests: Digests,
+    ) -> Result<Self, ParseError> {
+        Ok(Self { digests: Some(digests), ..Self::parse_dialect(Dialect::Collector, name, text, compile)? })
+    }
+
     fn parse_dialect(
         dialect: Dialect,
         name: &str,
@@ -38,12 +49,12 @@ impl Template {
         let literals =
             if dialect == Dialect::Alert { Vec::new() } else { input_usage::regex_literals(&trees) };
         let regexes = Regexes::new(compile, literals);
-        Ok(Self { source: text.into(), trees, regexes })
+        Ok(Self { source: text.into(), trees, regexes, digests: None })
     }
 
     /// Appends the output to `out`. After an error, `out` contains the output up to the error.
     pub fn execute<'a>(&'a self, input: &Input<'a>, out: &mut Vec<u8>) -> Result<(), ExecError> {
-        exec::execute(&self.source, &self.trees, &self.regexes, input, None, out)
+        exec::execute(&self.source, &self.trees, &self.regexes, self.digests.as_ref(), input, None, out)
     }
 
     /// Executes a template of [`Template::parse_alert`]. After an error, `out` contains the output up to the
@@ -57,7 +68,7 @@ impl Template {
             now: alert.now,
             is_stopped: alert.is_stopped,
         };
-        exec::execute(&self.source, &self.trees, &self.regexes, &input, Some(alert), out)
+        exec::execute(&self.source, &self.trees, &self.regexes, None, &input, Some(alert), out)
     }
 
     /// Returns the regexes that the template contains as literals.

@@ -31,6 +31,7 @@ pub use error::{RegexError, RegexFault};
 pub use matcher::LabelMatcher;
 pub use required::{AnyOf, Needle, RequiredNeedles};
 pub(crate) use size::MAX_SIZE;
+pub use syntax::translate_regex;
 pub(crate) use syntax::{
     ascii_alternatives, check, group_names, literals, matches_empty, required, required_whole, size,
 };

@@ -3,14 +3,26 @@
 
 use crate::regex::RegexError;
 use crate::regex::ast::{Assertion, Ast};
+use crate::regex::emit::emit;
 use crate::regex::parse::parse;
 use crate::regex::required::{AnyOf, Needle, RequiredNeedles, needle};
 use crate::regex::shape::Shape;
 use crate::regex::size::RegexSize;
 
+type GroupNames = Vec<Option<Box<str>>>;
+
 /// Checks that the regex is valid.
 pub(crate) fn check(pattern: &str) -> Result<(), RegexError> {
     parse(pattern, false).map(|_| ())
+}
+
+/// The regex in the dialect of the `regex` crate, and the names of its groups. It is for callers that trust the regex and
+/// need its groups fast.
+pub fn translate_regex(pattern: &str) -> Result<(String, GroupNames), RegexError> {
+    let parsed = parse(pattern, false)?;
+    let mut text = String::new();
+    emit(&mut text, &parsed.ast);
+    Ok((text, parsed.names))
 }
 
 /// The names of the groups. Group 0 is the whole match and has none.

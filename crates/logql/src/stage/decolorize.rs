@@ -26,16 +26,23 @@ impl Decolorize {
         if !may_be_colored(row.line()) {
             return;
         }
-        row.line.replace(|line, out| {
-            let mut copied = 0;
-            for found in SEQUENCES.matcher.find_iter(line) {
-                out.extend_from_slice(&line[copied..found.start]);
-                copied = found.end;
-            }
-            out.extend_from_slice(&line[copied..]);
-            copied > 0
-        });
+        row.line.replace(copy_without_sequences);
     }
+
+    /// Appends the line without its sequences to `out`, unless it cannot have any. Returns whether it had one.
+    pub fn copy(self, line: &[u8], out: &mut Vec<u8>) -> bool {
+        may_be_colored(line) && copy_without_sequences(line, out)
+    }
+}
+
+fn copy_without_sequences(line: &[u8], out: &mut Vec<u8>) -> bool {
+    let mut copied = 0;
+    for found in SEQUENCES.matcher.find_iter(line) {
+        out.extend_from_slice(&line[copied..found.start]);
+        copied = found.end;
+    }
+    out.extend_from_slice(&line[copied..]);
+    copied > 0
 }
 
 /// The introducers: escape, and U+009B, which has two bytes.

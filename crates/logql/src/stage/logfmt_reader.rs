@@ -116,6 +116,16 @@ impl<'l> LogfmtReader<'l> {
     }
 }
 
+/// Calls `each` with every key and its value. Skips pairs with a syntax error.
+pub fn for_each_logfmt_pair(line: &[u8], mut each: impl FnMut(&[u8], &[u8])) {
+    let mut reader = LogfmtReader::new(line);
+    while let Some(pair) = reader.next() {
+        if let Ok((key, value)) = pair {
+            each(key, &value);
+        }
+    }
+}
+
 /// Whether the text is UTF-8 without U+FFFD.
 fn is_clean(text: &[u8]) -> bool {
     str::from_utf8(text).is_ok_and(|text| !text.contains(char::REPLACEMENT_CHARACTER))

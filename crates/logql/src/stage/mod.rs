@@ -49,17 +49,19 @@ pub use line_filter::LineFilter;
 pub use line_format::LineFormat;
 pub use logfmt::{Logfmt, LogfmtFlags};
 pub use logfmt_keys::LogfmtKeys;
+pub use logfmt_reader::for_each_logfmt_pair;
 pub use path::JsonPath;
 pub use pattern::Pattern;
 pub use pipeline::{CompiledStage, Pipeline};
 pub use regexp::Regexp;
 pub use row::Row;
+pub use scan::{JsonFault, Members, Value as JsonValue, ValueKind};
+pub use text::unescape_json;
 pub use unpack::Unpack;
 pub use unwrap::Unwrap;
 
 pub(crate) use logfmt_reader::LogfmtReader;
 pub(crate) use regexp::labels_of;
-pub(crate) use scan::{Members, ValueKind};
 pub(crate) use text::{push_readable, push_unescaped};
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 use memchr::{memchr2, memchr3};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum JsonFault {
+pub enum JsonFault {
     #[error("Value looks like object, but can't find closing '}}' symbol")]
     Object,
     #[error("Value is array, but can't find closing ']' symbol")]
@@ -23,7 +23,7 @@ pub(crate) enum JsonFault {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ValueKind {
+pub enum ValueKind {
     String,
     Number,
     Bool,
@@ -34,9 +34,9 @@ pub(crate) enum ValueKind {
 
 /// A value and the offset of its end. The text of a string is without its quotes.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Value<'j> {
-    pub(crate) kind: ValueKind,
-    pub(crate) text: &'j [u8],
+pub struct Value<'j> {
+    pub kind: ValueKind,
+    pub text: &'j [u8],
     pub(crate) end: usize,
 }
 
@@ -146,13 +146,13 @@ fn bare_value(rest: &[u8]) -> Result<(ValueKind, &[u8]), JsonFault> {
 
 /// Iterates over the members of an object. For each member, call `key`, `value` and `advance`.
 #[derive(Debug)]
-pub(crate) struct Members<'j> {
+pub struct Members<'j> {
     rest: &'j [u8],
     done: bool,
 }
 
 impl<'j> Members<'j> {
-    pub(crate) fn new(text: &'j [u8]) -> Result<Self, JsonFault> {
+    pub fn new(text: &'j [u8]) -> Result<Self, JsonFault> {
         let start = skip_space(text).filter(|start| text[*start] == b'{').ok_or(JsonFault::Object)?;
         let inside = &text[start + 1..];
         let first = skip_space(inside).ok_or(JsonFault::Malformed)?;
@@ -162,7 +162,7 @@ impl<'j> Members<'j> {
     /// Returns the next key without its quotes, and whether it has escapes. Returns `None` at the end of the
     /// object. Text behind the object and a comma at its end are ignored.
     #[inline]
-    pub(crate) fn key(&mut self) -> Result<Option<(&'j [u8], bool)>, JsonFault> {
+    pub fn key(&mut self) -> Result<Option<(&'j [u8], bool)>, JsonFault> {
         if self.done {
             return Ok(None);
         }
@@ -178,7 +178,7 @@ impl<'j> Members<'j> {
     }
 
     #[inline]
-    pub(crate) fn value(&mut self) -> Result<Value<'j>, JsonFault> {
+    pub fn value(&mut self) -> Result<Value<'j>, JsonFault> {
         let colon = skip_space(self.rest).filter(|at| self.rest[*at] == b':').ok_or(JsonFault::Malformed)?;
         let behind = &self.rest[colon + 1..];
         let value = value(behind)?;
@@ -187,7 +187,7 @@ impl<'j> Members<'j> {
     }
 
     #[inline]
-    pub(crate) fn advance(&mut self) -> Result<(), JsonFault> {
+    pub fn advance(&mut self) -> Result<(), JsonFault> {
         let at = skip_space(self.rest).ok_or(JsonFault::Array)?;
         match self.rest[at] {
             b'}' => {

@@ -38,7 +38,7 @@ pub(crate) fn push_unescaped(out: &mut Vec<u8>, inside: &[u8]) {
 }
 
 /// Appends the value of a JSON string. Returns false at an invalid escape.
-pub(crate) fn unescape_json(out: &mut Vec<u8>, inside: &[u8]) -> bool {
+pub fn unescape_json(out: &mut Vec<u8>, inside: &[u8]) -> bool {
     let mut rest = inside;
     while let Some(plain) = memchr::memchr(b'\\', rest) {
         out.extend_from_slice(&rest[..plain]);

@@ -165,6 +165,7 @@ fn re_replace_all<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
         args: &args,
         input: call.input,
         alert: call.alert,
+        digests: call.digests,
         regexes: call.regexes,
         budget: &mut *call.budget,
     };

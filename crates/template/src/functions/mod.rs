@@ -4,6 +4,7 @@ mod alert;
 mod builtin;
 mod compare;
 mod decimal;
+mod digest;
 mod encode;
 mod escape;
 mod json;
@@ -20,6 +21,7 @@ use crate::budget::{Budget, OverBudget};
 use crate::input::Input;
 use crate::value::{IntType, Text, Value};
 
+pub use digest::Digests;
 pub use regex::{RegexCompiler, expand};
 
 pub(crate) use methods::find_method;
@@ -115,6 +117,8 @@ pub(crate) struct Call<'c, 'a> {
     pub(crate) input: &'c Input<'a>,
     /// Only for templates of alerts.
     pub(crate) alert: Option<&'c AlertInput<'a>>,
+    /// Only for templates of a collector.
+    pub(crate) digests: Option<&'c Digests>,
     pub(crate) regexes: &'c Regexes,
     pub(crate) budget: &'c mut Budget<'a>,
 }
@@ -164,6 +168,8 @@ pub(crate) enum Dialect {
     LogQl,
     /// The functions of Prometheus' alerting rules. Some share their name with one of LogQL.
     Alert,
+    /// The functions of LogQL, and hashes.
+    Collector,
 }
 
 /// Functions of every Go template.
@@ -176,7 +182,8 @@ pub(crate) fn find(dialect: Dialect, name: &str) -> Option<&'static Function> {
     if dialect == Dialect::Alert && !GO_BUILTINS.contains(&name) {
         return alert::FUNCTIONS.iter().find(|function| function.name == name);
     }
-    TABLES.iter().flat_map(|table| table.iter()).find(|function| function.name == name)
+    let extra = if dialect == Dialect::Collector { digest::FUNCTIONS } else { &[] };
+    TABLES.iter().flat_map(|table| table.iter()).chain(extra).find(|function| function.name == name)
 }
 
 /// Returns a part of a text without copying it if it is borrowed.

@@ -26,6 +26,23 @@ pub(crate) struct Time {
     pub(crate) zone: Zone,
 }
 
+/// Parses times with Go's layouts.
+#[derive(Debug, Clone)]
+pub struct TimeParser(Zone);
+
+impl TimeParser {
+    /// The zone applies to texts that name none. The empty name is UTC. `None` if the zone is unknown.
+    pub fn in_zone(name: &str) -> Option<Self> {
+        Zone::named(name.as_bytes()).map(Self)
+    }
+
+    /// Returns nanoseconds since 1970, or `None` if the text does not fit or the time is outside 1678 to 2262.
+    pub fn parse(&self, layout: &[u8], text: &[u8]) -> Option<i64> {
+        let time = parse_time(layout, text, &self.0)?;
+        time.seconds.checked_mul(NANOS_PER_SECOND)?.checked_add(i64::from(time.nanos))
+    }
+}
+
 impl Time {
     pub(crate) fn zero() -> Self {
         Self { seconds: ZERO_SECONDS, nanos: 0, zone: Zone::Utc }
