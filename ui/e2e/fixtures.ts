@@ -1,0 +1,124 @@
+// What all tests share: servers, a page that must not report errors, and the check of accessibility.
+
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { gunzipSync } from "node:zlib";
+import { test as base, expect, type Page } from "@playwright/test";
+import type { AxeResults } from "axe-core";
+import { type Entry, Server } from "./server";
+
+export { expect };
+
+const AXE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
+
+/** `server` is not started yet. All tests of a file share `demo`, and must not push to it. */
+export const test = base.extend<{ server: Server }, { demo: Server }>({
+  // biome-ignore lint/correctness/noEmptyPattern: Playwright reads the needed fixtures from this pattern
+  server: async ({}, use) => {
+    const server = new Server();
+    await use(server);
+    await server.remove();
+  },
+  demo: [
+    // biome-ignore lint/correctness/noEmptyPattern: as above
+    async ({}, use) => {
+      const server = new Server();
+      await use(await server.start(["-demo"]));
+      await server.remove();
+    },
+    { scope: "worker" },
+  ],
+  page: async ({ page }, use) => {
+    const faults: string[] = [];
+    page.on("pageerror", (error) => faults.push(error.stack ?? error.message));
+    page.on("console", (message) => {
+      if (/Content Security Policy|Trusted/.test(message.text())) faults.push(message.text());
+    });
+    page.on("request", (request) => {
+      if (!/^(blob:)?http:\/\/localhost:/.test(request.url()))
+        faults.push(`external request to ${request.url()}`);
+    });
+    if (process.env.ASSETS_FROM_DISK) await serveFromDisk(page);
+    await use(page);
+    expect(faults).toEqual([]);
+  },
+});
+
+/** Tries the newest bundle without building the server again. */
+async function serveFromDisk(page: Page) {
+  // Chromium takes a page that did not come from the network for one of the internet.
+  await page.context().grantPermissions(["local-network-access"]);
+  const types = { html: "text/html", js: "text/javascript", css: "text/css", svg: "image/svg+xml" };
+  await page.context().route(/\/ui\/([\w.-]+|\?.*)?$/, async (route) => {
+    const name = new URL(route.request().url()).pathname.split("/").at(-1) || "index.html";
+    const policy =
+      name === "index.html" ? (await route.fetch()).headers()["content-security-policy"] : undefined;
+    await route.fulfill({
+      body: gunzipSync(readFileSync(`../crates/ui/assets/${name}.gz`)),
+      contentType: types[name.split(".")[1] as keyof typeof types],
+      headers: { "content-security-policy": policy ?? "" },
+    });
+  });
+}
+
+export function rows(page: Page) {
+  return page.getByRole("listbox", { name: "Lines" }).getByRole("option");
+}
+
+export function editor(page: Page) {
+  return page.locator(".cm-content");
+}
+
+export function panel(page: Page, name: string) {
+  return page.getByRole("complementary", { name });
+}
+
+export function parameter(page: Page, name: string): string | null {
+  return new URL(page.url()).searchParams.get(name);
+}
+
+export function clipboard(page: Page): Promise<string> {
+  return page.evaluate(() => navigator.clipboard.readText());
+}
+
+/** Opens Explore, and waits until all of it is there. */
+export async function explore(page: Page, server: Server, view: Record<string, string> = {}) {
+  await page.goto(`${server.url}/ui/?${new URLSearchParams(view)}`);
+  await expect(editor(page)).toBeVisible();
+  await settled(page);
+}
+
+export async function settled(page: Page) {
+  // One request starts when another ends, so the page must be idle in two frames.
+  await page.waitForFunction(async () => {
+    const isBusy = () => document.querySelector("[aria-busy=true]") !== null;
+    if (isBusy()) return false;
+    await new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve)));
+    return !isBusy();
+  });
+}
+
+export async function pushAll(
+  server: Server,
+  labels: Record<string, string>,
+  entries: Entry[],
+  headers = {},
+) {
+  expect(await server.push(labels, entries, headers)).toEqual({ status: 204, text: "" });
+}
+
+/** Runs axe on the page as it is, in both themes. */
+export async function expectAccessible(page: Page) {
+  await page.evaluate(`window.axe || (() => { ${AXE} })()`);
+  for (const colorScheme of ["dark", "light"] as const) {
+    await page.emulateMedia({ colorScheme });
+    await expect(page.locator("html")).toHaveAttribute("data-theme", colorScheme);
+    const { violations } = await page.evaluate<AxeResults>(
+      "axe.run({ resultTypes: ['violations'], preload: false })",
+    );
+    const found = violations.map(
+      ({ id, nodes }) => `${colorScheme}: ${id}: ${nodes[0]?.html} ${nodes[0]?.failureSummary}`,
+    );
+    expect(found).toEqual([]);
+  }
+}

@@ -1,0 +1,82 @@
+// Live tail: a websocket that reconnects, and resumes after the last line.
+
+import { isoTime, SECOND } from "../time/range";
+import { address, waitForServer } from "./http";
+import type { Labels, Row } from "./logs";
+
+/** Lines from the past that a connection starts with. After a longer interruption, the older ones are missing. */
+const BACKLOG = 500;
+const RECONNECT_DELAY = 2 * SECOND;
+
+export interface TailListener {
+  /** Oldest first. */
+  onRows(rows: Row[]): void;
+  /** `problem` is empty while the tail is connected. */
+  onState(problem: string): void;
+  onGap(): void;
+}
+
+interface Frame {
+  streams?: { stream: Labels; values: [string, string][] }[];
+  dropped_entries?: unknown[];
+}
+
+/** Returns a function that ends the tail. */
+export function followLogs(tenant: string, query: string, start: number, listener: TailListener): () => void {
+  // The newest time so far, and its rows: a new connection sends them again.
+  let newest = 0n;
+  let seen = new Set<string>();
+  let socket: WebSocket;
+  let timer: ReturnType<typeof setTimeout>;
+
+  function connect() {
+    const parameters = { query, tenant: tenant || undefined, limit: BACKLOG };
+    const url = address("loki/api/v1/tail", {
+      ...parameters,
+      start: newest ? String(newest) : isoTime(start),
+    });
+    url.protocol = url.protocol.replace("http", "ws");
+    // The backlog is complete if it begins with a row that is known.
+    let expectsKnownRow = newest > 0n;
+    socket = new WebSocket(url);
+    socket.onopen = () => listener.onState("");
+    socket.onmessage = ({ data }) => {
+      const frame: Frame = JSON.parse(data);
+      const rows = rowsOf(frame);
+      if (frame.dropped_entries?.length || (expectsKnownRow && rows[0] && BigInt(rows[0].time) > newest)) {
+        listener.onGap();
+      }
+      expectsKnownRow &&= rows.length === 0;
+      listener.onRows(rows.filter(isNew));
+    };
+    socket.onclose = ({ reason }) => {
+      listener.onState(reason || "the connection was lost");
+      void waitForServer();
+      timer = setTimeout(connect, RECONNECT_DELAY);
+    };
+  }
+
+  function isNew(row: Row): boolean {
+    const time = BigInt(row.time);
+    if (time < newest) return true;
+    if (time > newest) [newest, seen] = [time, new Set()];
+    const identity = JSON.stringify([row.labels, row.line]);
+    if (seen.has(identity)) return false;
+    if (seen.size < BACKLOG) seen.add(identity);
+    return true;
+  }
+
+  connect();
+  return () => {
+    clearTimeout(timer);
+    socket.onclose = null;
+    socket.close();
+  };
+}
+
+/** A tail does not tell the labels of the stream from metadata and parsed fields. */
+function rowsOf(frame: Frame): Row[] {
+  return (frame.streams ?? []).flatMap(({ stream, values }) =>
+    values.map(([time, line]) => ({ time, line, labels: stream })),
+  );
+}

@@ -1,0 +1,40 @@
+// The question that Explore answers, and the ways to change it.
+
+import { computed } from "@preact/signals";
+import { kindOf, toQuery } from "../logql/text";
+import { adjust, rangeOrProblem, runTime, view } from "../state/view";
+import type { Range } from "../time/range";
+
+export interface Search {
+  query: string;
+  range: Range;
+  /** Differs for each run, so that Run reads a fixed range again. */
+  runTime: number;
+}
+
+export const query = computed(() => toQuery(view.value.q));
+export const isMetric = computed(() => kindOf(query.value) === "metric");
+export const isLive = computed(() => view.value.live !== "" && !isMetric.value);
+
+/** Missing if the range is invalid. */
+export const search = computed((): Search | undefined => {
+  const range = rangeOrProblem.value;
+  return typeof range === "string" ? undefined : { query: query.value, range, runTime: runTime.value };
+});
+
+const columnText = computed(() => view.value.columns);
+export const columns = computed(() => columnText.value.split(",").filter((name) => name !== ""));
+
+export function toggleColumn(name: string) {
+  const others = columns.value.filter((column) => column !== name);
+  adjust({ columns: (others.length < columns.value.length ? others : [...others, name]).join(",") });
+}
+
+export function moveColumnLeft(name: string) {
+  const others = columns.value.filter((column) => column !== name);
+  adjust({ columns: others.toSpliced(columns.value.indexOf(name) - 1, 0, name).join(",") });
+}
+
+export function togglePanel(panel: string) {
+  adjust({ panel: view.value.panel === panel && !view.value.row ? "" : panel, row: "" });
+}

@@ -1,0 +1,222 @@
+// The figures that tenants are billed by. Days and months are those of UTC.
+
+import { useState } from "preact/hooks";
+import { now } from "../api/http";
+import {
+  readCostlyQueries,
+  readUsage,
+  readUsageOfAll,
+  type UsageGroup,
+  type UsageReport,
+} from "../api/operations";
+import { shorten } from "../lines/summary";
+import { ALL_SERVICES } from "../logql/text";
+import { csvLine, download } from "../panels/files";
+import { Button } from "../parts/Button";
+import { Link, Meter } from "../parts/Parts";
+import { Problem, Warnings } from "../parts/Problem";
+import { useResource } from "../state/resource";
+import { formatBytes, formatCount, plural } from "../time/format";
+import { HOUR, isoTime } from "../time/range";
+import { Card, Cards, Section, Table } from "./Layout";
+import styles from "./Pages.module.css";
+import { PatternLink } from "./Patterns";
+import { mine } from "./trends";
+
+const GROUPS = { service: "Service", day: "Day", key: "Key", tenant: "Tenant" };
+const MONTHS = 13;
+/** The CSV file has all. */
+const LISTED_ROWS = 100;
+const TOP = 5;
+
+export function TenantUsage() {
+  const [by, setBy] = useState<UsageGroup>("service");
+  const { days, picker } = useMonth("Month");
+  const { data, error, isLoading, reload } = useResource(
+    (caller) => readUsage(caller, { ...days, by }),
+    [days, by],
+  );
+  const dropped = Object.entries(data?.total.dropped ?? {}).map(
+    ([why, { bytes }]) => `${why}: ${formatBytes(bytes)}`,
+  );
+  const tools = (
+    <>
+      {(["service", "day", "key"] as const).map((group) => (
+        <Button key={group} aria-pressed={group === by} onClick={() => setBy(group)}>
+          By {group}
+        </Button>
+      ))}
+      {picker}
+      <Button
+        icon="download"
+        label="Save the usage as CSV"
+        onClick={() => data && save(data, by, days.from)}
+      />
+    </>
+  );
+  return (
+    <>
+      <Section title="Usage" tools={tools}>
+        <Problem error={error} retry={reload} />
+        {data && (
+          <Cards>
+            <Card title="Pushed" value={formatBytes(data.total.pushedBytes)} />
+            <Card title="Dropped" value={formatBytes(data.total.droppedBytes)}>
+              {shorten(dropped.join(", "), 300)}
+            </Card>
+            <Card title="Stored" value={formatBytes(data.total.storedBytes)}>
+              before compression
+            </Card>
+            <Card title="Scanned" value={formatBytes(data.total.scannedBytes)}>
+              by {plural(data.total.queries, "query", "queries")}
+            </Card>
+          </Cards>
+        )}
+        {data && !isLoading && <UsageTable report={data} by={by} />}
+      </Section>
+      <CostlyQueries days={days} />
+      <NoisyPatterns />
+    </>
+  );
+}
+
+export function AllTenants() {
+  const { days, picker } = useMonth("Month of all tenants");
+  const { data, error, reload } = useResource(
+    (caller) => readUsageOfAll(caller, { ...days, by: "tenant" }),
+    [days],
+  );
+  const tools = (
+    <>
+      {picker}
+      <Button
+        icon="download"
+        label="Save all tenants as CSV"
+        onClick={() => data && save(data, "tenant", days.from)}
+      />
+    </>
+  );
+  return (
+    <Section title="All tenants" tools={tools}>
+      <Problem error={error} retry={reload} />
+      {data && <UsageTable report={data} by="tenant" />}
+    </Section>
+  );
+}
+
+function useMonth(label: string) {
+  const [back, setBack] = useState(0);
+  const today = new Date(now());
+  const day = (months: number, date: number) =>
+    isoTime(Date.UTC(today.getUTCFullYear(), today.getUTCMonth() - months, date)).slice(0, 10);
+  const picker = (
+    <select aria-label={label} onChange={(event) => setBack(event.currentTarget.selectedIndex)}>
+      {Array.from({ length: MONTHS }, (_, months) => (
+        <option key={day(months, 1)}>{day(months, 1).slice(0, 7)}</option>
+      ))}
+    </select>
+  );
+  // Day 0 of the next month is the last of this one.
+  return { days: { from: day(back, 1), to: day(back - 1, 0) }, picker };
+}
+
+function UsageTable({ report, by }: { report: UsageReport; by: UsageGroup }) {
+  const rows =
+    by === "day" ? report.rows.toReversed() : report.rows.toSorted((a, b) => b.pushedBytes - a.pushedBytes);
+  const most = rows.reduce((bytes, row) => Math.max(bytes, row.pushedBytes), 1);
+  if (rows.length === 0)
+    return <p class="muted">Nothing is counted for this month. Counts are up to a minute old.</p>;
+  return (
+    <>
+      <Warnings texts={report.warnings} />
+      <Table
+        name={`Usage by ${by}`}
+        titles={[GROUPS[by], "Share", "Pushed#", "Dropped#", "Stored#", "Scanned#"]}
+      >
+        {rows.slice(0, LISTED_ROWS).map((row) => (
+          <tr key={row[by]}>
+            <td>
+              {by === "tenant" ? (
+                <Link to={{ tenant: row.tenant }}>{row.tenant}</Link>
+              ) : (
+                shorten(row[by] ?? "", 100) || (
+                  <span class="muted">{by === "key" ? "no key" : "several, or unknown"}</span>
+                )
+              )}
+            </td>
+            <td class={styles.share}>
+              <Meter share={row.pushedBytes / most} />
+            </td>
+            <td class="number">{formatBytes(row.pushedBytes)}</td>
+            <td class="number">{formatBytes(row.droppedBytes)}</td>
+            <td class="number">{formatBytes(row.storedBytes)}</td>
+            <td class="number">{formatBytes(row.scannedBytes)}</td>
+          </tr>
+        ))}
+      </Table>
+      {rows.length > LISTED_ROWS && <p class="muted">The CSV file has all {plural(rows.length, "row")}.</p>}
+    </>
+  );
+}
+
+function save({ rows }: UsageReport, by: UsageGroup, from: string) {
+  const lines = rows.map((row) => [
+    row[by] ?? "",
+    row.pushedBytes,
+    row.droppedBytes,
+    row.storedBytes,
+    row.scannedBytes,
+  ]);
+  const titles = [by, "pushed_bytes", "dropped_bytes", "stored_bytes", "scanned_bytes"];
+  download(`larch-usage-${from.slice(0, 7)}.csv`, [titles, ...lines].map(csvLine));
+}
+
+function CostlyQueries({ days }: { days: { from: string; to: string } }) {
+  const { data, error, reload } = useResource(
+    (caller) => readCostlyQueries(caller, { ...days, limit: TOP }),
+    [days],
+  );
+  if (data?.length === 0) return null;
+  return (
+    <Section title="Costliest queries">
+      <Problem error={error} retry={reload} />
+      <Table name="Queries" titles={["Query", "Key", "Runs#", "Scanned#"]}>
+        {data?.map(({ query, key, runs, scannedBytes }) => (
+          <tr key={key + query}>
+            <td>
+              <Link class={styles.plainLink} to={{ page: "explore", q: query }}>
+                <code>{shorten(query)}</code>
+              </Link>
+            </td>
+            <td>{key}</td>
+            <td class="number">{formatCount(runs)}</td>
+            <td class="number">{formatBytes(scannedBytes)}</td>
+          </tr>
+        ))}
+      </Table>
+    </Section>
+  );
+}
+
+function NoisyPatterns() {
+  const { data, error, reload } = useResource(
+    (caller) => mine(caller, ALL_SERVICES, { start: now() - HOUR, end: now() }),
+    [],
+  );
+  if (data?.trends.length === 0) return null;
+  return (
+    <Section title="Noisiest patterns of the last hour">
+      <Problem error={error} retry={reload} />
+      <Table name="Patterns" titles={["Pattern", "Lines#"]}>
+        {data?.trends.slice(0, TOP).map(({ pattern, total }) => (
+          <tr key={pattern}>
+            <td>
+              <PatternLink pattern={pattern} selector={ALL_SERVICES} range={{ from: "now-1h", to: "now" }} />
+            </td>
+            <td class="number">{formatCount(total)}</td>
+          </tr>
+        ))}
+      </Table>
+    </Section>
+  );
+}

@@ -1,0 +1,40 @@
+// The current search as commands for a shell.
+
+import { address } from "../api/http";
+import { isMetric, type Search } from "../explore/search";
+import { principal, tenant } from "../state/session";
+import { view } from "../state/view";
+import { durationText, isoTime } from "../time/range";
+import { metricStep } from "./series";
+
+export function curlHeaders(): string[] {
+  const headers = tenant.value ? [`-H ${shellQuote(`X-Scope-OrgID: ${tenant.value}`)}`] : [];
+  return principal.value?.access_control ? [...headers, '-H "Authorization: Bearer $LARCH_TOKEN"'] : headers;
+}
+
+export function curlCommand({ query, range }: Search): string {
+  const direction = view.value.order === "oldest" ? " -d direction=forward" : "";
+  const shape = isMetric.value ? `-d step=${durationText(metricStep(range))}` : `-d limit=1000${direction}`;
+  return [
+    `curl -G ${shellQuote(address("loki/api/v1/query_range").href)}`,
+    ...curlHeaders(),
+    `--data-urlencode ${shellQuote(`query=${query}`)}`,
+    `-d start=${isoTime(range.start)} -d end=${isoTime(range.end)} ${shape}`,
+  ].join(" \\\n  ");
+}
+
+/** `larchctl` reads its credential from the environment or a profile. */
+export function larchctlCommand({ query, range }: Search, command: "query" | "export" = "query"): string {
+  const words = ["larchctl", command, shellQuote(query)];
+  if (command === "export") words.push("lines.jsonl.zst");
+  else if (isMetric.value) words.push("--step", durationText(metricStep(range)));
+  else if (view.value.order === "oldest") words.push("--forward");
+  words.push("--from", isoTime(range.start), "--to", isoTime(range.end));
+  words.push("--addr", shellQuote(address("").href.replace(/\/$/, "")));
+  if (tenant.value) words.push("--tenant", shellQuote(tenant.value));
+  return words.join(" ");
+}
+
+function shellQuote(text: string): string {
+  return /^[\w:/.-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+}

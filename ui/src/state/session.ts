@@ -1,0 +1,90 @@
+// The caller: who is signed in, which tenant they look at, and what they may use.
+
+import { computed, signal } from "@preact/signals";
+import { ApiError, getJson, isOnline, rejections, request } from "../api/http";
+import { queryHistory } from "./preferences";
+import { view } from "./view";
+
+export type Role = "read" | "write" | "rules" | "delete" | "monitor" | "admin";
+
+export interface Grant {
+  tenants?: string[];
+  roles: Role[];
+  selectors?: string[];
+}
+
+export interface Principal {
+  access_control: boolean;
+  multi_tenant: boolean;
+  default_tenant: string | null;
+  name: string;
+  can_log_out: boolean;
+  grants: Grant[];
+}
+
+type Session =
+  | { state: "loading" | "signed out" }
+  | { state: "failed"; error: unknown }
+  | { state: "signed in"; principal: Principal };
+
+export const session = signal<Session>({ state: "loading" });
+export const principal = computed(() =>
+  session.value.state === "signed in" ? session.value.principal : undefined,
+);
+
+/** The tenants that the caller may read. With `any`, also others. */
+export const tenants = signal<{ tenants: string[]; any: boolean } | undefined>(undefined);
+
+/** Empty on a server without tenants, and while the caller has none. */
+export const tenant = computed(() => {
+  if (!principal.value?.multi_tenant) return "";
+  return view.value.tenant || principal.value.default_tenant || tenants.value?.tenants[0] || "";
+});
+
+/** Loads the session now, and again when a request is rejected or the server returns. */
+export function watchSession() {
+  rejections.subscribe(() => {
+    if (session.peek().state !== "signed out") void loadSession();
+  });
+  isOnline.subscribe((online) => {
+    if (online && session.peek().state === "failed") void loadSession();
+  });
+}
+
+let isLoading = false;
+
+export async function loadSession() {
+  if (isLoading) return;
+  isLoading = true;
+  try {
+    const caller = await getJson<Principal>("larch/api/v1/whoami", {});
+    session.value = { state: "signed in", principal: caller };
+    if (caller.multi_tenant) void loadTenants();
+  } catch (error) {
+    if (error instanceof ApiError && error.status === 401) session.value = { state: "signed out" };
+    else if (!principal.peek()) session.value = { state: "failed", error };
+  }
+  isLoading = false;
+}
+
+/** Without the list, the user can still type a name. */
+export async function loadTenants() {
+  const unknown = { tenants: [], any: true };
+  tenants.value = await getJson<typeof tenants.value>("larch/api/v1/tenants", {}).catch(() => unknown);
+}
+
+export async function signOut() {
+  // Queries can hold names and ids that the next user of this browser must not see.
+  queryHistory.value = [];
+  await request("logout", { method: "POST" });
+  location.assign("./");
+}
+
+/** Whether the caller has the role for the current tenant. `whole` leaves out grants with selectors. */
+export function may(role: Role, part: "some" | "whole" = "some"): boolean {
+  return (principal.value?.grants ?? []).some(({ tenants = [], roles, selectors = [] }) => {
+    if (role === "monitor" || role === "admin") return roles.includes(role) || roles.includes("admin");
+    const hasTenant = !tenant.value || tenants.includes("*") || tenants.includes(tenant.value);
+    return roles.includes(role) && hasTenant && (part === "some" || selectors.length === 0);
+  });
+}
