@@ -2,6 +2,9 @@
 //!
 //! Each process counts its own bytes, and writes the number to `.access/scanned/<day>/<key>/<process>`. It adds the numbers
 //! of the other processes, so a cluster overshoots a budget by what it scans between two exchanges.
+//!
+//! The daily usage has the same bytes, but a budget cannot use it: it is up to a minute old, lacks the charge for failed
+//! pieces, and its objects have all tenants, which is too much to read while a query waits.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -18,6 +18,11 @@ pub trait Authority: Send + Sync {
     /// Counts scanned bytes. Fails once the daily budget is used up.
     fn charge(&self, bytes: u64) -> Result<(), Denial>;
 
+    /// The name of the caller's credential in reports of usage. It is empty while access control is off.
+    fn credential_name(&self) -> String {
+        String::new()
+    }
+
     /// Fails unless the caller may use all streams of the tenant.
     fn require_whole(&self, tenant: &TenantId) -> Result<(), Denial> {
         if self.policy(tenant)?.is_restricted() {

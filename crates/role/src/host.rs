@@ -17,6 +17,7 @@ use larch_types::Address;
 use larch_wal::Dir;
 
 use crate::tenant_limits::TenantLimits;
+use crate::usage::UsageMeter;
 
 /// Everything that the process provides to its roles.
 #[derive(Clone)]
@@ -26,6 +27,8 @@ pub struct Host {
     pub settings: Arc<SharedSettings>,
     pub limits: TenantLimits,
     pub tenancy: Tenancy,
+    /// Counts the bytes that tenants push and scan.
+    pub usage: UsageMeter,
     pub open_dir: OpenDir,
     pub store: Store,
     /// The catalog of stored segments.

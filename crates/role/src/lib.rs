@@ -30,9 +30,16 @@
 //! Every service waits for this crate to compile, so it stays small. It never starts anything and knows no role.
 
 mod host;
+mod overview;
 mod role;
 mod tenant_limits;
+mod usage;
 
 pub use host::{Host, OpenDir};
+pub use overview::{MemberOverview, OverviewPart, ProcessOverview};
 pub use role::{Role, Service};
 pub use tenant_limits::TenantLimits;
+pub use usage::{
+    Amount, DayUsage, OTHER_TENANTS, OTHERS, QueryCost, QueryName, TenantUsage, UsageItem, UsageMeter,
+    selected_service,
+};

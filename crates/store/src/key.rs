@@ -8,6 +8,7 @@
 //! <prefix>/<tenant>/{rules,alerts,deletes,usage,pins}/<part>[/<part>]
 //! <prefix>/.nodes/<name>
 //! <prefix>/.marks/<name>
+//! <prefix>/.usage/<day>/<name>
 //! <prefix>/.access/<part>[/<part>...]
 //! ```
 //!
@@ -20,7 +21,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use larch_proto::Partition;
-use larch_types::{FactId, SegmentId, TenantId};
+use larch_types::{Day, FactId, SegmentId, TenantId};
 
 /// Kind of a fact in the catalog.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -154,7 +155,12 @@ impl Key {
         Self { tenant: None, path: Folder::access(parts).0 }
     }
 
-    /// The tenant that owns the object. The node registry, marks and objects of access control have none.
+    /// An object with the usage of all tenants on one day. The name is encoded.
+    pub fn usage(day: Day, name: &str) -> Self {
+        Self { tenant: None, path: format!("{}/{day}/{}", Folder::usage().0, encoded(name)).into() }
+    }
+
+    /// The tenant that owns the object. Objects in folders that start with a dot have none.
     pub fn tenant(&self) -> Option<&TenantId> {
         self.tenant.as_ref()
     }
@@ -177,6 +183,11 @@ impl Folder {
 
     pub(crate) fn marks() -> Self {
         Self(".marks".into())
+    }
+
+    /// Contains one folder per day with usage.
+    pub fn usage() -> Self {
+        Self(".usage".into())
     }
 
     /// A folder of access control. Each part is encoded.

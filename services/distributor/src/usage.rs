@@ -1,38 +1,58 @@
-//! Counts how much each tenant has pushed since the process started, for billing.
+//! Counts the rows of pushes for billing: in the daily usage, and in the metrics by `usage_labels`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::Arc;
 
+use larch_role::{Amount, OTHERS, UsageItem, UsageMeter};
 use larch_telemetry::{Counter, Family, MAX_SERIES, Registry, Spec};
-use larch_types::{Labels, TenantId};
+use larch_types::{Labels, TenantId, Timestamp};
 use parking_lot::Mutex;
-use serde_json::{Value as Json, json};
 
-use crate::metrics::{Reason, Volume};
+use crate::metrics::Volume;
+use crate::service_name::SERVICE_NAME;
 
-/// A label and its value by which rows are counted. The value is empty if a stream does not have the label.
-pub(crate) type UsageLabel = (String, String);
-
-/// Usage of all tenants.
+/// Counts the pushes of all tenants.
 pub(crate) struct UsageTracker {
-    tenants: Mutex<BTreeMap<TenantId, Usage>>,
-    /// Number of tracked label values of all tenants.
-    values: AtomicUsize,
+    meter: UsageMeter,
+    series: Mutex<AllSeries>,
     /// Without tenants, there is nobody to leave room for.
     has_tenants: bool,
     bytes: Family<Counter, 3>,
     lines: Family<Counter, 3>,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Usage {
-    accepted: Volume,
-    discarded: BTreeMap<&'static str, Volume>,
-    /// Usage by label and value.
-    tracked: BTreeMap<String, BTreeMap<String, Volume>>,
-    /// Number of values in `tracked`, without [`OTHERS`].
+/// Counts the rows of one push, on the day of its arrival.
+#[derive(Clone)]
+pub(crate) struct PushUsage {
+    tracker: Arc<UsageTracker>,
+    tenant: TenantId,
+    /// The name of the writer's credential.
+    key: String,
+    now: Timestamp,
+}
+
+/// The rows of a stream that have passed all checks, and the names under which they count.
+#[derive(Debug)]
+pub(crate) struct StreamUsage {
+    service: String,
+    /// Each of the tenant's `usage_labels` with its value, which is empty if the stream lacks the label.
+    labels: Vec<(String, String)>,
+    volume: Volume,
+}
+
+/// The label values that have a series in a metric.
+#[derive(Default)]
+struct AllSeries {
+    tenants: BTreeMap<TenantId, TenantSeries>,
+    /// Sum over all tenants.
     values: usize,
-    /// User agents that have a series.
+}
+
+#[derive(Default)]
+struct TenantSeries {
+    by_label: BTreeMap<String, BTreeSet<String>>,
+    /// Number of values in `by_label`.
+    values: usize,
     agents: BTreeSet<String>,
 }
 
@@ -44,8 +64,6 @@ const MAX_VALUES: usize = 1_000;
 const MAX_ALL_VALUES: usize = MAX_SERIES / 5 * 4;
 /// Maximum number of user agents per tenant: a few shippers in a few versions each.
 const MAX_AGENTS: usize = 32;
-/// Name for everything beyond the limits. Real label values do not look like this.
-const OTHERS: &str = "(others)";
 /// Maximum length of a label value; longer ones are truncated.
 const MAX_VALUE_BYTES: usize = 256;
 
@@ -60,103 +78,132 @@ const LINES: Spec<3> = Spec {
     labels: ["tenant", "label", "value"],
 };
 
-/// Returns the tracked label values of a stream.
-pub(crate) fn tracked(names: &[String], labels: &Labels) -> Vec<UsageLabel> {
-    let value = |name: &String| {
-        let value = labels.get(name).unwrap_or_default();
-        (name.clone(), value[..value.floor_char_boundary(MAX_VALUE_BYTES)].to_owned())
-    };
-    names.iter().map(value).collect()
+impl UsageTracker {
+    pub(crate) fn new(meter: UsageMeter, has_tenants: bool, metrics: &Registry) -> Self {
+        let (bytes, lines) = (metrics.counter(BYTES), metrics.counter(LINES));
+        Self { meter, series: Mutex::default(), has_tenants, bytes, lines }
+    }
+
+    /// Returns the value as the metrics show it.
+    fn series_of<'a>(&self, tenant: &TenantId, label: &str, value: &'a str) -> &'a str {
+        let mut all = self.series.lock();
+        let used = all.values;
+        let Some(own) = all.of(tenant) else { return OTHERS };
+        let reserved = if self.has_tenants { own.values } else { 0 };
+        let values = own.by_label.entry(label.to_owned()).or_default();
+        if values.contains(value) {
+            return value;
+        }
+        if values.len() >= MAX_VALUES || reserved + used >= MAX_ALL_VALUES {
+            return OTHERS;
+        }
+        values.insert(value.to_owned());
+        own.values += 1;
+        all.values += 1;
+        value
+    }
 }
 
-impl UsageTracker {
-    pub(crate) fn new(has_tenants: bool, metrics: &Registry) -> Self {
-        Self {
-            tenants: Mutex::default(),
-            values: AtomicUsize::new(0),
-            has_tenants,
-            bytes: metrics.counter(BYTES),
-            lines: metrics.counter(LINES),
+impl AllSeries {
+    fn of(&mut self, tenant: &TenantId) -> Option<&mut TenantSeries> {
+        let has_room = self.tenants.len() < MAX_TENANTS || self.tenants.contains_key(tenant);
+        has_room.then(|| self.tenants.entry(tenant.clone()).or_default())
+    }
+}
+
+impl PushUsage {
+    pub(crate) fn new(tracker: &Arc<UsageTracker>, tenant: &TenantId, key: String, now: Timestamp) -> Self {
+        Self { tracker: Arc::clone(tracker), tenant: tenant.clone(), key, now }
+    }
+
+    /// Counts rows that a quorum of ingesters has acknowledged. Those that the ingesters had already count as dropped.
+    pub(crate) fn stored(&self, stream: &StreamUsage, duplicates: Volume) {
+        let StreamUsage { service, labels, .. } = stream;
+        let (volume, repeated) = split_off(stream.volume, duplicates);
+        if repeated.rows > 0 {
+            let (service, key, reason) = (service.clone(), self.key.clone(), "duplicate".to_owned());
+            self.add(UsageItem::Dropped { service, key, reason }, repeated);
+        }
+        self.add(UsageItem::Stored { service: service.clone(), key: self.key.clone() }, volume);
+        for (label, value) in labels {
+            self.add(UsageItem::Labelled { label: label.clone(), value: value.clone() }, volume);
+            let series = [self.tenant.as_str(), label, self.tracker.series_of(&self.tenant, label, value)];
+            self.tracker.bytes.with(series).add(volume.bytes());
+            self.tracker.lines.with(series).add(volume.rows);
         }
     }
 
-    /// Counts rows that were stored.
-    pub(crate) fn accepted(&self, tenant: &TenantId, volume: Volume, tracked: &[UsageLabel]) {
-        self.change(tenant, |usage| {
-            usage.accepted.add(volume);
-            for (label, value) in tracked {
-                let values = usage.tracked.entry(label.clone()).or_default();
-                let is_new = !values.contains_key(value);
-                let reserved = if self.has_tenants { usage.values } else { 0 };
-                let has_room = values.len() < MAX_VALUES
-                    && reserved + self.values.load(Ordering::Relaxed) < MAX_ALL_VALUES;
-                if is_new && has_room {
-                    usage.values += 1;
-                    self.values.fetch_add(1, Ordering::Relaxed);
-                }
-                let value = if !is_new || has_room { value.as_str() } else { OTHERS };
-                values.entry(value.to_owned()).or_default().add(volume);
-                let labels = [tenant.as_str(), label.as_str(), value];
-                self.bytes.with(labels).add(volume.bytes());
-                self.lines.with(labels).add(volume.rows);
-            }
-        });
+    /// Counts rows that a limit has refused, or a rule has removed. `labels` are those of their stream, if they are known.
+    pub(crate) fn dropped(&self, labels: Option<&Labels>, reason: &str, volume: Volume) {
+        let service = labels.map(|labels| value_of(labels, SERVICE_NAME)).unwrap_or_default();
+        self.add(UsageItem::Dropped { service, key: self.key.clone(), reason: reason.to_owned() }, volume);
     }
 
-    pub(crate) fn discarded(&self, tenant: &TenantId, reason: Reason, volume: Volume) {
-        self.change(tenant, |usage| usage.discarded.entry(reason.label()).or_default().add(volume));
+    /// Counts rows that have passed all checks, but are not acknowledged.
+    pub(crate) fn dropped_stream(&self, stream: &StreamUsage, reason: &str) {
+        let (service, key, reason) = (stream.service.clone(), self.key.clone(), reason.to_owned());
+        self.add(UsageItem::Dropped { service, key, reason }, stream.volume);
     }
 
     /// Returns the label of a user agent in metrics.
-    pub(crate) fn agent_label<'a>(&self, tenant: &TenantId, agent: &'a str) -> &'a str {
-        let mut label = OTHERS;
-        self.change(tenant, |Usage { agents, .. }| {
-            if agents.contains(agent) || (agents.len() < MAX_AGENTS && agents.insert(agent.to_owned())) {
-                label = agent;
-            }
-        });
-        label
+    pub(crate) fn agent_label<'a>(&self, agent: &'a str) -> &'a str {
+        let mut all = self.tracker.series.lock();
+        let Some(TenantSeries { agents, .. }) = all.of(&self.tenant) else { return OTHERS };
+        let has_series =
+            agents.contains(agent) || (agents.len() < MAX_AGENTS && agents.insert(agent.to_owned()));
+        if has_series { agent } else { OTHERS }
     }
 
-    fn change(&self, tenant: &TenantId, change: impl FnOnce(&mut Usage)) {
-        let mut tenants = self.tenants.lock();
-        if tenants.contains_key(tenant) || tenants.len() < MAX_TENANTS {
-            change(tenants.entry(tenant.clone()).or_default());
-        }
-    }
-
-    /// Returns the usage of one tenant.
-    pub(crate) fn of_tenant(&self, tenant: &TenantId) -> Json {
-        let tenants = self.tenants.lock();
-        let usage = tenants.get(tenant).cloned().unwrap_or_default();
-        let mut shown = totals(tenant, &usage);
-        let values = |values: BTreeMap<String, Volume>| -> Json {
-            values.into_iter().map(|(value, volume)| (value, numbers(volume))).collect()
-        };
-        let labels: Json =
-            usage.tracked.into_iter().map(|(label, by_value)| (label, values(by_value))).collect();
-        if let Some(fields) = shown.as_object_mut() {
-            fields.insert("labels".to_owned(), labels);
-        }
-        shown
-    }
-
-    /// Returns the totals of all tenants, without label values.
-    pub(crate) fn of_all(&self) -> Json {
-        let tenants = self.tenants.lock();
-        tenants.iter().map(|(tenant, usage)| totals(tenant, usage)).collect()
+    fn add(&self, item: UsageItem, volume: Volume) {
+        let amount = Amount { bytes: volume.bytes(), count: volume.rows };
+        self.tracker.meter.add(self.now, &self.tenant, item, amount);
     }
 }
 
-fn totals(tenant: &TenantId, usage: &Usage) -> Json {
-    let discarded: Json =
-        usage.discarded.iter().map(|(reason, volume)| ((*reason).to_owned(), numbers(*volume))).collect();
-    json!({ "tenant": tenant.as_str(), "accepted": numbers(usage.accepted), "discarded": discarded })
+impl StreamUsage {
+    pub(crate) fn new(labels: &Labels, usage_labels: &[String], volume: Volume) -> Self {
+        let service = value_of(labels, SERVICE_NAME);
+        let labels = usage_labels.iter().map(|name| (name.clone(), value_of(labels, name))).collect();
+        Self { service, labels, volume }
+    }
 }
 
-fn numbers(volume: Volume) -> Json {
-    let Volume { rows, line_bytes, metadata_bytes } = volume;
-    json!({ "lines": rows, "lineBytes": line_bytes, "metadataBytes": metadata_bytes })
+/// Counts the streams of a push if it is cancelled while ingesters write it. They may store the rows all the same, so a
+/// client must not hide them by hanging up.
+pub(crate) struct Unanswered<'a> {
+    pub(crate) usage: &'a PushUsage,
+    pub(crate) streams: Vec<&'a StreamUsage>,
+}
+
+impl Unanswered<'_> {
+    pub(crate) fn answered(mut self) {
+        self.streams.clear();
+    }
+}
+
+impl Drop for Unanswered<'_> {
+    fn drop(&mut self) {
+        for stream in &self.streams {
+            self.usage.dropped_stream(stream, "client_disconnected");
+        }
+    }
+}
+
+/// Splits rows into new and repeated ones. Ingesters do not measure the metadata of duplicates, so these get their share.
+fn split_off(all: Volume, duplicates: Volume) -> (Volume, Volume) {
+    let (rows, line_bytes) = (duplicates.rows.min(all.rows), duplicates.line_bytes.min(all.line_bytes));
+    let metadata_bytes = all.metadata_bytes * rows / all.rows.max(1);
+    let new = Volume {
+        rows: all.rows - rows,
+        line_bytes: all.line_bytes - line_bytes,
+        metadata_bytes: all.metadata_bytes - metadata_bytes,
+    };
+    (new, Volume { rows, line_bytes, metadata_bytes })
+}
+
+fn value_of(labels: &Labels, name: &str) -> String {
+    let value = labels.get(name).unwrap_or_default();
+    value[..value.floor_char_boundary(MAX_VALUE_BYTES)].to_owned()
 }
 
 #[cfg(test)]
@@ -166,60 +213,22 @@ mod tests {
     const ROW: Volume = Volume { rows: 1, line_bytes: 10, metadata_bytes: 2 };
 
     #[test]
-    fn tenants_labels_and_reasons() {
+    fn series_are_bounded() {
         let metrics = Registry::default();
-        let tracker = UsageTracker::new(true, &metrics);
-        let (tenant, other): (TenantId, TenantId) = ("t".parse().unwrap(), "u".parse().unwrap());
-        let labels = Labels::from_pairs([("team", "red"), ("app", "a")]).unwrap();
-        let names = ["team".to_owned(), "env".to_owned()];
-        let tracked = tracked(&names, &labels);
-        assert_eq!(tracked, [("team".to_owned(), "red".to_owned()), ("env".to_owned(), String::new())]);
-        tracker.accepted(&tenant, ROW, &tracked);
-        tracker.accepted(&tenant, ROW, &tracked);
-        tracker.discarded(&tenant, Reason::TooOld, ROW);
-        tracker.accepted(&other, ROW, &[]);
-        let one = json!({ "lines": 1, "lineBytes": 10, "metadataBytes": 2 });
-        let two = json!({ "lines": 2, "lineBytes": 20, "metadataBytes": 4 });
-        let discarded = json!({ "greater_than_max_sample_age": one.clone() });
-        assert_eq!(
-            tracker.of_tenant(&tenant),
-            json!({
-                "tenant": "t",
-                "accepted": two.clone(),
-                "discarded": discarded.clone(),
-                "labels": { "team": { "red": two.clone() }, "env": { "": two.clone() } },
-            })
-        );
-        assert_eq!(
-            tracker.of_all(),
-            json!([
-                { "tenant": "t", "accepted": two, "discarded": discarded },
-                { "tenant": "u", "accepted": one, "discarded": {} },
-            ])
-        );
-        let nobody = tracker.of_tenant(&"nobody".parse().unwrap());
-        assert_eq!(nobody["accepted"]["lines"], 0);
-        let text = metrics.encode(larch_telemetry::Format::Prometheus);
-        assert!(
-            text.contains(r#"larch_usage_bytes_total{tenant="t",label="team",value="red"} 24"#),
-            "{text}"
-        );
-    }
-
-    #[test]
-    fn values_are_bounded() {
-        let tracker = UsageTracker::new(true, &Registry::default());
-        let tenant: TenantId = "t".parse().unwrap();
-        for number in 0..MAX_VALUES + 5 {
-            tracker.accepted(&tenant, ROW, &[("id".to_owned(), number.to_string())]);
+        let tracker = Arc::new(UsageTracker::new(UsageMeter::default(), true, &metrics));
+        let usage = PushUsage::new(&tracker, &"t".parse().unwrap(), String::new(), Timestamp::EPOCH);
+        let long = "ä".repeat(300);
+        let numbers = (1..MAX_VALUES + 5).chain([1]).map(|number| number.to_string());
+        for value in [long.clone()].into_iter().chain(numbers) {
+            let labels = Labels::from_pairs([("id", value.as_str())]).unwrap();
+            usage.stored(&StreamUsage::new(&labels, &["id".to_owned()], ROW), Volume::default());
         }
-        tracker.accepted(&tenant, ROW, &[("id".to_owned(), "0".to_owned())]);
-        let usage = tracker.of_tenant(&tenant);
-        let values = usage["labels"]["id"].as_object().unwrap();
-        assert_eq!(values.len(), MAX_VALUES + 1);
-        assert_eq!(values[OTHERS]["lines"], 5);
-        assert_eq!(values["0"]["lines"], 2);
-        let long = Labels::from_pairs([("id", "ä".repeat(300).as_str())]).unwrap();
-        assert_eq!(tracked(&["id".to_owned()], &long)[0].1.len(), MAX_VALUE_BYTES);
+        let text = metrics.encode(larch_telemetry::Format::Prometheus);
+        assert_eq!(text.matches("larch_usage_bytes_total{").count(), MAX_VALUES + 1);
+        for (value, bytes) in [("1", 24), (OTHERS, 60), (&long[..MAX_VALUE_BYTES], 12)] {
+            let line =
+                format!("larch_usage_bytes_total{{tenant=\"t\",label=\"id\",value=\"{value}\"}} {bytes}\n");
+            assert!(text.contains(&line), "{line}");
+        }
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use larch_logql::MemoryPool;
 use larch_membership::Members;
-use larch_role::{Host, TenantLimits};
+use larch_role::{Host, TenantLimits, UsageMeter};
 use larch_rpc::Transport;
 use larch_runtime::{Env, StartError};
 use larch_store::{Deletes, Segments};
@@ -41,6 +41,8 @@ pub(crate) struct Deps {
     /// Memory of all queries and tails together.
     pub(crate) memory: Arc<MemoryPool>,
     pub(crate) metrics: Metrics,
+    /// Counts the backlogs of tails. Query-frontends count all other reads.
+    pub(crate) usage: UsageMeter,
     pub(crate) config: Config,
 }
 
@@ -49,6 +51,7 @@ impl Deps {
         Ok(Self {
             env: host.env.clone(),
             members: host.members.clone(),
+            usage: host.usage.clone(),
             ingesters: Ingesters::new(host),
             planner_suspects: planner_suspects(&host.env),
             transport: Arc::clone(&host.transport),

@@ -51,8 +51,13 @@ impl Frontend {
         let queue = Queue::new(host.env.clone(), queue_metrics, max_waiting, forget.to_std());
         let slow_threshold: Span = config.frontend.log_queries_longer_than;
         let reports_timing = config.frontend.query_stats_enabled;
-        let observer =
-            QueryObserver { env: host.env.clone(), metrics: metrics.clone(), slow_threshold, reports_timing };
+        let observer = QueryObserver {
+            env: host.env.clone(),
+            metrics: metrics.clone(),
+            usage: host.usage.clone(),
+            slow_threshold,
+            reports_timing,
+        };
         Arc::new(Self {
             env: host.env.clone(),
             tenancy: host.tenancy.clone(),

@@ -29,7 +29,7 @@ locals {
         Resource = [aws_s3_bucket.this.arn]
       },
       {
-        # All roles need these. Even distributors read and write keys and the audit log, below .access/.
+        # All roles need these. Even distributors read and write keys, the audit log and usage, below .access/ and .usage/.
         Sid      = "Objects"
         Effect   = "Allow"
         Action   = ["s3:GetObject", "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload"]

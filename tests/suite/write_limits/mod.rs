@@ -695,6 +695,6 @@ fn metrics_have_moved(larch: &ServerProcess, client: &mut Client) {
     let headers = [("X-Scope-OrgID", "lines")];
     let usage = client.get("/larch/api/v1/usage", &headers).expect("an answer");
     let usage: Value = serde_json::from_str(&usage.body).expect("JSON");
-    assert_eq!(usage["accepted"]["lines"], 2);
-    assert_eq!(usage["discarded"]["line_too_long"]["lines"], 2);
+    assert_eq!(usage["total"]["storedLines"], 2);
+    assert_eq!(usage["total"]["dropped"]["line_too_long"]["lines"], 2);
 }

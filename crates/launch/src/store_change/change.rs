@@ -10,6 +10,7 @@ use larch_store::{
 };
 use larch_telemetry::{Registry, Throttle};
 use larch_types::{FactId, TenantId};
+use larch_usage::copy_usage;
 use tracing::{info, warn};
 
 const LOG_PROGRESS_EVERY: Duration = Duration::from_secs(10);
@@ -109,7 +110,7 @@ impl Target {
         Ok(Verdict::Accept)
     }
 
-    /// Copies the keys, all tenants and the audit log of `local`, which is in `directory`. Can be interrupted and repeated.
+    /// Copies the keys, all tenants, the usage and the audit log of `local`, which is in `directory`. Can be interrupted and repeated.
     pub(super) async fn upload(&self, local: &Store, directory: &str) -> Result<(), String> {
         let task = format!("uploading the local store {directory} to {}", self.location);
         // Keeps the last failure visible while the bucket is away.
@@ -142,6 +143,10 @@ impl Target {
                      -common.storage.filesystem.chunks_directory={directory}`"
                 ));
             }
+        }
+        let usage = Box::pin(copy_usage(&self.env, (local, &self.store), &mut totals)).await;
+        for Finding { object, .. } in usage.map_err(|error| format!("{task} has failed: {error}"))? {
+            warn!(object, "an object with usage is damaged, so it is not uploaded");
         }
         let audit_log = copy_audit_log((local, &self.store), CopyDirection::Restore, &mut totals);
         Box::pin(audit_log).await.map_err(|error| format!("{task} has failed: {error}"))?;

@@ -14,6 +14,7 @@ use super::place::{Part, Share, place};
 use super::shortage::{self, Failures};
 use super::{Origin, SendResult, Sender, line_bytes};
 use crate::error::PushError;
+use crate::metrics::Volume;
 
 /// Each round rules out at least one ingester. A zone with more ingesters fails over during several pushes at once.
 const MAX_ROUNDS: usize = 8;
@@ -123,9 +124,9 @@ impl<'a> Delivery<'a> {
             places.push(of_share);
             calls.push(self.send_share(round, nodes, streams));
         }
-        let results = join_all(calls).await;
+        let (results, is_first_round) = (join_all(calls).await, self.last_error.is_none());
         for (places, result) in places.into_iter().zip(results) {
-            self.record(places, result);
+            self.record(places, result, is_first_round);
         }
     }
 
@@ -193,12 +194,17 @@ impl<'a> Delivery<'a> {
     }
 
     /// Notes the result for the streams at these places of the push.
-    fn record(&mut self, places: Vec<usize>, result: Result<ShareResult, CallError>) {
+    fn record(&mut self, places: Vec<usize>, result: Result<ShareResult, CallError>, is_first_round: bool) {
         match result {
             Ok(ShareResult { verdict: Ok(outcomes), .. }) => {
                 for (place, outcome) in places.into_iter().zip(outcomes) {
                     if let Some(refusal) = outcome.refusal {
                         self.fail(place, refusal.into(), outcome.reason);
+                    } else if is_first_round && outcome.duplicate_rows > 0 {
+                        // A later round can meet the rows of an earlier one, which the client has not repeated.
+                        let known = self.result.duplicates.entry(place).or_default();
+                        let (rows, line_bytes) = (outcome.duplicate_rows, outcome.duplicate_bytes);
+                        known.add(Volume { rows, line_bytes, metadata_bytes: 0 });
                     }
                 }
             }

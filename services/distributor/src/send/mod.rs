@@ -10,6 +10,7 @@ mod place;
 mod shortage;
 mod tenants;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use larch_membership::ServiceKind;
@@ -20,7 +21,7 @@ use larch_runtime::{FairQueue, Scope};
 use larch_types::{RequestId, TenantId, TraceContext};
 
 use crate::error::PushError;
-use crate::metrics::Metrics;
+use crate::metrics::{Metrics, Volume};
 use delivery::Delivery;
 use ingesters::Ingesters;
 use place::RingCache;
@@ -51,6 +52,8 @@ pub(crate) struct SendResult {
     pub(crate) failure: Option<CallError>,
     /// Indexes of streams that are not stored, in ascending order, with the reason.
     pub(crate) failed: Vec<(usize, Option<RefusalReason>)>,
+    /// The rows that the ingesters had already, by the index of their stream. Their metadata is not measured.
+    pub(crate) duplicates: BTreeMap<usize, Volume>,
 }
 
 impl Sender {

@@ -1,26 +1,31 @@
-//! Features beyond Loki: label rules, discovered fields, usage pages.
+//! Features beyond Loki: label rules, discovered fields, usage.
 
 use axum::body::Body;
 use http::Request;
-use http_body_util::BodyExt;
 use larch_limits::{DeniedAction, GenericFields, LabelRules, LimitsSettings};
 use larch_proto::{Failure, RefusalReason};
+use larch_role::{Amount, UsageItem};
 use larch_types::ErrorKind;
 use serde_json::{Value, json};
 use tower::ServiceExt;
 
 use super::harness::{Answer, JSON, TestDistributor, TestOptions, V1, with_distributor};
 
-async fn get(distributor: &TestDistributor, path: &str, headers: &[(&str, &str)]) -> (u16, String, String) {
-    let mut request = Request::get(path);
-    for (name, value) in headers {
-        request = request.header(*name, *value);
+/// Takes the counts of the tenant `t` from the meter, one line for each.
+fn usage(distributor: &TestDistributor) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (item, Amount { bytes, count }) in
+        &distributor.usage.take()[&distributor.now().day()].tenants()["t"].items
+    {
+        let name = match item {
+            UsageItem::Stored { service, .. } => format!("stored {service}"),
+            UsageItem::Dropped { service, reason, .. } => format!("{reason} {service}"),
+            UsageItem::Labelled { label, value } => format!("{label}={value}"),
+            UsageItem::Scanned { .. } => panic!("a push scans nothing"),
+        };
+        lines.push(format!("{name}: {count} lines, {bytes} bytes"));
     }
-    let response = distributor.router.clone().oneshot(request.body(Body::empty()).unwrap()).await.unwrap();
-    let status = response.status().as_u16();
-    let content_type = response.headers()["content-type"].to_str().unwrap().to_owned();
-    let body = response.into_body().collect().await.unwrap().to_bytes();
-    (status, content_type, String::from_utf8(body.to_vec()).unwrap())
+    lines
 }
 
 fn push_body(distributor: &TestDistributor, streams: &[(&str, &str)]) -> String {
@@ -135,39 +140,56 @@ fn counts_rejections_of_ingesters_once() {
                 let want = format!("{metric}{{reason=\"{label}\",{labels}}} {count}");
                 assert_eq!(distributor.scraped(&metric), [want]);
             }
-            let (_, _, usage) = get(&distributor, "/larch/api/v1/usage", &[("x-scope-orgid", "t")]).await;
-            let usage: Value = serde_json::from_str(&usage).unwrap();
-            assert_eq!(usage["accepted"], json!({ "lines": 1, "lineBytes": 5, "metadataBytes": 0 }));
-            assert_eq!(usage["discarded"][label]["lineBytes"], 7);
+            let refused = format!("{label} b: 1 lines, 7 bytes");
+            assert_eq!(usage(&distributor), ["stored a: 1 lines, 5 bytes", &refused]);
         });
     }
 }
 
 #[test]
-fn shows_usage_only_to_its_tenant() {
+fn counts_usage_once_for_three_copies() {
     let limits = LimitsSettings { usage_labels: vec!["team".to_owned()], ..LimitsSettings::default() };
-    with_distributor(TestOptions { limits, ..TestOptions::default() }, async |distributor| {
+    let options =
+        TestOptions { limits, ingesters: Some(3), replication_factor: Some(3), ..TestOptions::default() };
+    with_distributor(options, async |distributor| {
         let body = push_body(&distributor, &[(r#"{"team":"red"}"#, "12345"), (r#"{"app":"b"}"#, "1234567")]);
         assert_eq!(distributor.push_json(&body).await.status, 204);
         let old = body.replace(&distributor.now().nanos().to_string(), "1");
         assert_eq!(distributor.push_json(&old).await.status, 400);
-        let (status, content_type, text) =
-            get(&distributor, "/larch/api/v1/usage", &[("x-scope-orgid", "t")]).await;
-        assert_eq!((status, content_type.as_str()), (200, "application/json"));
-        let usage: Value = serde_json::from_str(&text).unwrap();
-        let volume =
-            |lines: u64, bytes: u64| json!({ "lines": lines, "lineBytes": bytes, "metadataBytes": 0 });
-        assert_eq!(usage["tenant"], "t");
-        assert_eq!(usage["since"], distributor.now().to_string());
-        assert_eq!(usage["accepted"], volume(2, 12));
-        assert_eq!(usage["discarded"], json!({ "greater_than_max_sample_age": volume(2, 12) }));
-        assert_eq!(usage["labels"], json!({ "team": { "red": volume(1, 5), "": volume(1, 7) } }));
-        let (status, _, text) = get(&distributor, "/larch/api/v1/usage", &[]).await;
-        assert_eq!((status, text.as_str()), (401, "no org id\n"));
-        let (_, _, text) = get(&distributor, "/distributor/usage", &[]).await;
-        let all: Value = serde_json::from_str(&text).unwrap();
-        assert_eq!(all["tenants"][0]["accepted"], volume(2, 12));
-        assert_eq!(all["tenants"][0]["labels"], Value::Null, "not what labels say");
+        assert_eq!(
+            usage(&distributor),
+            [
+                "stored b: 1 lines, 7 bytes",
+                "stored unknown_service: 1 lines, 5 bytes",
+                "greater_than_max_sample_age b: 1 lines, 7 bytes",
+                "greater_than_max_sample_age unknown_service: 1 lines, 5 bytes",
+                "team=: 1 lines, 7 bytes",
+                "team=red: 1 lines, 5 bytes",
+            ]
+        );
+    });
+}
+
+#[test]
+fn counts_usage_of_pushes_above_the_rate_but_not_of_failed_ones() {
+    let limits = LimitsSettings { ingestion_burst_size_mb: 0.001, ..LimitsSettings::default() };
+    with_distributor(TestOptions { limits, ..TestOptions::default() }, async |distributor| {
+        let large = push_body(&distributor, &[(r#"{"app":"a"}"#, &"x".repeat(2000))]);
+        assert_eq!(distributor.push_json(&large).await.status, 429);
+        let failure = |_: &str| Some(Failure { kind: ErrorKind::Unavailable, text: "no disk".to_owned() });
+        *distributor.ingesters[0].refuse.lock() = Some(Box::new(failure));
+        let small = push_body(&distributor, &[(r#"{"app":"b"}"#, "x")]);
+        assert_eq!(distributor.push_json(&small).await.status, 503);
+        assert_eq!(usage(&distributor), ["rate_limited a: 1 lines, 2000 bytes"]);
+    });
+}
+
+#[test]
+fn counts_usage_of_a_client_that_hangs_up() {
+    with_distributor(TestOptions::default(), async |distributor| {
+        let body = push_body(&distributor, &[(r#"{"app":"a"}"#, "12345")]);
+        assert!(futures_util::FutureExt::now_or_never(distributor.push_json(&body)).is_none());
+        assert_eq!(usage(&distributor), ["client_disconnected a: 1 lines, 5 bytes"]);
     });
 }
 

@@ -50,6 +50,7 @@ pub(super) struct TestDistributor {
     pub(super) ingesters: Vec<Arc<FakeIngester>>,
     pub(super) metrics: Registry,
     pub(super) local: LocalTransport,
+    pub(super) usage: larch_role::UsageMeter,
 }
 
 /// Size limit for gRPC messages.
@@ -92,6 +93,7 @@ fn build(wanted: TestOptions, world: sim::World) -> TestDistributor {
         settings: Arc::new(settings),
         limits: TenantLimits::new(wanted.limits, Default::default()).with_retention(wanted.has_retention),
         tenancy: Tenancy::new(true, "fake").unwrap(),
+        usage: Default::default(),
         open_dir: Arc::new(move |_| Ok(Arc::new(dir.clone()))),
         segments: Segments::new(catalog.clone(), &Default::default(), &metrics),
         catalog,
@@ -104,10 +106,9 @@ fn build(wanted: TestOptions, world: sim::World) -> TestDistributor {
         write_version: WriteVersion::default(),
     };
     let distributor = Arc::new(Distributor::new(&host, wanted.settings));
-    let pages = distributor.pages(&host);
     let grpc = grpc::routes(Arc::clone(&distributor), MAX_MESSAGE_BYTES);
-    let router = routes(distributor).merge(pages.routes()).merge(grpc);
-    TestDistributor { world, router, ingesters, metrics, local }
+    let router = routes(distributor).merge(grpc);
+    TestDistributor { world, router, ingesters, metrics, local, usage: host.usage }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -221,6 +222,8 @@ impl Ingester for FakeIngester {
         context: TenantContext,
         request: AppendRequest,
     ) -> Result<AppendResponse, CallError> {
+        // A real ingester does not answer at once.
+        tokio::task::yield_now().await;
         let refuse = self.refuse.lock();
         let refusal = |labels: &str| refuse.as_ref().and_then(|refuse| refuse(labels));
         let outcomes = request

@@ -106,7 +106,7 @@ fn the_final_labels_count() {
 }
 
 #[test]
-fn headers_imports_and_usage_need_all_streams() {
+fn headers_and_imports_need_all_streams() {
     with_writer(TestOptions::default(), r#"{env="dev"}"#, async |distributor| {
         let body = body(&distributor, &[json!({"env": "dev"})]);
         for name in ["X-Loki-Ingestion-Policy", "X-Loki-Backfill-Shard"] {
@@ -115,10 +115,9 @@ fn headers_imports_and_usage_need_all_streams() {
         }
         let answer = distributor.push("/larch/api/v1/import", &[PROTOBUF], "").await;
         assert!(answer.status == 403 && answer.text.contains("without selectors"), "{answer:?}");
-        for path in ["/larch/api/v1/import", "/larch/api/v1/usage"] {
-            let request = Request::get(path).header("x-scope-orgid", "t").body(Body::empty()).unwrap();
-            assert_eq!(distributor.router.clone().oneshot(request).await.unwrap().status(), 403, "{path}");
-        }
+        let request = Request::get("/larch/api/v1/import").header("x-scope-orgid", "t");
+        let answer = distributor.router.clone().oneshot(request.body(Body::empty()).unwrap()).await;
+        assert_eq!(answer.unwrap().status(), 403);
         assert!(distributor.kept().is_empty());
     });
 }

@@ -14,7 +14,7 @@ use crate::terminal::{Cell, Out, OutputArgs, Table, check_complete, note};
 use crate::times::{RangeArgs, parse_duration};
 
 /// Servers give this label to every stream by default.
-const ALL_SERVICES: &str = r#"{service_name=~".+"}"#;
+pub(crate) const ALL_SERVICES: &str = r#"{service_name=~".+"}"#;
 
 #[derive(Debug, Args)]
 #[command(after_help = r#"Examples:

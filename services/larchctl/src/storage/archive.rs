@@ -12,6 +12,7 @@ use larch_store::{
     Finding, NewDelete, ObjectError, copy_audit_log, copy_keys, copy_marks, copy_tenant,
 };
 use larch_types::{DeleteRequestId, Span, TenantId, Timestamp};
+use larch_usage::copy_usage;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -35,7 +36,7 @@ const RESTORE_EXAMPLES: &str = "  larchctl restore -config.file=larch.yaml /back
 /// Copy the store to a directory or another store
 ///
 /// It copies only new objects, so you can interrupt and repeat it. It leaves out damaged objects, and then exits with 1.
-/// Without --tenant, it also copies keys, revocations and the audit log.
+/// Without --tenant, it also copies keys, revocations, usage and the audit log.
 #[derive(Debug, Args)]
 #[command(after_help = store_help(BACKUP_EXAMPLES), mut_arg("addr", refuse_address), mut_arg("tenant", describe_tenant))]
 pub(crate) struct BackupArgs {
@@ -108,7 +109,7 @@ impl BackupArgs {
         let mut transfer = Transfer::new(CopyDirection::Archive, tool, &archive);
         transfer.back_up(&tenants).await?;
         if tenant.is_none() {
-            transfer.copy_access().await?;
+            transfer.copy_shared().await?;
         }
         transfer.finish(tenants.len(), tenant.is_none(), self.report).await
     }
@@ -135,7 +136,7 @@ impl RestoreArgs {
         let mut transfer = Transfer::new(CopyDirection::Restore, &archive, tool);
         // First, so that collectors can push while the rows return.
         if self.tenants.tenant.is_none() {
-            transfer.copy_access().await?;
+            transfer.copy_shared().await?;
         }
         transfer.restore(&tenants, &self).await?;
         transfer.finish(tenants.len(), self.tenants.tenant.is_none(), self.report).await
@@ -251,11 +252,15 @@ impl<'a> Transfer<'a> {
         Ok(report.requests)
     }
 
-    /// Copies keys, revocations and the audit log.
-    async fn copy_access(&mut self) -> Result<(), Failure> {
+    /// Copies the objects of no tenant: keys, revocations, usage and the audit log.
+    async fn copy_shared(&mut self) -> Result<(), Failure> {
         let (from, to) = (&self.from.store, &self.to.store);
         if let Err(error) = Box::pin(copy_keys(from, to, &mut self.totals)).await {
             self.fail("keys", error)?;
+        }
+        match Box::pin(copy_usage(&self.from.env, (from, to), &mut self.totals)).await {
+            Ok(damaged) => self.findings.extend(damaged),
+            Err(error) => self.fail("usage", error)?,
         }
         let copied = Box::pin(copy_audit_log((from, to), self.direction, &mut self.totals)).await;
         copied.or_else(|error| self.fail("audit log", error))

@@ -3,6 +3,7 @@
 use clap::Args;
 use larch_launch::Tool;
 use larch_store::{CheckTotals, Finding, check_tenant};
+use larch_usage::check_usage;
 use serde_json::json;
 
 use super::access::{TenantArgs, store_help};
@@ -36,6 +37,10 @@ impl VerifyArgs {
             sum.rows += checked.rows;
             sum.bytes += checked.bytes;
         }
+        let needs_repair = findings.iter().any(|finding| finding.problem.is_damage());
+        if self.tenants.tenant.is_none() {
+            findings.extend(check_usage(&tool.env, &tool.store).await?);
+        }
         let CheckTotals { facts, segments, rows, bytes, .. } = sum;
         let damaged = findings.iter().filter(|finding| finding.problem.is_damage()).count();
         let mut text = as_lines(&findings);
@@ -44,7 +49,7 @@ impl VerifyArgs {
              damaged, {} are orphans",
             findings.len() - damaged
         );
-        if damaged > 0 {
+        if needs_repair {
             text += REPAIR_ADVICE;
         }
         let json = json!({

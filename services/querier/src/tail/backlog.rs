@@ -10,6 +10,7 @@ use std::time::Duration;
 use larch_logql::{Direction as Order, EvalLimits, LogEvaluation, LogParams, LogRow, Origin, QueryBudget};
 use larch_membership::ServiceKind;
 use larch_proto::{Direction, PieceTenant, WalPoint};
+use larch_role::{Amount, UsageItem, selected_service};
 use larch_rpc::CallError;
 use larch_store::MAX_VIEW_AGE;
 use larch_types::{ErrorKind, NodeId, Span, Timestamp};
@@ -98,10 +99,18 @@ impl Session {
         let mut open = self.open_without_gap(context, &read, subscriber, live).await?;
         let evaluation = feed(cpu, &mut open.rows, evaluation).await;
         let read = open.rows.totals();
-        // The rows are read already. A budget that is used up now stops the next request.
-        drop(self.authority.charge(read.line_bytes.saturating_add(read.metadata_bytes)));
+        self.count_scan(read.line_bytes.saturating_add(read.metadata_bytes));
         let evaluation = evaluation?;
         cpu.run(move |_| evaluation.finish_with_origins()).await
+    }
+
+    fn count_scan(&self, bytes: u64) {
+        // The rows are read already. A budget that is used up now stops the next request.
+        drop(self.authority.charge(bytes));
+        let deps = &self.tails.deps;
+        let service = selected_service([self.request.query.matchers.as_slice()]).to_owned();
+        let item = UsageItem::Scanned { service, key: self.authority.credential_name() };
+        deps.usage.add(deps.env.clock.now(), &self.tenant, item, Amount { bytes, count: 1 });
     }
 
     /// Repeats the read until every subscription starts where the read ends. Subscriptions stay open between

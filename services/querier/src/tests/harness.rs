@@ -59,6 +59,7 @@ impl Harness {
             segments,
             deletes,
             chunks_ahead: 3,
+            usage: Default::default(),
             shared_threads: shared_threads(),
             low_priority: Default::default(),
             untied: crate::untied::Untied::default(),

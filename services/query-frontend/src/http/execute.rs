@@ -12,7 +12,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use larch_api::{Bounds, ExplainedPiece, Statistics, explains};
-use larch_logql::Memory;
+use larch_logql::{Expr, Memory};
 use larch_proto::PieceTenant;
 use larch_rpc::Deadline;
 use larch_types::{Monotonic, Span};
@@ -30,10 +30,11 @@ use crate::error::ReadError;
 use crate::frontend::Frontend;
 use crate::join;
 use crate::limits::{LimitError, ReadLimits};
-use crate::observe::{Client, QueryRecord};
+use crate::observe::{Client, QueryRecord, QueryUsage};
 use crate::plan::PieceTemplate;
 use crate::queue::Owner;
 use crate::run::{CachePolicy, Job, PieceResult, ResultCache, Sharing};
+use crate::tenants::{TenantSelection, select_tenants};
 
 /// An explanation repeats each piece in the statistics, in the record of the query and in the response.
 const EXPLAINED_COPIES: u64 = 3;
@@ -68,6 +69,7 @@ impl<'a> Execution<'a> {
             tags: request.tags.clone(),
             headers: request.logged_headers.clone(),
         };
+        let usage = QueryUsage::new(request.access.tenants.as_slice(), request.credential_name.clone());
         let mut limits = frontend.limits_of(&request.access.tenants);
         if let Some(own) = &request.header_limits {
             limits.tighten(own);
@@ -78,7 +80,7 @@ impl<'a> Execution<'a> {
             frontend,
             request,
             limits,
-            record: QueryRecord::start(&frontend.observer, op, client),
+            record: QueryRecord::start(&frontend.observer, op, client, usage),
             started: frontend.env.clock.monotonic(),
             explained: explains(&request.form).then(Mutex::default),
         }
@@ -88,6 +90,13 @@ impl<'a> Execution<'a> {
     pub(super) fn shown_statistics(&self) -> Cow<'_, Statistics> {
         let all = &self.record.statistics;
         if self.request.access.is_restricted() { Cow::Owned(all.without_scans()) } else { Cow::Borrowed(all) }
+    }
+
+    /// Selects the tenants of a query, which then pay for it. `text` is the text of `expr`.
+    pub(super) fn select_tenants(&self, expr: Expr, text: &str) -> Result<TenantSelection, ReadError> {
+        let selection = select_tenants(&self.request.access, expr, text)?;
+        self.record.usage.select(&selection.tenants, &selection.expr);
+        Ok(selection)
     }
 
     /// Returns the part of the range within the lookback limit, or `None` if the answer is empty.
@@ -142,6 +151,7 @@ impl<'a> Execution<'a> {
             memory: Arc::clone(&self.request.memory),
             sharing,
             authority: Arc::clone(&self.request.access.authority),
+            scanned: Arc::clone(&self.record.usage.scanned),
         };
         let results = self.frontend.runner.run(job).await?;
         if let Some(explained) = &self.explained {

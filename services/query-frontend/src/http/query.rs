@@ -17,7 +17,7 @@ use crate::error::ReadError;
 use crate::join;
 use crate::limits::LimitError;
 use crate::observe::QueryParams;
-use crate::tenants::{TenantSelection, select_tenants};
+use crate::tenants::TenantSelection;
 
 /// Instant log queries return rows of the last hour.
 const INSTANT_REACH: Span = Span::from_hours(1);
@@ -184,7 +184,7 @@ async fn run_metric(
     expr: Expr,
     times: Times,
 ) -> Result<(MetricAnswer, QueryResult), ReadError> {
-    let TenantSelection { tenants, expr, query } = select_tenants(&execution.request.access, expr, query)?;
+    let TenantSelection { tenants, expr, query } = execution.select_tenants(expr, query)?;
     // Selecting tenants never changes the type of a query.
     let Expr::Metric(expr) = expr else { return Ok((empty_answer(times.step), QueryResult::default())) };
     // Queriers report an error beyond this limit. Logs Drilldown accepts partial results, so it has no limit

@@ -33,6 +33,8 @@ pub(super) struct ReadRequest {
     pub(super) access: ReadAccess,
     /// Tenants joined with `|`. The queue serves these in turn.
     pub(super) user: String,
+    /// Names the caller in the daily usage.
+    pub(super) credential_name: String,
     pub(super) form: Form,
     pub(super) tags: QueryTags,
     pub(super) flags: EncodingFlags,
@@ -94,6 +96,7 @@ impl ReadRequest {
         let allows_limits = frontend.config.frontend.per_request_limits_enabled;
         let id = parts.extensions.get::<RequestId>().cloned();
         let read = Self {
+            credential_name: access.authority.credential_name(),
             access,
             user,
             form,

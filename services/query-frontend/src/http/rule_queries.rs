@@ -70,6 +70,7 @@ fn read_request(
         memory: frontend.new_budget(paying_tenant(&tenants)),
         access: ReadAccess::unrestricted(tenants),
         user,
+        credential_name: "ruler".to_owned(),
         form: Form::default(),
         tags: QueryTags::read(&headers),
         flags: Default::default(),

@@ -5,17 +5,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use larch_api::{Bounds, QueryTags, Statistics, byte_text};
+use larch_role::UsageMeter;
 use larch_runtime::Env;
 use larch_telemetry::GaugeGuard;
 use larch_types::{Monotonic, Span, Timestamp};
 use tracing::{Span as LogSpan, info};
 
-use super::Metrics;
+use super::{Metrics, QueryUsage};
 
 /// Shared options for logging queries.
 pub(crate) struct QueryObserver {
     pub(crate) env: Env,
     pub(crate) metrics: Metrics,
+    pub(crate) usage: UsageMeter,
     /// Threshold for an additional log line; 0 disables it, a negative value logs every query.
     pub(crate) slow_threshold: Span,
     /// Logs statistics of every query and adds the header `Server-Timing` to responses.
@@ -42,6 +44,7 @@ pub(crate) struct QueryRecord {
     /// `None` until the parameters are parsed. Queries that fail before are not logged.
     pub(crate) params: Option<QueryParams>,
     pub(crate) statistics: Statistics,
+    pub(crate) usage: QueryUsage,
     /// `None` if the client disconnected.
     status: Option<u16>,
     span: LogSpan,
@@ -116,7 +119,12 @@ const CLIENT_CLOSED_REQUEST: u16 = 499;
 const MAX_LOGGED_QUERY_BYTES: usize = 16 * 1024;
 
 impl QueryRecord {
-    pub(crate) fn start(observer: &Arc<QueryObserver>, op: &'static str, client: Client) -> Self {
+    pub(crate) fn start(
+        observer: &Arc<QueryObserver>,
+        op: &'static str,
+        client: Client,
+        usage: QueryUsage,
+    ) -> Self {
         Self {
             op,
             client,
@@ -124,6 +132,7 @@ impl QueryRecord {
             now: observer.env.clock.now(),
             params: None,
             statistics: Statistics::default(),
+            usage,
             status: None,
             span: LogSpan::current(),
             _in_progress: observer.metrics.in_progress.hold(1),
@@ -256,6 +265,7 @@ impl Drop for QueryRecord {
         self.observer.metrics.queries.with([self.op, &self.client.user, &status_text]).inc();
         if let Some(params) = &self.params {
             self.count(params, &status_text, duration);
+            self.usage.count(&self.observer.usage, self.now, &params.query, duration);
             self.span.in_scope(|| self.log(params, status, duration));
         }
     }

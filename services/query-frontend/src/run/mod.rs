@@ -8,6 +8,7 @@ mod retry;
 mod series;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::{StreamExt, stream};
 use larch_api::SharedAuthority;
@@ -51,6 +52,8 @@ pub(crate) struct Job {
     pub(crate) sharing: Sharing,
     /// Pays for the scanned bytes.
     pub(crate) authority: SharedAuthority,
+    /// The bytes that the pieces of the query have reported so far.
+    pub(crate) scanned: Arc<AtomicU64>,
 }
 
 /// Whether other queries may use a result.
@@ -119,7 +122,9 @@ impl Runner {
                 let answer = answer?;
                 unreported.since = (results.len() + 1 < count).then(Instant::now);
                 let cost = &answer.summary.statistics;
-                let charged = job.authority.charge(cost.line_bytes.saturating_add(cost.metadata_bytes));
+                let bytes = cost.line_bytes.saturating_add(cost.metadata_bytes);
+                job.scanned.fetch_add(bytes, Ordering::Relaxed);
+                let charged = job.authority.charge(bytes);
                 // Refusing a complete answer would save nothing.
                 if results.len() + 1 < count {
                     charged.map_err(ReadError::Budget)?;

@@ -85,6 +85,7 @@ fn build(options: TestOptions, world: sim::World) -> TestFrontend {
         settings: Arc::new(settings()),
         limits: TenantLimits::new(options.limits, Default::default()),
         tenancy: Tenancy::new(true, "fake").expect("a tenancy"),
+        usage: Default::default(),
         open_dir: Arc::new(move |_| Ok(Arc::new(dir.clone()))),
         segments: Segments::new(catalog.clone(), &Default::default(), &metrics),
         catalog,

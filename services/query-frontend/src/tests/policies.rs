@@ -9,6 +9,7 @@ use http::Request;
 use larch_api::{Authority, Denial, SharedAuthority};
 use larch_logql::parse_selector;
 use larch_proto::{AccessPolicy, Estimate, Piece, QueryStatistics, ResultPart, Selector};
+use larch_role::{Amount, UsageItem};
 use larch_rpc::CallError;
 use larch_types::{ByteSize, ErrorKind, TenantId};
 use serde_json::{Value, json};
@@ -233,5 +234,34 @@ fn a_failed_query_pays_for_its_finished_pieces() {
         let caller = caller(None);
         assert_eq!(ask_as(&frontend, &caller, "acme", &target(RANGE, LOGS, 36_000)).await.status, 400);
         assert_eq!(caller.scanned.load(Ordering::Relaxed), 100);
+    });
+}
+
+#[test]
+fn usage_has_the_bytes_of_the_budget() {
+    with_default_frontend(async |frontend| {
+        let _worker = frontend.worker(1, 1, scanning);
+        let one = r#"{service_name="cart"}"#;
+        let shared = "(queries of several tenants)";
+        for (tenants, query, want) in [
+            ("acme", one, vec![("acme", "cart", one)]),
+            ("acme", LOGS, vec![("acme", "", LOGS)]),
+            ("acme|other", one, vec![("acme", "cart", shared), ("other", "cart", shared)]),
+            ("acme|other", r#"{app="x", __tenant_id__="other"}"#, vec![("other", "", shared)]),
+        ] {
+            let payer = caller(None);
+            assert_eq!(ask_as(&frontend, &payer, tenants, &target(RANGE, query, 200)).await.status, 200);
+            let bytes = payer.scanned.load(Ordering::Relaxed) / want.len() as u64;
+            let day = frontend.host.usage.take().pop_first().unwrap().1;
+            assert!(bytes > 0 && day.tenants().len() == want.len(), "{query}: {day:?}");
+            for (tenant, service, text) in want {
+                let usage = &day.tenants()[tenant];
+                let item = UsageItem::Scanned { service: service.to_owned(), key: String::new() };
+                assert_eq!(usage.items[&item], Amount { bytes, count: 1 }, "{query}");
+                let listed =
+                    Vec::from_iter(usage.queries.iter().map(|(name, cost)| (&*name.text, cost.bytes)));
+                assert_eq!(listed, [(text, bytes)]);
+            }
+        }
     });
 }

@@ -98,6 +98,7 @@ impl TestCluster {
             settings: Arc::new(settings()),
             limits: TenantLimits::new(self.limits.clone(), Default::default()),
             tenancy: Tenancy::new(true, "fake").unwrap(),
+            usage: Default::default(),
             open_dir: Arc::new(move |path| {
                 Ok(Arc::new(if path.ends_with(".crashes") { crashes.clone() } else { sim::SimDir::new(0) }))
             }),

@@ -44,6 +44,7 @@ pub(crate) fn host_on(world: &World, env: &Env) -> Host {
         settings: Arc::new(settings()),
         limits: TenantLimits::new(limits(), Default::default()).with_retention(true),
         tenancy: Tenancy::new(true, "fake").expect("a tenancy"),
+        usage: Default::default(),
         open_dir: Arc::new(move |_| Ok(Arc::new(dir.clone()))),
         segments: Segments::new(catalog.clone(), &Default::default(), &metrics),
         catalog,

@@ -253,6 +253,7 @@ impl Machine {
 
             limits: TenantLimits::new(limits, Default::default()).with_retention(true),
             tenancy: Tenancy::new(true, "fake").expect("a tenancy"),
+            usage: Default::default(),
             open_dir: Arc::new(move |path| {
                 Ok(Arc::new(disks[usize::from(path.ends_with("backup"))].clone()))
             }),

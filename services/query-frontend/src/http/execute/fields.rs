@@ -9,7 +9,7 @@ use crate::error::ReadError;
 use crate::plan::{build_piece, list_shards};
 use crate::run::Sharing;
 use crate::split::split_evenly;
-use crate::tenants::{TenantSelection, select_tenants};
+use crate::tenants::TenantSelection;
 
 impl Execution<'_> {
     /// Also returns how many results belong to the selection. Those of the baseline follow them.
@@ -18,8 +18,7 @@ impl Execution<'_> {
         expr: Expr,
         params: &FieldsRequest,
     ) -> Result<(QueryResult, usize), ReadError> {
-        let TenantSelection { tenants, expr, query } =
-            select_tenants(&self.request.access, expr, &params.query)?;
+        let TenantSelection { tenants, expr, query } = self.select_tenants(expr, &params.query)?;
         self.check_enabled()?;
         let question = Question::Fields { query, names: params.names.clone() };
         let template = self.piece_template(tenants, 0);

@@ -15,7 +15,7 @@ use crate::observe::QueryType;
 use crate::plan::{PieceTemplate, Range, build_piece, list_shards};
 use crate::run::{PieceResult, Sharing};
 use crate::split::{Extent, split_growing};
-use crate::tenants::{TenantSelection, select_tenants};
+use crate::tenants::TenantSelection;
 
 /// Parameters of a log query.
 pub(in crate::http) struct LogParams {
@@ -74,8 +74,7 @@ impl Execution<'_> {
     ) -> Result<QueryResult, ReadError> {
         let LogParams { bounds, limit, direction, interval, page } = params;
         let Some(Bounds { start, end }) = self.clamp(bounds)? else { return Ok(QueryResult::default()) };
-        let TenantSelection { tenants, expr, query: text } =
-            select_tenants(&self.request.access, expr, text)?;
+        let TenantSelection { tenants, expr, query: text } = self.select_tenants(expr, text)?;
         let range = page.unwrap_or_default().narrow((start, end), direction);
         let query = LogQuery { tenants, expr, text, range, direction, limit, interval, page };
         self.check_enabled()?;

@@ -1,0 +1,145 @@
+//! Feeds a report with the stored usage, and with that in the memory of this process.
+
+use std::time::Duration;
+
+use futures_util::{StreamExt, stream};
+use larch_api::{Form, TenantError};
+use larch_role::TenantUsage;
+use larch_runtime::{Env, FairQueue, Turn};
+use larch_store::Store;
+use larch_types::{Day, TenantId};
+use serde::Serialize;
+
+use super::error::ReportError;
+use super::selection::{Selection, date};
+use crate::ledger::Ledger;
+use crate::objects::{Fetched, PartId, current, fetch, list_days};
+use crate::recorder::Recorder;
+
+/// Reports that run at once. Each uses one thread, and a tenant gets one of them.
+const MAX_REPORTS: usize = 4;
+/// Long enough for the few reports of one page to run in turn.
+const MAX_WAIT: Duration = Duration::from_secs(20);
+/// A year then takes about two seconds from a store with a latency of 50 ms.
+const PARALLEL_READS: usize = 8;
+/// More damaged objects tell nothing new.
+const MAX_WARNINGS: usize = 20;
+/// Reports on all tenants wait in the queue under this name.
+const ALL_TENANTS: &str = "(all)";
+
+pub(crate) trait Report: Sized + Send + 'static {
+    /// Reads the parameters of this kind of report.
+    fn new(form: &Form) -> Result<Self, ReportError>;
+
+    /// Adds counts. A tenant and a day can come several times.
+    fn add(&mut self, day: Day, tenant: &str, usage: TenantUsage) -> Result<(), ReportError>;
+
+    /// The members of the response.
+    fn finish(self) -> impl Serialize;
+}
+
+pub(crate) struct Reader {
+    pub(crate) env: Env,
+    store: Store,
+    recorder: Recorder,
+    queue: FairQueue,
+}
+
+/// A running report. It moves to a thread for each step.
+struct Run<R> {
+    report: R,
+    selection: Selection,
+    /// The parts that were added from memory. Their stored forms are older.
+    own_parts: Vec<PartId>,
+    warnings: Vec<String>,
+    /// Stays with the work, so that a client that hangs up cannot start more of it.
+    _turn: Turn,
+}
+
+#[derive(Serialize)]
+struct Body<T> {
+    from: String,
+    to: String,
+    #[serde(flatten)]
+    report: T,
+    warnings: Vec<String>,
+}
+
+impl Reader {
+    pub(crate) fn new(env: Env, store: Store, recorder: Recorder) -> Self {
+        Self { env, store, recorder, queue: FairQueue::new(MAX_REPORTS, 1) }
+    }
+
+    /// Returns the JSON of a report.
+    pub(crate) async fn run<R: Report>(
+        &self,
+        selection: Selection,
+        report: R,
+    ) -> Result<String, ReportError> {
+        let (turn, days) = (self.wait_for_turn(&selection).await?, selection.from..=selection.to);
+        let run = Run { report, selection, own_parts: Vec::new(), warnings: Vec::new(), _turn: turn };
+        // Memory comes first. A part that leaves it afterwards is known, and one that has left it is in the store.
+        let mut run = self.recorder.with_ledger(move |ledger| run.add_memory(ledger)).await??;
+        let mut wanted = Vec::new();
+        for (day, objects) in list_days(&self.store).await?.range(days) {
+            for (name, info) in current(objects) {
+                if name.part().is_none_or(|part| !run.own_parts.contains(&part)) {
+                    wanted.push((*day, name.key(*day), info));
+                }
+            }
+        }
+        let store = &self.store;
+        let read = |(day, key, info)| async move { (day, fetch(store, key, info).await) };
+        let mut objects = stream::iter(wanted).map(read).buffered(PARALLEL_READS);
+        while let Some((day, object)) = objects.next().await {
+            let object = object?;
+            run = self.env.compute(move || run.add_object(day, &object)).await??;
+        }
+        self.env.compute(move || run.finish()).await?
+    }
+
+    async fn wait_for_turn(&self, selection: &Selection) -> Result<Turn, ReportError> {
+        let lane: TenantId = match &selection.tenant {
+            Some(tenant) => tenant.clone(),
+            None => ALL_TENANTS.parse().map_err(TenantError::Invalid)?,
+        };
+        tokio::time::timeout(MAX_WAIT, self.queue.turn(&lane)).await.map_err(|_| ReportError::Busy)
+    }
+}
+
+impl<R: Report> Run<R> {
+    fn add_memory(mut self, ledger: &mut Ledger) -> Result<Self, ReportError> {
+        let (days, only) = (self.selection.from..=self.selection.to, self.selection.only_tenant());
+        for part in ledger.collect().iter().filter(|part| days.contains(&part.day)) {
+            self.own_parts.push(part.id);
+            for (tenant, usage) in part.usage.tenants() {
+                if only.is_none_or(|only| only == tenant) {
+                    self.report.add(part.day, tenant, usage.clone())?;
+                }
+            }
+        }
+        Ok(self)
+    }
+
+    fn add_object(mut self, day: Day, object: &Fetched) -> Result<Self, ReportError> {
+        match object.decode(self.selection.only_tenant()) {
+            Ok(content) => {
+                for (tenant, usage) in content.tenants {
+                    self.report.add(day, &tenant, usage)?;
+                }
+            }
+            Err(damage) if self.warnings.len() < MAX_WARNINGS => {
+                let (day, key) = (date(day), &object.key);
+                self.warnings
+                    .push(format!("the usage of {day} is incomplete, because {key} is damaged: {damage}"));
+            }
+            Err(_) => {}
+        }
+        Ok(self)
+    }
+
+    fn finish(self) -> Result<String, ReportError> {
+        let (from, to) = (date(self.selection.from), date(self.selection.to));
+        Ok(serde_json::to_string(&Body { from, to, report: self.report.finish(), warnings: self.warnings })?)
+    }
+}

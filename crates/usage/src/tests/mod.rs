@@ -1,0 +1,7 @@
+//! Processes that share a simulated store.
+
+mod bounds;
+mod faults;
+mod lifetime;
+mod process;
+mod reports;
