@@ -25,6 +25,12 @@ pub struct ServerSettings {
     pub grpc_listen_port: u16,
     /// Maximum number of gRPC connections; 0 means 4,096, or an eighth of the open files that the system allows.
     pub grpc_listen_conn_limit: u32,
+    /// Further port for OTLP over gRPC and HTTP, usually 4317. It has the address and TLS of the HTTP port.
+    pub otlp_listen_port: Option<u16>,
+    /// Further port for Seq's clients, usually 5341. It has the address and TLS of the HTTP port.
+    pub seq_listen_port: Option<u16>,
+    /// Further port for Elasticsearch's clients, usually 9200. It has the address and TLS of the HTTP port.
+    pub elasticsearch_listen_port: Option<u16>,
     /// Must be false: the PROXY protocol is not supported.
     pub proxy_protocol_enabled: bool,
     /// Lowest TLS version to accept, at least 1.2.
@@ -83,6 +89,8 @@ pub struct ServerSettings {
     pub http_path_prefix: String,
     /// Additional names of this server, for reverse proxies: `logs.example.com`, `*.example.com`, or `*` for any.
     pub allowed_hosts: Vec<String>,
+    /// Sites whose pages may push logs, and nothing else: `https://shop.example.com` or `https://*.example.com`.
+    pub push_origins: Vec<String>,
 }
 
 impl Default for ServerSettings {
@@ -94,6 +102,9 @@ impl Default for ServerSettings {
             grpc_listen_address: String::new(),
             grpc_listen_port: 9095,
             grpc_listen_conn_limit: 0,
+            otlp_listen_port: None,
+            seq_listen_port: None,
+            elasticsearch_listen_port: None,
             proxy_protocol_enabled: false,
             tls_min_version: TlsVersion::default(),
             http_tls_config: ServerTlsSettings::default(),
@@ -124,6 +135,7 @@ impl Default for ServerSettings {
             log_request_exclude_headers_list: Vec::new(),
             http_path_prefix: String::new(),
             allowed_hosts: Vec::new(),
+            push_origins: Vec::new(),
         }
     }
 }
@@ -156,6 +168,11 @@ impl Section for ServerSettings {
                 "must be host names without scheme and port, such as logs.example.com",
             )?;
         }
+        ensure(
+            self.push_origins.iter().all(|origin| is_origin(origin)),
+            "push_origins",
+            "must have a scheme, a host and no path, such as https://shop.example.com or http://localhost:5173",
+        )?;
         self.http_tls_config.check_at("http_tls_config.")?;
         self.grpc_tls_config.check_at("grpc_tls_config.")
     }
@@ -172,13 +189,36 @@ fn is_host_name(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte))
 }
 
+fn is_origin(text: &str) -> bool {
+    let Some((scheme, address)) = text.split_once("://") else { return false };
+    let (host, port) = address.split_once(':').unwrap_or((address, "0"));
+    is_host_name(scheme)
+        && is_host_name(host.strip_prefix("*.").unwrap_or(host))
+        && port.parse::<u16>().is_ok()
+}
+
 impl ServerSettings {
     fn check_ports(&self) -> Result<(), InvalidSetting> {
         let same_port = self.http_listen_port != 0 && self.http_listen_port == self.grpc_listen_port;
         let same_address = self.http_listen_address == self.grpc_listen_address
             || self.http_listen_address.is_empty()
             || self.grpc_listen_address.is_empty();
-        ensure(!(same_port && same_address), "grpc_listen_port", "must differ from http_listen_port")
+        ensure(!(same_port && same_address), "grpc_listen_port", "must differ from http_listen_port")?;
+        let mut taken = vec![self.http_listen_port];
+        taken.extend(same_address.then_some(self.grpc_listen_port));
+        for (key, port) in [
+            ("otlp_listen_port", self.otlp_listen_port),
+            ("seq_listen_port", self.seq_listen_port),
+            ("elasticsearch_listen_port", self.elasticsearch_listen_port),
+        ] {
+            ensure(
+                port.is_none_or(|port| port == 0 || !taken.contains(&port)),
+                key,
+                "must differ from the other ports",
+            )?;
+            taken.extend(port);
+        }
+        Ok(())
     }
 
     fn check_spans(&self) -> Result<(), InvalidSetting> {

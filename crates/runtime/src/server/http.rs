@@ -86,11 +86,12 @@ pub(super) fn router(
     if !prefix.is_empty() {
         router = Router::new().nest(prefix, router).fallback(async || not_found());
     }
-    router
+    let router = router
         .layer(from_fn(redirect))
         .layer(from_fn_with_state(own_hosts, check_host))
         .layer(from_fn(read_leftover))
-        .layer(from_fn_with_state(observer, observe))
+        .layer(from_fn_with_state(observer, observe));
+    guarded(router, routes.front.as_ref())
 }
 
 /// Sends clients from paths such as `//ready` to the ones that are meant.

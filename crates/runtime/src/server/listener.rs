@@ -47,13 +47,12 @@ pub(crate) struct Bounds {
     pub(crate) age_grace: Duration,
 }
 
-/// A bound socket and its settings. `protocol` is its name in metrics and logs.
+/// Bound sockets, each with its routes, and their common settings. `protocol` is their name in metrics and logs.
 pub(super) struct Listener {
     pub(crate) protocol: &'static str,
-    pub(crate) socket: TcpListener,
+    pub(crate) sockets: Vec<(TcpListener, axum::Router)>,
     pub(crate) handshake: Handshake,
     pub(crate) bounds: Bounds,
-    pub(crate) router: axum::Router,
     pub(crate) metrics: Registry,
 }
 
@@ -88,36 +87,38 @@ impl Listener {
             .gauge(CONNECTIONS_LIMIT)
             .with([self.protocol])
             .set(i64::try_from(self.bounds.connections).unwrap_or(i64::MAX));
-        let inner = scope.clone();
-        scope.spawn("accept", async move { self.accept(inner, connections).await });
-    }
-
-    async fn accept(self, scope: Scope, connections: Connections) {
         let server = Arc::new(ConnectionServer {
+            protocol: self.protocol,
             handshake: self.handshake,
             builder: builder(&self.bounds),
             bounds: self.bounds,
-            router: self.router,
+            connections,
         });
-        loop {
-            let Some(accepted) = scope.until_cancelled(self.socket.accept()).await else { return };
-            let (stream, peer) = match accepted {
-                Ok(accepted) => accepted,
-                Err(error) => {
-                    warn!(protocol = self.protocol, %error, "accept a connection");
-                    tokio::time::sleep(ACCEPT_PAUSE).await;
-                    continue;
-                }
-            };
-            // Further clients wait in the kernel's queue, which has a limit.
-            let Some(admission) = scope.until_cancelled(connections.admit()).await else { return };
-            let (server, inner) = (Arc::clone(&server), scope.clone());
-            scope.spawn("connection", async move {
-                if let Err(error) = server.serve(stream, peer, admission, &inner).await {
-                    debug!(%peer, %error, "connection ended early");
-                }
-            });
+        for (socket, router) in self.sockets {
+            scope.spawn("accept", accept_all(Arc::clone(&server), socket, router, scope.clone()));
         }
+    }
+}
+
+async fn accept_all(server: Arc<ConnectionServer>, socket: TcpListener, router: axum::Router, scope: Scope) {
+    loop {
+        let Some(accepted) = scope.until_cancelled(socket.accept()).await else { return };
+        let (stream, peer) = match accepted {
+            Ok(accepted) => accepted,
+            Err(error) => {
+                warn!(protocol = server.protocol, %error, "accept a connection");
+                tokio::time::sleep(ACCEPT_PAUSE).await;
+                continue;
+            }
+        };
+        // Further clients wait in the kernel's queue, which has a limit.
+        let Some(admission) = scope.until_cancelled(server.connections.admit()).await else { return };
+        let (server, router, inner) = (Arc::clone(&server), router.clone(), scope.clone());
+        scope.spawn("connection", async move {
+            if let Err(error) = server.serve(stream, peer, router, admission, &inner).await {
+                debug!(%peer, %error, "connection ended early");
+            }
+        });
     }
 }
 
@@ -137,10 +138,11 @@ const CONNECTIONS_LIMIT: Spec<1> = Spec {
 
 /// Serves the connections of a listener.
 struct ConnectionServer {
+    protocol: &'static str,
     handshake: Handshake,
     builder: auto::Builder<TokioExecutor>,
     bounds: Bounds,
-    router: axum::Router,
+    connections: Connections,
 }
 
 /// The reason for closing a connection.
@@ -182,6 +184,7 @@ impl ConnectionServer {
         &self,
         stream: TcpStream,
         address: SocketAddr,
+        router: axum::Router,
         admission: Admission,
         scope: &Scope,
     ) -> Result<(), ConnectionError> {
@@ -199,7 +202,7 @@ impl ConnectionServer {
             if let Some(certificate) = &peer.certificate {
                 request.extensions_mut().insert(certificate.names.clone());
             }
-            let (router, active, unread) = (self.router.clone(), connection.begin_request(), unread.clone());
+            let (router, active, unread) = (router.clone(), connection.begin_request(), unread.clone());
             async move {
                 let response = answer(router, request.map(Body::new), address).await;
                 let watched = |body| unread.watch(keep_with_body(body, active));

@@ -131,9 +131,10 @@ impl Record {
 
     /// Reads the status from the head of the response.
     fn set_outcome(&mut self, response: &Response) {
-        self.outcome = match self.observer.protocol {
-            Protocol::Http => Outcome::Http(response.status()),
-            Protocol::Grpc => Outcome::Grpc(grpc_status(response.headers())),
+        self.outcome = match (self.observer.protocol, grpc_status(response.headers())) {
+            (Protocol::Http, None) => Outcome::Http(response.status()),
+            // OTLP over gRPC also arrives at the HTTP port.
+            (_, status) => Outcome::Grpc(status),
         };
     }
 

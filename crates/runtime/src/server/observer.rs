@@ -64,8 +64,8 @@ const SIZE_BUCKETS: [f64; 8] =
 const FAILURES_LOGGED_A_SECOND: u32 = 5;
 
 /// Never logged, because they contain credentials.
-pub const SECRET_HEADERS: [&str; 5] =
-    ["authorization", "cookie", "proxy-authorization", "x-csrf-token", "x-larch-identity"];
+pub const SECRET_HEADERS: [&str; 6] =
+    ["authorization", "cookie", "proxy-authorization", "x-csrf-token", "x-larch-identity", "x-seq-apikey"];
 
 impl Observer {
     pub(crate) fn new(
@@ -113,7 +113,7 @@ impl Observer {
 }
 
 /// The gRPC methods that clients may call.
-const CLIENT_METHODS: [&str; 3] = ["Push", "Check", "Watch"];
+const CLIENT_METHODS: [&str; 4] = ["Push", "Export", "Check", "Watch"];
 
 const DURATION: Spec<4> = Spec {
     name: "loki_request_duration_seconds",

@@ -11,6 +11,7 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tracing::info;
 
+use crate::server::extra_port::ExtraPort;
 use crate::server::gate::{Gate, MAX_IN_FLIGHT};
 use crate::server::handshake::{Handshake, MemberTrust};
 use crate::server::host::OwnHosts;
@@ -29,6 +30,7 @@ pub struct Server {
     env: Env,
     trust: MemberTrust,
     socket: Option<std::net::TcpListener>,
+    extra_ports: Vec<ExtraPort>,
     metrics: Registry,
     gate: Gate,
     observer: Arc<Observer>,
@@ -55,8 +57,8 @@ impl Server {
         declare(&metrics);
         let observer = Observer::new(env.clone(), protocol, &settings, &metrics);
         let (gate, routes) = (Gate::new(MAX_IN_FLIGHT), Mutex::new(Some(routes)));
-        let (trust, socket, address) = Default::default();
-        Self { protocol, settings, env, trust, socket, metrics, gate, observer, routes, address }
+        let (trust, socket, extra_ports, address) = Default::default();
+        Self { protocol, settings, env, trust, socket, extra_ports, metrics, gate, observer, routes, address }
     }
 
     /// Lets the other processes of a cluster connect.
@@ -67,6 +69,11 @@ impl Server {
     /// Uses a socket that is bound already instead of the port in the settings.
     pub fn on(self, socket: Option<std::net::TcpListener>) -> Self {
         Self { socket, ..self }
+    }
+
+    /// Also listens on these ports, at the same address.
+    pub fn with_extra_ports(self, extra_ports: Vec<ExtraPort>) -> Self {
+        Self { extra_ports, ..self }
     }
 
     /// The address that it listens on, after the start.
@@ -101,8 +108,7 @@ impl Server {
             Some(socket) => adopt(socket).map_err(|error| StartError::caused_by("use the socket", error))?,
             None => bind(host, port).await?,
         };
-        let address =
-            socket.local_addr().map_err(|error| StartError::caused_by("read the address", error))?;
+        let address = address_of(&socket)?;
         *self.address.lock() = Some(address);
         let gate = self.gate.clone();
         let (bounds, router) = match self.protocol {
@@ -113,12 +119,19 @@ impl Server {
             Protocol::Grpc => (grpc::bounds(settings), grpc::router(routes, gate, observer)),
         };
         info!(%address, tls = tls.is_some(), "serving {name}");
+        let mut sockets = vec![(socket, router.clone())];
+        for extra in &self.extra_ports {
+            let socket = bind(host, extra.port).await?;
+            let address = address_of(&socket)?;
+            info!(%address, tls = tls.is_some(), "serving {}", extra.name);
+            sockets.push((socket, extra.router(router.clone(), &settings.http_path_prefix)));
+        }
         let protocol = self.protocol.label();
         let allows_plain_text =
             tls.is_none() || (self.protocol == Protocol::Http && settings.http_tls_optional);
         let certificate = tls.map(|tls| self.watch_tls(tls, alpn, scope));
         let handshake = Handshake { certificate, allows_plain_text, trust: self.trust.clone() };
-        Listener { protocol, socket, handshake, bounds, router, metrics: self.metrics.clone() }.spawn(scope);
+        Listener { protocol, sockets, handshake, bounds, metrics: self.metrics.clone() }.spawn(scope);
         Ok(())
     }
 
@@ -167,6 +180,10 @@ fn load_tls(
     let tls = tls_of(protocol, settings);
     let read = tls.is_enabled().then(|| PortTls::read(tls, settings.tls_min_version, alpn)).transpose();
     read.map_err(|error| StartError::caused_by(format!("set up TLS of the {} port", protocol.name()), error))
+}
+
+fn address_of(socket: &TcpListener) -> Result<SocketAddr, StartError> {
+    socket.local_addr().map_err(|error| StartError::caused_by("read the address", error))
 }
 
 fn adopt(socket: &std::net::TcpListener) -> std::io::Result<TcpListener> {

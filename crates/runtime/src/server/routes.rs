@@ -21,6 +21,8 @@ pub struct Routes {
     pub internal: Router,
     /// Runs in front of all HTTP routes, and of the gRPC services in `data`.
     pub guard: Option<Guard>,
+    /// Runs after routing and before all other middleware of the HTTP port, so it also sees their responses.
+    pub front: Option<Guard>,
 }
 
 /// Middleware that decides who may call a route. It runs after routing, and before the request takes a place among

@@ -12,6 +12,9 @@ fn defaults_are_those_of_loki_except_for_the_keepalive() {
         grpc_listen_address: ""
         grpc_listen_port: 9095
         grpc_listen_conn_limit: 0
+        otlp_listen_port: null
+        seq_listen_port: null
+        elasticsearch_listen_port: null
         proxy_protocol_enabled: false
         tls_min_version: ""
         http_tls_config.cert: ""
@@ -53,6 +56,7 @@ fn defaults_are_those_of_loki_except_for_the_keepalive() {
         log_request_exclude_headers_list: []
         http_path_prefix: ""
         allowed_hosts: []
+        push_origins: []
     "#]]
     .assert_eq(&defaults::<ServerSettings>());
 }
@@ -94,6 +98,12 @@ fn files_are_those_that_are_set() {
 fn refuses_invalid_settings() {
     for (given, text) in [
         (r#"{"grpc_listen_port": 3100}"#, "grpc_listen_port: must differ from http_listen_port"),
+        (r#"{"otlp_listen_port": 9095}"#, "otlp_listen_port: must differ from the other ports"),
+        (
+            r#"{"push_origins": ["https://shop.example.com/"]}"#,
+            "push_origins: must have a scheme, a host and no path, such as https://shop.example.com or \
+             http://localhost:5173",
+        ),
         (r#"{"http_server_read_timeout": "-1s"}"#, "http_server_read_timeout: must not be negative"),
         (r#"{"grpc_server_keepalive_time": "0s"}"#, "grpc_server_keepalive_time: must be above 0"),
         (r#"{"grpc_server_max_send_msg_size": "0"}"#, "grpc_server_max_send_msg_size: must be above 0"),
