@@ -127,6 +127,12 @@ pub(crate) fn otlp() -> Vec<Vec<u8>> {
     all
 }
 
+/// The same requests as messages of gRPC calls.
+pub(crate) fn otlp_frames() -> Vec<Vec<u8>> {
+    let frame = |message: Vec<u8>| [&[0][..], &(message.len() as u32).to_be_bytes(), &message].concat();
+    otlp().into_iter().map(frame).collect()
+}
+
 /// A protobuf field with a length.
 fn field(number: u8, content: &[u8]) -> Vec<u8> {
     let mut bytes = vec![number << 3 | 2];

@@ -5,10 +5,12 @@ use larch_limits::OtlpLimits;
 use larch_runtime::BufferPool;
 use larch_telemetry::Registry;
 use larch_types::{Labels, Timestamp};
+use serde::de::IgnoredAny;
 
 use crate::attributes::OtlpActions;
 use crate::decode::{
-    Allowance, Dialect, Mapping, ResourceLogs, read_json, read_otlp_json, read_otlp_protobuf, read_protobuf,
+    Allowance, Decoded, Dialect, LabelField, Mapping, RecordContext, RecordFormat, RecordOptions,
+    ResourceLogs, read_frame, read_json, read_otlp_json, read_otlp_protobuf, read_protobuf, read_records,
     streams_of,
 };
 use crate::decompress::{DecompressError, SizeBound, deflate, gzip, lz4, snappy, zstd};
@@ -64,6 +66,76 @@ pub fn fuzz_otlp_json(bytes: &[u8]) {
     if let Ok(logs) = read_otlp_json(&Bytes::copy_from_slice(bytes), &allowance()) {
         check_otlp(logs, bytes.len());
     }
+}
+
+/// Decodes bytes as the body of a gRPC call with OTLP logs.
+///
+/// # Panics
+/// If the result contains more data than the input, which is a bug.
+pub fn fuzz_otlp_grpc(bytes: &[u8]) {
+    if let Ok((message, _)) = read_frame(&Bytes::copy_from_slice(bytes)) {
+        fuzz_otlp_protobuf(&message);
+    }
+}
+
+/// Decodes bytes as events of Seq in both formats.
+///
+/// # Panics
+/// If a line is no valid JSON, which is a bug.
+pub fn fuzz_seq(bytes: &[u8]) {
+    for format in [RecordFormat::SeqEvents, RecordFormat::Clef] {
+        let streams = check_records(bytes, format, "").into_iter().flat_map(|decoded| decoded.streams);
+        for entry in streams.flat_map(|stream| stream.entries) {
+            assert!(serde_json::from_slice::<IgnoredAny>(&entry.line).is_ok(), "{:?}", entry.line);
+        }
+    }
+}
+
+/// Decodes bytes as a bulk request and as a document of Elasticsearch.
+///
+/// # Panics
+/// If an action has no result or several, which is a bug.
+pub fn fuzz_bulk(bytes: &[u8]) {
+    check_records(bytes, RecordFormat::Document, "");
+    if let Some(Decoded { streams, invalid, actions }) = check_records(bytes, RecordFormat::Bulk, "message") {
+        assert_eq!(
+            actions.len(),
+            invalid.len() + streams.iter().map(|stream| stream.entries.len()).sum::<usize>()
+        );
+    }
+}
+
+/// Decodes bytes as lines of text or JSON.
+///
+/// # Panics
+/// If a line is rejected, which is a bug.
+pub fn fuzz_plain_lines(bytes: &[u8]) {
+    for (format, message_field) in [(RecordFormat::Lines, ""), (RecordFormat::Json, "message")] {
+        assert!(check_records(bytes, format, message_field).is_none_or(|decoded| decoded.invalid.is_empty()));
+    }
+}
+
+/// Each record must have one result, valid labels and a bounded size.
+fn check_records(bytes: &[u8], format: RecordFormat, message_field: &str) -> Option<Decoded> {
+    let options = RecordOptions {
+        label_fields: ["service.name", "index=level"].into_iter().flat_map(LabelField::parse).collect(),
+        time_fields: vec!["@timestamp".to_owned(), "time".to_owned()],
+        message_field: message_field.to_owned(),
+        index: "logs".to_owned(),
+        ..RecordOptions::default()
+    };
+    let context = RecordContext { options: &options, now: Timestamp::from_secs(1), allows_metadata: true };
+    let decoded = read_records(&Bytes::copy_from_slice(bytes), format, context, &allowance()).ok()?;
+    let mut records: Vec<u32> = decoded.invalid.iter().filter_map(|invalid| invalid.record).collect();
+    for stream in &decoded.streams {
+        let labels = StreamLabels::new(stream.labels.clone(), &[], None, None);
+        assert!(labels.is_ok_and(|labels| labels.duplicate.is_none()));
+        records.extend(stream.entries.iter().map(|entry| entry.record));
+        assert!(stream.entries.iter().all(|entry| entry.line.len() <= 4096 + 20 * bytes.len()));
+    }
+    records.sort_unstable();
+    assert!(records.iter().zip(0..).all(|(record, place)| *record == place), "{records:?}");
+    Some(decoded)
 }
 
 /// The conversion must not add records, and its labels must be valid.

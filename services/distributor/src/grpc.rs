@@ -28,8 +28,9 @@ use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::server::{Grpc, UnaryService};
 use tonic::{Code, Status};
 
-use crate::distributor::{Distributor, PushOutcome};
+use crate::distributor::Distributor;
 use crate::error::PushError;
+use crate::outcome::{PushOutcome, Receipt};
 
 #[derive(Clone)]
 struct Pusher {
@@ -119,8 +120,8 @@ impl Pushes for OwnPushes {
 }
 
 /// `None` if all lines are stored.
-fn refusal(outcome: Result<PushOutcome, PushError>) -> Option<(ErrorKind, String)> {
-    match outcome {
+fn refusal(result: Result<Receipt, PushError>) -> Option<(ErrorKind, String)> {
+    match result.map(|receipt| receipt.outcome) {
         Ok(PushOutcome::All) => None,
         Ok(PushOutcome::Partly(text)) => Some((ErrorKind::Invalid, text)),
         Ok(PushOutcome::Blocked { text, .. }) => Some((ErrorKind::Forbidden, text)),

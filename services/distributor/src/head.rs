@@ -6,12 +6,12 @@ use larch_api::Denial;
 use larch_proto::AccessPolicy;
 use larch_telemetry::MAX_LABEL_VALUE_BYTES;
 
-use crate::decode::Dialect;
+use crate::decode::{Dialect, RecordFormat, RecordOptions};
 use crate::error::{MAX_SHARD_BYTES, PushError};
 use crate::media_type::media_type;
 
 /// Format of the body and options of the client.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub(crate) struct Head {
     pub(crate) protocol: Protocol,
     pub(crate) format: BodyFormat,
@@ -23,6 +23,8 @@ pub(crate) struct Head {
     /// Backfill shard. Marks all streams as backfill and disables the age limit.
     pub(crate) backfill: Option<String>,
     pub(crate) user_agent: String,
+    /// Used by the formats that send single records.
+    pub(crate) records: RecordOptions,
 }
 
 /// Protocol of a push, for the label `format`.
@@ -30,6 +32,9 @@ pub(crate) struct Head {
 pub(crate) enum Protocol {
     Loki,
     Otlp,
+    Seq,
+    Elasticsearch,
+    Lines,
     /// History from another system. It is stored as it is, and has its own limits.
     Import,
 }
@@ -39,6 +44,9 @@ impl Protocol {
         match self {
             Self::Loki => "loki",
             Self::Otlp => "otlp",
+            Self::Seq => "seq",
+            Self::Elasticsearch => "elasticsearch",
+            Self::Lines => "lines",
             Self::Import => "import",
         }
     }
@@ -49,6 +57,8 @@ impl Protocol {
 pub(crate) enum Endpoint {
     Loki(Dialect),
     Otlp,
+    OtlpGrpc,
+    Records(RecordFormat),
     /// Over gRPC.
     Pusher,
     Import,
@@ -58,7 +68,10 @@ impl Endpoint {
     pub(crate) fn protocol(self) -> Protocol {
         match self {
             Self::Loki(_) | Self::Pusher => Protocol::Loki,
-            Self::Otlp => Protocol::Otlp,
+            Self::Otlp | Self::OtlpGrpc => Protocol::Otlp,
+            Self::Records(RecordFormat::SeqEvents | RecordFormat::Clef) => Protocol::Seq,
+            Self::Records(RecordFormat::Bulk | RecordFormat::Document) => Protocol::Elasticsearch,
+            Self::Records(RecordFormat::Lines | RecordFormat::Json) => Protocol::Lines,
             Self::Import => Protocol::Import,
         }
     }
@@ -74,6 +87,9 @@ pub(crate) enum BodyFormat {
     Message,
     OtlpJson,
     OtlpProtobuf,
+    /// Protobuf in a gRPC frame. The compression applies within the frame, and only if that says so.
+    OtlpFrame,
+    Records(RecordFormat),
 }
 
 /// Compression in `Content-Encoding`. Snappy is not listed, because protobuf always uses it and JSON never
@@ -89,6 +105,7 @@ pub(crate) enum Compression {
 
 /// Default of `curl -d` and many libraries.
 const DEFAULT_TYPE: &[u8] = b"application/x-www-form-urlencoded";
+const GRPC_ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 const POLICY: HeaderName = HeaderName::from_static("x-loki-ingestion-policy");
 const BACKFILL_SHARD: HeaderName = HeaderName::from_static("x-loki-backfill-shard");
 
@@ -99,6 +116,8 @@ impl Head {
             Endpoint::Loki(dialect) => (loki_compression(headers)?, loki_format(headers, dialect)?),
             Endpoint::Pusher => (Compression::None, BodyFormat::Message),
             Endpoint::Otlp => (otlp_compression(headers)?, otlp_format(headers)?),
+            Endpoint::OtlpGrpc => (grpc_compression(headers)?, BodyFormat::OtlpFrame),
+            Endpoint::Records(format) => (record_compression(headers)?, BodyFormat::Records(format)),
             Endpoint::Import => (loki_compression(headers)?, import_format(headers)?),
         };
         Ok(Self {
@@ -109,6 +128,7 @@ impl Head {
             policy: text(headers, &POLICY),
             backfill: if endpoint == Endpoint::Import { None } else { backfill(headers)? },
             user_agent: user_agent(headers),
+            records: RecordOptions::default(),
         })
     }
 
@@ -120,6 +140,11 @@ impl Head {
             _ => return Ok(()),
         };
         Err(Denial::forbidden(format!("the header {name} needs a grant without selectors")))
+    }
+
+    /// Whether the response tells which records, or how many, were rejected. One record then never fails the others.
+    pub(crate) fn reports_records(&self) -> bool {
+        matches!(self.format, BodyFormat::OtlpFrame | BodyFormat::Records(_))
     }
 
     pub(crate) fn is_import(&self) -> bool {
@@ -170,6 +195,26 @@ fn otlp_compression(headers: &HeaderMap) -> Result<Compression, PushError> {
         b"zstd" => Ok(Compression::Zstd),
         b"lz4" => Ok(Compression::Lz4),
         other => Err(PushError::OtlpContentEncoding(String::from_utf8_lossy(other).into_owned())),
+    }
+}
+
+fn grpc_compression(headers: &HeaderMap) -> Result<Compression, PushError> {
+    match bytes(headers, GRPC_ENCODING) {
+        b"" | b"identity" => Ok(Compression::None),
+        b"gzip" => Ok(Compression::Gzip),
+        b"deflate" => Ok(Compression::Deflate),
+        b"zstd" => Ok(Compression::Zstd),
+        other => Err(PushError::GrpcEncoding(String::from_utf8_lossy(other).into_owned())),
+    }
+}
+
+fn record_compression(headers: &HeaderMap) -> Result<Compression, PushError> {
+    match bytes(headers, CONTENT_ENCODING) {
+        b"" | b"identity" => Ok(Compression::None),
+        b"gzip" => Ok(Compression::Gzip),
+        b"deflate" => Ok(Compression::Deflate),
+        b"zstd" => Ok(Compression::Zstd),
+        other => Err(PushError::ContentEncoding(String::from_utf8_lossy(other).into_owned())),
     }
 }
 

@@ -10,14 +10,13 @@ use axum::routing::post;
 use http::Request;
 use http::header::CONTENT_TYPE;
 use http::request::Parts;
-use larch_runtime::plain;
 
 use crate::decode::Dialect;
-use crate::distributor::{Distributor, PushOutcome};
-use crate::error::PushError;
+use crate::distributor::Distributor;
 use crate::head::Endpoint;
+use crate::inputs;
 use crate::otlp_answer::{StatusForm, otlp_answer};
-use crate::response::{ErrorResponse, error_response, no_content, with_retry};
+use crate::response::loki_answer;
 
 pub(crate) fn routes(distributor: Arc<Distributor>) -> Router {
     Router::new()
@@ -25,15 +24,17 @@ pub(crate) fn routes(distributor: Arc<Distributor>) -> Router {
         .route("/api/prom/push", post(push_legacy))
         .route("/otlp/v1/logs", post(push_otlp))
         .route("/larch/api/v1/import", post(import).get(import_limits))
-        .with_state(distributor)
+        .with_state(Arc::clone(&distributor))
+        .merge(inputs::routes(&distributor))
+        .merge(inputs::otlp_grpc_routes(distributor))
 }
 
 async fn push_v1(State(distributor): State<Arc<Distributor>>, request: Request<Body>) -> Response {
-    answer(distributor.push(request, Endpoint::Loki(Dialect::V1)).await)
+    loki_answer(distributor.push(request, Endpoint::Loki(Dialect::V1)).await)
 }
 
 async fn push_legacy(State(distributor): State<Arc<Distributor>>, request: Request<Body>) -> Response {
-    answer(distributor.push(request, Endpoint::Loki(Dialect::Legacy)).await)
+    loki_answer(distributor.push(request, Endpoint::Loki(Dialect::Legacy)).await)
 }
 
 async fn push_otlp(State(distributor): State<Arc<Distributor>>, request: Request<Body>) -> Response {
@@ -42,20 +43,12 @@ async fn push_otlp(State(distributor): State<Arc<Distributor>>, request: Request
 }
 
 async fn import(State(distributor): State<Arc<Distributor>>, request: Request<Body>) -> Response {
-    answer(distributor.push(request, Endpoint::Import).await)
+    loki_answer(distributor.push(request, Endpoint::Import).await)
 }
 
 async fn import_limits(State(distributor): State<Arc<Distributor>>, head: Parts) -> Response {
     match distributor.import_limits(&head) {
         Ok(limits) => ([(CONTENT_TYPE, "application/json")], limits).into_response(),
-        Err(error) => answer(Err(error)),
-    }
-}
-
-/// Builds the response for Loki's endpoints. Messages end with a newline.
-fn answer(outcome: Result<PushOutcome, PushError>) -> Response {
-    match error_response(outcome) {
-        None => no_content(),
-        Some(ErrorResponse { status, text, retry }) => with_retry(plain(status, format!("{text}\n")), retry),
+        Err(error) => loki_answer(Err(error)),
     }
 }

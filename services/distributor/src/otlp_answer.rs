@@ -9,9 +9,10 @@ use larch_runtime::plain;
 use larch_types::ErrorKind;
 use serde_json::json;
 
-use crate::distributor::PushOutcome;
 use crate::error::PushError;
 use crate::head::{BodyFormat, otlp_format};
+use crate::outcome::Receipt;
+use crate::proto_fields::bytes_field;
 use crate::response::{ErrorResponse, error_response, no_content, with_retry};
 
 /// Encoding of the status.
@@ -30,7 +31,7 @@ impl StatusForm {
     }
 }
 
-pub(crate) fn otlp_answer(outcome: Result<PushOutcome, PushError>, form: StatusForm) -> Response {
+pub(crate) fn otlp_answer(outcome: Result<Receipt, PushError>, form: StatusForm) -> Response {
     // A missing tenant is reported in plain text.
     let is_stranger = matches!(&outcome, Err(error) if error.kind() == ErrorKind::Unauthenticated);
     let Some(ErrorResponse { status, text, retry }) = error_response(outcome) else { return no_content() };
@@ -56,16 +57,7 @@ pub(crate) fn otlp_answer(outcome: Result<PushOutcome, PushError>, form: StatusF
 
 /// Encodes a `google.rpc.Status` with only field 2, `message`. Like Loki, it leaves the code at 0.
 fn status_message(text: &str) -> Vec<u8> {
-    const MESSAGE: u8 = 2 << 3 | 2;
-    let mut message = vec![MESSAGE];
-    let mut length = text.len();
-    while length >= 0x80 {
-        message.push(length as u8 | 0x80);
-        length >>= 7;
-    }
-    message.push(length as u8);
-    message.extend_from_slice(text.as_bytes());
-    message
+    bytes_field(2, text.as_bytes())
 }
 
 #[cfg(test)]

@@ -28,6 +28,8 @@ pub(crate) struct PushedEntry {
     pub(crate) time: PushedTime,
     pub(crate) line: Bytes,
     pub(crate) metadata: Vec<PushedPair>,
+    /// Its place among the records of the request. It is 0 in formats that send streams.
+    pub(crate) record: u32,
 }
 
 /// A pair of structured metadata. Both parts can be invalid UTF-8.

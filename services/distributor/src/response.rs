@@ -1,12 +1,13 @@
-//! Parts of the responses to Loki and OTLP clients.
+//! Parts of the responses to all clients.
 
 use axum::body::Body;
 use axum::response::Response;
 use http::StatusCode;
 use http::header::{HeaderValue, RETRY_AFTER};
+use larch_runtime::plain;
 
-use crate::distributor::PushOutcome;
 use crate::error::PushError;
+use crate::outcome::{PushOutcome, Receipt};
 
 /// Size limit for a response, which can repeat parts of the push.
 const MAX_TEXT_BYTES: usize = 1 << 20;
@@ -26,18 +27,42 @@ pub(crate) struct ErrorResponse {
     pub(crate) retry: u64,
 }
 
+impl ErrorResponse {
+    fn new(status: StatusCode, mut text: String, retry: u64) -> Self {
+        text.truncate(text.floor_char_boundary(MAX_TEXT_BYTES));
+        Self { status, text, retry }
+    }
+
+    /// Whether the client should send the same push again.
+    pub(crate) fn is_temporary(&self) -> bool {
+        self.status == StatusCode::TOO_MANY_REQUESTS || self.status.is_server_error()
+    }
+}
+
+impl From<PushError> for ErrorResponse {
+    fn from(error: PushError) -> Self {
+        Self::new(error.status(), error.to_string(), error.retry_seconds())
+    }
+}
+
 /// Returns the response for a push that was not fully accepted, or `None` for success.
-pub(crate) fn error_response(outcome: Result<PushOutcome, PushError>) -> Option<ErrorResponse> {
-    let (status, mut text, retry) = match outcome {
-        Ok(PushOutcome::All) => return None,
-        Ok(PushOutcome::Partly(text)) => (StatusCode::BAD_REQUEST, text, 1),
+pub(crate) fn error_response(result: Result<Receipt, PushError>) -> Option<ErrorResponse> {
+    match result.map(|receipt| receipt.outcome) {
+        Ok(PushOutcome::All) => None,
+        Ok(PushOutcome::Partly(text)) => Some(ErrorResponse::new(StatusCode::BAD_REQUEST, text, 1)),
         Ok(PushOutcome::Blocked { status, text }) => {
-            (StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_REQUEST), text, 1)
+            Some(ErrorResponse::new(StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_REQUEST), text, 1))
         }
-        Err(error) => (error.status(), error.to_string(), error.retry_seconds()),
-    };
-    text.truncate(text.floor_char_boundary(MAX_TEXT_BYTES));
-    Some(ErrorResponse { status, text, retry })
+        Err(error) => Some(error.into()),
+    }
+}
+
+/// Builds the response for Loki's endpoints. Messages end with a newline.
+pub(crate) fn loki_answer(result: Result<Receipt, PushError>) -> Response {
+    match error_response(result) {
+        None => no_content(),
+        Some(ErrorResponse { status, text, retry }) => with_retry(plain(status, format!("{text}\n")), retry),
+    }
 }
 
 pub(crate) fn with_retry(mut response: Response, seconds: u64) -> Response {

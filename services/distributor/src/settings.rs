@@ -6,6 +6,8 @@ use larch_limits::PriorityStream;
 use larch_types::{ByteSize, InvalidSetting, Section, Span, ensure};
 use serde::{Deserialize, Serialize};
 
+use crate::decode::{LabelField, MAX_FIELDS};
+
 /// The `distributor` block.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -28,6 +30,8 @@ pub struct DistributorSettings {
     pub write_failures_logging: WriteFailureSettings,
     /// Default handling of OTLP attributes.
     pub otlp_config: OtlpSettings,
+    /// The fields that give records of Seq, Elasticsearch and plain lines their time, line and labels.
+    pub inputs: InputSettings,
     /// Default policies for all tenants.
     pub default_policy_stream_mappings: BTreeMap<String, Vec<PriorityStream>>,
 }
@@ -56,6 +60,20 @@ pub struct WriteFailureSettings {
 pub struct OtlpSettings {
     /// Resource attributes that become labels.
     pub default_resource_attributes_as_index_labels: Vec<String>,
+}
+
+/// Defaults for the inputs that send single records. Parameters in the URL of a request replace them.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct InputSettings {
+    /// Fields with the time of a document or JSON line. The first readable one counts; without one, the arrival does.
+    pub time_fields: Vec<String>,
+    /// Properties of Seq's events that become labels, each as `field` or `label=field`.
+    pub seq_label_fields: Vec<String>,
+    /// Fields of Elasticsearch's documents that become labels, each as `field` or `label=field`.
+    pub elasticsearch_label_fields: Vec<String>,
+    /// Field that becomes the line, with the others as structured metadata; empty means the whole document.
+    pub elasticsearch_message_field: String,
 }
 
 const LABEL_ATTRIBUTES: [&str; 18] = [
@@ -90,6 +108,7 @@ impl Default for DistributorSettings {
             rate_store: RateStoreSettings::default(),
             write_failures_logging: WriteFailureSettings::default(),
             otlp_config: OtlpSettings::default(),
+            inputs: InputSettings::default(),
             default_policy_stream_mappings: BTreeMap::new(),
         }
     }
@@ -114,6 +133,36 @@ impl Default for OtlpSettings {
     }
 }
 
+impl Default for InputSettings {
+    fn default() -> Self {
+        let owned = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
+        Self {
+            time_fields: owned(&["@timestamp", "timestamp", "time", "ts", "@t", "timereported"]),
+            seq_label_fields: owned(&[
+                "service_name=service",
+                "service_name=Application",
+                "service_name=application",
+            ]),
+            elasticsearch_label_fields: owned(&["service_name=service.name", "service_name=service"]),
+            elasticsearch_message_field: String::new(),
+        }
+    }
+}
+
+impl InputSettings {
+    fn check(&self) -> Result<(), InvalidSetting> {
+        for (key, fields) in [
+            ("inputs.seq_label_fields", &self.seq_label_fields),
+            ("inputs.elasticsearch_label_fields", &self.elasticsearch_label_fields),
+        ] {
+            ensure(fields.len() <= MAX_FIELDS, key, "must not have more than 15 fields")?;
+            let are_valid = fields.iter().all(|field| LabelField::parse(field).is_ok());
+            ensure(are_valid, key, "must be fields such as host.name, or label=field")?;
+        }
+        Ok(())
+    }
+}
+
 impl Section for DistributorSettings {
     fn check(&self) -> Result<(), InvalidSetting> {
         ensure(self.push_worker_count > 0, "push_worker_count", "must be above 0")?;
@@ -129,6 +178,7 @@ impl Section for DistributorSettings {
             "max_inflight_bytes",
             "must be 0 or not below max_recv_msg_size, or the largest pushes would pass only alone",
         )?;
+        self.inputs.check()?;
         let interval = self.rate_store.stream_rate_update_interval;
         ensure(interval > Span::ZERO, "rate_store.stream_rate_update_interval", "must be above 0")
     }

@@ -3,10 +3,12 @@
 use std::collections::HashMap;
 use std::fmt;
 
+use http::StatusCode;
+use larch_ingest_rules::RuleError;
 use larch_types::{ByteSize, Timestamp};
 
 use crate::metrics::Reason;
-use crate::pushed::PushedTime;
+use crate::pushed::{PushedEntry, PushedTime};
 
 /// Reason for rejecting a stream or row while the rest of the push is accepted. `stream` contains its labels
 /// as text.
@@ -26,6 +28,12 @@ pub(crate) enum Problem<'s> {
     Duplicate { stream: &'s str, name: &'s str },
     #[error("stream '{stream}' has the label '{name}', which is denied by limits_config.label_rules")]
     DeniedLabel { stream: &'s str, name: &'s str },
+    #[error("{} is invalid: {reason}", .record.map_or("a record".to_owned(), |record| format!("record {}", record + 1)))]
+    InvalidRecord { record: Option<u32>, reason: &'s str },
+    #[error("{0}")]
+    Blocked(&'s IngestionBlock),
+    #[error("entry for stream '{stream}' cannot pass the ingest rules, because {error}")]
+    RuleFailed { stream: &'s str, error: RuleError },
     #[error("error parsing labels '{text}' with error: {error}")]
     InvalidLabels { text: &'s str, error: &'s str },
     #[error(
@@ -68,6 +76,18 @@ pub(crate) enum Problem<'s> {
 }
 
 impl Problem<'_> {
+    fn status(&self) -> StatusCode {
+        match self {
+            Self::NotGranted { .. } => StatusCode::FORBIDDEN,
+            // The default is 260, which clients take for success.
+            Self::Blocked(blocked) => {
+                let status = StatusCode::from_u16(blocked.status).ok();
+                status.filter(|status| *status >= StatusCode::BAD_REQUEST).unwrap_or(StatusCode::FORBIDDEN)
+            }
+            _ => StatusCode::BAD_REQUEST,
+        }
+    }
+
     pub(crate) fn reason(&self) -> Reason {
         match self {
             Self::NotGranted { .. } => Reason::NotGranted,
@@ -77,7 +97,11 @@ impl Problem<'_> {
             Self::LabelValue { .. } => Reason::LabelValue,
             Self::Duplicate { .. } => Reason::DuplicateLabel,
             Self::DeniedLabel { .. } => Reason::DeniedLabel,
+            Self::RuleFailed { .. } => Reason::RuleFailed,
             Self::InvalidLabels { .. } => Reason::InvalidLabels,
+            Self::InvalidRecord { .. } => Reason::InvalidRecord,
+            Self::Blocked(blocked) if blocked.policy.is_some() => Reason::BlockedPolicy,
+            Self::Blocked(_) => Reason::Blocked,
             Self::EnforcedLabels { .. } => Reason::EnforcedLabels,
             Self::TooOld { .. } | Self::Expired { .. } => Reason::TooOld,
             Self::TooNew { .. } => Reason::TooNew,
@@ -120,6 +144,19 @@ pub(crate) struct Problems {
     formatted_bytes: usize,
     /// Problems beyond the size limit.
     more: u64,
+    refused: Vec<RefusedRow>,
+    /// The highest status of all problems.
+    status: Option<StatusCode>,
+}
+
+/// A rejected row.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct RefusedRow {
+    /// Its place among the records of the request.
+    pub(crate) record: u32,
+    pub(crate) status: StatusCode,
+    /// Index of its message. `None` beyond the size limit.
+    message: Option<u32>,
 }
 
 /// Size limit for all messages. Each row can have its own message, and nobody reads thousands of them.
@@ -132,10 +169,22 @@ const MAX_FORMATTED_BYTES: usize = 1 << 20;
 const MAX_MESSAGE_BYTES: usize = 64 << 10;
 
 impl Problems {
-    pub(crate) fn add(&mut self, problem: &Problem<'_>) {
+    /// Adds one problem, for which these rows are rejected.
+    pub(crate) fn add(&mut self, problem: &Problem<'_>, rows: &[PushedEntry]) {
+        self.add_records(problem, rows.iter().map(|row| row.record));
+    }
+
+    pub(crate) fn add_records(&mut self, problem: &Problem<'_>, records: impl IntoIterator<Item = u32>) {
+        let (status, message) = (problem.status(), self.add_message(problem).map(|place| place as u32));
+        self.status = self.status.max(Some(status));
+        self.refused.extend(records.into_iter().map(|record| RefusedRow { record, status, message }));
+    }
+
+    /// Returns the index of the message.
+    fn add_message(&mut self, problem: &Problem<'_>) -> Option<usize> {
         if self.text_bytes >= MAX_TEXT_BYTES || self.formatted_bytes >= MAX_FORMATTED_BYTES {
             self.more += 1;
-            return;
+            return None;
         }
         let mut message = problem.to_string();
         self.formatted_bytes += message.len();
@@ -145,11 +194,33 @@ impl Problems {
         }
         if let Some(place) = self.places.get(&message) {
             self.messages[*place].1 += 1;
-            return;
+            return Some(*place);
         }
         self.text_bytes += message.len();
         self.places.insert(message.clone(), self.messages.len());
         self.messages.push((message, 1));
+        Some(self.messages.len() - 1)
+    }
+
+    /// `None` without problems.
+    pub(crate) fn status(&self) -> Option<StatusCode> {
+        self.status
+    }
+
+    pub(crate) fn refused_rows(&self) -> usize {
+        self.refused.len()
+    }
+
+    /// Removes the rejected rows, and returns them in the order of the request.
+    pub(crate) fn take_refused(&mut self) -> Vec<RefusedRow> {
+        let mut refused = std::mem::take(&mut self.refused);
+        refused.sort_by_key(|row| row.record);
+        refused
+    }
+
+    pub(crate) fn message(&self, row: &RefusedRow) -> &str {
+        let message = row.message.and_then(|place| self.messages.get(place as usize));
+        message.map_or("rejected; the request has too many errors to list them all", |(text, _)| text)
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -186,24 +257,24 @@ mod tests {
             time: PushedTime::from_nanos(0),
             oldest: PushedTime::from_nanos(1_999_999_999),
         };
-        problems.add(&old);
+        problems.add(&old, &[]);
         let text = "entry for stream '{}' has timestamp too old: 1970-01-01T00:00:00Z, oldest acceptable \
                     timestamp is: 1970-01-01T00:00:01Z";
         assert_eq!(problems.to_string(), text);
-        problems.add(&Problem::NoLabels);
-        problems.add(&old);
+        problems.add(&Problem::NoLabels, &[]);
+        problems.add(&old, &[]);
         let labels = "1 errors like: error at least one label pair is required per stream";
         assert_eq!(problems.to_string(), format!("2 errors like: {text}; {labels}"));
         let long = "x".repeat(MAX_MESSAGE_BYTES);
         for count in 0..10 {
-            problems.add(&Problem::LabelNames { stream: &long, count, limit: 0 });
+            problems.add(&Problem::LabelNames { stream: &long, count, limit: 0 }, &[]);
         }
         let text = problems.to_string();
         assert!(text.len() < MAX_TEXT_BYTES + 2 * MAX_MESSAGE_BYTES);
         assert!(text.contains("10 errors like: entry for stream 'xxx"), "they are the same after truncation");
         for second in 0..10_000 {
             let time = PushedTime::from_nanos(second * 1_000_000_000);
-            problems.add(&Problem::TooNew { stream: "{}", time });
+            problems.add(&Problem::TooNew { stream: "{}", time }, &[]);
         }
         let text = problems.to_string();
         assert!(text.len() < 2 * MAX_TEXT_BYTES, "{}", text.len());

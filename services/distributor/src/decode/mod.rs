@@ -4,17 +4,24 @@
 //! formats.
 
 mod allowance;
+mod grpc_frame;
 mod json;
 mod message;
 pub(crate) mod otlp;
 mod protobuf;
+mod records;
 mod seeds;
 
 pub(crate) use allowance::Allowance;
 use allowance::MAX_COPIED_BYTES;
+pub(crate) use grpc_frame::read_frame;
 pub(crate) use json::{Dialect, read_json};
 pub(crate) use otlp::{Mapping, ResourceLogs, read_otlp_json, read_otlp_protobuf, streams_of};
 pub(crate) use protobuf::read_protobuf;
+pub(crate) use records::{
+    BulkAction, Decoded, InvalidRecord, LabelField, MAX_FIELDS, RecordContext, RecordFormat, RecordOptions,
+    read_records,
+};
 
 /// Limit for text that is generated while decoding: names of nested attributes, which repeat their parents'
 /// names, and labels of streams, which repeat those of the resource.

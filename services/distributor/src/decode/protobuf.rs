@@ -81,7 +81,7 @@ fn read_entry(
             PushedTime::new(seconds, nanos).map_err(|error| DecodeError::invalid(error.to_string()))?
         }
     };
-    Ok(PushedEntry { time, line, metadata })
+    Ok(PushedEntry { time, line, metadata, record: 0 })
 }
 
 fn read_time(

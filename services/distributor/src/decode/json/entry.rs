@@ -28,7 +28,7 @@ impl<'de> Visitor<'de> for EntryVisitor<'_> {
         let line = list.next_element_seed(Raw(self.0.body))?.unwrap_or_default();
         let metadata = list.next_element_seed(ObjectValue(MetadataVisitor(self.0)))?.unwrap_or_default();
         while list.next_element::<IgnoredAny>()?.is_some() {}
-        Ok(Some(PushedEntry { time, line, metadata }))
+        Ok(Some(PushedEntry { time, line, metadata, record: 0 }))
     }
 }
 
@@ -85,7 +85,7 @@ impl<'de> Visitor<'de> for LegacyEntryVisitor<'_> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-        let mut entry = PushedEntry { time: PushedTime::MISSING, line: Bytes::new(), metadata: Vec::new() };
+        let mut entry = PushedEntry { time: PushedTime::MISSING, line: Bytes::new(), metadata: Vec::new(), record: 0 };
         while let Some(key) = map.next_key_seed(Key::in_any_case(&["ts", "line", "structuredMetadata"]))? {
             match key {
                 Some(0) => {

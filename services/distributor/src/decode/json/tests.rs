@@ -16,7 +16,7 @@ fn shown(streams: &[PushedStream]) -> Vec<String> {
         if stream.entries.is_empty() {
             rows.push(format!("{labels} -"));
         }
-        for PushedEntry { time, line, metadata } in &stream.entries {
+        for PushedEntry { time, line, metadata, .. } in &stream.entries {
             let time = match time.timestamp() {
                 Some(time) => time.nanos().to_string(),
                 None => "none".to_owned(),

@@ -28,6 +28,22 @@ pub(crate) struct ResourceLogs {
     pub(crate) scopes: Vec<ScopeLogs>,
 }
 
+impl ResourceLogs {
+    /// Removes the records with an attribute whose name cannot be normalized. Each would fail the whole push.
+    pub(crate) fn remove_nameless(&mut self) {
+        let have_names = |attributes: &[Attribute]| {
+            attributes.iter().all(|attribute| attribute.key.iter().any(u8::is_ascii_alphanumeric))
+        };
+        if !have_names(&self.attributes) {
+            *self = Self::default();
+        }
+        self.scopes.retain(|logs| have_names(&logs.scope.attributes));
+        for logs in &mut self.scopes {
+            logs.records.retain(|record| have_names(&record.attributes));
+        }
+    }
+}
+
 #[derive(Debug, Default, Clone, PartialEq)]
 pub(crate) struct ScopeLogs {
     pub(crate) scope: Scope,

@@ -178,7 +178,7 @@ impl StreamBuilder<'_> {
         metadata.extend_from_slice(of_scope);
         // This cannot overflow, because decoders count elements in 32 bits.
         self.bounds.elements.take(1 + metadata.len() as u32)?;
-        self.streams[place].entries.push(PushedEntry { time, line, metadata });
+        self.streams[place].entries.push(PushedEntry { time, line, metadata, record: 0 });
         Ok(())
     }
 

@@ -24,7 +24,7 @@ fn model(push: WirePush) -> Result<Vec<PushedStream>, ()> {
             };
             let pair = |pair: WirePair| PushedPair { name: pair.name.into(), value: pair.value.into() };
             let metadata = entry.metadata.into_iter().map(pair).collect();
-            entries.push(PushedEntry { time, line: entry.line.into(), metadata });
+            entries.push(PushedEntry { time, line: entry.line.into(), metadata, record: 0 });
         }
         streams.push(PushedStream { labels: PushedLabels::Text(stream.labels.into()), entries });
     }

@@ -1,0 +1,144 @@
+//! Numbers the records of a request and sorts them into streams.
+
+use std::borrow::Cow;
+use std::collections::HashMap;
+
+use bytes::Bytes;
+use larch_types::Timestamp;
+
+use super::object::{Member, find, text_of};
+use super::options::RecordOptions;
+use super::time::separate_repetitions;
+use crate::decode::{Allowance, DecodeError};
+use crate::pushed::{PushedEntry, PushedLabels, PushedPair, PushedStream, PushedTime};
+
+/// The label for Elasticsearch's index.
+const INDEX: &str = "index";
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct RecordContext<'c> {
+    pub(crate) options: &'c RecordOptions,
+    pub(crate) now: Timestamp,
+    /// Whether the tenant may push structured metadata.
+    pub(crate) allows_metadata: bool,
+}
+
+/// A record that cannot be decoded.
+#[derive(Debug)]
+pub(crate) struct InvalidRecord {
+    /// Its place in the request, from 0.
+    pub(crate) record: Option<u32>,
+    pub(crate) bytes: usize,
+    pub(crate) reason: String,
+}
+
+/// A decoded record.
+pub(super) struct Row {
+    /// `None` for the time of arrival.
+    pub(super) time: Option<PushedTime>,
+    pub(super) line: Bytes,
+    pub(super) metadata: Vec<PushedPair>,
+}
+
+pub(super) struct Collector<'c> {
+    body: &'c Bytes,
+    pub(super) context: RecordContext<'c>,
+    pub(super) allowance: &'c Allowance<'c>,
+    streams: Vec<PushedStream>,
+    /// Index of the stream for each key.
+    places: HashMap<String, usize>,
+    /// The values of a record's label fields and its index, separated by NUL, which JSON cannot contain.
+    key: String,
+    invalid: Vec<InvalidRecord>,
+    records: u32,
+    has_untimed: bool,
+}
+
+impl<'c> Collector<'c> {
+    pub(super) fn new(body: &'c Bytes, context: RecordContext<'c>, allowance: &'c Allowance<'c>) -> Self {
+        let (streams, places, key, invalid) = Default::default();
+        Self { body, context, allowance, streams, places, key, invalid, records: 0, has_untimed: false }
+    }
+
+    /// Borrowed text must be a part of the body, and is not copied.
+    pub(super) fn share(&self, text: Cow<'_, str>) -> Result<Bytes, DecodeError> {
+        match text {
+            Cow::Borrowed(part) => Ok(self.body.slice_ref(part.as_bytes())),
+            Cow::Owned(copy) => self.allowance.take_copies(0, copy.len()).map(|()| copy.into()),
+        }
+    }
+
+    /// Adds the next record. `fields` and `index` give its labels.
+    pub(super) fn add(&mut self, row: Row, fields: &[Member<'_>], index: &str) -> Result<(), DecodeError> {
+        self.allowance.take_one()?;
+        let place = self.find_stream(fields, index)?;
+        let Row { time, line, metadata } = row;
+        let time = time.unwrap_or(PushedTime::MISSING);
+        self.has_untimed |= time == PushedTime::MISSING;
+        self.streams[place].entries.push(PushedEntry { time, line, metadata, record: self.records });
+        self.records += 1;
+        Ok(())
+    }
+
+    /// Reports the next record, which has this size.
+    pub(super) fn refuse(&mut self, bytes: usize, reason: &dyn ToString) -> Result<(), DecodeError> {
+        self.allowance.take_one()?;
+        self.invalid.push(InvalidRecord { record: Some(self.records), bytes, reason: reason.to_string() });
+        self.records += 1;
+        Ok(())
+    }
+
+    pub(super) fn finish(mut self) -> (Vec<PushedStream>, Vec<InvalidRecord>) {
+        let RecordContext { options, now, .. } = self.context;
+        if self.has_untimed {
+            let first = options.arrivals.reserve(now, self.records);
+            let entries = self.streams.iter_mut().flat_map(|stream| &mut stream.entries);
+            for entry in entries.filter(|entry| entry.time == PushedTime::MISSING) {
+                entry.time = PushedTime::from_nanos(first.saturating_add(entry.record.into()));
+            }
+        }
+        for stream in &mut self.streams {
+            separate_repetitions(&mut stream.entries);
+        }
+        (self.streams, self.invalid)
+    }
+
+    fn find_stream(&mut self, fields: &[Member<'_>], index: &str) -> Result<usize, DecodeError> {
+        self.key.clear();
+        for wanted in &self.context.options.label_fields {
+            let value = find(fields, &wanted.field).filter(|value| !value.starts_with(['{', '[']));
+            self.key.push_str(value.map_or("", |value| &value[..value.floor_char_boundary(MAX_VALUE_BYTES)]));
+            self.key.push('\0');
+        }
+        self.key.push_str(index);
+        if let Some(place) = self.places.get(&self.key) {
+            return Ok(*place);
+        }
+        let labels = self.labels_of_key();
+        let bytes: usize = labels.iter().map(|(name, value)| name.len() + value.len()).sum();
+        self.allowance.take_copies(1 + labels.len(), bytes + self.key.len())?;
+        self.places.insert(self.key.clone(), self.streams.len());
+        self.streams.push(PushedStream { labels: PushedLabels::Pairs(labels), entries: Vec::new() });
+        Ok(self.streams.len() - 1)
+    }
+
+    fn labels_of_key(&self) -> Vec<(String, String)> {
+        let RecordOptions { labels, label_fields, .. } = self.context.options;
+        let mut labels = labels.clone();
+        let mut add = |name: &str, value: Cow<'_, str>| {
+            if !value.is_empty() && labels.iter().all(|(known, _)| known != name) {
+                labels.push((name.to_owned(), value.into_owned()));
+            }
+        };
+        let mut values = self.key.splitn(label_fields.len() + 1, '\0');
+        let of_fields: Vec<&str> = values.by_ref().take(label_fields.len()).collect();
+        add(INDEX, values.next().unwrap_or_default().into());
+        for (wanted, value) in label_fields.iter().zip(of_fields) {
+            add(&wanted.label, text_of(value));
+        }
+        labels
+    }
+}
+
+/// Longer values of labels are cut. That is 32 times the default limit, which then refuses only their own records.
+const MAX_VALUE_BYTES: usize = 64 << 10;

@@ -1,0 +1,122 @@
+//! Renders message templates: `Order {id} paid` with the property `"id":7` is `Order 7 paid`.
+//!
+//! Input and output are the contents of JSON strings, so texts are copied with their escapes.
+
+use std::collections::HashMap;
+
+use super::object::{Member, for_each_element, unquoted};
+
+/// Bytes that values may add to any message. A larger event may add twice its size, which has room for each property
+/// once, with its quotes escaped.
+const FREE_BYTES: usize = 1 << 10;
+/// Four times the default limit for a line.
+const MAX_ADDED_BYTES: usize = 1 << 20;
+/// More properties get an index, so that the time is not their product with the holes.
+const MAX_SEARCHED: usize = 32;
+
+/// A part of a template.
+enum Token<'t> {
+    Text(&'t str),
+    /// `{name}`, `{@name}` or `{name,-5:0.00}`.
+    Hole {
+        text: &'t str,
+        name: &'t str,
+        has_format: bool,
+    },
+}
+
+/// Appends the message. `renderings` is CLEF's array of the texts for all holes with a format. A hole stays as it is if
+/// it has no property, or if the message has grown too much.
+pub(super) fn render(
+    template: &str,
+    properties: &[Member<'_>],
+    renderings: Option<&str>,
+    event_bytes: usize,
+    out: &mut String,
+) {
+    let index: Option<HashMap<&str, &str>> = (properties.len() > MAX_SEARCHED)
+        .then(|| properties.iter().rev().map(|member| (member.name, member.value)).collect());
+    let value_of = |name: &str| match &index {
+        Some(index) => index.get(name).copied(),
+        None => properties.iter().find(|member| member.name == name).map(|member| member.value),
+    };
+    let mut renderings =
+        renderings.and_then(|array| matching_renderings(template, array)).into_iter().flatten();
+    let mut room = (FREE_BYTES + 2 * event_bytes).min(MAX_ADDED_BYTES);
+    for token in tokens(template) {
+        match token {
+            Token::Text(text) => out.push_str(text),
+            Token::Hole { text, name, has_format } => {
+                let formatted = if has_format { renderings.next() } else { None };
+                match formatted.or_else(|| value_of(name)).filter(|value| value.len() <= room) {
+                    Some(value) => {
+                        let before = out.len();
+                        push_value(value, out);
+                        room = room.saturating_sub(out.len() - before);
+                    }
+                    None => out.push_str(text),
+                }
+            }
+        }
+    }
+}
+
+/// `None` unless there is one for each hole with a format: Python's client sends other things under this name.
+fn matching_renderings<'t>(template: &str, array: &'t str) -> Option<Vec<&'t str>> {
+    let wanted =
+        tokens(template).filter(|token| matches!(token, Token::Hole { has_format: true, .. })).count();
+    if !array.starts_with('[') || !(1..=MAX_SEARCHED).contains(&wanted) {
+        return None;
+    }
+    let mut renderings = Vec::new();
+    let taken = for_each_element(array, |element| {
+        renderings.push(element);
+        if renderings.len() > wanted { Err(()) } else { Ok(()) }
+    });
+    (taken.is_ok() && renderings.len() == wanted).then_some(renderings)
+}
+
+/// Appends the content of a string, or the escaped JSON of another value.
+fn push_value(value: &str, out: &mut String) {
+    if let Some(content) = unquoted(value) {
+        return out.push_str(content);
+    }
+    for c in value.chars() {
+        match c {
+            '"' | '\\' => out.extend(['\\', c]),
+            // Only the space between values can have these.
+            '\n' | '\r' | '\t' => {}
+            _ => out.push(c),
+        }
+    }
+}
+
+fn tokens(mut rest: &str) -> impl Iterator<Item = Token<'_>> {
+    std::iter::from_fn(move || {
+        let (token, length) = match rest.as_bytes() {
+            [] => return None,
+            [b'{', b'{', ..] | [b'}', b'}', ..] => (Token::Text(&rest[..1]), 2),
+            [b'{', ..] => read_hole(rest).unwrap_or((Token::Text("{"), 1)),
+            [b'}', ..] => (Token::Text("}"), 1),
+            _ => {
+                let length = next_brace(rest).unwrap_or(rest.len());
+                (Token::Text(&rest[..length]), length)
+            }
+        };
+        rest = &rest[length..];
+        Some(token)
+    })
+}
+
+/// Reads the hole at the start of the text, and returns its length too.
+fn read_hole(text: &str) -> Option<(Token<'_>, usize)> {
+    let end = 1 + next_brace(&text[1..])?;
+    let hole = text[..=end].strip_suffix('}')?;
+    let inside = hole[1..].strip_prefix(['@', '$']).unwrap_or(&hole[1..]);
+    let name = inside.split([',', ':']).next()?;
+    Some((Token::Hole { text: &text[..=end], name, has_format: inside.contains(':') }, end + 1))
+}
+
+fn next_brace(text: &str) -> Option<usize> {
+    text.bytes().position(|byte| byte == b'{' || byte == b'}')
+}

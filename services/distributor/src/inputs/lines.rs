@@ -1,0 +1,25 @@
+//! The endpoint for lines of JSON or text, with labels in the URL.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{Request, State};
+use axum::response::Response;
+use axum::routing::post;
+
+use super::parameters::{Input, has_type};
+use crate::decode::RecordFormat;
+use crate::response::loki_answer;
+
+pub(super) fn routes(input: Input) -> Router {
+    Router::new().route("/larch/api/v1/lines", post(push)).with_state(Arc::new(input))
+}
+
+async fn push(State(input): State<Arc<Input>>, request: Request) -> Response {
+    let format =
+        if has_type(&request, "application/json") { RecordFormat::Json } else { RecordFormat::Lines };
+    loki_answer(match input.parameters(request.uri()).and_then(|parameters| parameters.with_labels()) {
+        Ok(options) => input.push(request, format, options).await,
+        Err(error) => Err(error),
+    })
+}
