@@ -26,9 +26,8 @@ use tracing::debug;
 
 use crate::body::{RequestBody, ResponseBody};
 use crate::connections::{Connections, Lease, SendError};
-use crate::headers;
-use crate::routes::{ROUTES, RoleRoutes};
-use crate::tunnel;
+use crate::routes::{OTLP_GRPC, ROUTES, RoleRoutes};
+use crate::{grpc, headers, tunnel};
 
 /// Forwards the requests of one process.
 pub struct Forwarder {
@@ -86,14 +85,26 @@ impl Forwarder {
 
     /// The routes of all roles that do not run in this process.
     pub fn routes(self: &Arc<Self>, own_roles: &[&str]) -> Router {
+        self.routes_among(own_roles, |_| true)
+    }
+
+    /// Those of them that the gRPC port serves too.
+    pub fn grpc_routes(self: &Arc<Self>, own_roles: &[&str]) -> Router {
+        self.routes_among(own_roles, |path| path == OTLP_GRPC)
+    }
+
+    fn routes_among(self: &Arc<Self>, own_roles: &[&str], is_wanted: fn(&str) -> bool) -> Router {
         let mut router = Router::new();
         for routes in &ROUTES {
             if own_roles.contains(&routes.service.role()) {
                 continue;
             }
-            for path in routes.paths {
+            for path in routes.paths.iter().copied().filter(|path| is_wanted(path)) {
                 let forwarder = Arc::clone(self);
-                let handler = async move |request: Request| forwarder.forward(routes, request).await;
+                let handler = async move |request: Request| {
+                    let response = forwarder.forward(routes, request).await;
+                    if path == OTLP_GRPC { grpc::end_call(response) } else { response }
+                };
                 router = router.route(path, any(handler));
             }
         }

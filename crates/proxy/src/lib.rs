@@ -28,9 +28,11 @@
 mod body;
 mod connections;
 mod forwarder;
+mod grpc;
 mod headers;
 mod keepalive;
 mod routes;
 mod tunnel;
 
 pub use forwarder::Forwarder;
+pub use routes::OTLP_GRPC;

@@ -13,10 +13,26 @@ pub(crate) struct RoleRoutes {
     pub(crate) only_reads: bool,
 }
 
+/// The only gRPC method that is forwarded. Both ports serve it.
+pub const OTLP_GRPC: &str = "/opentelemetry.proto.collector.logs.v1.LogsService/Export";
+
 pub(crate) const ROUTES: [RoleRoutes; 5] = [
     RoleRoutes {
         service: ServiceKind::Distributor,
-        paths: &["/loki/api/v1/push", "/api/prom/push", "/otlp/v1/logs", "/larch/api/v1/import"],
+        paths: &[
+            "/loki/api/v1/push",
+            "/api/prom/push",
+            "/otlp/v1/logs",
+            OTLP_GRPC,
+            "/larch/api/v1/import",
+            "/larch/api/v1/lines",
+            "/api/events/raw",
+            "/ingest/clef",
+            "/elasticsearch/_bulk",
+            "/elasticsearch/{index}/_bulk",
+            "/elasticsearch/{index}/{type}",
+            "/elasticsearch/{index}/{type}/{id}",
+        ],
         only_reads: false,
     },
     RoleRoutes {

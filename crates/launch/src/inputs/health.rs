@@ -1,0 +1,53 @@
+//! Health checks in the forms of Seq and Elasticsearch. They report whether the process is ready, without the reason.
+
+use axum::Router;
+use axum::extract::State;
+use axum::response::Response;
+use axum::routing::get;
+use http::{HeaderValue, StatusCode};
+use larch_runtime::{Process, json};
+use serde_json::{Value, json};
+
+/// Shippers choose their format by the version. From 8 on, they send no types of documents.
+const ELASTICSEARCH_VERSION: &str = "8.19.0";
+
+pub(crate) fn health_checks(process: &Process) -> Router {
+    Router::new()
+        .route("/health", get(seq_health))
+        .route("/api/events", get(seq_health))
+        .route("/elasticsearch", get(elasticsearch_info))
+        .route("/elasticsearch/", get(elasticsearch_info))
+        .route("/elasticsearch/_cat/health", get(elasticsearch_health))
+        .route("/elasticsearch/_cluster/health", get(elasticsearch_health))
+        .with_state(process.clone())
+}
+
+async fn seq_health(State(process): State<Process>) -> Response {
+    let status = status_of(&process);
+    json(status, &json!({"status": if status.is_success() { "healthy" } else { "unhealthy" }}))
+}
+
+async fn elasticsearch_info(State(process): State<Process>) -> Response {
+    let version = json!({"number": ELASTICSEARCH_VERSION, "build_flavor": "default"});
+    as_elasticsearch(
+        status_of(&process),
+        &json!({"name": "larch", "cluster_name": "larch", "version": version}),
+    )
+}
+
+async fn elasticsearch_health(State(process): State<Process>) -> Response {
+    let status = status_of(&process);
+    let colour = if status.is_success() { "green" } else { "red" };
+    as_elasticsearch(status, &json!({"cluster_name": "larch", "status": colour}))
+}
+
+fn status_of(process: &Process) -> StatusCode {
+    if process.readiness().is_ok() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }
+}
+
+/// The official clients refuse responses without this header.
+fn as_elasticsearch(status: StatusCode, body: &Value) -> Response {
+    let mut response = json(status, body);
+    response.headers_mut().insert("x-elastic-product", HeaderValue::from_static("Elasticsearch"));
+    response
+}
