@@ -21,6 +21,19 @@ impl Daemon {
         let name = command.get_program().display().to_string();
         command.spawn().map(Self).map_err(|error| Failure::because(format!("start {name}"), error))
     }
+
+    pub(crate) fn wait_for_success(&mut self, patience: Duration) -> Result<(), Failure> {
+        let status = until(patience, || {
+            self.0.try_wait().ok().flatten().ok_or_else(|| Failure::new("it still runs"))
+        })?;
+        status.success().then_some(()).ok_or_else(|| Failure::new(format!("it ended with {status}")))
+    }
+}
+
+impl From<Child> for Daemon {
+    fn from(process: Child) -> Self {
+        Self(process)
+    }
 }
 
 impl Drop for Daemon {
@@ -37,7 +50,10 @@ pub(crate) fn free_address() -> Result<SocketAddr, Failure> {
 
 /// Repeats a check until it passes. Returns its last failure after `patience`.
 #[expect(clippy::disallowed_methods, reason = "waits for other processes")]
-pub(crate) fn until<T>(patience: Duration, check: impl Fn() -> Result<T, Failure>) -> Result<T, Failure> {
+pub(crate) fn until<T>(
+    patience: Duration,
+    mut check: impl FnMut() -> Result<T, Failure>,
+) -> Result<T, Failure> {
     let start = Instant::now();
     loop {
         match check() {

@@ -14,8 +14,20 @@ const MOST_BYTES: u64 = 256 << 20;
 
 /// Sends one request with a JSON body, and returns the body of a successful response.
 pub(crate) fn call(address: SocketAddr, method: &str, path: &str, body: &str) -> Result<String, Failure> {
+    call_as("", address, method, path, body)
+}
+
+/// Like [`call`], with a key unless that is empty.
+pub(crate) fn call_as(
+    key: &str,
+    address: SocketAddr,
+    method: &str,
+    path: &str,
+    body: &str,
+) -> Result<String, Failure> {
+    let credential = if key.is_empty() { String::new() } else { format!("Authorization: Bearer {key}\r\n") };
     let request = format!(
-        "{method} {path} HTTP/1.1\r\nHost: {address}\r\nContent-Type: application/json\r\n\
+        "{method} {path} HTTP/1.1\r\nHost: {address}\r\n{credential}Content-Type: application/json\r\n\
          Content-Length: {}\r\n\r\n{body}",
         body.len()
     );
