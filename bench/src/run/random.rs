@@ -4,11 +4,11 @@ use std::cell::Cell;
 use std::f64::consts::TAU;
 
 /// The generator SplitMix64. It draws through a shared reference, so that calls can be nested.
-pub(super) struct Random(Cell<u64>);
+pub(crate) struct Random(Cell<u64>);
 
 impl Random {
     /// Each batch has its own sequence, so that batches can be made in any order.
-    pub(super) fn new(seed: u64, batch: usize) -> Self {
+    pub(crate) fn new(seed: u64, batch: usize) -> Self {
         Self(Cell::new(mix(mix(seed) ^ batch as u64)))
     }
 
@@ -22,34 +22,34 @@ impl Random {
         ((self.bits() >> 12) as f64 + 0.5) / (1_u64 << 52) as f64
     }
 
-    pub(super) fn below(&self, bound: usize) -> usize {
+    pub(crate) fn below(&self, bound: usize) -> usize {
         ((u128::from(self.bits()) * bound as u128) >> 64) as usize
     }
 
     /// Below `bound`, with the same chance for each order of magnitude.
-    pub(super) fn skewed(&self, bound: usize) -> usize {
+    pub(crate) fn skewed(&self, bound: usize) -> usize {
         (((bound + 1) as f64).powf(self.fraction()) as usize).clamp(1, bound) - 1
     }
 
-    pub(super) fn pick<T: Copy>(&self, items: &[T]) -> T {
+    pub(crate) fn pick<T: Copy>(&self, items: &[T]) -> T {
         items[self.below(items.len())]
     }
 
     /// Prefers the first items.
-    pub(super) fn pick_skewed<T: Copy>(&self, items: &[T]) -> T {
+    pub(crate) fn pick_skewed<T: Copy>(&self, items: &[T]) -> T {
         items[self.skewed(items.len())]
     }
 
-    pub(super) fn text(&self, alphabet: &[u8], len: usize) -> String {
+    pub(crate) fn text(&self, alphabet: &[u8], len: usize) -> String {
         (0..len).map(|_| char::from(self.pick(alphabet))).collect()
     }
 
-    pub(super) fn hex(&self, len: usize) -> String {
+    pub(crate) fn hex(&self, len: usize) -> String {
         self.text(b"0123456789abcdef", len)
     }
 
     /// A log-normal latency.
-    pub(super) fn latency(&self, median: f64) -> f64 {
+    pub(crate) fn latency(&self, median: f64) -> f64 {
         let normal = (-2.0 * self.fraction().ln()).sqrt() * (TAU * self.fraction()).cos();
         median * normal.exp()
     }
