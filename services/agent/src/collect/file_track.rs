@@ -1,0 +1,328 @@
+//! The track of one path: passes the blocks of its tail to its flow, as far as its target allows.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use larch_types::Monotonic;
+use tracing::warn;
+
+use super::flow::Flow;
+use super::lane::{Lane, Moment};
+use super::outlet::Outlet;
+use super::targets::Access;
+use crate::files::{Tail, is_out_of_descriptors, service_name};
+use crate::intake::{Target, TargetKind};
+use crate::ledger::{Block, Finished, Input, Page, Pairs, Place, Step};
+
+/// After this time without a change, a file is closed until it grows, and a path without files is forgotten.
+const IDLE: Duration = Duration::from_secs(300);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    Reading,
+    /// The target is gone. The files are read to their present end.
+    Draining,
+    /// The files are kept open, but have no labels yet.
+    Held,
+    /// Only the position is kept, in case the target returns.
+    Dormant,
+}
+
+pub(super) struct FileTrack {
+    pub(super) lane: Arc<Lane>,
+    pub(super) flow: Flow,
+    pub(super) tail: Tail,
+    /// The labels of the lines, and those of the target from which they were made.
+    labels: Option<Pairs>,
+    target_labels: Option<Arc<Pairs>>,
+    mode: Mode,
+    polled: Option<Monotonic>,
+    changed: Monotonic,
+    /// When it last read a block. The track that has waited longest reads first.
+    pub(super) served: u64,
+    /// Lines that the metrics do not have yet.
+    pub(super) unreported_lines: u64,
+    pub(super) is_out_of_descriptors: bool,
+    problem: Option<String>,
+    has_cut_lines: bool,
+    row: Option<Target>,
+}
+
+impl FileTrack {
+    pub(super) fn new(
+        lane: &Arc<Lane>,
+        flow: Flow,
+        tail: Tail,
+        labels: Option<Pairs>,
+        now: Monotonic,
+    ) -> Self {
+        Self {
+            lane: Arc::clone(lane),
+            flow,
+            tail,
+            labels,
+            target_labels: None,
+            mode: Mode::Dormant,
+            polled: None,
+            changed: now,
+            served: 0,
+            unreported_lines: 0,
+            is_out_of_descriptors: false,
+            problem: None,
+            has_cut_lines: false,
+            row: None,
+        }
+    }
+
+    pub(super) fn set_access(&mut self, access: &Access) {
+        self.mode = match access {
+            Access::Read(labels) => {
+                if self.target_labels.as_ref() != Some(labels) {
+                    self.labels = Some(self.labels_of_lines(labels));
+                    (self.target_labels, self.tail.has_new_place) = (Some(Arc::clone(labels)), true);
+                }
+                Mode::Reading
+            }
+            // These labels have passed the rules before.
+            Access::Held if self.labels.is_some() => Mode::Reading,
+            Access::Held => Mode::Held,
+            Access::Unknown if self.is_reading() => Mode::Draining,
+            Access::Unknown => Mode::Dormant,
+            Access::Dropped => {
+                self.tail.has_new_place |= self.labels.is_some();
+                (self.labels, self.target_labels) = (None, None);
+                Mode::Dormant
+            }
+        };
+    }
+
+    pub(super) fn is_reading(&self) -> bool {
+        matches!(self.mode, Mode::Reading | Mode::Draining)
+    }
+
+    /// Whether it has read all that it can.
+    pub(super) fn is_caught_up(&self) -> bool {
+        let is_read = self.tail.is_caught_up() && !self.tail.needs_search();
+        self.problem.is_some() || (self.flow.next_to_replay().is_none() && (is_read || !self.is_reading()))
+    }
+
+    /// Looks for changes. The longer a file is idle, the less often, up to `max_interval`.
+    pub(super) fn poll(&mut self, moment: Moment, max_interval: Duration, outlet: &mut Outlet) {
+        let interval = (moment.now.since(self.changed) / 4).min(max_interval);
+        if self.polled.is_some_and(|polled| moment.now.since(polled) < interval) {
+            return;
+        }
+        self.polled = Some(moment.now);
+        if self.mode == Mode::Dormant && self.flow.next_to_replay().is_none() {
+            return self.tail.close();
+        }
+        match self.tail.poll(&self.lane.surroundings(moment)) {
+            Ok(has_changed) => {
+                self.changed = if has_changed { moment.now } else { self.changed };
+                if self.tail.is_binary() {
+                    self.set_problem(
+                        "binary",
+                        "it is binary: exclude it, or set encoding or decompression".to_owned(),
+                    );
+                } else if !self.tail.needs_search() {
+                    self.problem = None;
+                }
+            }
+            Err(error) => self.fail(&error),
+        }
+        // An entry only times out if no more of it can be read.
+        if self.is_reading() && self.tail.is_caught_up() && !self.tail.needs_search() {
+            self.flow.flush(self.mode == Mode::Draining, moment.time, outlet);
+            if self.mode == Mode::Draining {
+                self.mode = Mode::Dormant;
+            }
+        }
+    }
+
+    /// Passes one block to the stages. Returns its size, or `None` if there is nothing to do.
+    pub(super) fn step(
+        &mut self,
+        moment: Moment,
+        ends_lines: bool,
+        outlet: &mut Outlet,
+        buffer: &mut Vec<u8>,
+    ) -> Option<u64> {
+        let result = match self.flow.next_to_replay() {
+            Some(step) if self.flow.has_room(outlet) => {
+                self.replay(step.block().cloned(), moment, outlet, buffer)
+            }
+            None if self.is_reading() => self.read(moment, ends_lines, outlet, buffer),
+            _ => Ok(None),
+        };
+        result.inspect_err(|error| self.fail(error)).ok().flatten()
+    }
+
+    /// Closes files that are not needed, and reports the state. Returns false if the track has ended.
+    pub(super) fn maintain(
+        &mut self,
+        moment: Moment,
+        is_short_of_descriptors: bool,
+        outlet: &mut Outlet,
+    ) -> bool {
+        let flow = &self.flow;
+        self.tail
+            .retire(moment.now, |file| flow.steps().filter_map(Step::block).any(|block| block.file == file));
+        let is_idle = moment.now.since(self.changed) >= IDLE;
+        if (is_idle || is_short_of_descriptors) && self.flow.next_to_replay().is_none() {
+            self.tail.rest();
+        }
+        if is_idle && self.mode == Mode::Held {
+            self.tail.release_pinned("no_labels");
+        }
+        self.report();
+        let is_gone = match self.mode {
+            Mode::Dormant => is_idle && matches!(self.lane.disk.stat(&self.tail.path), Ok(None)),
+            _ => is_idle && self.tail.is_empty() && self.problem.is_none(),
+        };
+        if is_gone || (is_idle && self.mode == Mode::Dormant) {
+            self.flow.flush(true, moment.time, outlet);
+        }
+        !(is_gone && self.flow.is_settled())
+    }
+
+    /// The position in Promtail's sense, before which all lines of the file at the path are acknowledged.
+    pub(super) fn position(&self) -> Option<u64> {
+        let live = self.tail.live()?;
+        let pending = self.flow.steps().filter_map(Step::block).find(|block| block.file == live.id);
+        Some(match (self.lane.job.format.compression, pending) {
+            (None, pending) => pending.map_or(live.mark.offset, |block| block.offset),
+            (Some(_), Some(_)) => 0,
+            (Some(_), None) => live.lines,
+        })
+    }
+
+    pub(super) fn has_changes(&self) -> bool {
+        self.flow.has_changes() || self.tail.has_new_place || self.tail.has_new_finished
+    }
+
+    pub(super) fn take_page(&mut self, is_whole: bool) -> Page {
+        let mut page = self.flow.take_page(is_whole);
+        let is_whole = page.key.is_some();
+        if std::mem::take(&mut self.tail.has_new_place) || is_whole {
+            page.place = Some(Place { labels: self.labels.clone(), ..self.tail.place() });
+        }
+        if std::mem::take(&mut self.tail.has_new_finished) || is_whole {
+            page.finished = Some(Finished { marks: self.tail.finished().to_vec() });
+        }
+        page
+    }
+
+    fn read(
+        &mut self,
+        moment: Moment,
+        ends_lines: bool,
+        outlet: &mut Outlet,
+        buffer: &mut Vec<u8>,
+    ) -> io::Result<Option<u64>> {
+        let Self { lane, flow, tail, labels: Some(labels), .. } = self else { return Ok(None) };
+        if tail.unread_bytes() == 0 || !flow.accepts_step(outlet, moment.time) {
+            return Ok(None);
+        }
+        let mut read = None;
+        tail.read_next(&lane.surroundings(moment), ends_lines, buffer, |block, bytes, is_cut| {
+            let (text, has_errors) = lane.job.format.decode(bytes, block.offset == 0);
+            let lines =
+                flow.add(Input::Block(Block { labels: labels.clone(), ..block }), &text, moment.time, outlet);
+            read = Some((bytes.len() as u64, lines, has_errors, is_cut));
+        })?;
+        let Some((bytes, lines, has_errors, is_cut)) = read else { return Ok(None) };
+        if self.lane.is_first() {
+            self.unreported_lines += lines;
+            if has_errors {
+                self.lane.metrics.encoding_failures.with([&self.tail.path.to_string_lossy()]).inc();
+            }
+            if is_cut {
+                self.report_cut_line();
+            }
+        }
+        Ok(Some(bytes))
+    }
+
+    fn replay(
+        &mut self,
+        block: Option<Block>,
+        moment: Moment,
+        outlet: &mut Outlet,
+        buffer: &mut Vec<u8>,
+    ) -> io::Result<Option<u64>> {
+        let Some(block) = block else { return Ok(Some(self.flow.apply_next(&[], outlet))) };
+        let Some(bytes) = self.tail.read_again(&self.lane.surroundings(moment), &block, buffer)? else {
+            return Ok(None);
+        };
+        self.flow.apply_next(&self.lane.job.format.decode(bytes, block.offset == 0).0, outlet);
+        Ok(Some(block.length))
+    }
+
+    /// The name of the file stays in the labels after a rotation.
+    fn labels_of_lines(&self, target: &Pairs) -> Pairs {
+        let mut labels = target.clone();
+        let service = self.lane.job.names_services.then(|| ("service_name", service_name(&self.tail.path)));
+        for (name, value) in
+            [("filename", self.tail.path.to_string_lossy().into_owned())].into_iter().chain(service)
+        {
+            if target.iter().all(|(given, _)| given != name) {
+                labels.texts.extend([name.to_owned(), value]);
+            }
+        }
+        labels
+    }
+
+    fn fail(&mut self, error: &io::Error) {
+        self.is_out_of_descriptors = is_out_of_descriptors(error);
+        let (reason, cure) = match error.kind() {
+            _ if self.is_out_of_descriptors => ("descriptors", ": raise the limit of open files"),
+            io::ErrorKind::PermissionDenied => ("permission", ": run the agent in a group that may read it"),
+            _ if self.lane.job.format.compression.is_some() => {
+                ("damaged", ": it is tried again when it changes")
+            }
+            _ => ("io", ""),
+        };
+        self.set_problem(reason, format!("{error}{cure}"));
+    }
+
+    fn set_problem(&mut self, reason: &str, error: String) {
+        if self.problem.as_ref() != Some(&error) && self.lane.is_first() {
+            self.lane.metrics.file_errors.with([reason]).inc();
+            warn!(job = %self.lane.job.name, path = %self.tail.path.display(), error, "cannot read a file");
+        }
+        self.problem = Some(error);
+    }
+
+    fn report_cut_line(&mut self) {
+        self.lane.metrics.file_errors.with(["line_too_long"]).inc();
+        if !std::mem::replace(&mut self.has_cut_lines, true) {
+            let (path, limit) = (self.tail.path.display(), self.lane.job.format.max_line_bytes);
+            warn!(%path, limit, "a line is too long, and was cut: raise limits_config.max_line_size");
+        }
+    }
+
+    fn report(&mut self) {
+        let path = self.tail.path.to_string_lossy();
+        for loss in self.tail.losses.drain(..) {
+            self.lane.metrics.lost_bytes.with([loss.reason]).add(loss.bytes);
+            warn!(%path, bytes = loss.bytes, reason = loss.reason, "lines were gone before they were sent");
+        }
+        let is_shown = self.mode != Mode::Dormant && (self.problem.is_some() || !self.tail.is_empty());
+        if !is_shown || !self.lane.is_first() {
+            self.row = None;
+            return;
+        }
+        let (position, is_reading) = (self.position().unwrap_or(0), self.is_reading());
+        let row =
+            self.row.get_or_insert_with(|| self.lane.board.add(&self.lane.job.name, TargetKind::File, &path));
+        row.update(|state| {
+            state.is_ready = is_reading && self.problem.is_none();
+            state.labels = self.labels.as_ref().map(Pairs::to_labels).unwrap_or_default();
+            state.details.insert("position", position.to_string());
+            state.details.insert("unread", self.tail.unread_bytes().to_string());
+            state.error =
+                self.problem.clone().or_else(|| (!is_reading).then(|| "waits for its labels".to_owned()));
+        });
+    }
+}

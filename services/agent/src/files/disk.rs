@@ -1,0 +1,199 @@
+//! Access to the files that are collected. The simulator has a disk of its own.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::fs::{File, Metadata};
+use std::io;
+use std::os::unix::fs::{DirEntryExt, FileExt, MetadataExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use notify::{Config, EventKindMask, RecommendedWatcher, RecursiveMode, Watcher};
+use parking_lot::Mutex;
+use rustix::fs::OFlags;
+use rustix::io::Errno;
+use rustix::process::{Resource, getrlimit};
+use tracing::warn;
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Identity {
+    pub(crate) device: u64,
+    pub(crate) inode: u64,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Stat {
+    pub(crate) identity: Identity,
+    pub(crate) size: u64,
+    /// Nanoseconds since 1970.
+    pub(crate) modified: i64,
+    /// The file has no name any more.
+    pub(crate) is_deleted: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct DirEntry {
+    pub(crate) name: OsString,
+    pub(crate) inode: u64,
+    pub(crate) kind: EntryKind,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum EntryKind {
+    File,
+    Directory,
+    /// A symbolic link, a socket or the like.
+    Other,
+}
+
+pub(crate) trait Disk: Send + Sync {
+    /// Sorted by name.
+    fn list(&self, directory: &Path) -> io::Result<Vec<DirEntry>>;
+
+    /// Follows symbolic links. `None` if there is no regular file.
+    fn stat(&self, path: &Path) -> io::Result<Option<Stat>>;
+
+    fn open(&self, path: &Path) -> io::Result<Box<dyn Handle>>;
+
+    /// The path without symbolic links, if it exists.
+    fn resolve(&self, path: &Path) -> Option<PathBuf>;
+
+    /// Replaces the directories in which a new, renamed or removed file wakes the collector.
+    fn watch(&self, directories: BTreeSet<PathBuf>);
+}
+
+/// An open file.
+pub(crate) trait Handle: Send + Sync {
+    fn stat(&self) -> io::Result<Stat>;
+
+    /// Fills the buffer. Returns fewer bytes only at the end of the file.
+    fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<usize>;
+}
+
+pub(crate) struct OsDisk {
+    /// Each open file holds a clone, so the count of references is their number.
+    open_files: Arc<()>,
+    max_open_files: usize,
+    watcher: Mutex<Option<(RecommendedWatcher, BTreeSet<PathBuf>)>>,
+}
+
+struct OsHandle {
+    file: File,
+    _counted: Arc<()>,
+}
+
+impl OsDisk {
+    /// Calls `changed` for events in watched directories.
+    pub(crate) fn new(changed: impl Fn() + Send + 'static) -> Self {
+        // An event for each write would cost more than reading the lines. Polls find them.
+        let kinds = EventKindMask::CREATE | EventKindMask::REMOVE | EventKindMask::MODIFY_NAME;
+        let handler = move |_: notify::Result<notify::Event>| changed();
+        let watcher = RecommendedWatcher::new(handler, Config::default().with_event_kinds(kinds));
+        let watcher = watcher.inspect_err(|error| {
+            warn!(%error, "cannot watch directories, so only polls find new files: raise fs.inotify.max_user_instances");
+        });
+        let limit = getrlimit(Resource::Nofile).current.and_then(|limit| usize::try_from(limit).ok());
+        Self {
+            open_files: Arc::default(),
+            // The ledger and the connections need descriptors too, or no file would ever be finished.
+            max_open_files: limit.unwrap_or(usize::MAX) / 4 * 3,
+            watcher: Mutex::new(watcher.ok().map(|watcher| (watcher, BTreeSet::new()))),
+        }
+    }
+}
+
+impl Disk for OsDisk {
+    fn list(&self, directory: &Path) -> io::Result<Vec<DirEntry>> {
+        let mut entries = Vec::new();
+        for entry in std::fs::read_dir(directory)? {
+            let entry = entry?;
+            let kind = match entry.file_type() {
+                Ok(kind) if kind.is_file() => EntryKind::File,
+                Ok(kind) if kind.is_dir() => EntryKind::Directory,
+                _ => EntryKind::Other,
+            };
+            entries.push(DirEntry { name: entry.file_name(), inode: entry.ino(), kind });
+        }
+        entries.sort();
+        Ok(entries)
+    }
+
+    fn stat(&self, path: &Path) -> io::Result<Option<Stat>> {
+        match std::fs::metadata(path) {
+            Ok(metadata) => Ok(metadata.is_file().then(|| stat_of(&metadata))),
+            Err(error) if is_missing(&error) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    fn open(&self, path: &Path) -> io::Result<Box<dyn Handle>> {
+        if Arc::strong_count(&self.open_files) > self.max_open_files {
+            return Err(Errno::MFILE.into());
+        }
+        // Opening a pipe that has just replaced the file would block.
+        let file =
+            File::options().read(true).custom_flags(OFlags::NONBLOCK.bits().cast_signed()).open(path)?;
+        Ok(Box::new(OsHandle { file, _counted: Arc::clone(&self.open_files) }))
+    }
+
+    fn resolve(&self, path: &Path) -> Option<PathBuf> {
+        path.canonicalize().ok()
+    }
+
+    fn watch(&self, directories: BTreeSet<PathBuf>) {
+        let mut watching = self.watcher.lock();
+        let Some((watcher, watched)) = watching.as_mut() else { return };
+        for directory in watched.difference(&directories) {
+            // The watch of a removed directory is gone already.
+            drop(watcher.unwatch(directory));
+        }
+        for directory in directories.difference(watched) {
+            if let Err(error) = watcher.watch(directory, RecursiveMode::NonRecursive)
+                && matches!(error.kind, notify::ErrorKind::MaxFilesWatch)
+            {
+                warn!(
+                    "too many directories to watch, so only polls find new files: raise fs.inotify.max_user_watches"
+                );
+                *watching = None;
+                return;
+            }
+        }
+        *watched = directories;
+    }
+}
+
+impl Handle for OsHandle {
+    fn stat(&self) -> io::Result<Stat> {
+        Ok(stat_of(&self.file.metadata()?))
+    }
+
+    fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<usize> {
+        let mut filled = 0;
+        while filled < buffer.len() {
+            match self.file.read_at(&mut buffer[filled..], offset + filled as u64) {
+                Ok(0) => break,
+                Ok(read) => filled += read,
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(filled)
+    }
+}
+
+pub(super) fn is_missing(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory)
+}
+
+pub(crate) fn is_out_of_descriptors(error: &io::Error) -> bool {
+    matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE))
+}
+
+fn stat_of(metadata: &Metadata) -> Stat {
+    Stat {
+        identity: Identity { device: metadata.dev(), inode: metadata.ino() },
+        size: metadata.len(),
+        modified: metadata.mtime().saturating_mul(1_000_000_000).saturating_add(metadata.mtime_nsec()),
+        is_deleted: metadata.nlink() == 0,
+    }
+}

@@ -1,0 +1,241 @@
+//! Looks at a path and the rotated files beside it, after the file at the path has changed or the agent has started.
+//!
+//! Rotations go on meanwhile. So a search opens all files that may matter, and only counts if nothing has moved.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use super::claims::Claims;
+use super::content::{Compression, Content};
+use super::disk::{Disk, EntryKind, Identity, Stat, is_missing, is_out_of_descriptors};
+use super::format::Format;
+use super::mark;
+use super::names::{age_order, is_rotation_of};
+use super::tracked::TrackedFile;
+use crate::ledger::Mark;
+
+/// A copy is at most this much older than the last write to its original: the truncation follows at once.
+const MAX_COPY_AGE_NANOS: i64 = 60_000_000_000;
+
+/// An open file that the tail does not know yet.
+pub(super) struct Candidate {
+    pub(super) path: PathBuf,
+    pub(super) content: Content,
+    pub(super) stat: Stat,
+    pub(super) head: Vec<u8>,
+    /// Whether it is a copy of the file at the path, which has not been truncated yet.
+    pub(super) is_copy: bool,
+}
+
+/// The files at one moment.
+pub(super) struct View {
+    /// The file at the path.
+    pub(super) live: Option<Candidate>,
+    /// Oldest first.
+    pub(super) others: Vec<Candidate>,
+    /// Inodes of all files beside it.
+    pub(super) inodes: BTreeSet<u64>,
+}
+
+pub(super) struct Search<'a> {
+    pub(super) disk: &'a dyn Disk,
+    pub(super) format: &'a Format,
+    pub(super) claims: &'a Claims,
+    /// The path without symbolic links.
+    pub(super) path: &'a Path,
+    /// Rotated files that a pattern matches. They are read whatever their age.
+    pub(super) matched: &'a [(PathBuf, Stat)],
+    pub(super) finished: &'a [Mark],
+    /// Older files were rotated before the known ones.
+    pub(super) modified: i64,
+}
+
+impl Search<'_> {
+    /// Checks the open files, and opens the others. `None` if files moved meanwhile.
+    pub(super) fn view(&self, files: &mut [TrackedFile]) -> io::Result<Option<View>> {
+        let mut live = self.open(self.path, self.format.compression)?;
+        let fingerprint = live.as_mut().map(Candidate::mark_at_end).transpose()?;
+        for file in files.iter_mut() {
+            if let Some(content) = &mut file.content
+                && !content.is_compressed()
+                && (content.stat()?.size < file.state.size
+                    || !mark::still_matches(&file.state.mark, content)?)
+            {
+                file.content = None;
+            }
+        }
+        let listing = self.list(files)?;
+        let mut others = self.open_others(&listing, files, live.as_ref())?;
+        for other in &mut others {
+            other.is_copy = live.as_mut().is_some_and(|live| other.repeats(&mut live.content));
+        }
+        let is_same_file = self.disk.stat(self.path)?.map(|stat| stat.identity)
+            == live.as_ref().map(|live| live.stat.identity);
+        let is_same_content = match (&mut live, fingerprint) {
+            (Some(live), Some(fingerprint)) => mark::still_matches(&fingerprint, &mut live.content)?,
+            _ => true,
+        };
+        let is_stable = is_same_file && is_same_content && self.list(files)? == listing;
+        let inodes = listing.into_iter().map(|(_, identity)| identity.inode).collect();
+        Ok(is_stable.then_some(View { live, others, inodes }))
+    }
+
+    pub(super) fn is_new(&self, candidate: &Candidate) -> bool {
+        candidate.stat.modified >= self.modified || self.is_matched(&candidate.path)
+    }
+
+    fn is_matched(&self, path: &Path) -> bool {
+        self.matched.iter().any(|(matched, _)| matched.file_name() == path.file_name())
+    }
+
+    /// The rotated files, and the places where a closed file may be.
+    fn list(&self, files: &[TrackedFile]) -> io::Result<Vec<(PathBuf, Identity)>> {
+        let closed = || files.iter().filter(|file| file.content.is_none());
+        let mut paths: BTreeSet<PathBuf> = closed().map(|file| file.path().to_owned()).collect();
+        paths.extend(self.matched.iter().map(|(path, _)| path.clone()));
+        let base = self.path.file_name().unwrap_or_default().to_string_lossy();
+        let directory = self.path.parent().unwrap_or(self.path);
+        let entries = match self.disk.list(directory) {
+            Err(error) if is_missing(&error) || error.kind() == io::ErrorKind::PermissionDenied => Vec::new(),
+            entries => entries?,
+        };
+        for entry in entries.iter().filter(|entry| entry.kind == EntryKind::File) {
+            let is_rotated =
+                self.format.compression.is_none() && is_rotation_of(&entry.name.to_string_lossy(), &base);
+            if is_rotated || closed().any(|file| file.state.mark.inode == entry.inode) {
+                paths.insert(directory.join(&entry.name));
+            }
+        }
+        paths.remove(self.path);
+        let identify = |path: PathBuf| self.disk.stat(&path).ok()?.map(|stat| (path, stat.identity));
+        Ok(paths.into_iter().filter_map(identify).collect())
+    }
+
+    fn open_others(
+        &self,
+        listing: &[(PathBuf, Identity)],
+        files: &[TrackedFile],
+        live: Option<&Candidate>,
+    ) -> io::Result<Vec<Candidate>> {
+        let open = files.iter().filter(|file| file.content.is_some());
+        let mut seen: BTreeSet<_> =
+            open.map(|file| file.stat).chain(live.map(|live| live.stat)).map(|stat| stat.identity).collect();
+        let closed: Vec<&Mark> =
+            files.iter().filter(|file| file.content.is_none()).map(|file| &file.state.mark).collect();
+        let mut others = Vec::new();
+        for (path, _) in listing {
+            let Some(stat) = self.disk.stat(path)? else { continue };
+            let inode = stat.identity.inode;
+            let is_unchanged = |mark: &Mark| (mark.inode, mark.modified) == (inode, stat.modified);
+            let is_finished = self.finished.iter().any(|mark| is_unchanged(mark) && mark.offset == stat.size);
+            let is_wanted = stat.modified >= self.modified
+                || self.is_matched(path)
+                || self.finished.iter().any(|mark| mark.inode == inode && !is_unchanged(mark))
+                || closed.iter().any(|mark| mark.inode == inode || may_be_copy(mark, stat));
+            let is_ours = files.iter().any(|file| file.state.mark.inode == inode);
+            let is_gzip = path.extension().is_some_and(|extension| extension == "gz");
+            // While the original exists, its compression may be incomplete.
+            let has_original = is_gzip && listing.iter().any(|(other, _)| *other == path.with_extension(""));
+            let is_foreign = self.claims.contains(stat.identity) && !is_ours;
+            if !is_wanted || is_finished || has_original || is_foreign || !seen.insert(stat.identity) {
+                continue;
+            }
+            match self.open(path, self.format.compression.or(is_gzip.then_some(Compression::Gz))) {
+                Ok(candidate) => others.extend(candidate),
+                Err(error) if is_out_of_descriptors(&error) => return Err(error),
+                // An unreadable or damaged old file must not stop the new one.
+                Err(_) => {}
+            }
+        }
+        others.sort_by_cached_key(|other| age_order(&other.path, other.stat.modified));
+        Ok(others)
+    }
+
+    fn open(&self, path: &Path, compression: Option<Compression>) -> io::Result<Option<Candidate>> {
+        if self.disk.stat(path)?.is_none() {
+            return Ok(None);
+        }
+        let mut content = match self.disk.open(path) {
+            Err(error) if is_missing(&error) => return Ok(None),
+            handle => Content::new(handle?, compression),
+        };
+        // In this order, the size is never below the length of the head.
+        let head = mark::read_head(&mut content)?;
+        let stat = content.stat()?;
+        Ok(Some(Candidate { path: path.to_owned(), content, stat, head, is_copy: false }))
+    }
+}
+
+impl View {
+    /// Takes the file that has the content of a closed one: that file itself, or else its copy.
+    pub(super) fn take_match(&mut self, mark: &Mark, finished: &[Mark]) -> Option<Candidate> {
+        let is_itself = |candidate: &mut Candidate| {
+            candidate.stat.identity.inode == mark.inode && candidate.matches(mark)
+        };
+        if let Some(index) = self.others.iter_mut().position(is_itself) {
+            return Some(self.others.remove(index));
+        }
+        if let Some(live) = self.live.take_if(is_itself) {
+            return Some(live);
+        }
+        let is_unknown = |other: &mut Candidate| {
+            may_be_copy(mark, other.stat)
+                && other.finished_as(finished).is_none_or(|known| other.size() != Some(known.offset))
+        };
+        let whole = self.others.iter_mut().position(|other| other.matches(mark) && is_unknown(other));
+        let index = whole.or_else(|| {
+            self.others.iter_mut().position(|other| other.is_short_copy(mark) && is_unknown(other))
+        });
+        match index {
+            Some(index) => Some(self.others.remove(index)),
+            // A volume that was moved has new inodes.
+            None => self.live.take_if(|live| {
+                mark.offset > 0 && live.stat.identity.inode != mark.inode && live.matches(mark)
+            }),
+        }
+    }
+}
+
+impl Candidate {
+    /// `None` if it is compressed and incomplete.
+    pub(super) fn size(&mut self) -> Option<u64> {
+        self.content.size(self.stat).ok()
+    }
+
+    pub(super) fn matches(&mut self, mark: &Mark) -> bool {
+        mark::matches(mark, &self.head, &mut self.content).unwrap_or(false) && self.size().is_some()
+    }
+
+    /// The longest finished file with which this one begins.
+    pub(super) fn finished_as(&mut self, finished: &[Mark]) -> Option<Mark> {
+        finished.iter().filter(|mark| self.matches(mark)).max_by_key(|mark| mark.offset).copied()
+    }
+
+    pub(super) fn mark_at(&mut self, offset: u64) -> io::Result<Mark> {
+        mark::mark_at(&mut self.content, self.stat, &self.head, offset)
+    }
+
+    fn mark_at_end(&mut self) -> io::Result<Mark> {
+        let size = self.content.size(self.stat)?;
+        self.mark_at(size)
+    }
+
+    /// Whether it is a copy that lacks marked bytes, because they were written between the copy and the truncation.
+    fn is_short_copy(&mut self, mark: &Mark) -> bool {
+        let is_start = mark::starts_with(&self.head, mark.head)
+            || (self.head.len() < mark.head.length as usize
+                && mark::starts_with(&self.head, mark.first_line));
+        is_start && self.size().is_some_and(|size| size < mark.offset.max(mark.head.length.into()))
+    }
+
+    /// Whether the original begins with the content of this file.
+    pub(super) fn repeats(&mut self, original: &mut Content) -> bool {
+        mark::read_head(original).is_ok_and(|head| head.starts_with(&self.head))
+            && self.mark_at_end().and_then(|end| mark::still_matches(&end, original)).unwrap_or(false)
+    }
+}
+
+fn may_be_copy(mark: &Mark, stat: Stat) -> bool {
+    stat.modified >= mark.modified.saturating_sub(MAX_COPY_AGE_NANOS)
+}

@@ -1,0 +1,331 @@
+//! Follows one path through its rotations.
+//!
+//! A tail has the file at the path, and the earlier files that are not finished yet. It reads the oldest first.
+
+mod update;
+
+use std::ffi::OsStr;
+use std::io;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use larch_types::{Monotonic, Timestamp};
+
+use super::claims::Claims;
+use super::disk::{Disk, Stat};
+use super::format::Format;
+use super::tracked::{Outcome, TrackedFile};
+use crate::ledger::{Block, FileState, Mark, Place};
+
+/// A rotated file that has not grown for this long is complete, even without a last newline.
+const COMPLETE_AFTER: Duration = Duration::from_secs(5);
+
+/// How long a rotated file stays open: after its writer has moved on, and while that may not have happened.
+const LINGER_WITH_SUCCESSOR: Duration = Duration::from_secs(10);
+const LINGER_ALONE: Duration = Duration::from_secs(300);
+
+/// Finished files are remembered while they exist, up to this number. The last few are remembered in any case, because
+/// they may return compressed.
+const MAX_FINISHED: usize = 1024;
+const RECENT_FINISHED: usize = 16;
+
+pub(crate) struct Surroundings<'a> {
+    pub(crate) disk: &'a dyn Disk,
+    pub(crate) format: &'a Format,
+    pub(crate) claims: &'a Claims,
+    pub(crate) now: Monotonic,
+    pub(crate) time: Timestamp,
+}
+
+/// Bytes that were gone before they were read.
+pub(crate) struct Loss {
+    pub(crate) reason: &'static str,
+    pub(crate) bytes: u64,
+}
+
+pub(crate) struct Tail {
+    pub(crate) path: PathBuf,
+    real_path: PathBuf,
+    /// Oldest first.
+    files: Vec<TrackedFile>,
+    finished: Vec<Mark>,
+    /// See [`Place::modified`].
+    modified: i64,
+    next_file: u64,
+    /// Where the first file starts, from a positions file.
+    import: Option<Mark>,
+    /// Rotated files that a pattern matches.
+    matched: Vec<(PathBuf, Stat)>,
+    needs_search: bool,
+    /// A compressed file that is incomplete or damaged. It is tried again when it changes.
+    unreadable: Option<Stat>,
+    /// The owner takes these.
+    pub(crate) losses: Vec<Loss>,
+    pub(crate) has_new_place: bool,
+    pub(crate) has_new_finished: bool,
+}
+
+impl Tail {
+    /// Starts with the file at the path, and those rotated from it that are not older than `since`.
+    pub(crate) fn new(path: PathBuf, since: Timestamp, import: Option<Mark>, now: Monotonic) -> Self {
+        let real_path = path.as_os_str().as_bytes().to_vec();
+        let place = Place { real_path, modified: since.nanos(), ..Place::default() };
+        Self { import, ..Self::restore(path, place, Vec::new(), now) }
+    }
+
+    pub(crate) fn restore(path: PathBuf, place: Place, finished: Vec<Mark>, now: Monotonic) -> Self {
+        Self {
+            path,
+            real_path: OsStr::from_bytes(&place.real_path).into(),
+            files: place.files.into_iter().map(|state| TrackedFile::closed(state, now)).collect(),
+            finished,
+            modified: place.modified,
+            next_file: place.next_file,
+            import: None,
+            matched: Vec::new(),
+            needs_search: true,
+            unreadable: None,
+            losses: Vec::new(),
+            has_new_place: false,
+            has_new_finished: false,
+        }
+    }
+
+    pub(crate) fn place(&self) -> Place {
+        Place {
+            files: self.files.iter().map(|file| file.state.clone()).collect(),
+            real_path: self.real_path.as_os_str().as_bytes().to_vec(),
+            modified: self.modified,
+            next_file: self.next_file,
+            ..Place::default()
+        }
+    }
+
+    pub(crate) fn finished(&self) -> &[Mark] {
+        &self.finished
+    }
+
+    /// The directory in which rotations happen.
+    pub(crate) fn directory(&self) -> Option<&Path> {
+        self.real_path.parent()
+    }
+
+    /// The file at the path.
+    pub(crate) fn live(&self) -> Option<&FileState> {
+        self.files.iter().find(|file| file.is_live).map(|file| &file.state)
+    }
+
+    pub(crate) fn is_binary(&self) -> bool {
+        self.files.iter().any(|file| file.is_live && file.is_binary)
+    }
+
+    pub(crate) fn unread_bytes(&self) -> u64 {
+        self.files.iter().map(TrackedFile::unread_bytes).sum()
+    }
+
+    /// Whether there is nothing to read but unfinished lines.
+    pub(crate) fn is_caught_up(&self) -> bool {
+        self.files.iter().all(|file| file.unread_bytes() == 0 || file.awaits_newline)
+    }
+
+    /// Whether it has no files, and no pattern matches a rotated one.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.files.is_empty() && self.matched.is_empty()
+    }
+
+    /// Disk space that only this tail keeps in use.
+    pub(crate) fn pinned_bytes(&self) -> u64 {
+        self.files.iter().filter(|file| file.stat.is_deleted).map(|file| file.stat.size).sum()
+    }
+
+    pub(crate) fn set_matched(&mut self, matched: Vec<(PathBuf, Stat)>) {
+        self.needs_search |= matched != self.matched;
+        self.matched = matched;
+    }
+
+    /// Notices new bytes and rotations. Returns whether anything has changed.
+    pub(crate) fn poll(&mut self, around: &Surroundings<'_>) -> io::Result<bool> {
+        // The path comes first: all that a writer left in the old file before it wrote to the new one is then visible.
+        let at_path = around.disk.stat(&self.path);
+        let mut has_changed = false;
+        for file in self.files.iter_mut().filter(|file| !file.is_live || at_path.is_err()) {
+            let Some(stat) = file.content.as_ref().map(|content| content.stat()).transpose()? else {
+                continue;
+            };
+            if stat != file.stat {
+                has_changed = true;
+                self.needs_search |=
+                    !file.observe(stat, around.format, around.now)? || file.state.mark.head.length == 0;
+            }
+        }
+        let at_path = at_path?;
+        let is_ours =
+            self.files.iter().any(|file| Some(file.stat.identity) == at_path.map(|stat| stat.identity));
+        match (self.files.iter_mut().find(|file| file.is_live), at_path) {
+            (Some(live), Some(stat)) if live.stat == stat => {}
+            (Some(live), Some(stat))
+                if live.stat.identity == stat.identity && live.state.mark.head.length > 0 =>
+            {
+                has_changed = true;
+                self.needs_search |=
+                    around.format.compression.is_some() || !live.observe(stat, around.format, around.now)?;
+            }
+            (None, None) => {}
+            (None, Some(stat)) if !is_ours => {
+                self.needs_search |= !around.claims.sight(stat.identity, &self.path, around.now);
+            }
+            _ => self.needs_search = true,
+        }
+        if self.needs_search && !at_path.is_some_and(|stat| self.must_wait_for(stat, around)) {
+            self.search(around).inspect_err(|error| {
+                let is_damaged = error.raw_os_error().is_none() && around.format.compression.is_some();
+                self.unreadable = at_path.filter(|_| is_damaged);
+            })?;
+            has_changed = true;
+        }
+        let modified = self.files.iter().map(|file| file.state.mark.modified).max();
+        if !self.needs_search {
+            self.modified = self.modified.max(modified.unwrap_or(i64::MIN).min(around.time.nanos()));
+        }
+        self.has_new_place |= has_changed;
+        Ok(has_changed)
+    }
+
+    /// Whether the last poll has left something open.
+    pub(crate) fn needs_search(&self) -> bool {
+        self.needs_search
+    }
+
+    /// Reads the next block of the oldest file that has one. With `ends_lines`, no line waits for its end.
+    pub(crate) fn read_next(
+        &mut self,
+        around: &Surroundings<'_>,
+        ends_lines: bool,
+        buffer: &mut Vec<u8>,
+        consume: impl FnOnce(Block, &[u8], bool),
+    ) -> io::Result<bool> {
+        for file in &mut self.files {
+            if file.content.is_none() && file.unread_bytes() > 0 {
+                self.needs_search = true;
+                return Ok(false);
+            }
+            let is_complete = ends_lines
+                || around.format.compression.is_some()
+                || (!file.is_live && around.now.since(file.changed) >= COMPLETE_AFTER);
+            match file.read_next(around.format, is_complete, buffer)? {
+                Outcome::Nothing => {}
+                Outcome::Replaced => {
+                    (file.content, self.needs_search) = (None, true);
+                    return Ok(false);
+                }
+                Outcome::Block(block, bytes) => {
+                    let is_cut = file.state.is_inside_line && !block.starts_inside_line;
+                    consume(block, bytes, is_cut);
+                    self.has_new_place = true;
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+
+    /// The bytes of a block in the ledger, as far as they still exist. `None` if a search must find them first.
+    pub(crate) fn read_again<'a>(
+        &mut self,
+        around: &Surroundings<'_>,
+        block: &Block,
+        buffer: &'a mut Vec<u8>,
+    ) -> io::Result<Option<&'a [u8]>> {
+        let bytes = match self.files.iter_mut().find(|file| file.state.id == block.file) {
+            Some(file) => file.read_again(block, around.format, buffer)?,
+            None => Some(&[][..]),
+        };
+        match bytes {
+            Some(bytes) => self.lose("vanished", block.length - bytes.len() as u64),
+            None => self.needs_search = true,
+        }
+        Ok(bytes)
+    }
+
+    /// Closes the rotated files that are read, idle, and not needed for a replay.
+    pub(crate) fn retire(&mut self, now: Monotonic, is_needed: impl Fn(u64) -> bool) {
+        let has_successor = self.live().is_some_and(|live| live.size > 0);
+        let linger = if has_successor { LINGER_WITH_SUCCESSOR } else { LINGER_ALONE };
+        for file in self.files.iter_mut().filter(|file| !file.is_live) {
+            // Another pattern matches the file under its new name.
+            if let Some((path, seen)) = file.claim.as_ref().and_then(|claim| claim.sighting()) {
+                self.has_new_place |= file.path() != path;
+                file.state.path = path.as_os_str().as_bytes().to_vec();
+                file.changed = file.changed.max(seen);
+            }
+        }
+        while let Some(index) = self.files.iter().position(|file| {
+            let is_done = !file.is_live && file.content.is_some() && file.unread_bytes() == 0;
+            is_done && now.since(file.changed) >= linger && !is_needed(file.state.id)
+        }) {
+            self.finish(index);
+        }
+    }
+
+    /// Closes the file at the path until it changes, if all of it is read.
+    pub(crate) fn rest(&mut self) {
+        for file in self.files.iter_mut().filter(|file| file.is_live && file.unread_bytes() == 0) {
+            file.content = None;
+        }
+    }
+
+    /// Closes and releases all files. The next poll searches them again.
+    pub(crate) fn close(&mut self) {
+        for file in &mut self.files {
+            (file.content, file.claim, file.stat) = (None, None, Stat::default());
+        }
+        self.needs_search = true;
+    }
+
+    /// Closes a deleted file, to free its space. One without unread bytes goes first, and otherwise the oldest.
+    pub(crate) fn release_pinned(&mut self, reason: &'static str) {
+        let deleted = self.files.iter().enumerate().filter(|(_, file)| file.stat.is_deleted);
+        if let Some((index, file)) = deleted.min_by_key(|(_, file)| file.unread_bytes() > 0) {
+            self.lose(reason, file.unread_bytes());
+            self.finish(index);
+        }
+    }
+
+    fn must_wait_for(&self, stat: Stat, around: &Surroundings<'_>) -> bool {
+        let age = around.time.since(Timestamp::from_nanos(stat.modified));
+        let is_young = !age.is_negative() && age.to_std() < around.format.initial_delay;
+        self.unreadable == Some(stat) || (around.format.compression.is_some() && is_young)
+    }
+
+    fn finish(&mut self, index: usize) {
+        let file = self.files.remove(index);
+        // The next file may get the inode of a deleted one.
+        let inode = if file.stat.is_deleted { 0 } else { file.state.mark.inode };
+        if file.state.mark.offset > 0 {
+            self.remember(Mark { inode, ..file.state.mark });
+        }
+        self.has_new_place = true;
+    }
+
+    fn remember(&mut self, mark: Mark) {
+        self.finished.retain(|known| {
+            (known.head, known.offset, known.tail_hash) != (mark.head, mark.offset, mark.tail_hash)
+        });
+        self.finished.push(mark);
+        self.finished.drain(..self.finished.len().saturating_sub(MAX_FINISHED));
+        self.has_new_finished = true;
+    }
+
+    fn forget_finished(&mut self, exists: impl Fn(&Mark) -> bool) {
+        let recent = self.finished.split_off(self.finished.len().saturating_sub(RECENT_FINISHED));
+        self.finished.retain(exists);
+        self.finished.extend(recent);
+    }
+
+    fn lose(&mut self, reason: &'static str, bytes: u64) {
+        if bytes > 0 {
+            self.losses.push(Loss { reason, bytes });
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! Brings the files of a tail up to date with a search: finds the known ones again, and adds the others.
+
+use std::io;
+use std::os::unix::ffi::OsStrExt;
+
+use super::{Surroundings, Tail};
+use crate::files::disk::Stat;
+use crate::files::format::Format;
+use crate::files::mark;
+use crate::files::rotation::{Candidate, Search, View};
+use crate::files::tracked::TrackedFile;
+use crate::ledger::{FileState, Mark};
+
+/// A search takes milliseconds, so even fast rotations rarely disturb it twice.
+const SEARCH_ATTEMPTS: usize = 3;
+
+impl Tail {
+    pub(super) fn search(&mut self, around: &Surroundings<'_>) -> io::Result<()> {
+        let (matched, finished) = (self.matched.clone(), self.finished.clone());
+        for _ in 0..SEARCH_ATTEMPTS {
+            let path = around.disk.resolve(&self.path).unwrap_or_else(|| self.real_path.clone());
+            let Surroundings { disk, format, claims, .. } = *around;
+            let modified = self.modified;
+            let search = Search {
+                disk,
+                format,
+                claims,
+                path: &path,
+                matched: &matched,
+                finished: &finished,
+                modified,
+            };
+            if let Some(mut view) = search.view(&mut self.files)? {
+                self.real_path.clone_from(&path);
+                self.relocate(&mut view, around)?;
+                self.adopt(view, &search, around)?;
+                self.needs_search = false;
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Finds the known files again, and drops those that are gone.
+    fn relocate(&mut self, view: &mut View, around: &Surroundings<'_>) -> io::Result<()> {
+        let at_path = view.live.as_ref().map(|live| live.stat.identity);
+        let mut index = 0;
+        while let Some(file) = self.files.get_mut(index) {
+            let found = match &file.content {
+                Some(_) => view.live.take_if(|live| live.stat.identity == file.stat.identity),
+                // Nothing identifies a file that was empty. If it has lines now, it counts as a new one.
+                None if file.state.mark.head.length == 0 => None,
+                None => view.take_match(&file.state.mark, &self.finished),
+            };
+            let (was_live, unread) = (file.is_live, file.unread_bytes());
+            if let Some(candidate) = found {
+                attach(file, candidate, around)?;
+            } else if let Some(stat) = file.content.as_ref().map(|content| content.stat()).transpose()? {
+                observe_rotated(file, stat, around)?;
+            } else {
+                let is_truncated = at_path.is_some_and(|identity| identity.inode == file.state.mark.inode);
+                self.lose(if is_truncated { "truncated" } else { "vanished" }, unread);
+                self.files[index].stat.is_deleted = true;
+                self.finish(index);
+                continue;
+            }
+            file.is_live = Some(file.stat.identity) == at_path;
+            if was_live && !file.is_live {
+                file.changed = around.now;
+            }
+            let missing = unread.saturating_sub(file.unread_bytes());
+            self.lose("truncated", missing);
+            index += 1;
+        }
+        Ok(())
+    }
+
+    /// Adds the unknown files.
+    fn adopt(&mut self, view: View, search: &Search<'_>, around: &Surroundings<'_>) -> io::Result<()> {
+        for mut other in view.others {
+            let is_open =
+                |file: &mut TrackedFile| file.content.as_mut().is_some_and(|open| other.repeats(open));
+            if self.files.iter_mut().any(is_open) || other.is_copy {
+                continue;
+            }
+            let Some(size) = other.size() else { continue };
+            let inode = other.stat.identity.inode;
+            match other.finished_as(&self.finished) {
+                Some(known) if known.offset >= size => self.remember(other.mark_at(size)?),
+                Some(known) if known.inode == inode || search.is_new(&other) => {
+                    self.add(other, known.offset, around)?
+                }
+                None if size > 0 && search.is_new(&other) => self.add(other, 0, around)?,
+                _ => {}
+            }
+        }
+        if let Some(mut live) = view.live.filter(|live| !around.claims.contains(live.stat.identity)) {
+            let inode = live.stat.identity.inode;
+            let returned = live.finished_as(&self.finished).filter(|known| known.inode == inode);
+            let (offset, lines) = match self.import.take().filter(|import| import.inode == inode) {
+                Some(import) => imported_start(&import, &mut live, around.format)?,
+                None => (returned.map_or(0, |known| known.offset), 0),
+            };
+            self.add(live, offset, around)?;
+            if let Some(live) = self.files.last_mut() {
+                (live.is_live, live.state.lines) = (true, lines);
+            }
+        }
+        self.files.sort_by_key(|file| file.is_live);
+        self.forget_finished(|mark| view.inodes.contains(&mark.inode));
+        Ok(())
+    }
+
+    fn add(&mut self, mut candidate: Candidate, offset: u64, around: &Surroundings<'_>) -> io::Result<()> {
+        let state =
+            FileState { id: self.next_file, mark: candidate.mark_at(offset)?, ..FileState::default() };
+        let mut file = TrackedFile::closed(state, around.now);
+        attach(&mut file, candidate, around)?;
+        self.next_file += 1;
+        self.files.push(file);
+        Ok(())
+    }
+}
+
+/// Continues a file in the candidate, which has its content or the start of it.
+fn attach(file: &mut TrackedFile, mut candidate: Candidate, around: &Surroundings<'_>) -> io::Result<()> {
+    let size = candidate.content.size(candidate.stat)?;
+    let (offset, identity) = (file.state.mark.offset, candidate.stat.identity);
+    if size < offset {
+        file.state.mark = candidate.mark_at(size)?;
+    }
+    mark::set_head(&mut file.state.mark, &candidate.head);
+    (file.state.mark.inode, file.state.mark.modified) = (identity.inode, candidate.stat.modified);
+    // The first bytes of an empty file may have arrived after its head was read.
+    file.state.size = if candidate.head.is_empty() { 0 } else { size };
+    file.state.path = candidate.path.as_os_str().as_bytes().to_vec();
+    file.is_binary = around.format.is_binary(&candidate.head);
+    if file.claim.is_none() || file.stat.identity != identity {
+        file.claim = Some(around.claims.claim(identity));
+    }
+    if file.stat != candidate.stat {
+        (file.changed, file.awaits_newline) = (around.now, false);
+    }
+    file.stat =
+        Stat { size: if candidate.head.is_empty() { 0 } else { candidate.stat.size }, ..candidate.stat };
+    candidate.content.rest();
+    file.content = Some(candidate.content);
+    Ok(())
+}
+
+/// Updates an open file that does not have the path. Nothing truncates it there, so its head is safe to take.
+fn observe_rotated(file: &mut TrackedFile, stat: Stat, around: &Surroundings<'_>) -> io::Result<()> {
+    if let Some(content) = file.content.as_mut().filter(|_| file.state.mark.head.length == 0) {
+        let head = mark::read_head(content)?;
+        file.set_head(&head, around.format);
+    }
+    if stat != file.stat {
+        file.observe(stat, around.format, around.now)?;
+    }
+    Ok(())
+}
+
+/// The offset and the number of lines at a position of Promtail, or the start if it does not fit the file.
+fn imported_start(import: &Mark, file: &mut Candidate, format: &Format) -> io::Result<(u64, u64)> {
+    if !file.content.is_compressed() {
+        let length = import.offset.min(2);
+        let before = file.content.bytes_at(import.offset - length, length as usize)?;
+        let is_line_start = format.whole_lines(&before) as u64 == length;
+        return Ok((if is_line_start && file.matches(import) { import.offset } else { 0 }, 0));
+    }
+    let (mut offset, mut lines) = (0, 0);
+    while lines < import.offset {
+        let bytes = file.content.bytes_at(offset, format.max_line_bytes)?;
+        let ends: Vec<usize> =
+            memchr::memchr_iter(b'\n', &bytes).take((import.offset - lines) as usize).collect();
+        lines += ends.len() as u64;
+        offset += ends.last().map_or(bytes.len(), |end| end + 1) as u64;
+        if bytes.is_empty() {
+            break;
+        }
+    }
+    Ok((offset, lines))
+}

@@ -1,0 +1,5 @@
+//! The `larch-agent` binary.
+
+fn main() -> std::process::ExitCode {
+    larch_agent::main()
+}

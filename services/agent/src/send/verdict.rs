@@ -1,0 +1,76 @@
+//! The meaning of a server's answer to a push.
+
+use bytes::Bytes;
+use http::Response;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Verdict {
+    Accepted,
+    /// The tenant's pushes are blocked on purpose.
+    Blocked,
+    /// The server will never take these rows. It stored the other rows of the push.
+    Refused,
+    TooLarge,
+    /// A limit of the whole tenant.
+    RateLimited,
+    /// A limit of at least one stream in the push.
+    StreamLimited,
+    /// The push may succeed later. An expired key or a wrong route must not discard logs.
+    Failed,
+}
+
+impl Verdict {
+    pub(super) fn of(answer: &Result<Response<Bytes>, String>) -> Self {
+        let Ok(response) = answer else { return Self::Failed };
+        match response.status().as_u16() {
+            260 => Self::Blocked,
+            200..300 => Self::Accepted,
+            413 => Self::TooLarge,
+            429 => {
+                let text = String::from_utf8_lossy(response.body()).to_lowercase();
+                let is_of_stream = text.contains("stream rate limit") || text.contains("stream limit");
+                if is_of_stream { Self::StreamLimited } else { Self::RateLimited }
+            }
+            400 | 422 => Self::Refused,
+            _ => Self::Failed,
+        }
+    }
+}
+
+/// The answer for the agent's log, with the cure if it is known.
+pub(super) fn describe(answer: &Result<Response<Bytes>, String>) -> String {
+    // Enough for the first reason in a refusal.
+    const MAX_CHARS: usize = 600;
+    let response = match answer {
+        Ok(response) => response,
+        Err(error) => return error.clone(),
+    };
+    let text: String = String::from_utf8_lossy(response.body()).trim().chars().take(MAX_CHARS).collect();
+    let cure = match response.status().as_u16() {
+        401 | 403 => ": check the tenant and the key",
+        300..=399 | 404 | 405 => ": configure the final URL, which usually ends with /loki/api/v1/push",
+        _ => "",
+    };
+    format!("{}: {text}{cure}", response.status())
+}
+
+/// The number of refused rows, if the text of a refusal tells it.
+///
+/// `2 errors like: entry too far behind; 1 errors like: line too long` gives 3, and so does `total ignored: 3 out of 9`.
+pub(super) fn refused_rows(text: &str) -> Option<u64> {
+    let counted = text.match_indices(" errors like: ").filter_map(|(at, _)| text[..at].rsplit(' ').next());
+    let ignored = text.split("total ignored: ").skip(1).filter_map(|rest| rest.split(' ').next());
+    counted.chain(ignored).filter_map(|number| number.parse().ok()).reduce(u64::saturating_add)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn refusals_tell_their_rows() {
+        assert_eq!(refused_rows("2 errors like: too old; 10 errors like: too long"), Some(12));
+        assert_eq!(refused_rows("user 'a', total ignored: 3 out of 9 for stream: {}"), Some(3));
+        assert_eq!(refused_rows("snappy: corrupt input"), None);
+    }
+}

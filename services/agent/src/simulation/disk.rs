@@ -1,0 +1,141 @@
+//! A file system in memory. As on Linux, an open file outlives its name, and a new file gets the lowest free inode.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Weak};
+
+use larch_runtime::Clock;
+use parking_lot::Mutex;
+use rustix::io::Errno;
+
+use crate::collect::Control;
+use crate::files::{DirEntry, Disk, EntryKind, Handle, Identity, Stat};
+
+pub(super) struct SimDisk {
+    clock: Arc<dyn Clock>,
+    pub(super) state: Mutex<State>,
+}
+
+#[derive(Default)]
+pub(super) struct State {
+    names: BTreeMap<PathBuf, Arc<File>>,
+    inodes: Vec<Weak<File>>,
+    /// Gets the events. Without it they are lost.
+    pub(super) watcher: Option<Arc<Control>>,
+    /// Opening these paths fails with this error.
+    pub(super) errors: BTreeMap<PathBuf, Errno>,
+}
+
+#[derive(Default)]
+pub(super) struct File(Mutex<(Stat, Vec<u8>)>);
+
+impl SimDisk {
+    pub(super) fn new(clock: Arc<dyn Clock>) -> Self {
+        Self { clock, state: Mutex::default() }
+    }
+
+    /// Creates the file if it is missing.
+    pub(super) fn append(&self, path: &str, bytes: impl AsRef<[u8]>) {
+        self.change(path, |content| content.extend(bytes.as_ref()));
+    }
+
+    pub(super) fn truncate(&self, path: &str) {
+        self.change(path, Vec::clear);
+    }
+
+    pub(super) fn content(&self, path: &str) -> Vec<u8> {
+        self.state.lock().names[Path::new(path)].0.lock().1.clone()
+    }
+
+    pub(super) fn gzipped(&self, path: &str) -> Vec<u8> {
+        let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+        encoder.write_all(&self.content(path)).unwrap();
+        encoder.finish().unwrap()
+    }
+
+    /// Does nothing if the file is missing.
+    pub(super) fn rename(&self, from: &str, to: &str) {
+        let Some(file) = self.state.lock().names.remove(Path::new(from)) else { return };
+        self.remove(to);
+        self.state.lock().names.insert(to.into(), file);
+    }
+
+    pub(super) fn remove(&self, path: &str) {
+        let mut state = self.state.lock();
+        if let Some(file) = state.names.remove(Path::new(path)) {
+            file.0.lock().0.is_deleted = true;
+        }
+        state.watcher.iter().for_each(|watcher| watcher.notify_event());
+    }
+
+    /// Size of the deleted files that are open.
+    pub(super) fn pinned_bytes(&self) -> u64 {
+        let stats: Vec<Stat> =
+            self.state.lock().inodes.iter().filter_map(|file| Some(file.upgrade()?.0.lock().0)).collect();
+        stats.iter().filter(|stat| stat.is_deleted).map(|stat| stat.size).sum()
+    }
+
+    fn change(&self, path: &str, change: impl FnOnce(&mut Vec<u8>)) {
+        let mut state = self.state.lock();
+        if !state.names.contains_key(Path::new(path)) {
+            let file = Arc::new(File::default());
+            let index =
+                state.inodes.iter().position(|file| file.strong_count() == 0).unwrap_or(state.inodes.len());
+            let count = state.inodes.len().max(index + 1);
+            state.inodes.resize(count, Weak::new());
+            state.inodes[index] = Arc::downgrade(&file);
+            file.0.lock().0.identity = Identity { device: 1, inode: index as u64 + 1 };
+            state.names.insert(path.into(), file);
+            state.watcher.iter().for_each(|watcher| watcher.notify_event());
+        }
+        let (stat, content) = &mut *state.names[Path::new(path)].0.lock();
+        change(content);
+        (stat.size, stat.modified) = (content.len() as u64, self.clock.now().nanos());
+    }
+}
+
+impl Disk for SimDisk {
+    fn list(&self, directory: &Path) -> io::Result<Vec<DirEntry>> {
+        let mut entries = BTreeSet::new();
+        for (path, file) in &self.state.lock().names {
+            let Ok(below) = path.strip_prefix(directory) else { continue };
+            let Some(name) = below.iter().next() else { continue };
+            let (kind, inode) = match below.iter().count() {
+                1 => (EntryKind::File, file.0.lock().0.identity.inode),
+                _ => (EntryKind::Directory, 0),
+            };
+            entries.insert(DirEntry { name: name.to_owned(), inode, kind });
+        }
+        Ok(entries.into_iter().collect())
+    }
+
+    fn stat(&self, path: &Path) -> io::Result<Option<Stat>> {
+        Ok(self.state.lock().names.get(path).map(|file| file.0.lock().0))
+    }
+
+    fn open(&self, path: &Path) -> io::Result<Box<dyn Handle>> {
+        let state = self.state.lock();
+        if let Some(error) = state.errors.get(path) {
+            return Err((*error).into());
+        }
+        Ok(Box::new(Arc::clone(state.names.get(path).ok_or(io::ErrorKind::NotFound)?)))
+    }
+
+    fn resolve(&self, path: &Path) -> Option<PathBuf> {
+        self.state.lock().names.contains_key(path).then(|| path.to_owned())
+    }
+
+    fn watch(&self, _directories: BTreeSet<PathBuf>) {}
+}
+
+impl Handle for Arc<File> {
+    fn stat(&self) -> io::Result<Stat> {
+        Ok(self.0.lock().0)
+    }
+
+    fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<usize> {
+        let file = self.0.lock();
+        io::Read::read(&mut file.1.get(offset as usize..).unwrap_or_default(), buffer)
+    }
+}
