@@ -37,6 +37,7 @@ mod labels;
 mod matching;
 mod node;
 mod numbers;
+mod overview;
 mod page;
 mod part;
 mod piece;
@@ -68,6 +69,7 @@ pub use labels::{LabelsQuery, TextBatch};
 pub use matching::{AccessPolicy, Direction, LabelNeedle, Needle, NeedleGroup, Selection, Selector};
 pub use node::{FlushRequest, FlushResponse, StateRequest, StateResponse};
 pub use numbers::{PieceId, RingDigest, WalPosition};
+pub use overview::OverviewRequest;
 pub use page::{Page, PageQuestion, RowPlace, StreamPlace};
 pub use part::Part;
 pub use piece::{Assignment, Piece, PieceTenant, PullRequest, Question};
@@ -95,5 +97,6 @@ pub use tail::{DroppedRow, SubscribeRequest, TailEvent, TailStart, WalPoint};
 pub use text::Text;
 
 // Plain counters need no validation, so the generated types are used directly.
+pub use wire::overview::{MergeFailure, MergeRound, Merges, OverviewResponse, RefusedLines, Uploads};
 pub use wire::query::QueryStatistics;
 pub use wire::types::Estimate;

@@ -13,6 +13,7 @@ mod generated {
 }
 
 pub use generated::larch::ingest::v1 as ingest;
+pub use generated::larch::overview::v1 as overview;
 pub use generated::larch::plan::v1 as plan;
 pub use generated::larch::query::v1 as query;
 pub use generated::larch::rules::v1 as rules;

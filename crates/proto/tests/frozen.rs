@@ -14,11 +14,12 @@ use std::path::{Path, PathBuf};
 
 use protox::prost_reflect::{DescriptorPool, FieldDescriptor, MessageDescriptor};
 
-const FILES: [&str; 7] = [
+const FILES: [&str; 8] = [
     "larch/types/v1/types.proto",
     "larch/ingest/v1/ingest.proto",
     "larch/ingest/v1/replica.proto",
     "larch/ingest/v1/tail.proto",
+    "larch/overview/v1/overview.proto",
     "larch/plan/v1/plan.proto",
     "larch/query/v1/query.proto",
     "larch/rules/v1/rules.proto",

@@ -8,6 +8,7 @@ use larch_runtime::{Module, Scope, StartError};
 use larch_settings::Blocks;
 
 use crate::host::Host;
+use crate::overview::OverviewPart;
 
 /// Implemented by the crate of each role.
 pub trait Role {
@@ -54,6 +55,8 @@ pub struct Service {
     pub grpc: Router,
     /// gRPC services that anybody may call.
     pub grpc_for_clients: Router,
+    /// Describe the current work of the role.
+    pub overview: Vec<OverviewPart>,
 }
 
 impl Service {

@@ -7,10 +7,11 @@ use async_trait::async_trait;
 use larch_proto::{
     AdoptRequest, AppendRequest, AppendResponse, Assignment, Attempt, CompareRequest, CompareResponse,
     Estimate, EstimateRequest, FlushRequest, FlushResponse, GroupsResponse, HistogramBatch, HistogramRequest,
-    InstantRequest, InstantResponse, LabelsRequest, NodeStatus, PlanEstimateRequest, PlanHead,
-    PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlannedSegment, PullRequest, PushRequest,
-    ReadBatch, ReadHead, ReadRequest, Receipt, ReplicateResponse, ReportHead, ReportResponse, ResultPart,
-    SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart, TextBatch,
+    InstantRequest, InstantResponse, LabelsRequest, NodeStatus, OverviewRequest, OverviewResponse,
+    PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlannedSegment,
+    PullRequest, PushRequest, ReadBatch, ReadHead, ReadRequest, Receipt, ReplicateResponse, ReportHead,
+    ReportResponse, ResultPart, SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart,
+    TextBatch,
 };
 use larch_ring::Roster;
 use larch_types::{Address, ErrorKind};
@@ -18,8 +19,8 @@ use parking_lot::RwLock;
 
 use crate::streams::{end_at_deadline, report_with_end, until, within};
 use crate::{
-    CallContext, CallError, CallStream, Ingester, Planner, Pushes, Queries, Replica, Rules, StreamResponse,
-    Tail, TenantContext, Transport, WorkQueue,
+    CallContext, CallError, CallStream, Ingester, Overviews, Planner, Pushes, Queries, Replica, Rules,
+    StreamResponse, Tail, TenantContext, Transport, WorkQueue,
 };
 
 /// Calls services in the same process by the address under which they were added. Every call looks up the
@@ -43,6 +44,7 @@ struct Services {
     queries: Option<Arc<dyn Queries>>,
     pushes: Option<Arc<dyn Pushes>>,
     rules: Option<Arc<dyn Rules>>,
+    overviews: Option<Arc<dyn Overviews>>,
 }
 
 impl LocalTransport {
@@ -80,6 +82,10 @@ impl LocalTransport {
 
     pub fn add_rules(&self, address: Address, service: Arc<dyn Rules>) {
         self.change(address, |services| services.rules = Some(service));
+    }
+
+    pub fn add_overviews(&self, address: Address, service: Arc<dyn Overviews>) {
+        self.change(address, |services| services.overviews = Some(service));
     }
 
     /// Removes all services at the address. Running calls continue.
@@ -127,6 +133,10 @@ impl Transport for LocalTransport {
     }
 
     fn rules(&self, address: &Address) -> Arc<dyn Rules> {
+        Arc::new(self.at(address))
+    }
+
+    fn overviews(&self, address: &Address) -> Arc<dyn Overviews> {
         Arc::new(self.at(address))
     }
 }
@@ -319,6 +329,18 @@ impl Rules for Local {
     async fn groups(&self, context: TenantContext) -> Result<GroupsResponse, CallError> {
         let service = self.find("ruler", |services| services.rules)?;
         within(context.call.deadline, service.groups(context)).await
+    }
+}
+
+#[async_trait]
+impl Overviews for Local {
+    async fn overview(
+        &self,
+        context: CallContext,
+        request: OverviewRequest,
+    ) -> Result<OverviewResponse, CallError> {
+        let service = self.find("running process", |services| services.overviews)?;
+        within(context.deadline, service.overview(context, request)).await
     }
 }
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use larch_types::Address;
 
 use crate::{
-    GrpcTransport, Ingester, LocalTransport, Planner, Pushes, Queries, Replica, Rules, Tail, Transport,
-    WorkQueue,
+    GrpcTransport, Ingester, LocalTransport, Overviews, Planner, Pushes, Queries, Replica, Rules, Tail,
+    Transport, WorkQueue,
 };
 
 /// Calls the services at the own address directly, and all others over gRPC.
@@ -54,5 +54,9 @@ impl Transport for ClusterTransport {
 
     fn rules(&self, address: &Address) -> Arc<dyn Rules> {
         self.route(address).rules(address)
+    }
+
+    fn overviews(&self, address: &Address) -> Arc<dyn Overviews> {
+        self.route(address).overviews(address)
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use larch_types::Address;
 
-use crate::{Ingester, Planner, Pushes, Queries, Replica, Rules, Tail, WorkQueue};
+use crate::{Ingester, Overviews, Planner, Pushes, Queries, Replica, Rules, Tail, WorkQueue};
 
 /// Creates clients for the services at an address. This is cheap, does not connect and cannot fail. If
 /// nothing listens at the address, calls fail with [`Unavailable`](larch_types::ErrorKind::Unavailable).
@@ -17,4 +17,5 @@ pub trait Transport: Send + Sync {
     fn queries(&self, address: &Address) -> Arc<dyn Queries>;
     fn pushes(&self, address: &Address) -> Arc<dyn Pushes>;
     fn rules(&self, address: &Address) -> Arc<dyn Rules>;
+    fn overviews(&self, address: &Address) -> Arc<dyn Overviews>;
 }

@@ -74,6 +74,7 @@ impl Role for Compactor {
             slow_tenants: SlowTenants::default(),
         };
         let mut http = status::routes(compact.status.clone());
+        let overview = vec![compact.status.clone().overview(compact.metrics.running_merges.clone())];
         let module = CompactorModule {
             here: host.here.clone(),
             compact,
@@ -103,7 +104,7 @@ impl Role for Compactor {
                 turns: Turns::default(),
             })));
         }
-        Ok(Service { modules: vec![Arc::new(module)], http, ..Service::default() })
+        Ok(Service { modules: vec![Arc::new(module)], http, overview, ..Service::default() })
     }
 }
 

@@ -9,8 +9,10 @@ use axum::extract::State;
 use axum::response::Response;
 use axum::routing::get;
 use http::StatusCode;
-use larch_proto::Partition;
+use larch_proto::{MergeFailure, MergeRound, Merges, Partition};
+use larch_role::OverviewPart;
 use larch_runtime::plain;
+use larch_telemetry::Gauge;
 use larch_types::{NodeId, TenantId, Timestamp};
 use parking_lot::Mutex;
 
@@ -80,6 +82,30 @@ impl Status {
         }
         let place = day.map_or_else(|| tenant.to_string(), |day| format!("{tenant} {day}"));
         state.failures.push_back(Failure { time, place, problem: problem.to_string() });
+    }
+
+    /// `running` counts the merges in progress.
+    pub(crate) fn overview(self, running: Gauge) -> OverviewPart {
+        Box::new(move |_, response| {
+            let state = self.0.lock();
+            let round = |round: LastRound| MergeRound {
+                started_ns: round.started.nanos(),
+                finished_ns: round.finished.nanos(),
+                tenants: round.tenants,
+                failures: round.failures,
+            };
+            let failure = |failure: &Failure| MergeFailure {
+                time_ns: failure.time.nanos(),
+                place: failure.place.clone(),
+                error: failure.problem.clone(),
+            };
+            response.merges = Some(Merges {
+                running: u64::try_from(running.get()).unwrap_or(0),
+                waiting_tenants: state.round.as_ref().map_or(0, |(_, waiting)| waiting.len() as u64),
+                last_round: state.last_round.map(round),
+                failures: state.failures.iter().rev().map(failure).collect(),
+            });
+        })
     }
 
     fn text(&self) -> String {

@@ -15,6 +15,7 @@ use crate::lifecycle::shutdown::ShutdownMarker;
 use crate::lifecycle::{IngesterModule, NAME};
 use crate::service::IngesterService;
 use crate::service::gauges::register_gauges;
+use crate::service::overview::overview;
 use crate::settings::IngesterSettings;
 
 /// The configuration blocks of this role.
@@ -106,6 +107,7 @@ impl Role for IngesterRole {
             tenancy: host.tenancy.clone(),
             marker,
         };
+        let overview = vec![overview(&service)];
         let grpc = host
             .grpc_services()
             .ingester(Arc::clone(&service) as Arc<_>)
@@ -115,6 +117,7 @@ impl Role for IngesterRole {
             modules: vec![Arc::new(module)],
             http: routes(Arc::new(http)),
             grpc: grpc.into_routes().into_axum_router(),
+            overview,
             ..Service::default()
         })
     }

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use larch_membership::ServiceKind;
 use larch_proto::GroupsResponse;
-use larch_role::{Host, Role, Service};
+use larch_role::{Host, OverviewPart, Role, Service};
 use larch_rpc::{CallError, Rules, TenantContext};
 use larch_runtime::{Module, Scope, StartError, StopPhase};
 use larch_settings::Blocks;
@@ -69,15 +69,26 @@ impl Role for RulerRole {
         let http = if self.config.ruler.enable_api { routes(Arc::clone(&ruler)) } else { Router::new() };
         let states = Arc::new(RuleStates(Arc::clone(&ruler)));
         let grpc = host.grpc_services().rules(Arc::clone(&states) as _).into_routes();
+        let overview = vec![overview(Arc::clone(&ruler))];
         let module = RulerModule { host: host.clone(), ruler, states, scope: OnceLock::new() };
         Ok(Service {
             modules: vec![Arc::new(module)],
             http,
             // The server handles unknown calls for all roles.
             grpc: grpc.into_axum_router().reset_fallback(),
+            overview,
             ..Service::default()
         })
     }
+}
+
+fn overview(ruler: Arc<Ruler>) -> OverviewPart {
+    Box::new(move |request, response| {
+        response.writes_alert_history = ruler.settings.alert_history;
+        for group in request.tenant.iter().flat_map(|tenant| ruler.groups_of(tenant)) {
+            response.rule_groups.push(group.id.ring_key().as_u32().into());
+        }
+    })
 }
 
 /// Answers other rulers.

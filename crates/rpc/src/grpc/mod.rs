@@ -5,6 +5,7 @@ mod channel;
 mod client_calls;
 mod ingester;
 mod metadata;
+mod overview;
 mod peer;
 mod planner;
 mod pool;

@@ -23,10 +23,11 @@ pub(super) enum Lane {
     Tail,
     /// Queries, pushes and states of rulers.
     Rules,
+    Overview,
 }
 
-const LANES: [Lane; 6] =
-    [Lane::Ingester, Lane::Replica, Lane::Planner, Lane::WorkQueue, Lane::Tail, Lane::Rules];
+const LANES: [Lane; 7] =
+    [Lane::Ingester, Lane::Replica, Lane::Planner, Lane::WorkQueue, Lane::Tail, Lane::Rules, Lane::Overview];
 
 pub(super) struct Pool {
     pub(super) settings: GrpcSettings,

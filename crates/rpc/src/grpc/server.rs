@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use tonic::service::{Routes, RoutesBuilder};
 
-use super::{ingester, planner, replica, rules, tail, work_queue};
-use crate::{Ingester, MessageLimits, Planner, Pushes, Queries, Replica, Rules, Tail, WorkQueue};
+use super::{ingester, overview, planner, replica, rules, tail, work_queue};
+use crate::{Ingester, MessageLimits, Overviews, Planner, Pushes, Queries, Replica, Rules, Tail, WorkQueue};
 
 /// Builder for the services of one gRPC listener. The listener must limit connections and streams.
 pub struct GrpcServices {
@@ -55,6 +55,11 @@ impl GrpcServices {
 
     pub fn rules(mut self, service: Arc<dyn Rules>) -> Self {
         self.routes.add_service(rules::serve_rules(service, self.limits));
+        self
+    }
+
+    pub fn overviews(mut self, service: Arc<dyn Overviews>) -> Self {
+        self.routes.add_service(overview::serve(service, self.limits));
         self
     }
 

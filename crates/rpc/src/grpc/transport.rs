@@ -7,7 +7,7 @@ use larch_types::Address;
 use super::client_calls::Remote;
 use super::pool::{Lane, Pool};
 use super::settings::GrpcSettings;
-use crate::{Ingester, Planner, Pushes, Queries, Replica, Rules, Tail, Transport, WorkQueue};
+use crate::{Ingester, Overviews, Planner, Pushes, Queries, Replica, Rules, Tail, Transport, WorkQueue};
 
 /// Calls services in other processes. Connections open at the first call, are reused, and open again after
 /// they broke.
@@ -59,5 +59,9 @@ impl Transport for GrpcTransport {
 
     fn rules(&self, address: &Address) -> Arc<dyn Rules> {
         self.remote(address, Lane::Rules)
+    }
+
+    fn overviews(&self, address: &Address) -> Arc<dyn Overviews> {
+        self.remote(address, Lane::Overview)
     }
 }

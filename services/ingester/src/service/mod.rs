@@ -1,6 +1,7 @@
 //! gRPC entry point of the ingester. Returns `Unavailable` until the log is replayed.
 
 pub(crate) mod gauges;
+pub(crate) mod overview;
 
 use std::sync::{Arc, OnceLock};
 

@@ -7,15 +7,16 @@ use futures_util::{StreamExt, stream};
 use larch_proto::{
     AdoptRequest, AppendRequest, AppendResponse, Assignment, Attempt, CompareRequest, CompareResponse,
     Estimate, EstimateRequest, FlushRequest, FlushResponse, GroupsResponse, HistogramBatch, HistogramRequest,
-    InstantRequest, InstantResponse, LabelsRequest, NodeStatus, PlanEstimateRequest, PlanHead,
-    PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlannedSegment, PullRequest, PushRequest,
-    ReadBatch, ReadHead, ReadRequest, Receipt, ReplicateResponse, ReportHead, ReportResponse, ResultPart,
-    SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart, TextBatch,
+    InstantRequest, InstantResponse, LabelsRequest, NodeStatus, OverviewRequest, OverviewResponse,
+    PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlannedSegment,
+    PullRequest, PushRequest, ReadBatch, ReadHead, ReadRequest, Receipt, ReplicateResponse, ReportHead,
+    ReportResponse, ResultPart, SettleRequest, StateResponse, SubscribeRequest, TailEvent, TailStart,
+    TextBatch,
 };
 use larch_ring::Roster;
 use larch_rpc::{
-    CallContext, CallError, CallStream, Deadline, Ingester, Planner, Pushes, Queries, Replica, Rules,
-    StreamResponse, Tail, TenantContext, Transport, WorkQueue,
+    CallContext, CallError, CallStream, Deadline, Ingester, Overviews, Planner, Pushes, Queries, Replica,
+    Rules, StreamResponse, Tail, TenantContext, Transport, WorkQueue,
 };
 use larch_types::{Address, ErrorKind};
 
@@ -74,6 +75,10 @@ impl Transport for SimNet {
 
     fn rules(&self, address: &Address) -> Arc<dyn Rules> {
         Arc::new(self.link(address, self.services.rules(address)))
+    }
+
+    fn overviews(&self, address: &Address) -> Arc<dyn Overviews> {
+        Arc::new(self.link(address, self.services.overviews(address)))
     }
 }
 
@@ -248,6 +253,17 @@ impl Queries for Link<dyn Queries> {
 impl Pushes for Link<dyn Pushes> {
     async fn push(&self, context: TenantContext, request: PushRequest) -> Result<(), CallError> {
         self.call(context.call.deadline, self.service.push(context, request)).await
+    }
+}
+
+#[async_trait]
+impl Overviews for Link<dyn Overviews> {
+    async fn overview(
+        &self,
+        context: CallContext,
+        request: OverviewRequest,
+    ) -> Result<OverviewResponse, CallError> {
+        self.call(context.deadline, self.service.overview(context, request)).await
     }
 }
 
