@@ -1,7 +1,7 @@
 //! Pages and commands for operators, which every process serves.
 //!
-//! `pages` is HTTP and HTML. `ingesters` decides: whether a zone may be stopped, and whether an ingester may be
-//! declared lost.
+//! `pages` is HTTP and JSON. `ingesters` decides whether a zone may be stopped, and whether an ingester may be
+//! declared lost. `processes` decides whether a process may be stopped.
 //!
 //! ```
 //! use axum::Router;
@@ -15,5 +15,6 @@
 
 mod ingesters;
 mod pages;
+mod processes;
 
-pub use pages::{ConfigPages, RingPages, home_page};
+pub use pages::{ConfigPages, RingPages, home_page, tenant_page};

@@ -6,6 +6,7 @@ mod growth;
 mod load;
 mod membership;
 mod network;
+mod overview;
 mod replication;
 mod stores;
 mod strangers;

@@ -73,7 +73,7 @@ fn another_secret_is_refused() {
     let mut gateway = cluster.take("gateway");
     gateway.wait_for_line("it has another secret");
     let members = gateway.get("/memberlist").body;
-    assert!(members.contains("<td>gateway</td>") && !members.contains("stranger"), "{members}");
+    assert!(members.contains(r#""name":"gateway""#) && !members.contains("stranger"), "{members}");
 }
 
 #[test]
@@ -102,7 +102,7 @@ fn processes_restart_while_the_bucket_with_the_secret_is_down() {
         cluster.launch(name);
     }
     cluster.node("gateway").get_until("/ready", |answer| answer.status == 200);
-    cluster.node("a").get_until("/memberlist", |answer| answer.body.contains("<td>gateway</td>"));
+    cluster.node("a").get_until("/memberlist", |answer| answer.body.contains(r#""name":"gateway""#));
 
     cluster.add(node("new", "larch-querier", "a"));
     cluster.launch("new");

@@ -62,7 +62,8 @@ fn routed() -> BTreeSet<String> {
     while let Some(folder) = folders.pop() {
         for entry in std::fs::read_dir(folder).expect("a folder") {
             let path = entry.expect("an entry").path();
-            if path.is_dir() && !path.ends_with("tests") && !path.ends_with("testkit") {
+            // The agent is another program, with pages of its own.
+            if path.is_dir() && !["tests", "testkit", "agent"].iter().any(|name| path.ends_with(name)) {
                 folders.push(path);
             } else if path.extension().is_some_and(|extension| extension == "rs")
                 && !path.ends_with("tests.rs")
@@ -71,7 +72,7 @@ fn routed() -> BTreeSet<String> {
                 // Examples in comments serve nothing.
                 let text: String =
                     text.split_inclusive('\n').filter(|line| !line.starts_with("//!")).collect();
-                for marker in [".route(", "Endpoint::", " Ring\""] {
+                for marker in [".route(", "Endpoint::", ", ServiceKind::"] {
                     paths.extend(text.match_indices(marker).filter_map(|(place, _)| literal(&text, place)));
                 }
             }

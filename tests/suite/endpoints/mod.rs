@@ -4,6 +4,7 @@
 mod cursors;
 mod documented;
 mod fields;
+mod interface;
 mod memory;
 mod metadata;
 mod pages;

@@ -54,26 +54,21 @@ fn pages_without_a_tenant() {
 #[test]
 fn rings_of_one_process() {
     let server = TestServer::start(SETTINGS);
-    for (path, title, has_member) in [
-        ("/ring", "Ingester Ring", true),
-        ("/distributor/ring", "Distributor Ring", true),
-        ("/pattern/ring", "Pattern Ingester Ring", true),
-        ("/scheduler/ring", "Query Scheduler Ring", true),
-        ("/indexgateway/ring", "Index Gateway Ring", true),
-        ("/compactor/ring", "Compactor Ring", true),
-        ("/ruler/ring", "Ruler Ring", true),
+    for path in [
+        "/ring",
+        "/distributor/ring",
+        "/pattern/ring",
+        "/scheduler/ring",
+        "/indexgateway/ring",
+        "/compactor/ring",
+        "/ruler/ring",
     ] {
-        let html = server.larch.get(path);
-        assert_eq!(html.header("content-type"), Some("text/html; charset=utf-8"), "{path}");
-        assert!(
-            html.body.contains(title) && html.body.contains("<td>ACTIVE</td>") == has_member,
-            "{}",
-            html.body
-        );
+        let browser = server.larch.request("GET", path, &[("accept", "text/html,*/*")], "");
+        assert_eq!((browser.status, browser.header("location")), (302, Some("/ui/?page=cluster")), "{path}");
         let answer = server.larch.request("GET", path, &[("accept", "application/json")], "");
         let ring: Value = serde_json::from_str(&answer.body).expect(&answer.body);
         let shards = ring["shards"].as_array().expect("shards");
-        assert_eq!(shards.len(), usize::from(has_member), "{path}: {ring}");
+        assert_eq!(shards.len(), 1, "{path}: {ring}");
         assert_eq!(
             (&shards[0]["state"], &shards[0]["read_only"]),
             (&json!("ACTIVE"), &json!(false)),
@@ -87,7 +82,7 @@ fn rings_of_one_process() {
         let tokens = shards[0]["tokens"].as_array().expect("tokens").len();
         let owns = matches!(path, "/ring" | "/pattern/ring");
         assert_eq!(
-            (tokens, html.body.contains("<td>100.00%</td>")),
+            (tokens, shards[0]["share"] == 1.0),
             if owns { (128, true) } else { (0, false) },
             "{path}"
         );
@@ -102,7 +97,7 @@ fn local_rate_limits_need_no_distributor_ring() {
     let settings = format!("{SETTINGS}limits_config: {{ingestion_rate_strategy: local}}\n");
     let server = TestServer::start(&settings);
     let page = server.larch.request("GET", "/distributor/ring", &[("accept", "application/json")], "");
-    assert_eq!((page.status, page.header("content-type")), (200, Some("text/html; charset=utf-8")));
+    assert_eq!((page.status, page.header("content-type")), (200, Some(TEXT)));
     assert!(page.body.contains("there is no ring of them"), "{}", page.body);
     server.larch.stop();
 }

@@ -1,20 +1,19 @@
-//! The page at `/`: an introduction with links to the other pages.
+//! The page at `/`: an introduction that lists the other pages.
 
 use axum::Router;
-use axum::response::Response;
 use axum::routing::get;
-use http::header::{ACCEPT, COOKIE};
 use http::{HeaderMap, StatusCode};
 use larch_runtime::{ServerSettings, plain};
 
-use super::html::{as_html, html};
+use super::browser::redirect_browser;
 
 const ABOUT: &str = "Larch is a log database that speaks the APIs of Grafana Loki.";
 const ADVICE: &str =
-    "It has no user interface: add this address to Grafana, as a data source of the type Loki.";
+    "Open this address in a browser, or add it to Grafana as a data source of the type Loki.";
 const DOCUMENTATION: &str = concat!(env!("CARGO_PKG_REPOSITORY"), "/blob/main/docs/api.md");
 
-const PAGES: [(&str, &str); 4] = [
+const PAGES: [(&str, &str); 5] = [
+    ("/ui/", "the web interface"),
     ("/ready", "whether it is ready for requests"),
     ("/services", "its modules and their states"),
     ("/config", "the current configuration"),
@@ -22,33 +21,19 @@ const PAGES: [(&str, &str); 4] = [
 ];
 /// Served only with `server.register_instrumentation`.
 const METRICS: (&str, &str) = ("/metrics", "metrics for Prometheus");
-/// The end of the name of the cookie that access control sets at a login.
-const LOGIN_COOKIE: &str = "larch-login=";
 
-/// Browsers get HTML, other clients plain text.
+/// Browsers are sent to the web interface, and other clients get plain text.
 pub fn home_page(settings: &ServerSettings) -> Router {
     let prefix = settings.http_path_prefix.trim_end_matches('/');
     let metrics = settings.register_instrumentation.then_some(METRICS);
     let mut text = format!("{ABOUT}\n{ADVICE}\n\n");
-    let mut links = String::new();
     for (path, content) in PAGES.into_iter().chain(metrics) {
         text.push_str(&format!("{prefix}{path:<10} {content}\n"));
-        links.push_str(&format!("<li><a href=\"{prefix}{path}\">{prefix}{path}</a>: {content}</li>\n"));
     }
     text.push_str(&format!("\nAll endpoints: {DOCUMENTATION}\n"));
-    let page = format!(
-        "<p>{ABOUT}<br>\n{ADVICE}</p>\n<ul>\n{links}</ul>\n<p><a href=\"{DOCUMENTATION}\">All endpoints</a></p>"
-    );
-    let logout =
-        format!("\n<form method=\"post\" action=\"{prefix}/logout\"><button>Log out</button></form>");
-    let show = async move |headers: HeaderMap| -> Response {
-        let accept = headers.get(ACCEPT).and_then(|accept| accept.to_str().ok()).unwrap_or_default();
-        if !accept.contains("text/html") {
-            return plain(StatusCode::OK, text.clone());
-        }
-        let mut cookies = headers.get_all(COOKIE).iter().filter_map(|cookies| cookies.to_str().ok());
-        let logout = if cookies.any(|cookies| cookies.contains(LOGIN_COOKIE)) { &logout } else { "" };
-        html(as_html("Larch", &format!("{page}{logout}")))
+    let settings = settings.clone();
+    let show = async move |headers: HeaderMap| {
+        redirect_browser(&settings, "", &headers).unwrap_or_else(|| plain(StatusCode::OK, text.clone()))
     };
     Router::new().route("/", get(show))
 }
@@ -56,29 +41,25 @@ pub fn home_page(settings: &ServerSettings) -> Router {
 #[cfg(test)]
 mod tests {
     use axum::body::Body;
-    use http::Request;
+    use http::{Request, Response};
     use http_body_util::BodyExt;
     use tower::ServiceExt;
 
     use super::*;
 
-    async fn ask(accept: &str) -> (String, String) {
+    async fn ask(accept: &str) -> Response<Body> {
         let settings = ServerSettings { http_path_prefix: "/logs/".to_owned(), ..ServerSettings::default() };
-        let request = Request::builder().uri("/").header(ACCEPT, accept).body(Body::empty()).unwrap();
-        let response = home_page(&settings).oneshot(request).await.unwrap();
-        let content_type = response.headers()["content-type"].to_str().unwrap().to_owned();
-        let body = response.into_body().collect().await.unwrap().to_bytes();
-        (content_type, String::from_utf8(body.to_vec()).unwrap())
+        let request = Request::builder().uri("/").header("accept", accept).body(Body::empty()).unwrap();
+        home_page(&settings).oneshot(request).await.unwrap()
     }
 
     #[tokio::test]
-    async fn browsers_get_links_and_terminals_text() {
-        let (content_type, page) = ask("text/html,application/xhtml+xml,*/*;q=0.8").await;
-        assert_eq!(content_type, "text/html; charset=utf-8");
-        assert!(page.contains("<a href=\"/logs/ready\">/logs/ready</a>"), "{page}");
-        let (content_type, text) = ask("*/*").await;
-        assert_eq!(content_type, "text/plain; charset=utf-8");
-        assert!(text.starts_with("Larch is a log database") && !text.contains('<'), "{text}");
-        assert!(text.contains("/logs/ready "), "{text}");
+    async fn browsers_get_the_interface_and_terminals_text() {
+        let browser = ask("text/html,application/xhtml+xml,*/*;q=0.8").await;
+        assert_eq!(browser.status(), StatusCode::FOUND);
+        assert_eq!(browser.headers()["location"], "/logs/ui/");
+        let body = ask("*/*").await.into_body().collect().await.unwrap().to_bytes();
+        let text = String::from_utf8_lossy(&body);
+        assert!(text.starts_with("Larch is a log database") && text.contains("/logs/ready "), "{text}");
     }
 }

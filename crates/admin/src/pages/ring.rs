@@ -1,4 +1,4 @@
-//! Pages with the members of each ring, as HTML and JSON.
+//! Pages with the members of each ring, and of the whole cluster.
 //!
 //! Most pages show what gossip knows. The ring of ingesters asks the ingesters themselves, and also shows those
 //! that do not run.
@@ -9,41 +9,46 @@ use axum::Router;
 use axum::extract::State;
 use axum::response::Response;
 use axum::routing::{any, get};
-use http::header::{ACCEPT, HeaderValue, LOCATION};
+use futures_util::future::join;
+use http::header::{HeaderValue, LOCATION};
 use http::{HeaderMap, StatusCode};
 use larch_api::Form;
 use larch_limits::RateStrategy;
 use larch_membership::{Member, ServiceKind};
+use larch_proto::OverviewRequest;
 use larch_ring::Ring;
 use larch_role::Host;
 use larch_rpc::CallError;
 use larch_runtime::{json, plain};
 use larch_types::ErrorKind;
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::html::{as_html, html};
-use super::ring_table;
+use super::browser::redirect_browser;
+use super::{cluster, ring_table};
 use crate::ingesters::{Ingesters, RingEntry, RingStatus, forget};
+use crate::processes::list_processes;
 
 pub struct RingPages {
     host: Host,
     ingesters: Ingesters,
 }
 
-const RINGS: [(&str, &str, ServiceKind); 7] = [
-    ("/ring", "Ingester Ring", ServiceKind::Ingester),
-    ("/distributor/ring", "Distributor Ring", ServiceKind::Distributor),
+const RINGS: [(&str, ServiceKind); 7] = [
+    ("/ring", ServiceKind::Ingester),
+    ("/distributor/ring", ServiceKind::Distributor),
     // Larch has no pattern ingesters, and their target runs an ingester.
-    ("/pattern/ring", "Pattern Ingester Ring", ServiceKind::Ingester),
-    ("/scheduler/ring", "Query Scheduler Ring", ServiceKind::WorkQueue),
-    ("/indexgateway/ring", "Index Gateway Ring", ServiceKind::Planner),
-    ("/compactor/ring", "Compactor Ring", ServiceKind::Compactor),
-    ("/ruler/ring", "Ruler Ring", ServiceKind::Ruler),
+    ("/pattern/ring", ServiceKind::Ingester),
+    ("/scheduler/ring", ServiceKind::WorkQueue),
+    ("/indexgateway/ring", ServiceKind::Planner),
+    ("/compactor/ring", ServiceKind::Compactor),
+    ("/ruler/ring", ServiceKind::Ruler),
 ];
 
-/// Shown for every format, as in Loki.
-const NO_DISTRIBUTORS: &str = "<p>Every distributor grants the whole rate (<code>ingestion_rate_strategy: \
-     local</code>), so that they need not know each other, and there is no ring of them.</p>";
+const NO_DISTRIBUTORS: &str = "Every distributor grants the whole rate (ingestion_rate_strategy: local), so that \
+     they need not know each other, and there is no ring of them.\n";
+
+/// The page of the web interface that shows all rings.
+const CLUSTER_VIEW: &str = "?page=cluster";
 
 impl RingPages {
     pub fn new(host: &Host) -> Self {
@@ -51,10 +56,12 @@ impl RingPages {
     }
 
     pub fn routes(self) -> Router {
-        let mut router = Router::new().route("/memberlist", any(memberlist));
-        for (path, title, kind) in RINGS {
+        let mut router = Router::new()
+            .route("/memberlist", any(memberlist))
+            .route("/larch/api/v1/cluster", get(whole_cluster));
+        for (path, kind) in RINGS {
             let show = async move |State(pages): State<Arc<Self>>, headers: HeaderMap| {
-                pages.page(title, kind, &headers).await
+                pages.page(kind, &headers).await
             };
             let forget = async move |State(pages): State<Arc<Self>>, uri: http::Uri, form: bytes::Bytes| {
                 forget_response(pages.forget(kind, &form, uri.query().unwrap_or_default()).await)
@@ -64,27 +71,41 @@ impl RingPages {
         router.with_state(Arc::new(self))
     }
 
-    async fn page(&self, title: &str, kind: ServiceKind, headers: &HeaderMap) -> Response {
+    async fn page(&self, kind: ServiceKind, headers: &HeaderMap) -> Response {
+        let settings = &self.host.settings;
+        if let Some(redirect) = redirect_browser(&settings.server, CLUSTER_VIEW, headers) {
+            return redirect;
+        }
         let strategy = self.host.limits.default_limits().ingestion_rate_strategy;
-        if kind == ServiceKind::Distributor && strategy == RateStrategy::Local {
-            return html(as_html(title, NO_DISTRIBUTORS));
-        }
-        let mut entries = self.entries(kind);
-        let mut summary = Value::Null;
-        if kind == ServiceKind::Ingester {
-            let factor = self.host.settings.common.replication_factor;
-            summary["replication_factor"] = factor.into();
-            if self.host.settings.has_cluster() {
-                let status = RingStatus::ask(&self.ingesters).await;
-                status.correct(&mut entries);
-                summary["stop_blockers"] = status.blockers(&entries, factor).into();
+        match kind {
+            ServiceKind::Distributor if strategy == RateStrategy::Local => {
+                plain(StatusCode::OK, NO_DISTRIBUTORS)
             }
-            let shares = Ring::new(entries.iter().map(|entry| entry.node)).shares();
-            for (entry, share) in entries.iter_mut().zip(shares) {
-                entry.share = Some(share);
+            ServiceKind::Ingester => {
+                let (entries, blockers) = self.ask_ingesters().await;
+                let mut summary = json!({"replication_factor": settings.common.replication_factor});
+                if settings.has_cluster() {
+                    summary["stop_blockers"] = blockers.into();
+                }
+                self.respond(&entries, summary)
             }
+            _ => self.respond(&self.entries(kind), Value::Null),
         }
-        self.respond(title, &entries, summary, true, headers)
+    }
+
+    /// Returns the ring of ingesters, and the reasons why no zone of a cluster may be stopped.
+    async fn ask_ingesters(&self) -> (Vec<RingEntry>, Vec<String>) {
+        let (mut entries, mut blockers) = (self.entries(ServiceKind::Ingester), Vec::new());
+        if self.host.settings.has_cluster() {
+            let status = RingStatus::ask(&self.ingesters).await;
+            status.correct(&mut entries);
+            blockers = status.blockers(&entries, self.host.settings.common.replication_factor);
+        }
+        let shares = Ring::new(entries.iter().map(|entry| entry.node)).shares();
+        for (entry, share) in entries.iter_mut().zip(shares) {
+            entry.share = Some(share);
+        }
+        (entries, blockers)
     }
 
     /// `POST /ring` with `forget=<id>`. As in Loki, an unknown member is no error.
@@ -99,20 +120,8 @@ impl RingPages {
         Ok(())
     }
 
-    fn respond(
-        &self,
-        title: &str,
-        entries: &[RingEntry],
-        summary: Value,
-        can_forget: bool,
-        headers: &HeaderMap,
-    ) -> Response {
-        let now = self.host.env.clock.now();
-        let accept = headers.get(ACCEPT).and_then(|accept| accept.to_str().ok()).unwrap_or_default();
-        if accept.contains("application/json") {
-            return json(StatusCode::OK, &ring_table::to_json(entries, summary, now));
-        }
-        html(as_html(title, &ring_table::to_html(entries, can_forget, now)))
+    fn respond(&self, entries: &[RingEntry], summary: Value) -> Response {
+        json(StatusCode::OK, &ring_table::to_json(entries, summary, self.host.env.clock.now()))
     }
 
     fn entries(&self, kind: ServiceKind) -> Vec<RingEntry> {
@@ -149,9 +158,20 @@ fn forget_response(outcome: Result<(), CallError>) -> Response {
 }
 
 async fn memberlist(State(pages): State<Arc<RingPages>>, headers: HeaderMap) -> Response {
+    if let Some(redirect) = redirect_browser(&pages.host.settings.server, CLUSTER_VIEW, &headers) {
+        return redirect;
+    }
     if !pages.host.settings.has_cluster() {
         return plain(StatusCode::OK, "This instance doesn't use memberlist.\n");
     }
     let entries: Vec<RingEntry> = ServiceKind::ALL.into_iter().flat_map(|kind| pages.entries(kind)).collect();
-    pages.respond("Memberlist", &entries, Value::Null, false, &headers)
+    pages.respond(&entries, Value::Null)
+}
+
+async fn whole_cluster(State(pages): State<Arc<RingPages>>) -> Response {
+    let (host, request) = (&pages.host, OverviewRequest::default());
+    let ((ingesters, blockers), overviews) =
+        join(pages.ask_ingesters(), host.overviews(&ServiceKind::ALL, &request)).await;
+    let processes = list_processes(overviews, ingesters, |member| pages.entry(member));
+    json(StatusCode::OK, &cluster::to_json(host, &processes, &blockers))
 }

@@ -1,26 +1,9 @@
-//! Formats the members of a ring. JSON and HTML have Loki's fields, and some more.
+//! Formats the members of a ring. The JSON has Loki's fields, and some more.
 
-use larch_membership::MemberState;
 use larch_types::Timestamp;
 use serde_json::{Value, json};
 
-use super::html::escaped;
 use crate::ingesters::RingEntry;
-
-const COLUMNS: [&str; 12] = [
-    "Instance ID",
-    "Name",
-    "Role",
-    "Availability Zone",
-    "State",
-    "Address",
-    "Version",
-    "Registered At",
-    "Last Heartbeat",
-    "Memory",
-    "Tokens",
-    "Ownership",
-];
 
 /// Adds the members to `page`, which is an object or null.
 pub(super) fn to_json(entries: &[RingEntry], mut page: Value, now: Timestamp) -> Value {
@@ -40,42 +23,12 @@ pub(super) fn to_json(entries: &[RingEntry], mut page: Value, now: Timestamp) ->
             "role": entry.kind.role(),
             "version": entry.version,
             "memory_mb": entry.load,
+            "share": entry.share.as_ref().map(|share| share.share),
         })
     };
     page["shards"] = entries.iter().map(show).collect();
     page["now"] = now.to_string().into();
     page
-}
-
-pub(super) fn to_html(entries: &[RingEntry], can_forget: bool, now: Timestamp) -> String {
-    let mut rows = format!("<tr><th>{}</th></tr>\n", COLUMNS.join("</th><th>"));
-    for entry in entries {
-        let mut cells = vec![
-            entry.node.to_string(),
-            escaped(&entry.name),
-            entry.kind.role().to_owned(),
-            escaped(&entry.zone),
-            entry.state.to_owned(),
-            escaped(&entry.address),
-            escaped(&entry.version),
-            whole_seconds(entry.started),
-            whole_seconds(entry.heartbeat),
-            entry.load.map_or_else(|| "-".to_owned(), |load| format!("{load} MB")),
-            entry.tokens().len().to_string(),
-            entry
-                .share
-                .as_ref()
-                .map_or_else(|| "-".to_owned(), |share| format!("{:.2}%", share.share * 100.0)),
-        ];
-        if can_forget && entry.state == MemberState::Unhealthy.name() {
-            let node = entry.node;
-            cells.push(format!(
-                r#"<form method="post"><button name="forget" value="{node}">Forget</button></form>"#
-            ));
-        }
-        rows.push_str(&format!("<tr><td>{}</td></tr>\n", cells.join("</td><td>")));
-    }
-    format!("<p>Current time: {}</p>\n<table border=\"1\">\n{rows}</table>", whole_seconds(Some(now)))
 }
 
 fn whole_seconds(time: Option<Timestamp>) -> String {
@@ -94,7 +47,6 @@ mod tests {
     fn entries() -> [RingEntry; 1] {
         let node = NodeId::from_u128(1);
         [RingEntry {
-            name: "a<b>&\"".to_owned(),
             heartbeat: Some(Timestamp::from_nanos(1_790_812_822_494_853_000)),
             started: Some(Timestamp::EPOCH),
             share: Some(MemberShare { node, tokens: vec![17, 4_294_967], share: 1.0 / 3.0 }),
@@ -108,13 +60,5 @@ mod tests {
         assert_eq!(shard["timestamp"], "2026-10-01 00:00:22 +0000 UTC");
         assert_eq!(shard["registered_timestamp"], "1970-01-01T00:00:00Z");
         assert_eq!(shard["tokens"], json!([17, 4_294_967]));
-    }
-
-    #[test]
-    fn escapes_html() {
-        let html = to_html(&entries(), true, Timestamp::EPOCH);
-        for part in ["<td>a&lt;b&gt;&amp;&quot;</td>", "<td>2</td><td>33.33%</td>", r#"name="forget""#] {
-            assert!(html.contains(part), "{html}");
-        }
     }
 }
