@@ -17,9 +17,10 @@ use crate::api;
 use crate::audit::Audit;
 use crate::authenticate::Authenticator;
 use crate::budget::Budgets;
+use crate::caller::CallerApi;
 use crate::file::AccessFile;
 use crate::guard::{Gatekeeper, MAX_WAITING_BYTES, refuse_remote_operations, route_of};
-use crate::login::Login;
+use crate::login::{KeyLogins, Login};
 use crate::oidc::Provider;
 use crate::password::PasswordChecker;
 use crate::routes::requirement;
@@ -65,11 +66,12 @@ impl Access {
 
     /// Keys, `whoami` and the login. They belong with the operational pages, which links may lead to.
     pub fn routes(&self) -> Router {
+        let caller = CallerApi { host: self.host.clone(), keeper: self.keeper.clone() }.routes();
         let Some(keeper) = &self.keeper else {
-            return api::routes_without_access().merge(Login::routes_when_off());
+            return api::routes_without_access().merge(Login::routes_when_off()).merge(caller);
         };
         let login = keeper.authenticator.login.as_ref().map_or_else(Login::routes_when_off, Login::routes);
-        api::routes(Arc::clone(keeper)).merge(login)
+        api::routes(Arc::clone(keeper)).merge(login).merge(caller)
     }
 
     /// Puts the guard in front of the routes of a port. Fails if one of them has no role.
@@ -141,7 +143,7 @@ fn build(
     let file = Arc::new(ArcSwap::from_pointee(file));
     let stored = Arc::new(StoredCredentials::new(env.clone(), store.with_own_slots()));
     let login = match &provider {
-        Some(provider) => Login::new(&settings.oidc, env, provider, &file, &stored)?.map(Arc::new),
+        Some(provider) => Login::new(&settings.oidc, env, provider, &file)?.map(Arc::new),
         None => None,
     };
     let audit = Arc::new(Audit::new(&settings.audit, host, &file)?);
@@ -153,6 +155,7 @@ fn build(
     Ok(Gatekeeper {
         authenticator: Arc::new(Authenticator {
             env: env.clone(),
+            key_logins: KeyLogins::new(env.clone(), Arc::clone(&file)),
             file,
             stored,
             passwords: PasswordChecker::new(env.clone()),

@@ -1,4 +1,4 @@
-//! The HTTP API for keys, and `whoami`.
+//! The HTTP API for keys.
 
 use std::sync::Arc;
 
@@ -20,8 +20,11 @@ use crate::audit::Note;
 use crate::grant::{EMPTY_SELECTORS, GrantText};
 use crate::guard::{Gatekeeper, refusal};
 use crate::key::{CredentialId, KeyRecord};
-use crate::principal::{Identity, Principal};
+use crate::principal::Principal;
 use crate::stored::{MAX_RECORD_BYTES, Stored, StoredError};
+
+pub(crate) const ACCESS_IS_OFF: &str = "access control is off: write a file with `larchctl access init access.yaml`, \
+                                        and start Larch with -access.file=access.yaml\n";
 
 /// Records that a listing reads at once.
 const PARALLEL_READS: usize = 32;
@@ -50,7 +53,6 @@ pub(crate) fn routes(keeper: Arc<Gatekeeper>) -> Router {
     Router::new()
         .route("/larch/api/v1/keys", get(list).post(create))
         .route("/larch/api/v1/keys/{id}", delete(revoke))
-        .route("/larch/api/v1/whoami", get(whoami))
         // A record is longer than its request.
         .layer(DefaultBodyLimit::max(MAX_RECORD_BYTES / 2))
         .with_state(keeper)
@@ -58,37 +60,10 @@ pub(crate) fn routes(keeper: Arc<Gatekeeper>) -> Router {
 
 /// The same paths while access control is off.
 pub(crate) fn routes_without_access() -> Router {
-    let text = "access control is off: write a file with `larchctl access init access.yaml`, and start Larch with \
-                -access.file=access.yaml\n";
-    let explain = async move || plain(StatusCode::NOT_FOUND, text);
+    let explain = async || plain(StatusCode::NOT_FOUND, ACCESS_IS_OFF);
     Router::new()
         .route("/larch/api/v1/keys", get(explain).post(explain))
         .route("/larch/api/v1/keys/{id}", delete(explain))
-        .route("/larch/api/v1/whoami", get(explain))
-}
-
-async fn whoami(State(keeper): Keeper, Extension(caller): Caller) -> Response {
-    let grants: Vec<&GrantText> = caller.grants.iter().map(|grant| &grant.text).collect();
-    let mut answer = json!({
-        "name": caller.name,
-        "credential": caller.identity.kind(),
-        "id": caller.identity.id(),
-        "expires": caller.expires.map(|time| time.to_string()),
-        "grants": grants,
-        "daily_scanned_bytes": caller.daily_scanned_bytes.map(ByteSize::as_u64),
-    });
-    match &caller.identity {
-        // Scanned bytes depend on hidden streams.
-        Identity::Key(id)
-            if caller.daily_scanned_bytes.is_some()
-                && grants.iter().all(|grant| grant.selectors.is_empty()) =>
-        {
-            answer["scanned_bytes_today"] = keeper.budgets.account(*id).await.scanned().into();
-        }
-        Identity::Person(person) => answer["groups"] = json!(person.groups),
-        _ => {}
-    }
-    json(StatusCode::OK, &answer)
 }
 
 async fn create(keeper: &Gatekeeper, caller: &Principal, body: &[u8]) -> Result<Response, Denial> {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use http::HeaderMap;
 use http::header::AUTHORIZATION;
 use http::request::Parts;
 use larch_api::Denial;
@@ -13,14 +14,16 @@ use larch_types::{TenantId, Timestamp};
 
 use crate::file::{AccessFile, CurrentFile};
 use crate::key::{CredentialId, KEY_PREFIX, KnownKey};
-use crate::login::Login;
+use crate::login::{KeyLogins, Login};
 use crate::oidc::Provider;
 use crate::password::{Attempt, PasswordChecker};
-use crate::principal::{Identity, Person, Principal};
+use crate::principal::{Identity, KeyLogin, Person, Principal};
 use crate::stored::{Stored, StoredCredentials};
 
 /// The forwarder of another process sets it.
 const FORWARDED: &str = "x-larch-forwarded";
+
+const SEQ_KEY: &str = "x-seq-apikey";
 
 /// Above the longest token.
 const MAX_CREDENTIAL_BYTES: usize = 20 << 10;
@@ -32,11 +35,12 @@ pub(crate) struct Authenticator {
     pub(crate) passwords: PasswordChecker,
     pub(crate) provider: Option<Arc<Provider>>,
     pub(crate) login: Option<Arc<Login>>,
+    pub(crate) key_logins: KeyLogins,
     pub(crate) audit_tenant: Option<TenantId>,
 }
 
 impl Authenticator {
-    /// Verifies the first credential that a request has: the header `Authorization`, a cookie, or a certificate.
+    /// Verifies the first credential that a request has: the header `Authorization` or that of Seq, a cookie, or a certificate.
     pub(crate) async fn identify(&self, head: &Parts, address: Option<IpAddr>) -> Result<Identity, Denial> {
         if let Some(header) = head.headers.get(AUTHORIZATION) {
             if header.len() > MAX_CREDENTIAL_BYTES {
@@ -46,13 +50,18 @@ impl Authenticator {
             return match scheme.to_ascii_lowercase().as_str() {
                 "bearer" => self.identify_bearer(value.trim()).await,
                 "basic" => self.identify_basic(value.trim(), address).await,
+                "apikey" => self.identify_key(&key_of_elasticsearch(value.trim())).await,
                 _ => Err(Denial::unauthenticated(
-                    "the header Authorization must have a Bearer or Basic credential",
+                    "the header Authorization must have a Bearer or Basic credential, or an ApiKey",
                 )),
             };
         }
-        if let Some(person) = self.login.as_ref().and_then(|login| login.read_cookie(&head.headers)) {
-            return Ok(Identity::Person(Arc::new(person)));
+        // Some of Seq's clients send the header even if they have no key.
+        if let Some(key) = head.headers.get(SEQ_KEY).filter(|key| !key.is_empty() && *key != "null") {
+            return self.identify_key(key.to_str().unwrap_or_default()).await;
+        }
+        if let Some(identity) = self.read_cookie(&head.headers) {
+            return Ok(identity);
         }
         // A forwarded request has the certificate of a process, not that of its caller.
         if let Some(names) = head.extensions.get::<CertificateNames>()
@@ -69,6 +78,14 @@ impl Authenticator {
         Err(Denial::unauthenticated(
             "no credential: send a key as a bearer token or as the password of Basic authentication",
         ))
+    }
+
+    /// The identity in the cookie of either kind of login. The caller checks expiry and revocation.
+    pub(crate) fn read_cookie(&self, headers: &HeaderMap) -> Option<Identity> {
+        match self.login.as_ref().and_then(|login| login.read_cookie(headers)) {
+            Some(person) => Some(Identity::Person(Arc::new(person))),
+            None => self.key_logins.read_cookie(headers).map(|login| Identity::Browser(Arc::new(login))),
+        }
     }
 
     async fn identify_bearer(&self, token: &str) -> Result<Identity, Denial> {
@@ -117,8 +134,13 @@ impl Authenticator {
 
     /// Like [`Self::resolve`], but first asks the store if this process knows too little.
     pub(crate) async fn load(&self, identity: Identity, is_push: bool) -> Result<Principal, Denial> {
-        let stored = stored_as(&identity, &self.file.load());
-        if let Some(stored) = stored {
+        let file = self.file.load_full();
+        if let Identity::Browser(login) = &identity
+            && let Some(key) = stored_as(&login.holder, &file)
+        {
+            self.stored.load(key).await?;
+        }
+        if let Some(stored) = stored_as(&identity, &file) {
             self.stored.load(stored).await?;
         }
         self.resolve(identity, is_push)
@@ -139,6 +161,9 @@ impl Authenticator {
             }
             Identity::Person(person) => {
                 return self.check(self.principal_of_person(person, &file), &file, is_push);
+            }
+            Identity::Browser(login) => {
+                return self.check(self.principal_of_browser(login, is_push)?, &file, is_push);
             }
             Identity::User(name) => {
                 let user = file.users.get(name).ok_or_else(removed)?;
@@ -161,6 +186,16 @@ impl Authenticator {
         }
     }
 
+    fn principal_of_browser(&self, login: &Arc<KeyLogin>, is_push: bool) -> Result<Principal, Denial> {
+        let holder = self.resolve(login.holder.clone(), is_push)?;
+        let end = Timestamp::from_secs(login.expires);
+        if holder.fingerprint() != login.fingerprint || end <= self.env.clock.now() {
+            return Err(Denial::unauthenticated("the login has ended; log in again"));
+        }
+        let expires = Some(holder.expires.map_or(end, |expiry| expiry.min(end)));
+        Ok(Principal { identity: Identity::Browser(Arc::clone(login)), expires, ..holder })
+    }
+
     /// Checks expiry and revocation.
     fn check(&self, principal: Principal, file: &AccessFile, is_push: bool) -> Result<Principal, Denial> {
         if let Some(expiry) = principal.expires.filter(|expiry| *expiry <= self.env.clock.now()) {
@@ -174,6 +209,12 @@ impl Authenticator {
         }
         Ok(principal)
     }
+}
+
+/// Clients of Elasticsearch send a key as it is given, or `id:key` in base 64. The id does not count.
+fn key_of_elasticsearch(value: &str) -> String {
+    let decoded = BASE64.decode(value).ok().and_then(|bytes| String::from_utf8(bytes).ok());
+    decoded.as_deref().and_then(|pair| pair.rsplit(':').next()).unwrap_or(value).to_owned()
 }
 
 fn principal_of_key(key: &KnownKey) -> Principal {
@@ -192,8 +233,7 @@ fn principal_of_key(key: &KnownKey) -> Principal {
 fn stored_as(identity: &Identity, file: &AccessFile) -> Option<Stored> {
     match identity {
         Identity::Key(id) if !file.keys.contains_key(id) => Some(Stored::Key(*id)),
-        Identity::Person(person) => person.login.map(Stored::Login),
-        Identity::Key(_) | Identity::User(_) | Identity::Certificate(_) => None,
+        _ => identity.login().map(|(id, _)| Stored::Login(id)),
     }
 }
 
@@ -201,11 +241,8 @@ fn is_denied(identity: &Identity, file: &AccessFile) -> bool {
     if file.denied.is_empty() {
         return false;
     }
-    let login = match identity {
-        Identity::Person(person) => person.login,
-        _ => None,
-    };
-    file.denied.contains(&identity.id()) || login.is_some_and(|id| file.denied.contains(&id.to_string()))
+    let is_login_denied = identity.login().is_some_and(|(id, _)| file.denied.contains(&id.to_string()));
+    is_login_denied || file.denied.contains(&identity.id())
 }
 
 fn invalid_key() -> Denial {

@@ -43,9 +43,9 @@ pub(crate) struct GrantText {
 /// A validated grant.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Grant {
-    has_all_tenants: bool,
+    pub(crate) has_all_tenants: bool,
     has_claimed_tenants: bool,
-    tenants: Vec<TenantId>,
+    pub(crate) tenants: Vec<TenantId>,
     /// Empty for all streams.
     selectors: Vec<Selector>,
     pub(crate) text: GrantText,

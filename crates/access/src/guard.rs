@@ -9,10 +9,10 @@ use axum::extract::{ConnectInfo, MatchedPath, Request};
 use axum::middleware::Next;
 use axum::response::Response;
 use futures_util::future::poll_immediate;
-use http::header::{CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
+use http::header::{ACCEPT, CONTENT_TYPE, ORIGIN, RETRY_AFTER, WWW_AUTHENTICATE};
 use http::request::Parts;
 use http::{HeaderValue, StatusCode};
-use larch_api::{Authority, Denial, ORG_ID, SharedAuthority};
+use larch_api::{Authority, Denial, ORG_ID, SharedAuthority, name_tenant_from_url};
 use larch_proto::AccessPolicy;
 use larch_runtime::plain;
 use larch_telemetry::{Counter, Family};
@@ -25,7 +25,7 @@ use crate::budget::{Account, Budgets};
 use crate::forwarding::{Voucher, take_identity};
 use crate::grant::{AccessRole, GrantedTenants, policy_of, tenants_with};
 use crate::principal::{Identity, Principal};
-use crate::routes::{Effect, Need, requirement, scans};
+use crate::routes::{Effect, GRPC_ROUTES, Need, requirement, scans};
 
 /// Memory of the requests that wait for the store, the provider or a password hash: some thousands of usual ones.
 pub(crate) const MAX_WAITING_BYTES: usize = 64 << 20;
@@ -45,6 +45,10 @@ pub(crate) struct Gatekeeper {
     pub(crate) waiting: Semaphore,
 }
 
+/// Extension of a request that a page of another site has sent.
+#[derive(Debug, Clone, Copy)]
+pub struct ForeignPage;
+
 /// The rights of one caller on one route.
 struct CallerAuthority {
     authenticator: Arc<Authenticator>,
@@ -55,7 +59,7 @@ struct CallerAuthority {
 }
 
 /// The pattern of the request's route, without `server.http_path_prefix`.
-pub(crate) fn route_of(request: &Request, prefix: &str) -> String {
+pub fn route_of(request: &Request, prefix: &str) -> String {
     let path = request.extensions().get::<MatchedPath>().map_or("", MatchedPath::as_str);
     match path.strip_prefix(prefix) {
         Some("") if !path.is_empty() => "/".to_owned(),
@@ -84,10 +88,17 @@ impl Gatekeeper {
         if route == "/ready" {
             return Box::pin(self.ready(request, next)).await;
         }
-        if required.need == Need::Nothing {
+        // The home page only sends browsers on to the web interface, which has its own login.
+        let accept = request.headers().get(ACCEPT).and_then(|accept| accept.to_str().ok());
+        if required.need == Need::Nothing
+            || (route == "/" && accept.is_some_and(|accept| accept.contains("text/html")))
+        {
             return next.run(request).await;
         }
         let (mut head, body) = request.into_parts();
+        if route.ends_with("/tail") {
+            name_tenant_from_url(&mut head.headers, head.uri.query());
+        }
         let authenticator = &self.authenticator;
         let now = authenticator.env.clock.now();
         let forwarded = take_identity(&mut head, &authenticator.file.load().secrets, now);
@@ -167,6 +178,9 @@ impl Gatekeeper {
         principal: &Arc<Principal>,
         need: Need,
     ) -> Result<CallerAuthority, Denial> {
+        if head.extensions.get::<ForeignPage>().is_some() {
+            check_public_key(principal)?;
+        }
         let mut authority = CallerAuthority {
             authenticator: Arc::clone(&self.authenticator),
             principal: Arc::clone(principal),
@@ -185,7 +199,7 @@ impl Gatekeeper {
                 }
             }
         }
-        if let (Identity::Key(id), Some(limit)) = (&principal.identity, principal.daily_scanned_bytes)
+        if let (Identity::Key(id), Some(limit)) = (principal.identity.holder(), principal.daily_scanned_bytes)
             && need == Need::Tenant(AccessRole::Read)
             && scans(route)
         {
@@ -205,25 +219,31 @@ impl Gatekeeper {
         if let Some(header) = head.headers.get(ORG_ID).filter(|header| !header.is_empty()) {
             return String::from_utf8_lossy(header.as_bytes()).parse().map_err(|error| invalid(&error));
         }
-        let tenant = match (tenants_with(&principal.grants, role), &self.former_tenant) {
-            (GrantedTenants::One(tenant), _) | (GrantedTenants::All, Some(tenant)) => tenant,
-            (GrantedTenants::None, _) => {
-                return Err(Denial::forbidden(format!("this call needs the role {role}")));
-            }
-            (GrantedTenants::Several | GrantedTenants::All, _) => {
-                return Err(invalid(
-                    &"no org id: the credential has several tenants, so name one in X-Scope-OrgID",
-                ));
-            }
-        };
+        let tenant = self.default_tenant(principal, role)?;
         head.headers.insert(ORG_ID, HeaderValue::from_str(tenant.as_str()).map_err(|error| invalid(&error))?);
         Ok(tenant.clone().into())
+    }
+
+    /// The tenant of a request that names none.
+    pub(crate) fn default_tenant<'a>(
+        &'a self,
+        principal: &'a Principal,
+        role: AccessRole,
+    ) -> Result<&'a TenantId, Denial> {
+        match (tenants_with(&principal.grants, role), &self.former_tenant) {
+            (GrantedTenants::One(tenant), _) | (GrantedTenants::All, Some(tenant)) => Ok(tenant),
+            (GrantedTenants::None, _) => Err(Denial::forbidden(format!("this call needs the role {role}"))),
+            (GrantedTenants::Several | GrantedTenants::All, _) => Err(Denial::new(
+                ErrorKind::Invalid,
+                "no org id: the credential has several tenants, so name one in X-Scope-OrgID",
+            )),
+        }
     }
 
     fn deny(&self, call: &Call<'_>, head: &Parts, denial: &Denial) -> Response {
         self.denials.with([denial.kind.name()]).inc();
         self.audit.record_denial(call, head, denial);
-        if call.route == "/logproto.Pusher/Push" {
+        if GRPC_ROUTES.contains(&call.route) {
             return grpc_refusal(denial);
         }
         if denial.kind == ErrorKind::Unauthenticated
@@ -232,7 +252,12 @@ impl Gatekeeper {
         {
             return redirect;
         }
-        refusal(denial)
+        let mut response = refusal(denial);
+        // A script shows its own login, so the browser must not ask for a password. Its websockets have only an origin.
+        if head.headers.contains_key("x-requested-with") || head.headers.contains_key(ORIGIN) {
+            response.headers_mut().remove(WWW_AUTHENTICATE);
+        }
+        response
     }
 }
 
@@ -285,6 +310,27 @@ impl Authority for CallerAuthority {
 
     fn charge(&self, bytes: u64) -> Result<(), Denial> {
         self.budget.as_ref().map_or(Ok(()), |(account, limit)| account.charge(bytes, *limit))
+    }
+
+    fn credential_name(&self) -> String {
+        let Principal { identity, name, .. } = &*self.principal;
+        match identity.holder() {
+            Identity::User(name) => format!("user:{name}"),
+            Identity::Certificate(name) => format!("certificate:{name}"),
+            // Several keys or people can have one name.
+            _ => format!("{name} ({})", identity.id()),
+        }
+    }
+}
+
+/// Every visitor can read the key of a page. A key that can do more than write must fail before it is published.
+fn check_public_key(principal: &Principal) -> Result<(), Denial> {
+    let mut roles = principal.grants.iter().flat_map(|grant| &grant.text.roles);
+    match roles.find(|role| **role != AccessRole::Write) {
+        Some(role) if matches!(principal.identity, Identity::Key(_)) => Err(Denial::forbidden(format!(
+            "the key of a page is public, and this one has the role {role}: revoke it, and use one with only write"
+        ))),
+        _ => Ok(()),
     }
 }
 

@@ -6,7 +6,7 @@ use larch_types::{ByteSize, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::grant::Grant;
-use crate::key::CredentialId;
+use crate::key::{CredentialId, sha256_hex};
 
 /// The result of verifying a credential. It has no grants, so it may be cached, forwarded and kept in a cookie.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -17,6 +17,19 @@ pub(crate) enum Identity {
     /// A DNS or URI name of a verified client certificate.
     Certificate(String),
     Person(Arc<Person>),
+    Browser(Arc<KeyLogin>),
+}
+
+/// The login of a browser with a key or a password.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct KeyLogin {
+    pub(crate) id: CredentialId,
+    /// The key or the user.
+    pub(crate) holder: Identity,
+    /// The holder's [`Principal::fingerprint`] at the login.
+    pub(crate) fingerprint: String,
+    /// Unix time in seconds.
+    pub(crate) expires: i64,
 }
 
 /// The verified claims of a token.
@@ -47,7 +60,28 @@ pub(crate) struct Principal {
     pub(crate) daily_scanned_bytes: Option<ByteSize>,
 }
 
+impl Principal {
+    /// Changes when the key or password is replaced. Unlike the hash of a password, it may be forwarded.
+    pub(crate) fn fingerprint(&self) -> String {
+        sha256_hex(self.hash.as_deref().unwrap_or_default())
+    }
+}
+
 impl Identity {
+    /// The identity whose grants and budget apply.
+    pub(crate) fn holder(&self) -> &Self {
+        if let Self::Browser(login) = self { &login.holder } else { self }
+    }
+
+    /// The id and the expiry of a login, if the identity came from a cookie.
+    pub(crate) fn login(&self) -> Option<(CredentialId, Timestamp)> {
+        match self {
+            Self::Person(person) => Some((person.login?, Timestamp::from_secs(person.expires))),
+            Self::Browser(login) => Some((login.id, Timestamp::from_secs(login.expires))),
+            Self::Key(_) | Self::User(_) | Self::Certificate(_) => None,
+        }
+    }
+
     /// The type of credential, for `whoami` and the audit log.
     pub(crate) fn kind(&self) -> &'static str {
         match self {
@@ -56,6 +90,7 @@ impl Identity {
             Self::Certificate(_) => "certificate",
             Self::Person(person) if person.login.is_some() => "login",
             Self::Person(_) => "token",
+            Self::Browser(login) => login.holder.kind(),
         }
     }
 
@@ -65,6 +100,7 @@ impl Identity {
             Self::Key(id) => id.to_string(),
             Self::User(name) | Self::Certificate(name) => name.clone(),
             Self::Person(person) => person.subject.clone(),
+            Self::Browser(login) => login.holder.id(),
         }
     }
 }

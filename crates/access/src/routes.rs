@@ -38,7 +38,7 @@ pub(crate) fn requirement(route: &str, method: &Method) -> Option<Requirement> {
     let reads = method == Method::GET;
     let read_or = |effect| if reads { Effect::Read } else { effect };
     let (need, effect) = match route {
-        "/loki/api/v1/push" | "/api/prom/push" | "/otlp/v1/logs" | "/logproto.Pusher/Push" => {
+        _ if PUSH_ROUTES.contains(&route) || GRPC_ROUTES.contains(&route) => {
             (Need::Tenant(Write), Effect::Push)
         }
         "/larch/api/v1/import" => (Need::WholeTenant(Write), read_or(Effect::Push)),
@@ -48,17 +48,28 @@ pub(crate) fn requirement(route: &str, method: &Method) -> Option<Requirement> {
         "/loki/api/v1/delete" => (Need::WholeTenant(Delete), read_or(Effect::Change)),
 
         "/ready" | "/login" | "/login/callback" | "/logout" => (Need::Nothing, Effect::Read),
+        // The health checks of Seq have no credential, and those of Elasticsearch have that of their shipper.
+        "/health" | "/api/events" => (Need::Nothing, Effect::Read),
+        "/elasticsearch"
+        | "/elasticsearch/"
+        | "/elasticsearch/_cat/health"
+        | "/elasticsearch/_cluster/health" => (Need::Credential, Effect::Read),
+        "/ui" | "/ui/" | "/ui/{name}" => (Need::Nothing, Effect::Read),
+        "/larch/api/v1/login" if reads => (Need::Nothing, Effect::Read),
+        "/larch/api/v1/login" | "/larch/api/v1/tenants" => (Need::Credential, Effect::Read),
+        "/larch/api/v1/tenant" => (Need::WholeTenant(Read), Effect::Read),
+        "/larch/api/v1/cluster" => (Need::Cluster(Monitor), Effect::Read),
         // Grafana asks for the version with the credential of its data source.
         "/" | "/larch/api/v1/whoami" | "/loki/api/v1/status/buildinfo" => (Need::Credential, Effect::Read),
 
-        "/metrics" | "/services" | "/memberlist" | "/distributor/usage" | "/compactor/status" => {
+        "/metrics" | "/services" | "/memberlist" | "/cluster/usage" | "/compactor/status" => {
             (Need::Cluster(Monitor), Effect::Read)
         }
         // The chart's hook calls this from another pod, also that of an older release. It stops nothing and loses no row.
         "/ingester/prepare_shutdown" if method == Method::POST => (Need::Cluster(Admin), Effect::Change),
         _ if STATE_ROUTES.contains(&route) && reads => (Need::Cluster(Monitor), Effect::Read),
         _ if STATE_ROUTES.contains(&route) => (Need::Cluster(Admin), Effect::Operation),
-        "/config" => (Need::Cluster(Admin), Effect::Read),
+        "/config" | "/cluster/usage/queries" => (Need::Cluster(Admin), Effect::Read),
         "/larch/api/v1/keys" | "/larch/api/v1/keys/{id}" => (Need::Cluster(Admin), read_or(Effect::Change)),
         // As in Loki, GET has an effect too.
         "/flush" | "/flush/all" | "/flush/tenant" | "/ingester/prepare_partition_downscale" => {
@@ -78,10 +89,28 @@ pub(crate) fn scans(route: &str) -> bool {
             | "/loki/api/v1/drilldown-limits"
             | "/config/tenant/v1/limits"
             | "/larch/api/v1/usage"
+            | "/larch/api/v1/usage/queries"
     )
 }
 
-const READ_ROUTES: [&str; 27] = [
+const PUSH_ROUTES: &[&str] = &[
+    "/loki/api/v1/push",
+    "/api/prom/push",
+    "/otlp/v1/logs",
+    "/larch/api/v1/lines",
+    "/api/events/raw",
+    "/ingest/clef",
+    "/elasticsearch/_bulk",
+    "/elasticsearch/{index}/_bulk",
+    "/elasticsearch/{index}/{type}",
+    "/elasticsearch/{index}/{type}/{id}",
+];
+
+/// The gRPC methods for clients. All of them push.
+pub(crate) const GRPC_ROUTES: [&str; 2] =
+    ["/logproto.Pusher/Push", "/opentelemetry.proto.collector.logs.v1.LogsService/Export"];
+
+const READ_ROUTES: [&str; 28] = [
     "/loki/api/v1/query_range",
     "/loki/api/v1/query",
     "/loki/api/v1/labels",
@@ -103,6 +132,7 @@ const READ_ROUTES: [&str; 27] = [
     "/larch/api/v1/rows",
     "/larch/api/v1/context",
     "/larch/api/v1/usage",
+    "/larch/api/v1/usage/queries",
     "/api/prom/query",
     "/api/prom/label",
     "/api/prom/label/{name}/values",

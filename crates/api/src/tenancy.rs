@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use http::{Extensions, HeaderMap, HeaderName};
+use http::{Extensions, HeaderMap, HeaderName, HeaderValue};
 use larch_proto::AccessPolicy;
 use larch_types::{ErrorKind, InvalidTenant, TenantId, TenantSet};
 
 use crate::authority::{Denial, OpenAuthority, SharedAuthority};
 use crate::policy::{HeaderPolicies, hide_internal_streams, text_bytes};
+use crate::request::Form;
 
 /// The header with the tenant. Reads may name several: `X-Scope-OrgID: a|b`.
 pub const ORG_ID: HeaderName = HeaderName::from_static("x-scope-orgid");
@@ -181,6 +182,19 @@ impl Tenancy {
                 header.as_deref().unwrap_or_default().parse()
             }
         }
+    }
+}
+
+/// Sets a missing tenant header from the parameter `tenant`. Tails need this: browsers cannot give a websocket headers.
+pub fn name_tenant_from_url(headers: &mut HeaderMap, query: Option<&str>) {
+    if headers.get(ORG_ID).is_some_and(|header| !header.is_empty()) {
+        return;
+    }
+    // The handler reports a malformed URL.
+    let Ok(form) = Form::parse(&[], query.unwrap_or_default()) else { return };
+    // A name that no header can hold must stay invalid instead of becoming a missing one.
+    if let Ok(tenant) = HeaderValue::try_from(form.get("tenant").replace(char::is_control, "?")) {
+        headers.insert(ORG_ID, tenant);
     }
 }
 

@@ -140,6 +140,19 @@ fn each_kind_of_call_is_recorded_without_credentials() {
 }
 
 #[test]
+fn a_login_with_a_key_and_its_requests_name_the_key() {
+    let Guarded { larch, folder } = Guarded::start("", "");
+    let login = call(&larch, ADMIN, "", "POST", "/larch/api/v1/login", "");
+    let cookie = login.header("set-cookie").and_then(|cookie| cookie.split(';').next()).expect("a cookie");
+    check(&larch.request("GET", WHOAMI, &[("cookie", cookie)], ""), 200, "admin");
+    larch.stop();
+    let records = records(folder.path());
+    let login = the_record(&records, json!({"route": "/larch/api/v1/login", "credential_id": id_of(ADMIN)}));
+    assert!(login["note"].as_str().is_some_and(|note| note.starts_with("began login")), "{login}");
+    the_record(&records, json!({"route": WHOAMI, "credential_id": id_of(ADMIN)}));
+}
+
+#[test]
 fn a_trusted_proxy_names_the_client_but_cannot_be_fooled_by_it() {
     let Guarded { larch, folder } = Guarded::start("access: {audit: {trusted_proxies: [127.0.0.0/8]}}", "");
     check(

@@ -110,7 +110,7 @@ fn a_person_logs_in_lands_on_the_page_and_logs_out() {
     check(&browser.open("cross-site", &page), 403, "other sites");
     let me = parse(&browser.whoami());
     assert_eq!((&me["credential"], &me["groups"]), (&json!("login"), &json!(["developers"])));
-    check(&browser.send("GET", PUBLIC, &[("accept", "text/html")]), 200, "action=\"/logs/logout\"");
+    assert_eq!(me["can_log_out"], true);
 
     let (mut thief, logout) = (browser.clone(), format!("{PUBLIC}/logout"));
     check(&browser.send("POST", &logout, &[("sec-fetch-site", "cross-site")]), 403, "other sites");

@@ -1,15 +1,18 @@
 //! Access control, on the built binaries.
 
 mod audit;
+mod browser;
 mod certificates;
 mod cluster;
 mod commands;
+mod inputs;
 mod issuer;
 mod keys;
 mod login;
 mod oidc;
 mod policies;
 mod routes;
+mod usage;
 
 use std::path::{Path, PathBuf};
 

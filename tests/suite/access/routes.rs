@@ -17,7 +17,18 @@ const BINARIES: [&str; 8] = [
     "larch-ruler",
 ];
 const METHODS: [&str; 6] = ["GET", "POST", "PUT", "DELETE", "PATCH", "OPTIONS"];
-const PUBLIC: [&str; 4] = ["/ready", "/login", "/login/callback", "/logout"];
+const PUBLIC: &[&str] = &[
+    "/health",
+    "/api/events",
+    "/ready",
+    "/login",
+    "/login/callback",
+    "/logout",
+    "/larch/api/v1/login",
+    "/ui",
+    "/ui/",
+    "/ui/name",
+];
 
 const SETTINGS: &str = "
 server: {log_level: debug}
@@ -49,6 +60,11 @@ fn no_binary_answers_a_stranger() {
             &[("x-scope-orgid", "shop"), ("authorization", &wrong_key)],
         ];
         for path in registered(&larch, 0).into_iter().filter(|path| !PUBLIC.contains(&path.as_str())) {
+            if path.ends_with("/Export") {
+                let refused = call_grpc(larch.address(), &path, Some("shop"), b"").expect_err(&path);
+                assert_eq!(refused.code(), tonic::Code::Unauthenticated, "{name}");
+                continue;
+            }
             for headers in strangers {
                 let statuses = METHODS.map(|method| larch.request(method, &path, headers, "").status);
                 let is_closed =
@@ -73,7 +89,7 @@ fn no_binary_answers_a_stranger() {
 }
 
 /// Each row has a call and the only role that may make it.
-const CALLS: [(&str, &str, &str); 17] = [
+const CALLS: [(&str, &str, &str); 21] = [
     ("GET", "/loki/api/v1/labels", "read"),
     ("GET", "/larch/api/v1/usage", "read"),
     ("POST", PUSH, "write"),
@@ -84,7 +100,11 @@ const CALLS: [(&str, &str, &str); 17] = [
     ("GET", "/loki/api/v1/delete", "delete"),
     ("GET", "/metrics", "monitor"),
     ("GET", "/ring", "monitor"),
-    ("GET", "/distributor/usage", "monitor"),
+    ("GET", "/larch/api/v1/cluster", "monitor"),
+    ("GET", "/larch/api/v1/tenant", "read"),
+    ("GET", "/cluster/usage", "monitor"),
+    ("GET", "/cluster/usage/queries", "admin"),
+    ("GET", "/larch/api/v1/usage/queries", "read"),
     ("POST", "/ring", "admin"),
     ("POST", "/log_level", "admin"),
     ("GET", "/config", "admin"),

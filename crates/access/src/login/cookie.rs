@@ -4,9 +4,10 @@
 //! __Host-larch-login=base64(nonce, ChaCha20-Poly1305 of JSON, tag); Max-Age=28800; Path=/; HttpOnly; SameSite=Lax; Secure
 //! ```
 
+use axum::response::Response;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
-use http::header::COOKIE;
+use http::header::{COOKIE, SET_COOKIE};
 use http::{HeaderMap, HeaderValue};
 use larch_runtime::Random;
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
@@ -14,6 +15,11 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::secrets::{Purpose, Secrets};
+
+/// Both kinds of login use this name, so that a new login replaces any older one.
+pub(super) const LOGIN_COOKIE: &str = "larch-login";
+/// A working day. Changes of groups take effect only at the next login.
+pub(super) const LOGIN_SECONDS: i64 = 8 * 3600;
 
 /// Browsers silently drop a cookie of more than 4096 bytes. The rest is for name and attributes.
 const MAX_VALUE_BYTES: usize = 3950;
@@ -90,6 +96,16 @@ impl Cookie {
         header.set_sensitive(true);
         header
     }
+}
+
+pub(super) fn with_cookies(
+    mut response: Response,
+    cookies: impl IntoIterator<Item = HeaderValue>,
+) -> Response {
+    for cookie in cookies {
+        response.headers_mut().append(SET_COOKIE, cookie);
+    }
+    response
 }
 
 fn cipher(key: &[u8; 32]) -> Option<LessSafeKey> {

@@ -1,4 +1,4 @@
-//! The handlers of the login.
+//! The handlers of the login at a provider.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,14 +6,14 @@ use std::sync::Arc;
 use axum::Router;
 use axum::extract::State;
 use axum::response::Response;
-use axum::routing::{get, post};
+use axum::routing::get;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
-use http::header::{AUTHORIZATION, CACHE_CONTROL, LOCATION, REFERRER_POLICY, SET_COOKIE};
+use http::header::{AUTHORIZATION, CACHE_CONTROL, LOCATION, REFERRER_POLICY};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use larch_runtime::{Env, StartError, plain};
-use larch_types::{ErrorKind, Timestamp, quoted, with_causes};
+use larch_types::{Timestamp, quoted};
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq;
@@ -21,16 +21,13 @@ use tokio::sync::Semaphore;
 use tracing::{info, warn};
 use url::form_urlencoded;
 
-use super::cookie::Cookie;
+use super::cookie::{Cookie, LOGIN_COOKIE, LOGIN_SECONDS, with_cookies};
 use super::landing::{landing_path, onward_page};
 use crate::file::CurrentFile;
 use crate::key::{CredentialId, random_hex};
 use crate::oidc::{CodeExchange, OidcSettings, Provider, RemoteError};
 use crate::principal::Person;
-use crate::stored::{Stored, StoredCredentials};
 
-/// A working day. Changes of groups take effect only at the next login.
-const LOGIN_SECONDS: i64 = 8 * 3600;
 /// Time for a password and a second factor.
 const ATTEMPT_SECONDS: i64 = 600;
 /// Longer than the way from the callback to the landing page.
@@ -42,7 +39,6 @@ pub(crate) struct Login {
     env: Env,
     provider: Arc<Provider>,
     file: CurrentFile,
-    stored: Arc<StoredCredentials>,
     client_id: String,
     scope: String,
     /// Without a slash at its end.
@@ -80,7 +76,6 @@ impl Login {
         env: &Env,
         provider: &Arc<Provider>,
         file: &CurrentFile,
-        stored: &Arc<StoredCredentials>,
     ) -> Result<Option<Self>, StartError> {
         if settings.client_id.is_empty() {
             return Ok(None);
@@ -92,11 +87,10 @@ impl Login {
             env: env.clone(),
             provider: Arc::clone(provider),
             file: Arc::clone(file),
-            stored: Arc::clone(stored),
             client_id: settings.client_id.clone(),
             scope: settings.scopes.join(" "),
             public_url: settings.public_url.trim_end_matches('/').to_owned(),
-            person: cookie("larch-login", LOGIN_SECONDS),
+            person: cookie(LOGIN_COOKIE, LOGIN_SECONDS),
             attempt: cookie("larch-attempt", ATTEMPT_SECONDS),
             just_returned: cookie("larch-returned", JUST_RETURNED_SECONDS),
             exchanges: Semaphore::new(PARALLEL_EXCHANGES),
@@ -107,11 +101,9 @@ impl Login {
         type Shared = State<Arc<Login>>;
         let begin = async |State(login): Shared, head: Parts| login.answer(login.begin(&head).await);
         let finish = async |State(login): Shared, head: Parts| login.answer(login.finish(&head).await);
-        let end = async |State(login): Shared, head: Parts| login.answer(Ok(login.end(&head).await));
         Router::new()
             .route("/login", get(begin))
             .route("/login/callback", get(finish))
-            .route("/logout", post(end))
             .with_state(Arc::clone(self))
     }
 
@@ -119,10 +111,7 @@ impl Login {
     pub(crate) fn routes_when_off() -> Router {
         let text = "the login of browsers is off: set access.oidc.client_id and access.oidc.public_url\n";
         let explain = async move || plain(StatusCode::NOT_FOUND, text);
-        Router::new()
-            .route("/login", get(explain))
-            .route("/login/callback", get(explain))
-            .route("/logout", post(explain))
+        Router::new().route("/login", get(explain)).route("/login/callback", get(explain))
     }
 
     /// The person in the cookie. The caller checks expiry and revocation.
@@ -225,28 +214,9 @@ impl Login {
         Ok(with_cookies(response, [cookie, self.attempt.clear(), self.just_returned.set("1")]))
     }
 
-    /// Does not redirect, because the provider would log the person in again at once.
-    async fn end(&self, head: &Parts) -> Response {
-        let mut response =
-            plain(StatusCode::OK, "You are logged out of Larch, but not out of your provider.\n");
-        if let Some(id) = self.open_login(head).await
-            && let Err(error) = self.stored.revoke(Stored::Login(id)).await
-        {
-            warn!(error = %with_causes(&error), login = %id, "cannot revoke a login");
-            let text = "This browser is logged out. Copies of its cookie stay valid until they expire, because the \
-                        object store does not answer.\n";
-            response = plain(StatusCode::SERVICE_UNAVAILABLE, text);
-        }
-        with_cookies(response, [self.person.clear(), self.just_returned.clear()])
-    }
-
-    /// `None` if the login has ended already. An old cookie must not cause writes at will.
-    async fn open_login(&self, head: &Parts) -> Option<CredentialId> {
-        let person = self.read_cookie(&head.headers)?;
-        let id = person.login.filter(|_| Timestamp::from_secs(person.expires) > self.env.clock.now())?;
-        let login = Stored::Login(id);
-        let state = self.stored.load(login).await.and_then(|()| self.stored.verify(login, false));
-        (!state.is_err_and(|denial| denial.kind == ErrorKind::Unauthenticated)).then_some(id)
+    /// The headers that remove the cookies of a login.
+    pub(super) fn clear_cookies(&self) -> [HeaderValue; 2] {
+        [self.person.clear(), self.just_returned.clear()]
     }
 
     fn answer(&self, result: Result<Response, Setback>) -> Response {
@@ -278,13 +248,6 @@ fn redirect(url: &str) -> Result<Response, Setback> {
         .headers_mut()
         .insert(LOCATION, url.try_into().map_err(|_| invalid("the next URL is not valid"))?);
     Ok(response)
-}
-
-fn with_cookies(mut response: Response, cookies: impl IntoIterator<Item = HeaderValue>) -> Response {
-    for cookie in cookies {
-        response.headers_mut().append(SET_COOKIE, cookie);
-    }
-    response
 }
 
 /// Strangers can get this far, so only the log has the details.

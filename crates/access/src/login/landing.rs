@@ -23,7 +23,7 @@ pub(super) fn landing_path(next: &str) -> &str {
     let only_reads = requirement(path, &Method::GET)
         .is_none_or(|found| found.effect == Effect::Read && found.need != Need::Nothing);
     let fits = next.len() <= MAX_TARGET_BYTES && next.bytes().all(|byte| byte.is_ascii_graphic());
-    if is_local && only_reads && fits { next } else { "" }
+    if (path == "/ui/" || (is_local && only_reads)) && fits { next } else { "" }
 }
 
 /// A page that leads on to `url`.
@@ -47,7 +47,7 @@ mod tests {
 
     #[test]
     fn only_local_pages_that_read_are_targets() {
-        for next in ["/ring", "/loki/api/v1/label/app/values?query=%7Ba%3D%22b%22%7D&since=1h"] {
+        for next in ["/ring", "/ui/?q=a", "/loki/api/v1/label/app/values?query=%7Ba%3D%22b%22%7D&since=1h"] {
             assert_eq!(landing_path(next), next);
         }
         let long = format!("/ring?{}", "a".repeat(MAX_TARGET_BYTES));

@@ -7,7 +7,10 @@ use axum::extract::ws::rejection::WebSocketUpgradeRejection;
 use axum::extract::{RawQuery, State};
 use axum::response::Response;
 use http::{Extensions, HeaderMap, StatusCode};
-use larch_api::{EncodingFlags, Form, INTERNAL_LABELS, InvalidTail, TailRequest, TailShape, TenantAccess};
+use larch_api::{
+    EncodingFlags, Form, INTERNAL_LABELS, InvalidTail, TailRequest, TailShape, TenantAccess,
+    name_tenant_from_url,
+};
 use larch_logql::LogExpr;
 use larch_runtime::plain;
 use larch_types::{ErrorKind, RequestId, Timestamp};
@@ -39,7 +42,7 @@ pub(super) async fn current(
     upgrade: Upgrade,
 ) -> Response {
     let shape = TailShape::Current(EncodingFlags::read(&headers));
-    begin(tails, &headers, &extensions, query, upgrade, shape).await
+    begin(tails, headers, &extensions, query, upgrade, shape).await
 }
 
 pub(super) async fn legacy(
@@ -49,19 +52,20 @@ pub(super) async fn legacy(
     query: RawQuery,
     upgrade: Upgrade,
 ) -> Response {
-    begin(tails, &headers, &extensions, query, upgrade, TailShape::Legacy).await
+    begin(tails, headers, &extensions, query, upgrade, TailShape::Legacy).await
 }
 
 async fn begin(
     tails: Arc<Tails>,
-    headers: &HeaderMap,
+    mut headers: HeaderMap,
     extensions: &Extensions,
     query: RawQuery,
     upgrade: Upgrade,
     shape: TailShape,
 ) -> Response {
+    name_tenant_from_url(&mut headers, query.0.as_deref());
     let is_long = query.0.as_ref().is_some_and(|query| query.len() > LONG_QUERY_BYTES);
-    let (access, request) = match check_request(&tails, headers, extensions, query, is_long).await {
+    let (access, request) = match check_request(&tails, &headers, extensions, query, is_long).await {
         Ok(valid) => valid,
         Err(refusal) => return refusal.into_response(),
     };

@@ -1,0 +1,183 @@
+//! The HTTP API with which callers learn about themselves: who they are, their tenants, and how to log in and out.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::response::Response;
+use axum::routing::{get, post};
+use axum::{Extension, Router};
+use futures_util::future::join;
+use http::{Extensions, HeaderMap, StatusCode};
+use larch_api::Tenancy;
+use larch_membership::ServiceKind;
+use larch_proto::OverviewRequest;
+use larch_role::Host;
+use larch_runtime::{json, plain};
+use larch_types::{ByteSize, TenantId};
+use serde_json::{Value, json};
+
+use crate::api::ACCESS_IS_OFF;
+use crate::grant::{AccessRole, GrantText, GrantedTenants, exact_tenant, tenants_with};
+use crate::guard::{Gatekeeper, refusal};
+use crate::login::Logout;
+use crate::principal::{Identity, Principal};
+
+/// As long as the ingesters may take.
+const LISTING_TIME: Duration = Duration::from_secs(3);
+
+pub(crate) struct CallerApi {
+    pub(crate) host: Host,
+    /// `None` while access control is off. Requests then have no principal.
+    pub(crate) keeper: Option<Arc<Gatekeeper>>,
+}
+
+#[derive(Default)]
+struct TenantList {
+    tenants: BTreeSet<TenantId>,
+    /// Whether the caller may also name other tenants.
+    is_open: bool,
+    warnings: Vec<String>,
+}
+
+type Api = State<Arc<CallerApi>>;
+type Caller = Option<Extension<Arc<Principal>>>;
+
+impl CallerApi {
+    pub(crate) fn routes(self) -> Router {
+        Router::new()
+            .route("/larch/api/v1/whoami", get(whoami))
+            .route("/larch/api/v1/tenants", get(tenants))
+            .route("/larch/api/v1/login", get(login_methods).post(log_in))
+            .route("/logout", post(log_out))
+            .with_state(Arc::new(self))
+    }
+}
+
+async fn whoami(State(api): Api, caller: Caller, headers: HeaderMap) -> Response {
+    match (&api.keeper, caller) {
+        (Some(keeper), Some(caller)) => json(StatusCode::OK, &describe(keeper, &caller).await),
+        _ => json(StatusCode::OK, &describe_anonymous(&api.host.tenancy, &headers)),
+    }
+}
+
+async fn describe(keeper: &Gatekeeper, caller: &Principal) -> Value {
+    let grants: Vec<&GrantText> = caller.grants.iter().map(|grant| &grant.text).collect();
+    let mut answer = json!({
+        "access_control": true,
+        "multi_tenant": true,
+        "default_tenant": keeper.default_tenant(caller, AccessRole::Read).ok().map(TenantId::as_str),
+        "name": caller.name,
+        "credential": caller.identity.kind(),
+        "id": caller.identity.id(),
+        "expires": caller.expires.map(|time| time.to_string()),
+        "can_log_out": caller.identity.login().is_some(),
+        "grants": grants,
+        "daily_scanned_bytes": caller.daily_scanned_bytes.map(ByteSize::as_u64),
+    });
+    match caller.identity.holder() {
+        // Scanned bytes depend on hidden streams.
+        Identity::Key(id)
+            if caller.daily_scanned_bytes.is_some()
+                && grants.iter().all(|grant| grant.selectors.is_empty()) =>
+        {
+            answer["scanned_bytes_today"] = keeper.budgets.account(*id).await.scanned().into();
+        }
+        Identity::Person(person) => answer["groups"] = json!(person.groups),
+        _ => {}
+    }
+    answer
+}
+
+fn describe_anonymous(tenancy: &Tenancy, headers: &HeaderMap) -> Value {
+    // A proxy may set the header for its clients.
+    let named = tenancy.single_read_access(headers, &Extensions::new()).ok();
+    let roles = ["read", "write", "rules", "delete", "monitor", "admin"];
+    json!({
+        "access_control": false,
+        "multi_tenant": *tenancy == Tenancy::Header,
+        "default_tenant": named.map(|access| access.tenant.to_string()),
+        "name": "anonymous",
+        "credential": "none",
+        "id": "",
+        "expires": null,
+        "can_log_out": false,
+        "grants": [{"tenants": ["*"], "roles": roles, "selectors": []}],
+        "daily_scanned_bytes": null,
+    })
+}
+
+async fn tenants(State(api): Api, caller: Caller) -> Response {
+    let list = match (&api.keeper, caller, &api.host.tenancy) {
+        (Some(keeper), Some(caller), _) => readable_tenants(&api.host, keeper, &caller).await,
+        (None, _, Tenancy::Header) => find_tenants(&api.host).await,
+        (_, _, Tenancy::Single(tenant)) => {
+            TenantList { tenants: [tenant.clone()].into(), ..TenantList::default() }
+        }
+        _ => TenantList::default(),
+    };
+    let names: Vec<&str> = list.tenants.iter().map(TenantId::as_str).collect();
+    json(StatusCode::OK, &json!({"tenants": names, "any": list.is_open, "warnings": list.warnings}))
+}
+
+async fn readable_tenants(host: &Host, keeper: &Gatekeeper, caller: &Principal) -> TenantList {
+    let grants = || caller.grants.iter().filter(|grant| grant.has_role(AccessRole::Read));
+    // Otherwise, the name of a tenant would reveal that it has hidden streams.
+    let sees_all = grants().any(|grant| grant.has_all_tenants && grant.text.selectors.is_empty());
+    let mut list = if sees_all { find_tenants(host).await } else { TenantList::default() };
+    list.is_open = tenants_with(&caller.grants, AccessRole::Read) == GrantedTenants::All;
+    // A grant for all tenants does not cover that of the audit log.
+    list.tenants.retain(|tenant| keeper.authenticator.audit_tenant.as_ref() != Some(tenant));
+    list.tenants.extend(grants().flat_map(|grant| grant.tenants.iter().cloned()));
+    list.tenants.extend(keeper.default_tenant(caller, AccessRole::Read).ok().cloned());
+    list
+}
+
+/// The tenants that have rows. Those of a new tenant are only in the memory of ingesters.
+async fn find_tenants(host: &Host) -> TenantList {
+    let request = OverviewRequest { tenant: None, lists_tenants: true };
+    let stored = tokio::time::timeout(LISTING_TIME, host.catalog.tenants());
+    let (stored, ingesters) =
+        Box::pin(join(stored, host.overviews(&[ServiceKind::Ingester], &request))).await;
+    let mut list = TenantList { is_open: true, ..TenantList::default() };
+    match stored {
+        Ok(Ok(tenants)) => list.tenants.extend(tenants),
+        Ok(Err(_)) | Err(_) => list.warnings.push("the object store did not list its tenants".to_owned()),
+    }
+    for ingester in &ingesters {
+        list.warnings.extend(ingester.warning());
+        let names = ingester.answer.iter().flat_map(|answer| &answer.tenants);
+        list.tenants.extend(names.filter_map(|name| exact_tenant(name).ok()));
+    }
+    list
+}
+
+async fn login_methods(State(api): Api) -> Response {
+    let mut methods = Vec::new();
+    if let Some(keeper) = &api.keeper {
+        methods.push("key");
+        methods.extend((!keeper.authenticator.file.load().users.is_empty()).then_some("password"));
+        methods.extend(keeper.authenticator.login.is_some().then_some("oidc"));
+    }
+    json(StatusCode::OK, &json!({"methods": methods}))
+}
+
+async fn log_in(State(api): Api, caller: Caller, headers: HeaderMap) -> Response {
+    let (Some(keeper), Some(caller)) = (&api.keeper, caller) else {
+        return plain(StatusCode::NOT_FOUND, ACCESS_IS_OFF);
+    };
+    keeper.authenticator.key_logins.log_in(&caller, &headers).unwrap_or_else(|denial| refusal(&denial))
+}
+
+async fn log_out(State(api): Api, headers: HeaderMap) -> Response {
+    let Some(keeper) = &api.keeper else { return plain(StatusCode::NOT_FOUND, ACCESS_IS_OFF) };
+    let authenticator = &keeper.authenticator;
+    let logout = Logout {
+        env: &authenticator.env,
+        stored: &authenticator.stored,
+        key_logins: &authenticator.key_logins,
+        provider_login: authenticator.login.as_deref(),
+    };
+    logout.run(authenticator.read_cookie(&headers), &headers).await
+}

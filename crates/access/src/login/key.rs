@@ -1,0 +1,102 @@
+//! The login of a browser with a key or a password. Its cookie has no secret of the caller, so scripts need keep none.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use axum::response::Response;
+use http::header::{AUTHORIZATION, CACHE_CONTROL, ORIGIN};
+use http::{HeaderMap, HeaderValue, StatusCode};
+use larch_api::Denial;
+use larch_runtime::{Env, plain};
+use larch_types::{ErrorKind, Monotonic};
+use parking_lot::Mutex;
+
+use super::cookie::{Cookie, LOGIN_COOKIE, LOGIN_SECONDS, with_cookies};
+use crate::audit::Note;
+use crate::file::CurrentFile;
+use crate::key::CredentialId;
+use crate::principal::{Identity, KeyLogin, Principal};
+
+/// Logins of one credential per [`WINDOW`], enough for a team that shares a key. Each one in use is looked up in the store.
+const MAX_LOGINS: u32 = 20;
+const WINDOW: Duration = Duration::from_mins(1);
+
+pub(crate) struct KeyLogins {
+    env: Env,
+    file: CurrentFile,
+    /// For pages with and without TLS.
+    secure: Cookie,
+    insecure: Cookie,
+    recent: Mutex<RecentLogins>,
+}
+
+struct RecentLogins {
+    since: Monotonic,
+    /// By the id of a valid credential.
+    counts: BTreeMap<String, u32>,
+}
+
+impl KeyLogins {
+    pub(crate) fn new(env: Env, file: CurrentFile) -> Self {
+        let cookie = |is_secure| Cookie::new(LOGIN_COOKIE, LOGIN_SECONDS, is_secure, "");
+        let recent = Mutex::new(RecentLogins { since: env.clock.monotonic(), counts: BTreeMap::new() });
+        Self { env, file, secure: cookie(true), insecure: cookie(false), recent }
+    }
+
+    /// The guard has verified the credential, with its limits on guesses.
+    pub(crate) fn log_in(&self, caller: &Principal, headers: &HeaderMap) -> Result<Response, Denial> {
+        let invalid = |text| Denial::new(ErrorKind::Invalid, text);
+        // A cookie must not renew itself.
+        if !headers.contains_key(AUTHORIZATION)
+            || !matches!(caller.identity, Identity::Key(_) | Identity::User(_))
+        {
+            return Err(invalid("a login needs a key or a password in the header Authorization"));
+        }
+        self.admit(caller.identity.id())?;
+        let login = KeyLogin {
+            id: CredentialId::new(&self.env.random),
+            holder: caller.identity.clone(),
+            fingerprint: caller.fingerprint(),
+            expires: self.env.clock.now().millis() / 1000 + LOGIN_SECONDS,
+        };
+        // A proxy may terminate TLS, so only the browser knows the scheme of its page.
+        let has_tls = headers.get(ORIGIN).is_some_and(|origin| origin.as_bytes().starts_with(b"https:"));
+        let cookie = if has_tls { &self.secure } else { &self.insecure };
+        let sealed = cookie.seal(&login, &self.file.load().secrets, &self.env.random);
+        let sealed = sealed.ok_or_else(|| invalid("the name of the user is too long for a cookie"))?;
+
+        let mut response = with_cookies(plain(StatusCode::NO_CONTENT, ""), [sealed]);
+        response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+        response.extensions_mut().insert(Note(format!("began login {}", login.id)));
+        Ok(response)
+    }
+
+    /// The caller checks expiry and revocation.
+    pub(crate) fn read_cookie(&self, headers: &HeaderMap) -> Option<KeyLogin> {
+        let secrets = &self.file.load().secrets;
+        self.secure.open(headers, secrets).or_else(|| self.insecure.open(headers, secrets))
+    }
+
+    /// The headers that remove the cookies of this request.
+    pub(super) fn clear_cookies(&self, headers: &HeaderMap) -> Vec<HeaderValue> {
+        let sent = [&self.secure, &self.insecure].into_iter().filter(|cookie| cookie.find(headers).is_some());
+        sent.map(Cookie::clear).collect()
+    }
+
+    fn admit(&self, credential: String) -> Result<(), Denial> {
+        let mut recent = self.recent.lock();
+        let now = self.env.clock.monotonic();
+        if now.since(recent.since) >= WINDOW {
+            *recent = RecentLogins { since: now, counts: BTreeMap::new() };
+        }
+        let count = recent.counts.entry(credential).or_default();
+        if *count >= MAX_LOGINS {
+            return Err(Denial::new(
+                ErrorKind::TooMany,
+                "this credential has logged in too often; try again in a minute",
+            ));
+        }
+        *count += 1;
+        Ok(())
+    }
+}
