@@ -112,7 +112,7 @@ impl Tool {
 }
 
 fn settings(arguments: &[String], environment: &Environment) -> Result<LoadedSettings, String> {
-    let mut program = Program { name: "larchctl", roles: Vec::new() };
+    let mut program = Program::new("larchctl", Vec::new());
     let schema = schema(&mut program.roles);
     let arguments = arguments::parse(arguments, &schema)?;
     if let Some(word) = arguments.words.first() {

@@ -1,16 +1,26 @@
+{{- if include "larch.hasServers" . }}
 {{- $name := include "larch.name" . }}
-{{- $paths := list "/loki" "/otlp" "/api/prom" "/prometheus" }}
-{{- $pages := list }}
-{{- /* Keys, and the login, which ends at the home page. */}}
+{{- $paths := list "/loki" "/otlp" "/api/prom" "/prometheus" "/ui" "/api/events" "/ingest" "/elasticsearch" }}
+{{- $pages := list "/" "/health" }}
 {{- if include "larch.hasAccess" . }}
 {{- $paths = concat $paths (list "/larch" "/login" "/logout") }}
-{{- $pages = list "/" }}
+{{- else }}
+{{- /* A proxy sets the tenant, so its clients must not reach the routes that cover all tenants. */}}
+{{- range list "context" "fields" "lines" "login" "rows" "tenant" "usage" "usage/queries" "whoami" }}
+{{- $pages = append $pages (print "/larch/api/v1/" .) }}
+{{- end }}
 {{- end }}
 {{- $http := dict "name" "http-metrics" "port" 3100 }}
 {{- if eq (include "larch.scheme" .) "https" }}
 {{- $_ := set $http "appProtocol" "https" }}
 {{- end }}
 {{- $ports := list $http (dict "name" "grpc" "port" 9095) }}
+{{- $inputs := list }}
+{{- range $input := list "otlp" "seq" "elasticsearch" }}
+{{- with include "larch.setting" (list $ (printf "server.%s_listen_port" $input)) | int }}
+{{- $inputs = append $inputs (dict "name" $input "port" .) }}
+{{- end }}
+{{- end }}
 {{- /* Only the Services of roles have the label component, so that no pod is scraped twice. */}}
 {{- range $role, $_ := include "larch.roles" . | fromYaml }}
 ---
@@ -33,7 +43,7 @@ spec:
     {{- include "larch.select" . | nindent 4 }}
     larch/entry: "true"
   {{- /* The port for calls between the processes stays inside the cluster. */}}
-  ports: {{- eq .Values.service.type "ClusterIP" | ternary $ports (list $http) | toYaml | nindent 4 }}
+  ports: {{- eq .Values.service.type "ClusterIP" | ternary (concat $ports $inputs) (prepend $inputs $http) | toYaml | nindent 4 }}
 ---
 apiVersion: v1
 kind: Service
@@ -98,12 +108,19 @@ spec:
     matchLabels: {{- include "larch.select" . | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
-    - ports: [{ port: 3100 }]
+    - ports: [{ port: 3100 }{{ range $inputs }}, { port: {{ .port }} }{{ end }}]
       {{- with .Values.networkPolicy.from }}
       from: {{- toYaml . | nindent 8 }}
       {{- end }}
+    {{- if include "larch.hasAgent" . }}
+    - ports: [{ port: 3100 }]
+      from:
+        - podSelector:
+            matchLabels: {{- include "larch.selectAgent" . | nindent 14 }}
+    {{- end }}
     - ports: [{ port: 3100 }, { port: 9095 }, { port: 7946, protocol: UDP }]
       from:
         - podSelector:
             matchLabels: {{- include "larch.select" . | nindent 14 }}
+{{- end }}
 {{- end }}

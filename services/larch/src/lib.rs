@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use larch_launch::Program;
+use larch_role::Role;
 
 /// Binaries of the roles. A link with one of these names to `larch` does the same, so that an image needs only one
 /// server binary.
@@ -22,7 +23,7 @@ const BINARIES: [&str; 7] = [
 /// The `main` function of the `larch` binary.
 pub fn main() -> ExitCode {
     // In the order of their start. A role starts after those that it calls.
-    let roles = vec![
+    let mut roles = vec![
         larch_ingester::role(),
         larch_index_gateway::role(),
         larch_distributor::role(),
@@ -31,12 +32,14 @@ pub fn main() -> ExitCode {
         larch_compactor::role(),
         larch_ruler::role(),
     ];
-    let mut program = Program { name: "larch", roles };
-    if let Some(name) = link_name() {
-        program.name = name;
-        program.roles.retain(|role| name.strip_prefix("larch-") == Some(role.name()));
-    }
-    larch_launch::main(program)
+    let Some(name) = link_name() else { return run("larch", roles) };
+    roles.retain(|role| name.strip_prefix("larch-") == Some(role.name()));
+    run(name, roles)
+}
+
+/// The `main` function of each binary: runs its roles, with the web interface.
+pub fn run(name: &'static str, roles: Vec<Box<dyn Role>>) -> ExitCode {
+    larch_launch::main(Program { name, roles, pages: larch_ui::routes() })
 }
 
 /// The name of the link through which this process was started.

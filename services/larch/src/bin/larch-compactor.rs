@@ -1,11 +1,5 @@
 //! The `larch-compactor` binary.
 
-use std::process::ExitCode;
-
-// For its allocator.
-use larch as _;
-use larch_launch::Program;
-
-fn main() -> ExitCode {
-    larch_launch::main(Program { name: "larch-compactor", roles: vec![larch_compactor::role()] })
+fn main() -> std::process::ExitCode {
+    larch::run("larch-compactor", vec![larch_compactor::role()])
 }

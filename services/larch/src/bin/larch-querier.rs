@@ -1,11 +1,5 @@
 //! The `larch-querier` binary.
 
-use std::process::ExitCode;
-
-// For its allocator.
-use larch as _;
-use larch_launch::Program;
-
-fn main() -> ExitCode {
-    larch_launch::main(Program { name: "larch-querier", roles: vec![larch_querier::role()] })
+fn main() -> std::process::ExitCode {
+    larch::run("larch-querier", vec![larch_querier::role()])
 }

@@ -1,11 +1,5 @@
 //! The `larch-ruler` binary.
 
-use std::process::ExitCode;
-
-// For its allocator.
-use larch as _;
-use larch_launch::Program;
-
-fn main() -> ExitCode {
-    larch_launch::main(Program { name: "larch-ruler", roles: vec![larch_ruler::role()] })
+fn main() -> std::process::ExitCode {
+    larch::run("larch-ruler", vec![larch_ruler::role()])
 }
