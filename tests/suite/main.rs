@@ -3,6 +3,7 @@
 #![allow(clippy::expect_used, reason = "a test fails by panicking")]
 
 mod access;
+mod agent;
 mod alerts;
 mod attacks;
 mod client_calls;
@@ -11,6 +12,7 @@ mod cluster;
 mod conformance;
 mod crash;
 mod deletes;
+mod demo;
 mod endpoints;
 mod explain;
 mod first_minutes;

@@ -3,7 +3,7 @@
 use larch_config::{Arguments, FlagKind, FlagSpec, Schema, parse_arguments};
 use larch_settings::LOKI_FLAGS;
 
-const FLAGS: [FlagSpec; 14] = [
+const FLAGS: [FlagSpec; 15] = [
     flag("config.file"),
     switch("config.expand-env"),
     switch("verify-config"),
@@ -12,6 +12,7 @@ const FLAGS: [FlagSpec; 14] = [
     switch("list-targets"),
     switch("list-ignored-settings"),
     switch("legacy-read-mode"),
+    switch("demo"),
     switch("version"),
     switch("health"),
     flag("health.url"),

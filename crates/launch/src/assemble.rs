@@ -5,22 +5,25 @@ use std::sync::Arc;
 
 use axum::Router;
 use larch_access::Access;
-use larch_admin::{ConfigPages, RingPages, home_page};
+use larch_admin::{ConfigPages, RingPages, home_page, tenant_page};
 use larch_api::Tenancy;
 use larch_config::Effective;
 use larch_membership::Gossip;
 use larch_proxy::Forwarder;
-use larch_role::{Host, OpenDir, Service, TenantLimits};
+use larch_role::{Host, OpenDir, ProcessOverview, Service, TenantLimits, UsageMeter};
 use larch_rpc::LocalTransport;
 use larch_runtime::{AdminPages, Env, MemberTrust, Process, Routes, Server, StartError};
 use larch_settings::SharedSettings;
 use larch_store::{Backend, Backing, Catalog, Deletes, OpenError, Segments, Store, StoreOptions};
 use larch_telemetry::{LevelHandle, Registry};
 use larch_types::TenantId;
+use larch_usage::{Usage, UsageSettings};
 use larch_wal::{Dir, OsDir};
 
 use crate::cluster::{Announcement, find_place};
+use crate::demo::Demo;
 use crate::grpc_health;
+use crate::inputs::{extra_ports, front, health_checks};
 use crate::loaded::LoadedSettings;
 use crate::overrides::OverridesModule;
 use crate::program::Program;
@@ -67,6 +70,7 @@ pub(crate) fn assemble(
         settings: Arc::clone(&settings),
         limits,
         tenancy,
+        usage: UsageMeter::default(),
         open_dir: open_on_disk(),
         segments: Segments::new(catalog.clone(), &settings.chunk_store, metrics),
         write_version: first_write_version(&settings),
@@ -81,24 +85,17 @@ pub(crate) fn assemble(
     let announcement = Announcement::new(&host, place.gossip.clone(), &program.role_names());
     let process = Process::new(env.clone());
     let store_check = StoreCheck::new(program, &host, loaded.config_file)?;
-    let roles = build_roles(program, &host)?;
+    let roles = build_roles(program, &host, &loaded.usage)?;
     let sweeps = program.role_names().contains(&"compactor");
     let access = Arc::new(Access::new(&host, loaded.access, former_tenant, sweeps)?);
     let admin = operational_pages(&host, &process, loaded.effective, level).merge(access.routes());
     let forwarder = Forwarder::new(&host);
-    // Receivers bound the size of forwarded bodies.
-    let self_bounded = roles.http_self_bounded.merge(forwarder.routes(&program.role_names()));
-    add_http(
-        &process,
-        &host,
-        &access,
-        Routes { admin, data: roles.http, self_bounded, ..Routes::default() },
-    )?;
+    let server = add_http(&process, &host, &access, http_routes(program, &host, &roles, &forwarder, admin))?;
     // Before all modules that use the store.
     if let Some(check) = store_check {
         process.add(Arc::new(check));
     }
-    process.add(forwarder);
+    process.add(forwarder.clone());
     // Gossip starts before the roles, so that they know the cluster.
     add_gossip(&process, program, &host, place.gossip);
     if let Some(gate) = VersionGate::new(&host, &program.role_names()) {
@@ -109,10 +106,14 @@ pub(crate) fn assemble(
         process.add(module);
     }
     if settings.serves_grpc || settings.has_cluster() {
-        let grpc = grpc_server(&host, &process, &access, roles.grpc_for_clients, roles.grpc)?;
+        let for_clients = roles.grpc_for_clients.merge(forwarder.grpc_routes(&program.role_names()));
+        let grpc = grpc_server(&host, &process, &access, for_clients, roles.grpc)?;
         process.add(Arc::new(grpc.on(place.grpc_socket)));
     }
     process.add(Arc::new(announcement));
+    if loaded.is_demo {
+        process.add(Arc::new(Demo::new(&host, roles.http.merge(roles.http_self_bounded), server)));
+    }
     Ok(process)
 }
 
@@ -120,15 +121,39 @@ fn open_on_disk() -> OpenDir {
     Arc::new(|path: &Path| OsDir::open(path).map(|dir| Arc::new(dir) as Arc<dyn Dir>))
 }
 
+fn http_routes(
+    program: &Program,
+    host: &Host,
+    roles: &Service,
+    forwarder: &Arc<Forwarder>,
+    admin: Router,
+) -> Routes {
+    Routes {
+        admin: admin.merge(program.pages.clone()),
+        data: roles.http.clone().merge(tenant_page(host)),
+        // Receivers bound the size of forwarded bodies.
+        self_bounded: roles.http_self_bounded.clone().merge(forwarder.routes(&program.role_names())),
+        front: Some(front(&host.settings.server)),
+        ..Routes::default()
+    }
+}
+
 /// The HTTP server starts early, so that operators can watch the process while the other parts start.
-fn add_http(process: &Process, host: &Host, access: &Arc<Access>, routes: Routes) -> Result<(), StartError> {
+fn add_http(
+    process: &Process,
+    host: &Host,
+    access: &Arc<Access>,
+    routes: Routes,
+) -> Result<Arc<Server>, StartError> {
     if access.is_enabled() {
         process.add(access.clone());
     }
     let routes = access.protect(routes)?;
     let server = Server::http(host.settings.server.clone(), host.env.clone(), host.metrics.clone(), routes);
-    process.add(Arc::new(server.trusting(member_trust(host))));
-    Ok(())
+    let server =
+        Arc::new(server.trusting(member_trust(host)).with_extra_ports(extra_ports(&host.settings.server)));
+    process.add(server.clone());
+    Ok(server)
 }
 
 /// Adds gossip, after the secret that it needs and before the check that reads it.
@@ -175,7 +200,7 @@ fn member_trust(host: &Host) -> MemberTrust {
 }
 
 /// Builds all roles and joins their parts.
-fn build_roles(program: &Program, host: &Host) -> Result<Service, StartError> {
+fn build_roles(program: &Program, host: &Host, usage: &UsageSettings) -> Result<Service, StartError> {
     let mut all = Service::default();
     if let Some(cache) = SegmentCache::new(host, &program.roles) {
         all.modules.push(Arc::new(cache));
@@ -188,7 +213,16 @@ fn build_roles(program: &Program, host: &Host) -> Result<Service, StartError> {
         // Only one router may handle unknown calls. The server's fallback does it for all roles.
         all.grpc = all.grpc.merge(service.grpc.reset_fallback());
         all.grpc_for_clients = all.grpc_for_clients.merge(service.grpc_for_clients.reset_fallback());
+        all.overview.extend(service.overview);
     }
+    // Modules stop in reverse order, so the usage is stored before an ingester begins its long flush.
+    let usage = Usage::new(host, usage, program.role_names().contains(&"compactor"));
+    all.http = all.http.merge(usage.routes());
+    all.modules.push(Arc::new(usage));
+    let overview = Arc::new(ProcessOverview(std::mem::take(&mut all.overview)));
+    host.local.add_overviews(host.here.clone(), overview.clone());
+    let grpc = host.grpc_services().overviews(overview).into_routes().into_axum_router();
+    all.grpc = all.grpc.merge(grpc.reset_fallback());
     Ok(all)
 }
 
@@ -215,7 +249,12 @@ fn operational_pages(
     };
     Secrets::declare(&host.metrics);
     let rings = RingPages::new(host);
-    admin.routes().merge(home_page(&settings.server)).merge(config.routes()).merge(rings.routes())
+    admin
+        .routes()
+        .merge(home_page(&settings.server))
+        .merge(config.routes())
+        .merge(rings.routes())
+        .merge(health_checks(process))
 }
 
 /// Options of the store. It reads a tenant's encryption settings on each use, so changed overrides apply at

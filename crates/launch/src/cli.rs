@@ -1,5 +1,6 @@
 //! The command line of every server binary: parses the arguments, loads the settings, and starts the process.
 
+use std::path::Path;
 use std::process::ExitCode;
 
 use larch_config::{Arguments, Environment, Schema, to_yaml};
@@ -10,6 +11,7 @@ use crate::allocator::release_memory_sooner;
 use crate::arguments;
 use crate::cluster::{is_loopback, missing_roles, warn_of_loopback};
 use crate::console::{print, print_error};
+use crate::demo;
 use crate::health;
 use crate::load::{load, schema};
 use crate::loaded::LoadedSettings;
@@ -38,7 +40,18 @@ pub fn main(mut program: Program) -> ExitCode {
     };
     match run_without_settings(&program, &schema, &arguments) {
         Some(code) => code,
-        None => start(&mut program, &schema, &arguments),
+        None if arguments.switch("demo") => start_demo(&mut program, &schema, arguments),
+        None => start(&mut program, &schema, &arguments, None),
+    }
+}
+
+fn start_demo(program: &mut Program, schema: &Schema, mut arguments: Arguments) -> ExitCode {
+    match demo::prepare(&mut arguments) {
+        Ok(directory) => start(program, schema, &arguments, Some(directory.path())),
+        Err(error) => {
+            print_error(&format!("{error}\n"));
+            ExitCode::FAILURE
+        }
     }
 }
 
@@ -82,7 +95,12 @@ fn run_without_settings(program: &Program, schema: &Schema, arguments: &Argument
     }
 }
 
-fn start(program: &mut Program, schema: &Schema, arguments: &Arguments) -> ExitCode {
+fn start(
+    program: &mut Program,
+    schema: &Schema,
+    arguments: &Arguments,
+    demo_directory: Option<&Path>,
+) -> ExitCode {
     let mut loaded = match load(schema, arguments, &Environment::of_process(), program) {
         Ok(loaded) => loaded,
         Err(problems) => {
@@ -97,6 +115,12 @@ fn start(program: &mut Program, schema: &Schema, arguments: &Arguments) -> ExitC
             return ExitCode::FAILURE;
         }
     };
+    if let Some(Err(error)) =
+        demo_directory.map(|directory| demo::check_isolation(program, &loaded, directory))
+    {
+        print_error(&format!("{error}\n"));
+        return ExitCode::FAILURE;
+    }
     let mut warnings: Vec<String> = loaded.warnings.iter().map(ToString::to_string).collect();
     warnings.extend(selection.warnings);
     if arguments.switch("print-config-stderr") {
@@ -154,6 +178,7 @@ fn help(program: &Program) -> String {
          and an environment variable:\n\
          \u{20}  LARCH__SERVER__HTTP_LISTEN_PORT=3100\n\
          docs/configuration.md lists all settings with their defaults.\n\n\
+         \u{20}  -demo                         show the logs of an invented shop, from a temporary directory\n\
          \u{20}  -config.file FILE[,FILE]      read the first of these files that exists\n\
          \u{20}  -config.expand-env            replace ${{VAR}} and ${{VAR:-default}} in it\n\
          \u{20}  -target ROLE[,ROLE]           roles to run (see -list-targets)\n\

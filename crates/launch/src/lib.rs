@@ -10,7 +10,7 @@
 //!
 //! /// A process without roles. It serves `/ready` and `/metrics`, and forwards all requests of tenants.
 //! fn main() -> ExitCode {
-//!     larch_launch::main(Program { name: "larch-gateway", roles: Vec::new() })
+//!     larch_launch::main(Program::new("larch-gateway", Vec::new()))
 //! }
 //! ```
 //!
@@ -22,9 +22,11 @@ mod assemble;
 mod cli;
 mod cluster;
 mod console;
+mod demo;
 mod fetch;
 mod grpc_health;
 mod health;
+mod inputs;
 mod isolation;
 mod load;
 mod loaded;

@@ -14,6 +14,7 @@ use larch_settings::{
     derive_from_lifecycler, derive_without_file, ignored_keys, map_old_settings, refuse_ring_stores,
     refuse_short_heartbeat_timeout, warn_of_retention,
 };
+use larch_usage::UsageSettings;
 
 use crate::loaded::LoadedSettings;
 use crate::program::Program;
@@ -42,6 +43,7 @@ pub(crate) fn schema(roles: &mut [Box<dyn Role>]) -> Schema {
     let mut blocks = Blocks::declaring(&mut schema);
     SharedSettings::configure(&mut blocks);
     blocks.section::<AccessSettings>("access");
+    blocks.section::<UsageSettings>("usage");
     for role in roles {
         role.configure(&mut blocks);
     }
@@ -85,6 +87,7 @@ pub(crate) fn load(
     let mut blocks = Blocks::reading(&mut reader);
     let mut shared = SharedSettings { serves_grpc, runs_all, ..SharedSettings::configure(&mut blocks) };
     let access: AccessSettings = blocks.section("access");
+    let usage = blocks.section("usage");
     shared.has_access = access.is_enabled();
     // Opening the store reports invalid settings.
     let store = larch_store::Backend::choose(&shared.common.storage, &shared.storage, &shared.schema);
@@ -109,6 +112,7 @@ pub(crate) fn load(
     Ok(LoadedSettings {
         shared,
         access,
+        usage,
         roles,
         effective,
         limits_node,
@@ -116,6 +120,7 @@ pub(crate) fn load(
         environment: environment.clone(),
         warnings,
         retention_enabled,
+        is_demo: arguments.switch("demo"),
         config_file: arguments.value("config.file").filter(|_| has_file).map(str::to_owned),
     })
 }

@@ -4,6 +4,7 @@ use larch_access::AccessSettings;
 use larch_config::{Effective, Environment, Node, Problem};
 use larch_role::TenantLimits;
 use larch_settings::SharedSettings;
+use larch_usage::UsageSettings;
 
 use crate::targets::RoleSelection;
 
@@ -11,6 +12,7 @@ use crate::targets::RoleSelection;
 pub(crate) struct LoadedSettings {
     pub(crate) shared: SharedSettings,
     pub(crate) access: AccessSettings,
+    pub(crate) usage: UsageSettings,
     /// The roles to run, or why the target is invalid.
     pub(crate) roles: Result<RoleSelection, String>,
     pub(crate) effective: Effective,
@@ -23,6 +25,8 @@ pub(crate) struct LoadedSettings {
     pub(crate) warnings: Vec<Problem>,
     /// `compactor.retention_enabled`, which all roles need.
     pub(crate) retention_enabled: bool,
+    /// Whether `-demo` is set.
+    pub(crate) is_demo: bool,
     /// The value of `-config.file`.
     pub(crate) config_file: Option<String>,
 }

@@ -9,11 +9,11 @@ use regex::Regex;
 use super::*;
 
 /// Commands with one of these words need more than our binaries. The tasks of `cargo xtask` run most of them.
-const OTHER_PROGRAMS: [&str; 8] =
-    ["cargo", "sudo", "docker", "helm", "upgrade", "kubectl", "terraform", "tar"];
+const OTHER_PROGRAMS: [&str; 9] =
+    ["cargo", "sudo", "docker", "helm", "upgrade", "kubectl", "terraform", "tar", "larch-agent"];
 
 /// Commands that do not run, by a part of their text.
-const EXCUSED: [(&str, &str); 8] = [
+const EXCUSED: [(&str, &str); 9] = [
     ("-access.file", "needs access control; its tests run it"),
     ("larchctl access", "the same"),
     ("larchctl audit", "the same"),
@@ -21,6 +21,7 @@ const EXCUSED: [(&str, &str); 8] = [
     ("larchctl whoami", "the same"),
     ("larchctl bucket", "needs a bucket; the tests of services/bucket run it"),
     ("[--addr URL]", "shows an optional flag"),
+    ("larch -demo", "never ends; its tests run it"),
     ("larchctl tail", "never ends; the tests of larchctl run it"),
 ];
 

@@ -1,0 +1,68 @@
+//! `larch -demo`.
+
+use std::path::Path;
+use std::process::Command;
+
+use larch_testkit::http::with_query;
+use larch_testkit::process::ServerProcess;
+use larch_tests::{binary, now};
+use serde_json::Value;
+
+/// The demo takes `folder` for the system's temporary directory.
+fn demo(folder: &Path) -> Command {
+    let mut command = binary("larch");
+    command.current_dir(folder).env_clear().env("TMPDIR", folder);
+    command.args(["-demo", "-server.http-listen-port=0", "-ingester.wal.disk-full-threshold=0"]);
+    command
+}
+
+fn count_files(folder: &Path) -> usize {
+    std::fs::read_dir(folder).expect("the folder").count()
+}
+
+#[test]
+fn the_demo_has_an_incident_goes_on_and_leaves_nothing() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let larch = ServerProcess::start(demo(folder.path()));
+    larch.get_until("/ready", |answer| answer.status == 200);
+    let ready = now().nanos().to_string();
+    let count = |logql: &str| {
+        let answer = larch.get(&with_query("/loki/api/v1/query", [("query", logql)]));
+        let result =
+            serde_json::from_str::<Value>(&answer.body).expect(&answer.body)["data"]["result"].take();
+        result[0]["value"][1].as_str().map_or(0, |count| count.parse::<u64>().expect("a number"))
+    };
+    assert_eq!(count(r#"count(sum by (service_name) (count_over_time({env="prod"}[1h] offset 24h)))"#), 8);
+    let errors = r#"{service_name="payments"} | detected_level="error" | trace_id!="" | json version | version="2.4.0""#;
+    assert!(count(&format!("sum(count_over_time({errors} [15m]))")) > 200);
+
+    let live = with_query("/loki/api/v1/query_range", [("query", r#"{env="prod"}"#), ("start", &ready)]);
+    larch.get_until(&live, |answer| answer.body.contains("request finished"));
+    let history = with_query("/loki/api/v1/query_range", [("query", r#"{service_name="alert-history"}"#)]);
+    larch.get_until(&history, |answer| answer.body.contains("PaymentErrors"));
+    larch.get_json_until("/prometheus/api/v1/alerts", |answer| {
+        let alerts = &answer["data"]["alerts"];
+        alerts[0]["state"] == "firing" && alerts[1].is_null()
+    });
+
+    assert_eq!(count_files(folder.path()), 1);
+    let (status, log) = larch.stop();
+    assert!(status.success() && !log.concat().contains("level=error"), "{log:#?}");
+    assert_eq!(count_files(folder.path()), 0);
+}
+
+#[test]
+fn the_demo_stays_away_from_real_data() {
+    for (flag, text) in [
+        ("-ingester.wal.dir=wal", "remove the setting for wal"),
+        ("-common.storage.filesystem.chunks-directory=chunks", "remove the setting for"),
+        ("-memberlist.join=127.0.0.1:1", "one process"),
+        ("-target=querier", "one process"),
+    ] {
+        let folder = tempfile::tempdir().expect("a folder");
+        let output = demo(folder.path()).args([flag, "-verify-config"]).output().expect("larch runs");
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && error.contains(text), "{flag}: {error}");
+        assert_eq!(count_files(folder.path()), 0, "{flag}");
+    }
+}
