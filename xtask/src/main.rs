@@ -4,7 +4,9 @@
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool")]
 
+mod agent;
 mod ci;
+mod clients;
 mod daemon;
 mod deploy;
 mod dev;
@@ -23,6 +25,7 @@ mod scratch;
 mod soak;
 mod tidy;
 mod tree;
+mod ui;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -33,8 +36,9 @@ const HELP: &str = "\
 cargo xtask COMMAND
 
   tidy    check dependencies between crates, manifests, module docs, file sizes, module cycles,
-          banned phrases, paths in docs, fuzz targets and metric names
-  ci      run everything that CI runs, in its order: format, clippy, tidy, deny, tests
+          banned phrases, paths in docs, fuzz targets, metric names and the age of the web interface
+  ci      run everything that CI runs, in its order: format, clippy, tidy, deny, tests, interface, applications
+  ui      build the web interface in ui/ into crates/ui/assets; it needs Node.js
   dev     build larch and run it with a temporary directory on a free port
             --cluster        run each role in its own processes, with a local S3 server
             --debug          build without optimizations
@@ -48,11 +52,12 @@ cargo xtask COMMAND
   kubernetes
           build the image, install the chart into the cluster that KUBECONFIG names, and walk it
           through its life under load; also takes the options of image
-            --steps FIRST..LAST  only these, or one, of: defaults, bucket, replicas, cluster, restarts, more,
-                                 fewer, mistakes, lost-disk, tls, access, old-disks, new-disks, single
+            --steps FIRST..LAST  only these, or one, of: defaults, agent, bucket, replicas, cluster, restarts,
+                                 more, fewer, mistakes, lost-disk, tls, access, old-disks, new-disks, single
             --load COMMAND       brings the image to the nodes: 'docker push', 'kind load docker-image'
             --previous NAME:TAG  image of an earlier commit, to upgrade from and to go back to
             --minio NAME:TAG     another image of MinIO, the S3 server of the test
+            --busybox NAME:TAG   another image of BusyBox, for the pods whose logs the agent reads
   deploy-check
           check the Helm chart, manifests, alerts, the Terraform module and the workflows with the installed tools
             --write          render k8s/ first
@@ -66,6 +71,12 @@ cargo xtask COMMAND
             --seconds N      for each target, not 300
   peers   run rules against Prometheus and Alertmanager, the Python client of MCP against larchctl,
           and tokens and logins against oidc-provider, if they are installed, and then panels
+  agent [LARCH LARCH-AGENT]
+          let larch-agent read from podman, the journal, rsyslog and logrotate, if they are installed;
+          peers includes it; LARCH and LARCH-AGENT are binaries to use instead of debug builds
+  clients [LARCH [NAME...]]
+          let the installed clients of Seq, Elasticsearch, Loki and OTLP deliver through rate limits and crashes;
+          peers includes it; LARCH is a binary to use instead of a debug build, and NAME one of the clients
   panels [LARCH]
           let Prometheus scrape a cluster under load, and run the query of every panel;
           LARCH is a binary to use instead of a debug build
@@ -103,9 +114,15 @@ fn run(args: &[String]) -> Result<bool, Failure> {
             reject_arguments(command, rest)?;
             ci::run(&find_root()?)
         }
+        "ui" => {
+            reject_arguments(command, rest)?;
+            ui::run(&find_root()?)
+        }
         "image" => deploy::image::run(&find_root()?, rest),
         "release" => deploy::release::run(&find_root()?, rest),
         "kubernetes" => deploy::kubernetes::run(&find_root()?, rest),
+        "agent" => agent::run(&find_root()?, rest),
+        "clients" => clients::run(&find_root()?, rest),
         "panels" => panels::run(&find_root()?, rest),
         "deploy-check" => deploy::run(&find_root()?, rest),
         "soak" => soak::run(&find_root()?, rest),
@@ -113,7 +130,8 @@ fn run(args: &[String]) -> Result<bool, Failure> {
         "peers" => {
             reject_arguments(command, rest)?;
             let root = find_root()?;
-            Ok(peers::run(&root)? && mcp::run(&root)? && oidc::run(&root)? && panels::run(&root, rest)?)
+            Ok(peers::run(&root)? && mcp::run(&root)? && oidc::run(&root)? && clients::run(&root, rest)?
+                && agent::run(&root, rest)? && panels::run(&root, rest)?)
         }
         "dev" => {
             let options = dev::parse(rest)?;

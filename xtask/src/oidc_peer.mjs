@@ -165,8 +165,7 @@ async function checkLoginWithBrowser() {
   await shows("cart");
   assert.equal(page.url(), labels);
   await page.goto(larch);
-  await page.getByRole("button", { name: "Log out" }).click();
-  await shows("logged out");
+  assert.match(await page.evaluate(async () => (await fetch("../logout", { method: "POST" })).text()), /logged out/);
   console.log("ok: Chromium lands on an API route after its login, and logs out");
 
   // The provider still knows the person, so these logins need no click.
@@ -174,7 +173,7 @@ async function checkLoginWithBrowser() {
     response.setHeader("content-type", "text/html").end(`<a href="${larch}/login?next=${request.url}">link</a>`);
   }).listen(0, "127.0.0.1");
   await once(other, "listening");
-  for (const [next, text] of [["/ingester/shutdown", "log database"], ["/loki/api/v1/labels", "other sites"]]) {
+  for (const [next, text] of [["/ingester/shutdown", "Explore"], ["/loki/api/v1/labels", "other sites"]]) {
     await page.goto(`http://127.0.0.1:${other.address().port}${next}`);
     await page.click("a");
     await shows(text);

@@ -33,11 +33,13 @@ impl File {
         parents.split('/').any(|parent| folders.contains(&parent))
     }
 
+    pub(crate) fn bytes(&self) -> Result<Vec<u8>, Failure> {
+        std::fs::read(&self.full).map_err(|e| Failure::because(format!("read {}", self.path), e))
+    }
+
     /// `None` if the file is not UTF-8.
     pub(crate) fn text(&self) -> Result<Option<String>, Failure> {
-        let bytes =
-            std::fs::read(&self.full).map_err(|e| Failure::because(format!("read {}", self.path), e))?;
-        Ok(String::from_utf8(bytes).ok())
+        Ok(String::from_utf8(self.bytes()?).ok())
     }
 }
 
@@ -87,7 +89,7 @@ impl Pattern {
         let line = line.trim_end_matches('/');
         let plain = |text: &str| !text.contains(['/', '*', '?', '[', '!', '\\']);
         if let Some(name) = line.strip_prefix('/') {
-            plain(name).then(|| Self::AtRoot(name.to_owned()))
+            name.split('/').all(plain).then(|| Self::AtRoot(name.to_owned()))
         } else if let Some(ending) = line.strip_prefix('*') {
             plain(ending).then(|| Self::Ending(ending.to_owned()))
         } else {
@@ -117,7 +119,7 @@ fn ignored(root: &Path) -> Result<Vec<Pattern>, Failure> {
         let pattern = Pattern::parse(line);
         patterns.push(pattern.ok_or_else(|| {
             Failure::new(format!(
-                ".gitignore: `{line}` must be `/name`, `name` or `*ending`, see xtask/src/tree.rs"
+                ".gitignore: `{line}` must be `/path`, `name` or `*ending`, see xtask/src/tree.rs"
             ))
         })?);
     }

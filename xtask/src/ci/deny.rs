@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::process::Stdio;
 
-use super::{StepReport, run_cargo};
+use super::{StepReport, run_cargo, skip};
 use crate::failure::Failure;
 use crate::repository::cargo;
 
@@ -23,11 +23,6 @@ pub(super) fn run(root: &Path) -> Result<StepReport, Failure> {
         return Ok(skip("advisories, because their database cannot be downloaded"));
     }
     run_cargo(root, &["deny", "check", "advisories"])
-}
-
-fn skip(part: &str) -> StepReport {
-    println!("skipped {part}");
-    StepReport { skipped: vec![part.to_owned()], ..StepReport::default() }
 }
 
 /// Runs a command without output.

@@ -7,7 +7,7 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 use super::tool::output;
-use crate::failure::Failure;
+use crate::failure::{Failure, read};
 use crate::repository::cargo;
 
 pub(super) struct Sbom {
@@ -21,6 +21,8 @@ pub(super) fn sbom(root: &Path, binaries: &[&str], libraries: &BTreeSet<PathBuf>
     let version = packages(&metadata).find(|package| package["name"] == "larch");
     let version = version.and_then(|package| package["version"].as_str()).unwrap_or_default().to_owned();
     let mut components = crates(&metadata, binaries);
+    let lock = serde_json::from_str(&read(&root.join("ui/package-lock.json"))?);
+    components.extend(scripts(&lock.map_err(|error| Failure::because("read ui/package-lock.json", error))?));
     components.extend(system_packages(libraries)?);
     let document = json!({
         "bomFormat": "CycloneDX",
@@ -82,6 +84,25 @@ fn crates(metadata: &Value, binaries: &[&str]) -> Vec<Value> {
         .collect()
 }
 
+/// The npm packages of the web interface, without the tools that build and test it.
+fn scripts(lock: &Value) -> Vec<Value> {
+    let mut components = Vec::new();
+    for (path, package) in lock["packages"].as_object().into_iter().flatten() {
+        let Some((_, name)) = path.rsplit_once("node_modules/") else { continue };
+        if package["dev"] == true || package["devOptional"] == true {
+            continue;
+        }
+        let version = package["version"].as_str().unwrap_or_default();
+        let mut component = component(&name.replace('@', "%40"), version, "npm");
+        component["name"] = name.into();
+        if package["license"].is_string() {
+            component["licenses"] = json!([{"expression": package["license"]}]);
+        }
+        components.push(component);
+    }
+    components
+}
+
 /// The Debian packages of the libraries. Other distributions have no `dpkg-query`; their libraries are left out.
 fn system_packages(libraries: &BTreeSet<PathBuf>) -> Result<Vec<Value>, Failure> {
     let mut names = BTreeSet::new();
@@ -113,6 +134,19 @@ fn component(name: &str, version: &str, kind: &str) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn lists_bundled_scripts() {
+        let lock = json!({"packages": {
+            "": {"name": "larch-ui"},
+            "node_modules/@lezer/lr": {"version": "1.4.0", "license": "MIT"},
+            "node_modules/vite": {"version": "8.0.0", "dev": true},
+        }});
+        assert_eq!(
+            Vec::from_iter(scripts(&lock).iter().map(|one| &one["purl"])),
+            ["pkg:npm/%40lezer/lr@1.4.0"]
+        );
+    }
 
     #[test]
     fn lists_linked_crates() {

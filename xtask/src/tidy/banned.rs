@@ -39,7 +39,8 @@ const VAGUE_TYPES: [&str; 2] = ["State", "Inner"];
 const MACHINE_FOLDERS: [&str; 6] = ["home", "root", "Users", "work", "workspace", "workspaces"];
 
 /// Extensions of source files. Scripts and Dockerfiles have none.
-const SOURCES: [&str; 10] = ["rs", "toml", "proto", "sh", "yaml", "yml", "tpl", "tf", "py", ""];
+const SOURCES: [&str; 13] =
+    ["rs", "ts", "tsx", "css", "toml", "proto", "sh", "yaml", "yml", "tpl", "tf", "py", ""];
 
 pub(super) fn check(root: &Path) -> Result<Vec<Violation>, Failure> {
     let mut violations = Vec::new();

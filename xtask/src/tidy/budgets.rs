@@ -1,5 +1,5 @@
 //! Limits the length of files and functions. Tests do not count: code under `#[cfg(test)]`, files named
-//! `tests.rs`, and folders named `tests`.
+//! `tests.rs`, and folders named `tests`. Of the web interface, only the length of files is checked.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -8,6 +8,7 @@ use super::Violation;
 use super::ratchet::{self, Budget, Measurement};
 use super::sources::shipped;
 use crate::failure::Failure;
+use crate::{tree, ui};
 
 /// Longer files are hard to review.
 const FILE_LINES: usize = 500;
@@ -29,6 +30,12 @@ pub(super) fn check(root: &Path) -> Result<Vec<Violation>, Failure> {
             if function.lines > longest.lines {
                 (longest.line, longest.lines) = (function.line, function.lines);
             }
+        }
+    }
+    for file in tree::files(root)? {
+        if matches!(file.extension(), "ts" | "tsx" | "css") && !ui::is_test(&file) {
+            let lines = file.text()?.unwrap_or_default().lines().count();
+            files.insert(file.path.clone(), Measurement { path: file.path, line: 1, lines });
         }
     }
     let file_budget = Budget { list: "xtask/ratchet/files.txt", kind: "file", lines: FILE_LINES };

@@ -9,7 +9,7 @@ use super::Violation;
 use crate::failure::Failure;
 use crate::tree::files;
 
-const FOLDERS: [&str; 13] = [
+const FOLDERS: [&str; 14] = [
     "bench/",
     "crates/",
     "dashboards/",
@@ -22,6 +22,7 @@ const FOLDERS: [&str; 13] = [
     "services/",
     "terraform/",
     "tests/",
+    "ui/",
     "xtask/",
 ];
 

@@ -6,6 +6,7 @@
 mod arrows;
 mod banned;
 mod budgets;
+mod bundle;
 mod circles;
 mod doc_paths;
 pub(crate) mod fuzz_targets;
@@ -50,7 +51,7 @@ impl std::fmt::Display for Violation {
 type Check = fn(&Path) -> Result<Vec<Violation>, Failure>;
 
 /// Checks that need only the sources. The check of metric names also needs a built `larch`.
-const CHECKS: [Check; 9] = [
+const CHECKS: [Check; 10] = [
     arrows::check,
     manifests::check,
     module_docs::check,
@@ -60,6 +61,7 @@ const CHECKS: [Check; 9] = [
     doc_paths::check,
     runbooks::check,
     fuzz_targets::check,
+    bundle::check,
 ];
 
 /// Runs all checks that need only the sources. Violations are sorted by file and line.
@@ -78,7 +80,7 @@ pub(crate) fn run(root: &Path) -> Result<bool, Failure> {
     let start = Instant::now();
     let mut violations = check_sources(root)?;
     if metrics::are_used(root)? {
-        match metrics::newest_binary(root)? {
+        match metrics::newest_binary(root, "larch")? {
             Some(binary) => violations.extend(metrics::check(root, &metrics::Inventory::read(&binary)?)?),
             None => {
                 println!("tidy: skipped metric names, which need a built larch (`cargo build -p larch`)")
