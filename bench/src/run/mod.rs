@@ -4,6 +4,7 @@
 //! Of the answers of VictoriaLogs, it compares only the totals.
 //! All servers get the same pushes from the same client, and answer in turns.
 
+mod browser;
 mod check;
 mod concurrent;
 mod dataset;
@@ -21,7 +22,7 @@ mod plot;
 mod progress;
 mod queries;
 mod query;
-mod random;
+pub(crate) mod random;
 mod report;
 mod row;
 mod single;

@@ -7,10 +7,11 @@ use super::system::{BASELINE, Binary, LARCH, PEER, build_larch};
 use crate::Result;
 use crate::flags::Flags;
 
-const PHASES: [(&str, Phase); 6] = [
+const PHASES: [(&str, Phase); 7] = [
     ("fresh", Phase::Fresh),
     ("stored", Phase::Stored),
     ("merged", Phase::Merged),
+    ("browser", Phase::Browser),
     ("burst", Phase::Burst),
     ("dashboard", Phase::Dashboard),
     ("cold", Phase::Cold),
@@ -24,6 +25,7 @@ pub(super) enum Phase {
     Fresh,
     Stored,
     Merged,
+    Browser,
     Burst,
     Dashboard,
     Cold,

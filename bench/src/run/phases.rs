@@ -12,7 +12,7 @@ use super::report::{Cells, Figure, Figures, Report};
 use super::single::Timing;
 use super::slow_store::LATENCY;
 use super::system::{PEER, System};
-use super::{concurrent, ingest, merged, single};
+use super::{browser, concurrent, ingest, merged, single};
 use crate::Result;
 use crate::bodies::MIB;
 
@@ -30,12 +30,18 @@ impl Benchmark<'_> {
     pub(super) fn run(&self, report: &mut Report) -> Result<Vec<Figure>> {
         let has = |phase: Phase| self.options.phases.contains(&phase);
         let (workload, progress) = (self.recipe.workload, self.progress);
-        let [has_burst, has_dashboard] =
-            [Phase::Burst, Phase::Dashboard].map(|phase| has(phase) && workload == Workload::Fleet);
+        let [has_browser, has_burst, has_dashboard] = [Phase::Browser, Phase::Burst, Phase::Dashboard]
+            .map(|phase| has(phase) && workload == Workload::Fleet);
         if has(Phase::Fresh) {
             self.fresh(report)?;
         }
-        if !(has(Phase::Stored) || has(Phase::Merged) || has(Phase::Cold) || has_burst || has_dashboard) {
+        if !(has(Phase::Stored)
+            || has(Phase::Merged)
+            || has(Phase::Cold)
+            || has_browser
+            || has_burst
+            || has_dashboard)
+        {
             return Ok(Vec::new());
         }
         let dataset = self.generate(self.recipe.bytes)?;
@@ -67,6 +73,9 @@ impl Benchmark<'_> {
         }
         if has(Phase::Cold) {
             figures.extend(self.cold(&systems, &dataset, report)?);
+        }
+        if has_browser {
+            browser::first_view(&systems[0], &dataset, progress, report)?;
         }
         if has_burst {
             concurrent::burst(&systems, &dataset, self.options.runs, progress, report)?;
