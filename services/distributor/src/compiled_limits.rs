@@ -1,8 +1,9 @@
 //! A tenant's limits, compiled for checking rows.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
+use larch_ingest_rules::{IngestRules, InvalidRule};
 use larch_limits::{LimitsSettings, PriorityStream, ShardStreamsSettings};
 use larch_logql::{FieldFinder, LabelMatcher, LevelDetector, parse_any_selector};
 use larch_types::Labels;
@@ -20,6 +21,7 @@ pub(crate) struct CompiledLimits {
     /// `None` without `discover_generic_fields`.
     pub(crate) fields: Option<FieldFinder>,
     pub(crate) otlp: OtlpActions,
+    rules: OnceLock<Result<IngestRules, InvalidRule>>,
     /// Sorted by priority, highest first, then by name.
     policies: Vec<SelectorValue<Arc<str>>>,
     /// Policies that any setting of the tenant names.
@@ -71,12 +73,21 @@ impl CompiledLimits {
                 .filter(|_| limits.allow_structured_metadata),
             levels: looks_for_levels.then(|| LevelDetector::new(&limits.log_level_fields, depth)),
             otlp: OtlpActions::new(&limits.otlp_config, &defaults.label_attributes),
+            rules: OnceLock::new(),
             policies,
             policy_names,
             retention,
             default_retention: hours(limits.retention_period.nanos()),
             limits,
         }
+    }
+
+    /// Returns `None` without rules. The first call compiles them, so it must not run on an async thread.
+    pub(crate) fn ingest_rules(&self) -> Result<Option<&IngestRules>, InvalidRule> {
+        if self.limits.ingest_rules.is_empty() {
+            return Ok(None);
+        }
+        self.rules.get_or_init(|| IngestRules::new(&self.limits)).as_ref().map(Some).map_err(Clone::clone)
     }
 
     /// Returns the policy of a stream.

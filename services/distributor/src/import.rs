@@ -37,12 +37,20 @@ pub(crate) fn describe_limits(tenant: &TenantId, all: &TenantLimits) -> String {
         Ok(Some(_)) => (limits.retention_period, limits.retention_stream.as_slice()),
         _ => (Span::ZERO, &[][..]),
     };
-    let described = json!({
+    let mut described = json!({
         "tenant": tenant.as_str(),
         "import_rate_mb": limits.import_rate_mb,
         "max_query_lookback": limits.max_query_lookback,
         "retention_period": period,
         "retention_stream": streams,
     });
+    if !limits.ingest_rules.is_empty() {
+        // Never the key: with it, a reader could try all short secrets.
+        described["rules"] = json!({
+            "ingest_rules": limits.ingest_rules,
+            "log_level_fields": limits.log_level_fields,
+            "log_level_from_json_max_depth": limits.log_level_from_json_max_depth,
+        });
+    }
     described.to_string()
 }

@@ -127,7 +127,7 @@ impl HeldBytes {
     /// Reserves memory before it is allocated. A single push may exceed a small limit, because its own limits
     /// allow it and it could otherwise never succeed.
     pub(crate) fn grow(&self, bytes: usize) -> Result<(), InflightLimitReached> {
-        if self.client.as_ref().is_some_and(|client| client.strong_count() == 0) {
+        if self.is_abandoned() {
             return Err(InflightLimitReached);
         }
         let (bytes, held) = (bytes as u64, self.bytes.load(Ordering::Relaxed));
@@ -144,6 +144,11 @@ impl HeldBytes {
         loads.change(self.tenant.as_ref(), |load| load.bytes += bytes);
         self.bytes.fetch_add(bytes, Ordering::Relaxed);
         Ok(())
+    }
+
+    /// Whether nobody waits for the push any more.
+    pub(crate) fn is_abandoned(&self) -> bool {
+        self.client.as_ref().is_some_and(|client| client.strong_count() == 0)
     }
 
     /// Releases memory after it was freed.

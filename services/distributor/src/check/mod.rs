@@ -5,24 +5,30 @@
 //! elsewhere.
 
 mod entry;
+mod invalid;
 mod metadata;
 mod problems;
+mod rules;
 mod stream;
 
 use std::collections::HashMap;
+use std::fmt::Display;
 use std::sync::Arc;
 
 use larch_limits::Retention;
-use larch_logql::InvalidName;
 use larch_proto::AppendStream;
-use larch_types::{TenantId, Timestamp};
+use larch_types::{Labels, TenantId, Timestamp};
 
+use crate::activity::Activity;
 use crate::compiled_limits::CompiledLimits;
+use crate::decode::{BulkAction, InvalidRecord};
+use crate::error::PushError;
 use crate::head::Head;
+use crate::ingest_rules::PushRules;
 use crate::labels::StreamLabels;
 use crate::metrics::{Account, Metrics, Reason, Volume};
 use crate::pushed::{PushedEntry, PushedTime};
-use crate::usage::{UsageLabel, UsageTracker};
+use crate::usage::{PushUsage, StreamUsage};
 use crate::write_policy::WritePolicy;
 
 pub(crate) use problems::{IngestionBlock, Problems};
@@ -40,7 +46,8 @@ pub(crate) struct CheckContext<'c> {
     pub(crate) retention: Option<&'c Retention>,
     pub(crate) now: Timestamp,
     pub(crate) metrics: &'c Metrics,
-    pub(crate) usage: &'c UsageTracker,
+    pub(crate) activity: &'c Activity,
+    pub(crate) usage: &'c PushUsage,
 }
 
 /// A stream with invalid labels that does not invalidate the whole push.
@@ -60,8 +67,8 @@ pub(crate) struct CheckedPush {
     /// Accepted rows by policy and retention.
     pub(crate) accepted: Vec<AcceptedVolume>,
     pub(crate) problems: Problems,
-    /// Whether the problems include a stream that the writer may not push.
-    pub(crate) has_denied: bool,
+    /// The action of each record of a bulk request.
+    pub(crate) actions: Vec<BulkAction>,
     pub(crate) blocked: Option<IngestionBlock>,
     /// Size of the push before anything was removed.
     pub(crate) received: Volume,
@@ -89,7 +96,7 @@ pub(crate) struct AcceptedStream {
     /// Index into `accepted`.
     pub(crate) accepted: usize,
     pub(crate) volume: Volume,
-    pub(crate) tracked: Vec<UsageLabel>,
+    pub(crate) usage: StreamUsage,
 }
 
 /// Distinct detected levels.
@@ -100,29 +107,36 @@ pub(crate) struct Levels {
     last: u32,
 }
 
-/// Checks a push. Fails if a metadata name cannot be normalized, which rejects the whole push.
+/// Checks a push. A metadata name that cannot be normalized rejects all of it, and so do rules that run out of time.
 pub(crate) fn check(
     against: &CheckContext<'_>,
     streams: Vec<(Arc<StreamLabels>, Vec<PushedEntry>)>,
     unreadable: &[InvalidStream],
-) -> Result<CheckedPush, InvalidName> {
+    invalid: &[InvalidRecord],
+    mut rules: Option<&mut PushRules<'_>>,
+) -> Result<CheckedPush, PushError> {
     let mut checked = CheckedPush::default();
     for stream in unreadable {
         checked.refuse_unreadable(against, stream);
     }
-    let outcome =
-        streams.into_iter().try_for_each(|(labels, entries)| checked.take_stream(against, &labels, entries));
+    checked.refuse_invalid(against, invalid);
+    let outcome = streams.into_iter().try_for_each(|(labels, entries)| {
+        checked.take_stream(against, &labels, entries, rules.as_deref_mut())
+    });
     let CheckContext { tenant, head, now, metrics, usage, .. } = against;
     for received in &checked.received_volumes {
         metrics.received(received.account(tenant, head), received.volume);
     }
     outcome?;
+    if let Some(rules) = rules {
+        rules.count(tenant, metrics);
+    }
     if checked.sanitized > 0 {
         metrics.sanitized(tenant, checked.sanitized);
     }
     if let Some(newest) = checked.newest.and_then(PushedTime::timestamp).filter(|_| !head.is_import()) {
         let lag = u64::try_from(now.since(newest).nanos() / NANOS_PER_MILLI).unwrap_or(0);
-        metrics.lag(tenant, usage.agent_label(tenant, &head.user_agent), head.protocol, lag);
+        metrics.lag(tenant, usage.agent_label(&head.user_agent), head.protocol, lag);
     }
     Ok(checked)
 }
@@ -133,11 +147,28 @@ const MIN_ROW_BYTES: u64 = 8;
 const FREE_LABEL_FACTOR: u64 = 16;
 const NANOS_PER_MILLI: i64 = 1_000_000;
 
+fn volume_of(entries: &[PushedEntry]) -> Volume {
+    let mut volume = Volume { rows: entries.len() as u64, ..Volume::default() };
+    for entry in entries {
+        volume.line_bytes += entry.line.len() as u64;
+        volume.metadata_bytes += entry.metadata_bytes();
+    }
+    volume
+}
+
 impl CheckContext<'_> {
-    /// Counts rejected rows.
-    fn discard(&self, account: Account<'_>, reason: Reason, volume: Volume) {
+    /// Counts rejected rows. `labels` are those of their stream, if they are valid.
+    fn discard(
+        &self,
+        account: Account<'_>,
+        labels: Option<&Labels>,
+        reason: Reason,
+        volume: Volume,
+        error: &dyn Display,
+    ) {
+        self.activity.refused(self.tenant, reason.label(), volume, error);
         self.metrics.discarded(account, reason, volume);
-        self.usage.discarded(self.tenant, reason, volume);
+        self.usage.dropped(labels, reason.label(), volume);
     }
 }
 

@@ -1,7 +1,5 @@
 //! Checks a stream and its rows.
 
-use std::sync::Arc;
-
 use bytes::Bytes;
 use larch_limits::LimitsSettings;
 use larch_logql::InvalidName;
@@ -11,13 +9,15 @@ use larch_types::{TenantId, Timestamp};
 use super::entry::{TimeBounds, check_entry};
 use super::metadata::{add_fields, detect_level, normalized, take_level};
 use super::problems::Problem;
-use super::{AcceptedStream, AcceptedVolume, CheckContext, CheckedPush, IngestionBlock, InvalidStream};
+use super::{AcceptedStream, AcceptedVolume, CheckContext, CheckedPush, IngestionBlock, volume_of};
 use crate::compiled_limits::NO_POLICY;
+use crate::error::PushError;
+use crate::ingest_rules::PushRules;
 use crate::labels::StreamLabels;
 use crate::metrics::{Reason, Volume};
 use crate::pushed::{PushedEntry, PushedPair};
 use crate::service_name::SERVICE_NAME;
-use crate::usage::tracked;
+use crate::usage::StreamUsage;
 
 impl CheckedPush {
     pub(super) fn take_stream(
@@ -25,7 +25,8 @@ impl CheckedPush {
         against: &CheckContext<'_>,
         labels: &StreamLabels,
         mut entries: Vec<PushedEntry>,
-    ) -> Result<(), InvalidName> {
+        rules: Option<&mut PushRules<'_>>,
+    ) -> Result<(), PushError> {
         if entries.is_empty() {
             return Ok(());
         }
@@ -43,27 +44,38 @@ impl CheckedPush {
         for entry in &entries {
             metrics.bytes_per_line.observe(entry.line.len() as f64);
         }
-        if !head.is_import() {
-            truncate_lines(against, &mut entries);
-        }
 
         let first_row = self.rows;
         // Decoders limit a push to far fewer than 2^32 rows.
         self.rows = self.rows.saturating_add(entries.len() as u32);
         if let Some(problem) = stream_problem(against, labels, &accepted) {
-            against.discard(accepted.account(tenant, head), problem.reason(), received);
-            self.has_denied |= matches!(problem, Problem::NotGranted { .. });
-            self.problems.add(&problem);
+            against.discard(
+                accepted.account(tenant, head),
+                Some(&labels.labels),
+                problem.reason(),
+                received,
+                &problem,
+            );
+            self.problems.add(&problem, &entries);
             return Ok(());
         }
         if let Some(blocked) = blocked(against, accepted.policy.as_deref()) {
             let reason = if blocked.policy.is_some() { Reason::BlockedPolicy } else { Reason::Blocked };
-            against.discard(accepted.account(tenant, head), reason, received);
+            against.discard(accepted.account(tenant, head), Some(&labels.labels), reason, received, &blocked);
             // With a success status, blocked streams are dropped silently.
-            if blocked.status != OK {
+            if blocked.status != OK && head.reports_records() {
+                self.problems.add(&Problem::Blocked(&blocked), &entries);
+            } else if blocked.status != OK {
                 self.blocked.get_or_insert(blocked);
             }
             return Ok(());
+        }
+        if let Some(rules) = rules {
+            entries = self.apply_rules(against, rules, labels, accepted.account(tenant, head), entries)?;
+        }
+        // After the rules, which would not recognize a value that is cut.
+        if !head.is_import() {
+            truncate_lines(against, &mut entries);
         }
         if compiled.limits.allow_structured_metadata {
             add_moved_labels(&labels.denied.moved, &mut entries);
@@ -71,31 +83,12 @@ impl CheckedPush {
         let stream = self.take_entries(against, labels, entries, first_row, &mut accepted)?;
         if !stream.entries.is_empty() {
             self.streams.push(stream);
-            let tracked = tracked(&compiled.limits.usage_labels, &labels.labels);
+            let usage = StreamUsage::new(&labels.labels, &compiled.limits.usage_labels, accepted.volume);
             let volume = accepted.volume;
             let accepted = add_volume(&mut self.accepted, accepted);
-            self.accepted_streams.push(AcceptedStream { accepted, volume, tracked });
+            self.accepted_streams.push(AcceptedStream { accepted, volume, usage });
         }
         Ok(())
-    }
-
-    /// Rejects a stream with invalid labels.
-    pub(super) fn refuse_unreadable(&mut self, against: &CheckContext<'_>, unreadable: &InvalidStream) {
-        let CheckContext { tenant, compiled, head, metrics, .. } = against;
-        let received = volume_of(&unreadable.entries);
-        let nothing_known = AcceptedVolume {
-            policy: None,
-            retention_hours: Arc::clone(compiled.default_retention()),
-            internal: false,
-            volume: Volume::default(),
-            label_bytes: 0,
-        };
-        let account = nothing_known.account(tenant, head);
-        metrics.received(account, received);
-        self.received.add(received);
-        let problem = Problem::InvalidLabels { text: &unreadable.text, error: &unreadable.error };
-        against.discard(account, problem.reason(), received);
-        self.problems.add(&problem);
     }
 
     fn take_entries(
@@ -119,8 +112,14 @@ impl CheckedPush {
                 Ok(timestamp) => timestamp,
                 Err(problem) => {
                     let volume = volume_of(std::slice::from_ref(&entry));
-                    against.discard(accepted.account(tenant, head), problem.reason(), volume);
-                    self.problems.add(&problem);
+                    against.discard(
+                        accepted.account(tenant, head),
+                        Some(&labels.labels),
+                        problem.reason(),
+                        volume,
+                        &problem,
+                    );
+                    self.problems.add(&problem, std::slice::from_ref(&entry));
                     continue;
                 }
             };
@@ -174,15 +173,6 @@ fn add_volume(volumes: &mut Vec<AcceptedVolume>, added: AcceptedVolume) -> usize
 
 const OK: u16 = 200;
 const FORBIDDEN: u16 = 403;
-
-fn volume_of(entries: &[PushedEntry]) -> Volume {
-    let mut volume = Volume { rows: entries.len() as u64, ..Volume::default() };
-    for entry in entries {
-        volume.line_bytes += entry.line.len() as u64;
-        volume.metadata_bytes += entry.metadata_bytes();
-    }
-    volume
-}
 
 /// Adds denied labels to the metadata of each row. Metadata that the client pushed takes precedence.
 fn add_moved_labels(moved: &[(String, String)], entries: &mut [PushedEntry]) {

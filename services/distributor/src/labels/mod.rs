@@ -5,6 +5,7 @@ mod lex;
 mod parse;
 
 use larch_api::INTERNAL_LABELS;
+use larch_ingest_rules::RuleSet;
 use larch_logql::service_name;
 use larch_types::{Labels, quote_into, quoted};
 
@@ -36,6 +37,15 @@ pub(crate) struct StreamLabels {
     pub(crate) denied: DeniedLabels,
     /// True if `service_name` was derived from another label.
     pub(crate) is_discovered: bool,
+    /// Set if ingest rules have changed the labels.
+    pub(crate) arrived: Option<ArrivedLabels>,
+}
+
+/// Labels before ingest rules. Only the selectors of these rules may see them.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct ArrivedLabels {
+    pub(crate) labels: Labels,
+    pub(crate) changed_by: RuleSet,
 }
 
 impl StreamLabels {
@@ -76,7 +86,7 @@ impl StreamLabels {
             }
         };
         check_round_trip(&labels, &text, duplicate.is_some())?;
-        Ok(Self { labels, text, duplicate, denied, is_discovered })
+        Ok(Self { labels, text, duplicate, denied, is_discovered, arrived: None })
     }
 
     /// Returns true for the streams that Loki writes about other streams. Clients can push them, so they lift no limit.
@@ -150,7 +160,7 @@ fn sort(pairs: &mut [(String, String)]) -> Option<String> {
 }
 
 #[expect(clippy::expect_used, reason = "names are not empty and come once, and nothing else is refused")]
-fn labels_of<T: Into<Box<str>>>(pairs: impl IntoIterator<Item = (T, T)>) -> Labels {
+pub(crate) fn labels_of<T: Into<Box<str>>>(pairs: impl IntoIterator<Item = (T, T)>) -> Labels {
     Labels::from_pairs(pairs).expect("names are there, and each once")
 }
 

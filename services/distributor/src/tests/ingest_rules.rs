@@ -1,0 +1,109 @@
+//! Ingest rules, together with the other checks of a push.
+
+use larch_ingest_rules::without_tags;
+use larch_types::Secret;
+use serde_json::{Value, json};
+
+use super::harness::{TestDistributor, TestOptions, with_distributor};
+
+fn options(mut limits: Value, rules: Value) -> TestOptions {
+    limits["ingest_rules"] = rules;
+    limits["ingest_rules_key"] = json!("0123456789abcdef0123456789abcdef");
+    limits["discover_log_levels"] = json!(false);
+    TestOptions { limits: serde_json::from_value(limits).unwrap(), ..TestOptions::default() }
+}
+
+fn redaction() -> Value {
+    json!([{"name": "secrets", "action": "redact", "patterns": ["password", "email"]}])
+}
+
+fn body(distributor: &TestDistributor, labels: Value, lines: &[&str]) -> String {
+    let values: Vec<_> =
+        lines.iter().map(|line| json!([distributor.now().nanos().to_string(), line])).collect();
+    json!({"streams": [{"stream": labels, "values": values}]}).to_string()
+}
+
+fn rows(distributor: &TestDistributor) -> Vec<String> {
+    distributor.rows().iter().map(|row| without_tags(row)).collect()
+}
+
+#[test]
+fn rules_drop_hide_and_move_and_are_counted() {
+    let rules = json!([
+        {"name": "pings", "action": "drop", "selector": r#"{pod="a"} |= "ping""#},
+        {"name": "people", "action": "pseudonymize", "selector": r#"{pod="a"}"#, "patterns": ["email"]},
+        {"name": "pods", "action": "move_to_metadata", "labels": ["pod"]},
+    ]);
+    with_distributor(options(json!({}), rules), async |distributor| {
+        let labels = json!({"app": "kim@example.org", "pod": "a"});
+        let all_dropped = distributor.push_json(&body(&distributor, labels.clone(), &["ping"])).await;
+        assert_eq!((all_dropped.status, distributor.kept().len()), (204, 0));
+        let answer =
+            distributor.push_json(&body(&distributor, labels, &["one", "ping", "a@example.org"])).await;
+        assert_eq!(answer.status, 204);
+        let stream = r#"{app="[anon:]", service_name="[anon:]"}"#;
+        assert_eq!(rows(&distributor), [format!("{stream} one pod=a"), format!("{stream} [anon:] pod=a")]);
+        let mut counts = distributor.scraped("larch_ingest_rule_");
+        counts.sort();
+        assert_eq!(
+            counts,
+            [
+                r#"larch_ingest_rule_bytes_total{tenant="t",rule="people",action="pseudonymize"} 16"#,
+                r#"larch_ingest_rule_bytes_total{tenant="t",rule="pings",action="drop"} 8"#,
+                r#"larch_ingest_rule_bytes_total{tenant="t",rule="pods",action="move_to_metadata"} 16"#,
+                r#"larch_ingest_rule_lines_total{tenant="t",rule="people",action="pseudonymize"} 2"#,
+                r#"larch_ingest_rule_lines_total{tenant="t",rule="pings",action="drop"} 2"#,
+                r#"larch_ingest_rule_lines_total{tenant="t",rule="pods",action="move_to_metadata"} 2"#,
+            ]
+        );
+        assert!(distributor.scraped("loki_discarded_samples_total{").is_empty());
+    });
+}
+
+#[test]
+fn lines_are_redacted_before_they_are_cut_or_copied() {
+    let limits = json!({
+        "max_line_size": "24B", "max_line_size_truncate": true, "discover_service_name": [],
+        "discover_generic_fields": {"fields": {"copy": ["to"]}}, "label_rules": {"denied": ["owner"]},
+    });
+    let rules =
+        json!([{"name": "r", "action": "redact", "selector": r#"{owner=~".+"}"#, "patterns": ["email"]}]);
+    with_distributor(options(limits, rules), async |distributor| {
+        let labels = json!({"app": "a", "owner": "ann@example.org"});
+        let lines = ["to=kim@example.org", "a long line for kim@example.org"];
+        assert_eq!(distributor.push_json(&body(&distributor, labels, &lines)).await.status, 204);
+        assert_eq!(
+            rows(&distributor),
+            [
+                r#"{app="a"} to=[redacted:] copy=[redacted:] owner=[redacted:]"#,
+                r#"{app="a"} a long line for [redacte owner=[redacted:]"#
+            ]
+        );
+    });
+}
+
+#[test]
+fn a_line_that_cannot_be_redacted_is_refused() {
+    with_distributor(options(json!({"max_line_size": "0B"}), redaction()), async |distributor| {
+        let long = "pin=1 ".repeat(100_001);
+        let answer = distributor.push_json(&body(&distributor, json!({"app": "a"}), &[&long, "pin=2"])).await;
+        assert_eq!(answer.status, 400);
+        assert!(
+            answer.text.contains("too many escapes or values") && !answer.text.contains("pin"),
+            "{answer:?}"
+        );
+        assert_eq!(rows(&distributor), [r#"{app="a", service_name="a"} pin=[redacted:]"#]);
+        assert!(distributor.scraped("loki_discarded_samples_total{")[0].contains("ingest_rule_failed"));
+    });
+}
+
+#[test]
+fn nothing_is_stored_while_the_rules_cannot_be_compiled() {
+    let mut options = options(json!({}), redaction());
+    options.limits.ingest_rules_key = Secret::default();
+    with_distributor(options, async |distributor| {
+        let answer = distributor.push_json(&body(&distributor, json!({"app": "a"}), &["pin=1"])).await;
+        assert_eq!((answer.status, distributor.kept().len()), (503, 0));
+        assert!(answer.text.contains("the ingest rule secrets cannot be compiled"), "{answer:?}");
+    });
+}
