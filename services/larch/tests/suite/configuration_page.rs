@@ -14,10 +14,11 @@ use serde_json::json;
 const MARKER: &str = "<!-- Generated from the code: UPDATE_EXPECT=1 cargo test -p larch the_page_lists -->\n";
 
 /// The struct of each block, in the order of the page. The empty name is the top of the file.
-const BLOCKS: [(&str, &str); 23] = [
+const BLOCKS: [(&str, &str); 24] = [
     ("", "TopSettings"),
     ("server", "ServerSettings"),
     ("access", "AccessSettings"),
+    ("usage", "UsageSettings"),
     ("common", "CommonSettings"),
     ("memberlist", "MemberlistSettings"),
     ("limits_config", "LimitsSettings"),
@@ -115,6 +116,10 @@ fn element_defaults(name: &str) -> Node {
     let defaults = match name {
         "AttributesSettings" => json!(larch_limits::AttributesSettings::default()),
         "BlockedQuery" => json!(larch_limits::BlockedQuery::default()),
+        // Its name and its action are required.
+        "IngestRule" => json!({
+            "name": "", "selector": "", "action": "", "keep": 0, "by": "", "patterns": [], "fields": [], "regex": "", "labels": [],
+        }),
         "PeriodSettings" => json!(larch_store::PeriodSettings::default()),
         "PolicyLimits" => json!(larch_limits::PolicyLimits::default()),
         "PriorityStream" => json!(larch_limits::PriorityStream::default()),

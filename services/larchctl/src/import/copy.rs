@@ -4,7 +4,7 @@
 //! A slice that fails is reported, and the others go on.
 
 use std::cell::RefCell;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -18,6 +18,7 @@ use super::identity::{HashedRow, hash_rows, labels_of};
 use super::journal::{Checkpoint, Journal};
 use super::peer::{PARALLEL_REQUESTS, Peer, optional};
 use super::plan::Plan;
+use super::prediction::{Expected, Predictor};
 use super::tally::Tally;
 use super::target::CLOCK_MARGIN;
 use crate::failure::Failure;
@@ -36,6 +37,7 @@ pub(super) struct Copier {
     pub(super) target: Peer,
     pub(super) retention: Retention,
     pub(super) deletes: Deletes,
+    pub(super) predictor: Predictor,
     pub(super) only_compares: bool,
     pub(super) journal: RefCell<Journal>,
     pub(super) progress: Progress,
@@ -119,20 +121,22 @@ impl Copier {
         self.count(|tally| tally.internal += (read - rows.len()) as u64);
         let mut known = HashSet::new();
         rows.retain(|row| known.insert(row.hash));
+        let expected = self.predictor.predict(selector, &mut rows);
+        self.count(|tally| tally.dropped += (known.len() - rows.len()) as u64);
         let mut skipped = self.skip_expired(&mut rows);
-        let extra = self.remove_stored(selector, slice, &known, &mut rows).await?;
+        let extra = self.remove_stored(selector, slice, &expected, &mut rows).await?;
         self.count(|tally| tally.extra += extra);
         skipped += self.skip_deleted(&mut rows);
         let mut refusal = None;
         if !rows.is_empty() && !self.only_compares {
             let sent = rows.len();
             refusal = self.import(&rows).await?;
-            self.remove_stored(selector, slice, &known, &mut rows).await?;
+            self.remove_stored(selector, slice, &expected, &mut rows).await?;
             self.count(|tally| tally.copied += (sent - rows.len()) as u64);
             // Retries can take minutes.
             skipped += self.skip_expired(&mut rows);
         }
-        let Some(HashedRow { row, .. }) = rows.first() else { return Ok(skipped) };
+        let Some(row) = rows.first().map(HashedRow::as_stored) else { return Ok(skipped) };
         self.count(|tally| tally.missing += rows.len() as u64);
         Err(Failure::Problems(format!(
             "Larch lacks {}, the first at {} in {}{}",
@@ -143,36 +147,54 @@ impl Copier {
         )))
     }
 
-    /// Removes the rows that Larch returns, and counts them as verified. Returns the number of its rows that are not `known`.
+    /// Removes the rows that Larch returns, and counts them as verified. Returns the number of its rows that are not expected.
     async fn remove_stored(
         &self,
         selector: &LogExpr,
         slice: Range,
-        known: &HashSet<u128>,
+        expected: &Expected,
         rows: &mut Vec<HashedRow>,
     ) -> Result<u64, Failure> {
-        let (mut stored, mut extra, mut cursor) = (HashSet::new(), 0, None::<String>);
+        let mut stored = HashMap::new();
+        let extra = self.find_stored(selector, slice, expected, &mut stored).await?;
+        for other in &expected.more_selectors {
+            self.find_stored(other, slice, expected, &mut stored).await?;
+        }
+        let is_complete =
+            |hash: &u128| stored.get(hash).map(HashSet::len) >= expected.counts.get(hash).copied();
+        let verified = rows.extract_if(.., |row| is_complete(&row.hash)).count();
+        self.count(|tally| tally.verified += verified as u64);
+        Ok(extra)
+    }
+
+    /// Adds the hash of each expected row to those with its comparable hash. Returns the number of other rows.
+    async fn find_stored(
+        &self,
+        selector: &LogExpr,
+        slice: Range,
+        expected: &Expected,
+        stored: &mut HashMap<u128, HashSet<u128>>,
+    ) -> Result<u64, Failure> {
+        let (mut extra, mut cursor) = (0, None::<String>);
         // A page with as many rows as the slice has a size that fits in memory.
-        let limit = Some((known.len() + 1).clamp(FIRST_PAGE_ROWS, PAGE_ROWS) as u64);
+        let limit = Some((expected.counts.len() + 1).clamp(FIRST_PAGE_ROWS, PAGE_ROWS) as u64);
         let query = Query { limit, direction: Some(Direction::Forward), ..Query::new(selector.to_string()) };
         loop {
             let request = async || self.read_stored(&query, slice, cursor.as_deref()).await;
             let page = self.target.ask(&self.progress, request).await?;
-            for HashedRow { hash, .. } in hash_rows(page.rows) {
-                if known.contains(&hash) {
-                    stored.insert(hash);
+            for row in hash_rows(page.rows) {
+                let comparable = self.predictor.comparable_hash(&row);
+                if expected.counts.contains_key(&comparable) {
+                    stored.entry(comparable).or_default().insert(row.hash);
                 } else {
                     extra += 1;
                 }
             }
             cursor = page.next;
             if cursor.is_none() {
-                break;
+                return Ok(extra);
             }
         }
-        let verified = rows.extract_if(.., |row| stored.contains(&row.hash)).count();
-        self.count(|tally| tally.verified += verified as u64);
-        Ok(extra)
     }
 
     async fn read_stored(
@@ -213,14 +235,14 @@ impl Copier {
             expiry.is_some_and(|expiry| row.timestamp < expiry)
         };
         let expired = rows
-            .extract_if(.., |old| old.row.timestamp < soon.minus(shortest) && is_expired(&old.row))
+            .extract_if(.., |old| old.row.timestamp < soon.minus(shortest) && is_expired(old.as_stored()))
             .count();
         self.count(|tally| tally.expired += expired as u64);
         expired
     }
 
     fn skip_deleted(&self, rows: &mut Vec<HashedRow>) -> usize {
-        let deleted = rows.extract_if(.., |hashed| self.deletes.hide(&hashed.row)).count();
+        let deleted = rows.extract_if(.., |hashed| self.deletes.hide(hashed.as_stored())).count();
         self.count(|tally| tally.deleted += deleted as u64);
         deleted
     }

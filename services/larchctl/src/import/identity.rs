@@ -22,11 +22,19 @@ pub(super) struct HashedRow {
     /// Equal for rows that Larch stores as one.
     pub(super) hash: u128,
     pub(super) row: Row,
+    /// Set if ingest rules change the row.
+    pub(super) stored: Option<Row>,
+}
+
+impl HashedRow {
+    pub(super) fn as_stored(&self) -> &Row {
+        self.stored.as_ref().unwrap_or(&self.row)
+    }
 }
 
 /// Removes internal streams and shard labels, and gives metadata the form in which Larch stores it.
 pub(super) fn hash_rows(rows: Vec<Row>) -> Vec<HashedRow> {
-    let (mut hashed, mut bytes) = (Vec::with_capacity(rows.len()), Vec::new());
+    let mut hashed = Vec::with_capacity(rows.len());
     for mut row in rows {
         if INTERNAL_LABELS.iter().any(|name| row.labels.contains_key(*name)) {
             continue;
@@ -35,14 +43,17 @@ pub(super) fn hash_rows(rows: Vec<Row>) -> Vec<HashedRow> {
             Arc::make_mut(&mut row.labels).retain(|name, _| !SHARD_LABELS.contains(&name.as_str()));
         }
         normalize(&mut row.metadata);
-        bytes.clear();
-        bytes.extend(row.timestamp.nanos().to_le_bytes());
-        put_pairs(&mut bytes, &row.labels, &[]);
-        put_pairs(&mut bytes, &row.metadata, &LEVELS);
-        bytes.extend(row.line.as_bytes());
-        hashed.push(HashedRow { hash: xxh3_128(&bytes), row });
+        hashed.push(HashedRow { hash: hash_row(&row), row, stored: None });
     }
     hashed
+}
+
+pub(super) fn hash_row(row: &Row) -> u128 {
+    let mut bytes = row.timestamp.nanos().to_le_bytes().to_vec();
+    put_pairs(&mut bytes, &row.labels, &[]);
+    put_pairs(&mut bytes, &row.metadata, &LEVELS);
+    bytes.extend(row.line.as_bytes());
+    xxh3_128(&bytes)
 }
 
 /// `None` if Larch would refuse them.

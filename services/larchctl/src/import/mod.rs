@@ -6,6 +6,7 @@ mod identity;
 mod journal;
 mod peer;
 mod plan;
+mod prediction;
 mod tally;
 mod target;
 
@@ -110,6 +111,7 @@ impl LokiArgs {
             target,
             retention,
             deletes,
+            predictor: limits.predictor()?,
             only_compares: self.verify,
             journal,
             progress,

@@ -15,6 +15,7 @@ pub(super) struct Tally {
     pub(super) internal: u64,
     pub(super) expired: u64,
     pub(super) deleted: u64,
+    pub(super) dropped: u64,
     /// Only in Larch.
     pub(super) extra: u64,
     /// Only in Loki.
@@ -40,6 +41,7 @@ impl Tally {
             (self.internal, "line", "skipped: streams that Loki writes about other streams."),
             (self.expired, "line", "skipped: beyond the retention of their stream in Larch."),
             (self.deleted, "line", "skipped: hidden by a delete request in Larch."),
+            (self.dropped, "line", "skipped: dropped by an ingest rule of Larch."),
             (self.extra, "line", "only in Larch."),
             (self.differing_counts, "hourly count", "in Loki different from the lines that it returned."),
             (self.refused_counts, "hourly count", "refused by Loki, and not compared."),

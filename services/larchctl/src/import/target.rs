@@ -1,12 +1,15 @@
 //! Checks that Larch can take an import, before anything is read.
 
 use larch_client::{Client, ClientError};
+use larch_ingest_rules::IngestRules;
 use larch_limits::{LimitsSettings, Retention, StreamRetention};
-use larch_types::Span;
+use larch_types::{Secret, Span};
 use serde::Deserialize;
 
 use super::peer::Peer;
+use super::prediction::Predictor;
 use crate::failure::Failure;
+use crate::ingest_rules::effect::STAND_IN_KEY;
 use crate::process::now;
 use crate::rows::lacks_endpoint;
 use crate::times::{Range, format_time};
@@ -23,6 +26,8 @@ pub(super) struct TargetLimits {
     max_query_lookback: Span,
     retention_period: Span,
     retention_stream: Vec<StreamRetention>,
+    /// The ingest rules with the limits that they depend on, if there are any.
+    rules: Option<LimitsSettings>,
 }
 
 impl TargetLimits {
@@ -68,6 +73,13 @@ impl TargetLimits {
         let (retention_period, retention_stream) = (self.retention_period, self.retention_stream.clone());
         let limits = LimitsSettings { retention_period, retention_stream, ..LimitsSettings::default() };
         Retention::new(&limits).map_err(|error| Failure::Server(format!("Larch: {error}")))
+    }
+
+    pub(super) fn predictor(&self) -> Result<Predictor, Failure> {
+        let Some(limits) = self.rules.clone() else { return Ok(Predictor(None)) };
+        let rules =
+            IngestRules::new(&LimitsSettings { ingest_rules_key: Secret::new(STAND_IN_KEY), ..limits });
+        Ok(Predictor(Some(rules.map_err(|error| Failure::Server(format!("Larch: {error}")))?)))
     }
 
     /// Refuses times whose lines Larch would delete in every stream, or would not return.

@@ -229,7 +229,7 @@ fn exported_entry(text: &[u8], added_labels: &LabelSet) -> Result<Entry, String>
     Ok(Entry { labels: Arc::new(labels), timestamp, line: record.line.into_owned().into_bytes(), metadata })
 }
 
-fn parse_label(text: &str) -> Result<(String, String), String> {
+pub(crate) fn parse_label(text: &str) -> Result<(String, String), String> {
     let is_name = |name: &str| {
         name.starts_with(|first: char| !first.is_ascii_digit())
             && name.chars().all(|character| character.is_ascii_alphanumeric() || character == '_')

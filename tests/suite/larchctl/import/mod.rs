@@ -2,6 +2,7 @@
 
 pub(super) mod gateway;
 mod resume;
+mod rules;
 
 use std::collections::BTreeSet;
 
