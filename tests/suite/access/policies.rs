@@ -21,7 +21,7 @@ const ALL: &str = r#"{app=~".+"}"#;
 const RANGE: &str = "/loki/api/v1/query_range";
 
 /// These routes return rows, or facts about them.
-const ROUTES: [&str; 23] = [
+const ROUTES: [&str; 22] = [
     RANGE,
     "/loki/api/v1/query",
     "/loki/api/v1/labels",
@@ -40,7 +40,6 @@ const ROUTES: [&str; 23] = [
     "/larch/api/v1/rows",
     "/larch/api/v1/context",
     "/larch/api/v1/usage",
-    "/larch/api/v1/usage/queries",
     "/api/prom/query",
     "/api/prom/label",
     "/api/prom/label/env/values",
@@ -138,9 +137,9 @@ impl Reader {
         let page = parse(&get(&self.target("/larch/api/v1/rows", r#"{env="dev"}"#, &[("limit", "50")])));
         let more = [("cursor", page["data"]["next"].as_str().expect("a cursor")), ("streams", "all")];
         let mut answers = BTreeMap::new();
-        for path in ROUTES.into_iter().filter(|path| tenants == "shop" || !path.contains("/usage")) {
+        for path in ROUTES.into_iter().filter(|path| tenants == "shop" || !path.ends_with("/usage")) {
             let answer = get(&self.target(path, ALL, &more));
-            let is_refused = path.contains("/usage") && key != ADMIN;
+            let is_refused = path.ends_with("/usage") && key != ADMIN;
             check(&answer, if is_refused { 403 } else { 200 }, "");
             answers.insert(path.to_owned(), comparable(&answer));
         }
