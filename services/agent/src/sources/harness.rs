@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use larch_config::{Environment, IgnoredKeys, parse_yaml, read_over};
+use larch_config::{IgnoredKeys, parse_yaml, read_over};
 use larch_relabel::{RelabelSettings, Relabeling};
 use larch_runtime::{Env, Scope};
 use larch_telemetry::{Format, Registry};
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, watch};
 
 use super::SourceSettings;
-use crate::intake::{Board, Entry, FileTargets, Job, Request, TargetKind, TargetState};
+use crate::intake::{Board, Entry, FeedRequest, FileTargets, Job, Request, TargetKind, TargetState};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -63,7 +63,6 @@ impl Harness {
             env: Env::system(),
             scope: Scope::default(),
             registry: Registry::default(),
-            environment: Arc::new(Environment::from_pairs([])),
             hostname: "node-1".into(),
             relabeling: Arc::new(Relabeling::new(&rules.rules).unwrap()),
             board: Board::default(),
@@ -125,13 +124,15 @@ async fn collect(mut requests: mpsc::Receiver<Request>, collected: watch::Sender
         drop(collected.subscribe().wait_for(|all| !all.is_full).await);
         collected.send_modify(|all| match request {
             Request::Files(files) => all.files.push(files),
-            Request::Cursor(asked) => drop(asked.answer.send(all.cursors.get(&asked.key.name).cloned())),
-            Request::Store(store) => {
-                all.entries.extend(store.entries);
-                all.cursors.extend(store.cursor.map(|cursor| (store.key.name, cursor)));
-                store.answer.send(()).unwrap_or_default();
+            Request::Feed(key, FeedRequest::Cursor(answer)) => {
+                drop(answer.send(all.cursors.get(&key.name).cloned()));
             }
-            Request::Forget(key) => drop(all.cursors.remove(&key.name)),
+            Request::Feed(key, FeedRequest::Store { entries, cursor, answer }) => {
+                all.entries.extend(entries);
+                all.cursors.extend(cursor.map(|cursor| (key.name, cursor)));
+                answer.send(()).unwrap_or_default();
+            }
+            Request::Feed(key, FeedRequest::Forget) => drop(all.cursors.remove(&key.name)),
         });
     }
 }

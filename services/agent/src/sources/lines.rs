@@ -60,7 +60,8 @@ pub(super) fn report(target: &Target, problem: Option<String>) {
 
 /// Memory of an entry, without its shared labels.
 pub(super) fn weight(entry: &Entry) -> usize {
-    OVERHEAD_BYTES + entry.line.len()
+    let metadata = entry.metadata.iter().map(|(name, value)| OVERHEAD_BYTES + name.len() + value.len());
+    OVERHEAD_BYTES + entry.line.len() + metadata.sum::<usize>()
 }
 
 /// Converts `app.kubernetes.io/name` to `app_kubernetes_io_name`.

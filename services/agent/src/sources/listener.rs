@@ -19,9 +19,9 @@ use super::lines::report;
 use crate::intake::{Job, TargetKind};
 
 /// Maximum size of a body, before and after decompression. Shippers send batches of 1 to 4 MiB.
-pub(super) const MAX_BODY_BYTES: usize = 16 << 20;
+pub(super) const MAX_BODY_BYTES: usize = 8 << 20;
 
-/// Memory for all bodies of one receiver.
+/// Memory for all bodies of one receiver, and for the decoded ones that wait for their sync.
 const BODIES_BYTES: usize = 2 * MAX_BODY_BYTES;
 
 /// The applications of one machine need few. Idle connections make room for new ones.
@@ -40,7 +40,7 @@ pub(super) enum Refusal {
     Invalid(String),
     #[error("{0}")]
     Unsupported(String),
-    #[error("the request is too large: send at most 16 MiB, and fewer lines at once")]
+    #[error("the request is too large: send at most 8 MiB, and fewer lines at once")]
     TooLarge,
     #[error("the agent cannot take more lines at present: try again later")]
     Busy,
@@ -81,18 +81,21 @@ impl Bodies {
     /// The body counts until the permit is dropped. Only bytes that have arrived count, so that an announced length
     /// reserves nothing.
     pub(super) async fn read(&self, body: Body) -> Result<(Bytes, OwnedSemaphorePermit), Refusal> {
-        let reserve =
-            |bytes: usize| Arc::clone(&self.0).try_acquire_many_owned(bytes as u32).or(Err(Refusal::Busy));
-        let (mut pieces, mut bytes, mut held) = (body.into_data_stream(), Vec::new(), reserve(0)?);
+        let (mut pieces, mut bytes, mut held) = (body.into_data_stream(), Vec::new(), self.reserve(0)?);
         while let Some(piece) = pieces.next().await {
             let piece = piece.map_err(|error| Refusal::Invalid(error.to_string()))?;
             if bytes.len() + piece.len() > MAX_BODY_BYTES {
                 return Err(Refusal::TooLarge);
             }
-            held.merge(reserve(piece.len())?);
+            held.merge(self.reserve(piece.len())?);
             bytes.extend_from_slice(&piece);
         }
         Ok((bytes.into(), held))
+    }
+
+    /// More than the largest body counts as that, so that every valid request fits.
+    pub(super) fn reserve(&self, bytes: usize) -> Result<OwnedSemaphorePermit, Refusal> {
+        Arc::clone(&self.0).try_acquire_many_owned(bytes.min(MAX_BODY_BYTES) as u32).or(Err(Refusal::Busy))
     }
 }
 

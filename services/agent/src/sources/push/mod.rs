@@ -21,12 +21,9 @@ use tokio::sync::Semaphore;
 
 pub use self::decode::fuzz_pushed_body;
 use self::decode::{Format, PushedLine, PushedStream, decode};
-use super::lines::check_labels;
+use super::lines::{OVERHEAD_BYTES, check_labels, weight};
 use super::listener::{Bodies, DEFAULT_CONNECTIONS, Refusal, serve};
 use crate::intake::{Entry, Feed, Job, LabelMap, TENANT_LABEL, TargetKind};
-
-/// Pushes between decoding and their sync. Even a tiny body can expand to 16 MiB, so their number is the bound.
-const DECODED_PUSHES: usize = 4;
 
 /// Below the timeout of Promtail and Alloy, which is 10 s, so that they see the reason.
 const STORE_TIMEOUT: Duration = Duration::from_secs(8);
@@ -101,7 +98,8 @@ struct Receiver {
     job: Job,
     feed: Feed,
     bodies: Bodies,
-    decoded: Arc<Semaphore>,
+    /// Even a tiny body can expand to the largest size, so only one is decoded at a time.
+    decoder: Arc<Semaphore>,
 }
 
 pub(super) async fn start(settings: &PushSettings, job: &Job) -> Result<(), String> {
@@ -110,7 +108,7 @@ pub(super) async fn start(settings: &PushSettings, job: &Job) -> Result<(), Stri
         job: job.clone(),
         feed: job.feed("push"),
         bodies: Bodies::default(),
-        decoded: Arc::new(Semaphore::new(DECODED_PUSHES)),
+        decoder: Arc::new(Semaphore::new(1)),
     };
     let router = Router::new()
         .route("/loki/api/v1/push", post(push))
@@ -153,14 +151,22 @@ impl Receiver {
         let tenant = tenant.map(|tenant| tenant.parse::<TenantId>()).transpose();
         let tenant = tenant.map_err(|error| Refusal::Invalid(format!("X-Scope-OrgID: {error}")))?;
         let encoding = header(headers, CONTENT_ENCODING.as_str()).to_ascii_lowercase();
-        let (body, _held) = self.bodies.read(body).await?;
+        let (body, held) = self.bodies.read(body).await?;
         let store = async {
-            let room = Arc::clone(&self.decoded).acquire_owned().await.or(Err(Refusal::Busy))?;
+            let turn = Arc::clone(&self.decoder).acquire_owned().await.or(Err(Refusal::Busy))?;
             let receiver = Arc::clone(&self);
-            // The work keeps its room even if the client hangs up.
+            // The work keeps its turn even if the client hangs up.
             let work = move || {
+                let _turn = turn;
                 let streams = decode(&body, format, &encoding)?;
-                Ok::<_, Refusal>((receiver.entries(streams, tenant.as_ref()), room))
+                let labels = streams.iter().flat_map(|stream| &stream.labels);
+                let label_bytes: usize =
+                    labels.map(|(name, value)| OVERHEAD_BYTES + name.len() + value.len()).sum();
+                let entries = receiver.entries(streams, tenant.as_ref());
+                drop((body, held));
+                let room =
+                    receiver.bodies.reserve(label_bytes + entries.iter().map(weight).sum::<usize>())?;
+                Ok::<_, Refusal>((entries, room))
             };
             let (entries, _room) = self.job.env.compute(work).await.or(Err(Refusal::Busy))??;
             // In one record, so that a retry cannot repeat a part of the push.

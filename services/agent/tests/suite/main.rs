@@ -1,0 +1,8 @@
+//! Tests of the built agent.
+
+#![expect(clippy::unwrap_used, reason = "tests report failures by panicking")]
+
+mod acceptance;
+mod otlp;
+mod recipes;
+mod surroundings;
