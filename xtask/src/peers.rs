@@ -109,7 +109,7 @@ fn start_peer(folder: &Path, names: &[&str], arguments: &[&str]) -> Result<Optio
     Ok(Some(Peer { _process: process, address }))
 }
 
-fn find(name: &str) -> Option<PathBuf> {
+pub(crate) fn find(name: &str) -> Option<PathBuf> {
     #[expect(clippy::disallowed_methods, reason = "looks for programs like a shell")]
     let path = std::env::var_os("PATH")?;
     std::env::split_paths(&path).map(|folder| folder.join(name)).find(|path| path.is_file())
