@@ -198,3 +198,27 @@ test("at 360 px nothing overflows, and panels are drawers", async ({ page, demo 
     await expectToFit();
   }
 });
+
+test("Include never widens the query, and works after stages that change the line", async ({
+  page,
+  demo,
+}) => {
+  await explore(page, demo, { q: '{service_name="payments"} | json | line_format "paid"' });
+  await rows(page).first().click();
+  await panel(page, "Details").getByRole("button", { name: "Include service_name" }).click();
+  await panel(page, "Details").getByRole("button", { name: "Include version" }).click();
+  await expect(editor(page)).toHaveText(
+    /^\{service_name="payments"\} \| json \| version="[\d.]+" \| line_format "paid"$/,
+  );
+  await settled(page);
+  await expect(rows(page).first()).toContainText("paid");
+});
+
+test("the newest lines show even if the browser's clock is behind", async ({ page, demo }) => {
+  await page.clock.install({ time: Date.now() - 3_600_000 });
+  await explore(page, demo);
+  await page.getByRole("button", { name: "Share" }).click();
+  await page.getByRole("button", { name: "Copy link" }).click();
+  const end = Date.parse(new URL(await clipboard(page)).searchParams.get("to") ?? "");
+  expect(Date.now() - end).toBeLessThan(300_000);
+});

@@ -1,8 +1,7 @@
-// What all tests share: servers, a page that must not report errors, and the check of accessibility.
+// The shared parts of all tests: servers, a page that must not report errors, and the check of accessibility.
 
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { gunzipSync } from "node:zlib";
 import { test as base, expect, type Page } from "@playwright/test";
 import type { AxeResults } from "axe-core";
 import { type Entry, Server } from "./server";
@@ -11,7 +10,7 @@ export { expect };
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
 
-/** `server` is not started yet. All tests of a file share `demo`, and must not push to it. */
+/** `server` is not started yet. All tests share `demo`, and must not push to it. */
 export const test = base.extend<{ server: Server }, { demo: Server }>({
   // biome-ignore lint/correctness/noEmptyPattern: Playwright reads the needed fixtures from this pattern
   server: async ({}, use) => {
@@ -38,28 +37,10 @@ export const test = base.extend<{ server: Server }, { demo: Server }>({
       if (!/^(blob:)?http:\/\/localhost:/.test(request.url()))
         faults.push(`external request to ${request.url()}`);
     });
-    if (process.env.ASSETS_FROM_DISK) await serveFromDisk(page);
     await use(page);
     expect(faults).toEqual([]);
   },
 });
-
-/** Tries the newest bundle without building the server again. */
-async function serveFromDisk(page: Page) {
-  // Chromium takes a page that did not come from the network for one of the internet.
-  await page.context().grantPermissions(["local-network-access"]);
-  const types = { html: "text/html", js: "text/javascript", css: "text/css", svg: "image/svg+xml" };
-  await page.context().route(/\/ui\/([\w.-]+|\?.*)?$/, async (route) => {
-    const name = new URL(route.request().url()).pathname.split("/").at(-1) || "index.html";
-    const policy =
-      name === "index.html" ? (await route.fetch()).headers()["content-security-policy"] : undefined;
-    await route.fulfill({
-      body: gunzipSync(readFileSync(`../crates/ui/assets/${name}.gz`)),
-      contentType: types[name.split(".")[1] as keyof typeof types],
-      headers: { "content-security-policy": policy ?? "" },
-    });
-  });
-}
 
 export function rows(page: Page) {
   return page.getByRole("listbox", { name: "Lines" }).getByRole("option");
@@ -90,12 +71,13 @@ export async function explore(page: Page, server: Server, view: Record<string, s
 
 export async function settled(page: Page) {
   // One request starts when another ends, so the page must be idle in two frames.
-  await page.waitForFunction(async () => {
+  const isIdle = async () => {
     const isBusy = () => document.querySelector("[aria-busy=true]") !== null;
     if (isBusy()) return false;
     await new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve)));
     return !isBusy();
-  });
+  };
+  await expect.poll(() => page.evaluate(isIdle), { intervals: [100] }).toBe(true);
 }
 
 export async function pushAll(

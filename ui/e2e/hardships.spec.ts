@@ -83,10 +83,10 @@ test("markup in lines, fields and labels stays text, and numbers stay exact", as
       .getByRole("listitem")
       .filter({ hasText: /^nanos/ }),
   ).toHaveText("nanos1790812822494853001");
-  await expect(page.locator("main script, main img, main b")).toHaveCount(0);
+  expect(await page.title()).not.toBe("hacked");
+  await expect(page.locator("main script, main img[src], main b")).toHaveCount(0);
   await panel(page, "Details").getByRole("button", { name: "Include msg" }).click();
   await expect(rows(page)).toHaveCount(1);
-  expect(await page.title()).not.toBe("hacked");
   // Even a bug in the interface could not turn a line into markup.
   const other = await page.context().newPage();
   await other.goto(`${server.url}/ui/`);

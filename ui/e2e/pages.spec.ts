@@ -80,6 +80,6 @@ test("Tenants shows limits, refusals and usage, and switches the tenant", async 
 test("Cluster replaces the status pages, and says whether a process may stop", async ({ page, demo }) => {
   await page.goto(`${demo.url}/ring`);
   await expect(page.getByRole("region", { name: "Cluster" })).toContainText("1 of 1");
-  await expect(page.getByRole("row", { name: /active all 100%.* No / })).toBeVisible();
+  await expect(page.getByRole("row", { name: /active .*ingester.* 100%.* No / })).toBeVisible();
   await expectAccessible(page);
 });

@@ -197,6 +197,7 @@ test("export", async ({ page }) => {
   // The demo may still have been pushing the last second of the range when the histogram counted it.
   const counted = Number(/of ([\d,]+)/.exec(status)?.[1]?.replaceAll(",", ""));
   expect(lines.length).toBeGreaterThanOrEqual(counted);
+  expect(new Set(lines).size).toBe(lines.length);
   expect(Object.keys(JSON.parse(lines[0] ?? ""))).toEqual(["timestamp", "labels", "metadata", "line"]);
   await expectDoneIn(page, 2);
 });

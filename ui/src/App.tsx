@@ -1,6 +1,6 @@
 // The frame around all pages.
 
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useErrorBoundary, useState } from "preact/hooks";
 import styles from "./App.module.css";
 import { isOnline } from "./api/http";
 import { Explore } from "./explore/Explore";
@@ -61,6 +61,16 @@ function Connection() {
 function Page() {
   const current = session.value;
   const later = pages.value;
+  const [crash] = useErrorBoundary();
+  if (crash) {
+    return (
+      <Notice title="This page has a bug">
+        <p>
+          Please report it with this text: <code>{String(crash)}</code>. Then <a href="./">start again</a>.
+        </p>
+      </Notice>
+    );
+  }
   if (current.state === "failed") {
     return (
       <Notice title="Larch cannot tell who you are">

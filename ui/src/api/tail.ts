@@ -1,7 +1,7 @@
 // Live tail: a websocket that reconnects, and resumes after the last line.
 
-import { isoTime, SECOND } from "../time/range";
-import { address, waitForServer } from "./http";
+import { isoTime, millisOf, SECOND } from "../time/range";
+import { address, now, waitForServer } from "./http";
 import type { Labels, Row } from "./logs";
 
 /** Lines from the past that a connection starts with. After a longer interruption, the older ones are missing. */
@@ -23,9 +23,9 @@ interface Frame {
 
 /** Returns a function that ends the tail. */
 export function followLogs(tenant: string, query: string, start: number, listener: TailListener): () => void {
-  // The newest time so far, and its rows: a new connection sends them again.
+  // The newest time so far, and the rows from then on: a new connection sends them again.
   let newest = 0n;
-  let seen = new Set<string>();
+  const seen = new Map<string, bigint>();
   let socket: WebSocket;
   let timer: ReturnType<typeof setTimeout>;
 
@@ -59,10 +59,14 @@ export function followLogs(tenant: string, query: string, start: number, listene
   function isNew(row: Row): boolean {
     const time = BigInt(row.time);
     if (time < newest) return true;
-    if (time > newest) [newest, seen] = [time, new Set()];
-    const identity = JSON.stringify([row.labels, row.line]);
+    const identity = JSON.stringify([row.time, row.labels, row.line]);
     if (seen.has(identity)) return false;
-    if (seen.size < BACKLOG) seen.add(identity);
+    // A host whose clock is ahead must not move the start of the next connection into the future.
+    if (time > newest && millisOf(row.time) <= now()) {
+      newest = time;
+      for (const [other, otherTime] of seen) if (otherTime < newest) seen.delete(other);
+    }
+    if (seen.size < BACKLOG) seen.set(identity, time);
     return true;
   }
 

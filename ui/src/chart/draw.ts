@@ -60,7 +60,7 @@ export function draw(parent: HTMLElement, drawing: Drawing, onLayout: (area: Are
       {
         ...axis,
         size: 44,
-        space: 24,
+        space: Math.max(24, parent.clientHeight / 8),
         grid: { stroke: colour("var(--divider)"), width: 1 },
         values: valueLabels,
       },

@@ -1,7 +1,7 @@
 // The results of a log query. Rows load first, then the histogram, then the values of open fields.
 
 import { useEffect, useState } from "preact/hooks";
-import { ApiError, now } from "../api/http";
+import { ApiError } from "../api/http";
 import type { Row } from "../api/logs";
 import { loadTheRest, panels } from "../later";
 import { Button } from "../parts/Button";
@@ -16,7 +16,7 @@ import styles from "./Explore.module.css";
 import { useFailureReport } from "./failure";
 import { Rows } from "./Rows";
 import { StatusBar } from "./StatusBar";
-import { isLive, type Search, togglePanel } from "./search";
+import { isLive, presentRange, type Search, togglePanel } from "./search";
 import { type RowList, useRows } from "./useRows";
 import { type Tail, useTail } from "./useTail";
 
@@ -29,13 +29,7 @@ export function Logs({ search }: { search: Search }) {
   const hasFailed = list.error !== undefined && !list.first;
   const waits = list.isLoading || hasFailed || !later;
   const counts = useResource(
-    async (caller) => {
-      const shift = live ? now() - search.runTime : 0;
-      return later?.countLevels(caller, search.query, {
-        start: search.range.start + shift,
-        end: search.range.end + shift,
-      });
-    },
+    async (caller) => later?.countLevels(caller, search.query, presentRange(search)),
     [search, live],
     { waits, every: live ? LIVE_HISTOGRAM_INTERVAL : undefined },
   );
@@ -59,11 +53,11 @@ export function Logs({ search }: { search: Search }) {
       ) : (
         <div class={styles.histogram} />
       )}
-      <Warnings texts={[...(list.cost?.warnings ?? []), ...(counts.data?.warnings ?? [])]} />
       <div class={styles.body}>
         {!later && !isNarrow.value && <div class={styles.fieldsPlace} />}
         {later && (showsFields || !isNarrow.value) && (
           <later.Fields
+            key={hasFailed}
             search={search}
             sample={list.first?.rows}
             waits={waits || counts.isLoading}
@@ -72,6 +66,7 @@ export function Logs({ search }: { search: Search }) {
         )}
         <Results search={search} list={list} isLive={live && !isRefused(list)} />
       </div>
+      <Warnings texts={[...(list.cost?.warnings ?? []), ...(counts.data?.warnings ?? [])]} />
       <StatusBar cost={list.isLoading ? undefined : list.cost}>
         {list.isLoading ? "Searching…" : !hasFailed && describeCount(list, total, live)}
       </StatusBar>

@@ -12,7 +12,7 @@ import { run, runTime, view } from "../state/view";
 import { durationText, SECOND } from "../time/range";
 import styles from "./Explore.module.css";
 import { failure } from "./failure";
-import { isLive, isMetric, search } from "./search";
+import { isLive, isMetric, presentRange, type Search, search } from "./search";
 
 const PLACEHOLDER = "Search for words or an id, or write LogQL";
 
@@ -41,7 +41,7 @@ export function QueryBar() {
   return (
     <search class={styles.queryBar} aria-label="Query">
       <QueryInput text={draft} onChange={setDraft} onRun={submit} />
-      <RangePicker />
+      <RangePicker onChoose={(change) => submit(draft, change)} />
       <Button kind="primary" onClick={() => submit(draft)}>
         Run
       </Button>
@@ -59,13 +59,18 @@ export function QueryBar() {
           {later && <later.Saved />}
         </Menu>
         <Menu kind="quiet" icon="link" {...named("Share")}>
-          {later && current && <later.Share search={current} />}
+          {later && current && <later.Share search={present(current)} />}
         </Menu>
         <Menu kind="quiet" icon="download" {...named("Export")}>
-          {later && current && <later.Export search={current} />}
+          {later && current && <later.Export search={present(current)} />}
         </Menu>
-        <Button kind="quiet" icon="bell" onClick={() => setCreatesAlert(true)}>
-          Create alert
+        <Button
+          kind="quiet"
+          icon="bell"
+          label={named("Create alert").label}
+          onClick={() => setCreatesAlert(true)}
+        >
+          {named("Create alert").text}
         </Button>
       </div>
       {createsAlert && later && current && (
@@ -73,6 +78,10 @@ export function QueryBar() {
       )}
     </search>
   );
+}
+
+function present(search: Search): Search {
+  return { ...search, range: presentRange(search) };
 }
 
 function named(text: string) {

@@ -1,6 +1,7 @@
 // The question that Explore answers, and the ways to change it.
 
 import { computed } from "@preact/signals";
+import { now } from "../api/http";
 import { kindOf, toQuery } from "../logql/text";
 import { adjust, rangeOrProblem, runTime, view } from "../state/view";
 import type { Range } from "../time/range";
@@ -21,6 +22,12 @@ export const search = computed((): Search | undefined => {
   const range = rangeOrProblem.value;
   return typeof range === "string" ? undefined : { query: query.value, range, runTime: runTime.value };
 });
+
+/** While the view is live, its range moves with the clock. */
+export function presentRange({ range, runTime }: Search): Range {
+  const shift = isLive.value ? now() - runTime : 0;
+  return { start: range.start + shift, end: range.end + shift };
+}
 
 const columnText = computed(() => view.value.columns);
 export const columns = computed(() => columnText.value.split(",").filter((name) => name !== ""));

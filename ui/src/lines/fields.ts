@@ -25,15 +25,18 @@ export function fieldsOf(row: Row): Field[] {
   const cached = cache.get(row);
   if (cached) return cached;
   const outer = [...entries(row.metadata, "metadata"), ...entries(row.labels, "stream")];
-  const taken = new Set(outer.map(({ name }) => name));
+  const taken = new Map(outer.map(({ name, value }) => [name, value]));
   const inner = new Map<string, Field>();
   for (const field of parseLine(row.line)) {
-    // A tail sends the results of parsers among its labels.
+    // A tail sends the results of parsers among its labels, so there the line wins.
+    if (row.cursor && taken.get(field.name) === field.value) continue;
     if (row.cursor && taken.has(field.name)) field.name += "_extracted";
     if (!inner.has(field.name)) inner.set(field.name, field);
   }
   for (const field of entries(row.parsed, "stage")) {
-    if (!field.name.startsWith("__error") && !inner.has(field.name)) inner.set(field.name, field);
+    const isRepeated =
+      inner.has(field.name) || taken.get(field.name.replace(/_extracted$/, "")) === field.value;
+    if (!isRepeated && !field.name.startsWith("__error")) inner.set(field.name, field);
   }
   const fields = [...inner.values(), ...outer.filter(({ name }) => !inner.has(name))];
   cache.set(row, fields);

@@ -38,6 +38,9 @@ interface LogQuery {
 /** The server cuts the values of fields at 1024 bytes, without splitting a character. */
 const CUT_VALUE_BYTES = 1021;
 
+const KEYWORD =
+  /^(by|without|bool|on|ignoring|group_left|group_right|or|and|unless|offset|json|logfmt|regexp|pattern|unpack|unwrap|line_format|label_format|decolorize|drop|keep)$/i;
+
 export function selectorText(query: string): string {
   const { selector } = parse(query);
   return query.slice(selector.from, selector.to);
@@ -49,14 +52,21 @@ export function filterOn(query: string, name: string, value: string): "includes"
   return found?.operator === "=" ? "includes" : found?.operator === "!=" ? "excludes" : undefined;
 }
 
-/** Adds the filter in place of those that contradict it. If the query has it already, removes it. */
-export function toggleFilter(query: string, filter: Filter): string {
+/** Adds the filter in place of those that contradict it. */
+export function withFilter(query: string, filter: Filter): string {
   const { name, value, excludes } = filter;
-  const before = filterOn(query, name, value);
-  const rest = removeMatchers(query, name, (old) =>
-    old.operator === "=" ? !excludes || old.value === value : old.operator === "!=" && old.value === value,
-  );
-  return before === (excludes ? "excludes" : "includes") ? rest : addFilter(rest, filter);
+  if (filterOn(query, name, value) === (excludes ? "excludes" : "includes")) return query;
+  const rest = withoutFilter(excludes ? query : withAllValues(query, name), filter);
+  return addFilter(rest, filter);
+}
+
+export function withoutFilter(query: string, { name, value }: Filter): string {
+  return removeMatchers(query, name, (old) => old.value === value && ["=", "!="].includes(old.operator));
+}
+
+/** Whether the rows of the query differ from the stored ones in their lines or labels. */
+export function rewritesRows(query: string): boolean {
+  return parse(query).stages.some((stage) => isRewriting(query, stage));
 }
 
 /** Removes the filters that select one value of a field, so that its other values can be counted. */
@@ -64,7 +74,7 @@ export function withAllValues(query: string, name: string): string {
   return removeMatchers(query, name, (old) => old.operator === "=");
 }
 
-export function addStage(query: string, stage: string): string {
+function addStage(query: string, stage: string): string {
   const { end } = parse(query);
   return splice(query, { from: end, to: end }, ` ${stage}`);
 }
@@ -115,18 +125,33 @@ function plainText(regex: string): string {
 }
 
 function addFilter(query: string, { name, value, sources, excludes }: Filter): string {
+  // `| offset="5"` is a syntax error, so such a field is copied first.
+  const label = KEYWORD.test(name) ? `${name}_` : name;
   const matcher =
     new TextEncoder().encode(value).length < CUT_VALUE_BYTES
-      ? `${name}${excludes ? "!=" : "="}${quote(value)}`
-      : `${name}${excludes ? "!~" : "=~"}${quote(`(?s)${escapeRegex(value)}.*`)}`;
-  if (sources.length === 1 && sources[0] === "stream") return addMatcher(query, matcher);
-  let changed = query;
-  for (const format of ["json", "logfmt"] as const) {
-    const isParser = ({ from, to }: Place) => changed.slice(from + 1, to).trim() === format;
-    if (sources.includes(format) && !parse(changed).stages.some(isParser))
-      changed = addStage(changed, `| ${format}`);
-  }
-  return addStage(changed, `| ${matcher}`);
+      ? `${label}${excludes ? "!=" : "="}${quote(value)}`
+      : `${label}${excludes ? "!~" : "=~"}${quote(`(?s)${escapeRegex(value)}.*`)}`;
+  if (label === name && sources.length === 1 && sources[0] === "stream") return addMatcher(query, matcher);
+
+  // A field of the stored row is filtered before any stage changes that row.
+  const { selector, stages, end } = parse(query);
+  const count = sources.includes("stage") ? -1 : stages.findIndex((stage) => isRewriting(query, stage));
+  const before = count < 0 ? stages : stages.slice(0, count);
+  const present = before.map(({ from, to }) => query.slice(from + 1, to).trim());
+  const added: string[] = ["json", "logfmt"].filter(
+    (format) => sources.some((source) => source === format) && !present.includes(format),
+  );
+  if (label !== name) added.push(`label_format ${label}="{{.${name}}}"`);
+  const place = count < 0 ? end : (before.at(-1) ?? selector).to;
+  return splice(
+    query,
+    { from: place, to: place },
+    [...added, matcher].map((stage) => ` | ${stage}`).join(""),
+  );
+}
+
+function isRewriting(query: string, { from, to }: Place): boolean {
+  return /^\|\s*(line_format|label_format|keep|drop|unpack|decolorize)\b/.test(query.slice(from, to));
 }
 
 function addMatcher(query: string, matcher: string): string {

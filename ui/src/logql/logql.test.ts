@@ -5,15 +5,18 @@ import {
   innerLogQuery,
   type Source,
   searchedTexts,
-  toggleFilter,
   withAllValues,
+  withFilter,
 } from "./edit";
 import { findMistake } from "./mistake";
 import { ALL_SERVICES, kindOf, toQuery } from "./text";
 
 test.each<[string, string, Source[], string]>([
   [ALL_SERVICES, "service_name=shop", ["stream"], '{service_name="shop"}'],
-  ['{service_name="shop"}', "service_name=shop", ["stream"], ALL_SERVICES],
+  ['{service_name="shop"}', "service_name=shop", ["stream"], '{service_name="shop"}'],
+  ['{a="1"} | keep b | json', "id=7", ["json"], '{a="1"} | json | id="7" | keep b | json'],
+  ['{a="1"} | label_format id=a', "id=7", ["stage"], '{a="1"} | label_format id=a | id="7"'],
+  ['{a="1"}', "offset=7", ["json"], '{a="1"} | json | label_format offset_="{{.offset}}" | offset_="7"'],
   ['{service_name="shop"}', "service_name=bank", ["stream"], '{service_name="bank"}'],
   ['{a="1"}', "a!=1", ["stream"], '{service_name=~".+", a!="1"}'],
   ['{a="1", b!="2"} |= "x"', "b!=3", ["stream"], '{a="1", b!="2", b!="3"} |= "x"'],
@@ -26,7 +29,7 @@ test.each<[string, string, Source[], string]>([
   ['{a="1"}', 'm="} or `\n', ["metadata"], '{a="1"} | m="\\"} or `\\n"'],
 ])("in %s, a click on %s edits the query", (query, click, sources, expected) => {
   const [, name = "", not, value = ""] = /^(\w+)(!?)=(.*)$/s.exec(click) ?? [];
-  expect(toggleFilter(query, { name, value, sources, excludes: not === "!" })).toBe(expected);
+  expect(withFilter(query, { name, value, sources, excludes: not === "!" })).toBe(expected);
 });
 
 test("queries are combined, widened and counted", () => {

@@ -1,6 +1,6 @@
 // The page Alerts: each rule with its state, its history and its query.
 
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import { type Caller, now } from "../api/http";
 import { type Labels, rangeParameters, readRows } from "../api/logs";
 import { readTenant } from "../api/operations";
@@ -35,6 +35,11 @@ export function Alerts() {
   const rules = all
     .filter((rule) => idOf(rule).toLowerCase().includes(typed.toLowerCase()))
     .sort((a, b) => urgency(a) - urgency(b));
+  // The order stays while a rule is being read.
+  const order = useRef<string[]>([]);
+  if (!view.value.rule || order.current.length === 0) order.current = rules.map(idOf);
+  const places = new Map(order.current.map((id, place) => [id, place]));
+  rules.sort((a, b) => (places.get(idOf(a)) ?? places.size) - (places.get(idOf(b)) ?? places.size));
   const count = (state: AlertState) => all.filter((rule) => rule.state === state).length;
 
   if (result.data?.length === 0) {
@@ -171,19 +176,21 @@ async function readHistory(caller: Caller, rule: Rule) {
     rule_namespace: rule.namespace,
     rule_group: rule.group,
   });
-  const query = `${selector} | json alertname | alertname=${quote(rule.name)}`;
+  const query = `${selector} | json | __error__="" | alertname=${quote(rule.name)}`;
   const range = { start: now() - HISTORY_LENGTH, end: now() + SECOND };
   const { rows } = await readRows(caller, { query, ...rangeParameters(range), limit: LISTED });
   if (rows.length === 0 && !(await readTenant(caller)).rule_groups.alert_history) return null;
-  // Anybody who may push can write such lines.
-  return rows.map(({ time, line, cursor }) => {
-    const { to, value, labels } = JSON.parse(line);
+  return rows.map(({ time, cursor, parsed = {} }) => {
+    const labels = Object.entries(parsed).flatMap(([name, text]) =>
+      name.startsWith("labels_") ? [[name.slice(7), text]] : [],
+    );
+    const state = (parsed.to ?? "") as AlertState;
     return {
       cursor,
       time: millisOf(time),
-      state: String(to) as AlertState,
-      value: Number(value),
-      labels: labelsOf(labels ?? {}),
+      state,
+      value: Number(parsed.value),
+      labels: labelsOf(Object.fromEntries(labels)),
     };
   });
 }

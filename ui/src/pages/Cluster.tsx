@@ -15,7 +15,6 @@ import { age, Card, Cards, Confirm, Page, REFRESH_INTERVAL, Section, Table } fro
 import styles from "./Pages.module.css";
 
 const TONES: Record<string, string> = { ACTIVE: "good", JOINING: "info", LEAVING: "warning" };
-const ALL_ROLES = 7;
 
 export function Cluster() {
   const { data, error, isLoading, reload } = useResource(readCluster, [], { every: REFRESH_INTERVAL });
@@ -95,7 +94,7 @@ function MemberRow({ member, now, onChange }: { member: Member; now: number; onC
           <Forget name={name} id={ring.id} onChange={onChange} />
         )}
       </td>
-      <td>{roles.length === ALL_ROLES ? "all" : roles.join(", ")}</td>
+      <td>{roles.join(", ")}</td>
       <td>
         {ring && formatShare(ring.share)}
         {ring && <Meter share={ring.share} />}

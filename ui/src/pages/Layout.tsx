@@ -35,11 +35,14 @@ export function Section({ title, tools, children }: { title: string; tools?: Com
   );
 }
 
-/** A title that ends in `#` is above numbers. On a narrow screen, the table scrolls sideways. */
+/** A title that ends in `#` is above numbers. On a narrow screen, each cell has its title beside it. */
 export function Table({ name, titles, children }: { name: string; titles: string[] } & Children) {
+  const cellTitles = titles.map((title, index) => [
+    `--title-${index + 1}`,
+    JSON.stringify(title.replace("#", "")),
+  ]);
   return (
-    // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it
-    <figure class={styles.table} aria-label={name} tabIndex={0}>
+    <figure class={styles.table} style={Object.fromEntries(cellTitles)} aria-label={name}>
       <table>
         <thead>
           <tr>

@@ -23,7 +23,7 @@ export function Patterns() {
   return (
     <Notice title="This link has no valid time range">
       <p>{range}</p>
-      <RangePicker />
+      <RangePicker onChoose={run} />
     </Notice>
   );
 }
@@ -53,7 +53,7 @@ function PatternsOf({ range }: { range: Range }) {
           </option>
         ))}
       </select>
-      <RangePicker />
+      <RangePicker onChoose={run} />
       <Button kind="primary" onClick={() => run()}>
         Run
       </Button>
@@ -99,9 +99,10 @@ function TrendLine({ trend, selector }: { trend: Trend; selector: string }) {
   return (
     <li class={styles.trend} data-tone={toneOf(trend.level)}>
       <span>
+        {trend.isUnchecked && <strong title="Choose its service to find out">New?</strong>}
         {factor >= NOTABLE_RISE ? (
           <strong class={styles.notable}>
-            {trend.before === 0 ? "New" : `${formatShort(Math.round(factor))} times`}
+            {trend.before === 0 ? "New" : `${formatShort(Math.round(factor))}×`}
           </strong>
         ) : (
           trend.before !== undefined && <span class="muted">{formatChange(factor)}</span>

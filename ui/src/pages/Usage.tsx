@@ -1,6 +1,5 @@
 // The figures that tenants are billed by. Days and months are those of UTC.
 
-import { useState } from "preact/hooks";
 import { now } from "../api/http";
 import {
   readCostlyQueries,
@@ -16,6 +15,7 @@ import { Button } from "../parts/Button";
 import { Link, Meter } from "../parts/Parts";
 import { Problem, Warnings } from "../parts/Problem";
 import { useResource } from "../state/resource";
+import { adjust, view } from "../state/view";
 import { formatBytes, formatCount, plural } from "../time/format";
 import { HOUR, isoTime } from "../time/range";
 import { Card, Cards, Section, Table } from "./Layout";
@@ -24,25 +24,27 @@ import { PatternLink } from "./Patterns";
 import { mine } from "./trends";
 
 const GROUPS = { service: "Service", day: "Day", key: "Key", tenant: "Tenant" };
+const TENANT_GROUPS = ["service", "day", "key"] as const;
 const MONTHS = 13;
 /** The CSV file has all. */
 const LISTED_ROWS = 100;
 const TOP = 5;
 
 export function TenantUsage() {
-  const [by, setBy] = useState<UsageGroup>("service");
-  const { days, picker } = useMonth("Month");
-  const { data, error, isLoading, reload } = useResource(
+  const by = TENANT_GROUPS.find((group) => group === view.value.by) ?? "service";
+  const { days, picker } = chooseMonth("Month");
+  const { error, reload, ...result } = useResource(
     (caller) => readUsage(caller, { ...days, by }),
     [days, by],
   );
+  const data = result.isLoading ? undefined : result.data;
   const dropped = Object.entries(data?.total.dropped ?? {}).map(
     ([why, { bytes }]) => `${why}: ${formatBytes(bytes)}`,
   );
   const tools = (
     <>
-      {(["service", "day", "key"] as const).map((group) => (
-        <Button key={group} aria-pressed={group === by} onClick={() => setBy(group)}>
+      {TENANT_GROUPS.map((group) => (
+        <Button key={group} aria-pressed={group === by} onClick={() => adjust({ by: group })}>
           By {group}
         </Button>
       ))}
@@ -72,7 +74,7 @@ export function TenantUsage() {
             </Card>
           </Cards>
         )}
-        {data && !isLoading && <UsageTable report={data} by={by} />}
+        {data && <UsageTable report={data} by={by} />}
       </Section>
       <CostlyQueries days={days} />
       <NoisyPatterns />
@@ -81,11 +83,12 @@ export function TenantUsage() {
 }
 
 export function AllTenants() {
-  const { days, picker } = useMonth("Month of all tenants");
-  const { data, error, reload } = useResource(
+  const { days, picker } = chooseMonth("Month of all tenants");
+  const { error, reload, ...result } = useResource(
     (caller) => readUsageOfAll(caller, { ...days, by: "tenant" }),
     [days],
   );
+  const data = result.isLoading ? undefined : result.data;
   const tools = (
     <>
       {picker}
@@ -104,15 +107,20 @@ export function AllTenants() {
   );
 }
 
-function useMonth(label: string) {
-  const [back, setBack] = useState(0);
+function chooseMonth(label: string) {
   const today = new Date(now());
-  const day = (months: number, date: number) =>
-    isoTime(Date.UTC(today.getUTCFullYear(), today.getUTCMonth() - months, date)).slice(0, 10);
+  const day = (back: number, date: number) =>
+    isoTime(Date.UTC(today.getUTCFullYear(), today.getUTCMonth() - back, date)).slice(0, 10);
+  const months = Array.from({ length: MONTHS }, (_, back) => day(back, 1).slice(0, 7));
+  const back = Math.max(months.indexOf(view.value.month), 0);
   const picker = (
-    <select aria-label={label} onChange={(event) => setBack(event.currentTarget.selectedIndex)}>
-      {Array.from({ length: MONTHS }, (_, months) => (
-        <option key={day(months, 1)}>{day(months, 1).slice(0, 7)}</option>
+    <select
+      aria-label={label}
+      value={months[back]}
+      onChange={(event) => adjust({ month: event.currentTarget.value })}
+    >
+      {months.map((month) => (
+        <option key={month}>{month}</option>
       ))}
     </select>
   );

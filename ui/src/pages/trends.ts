@@ -2,6 +2,7 @@
 
 import type { Caller } from "../api/http";
 import { readMetricsAt, readPatterns } from "../api/logs";
+import { TONES, toneOf } from "../lines/summary";
 import { countQuery, quote } from "../logql/text";
 import { sum } from "../sum";
 import { buckets, DAY, type Range, SECOND, stepFor } from "../time/range";
@@ -22,6 +23,8 @@ export interface Trend {
   total: number;
   /** Its lines in the earlier range. Missing if they were not counted. */
   before?: number;
+  /** It looks new or much more frequent, but too many others did too. */
+  isUnchecked?: boolean;
 }
 
 export interface Trends {
@@ -56,15 +59,20 @@ export async function readTrends(caller: Caller, selector: string, range: Range)
   const doubtful = today.trends.filter(
     ({ total, before = 0 }) => hasEarlier && total >= NOTABLE_RISE * before,
   );
-  for (const trend of doubtful) trend.before = undefined;
+  for (const trend of doubtful) Object.assign(trend, { before: undefined, isUnchecked: true });
+  doubtful.sort((a, b) => TONES.indexOf(toneOf(a.level)) - TONES.indexOf(toneOf(b.level)));
   const unchecked = doubtful.slice(0, MAX_CHECKS);
   const check = async () => {
-    for (let trend = unchecked.shift(); trend; trend = unchecked.shift())
-      trend.before = await count(` |> ${quote(trend.pattern)}`);
+    for (let trend = unchecked.shift(); trend; trend = unchecked.shift()) {
+      Object.assign(trend, { before: await count(` |> ${quote(trend.pattern)}`), isUnchecked: false });
+    }
   };
   await Promise.all(Array.from({ length: CHECKS_AT_ONCE }, check));
 
-  const rank = (trend: Trend) => (rise(trend) >= NOTABLE_RISE ? Math.min(rise(trend), Number.MAX_VALUE) : 0);
+  const rank = (trend: Trend) =>
+    rise(trend) >= NOTABLE_RISE
+      ? Math.min(rise(trend), Number.MAX_VALUE)
+      : Number(trend.isUnchecked ?? false);
   const trends = today.trends.toSorted((a, b) => rank(b) - rank(a));
   return { trends, earlier, hasEarlier, warnings: [...today.warnings, ...yesterday.warnings] };
 }

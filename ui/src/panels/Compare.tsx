@@ -1,7 +1,8 @@
 // Ranks the values of fields that are more common in the range than before it.
 
+import { useMemo } from "preact/hooks";
 import { type FieldCounts, readFields } from "../api/logs";
-import type { Search } from "../explore/search";
+import { presentRange, type Search } from "../explore/search";
 import { shorten } from "../lines/summary";
 import type { Filter } from "../logql/edit";
 import { Button } from "../parts/Button";
@@ -29,12 +30,13 @@ interface Difference {
 }
 
 export function Compare({ search, onClose }: { search: Search; onClose(): void }) {
-  const { start, end } = search.range;
+  const range = useMemo(() => presentRange(search), [search]);
+  const { start, end } = range;
   const chosen = parseTime(view.value.baseline, 0) ?? start;
   const baseline = chosen < start ? chosen : Math.max(2 * start - end, 0);
   const counts = useResource(
     (caller) =>
-      readFields(caller, search.query, search.range, {
+      readFields(caller, search.query, range, {
         limit: VALUES_PER_FIELD,
         baseline_start: isoTime(baseline),
         baseline_end: isoTime(start),

@@ -133,7 +133,7 @@ function countLines(query: string, window: string, by: string, condition: Condit
 /** A comparison binds more tightly than `or`, and a comment would swallow it. */
 function enclosed(query: string): string {
   if (query.includes("#")) return `(${query}\n)`;
-  return /\)\s*(or|and|unless)\b/.test(query) ? `(${query})` : query;
+  return /\b(or|and|unless)\b/i.test(query) ? `(${query})` : query;
 }
 
 interface PreviewProps {

@@ -3,10 +3,10 @@
 import { useState } from "preact/hooks";
 import type { Caller } from "../api/http";
 import { type Row, readRows } from "../api/logs";
-import { columns, type Search, toggleColumn } from "../explore/search";
+import { columns, presentRange, type Search, toggleColumn } from "../explore/search";
 import { type Field, fieldsOf, isStructured } from "../lines/fields";
 import { levelOf, SHOWN_LENGTH, shorten, toneOf, visible } from "../lines/summary";
-import { searchedTexts } from "../logql/edit";
+import { rewritesRows, searchedTexts } from "../logql/edit";
 import { isIdField, searchId } from "../logql/text";
 import { Button } from "../parts/Button";
 import { Marked, markPattern } from "../parts/Marked";
@@ -39,12 +39,16 @@ export function Details({ search, row: listed, onClose }: { search: Search; row?
   );
   const known = isFromTail ? (stored.isLoading ? undefined : stored.data) : listed;
   const cursor = known?.cursor ?? view.value.row;
-  const surroundings = useSurroundings(search, cursor, known);
-  const row = known ?? listed ?? surroundings.data?.row;
+  // Filters and neighbours need the line and the labels as they are stored.
+  const isRewritten = rewritesRows(search.query);
+  const surroundings = useSurroundings(search, cursor, isRewritten ? undefined : known);
+  const fetched = surroundings.data?.cursor === cursor ? surroundings.data : undefined;
+  const original = fetched?.row && { ...fetched.row, parsed: known?.parsed };
+  const row = isRewritten && cursor ? original : (known ?? listed ?? original);
   const level = row ? levelOf(row) : "";
 
   function copyLink() {
-    const range = row ? including(search.range, row, 1) : search.range;
+    const range = row ? including(presentRange(search), row, 1) : presentRange(search);
     void copy(sharedLink(tenant.value, range, { row: cursor, panel: "" }), "a link to this line");
   }
 
@@ -73,7 +77,7 @@ export function Details({ search, row: listed, onClose }: { search: Search; row?
     <SidePanel name="Details" heading={heading} onClose={onClose}>
       <div class={styles.scroller}>
         <Problem error={stored.error} retry={stored.reload} />
-        {!row && surroundings.data && <p>This line has been deleted, has expired, or is hidden from you.</p>}
+        {!row && fetched && <p>This line has been deleted, has expired, or is hidden from you.</p>}
         {row && <Content key={cursor} row={row} search={search} />}
       </div>
       {cursor && <Surroundings {...surroundings} />}

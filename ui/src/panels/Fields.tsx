@@ -3,7 +3,7 @@
 import { signal } from "@preact/signals";
 import { useMemo, useState } from "preact/hooks";
 import { type CountedField, type Row, readFields } from "../api/logs";
-import { columns, type Search, toggleColumn } from "../explore/search";
+import { columns, presentRange, type Search, toggleColumn } from "../explore/search";
 import { fieldsOf } from "../lines/fields";
 import { shorten } from "../lines/summary";
 import { filterOn, type Source, withAllValues } from "../logql/edit";
@@ -11,9 +11,10 @@ import { Button, Icon } from "../parts/Button";
 import { Problem, Warnings } from "../parts/Problem";
 import { isNarrow } from "../state/preferences";
 import { useResource } from "../state/resource";
+import { tenant } from "../state/session";
 import { formatCount, formatShort, plural } from "../time/format";
 import styles from "./Fields.module.css";
-import { applyFilter } from "./filter";
+import { applyFilter, toggleFilter } from "./filter";
 
 /** Typing finds the others. */
 const LISTED_FIELDS = 200;
@@ -23,7 +24,10 @@ const FIRST_VALUES = 10;
 /** The most that the server returns. */
 const MAX_VALUES = 100;
 
-const openFields = signal(["service_name"]);
+const openFields = signal<string[]>([]);
+tenant.subscribe(() => {
+  openFields.value = ["service_name"];
+});
 
 /** The places in which the rows on the screen have each field. One filter must cover them all. */
 export const knownSources = new Map<string, Source[]>();
@@ -40,7 +44,7 @@ export function Fields({ search, sample, waits, onClose }: FieldsProps) {
   const [listedAllFor, setListedAllFor] = useState<Search>();
   const listsAll = listedAllFor === search;
   const all = useResource(
-    (caller) => readFields(caller, search.query, search.range, { limit: 1 }),
+    (caller) => readFields(caller, search.query, presentRange(search), { limit: 1 }),
     [search],
     {
       waits: !listsAll,
@@ -108,8 +112,8 @@ function listNames(sample: Row[], counted: CountedField[], showsRare: boolean): 
       knownSources.set(name, [...sources, source]);
   }
   for (const { name, sources } of counted) knownSources.set(name, sources);
-  // The histogram has the levels, and a field that repeats a label is noise.
-  const isListed = (name: string) => name !== "detected_level" && !/^(trace_id|level)_extracted$/.test(name);
+  // The histogram has the levels.
+  const isListed = (name: string) => name !== "detected_level";
   const isCommon = (name: string) => showsRare || (rows.get(name) ?? 0) >= sample.length * MIN_SHARE;
   return [...knownSources.keys()]
     .filter(isListed)
@@ -161,7 +165,7 @@ function Values({ name, search, waits }: { name: string; search: Search; waits: 
   // The other values stay in the list after one is chosen, so that one click switches between them.
   const query = useMemo(() => withAllValues(search.query, name), [search.query, name]);
   const counts = useResource(
-    (caller) => readFields(caller, query, search.range, { field: name, limit }),
+    (caller) => readFields(caller, query, presentRange(search), { field: name, limit }),
     [search, limit],
     { waits },
   );
@@ -207,7 +211,7 @@ function Value({ field: { name, sources }, value, rows, share, query }: ValuePro
         style={{ "--share": `${share * 100}%` }}
         title={`${text}: ${plural(rows, "line")}`}
         aria-pressed={isIncluded}
-        onClick={() => applyFilter({ name, value, sources, excludes: false })}
+        onClick={() => toggleFilter({ name, value, sources, excludes: false })}
       >
         <span class="cut grow">{text}</span> <span class="muted">{formatShort(rows)}</span>
       </button>

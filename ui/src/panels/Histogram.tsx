@@ -13,7 +13,7 @@ import { isNarrow, isUtc } from "../state/preferences";
 import type { Resource } from "../state/resource";
 import { view } from "../state/view";
 import { formatCount, formatSecond, formatShort, plural } from "../time/format";
-import { applyFilter } from "./filter";
+import { toggleFilter } from "./filter";
 import type { LevelCounts } from "./levelCounts";
 
 /** Applications can invent levels. These many fit beside the chart. */
@@ -77,7 +77,7 @@ function Level({ level, total }: { level: string; total: number }) {
       aria-pressed={filterOn(query.value, "detected_level", level) === "includes"}
       title={`${plural(total, "line")}. Click to show only ${name}, or with Alt to hide it`}
       onClick={({ altKey }) =>
-        applyFilter({ name: "detected_level", value: level, sources: ["metadata"], excludes: altKey })
+        toggleFilter({ name: "detected_level", value: level, sources: ["metadata"], excludes: altKey })
       }
     >
       <Badge tone={toneOf(level)}>

@@ -1,6 +1,6 @@
 // The result of a metric query, as lines, bars or a table.
 
-import { useMemo, useState } from "preact/hooks";
+import { useMemo } from "preact/hooks";
 import { type Metrics, readMetricsAt } from "../api/logs";
 import { Chart } from "../chart/chart";
 import type { ChartSeries } from "../chart/draw";
@@ -47,7 +47,7 @@ export function Metric({ search }: { search: Search }) {
               {text}
             </Button>
           ))}
-          <span class="grow muted">
+          <span class="grow cut muted">
             {isTable
               ? `At ${formatSecond(range.end, isUtc.value)}`
               : `A point every ${formatDuration(metricStep(range))}`}
@@ -73,7 +73,7 @@ export function Metric({ search }: { search: Search }) {
 }
 
 function Curves({ graph, isBars }: { graph: Graph; isBars: boolean }) {
-  const [chosen, setChosen] = useState("");
+  const chosen = view.value.series;
   const drawn = useMemo(() => {
     const alone = graph.series.filter(({ name }) => name === chosen);
     return alone.length > 0 ? alone : graph.series.slice(0, DRAWN_SERIES);
@@ -90,7 +90,7 @@ function Curves({ graph, isBars }: { graph: Graph; isBars: boolean }) {
           onSelect={(part) => zoomTo(part, graph.range)}
         />
       </div>
-      <table>
+      <table class={styles.curves}>
         <thead>
           <tr>
             <th>
@@ -113,7 +113,7 @@ function Curves({ graph, isBars }: { graph: Graph; isBars: boolean }) {
                   type="button"
                   aria-pressed={series.name === chosen}
                   title="Draw only this series"
-                  onClick={() => setChosen(series.name === chosen ? "" : series.name)}
+                  onClick={() => adjust({ series: series.name === chosen ? "" : series.name })}
                 >
                   <Badge colour={drawn.includes(series) ? series.colour : "var(--divider)"}>
                     <code>{series.name}</code>
@@ -162,7 +162,7 @@ function Values({ metrics }: { metrics: Metrics }) {
           <tr key={JSON.stringify(labels)}>
             {names.map((name) => (
               <td key={name}>
-                <code>{shorten(labels[name] ?? "", 400)}</code>
+                <code>{shorten(Object.hasOwn(labels, name) ? String(labels[name]) : "", 400)}</code>
               </td>
             ))}
             <td class="number">{formatValue(value)}</td>

@@ -4,7 +4,8 @@ import { signal } from "@preact/signals";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { type Row, readContext } from "../api/logs";
 import type { Search } from "../explore/search";
-import { levelOf, summarize, toneOf } from "../lines/summary";
+import { ROW_HEIGHT } from "../explore/useVirtualRows";
+import { levelOf, shorten, summarize, toneOf } from "../lines/summary";
 import { selectorText } from "../logql/edit";
 import { ALL_SERVICES, selectorOf } from "../logql/text";
 import { Button } from "../parts/Button";
@@ -23,15 +24,18 @@ const SCOPES = { stream: "of this stream", service: "of this service", all: "of 
 const scope = signal<keyof typeof SCOPES>("stream");
 const isTall = signal(false);
 
-/** Without `row`, its stream must be one of the search, or of the row before. */
+/** Without `row`, it looks for the row in the streams of the search, and then in all services. */
 export function useSurroundings(search: Search, cursor: string, row?: Row) {
   const [size, setSize] = useState({ cursor, step: 0 });
   const step = size.cursor === cursor ? size.step : 0;
   const count = COUNTS[step] ?? 0;
   const context = useResource(
     async (caller) => {
-      const read = (query: string, streams: string, count: number) =>
-        readContext(caller, { query, cursor, streams, before: count, after: count });
+      const read = async (query: string, streams: string, count: number) => ({
+        cursor,
+        query,
+        ...(await readContext(caller, { query, cursor, streams, before: count, after: count })),
+      });
       const own =
         row ??
         (await read(selectorText(search.query), "own", 0)).row ??
@@ -58,11 +62,16 @@ export function Surroundings({
   more,
 }: ReturnType<typeof useSurroundings>) {
   const list = useRef<HTMLUListElement>(null);
+  const middleTop = useRef(0);
+  const top = () => list.current?.querySelector<HTMLElement>("[aria-current]")?.offsetTop ?? 0;
+  // More lines leave those on the screen where they are.
   useLayoutEffect(() => {
-    const middle = list.current?.querySelector<HTMLElement>("[aria-current]");
-    if (middle && list.current)
-      list.current.scrollTop = middle.offsetTop - (list.current.clientHeight - 24) / 2;
-  }, [data, isTall.value]);
+    list.current?.scrollBy(0, top() - middleTop.current);
+    middleTop.current = top();
+  }, [data]);
+  useLayoutEffect(() => {
+    if (list.current) list.current.scrollTop = top() - (list.current.clientHeight - ROW_HEIGHT) / 2;
+  }, [data?.cursor, data?.query, isTall.value]);
 
   const moreButton = (rows: Row[]) =>
     more &&
@@ -133,8 +142,8 @@ function Neighbour({ row, isMiddle }: { row: Row; isMiddle: boolean }) {
         onClick={() => adjust({ row: row.cursor })}
       >
         <span class="muted">{formatTime(millisOf(row.time), isUtc.value).slice(11)} </span>
-        {(tone === "error" || tone === "warning") && <span class="toned">{levelOf(row)} </span>}
-        {scope.value === "all" && <span class="muted">{row.labels.service_name} </span>}
+        {(tone === "error" || tone === "warning") && <span class="toned">{shorten(levelOf(row), 20)} </span>}
+        {scope.value === "all" && <span class="muted">{shorten(row.labels.service_name ?? "", 40)} </span>}
         {message} <span class="muted">{rest}</span>
       </button>
     </li>

@@ -25,7 +25,7 @@ const ICONS = {
   wrap: "M2.5 4h11M2.5 8h9a2 2 0 0 1 0 4h-4M9 10.5L7.5 12 9 13.5M2.5 12h2",
 };
 
-export type IconName = keyof typeof ICONS;
+type IconName = keyof typeof ICONS;
 
 export type ButtonProps = ComponentProps<"button"> & {
   kind?: "primary" | "quiet";

@@ -37,7 +37,7 @@ export function Notice({ title, children }: { title: string } & Children) {
   );
 }
 
-export function Labelled({ label, children }: { label: string } & Children) {
+function Labelled({ label, children }: { label: string } & Children) {
   return (
     // biome-ignore lint/a11y/noLabelWithoutControl: the control is the child
     <label class={styles.labelled}>
@@ -55,7 +55,6 @@ interface TextFieldProps {
   placeholder?: string;
   autocomplete?: string;
   required?: boolean;
-  list?: string;
 }
 
 export function TextField({ label, onChange, type = "text", ...rest }: TextFieldProps) {

@@ -1,9 +1,9 @@
 import { useState } from "preact/hooks";
 import { now } from "../api/http";
-import { isUtc } from "../state/preferences";
-import { absolute, go, rangeOrProblem, run, view } from "../state/view";
-import { formatDuration, formatSecond, formatSpan } from "../time/format";
-import { durationText, isoTime, parseDuration, parseRange, parseTime, type Range } from "../time/range";
+import { isNarrow, isUtc } from "../state/preferences";
+import { absolute, go, rangeOrProblem, type View, view } from "../state/view";
+import { formatSecond, formatSpan, plural } from "../time/format";
+import { durationText, isoTime, parseRange, parseTime, type Range, SECOND } from "../time/range";
 import { Button } from "./Button";
 import { closeMenu, Menu, MenuItem } from "./Menu";
 import { TextField } from "./Parts";
@@ -12,7 +12,11 @@ import { useShortcuts } from "./shortcuts";
 
 export const PRESETS = ["5m", "15m", "1h", "6h", "24h", "7d", "30d"];
 
-export function RangePicker() {
+interface RangePickerProps {
+  onChoose(change: Partial<View>): void;
+}
+
+export function RangePicker({ onChoose }: RangePickerProps) {
   const range = rangeOrProblem.value;
   const onRange = (change: (range: Range) => void) =>
     typeof range === "string" ? undefined : () => change(range);
@@ -23,33 +27,44 @@ export function RangePicker() {
     "-": onRange(zoomOut),
     "+": onRange(zoomIn),
   });
-  const text = <span class="cut">{describeRange()}</span>;
+  const text = (
+    <span class="cut">
+      {isNarrow.value ? describeRange().replace(/^(Last |\d{4}-)/, "") : describeRange()}
+    </span>
+  );
   return (
-    <Menu id="range" class={styles.opener} icon="clock" text={text} title="Time range (t)">
+    <Menu
+      id="range"
+      class={styles.opener}
+      icon={isNarrow.value ? undefined : "clock"}
+      text={text}
+      title="Time range (t)"
+    >
       <div class={styles.picker}>
         <div>
           {PRESETS.map((preset) => (
             <MenuItem
               key={preset}
               isChosen={view.value.from === `now-${preset}` && view.value.to === "now"}
-              onClick={() => run({ from: `now-${preset}`, to: "now" })}
+              onClick={() => onChoose({ from: `now-${preset}`, to: "now" })}
             >
               {describePreset(preset)}
             </MenuItem>
           ))}
         </div>
-        <RangeForm />
+        <RangeForm onChoose={onChoose} />
       </div>
     </Menu>
   );
 }
 
 export function describePreset(preset: string): string {
-  const text = formatDuration(parseDuration(preset) ?? 0);
-  return `Last ${text === "1 day" ? "24 hours" : text.replace(/^1 /, "")}`;
+  const [, count = "", unit = ""] = /^(\d+)([smhdw])$/.exec(preset) ?? [];
+  const noun = { s: "second", m: "minute", h: "hour", d: "day", w: "week" }[unit];
+  return `Last ${noun ? plural(Number(count), noun).replace(/^1 /, "") : preset}`;
 }
 
-export function describeRange(): string {
+function describeRange(): string {
   const { from, to } = view.value;
   const range = rangeOrProblem.value;
   if (typeof range === "string") return "Invalid range";
@@ -60,7 +75,8 @@ export function describeRange(): string {
 /** Doubles the range around its middle, but not into the future. */
 export function zoomOut({ start, end }: Range) {
   const half = Math.ceil((end - start) / 2);
-  if (view.value.to === "now") go({ from: `now-${durationText(Math.ceil(half / 250) * 1000)}` });
+  if (view.value.to === "now")
+    go({ from: `now-${durationText(2 * Math.ceil((end - start) / SECOND) * SECOND)}` });
   else go(absolute({ start: Math.max(start - half, 0), end: Math.max(end, Math.min(end + half, now())) }));
 }
 
@@ -80,7 +96,7 @@ function shift({ start, end }: Range, direction: number) {
   go({ ...absolute({ start: start + step, end: end + step }), live: "" });
 }
 
-function RangeForm() {
+function RangeForm({ onChoose }: RangePickerProps) {
   const [from, setFrom] = useState(editable(view.value.from));
   const [to, setTo] = useState(editable(view.value.to));
   const [problem, setProblem] = useState("");
@@ -93,7 +109,7 @@ function RangeForm() {
     const kept = (text: string, time: number) =>
       text.trim().startsWith("now") ? text.trim() : isoTime(time);
     closeMenu(event);
-    run({ from: kept(from, range.start), to: kept(to, range.end), live: "" });
+    onChoose({ from: kept(from, range.start), to: kept(to, range.end), live: "" });
   }
 
   return (

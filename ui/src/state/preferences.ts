@@ -18,6 +18,7 @@ export const detailsWidth = stored("details-width", 420);
 export const savedQueries = stored<SavedQuery[]>("saved", []);
 /** Newest first. The name of an entry is its time. */
 export const queryHistory = stored<SavedQuery[]>("history", []);
+export const historyOwner = stored("history-owner", "");
 
 export const isNarrow = mediaQuery("(width < 900px)");
 const prefersDark = mediaQuery("(prefers-color-scheme: dark)");

@@ -26,7 +26,7 @@ export function useResource<T>(
   { waits = false, every }: Options = {},
 ): Resource<T> {
   const [attempt, setAttempt] = useState(0);
-  const [result, setResult] = useState<{ key?: string; data?: T; error?: unknown }>({});
+  const [result, setResult] = useState<{ key?: string; attempt?: number; data?: T; error?: unknown }>({});
   const key = JSON.stringify([tenant.value, inputs]);
   const reload = () => setAttempt((count) => count + 1);
   const finished = useRef("");
@@ -38,7 +38,8 @@ export function useResource<T>(
     const finish = (outcome: { data?: T; error?: unknown }) => {
       if (controller.signal.aborted) return;
       finished.current = request;
-      setResult({ key, ...outcome });
+      // A failed repetition keeps what is on the screen.
+      setResult((old) => ({ key, attempt, data: old.key === key ? old.data : undefined, ...outcome }));
     };
     load({ tenant: tenant.peek(), signal: controller.signal }).then(
       (data) => finish({ data }),
@@ -57,7 +58,9 @@ export function useResource<T>(
     return () => clearInterval(timer);
   }, [result, every]);
 
-  const isCurrent = result.key === key;
+  // Trying again counts as loading, but a regular repetition does not.
+  const isRetrying = result.error !== undefined && result.attempt !== attempt && !every;
+  const isCurrent = result.key === key && !isRetrying;
   useReconnect(isCurrent && result.error !== undefined, reload);
   return { data: result.data, error: isCurrent ? result.error : undefined, isLoading: !isCurrent, reload };
 }

@@ -1,9 +1,9 @@
 // The caller: who is signed in, which tenant they look at, and what they may use.
 
 import { computed, signal } from "@preact/signals";
-import { ApiError, getJson, isOnline, rejections, request } from "../api/http";
-import { queryHistory } from "./preferences";
-import { view } from "./view";
+import { ApiError, getJson, isOnline, now, rejections, request } from "../api/http";
+import { historyOwner, queryHistory } from "./preferences";
+import { adjust, runTime, view } from "./view";
 
 export type Role = "read" | "write" | "rules" | "delete" | "monitor" | "admin";
 
@@ -58,8 +58,8 @@ export async function loadSession() {
   isLoading = true;
   try {
     const caller = await getJson<Principal>("larch/api/v1/whoami", {});
+    if (!principal.peek()) begin(caller);
     session.value = { state: "signed in", principal: caller };
-    if (caller.multi_tenant) void loadTenants();
   } catch (error) {
     if (error instanceof ApiError && error.status === 401) session.value = { state: "signed out" };
     else if (!principal.peek()) session.value = { state: "failed", error };
@@ -67,14 +67,25 @@ export async function loadSession() {
   isLoading = false;
 }
 
+function begin(caller: Principal) {
+  // Only now is the server's time known.
+  runTime.value = now();
+  // Queries can hold names and ids that the next user of this browser must not see.
+  if (historyOwner.value !== caller.name) queryHistory.value = [];
+  historyOwner.value = caller.name;
+  tenants.value = undefined;
+  if (caller.multi_tenant) void loadTenants();
+}
+
 /** Without the list, the user can still type a name. */
 export async function loadTenants() {
-  const unknown = { tenants: [], any: true };
-  tenants.value = await getJson<typeof tenants.value>("larch/api/v1/tenants", {}).catch(() => unknown);
+  // A longer list must not change the tenant on the screen.
+  if (tenants.value && tenant.value) adjust({ tenant: tenant.value, row: view.value.row });
+  const known = tenants.value ?? { tenants: [], any: true };
+  tenants.value = await getJson<typeof known>("larch/api/v1/tenants", {}).catch(() => known);
 }
 
 export async function signOut() {
-  // Queries can hold names and ids that the next user of this browser must not see.
   queryHistory.value = [];
   await request("logout", { method: "POST" });
   location.assign("./");

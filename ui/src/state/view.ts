@@ -24,6 +24,11 @@ const DEFAULTS = {
   baseline: "",
   /** `lines`, `bars` or `table`, for a metric query. */
   chart: "lines",
+  /** The name of the only series that the chart draws. */
+  series: "",
+  /** The month of the page Tenants, as `2026-11`, and how its usage is grouped. */
+  month: "",
+  by: "service",
   /** The selected service of the page Patterns. */
   service: "",
   /** The open rule of the page Alerts. */
