@@ -18,11 +18,11 @@ type Emit<'e> = dyn FnMut(Row<'_>) + 'e;
 #[derive(Debug)]
 pub struct Runner {
     entry: Entry,
-    state: State,
+    stages: Stages,
 }
 
 #[derive(Debug)]
-struct State {
+struct Stages {
     pipeline: Arc<Pipeline>,
     /// One for each step.
     memories: Vec<Memory>,
@@ -43,7 +43,7 @@ struct SortedMetadata {
 
 impl Runner {
     pub fn new(pipeline: &Arc<Pipeline>) -> Self {
-        let state = State {
+        let stages = Stages {
             pipeline: Arc::clone(pipeline),
             memories: pipeline.steps.iter().map(|_| Memory::default()).collect(),
             orphans: Vec::new(),
@@ -51,7 +51,7 @@ impl Runner {
             metadata: SortedMetadata::default(),
             trace: None,
         };
-        Self { entry: Entry::empty(Stream::new(Labels::default())), state }
+        Self { entry: Entry::empty(Stream::new(Labels::default())), stages }
     }
 
     /// Continues from the result of [`Runner::save`]. The pipeline may have changed since.
@@ -60,8 +60,8 @@ impl Runner {
         for stage in saved::decode(saved)? {
             let mut namesakes = pipeline.steps.iter().enumerate().filter(|(_, step)| step.name == stage.name);
             match namesakes.nth(stage.ordinal) {
-                Some((index, _)) => runner.state.memories[index] = stage.memory,
-                None => runner.state.orphans.extend(stage.memory.held),
+                Some((index, _)) => runner.stages.memories[index] = stage.memory,
+                None => runner.stages.orphans.extend(stage.memory.held),
             }
         }
         Ok(runner)
@@ -69,7 +69,7 @@ impl Runner {
 
     /// All state, including the lines that are held. It is empty if there is none.
     pub fn save(&self) -> Vec<u8> {
-        let State { pipeline, memories, orphans, .. } = &self.state;
+        let Stages { pipeline, memories, orphans, .. } = &self.stages;
         let mut out = Vec::new();
         for (index, memory) in memories.iter().enumerate().filter(|(_, memory)| !memory.is_empty()) {
             let name = &pipeline.steps[index].name;
@@ -84,26 +84,26 @@ impl Runner {
 
     /// Emits the entries that this line completes.
     pub fn push(&mut self, line: Line<'_>, emit: &mut Emit<'_>) {
-        self.state.run_orphans(emit);
+        self.stages.run_orphans(emit);
         self.entry.load(&line);
-        self.state.run(0, &mut self.entry, emit);
+        self.stages.run(0, &mut self.entry, emit);
     }
 
     /// The time at which [`Runner::expire`] will release an entry.
     pub fn deadline(&self) -> Option<Timestamp> {
-        if !self.state.orphans.is_empty() {
+        if !self.stages.orphans.is_empty() {
             return Some(Timestamp::EPOCH);
         }
-        self.state.held().map(|held| held.deadline).filter(|deadline| *deadline < Timestamp::MAX).min()
+        self.stages.held().map(|held| held.deadline).filter(|deadline| *deadline < Timestamp::MAX).min()
     }
 
     /// Releases the entries that have waited long enough for more lines. Time ends an entry nowhere else, so a replay must
     /// repeat this call.
     pub fn expire(&mut self, now: Timestamp, emit: &mut Emit<'_>) {
-        self.state.run_orphans(emit);
-        for index in 0..self.state.memories.len() {
-            self.state.memories[index].release(|held| held.deadline <= now);
-            self.state.run_released(index, emit);
+        self.stages.run_orphans(emit);
+        for index in 0..self.stages.memories.len() {
+            self.stages.memories[index].release(|held| held.deadline <= now);
+            self.stages.run_released(index, emit);
         }
     }
 
@@ -114,26 +114,26 @@ impl Runner {
 
     /// The smallest position of a line that is held.
     pub fn held_from(&self) -> Option<u64> {
-        self.state.held().chain(&self.state.orphans).map(|held| held.entry.position).min()
+        self.stages.held().chain(&self.stages.orphans).map(|held| held.entry.position).min()
     }
 
     /// The time before which a `limit` stage wants no more lines.
     pub fn paused_until(&self) -> Option<Timestamp> {
-        self.state.scratch.paused_until
+        self.stages.scratch.paused_until
     }
 
     /// From now on, records the effect of each stage for [`Runner::take_trace`].
     pub fn start_tracing(&mut self) {
-        self.state.trace = Some(Vec::new());
+        self.stages.trace = Some(Vec::new());
     }
 
     /// Texts such as `json: extracted level = "warn"`, since the last call.
     pub fn take_trace(&mut self) -> Vec<String> {
-        self.state.trace.as_mut().map(std::mem::take).unwrap_or_default()
+        self.stages.trace.as_mut().map(std::mem::take).unwrap_or_default()
     }
 }
 
-impl State {
+impl Stages {
     fn held(&self) -> impl Iterator<Item = &Held> {
         self.memories.iter().flat_map(|memory| &memory.held)
     }

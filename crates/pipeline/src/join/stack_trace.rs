@@ -28,7 +28,7 @@ const MAX_UNDECIDED: usize = 8;
 
 /// The kind of the last line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum State {
+enum LineKind {
     /// A log line about an error.
     Message,
     /// The name of an exception in Java or Node.js.
@@ -47,22 +47,22 @@ enum State {
 }
 
 /// In the order of their saved numbers.
-const STATES: [State; 10] = [
-    State::Message,
-    State::Exception,
-    State::Frames,
-    State::Properties,
-    State::Location,
-    State::SourceLine,
-    State::Python,
-    State::PythonException,
-    State::PythonCause,
-    State::Go,
+const KINDS: [LineKind; 10] = [
+    LineKind::Message,
+    LineKind::Exception,
+    LineKind::Frames,
+    LineKind::Properties,
+    LineKind::Location,
+    LineKind::SourceLine,
+    LineKind::Python,
+    LineKind::PythonException,
+    LineKind::PythonCause,
+    LineKind::Go,
 ];
 
 enum Verdict {
-    Continues(State),
-    Undecided(State),
+    Continues(LineKind),
+    Undecided(LineKind),
     Ends,
 }
 
@@ -105,7 +105,7 @@ impl StackTraces {
     }
 
     /// Appends the undecided lines and this one to the trace. Returns false if it would be too long.
-    fn append(&self, memory: &mut Memory, first: usize, entry: &Entry, state: State) -> bool {
+    fn append(&self, memory: &mut Memory, first: usize, entry: &Entry, kind: LineKind) -> bool {
         let key = memory.held[first].key;
         let bytes: usize =
             memory.held.iter().filter(|held| held.key == key).map(|held| held.entry.text.len() + 1).sum();
@@ -118,7 +118,7 @@ impl StackTraces {
             trace.append_line(&held.entry.text);
         }
         trace.append_line(&entry.text);
-        trace.state = state as u8;
+        trace.state = kind as u8;
         trace.deadline = entry.now.plus(MAX_WAIT);
         true
     }
@@ -135,65 +135,67 @@ impl Stage for StackTraces {
         {
             let lines = memory.held.iter().filter(|held| held.key == key);
             let (count, last) = lines.fold((0, 0), |(count, _), held| (count + 1, held.state));
-            match STATES.get(usize::from(last)).map_or(Verdict::Ends, |state| judge(*state, &entry.text)) {
-                Verdict::Continues(state) if self.append(memory, first, entry, state) => return Flow::Held,
-                Verdict::Continues(state) => next = Some(state),
-                Verdict::Undecided(state) if count <= MAX_UNDECIDED => {
+            match KINDS.get(usize::from(last)).map_or(Verdict::Ends, |kind| judge(*kind, &entry.text)) {
+                Verdict::Continues(kind) if self.append(memory, first, entry, kind) => return Flow::Held,
+                Verdict::Continues(kind) => next = Some(kind),
+                Verdict::Undecided(kind) if count <= MAX_UNDECIDED => {
                     // They time out together, so that they stay in order.
                     for held in memory.held.iter_mut().filter(|held| held.key == key) {
                         held.deadline = deadline;
                     }
-                    return memory.hold(key, entry, deadline, state as u8);
+                    return memory.hold(key, entry, deadline, kind as u8);
                 }
                 Verdict::Undecided(_) | Verdict::Ends => {}
             }
             memory.release(|held| held.key == key);
         }
-        let Some(state) = next.or_else(|| start(&entry.text)) else { return Flow::Next };
+        let Some(kind) = next.or_else(|| start(&entry.text)) else { return Flow::Next };
         memory.make_room(MAX_HELD);
-        memory.hold(entry.labels_id(), entry, deadline, state as u8)
+        memory.hold(entry.labels_id(), entry, deadline, kind as u8)
     }
 }
 
 /// `None` if the line cannot start a trace.
-fn start(line: &[u8]) -> Option<State> {
+fn start(line: &[u8]) -> Option<LineKind> {
     match line.first()? {
         // JSON has its trace in a member.
         b'{' => None,
-        b' ' | b'\t' if SHAPES.frame.is_match(line) => Some(State::Frames),
-        b'/' | b'f' | b'n' if SHAPES.location.is_match(line) => Some(State::Location),
-        _ if line.starts_with(b"goroutine ") && SHAPES.go_line.is_match(line) => Some(State::Go),
+        b' ' | b'\t' if SHAPES.frame.is_match(line) => Some(LineKind::Frames),
+        b'/' | b'f' | b'n' if SHAPES.location.is_match(line) => Some(LineKind::Location),
+        _ if line.starts_with(b"goroutine ") && SHAPES.go_line.is_match(line) => Some(LineKind::Go),
         _ if !SHAPES.alarm.is_match(line) => None,
-        _ if is_traceback(line) => Some(State::Python),
-        _ if SHAPES.go_start.is_match(line) => Some(State::Go),
-        _ if SHAPES.exception.is_match(line) => Some(State::Exception),
-        _ => Some(State::Message),
+        _ if is_traceback(line) => Some(LineKind::Python),
+        _ if SHAPES.go_start.is_match(line) => Some(LineKind::Go),
+        _ if SHAPES.exception.is_match(line) => Some(LineKind::Exception),
+        _ => Some(LineKind::Message),
     }
 }
 
-fn judge(state: State, line: &[u8]) -> Verdict {
+fn judge(kind: LineKind, line: &[u8]) -> Verdict {
     use Verdict::{Continues, Undecided};
     let is_indented = matches!(line.first(), Some(b' ' | b'\t'));
-    match state {
-        _ if line.trim_ascii().is_empty() => Undecided(state),
-        State::Message | State::Exception | State::Frames if SHAPES.frame.is_match(line) => {
-            Continues(if line.ends_with(b" {") { State::Properties } else { State::Frames })
+    match kind {
+        _ if line.trim_ascii().is_empty() => Undecided(kind),
+        LineKind::Message | LineKind::Exception | LineKind::Frames if SHAPES.frame.is_match(line) => {
+            Continues(if line.ends_with(b" {") { LineKind::Properties } else { LineKind::Frames })
         }
-        State::Message | State::PythonCause if line.starts_with(b"Traceback") && is_traceback(line) => {
-            Continues(State::Python)
+        LineKind::Message | LineKind::PythonCause if line.starts_with(b"Traceback") && is_traceback(line) => {
+            Continues(LineKind::Python)
         }
-        State::Message if SHAPES.exception.is_match(line) => Undecided(State::Exception),
-        State::Frames if line.starts_with(b"Node.js v") => Continues(State::Frames),
-        State::Exception | State::Frames if is_indented => Undecided(state),
-        State::Properties if is_indented => Continues(State::Properties),
-        State::Properties if line == b"}" => Continues(State::Frames),
-        State::Location => Undecided(State::SourceLine),
-        State::SourceLine if line.trim_ascii().iter().all(|byte| *byte == b'^') => Continues(State::Message),
-        State::Python if is_indented => Continues(State::Python),
-        State::Python if SHAPES.python_exception.is_match(line) => Continues(State::PythonException),
-        State::PythonException if is_python_cause(line) => Continues(State::PythonCause),
-        State::Go if SHAPES.go_line.is_match(line) => Continues(State::Go),
-        State::Go if SHAPES.go_call.is_match(line) => Undecided(State::Go),
+        LineKind::Message if SHAPES.exception.is_match(line) => Undecided(LineKind::Exception),
+        LineKind::Frames if line.starts_with(b"Node.js v") => Continues(LineKind::Frames),
+        LineKind::Exception | LineKind::Frames if is_indented => Undecided(kind),
+        LineKind::Properties if is_indented => Continues(LineKind::Properties),
+        LineKind::Properties if line == b"}" => Continues(LineKind::Frames),
+        LineKind::Location => Undecided(LineKind::SourceLine),
+        LineKind::SourceLine if line.trim_ascii().iter().all(|byte| *byte == b'^') => {
+            Continues(LineKind::Message)
+        }
+        LineKind::Python if is_indented => Continues(LineKind::Python),
+        LineKind::Python if SHAPES.python_exception.is_match(line) => Continues(LineKind::PythonException),
+        LineKind::PythonException if is_python_cause(line) => Continues(LineKind::PythonCause),
+        LineKind::Go if SHAPES.go_line.is_match(line) => Continues(LineKind::Go),
+        LineKind::Go if SHAPES.go_call.is_match(line) => Undecided(LineKind::Go),
         _ => Verdict::Ends,
     }
 }
