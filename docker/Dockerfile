@@ -1,4 +1,4 @@
-# One image for all roles. `cargo xtask image` compiles Larch and fills the build context, so this build needs no network:
+# One image for all roles and the agent. `cargo xtask image` compiles Larch and fills the build context, so this build needs no network:
 #
 #   docker build -t larch:VERSION -f docker/Dockerfile target/image
 FROM scratch

@@ -1,4 +1,4 @@
-# Larch with Grafana, Prometheus, and a collector that reads the logs of all containers of this machine:
+# Larch with Grafana, Prometheus, and the agent, which reads the logs of all containers of this machine:
 #
 #   cargo xtask image
 #   docker compose -f docker/compose.yaml up
@@ -37,17 +37,20 @@ services:
       - prometheus:/prometheus
     restart: unless-stopped
 
-  collector:
-    image: grafana/alloy:v1.10.0
-    command: run --storage.path=/var/lib/alloy/data /etc/alloy/config.alloy
+  agent:
+    image: ${LARCH_IMAGE:-larch:0.1.0}
+    entrypoint: [larch-agent, --docker, --url=http://larch:3100, --state-dir=/var/lib/larch-agent, --listen=0.0.0.0:9080]
+    user: "0" # owns Docker's socket
     volumes:
-      - ./collector.alloy:/etc/alloy/config.alloy:ro
       - /var/run/docker.sock:/var/run/docker.sock:ro
-      - collector:/var/lib/alloy/data
+      - agent:/var/lib/larch-agent
+    read_only: true
+    cap_drop: [ALL]
+    healthcheck: { disable: true } # that of the image asks a server
     restart: unless-stopped
 
 volumes:
   larch:
   grafana:
   prometheus:
-  collector:
+  agent:

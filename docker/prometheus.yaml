@@ -4,3 +4,5 @@ rule_files: [larch.yaml]
 scrape_configs:
   - job_name: larch
     static_configs: [{ targets: ["larch:3100"] }]
+  - job_name: larch-agent
+    static_configs: [{ targets: ["agent:9080"] }]

@@ -37,6 +37,41 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 automountServiceAccountToken: false
 ---
+# Source: larch/templates/agent.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: larch-agent
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch-agent
+    app.kubernetes.io/version: 0.1.0
+---
+# Source: larch/templates/agent.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: larch-agent-config
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch-agent
+    app.kubernetes.io/version: 0.1.0
+data:
+  config.yaml: |
+    clients:
+    - external_labels:
+        cluster: dev
+      name: larch
+      url: http://larch.larch:3100/loki/api/v1/push
+    server:
+      health_check_target: false
+      http_listen_address: 0.0.0.0
+      http_listen_port: 9080
+---
 # Source: larch/templates/config.yaml
 apiVersion: v1
 kind: ConfigMap
@@ -94,6 +129,31 @@ metadata:
 data:
   overrides.yaml: |
     overrides: {}
+---
+# Source: larch/templates/agent.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: larch-larch-agent
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+rules: [{ apiGroups: [""], resources: [pods], verbs: [get, list, watch] }]
+---
+# Source: larch/templates/agent.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: larch-larch-agent
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: larch-larch-agent }
+subjects: [{ kind: ServiceAccount, name: larch-agent, namespace: larch }]
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
@@ -298,6 +358,106 @@ spec:
     app.kubernetes.io/instance: larch
     larch/gossip: "true"
   ports: [{ name: gossip, port: 7946, protocol: UDP }]
+---
+# Source: larch/templates/agent.yaml
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: larch-agent
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch-agent
+    app.kubernetes.io/version: 0.1.0
+spec:
+  selector:
+    matchLabels:
+      app.kubernetes.io/instance: larch
+      app.kubernetes.io/name: larch-agent
+  updateStrategy: { rollingUpdate: { maxUnavailable: 10% } }
+  template:
+    metadata:
+      annotations:
+        larch/config: ab694f9e4d
+      labels:
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch-agent
+        app.kubernetes.io/version: 0.1.0
+    spec:
+      containers:
+      - args:
+        - --config.file=/etc/larch-agent/config.yaml
+        - --state-dir=/var/lib/larch-agent
+        - --kubernetes
+        command:
+        - larch-agent
+        env:
+        - name: HOSTNAME
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        image: ghcr.io/larch-db/larch:0.1.0
+        imagePullPolicy: IfNotPresent
+        name: agent
+        ports:
+        - containerPort: 9080
+          name: http-metrics
+        readinessProbe:
+          httpGet:
+            path: /ready
+            port: http-metrics
+          periodSeconds: 5
+        resources:
+          limits:
+            memory: 128Mi
+          requests:
+            cpu: 10m
+            memory: 32Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        volumeMounts:
+        - mountPath: /etc/larch-agent
+          name: config
+          readOnly: true
+        - mountPath: /var/lib/larch-agent
+          name: state
+        - mountPath: /var/log
+          name: host-0
+          readOnly: true
+        - mountPath: /var/lib/docker/containers
+          name: host-1
+          readOnly: true
+      enableServiceLinks: false
+      nodeSelector:
+        kubernetes.io/os: linux
+      securityContext:
+        runAsGroup: 0
+        runAsUser: 0
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: larch-agent
+      tolerations:
+      - operator: Exists
+      volumes:
+      - configMap:
+          name: larch-agent-config
+        name: config
+      - hostPath:
+          path: /var/lib/larch-agent/larch/larch
+          type: DirectoryOrCreate
+        name: state
+      - hostPath:
+          path: /var/log
+        name: host-0
+      - hostPath:
+          path: /var/lib/docker/containers
+        name: host-1
 ---
 # Source: larch/templates/guard.yaml
 apiVersion: apps/v1

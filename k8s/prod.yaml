@@ -3,6 +3,33 @@ apiVersion: v1
 kind: Namespace
 metadata: { name: larch }
 ---
+# Source: larch/templates/agent.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: larch-agent
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch-agent
+    app.kubernetes.io/version: 0.1.0
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/instance: larch
+      app.kubernetes.io/name: larch-agent
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{ port: 9080 }]
+      from:
+        - namespaceSelector:
+            matchLabels:
+              kubernetes.io/metadata.name: monitoring
+        - namespaceSelector:
+            matchLabels:
+              kubernetes.io/metadata.name: ingress
+---
 # Source: larch/templates/network.yaml
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -29,6 +56,12 @@ spec:
         - namespaceSelector:
             matchLabels:
               kubernetes.io/metadata.name: ingress
+    - ports: [{ port: 3100 }]
+      from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: larch-agent
+              app.kubernetes.io/instance: larch
     - ports: [{ port: 3100 }, { port: 9095 }, { port: 7946, protocol: UDP }]
       from:
         - podSelector:
@@ -154,6 +187,43 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 automountServiceAccountToken: false
 ---
+# Source: larch/templates/agent.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: larch-agent
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch-agent
+    app.kubernetes.io/version: 0.1.0
+---
+# Source: larch/templates/agent.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: larch-agent-config
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch-agent
+    app.kubernetes.io/version: 0.1.0
+data:
+  config.yaml: |
+    clients:
+    - bearer_token_file: /etc/larch-key/key
+      external_labels:
+        cluster: prod
+      name: larch
+      tenant_id: kubernetes
+      url: http://larch.larch:3100/loki/api/v1/push
+    server:
+      health_check_target: false
+      http_listen_address: 0.0.0.0
+      http_listen_port: 9080
+---
 # Source: larch/templates/config.yaml
 apiVersion: v1
 kind: ConfigMap
@@ -211,6 +281,31 @@ metadata:
 data:
   overrides.yaml: |
     overrides: {}
+---
+# Source: larch/templates/agent.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: larch-larch-agent
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+rules: [{ apiGroups: [""], resources: [pods], verbs: [get, list, watch] }]
+---
+# Source: larch/templates/agent.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: larch-larch-agent
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: larch-larch-agent }
+subjects: [{ kind: ServiceAccount, name: larch-agent, namespace: larch }]
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
@@ -415,6 +510,116 @@ spec:
     app.kubernetes.io/instance: larch
     larch/gossip: "true"
   ports: [{ name: gossip, port: 7946, protocol: UDP }]
+---
+# Source: larch/templates/agent.yaml
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: larch-agent
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch-agent
+    app.kubernetes.io/version: 0.1.0
+spec:
+  selector:
+    matchLabels:
+      app.kubernetes.io/instance: larch
+      app.kubernetes.io/name: larch-agent
+  updateStrategy: { rollingUpdate: { maxUnavailable: 10% } }
+  template:
+    metadata:
+      annotations:
+        larch/config: 5cafc4698f
+      labels:
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch-agent
+        app.kubernetes.io/version: 0.1.0
+    spec:
+      containers:
+      - args:
+        - --config.file=/etc/larch-agent/config.yaml
+        - --state-dir=/var/lib/larch-agent
+        - --kubernetes
+        command:
+        - larch-agent
+        env:
+        - name: HOSTNAME
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        image: ghcr.io/larch-db/larch:0.1.0
+        imagePullPolicy: IfNotPresent
+        name: agent
+        ports:
+        - containerPort: 9080
+          name: http-metrics
+        readinessProbe:
+          httpGet:
+            path: /ready
+            port: http-metrics
+          periodSeconds: 5
+        resources:
+          limits:
+            memory: 512Mi
+          requests:
+            cpu: 50m
+            memory: 64Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        volumeMounts:
+        - mountPath: /etc/larch-agent
+          name: config
+          readOnly: true
+        - mountPath: /var/lib/larch-agent
+          name: state
+        - mountPath: /var/log
+          name: host-0
+          readOnly: true
+        - mountPath: /var/lib/docker/containers
+          name: host-1
+          readOnly: true
+        - mountPath: /etc/larch-key
+          name: key
+          readOnly: true
+      enableServiceLinks: false
+      nodeSelector:
+        kubernetes.io/os: linux
+      securityContext:
+        runAsGroup: 0
+        runAsUser: 0
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: larch-agent
+      tolerations:
+      - operator: Exists
+      volumes:
+      - configMap:
+          name: larch-agent-config
+        name: config
+      - hostPath:
+          path: /var/lib/larch-agent/larch/larch
+          type: DirectoryOrCreate
+        name: state
+      - hostPath:
+          path: /var/log
+        name: host-0
+      - hostPath:
+          path: /var/lib/docker/containers
+        name: host-1
+      - name: key
+        secret:
+          items:
+          - key: agent-key
+            path: key
+          optional: true
+          secretName: larch-access
 ---
 # Source: larch/templates/guard.yaml
 apiVersion: apps/v1
@@ -1588,6 +1793,18 @@ spec:
           - path: /prometheus
             pathType: Prefix
             backend: { service: { name: larch, port: { name: http-metrics } } }
+          - path: /ui
+            pathType: Prefix
+            backend: { service: { name: larch, port: { name: http-metrics } } }
+          - path: /api/events
+            pathType: Prefix
+            backend: { service: { name: larch, port: { name: http-metrics } } }
+          - path: /ingest
+            pathType: Prefix
+            backend: { service: { name: larch, port: { name: http-metrics } } }
+          - path: /elasticsearch
+            pathType: Prefix
+            backend: { service: { name: larch, port: { name: http-metrics } } }
           - path: /larch
             pathType: Prefix
             backend: { service: { name: larch, port: { name: http-metrics } } }
@@ -1600,6 +1817,29 @@ spec:
           - path: /
             pathType: Exact
             backend: { service: { name: larch, port: { name: http-metrics } } }
+          - path: /health
+            pathType: Exact
+            backend: { service: { name: larch, port: { name: http-metrics } } }
+---
+# Source: larch/templates/agent.yaml
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: larch-agent
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+spec:
+  selector:
+    matchLabels:
+      app.kubernetes.io/instance: larch
+      app.kubernetes.io/name: larch-agent
+  podMetricsEndpoints:
+    - port: http-metrics
+      relabelings: [{ sourceLabels: [__meta_kubernetes_pod_node_name], targetLabel: instance }]
 ---
 # Source: larch/templates/monitoring.yaml
 apiVersion: monitoring.coreos.com/v1
@@ -1614,6 +1854,44 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 spec:
   groups:
+  - name: larch-agent
+    rules:
+    - alert: LarchAgentLags
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/agent.md#larchagentlags
+        summary: An agent is {{ $value | humanize }}B behind its files
+      expr: sum by (cluster, namespace, pod, instance) (larch_agent_lag_bytes) > 100e6
+      for: 15m
+      labels:
+        severity: warning
+    - alert: LarchAgentCannotSend
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/agent.md#larchagentcannotsend
+        summary: An agent has lines, but Larch accepts none
+      expr: |
+        sum by (cluster, namespace, pod, instance) (larch_agent_unacked_bytes) > 0
+        unless sum by (cluster, namespace, pod, instance) (rate(promtail_sent_entries_total[5m])) > 0
+      for: 10m
+      labels:
+        severity: critical
+    - alert: LarchAgentLostBytes
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/agent.md#larchagentlostbytes
+        summary: 'An agent has lost logs: {{ $labels.reason }}'
+      expr: |
+        sum by (cluster, namespace, pod, instance, reason) (increase(larch_agent_lost_bytes_total[15m])) > 0
+        or sum by (cluster, namespace, pod, instance, reason) (larch_agent_lost_bytes_total unless larch_agent_lost_bytes_total offset 15m) > 0
+      labels:
+        severity: critical
+    - alert: LarchAgentDropsLines
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/agent.md#larchagentdropslines
+        summary: 'Lines of an agent are refused: {{ $labels.reason }}'
+      expr: sum by (cluster, namespace, pod, instance, reason) (rate(promtail_dropped_entries_total[5m]))
+        > 0
+      for: 15m
+      labels:
+        severity: warning
   - name: larch-pushes
     rules:
     - alert: LarchPushesFail
@@ -1621,8 +1899,8 @@ spec:
         runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/pushes.md#larchpushesfail
         summary: '{{ $value | humanizePercentage }} of pushes fail'
       expr: |
-        sum by (cluster, namespace) (rate(loki_request_duration_seconds_count{route=~"loki_api_v1_push|otlp_v1_logs|api_prom_push", status_code=~"5.."}[5m]))
-        / sum by (cluster, namespace) (rate(loki_request_duration_seconds_count{route=~"loki_api_v1_push|otlp_v1_logs|api_prom_push"}[5m])) > 0.01
+        sum by (cluster, namespace) (rate(loki_request_duration_seconds_count{route=~"loki_api_v1_push|otlp_v1_logs|api_prom_push|larch_api_v1_lines|elasticsearch_(bulk|index).*|.*[eE]xport", status_code=~"5.."}[5m]))
+        / sum by (cluster, namespace) (rate(loki_request_duration_seconds_count{route=~"loki_api_v1_push|otlp_v1_logs|api_prom_push|larch_api_v1_lines|elasticsearch_(bulk|index).*|.*[eE]xport"}[5m])) > 0.01
       for: 5m
       labels:
         severity: critical

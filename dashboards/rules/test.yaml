@@ -307,3 +307,46 @@ tests:
         eval_time: 5m
         exp_samples:
           - { labels: 'cluster_job_route:loki_request_duration_seconds:99quantile{job="logs/all",route="ready"}', value: 0.09899999999999999 }
+
+  - name: one agent cannot send and falls behind, another is busy and well
+    interval: 1m
+    input_series:
+      - { series: 'larch_agent_lag_bytes{pod="a",path="1"}', values: 60000000x30 }
+      - { series: 'larch_agent_lag_bytes{pod="a",path="2"}', values: 60000000x30 }
+      - { series: 'larch_agent_lag_bytes{pod="b",path="1"}', values: 60000000x30 }
+      - { series: 'larch_agent_unacked_bytes{pod="a"}', values: 1000x30 }
+      - { series: 'larch_agent_unacked_bytes{pod="b"}', values: 1000x30 }
+      - { series: 'promtail_sent_entries_total{pod="b"}', values: 0+10x30 }
+      - { series: 'promtail_dropped_entries_total{pod="b",reason="line_too_long"}', values: 0+1x30 }
+      - { series: 'larch_agent_lost_bytes_total{pod="a",reason="truncated"}', values: _x10 500x30 }
+      - { series: 'larch_agent_lost_bytes_total{pod="b",reason="truncated"}', values: 0x40 }
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: LarchAgentLags
+        exp_alerts:
+          - exp_labels: { pod: a, severity: warning }
+            exp_annotations:
+              summary: 'An agent is 120MB behind its files'
+              runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/agent.md#larchagentlags
+      - eval_time: 20m
+        alertname: LarchAgentCannotSend
+        exp_alerts:
+          - exp_labels: { pod: a, severity: critical }
+            exp_annotations:
+              summary: 'An agent has lines, but Larch accepts none'
+              runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/agent.md#larchagentcannotsend
+      - eval_time: 20m
+        alertname: LarchAgentDropsLines
+        exp_alerts:
+          - exp_labels: { pod: b, reason: line_too_long, severity: warning }
+            exp_annotations:
+              summary: 'Lines of an agent are refused: line_too_long'
+              runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/agent.md#larchagentdropslines
+      - eval_time: 12m
+        alertname: LarchAgentLostBytes
+        exp_alerts:
+          - exp_labels: { pod: a, reason: truncated, severity: critical }
+            exp_annotations:
+              summary: 'An agent has lost logs: truncated'
+              runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/agent.md#larchagentlostbytes
+      - { eval_time: 35m, alertname: LarchAgentLostBytes }

@@ -6,6 +6,9 @@ disk: { size: 5Gi }
 config:
   server: { log_level: debug }
   querier: { max_concurrent: 2, engine: { max_memory: 64MB } }
+agent:
+  labels: { cluster: dev }
+  resources: { requests: { cpu: 10m, memory: 32Mi }, limits: { memory: 128Mi } }
 roles:
   distributor:    { replicas: 1, resources: { requests: { cpu: 50m, memory: 64Mi }, limits: { memory: 256Mi } } }
   ingester:       { replicas: 3, resources: { requests: { cpu: 100m, memory: 128Mi }, limits: { memory: 512Mi } } }

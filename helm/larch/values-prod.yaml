@@ -7,6 +7,10 @@ storage:
 disk: { size: 100Gi }
 config:
   common: { ring: { zone_awareness_enabled: true } }
+agent:
+  tenant: kubernetes
+  labels: { cluster: prod }
+  resources: { requests: { cpu: 50m, memory: 64Mi }, limits: { memory: 512Mi } }
 ingress: { enabled: true, host: logs.example.com, tlsSecret: larch-tls }
 networkPolicy:
   enabled: true

@@ -4,6 +4,7 @@ tenants: true
 access: { secret: larch-access } # docs/install.md creates it under "Require keys"
 storage:
   s3: { bucket: larch-staging, region: eu-central-1 }
+agent: { tenant: kubernetes, labels: { cluster: staging } }
 ingress: { enabled: true, host: logs.staging.example.com, tlsSecret: larch-tls }
 networkPolicy: { enabled: true }
 monitoring: { serviceMonitor: true, rules: true, dashboards: true }

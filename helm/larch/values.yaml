@@ -1,4 +1,5 @@
 # single: the ingesters run all roles. cluster: each entry of `roles` is a workload of its own.
+# agent: only the agent, which sends to the Larch at agent.url.
 mode: single
 replicas: 1 # of single; more than 1 needs a bucket
 resources: { requests: { cpu: 250m, memory: 512Mi }, limits: { memory: 4Gi } } # of single
@@ -16,6 +17,23 @@ image:
   pullSecrets: [] # [{name: …}]
 
 tenants: false # true: every request names its tenant in the header X-Scope-OrgID
+
+# The collector on each node; see docs/agent.md. It needs host paths, so its namespace must allow privileged pods.
+agent:
+  enabled: true
+  url: "" # of the mode agent, for example https://logs.example.com
+  tenant: "" # empty: kubernetes with `tenants: true`, else the key's tenant, or none
+  labels: {} # for every line, for example {cluster: east}
+  secret: "" # Secret whose entry agent-key has the role write; empty: access.secret
+  caSecret: "" # Secret with the ca.crt of the server; without it, the certificate of this release's own server is not checked
+  pods: true # false: only the scrape_configs in `config` are read
+  otlp: false # true: the Service NAME-agent receives OTLP on 4317 and 4318, from any pod and without a key
+  config: {} # Promtail's configuration; wins over the settings that the chart sets
+  hostPaths: [/var/log, /var/lib/docker/containers] # mounted read-only
+  stateDirectory: /var/lib/larch-agent # on the node; each release has a folder in it
+  env: []
+  resources: { requests: { cpu: 20m, memory: 48Mi }, limits: { memory: 256Mi } }
+  pod: { tolerations: [{ operator: Exists }], nodeSelector: { kubernetes.io/os: linux } } # merged into its spec
 
 # Keys, single sign-on and the audit log. Read "Require keys" in the install guide first.
 access:
@@ -63,7 +81,7 @@ fullnameOverride: "" # start of all names; cannot be changed later
 commonLabels: {}
 podLabels: {}
 podAnnotations: {}
-pod: {} # merged into the spec of every pod: nodeSelector, tolerations, affinity, priorityClassName, …
+pod: {} # merged into the spec of every pod but the agent's: nodeSelector, tolerations, affinity, priorityClassName, …
 extraVolumes: []
 extraVolumeMounts: []
 extraContainers: []
@@ -108,7 +126,7 @@ service: { type: ClusterIP, annotations: {} }
 ingress: { enabled: false, className: "", host: "", tlsSecret: "", annotations: {} }
 httpRoute: { enabled: false, parentRefs: [], hostnames: [], annotations: {} }
 
-# `from`: who may call the HTTP port, as in a NetworkPolicy; empty allows everybody.
+# `from`: who may call the HTTP port and those of inputs, as in a NetworkPolicy; empty allows everybody.
 networkPolicy: { enabled: false, from: [] }
 
 # Objects of the Prometheus operator, if it is installed, and ConfigMaps for Grafana's dashboard sidecar.

@@ -71,8 +71,13 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), Failure> {
 }
 
 pub(crate) fn build(root: &Path, debug: bool) -> Result<PathBuf, Failure> {
+    build_package(root, "larch", debug)
+}
+
+/// Returns the binary that has the name of the package.
+pub(crate) fn build_package(root: &Path, package: &str, debug: bool) -> Result<PathBuf, Failure> {
     let mut command = cargo(root);
-    command.args(["build", "--locked", "--package", "larch"]);
+    command.args(["build", "--locked", "--package", package]);
     if !debug {
         command.arg("--release");
     }
@@ -80,7 +85,7 @@ pub(crate) fn build(root: &Path, debug: bool) -> Result<PathBuf, Failure> {
     if !status.success() {
         return Err(Failure::new(format!("cargo build failed: {status}")));
     }
-    Ok(workspace(root)?.target.join(if debug { "debug/larch" } else { "release/larch" }))
+    Ok(workspace(root)?.target.join(if debug { "debug" } else { "release" }).join(package))
 }
 
 /// Returns when the server should stop. Fails if it exits by itself.

@@ -1,3 +1,4 @@
+{{- if include "larch.hasServers" . }}
 {{- if .Values.serviceAccount.create }}
 ---
 apiVersion: v1
@@ -28,4 +29,5 @@ metadata:
   labels: {{- include "larch.labels" . | nindent 4 }}
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $role }} }
 subjects: [{ kind: ServiceAccount, name: {{ include "larch.account" . }}, namespace: {{ .Release.Namespace }} }]
+{{- end }}
 {{- end }}

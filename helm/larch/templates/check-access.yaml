@@ -1,3 +1,4 @@
+{{- if include "larch.hasServers" . }}
 {{- /* Refuses values that expose Larch without a login, or that lock out the chart's own pods. Renders nothing. */}}
 {{- $access := .Values.access | default dict }}
 {{- $secret := include "larch.accessSecret" . }}
@@ -62,6 +63,7 @@
 {{- end }}
 {{- if and $.Values.monitoring.serviceMonitor (get $entries "monitor-key" | b64dec | hasSuffix "\n") }}
 {{- fail (printf "\n\naccess.secret: the entry monitor-key of the Secret %s ends with a line break, which Prometheus cannot send. Use --from-literal=monitor-key=$(cat monitor.key)." $secret) }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- end }}

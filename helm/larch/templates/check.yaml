@@ -1,3 +1,4 @@
+{{- if include "larch.hasServers" . }}
 {{- /* Refuses values that cannot work, or that would strand lines. Renders nothing. */}}
 {{- $name := include "larch.name" . }}
 {{- $roles := include "larch.roles" . | fromYaml }}
@@ -245,4 +246,5 @@
 {{- $grow := printf "%s get pvc -l %s -o name | xargs -I{} %s patch {} -p '%s'" $kubectl $select $kubectl $patch }}
 {{- $orphan := printf "%s delete statefulset %s --cascade=orphan" $kubectl (join " " $stale) }}
 {{- fail (printf "\n\ndisk.size: the existing disks do not have %s. Grow them, remove the StatefulSets but not their pods, and upgrade again:\n\n  %s\n  %s\n" $size $grow $orphan) }}
+{{- end }}
 {{- end }}

@@ -1,3 +1,4 @@
+{{- if include "larch.hasServers" . }}
 {{- $name := include "larch.name" . }}
 {{- $configs := dict (include "larch.configSuffix" .) (include "larch.config" .) }}
 {{- /* Helm would delete earlier settings while old pods still need them. They stay until a later upgrade. */}}
@@ -31,5 +32,6 @@ data:
   {{- range $file, $content := . }}
   {{ quote $file }}: | {{- toYaml $content | nindent 4 }}
   {{- end }}
+{{- end }}
 {{- end }}
 {{- end }}

@@ -2,7 +2,7 @@
 A pod that is ready only while all ingesters of the ring are active. It shares their disruption budget, and so uses it up.
 Their own readiness cannot do that: a pod on a new disk is ready while the ingester of its old disk is missing.
 */}}
-{{- if gt (include "larch.ingesters" . | int) 1 }}
+{{- if and (include "larch.hasServers" .) (gt (include "larch.ingesters" . | int) 1) }}
 {{- $component := dict "app.kubernetes.io/component" "ring-guard" }}
 {{- $address := printf "%s://%s-ingester:3100" (include "larch.toolScheme" .) (include "larch.name" .) }}
 {{- $probe := dict "exec" (dict "command" (list "larchctl" "ring" "status" "--addr" $address)) "periodSeconds" 5 "timeoutSeconds" 15 "failureThreshold" 1 }}

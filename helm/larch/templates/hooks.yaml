@@ -1,3 +1,4 @@
+{{- if include "larch.hasServers" . }}
 {{- /* Jobs that run before any pod is touched. Their weights are above 0, so that hooks in extraObjects come first. */}}
 {{- $name := include "larch.name" . }}
 {{- $policies := dict "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
@@ -61,4 +62,5 @@ spec:
     metadata:
       labels: {{- merge dict $.Values.podLabels (include "larch.labels" $ | fromYaml) | toYaml | nindent 8 }}
     spec: {{- include "larch.toolPod" (list $ .container (dict "restartPolicy" "Never" "volumes" .volumes)) | nindent 6 }}
+{{- end }}
 {{- end }}

@@ -1,6 +1,6 @@
 {{- $labels := .Values.monitoring.labels }}
 {{- $hasOperator := .Capabilities.APIVersions.Has "monitoring.coreos.com/v1" }}
-{{- if and .Values.monitoring.serviceMonitor $hasOperator }}
+{{- if and .Values.monitoring.serviceMonitor $hasOperator (include "larch.hasServers" .) }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor

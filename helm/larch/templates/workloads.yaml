@@ -1,3 +1,4 @@
+{{- if include "larch.hasServers" . }}
 {{- $name := include "larch.name" . }}
 {{- range $role, $values := include "larch.roles" . | fromYaml }}
 {{- $component := dict "app.kubernetes.io/component" $role }}
@@ -78,5 +79,6 @@ spec:
     scaleDown:
       stabilizationWindowSeconds: 600
       policies: [{ type: Pods, value: 1, periodSeconds: 120 }]
+{{- end }}
 {{- end }}
 {{- end }}

@@ -24,7 +24,10 @@ const WITHOUT_ACCESS: &[(&str, &str)] = &[
     ("workloads.yaml", "!LARCH__ACCESS"),
     ("workloads.yaml", "path: /services"),
     ("hooks.yaml", "!LARCH_TOKEN"),
-    ("network.yaml", "!path: /larch"),
+    ("agent.yaml", "!bearer_token_file"),
+    ("network.yaml", "!path: /larch pathType"),
+    ("network.yaml", "!path: /larch/api/v1/tenants"),
+    ("network.yaml", "!path: /larch/api/v1/keys"),
 ];
 
 const CASES: [Case; 9] = [
@@ -48,6 +51,8 @@ const CASES: [Case; 9] = [
             ("hooks.yaml", "key: access.yaml"),
             ("hooks.yaml", "key: admin-key"),
             ("guard.yaml", "key: admin-key"),
+            ("agent.yaml", "items: - key: agent-key path: key optional: true"),
+            ("agent.yaml", "!admin-key"),
             ("tests/push.yaml", "key: admin-key"),
             ("tests/push.yaml", "- --old - fake"),
             ("network.yaml", "path: /login"),

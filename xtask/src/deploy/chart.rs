@@ -18,11 +18,14 @@ const OVERLAYS: [&str; 3] = ["dev", "staging", "prod"];
 /// Values for everything that no overlay uses.
 pub(super) const EVERY_VALUE: &str = "--values=xtask/src/deploy/every-value.yaml";
 
+/// Values for a release that is only the agent.
+const AGENT_ALONE: &str = "--set=mode=agent,agent.url=https://logs.example.com/,agent.secret=key";
+
 /// Renders as if the Prometheus operator were installed.
 pub(super) const WITH_OPERATOR: &str = "--api-versions=monitoring.coreos.com/v1";
 
 /// Values that the chart must refuse, and a part of its message. All but the first two come on top of values-dev.yaml.
-const REFUSED: [(&str, &str); 47] = [
+const REFUSED: [(&str, &str); 52] = [
     ("mode=cluster", "storage.s3.bucket is empty"),
     ("replicas=3", "storage.s3.bucket is empty"),
     ("roles.ingester.scale.min=3,roles.ingester.scale.max=5", "roles.ingester.scale"),
@@ -70,6 +73,11 @@ const REFUSED: [(&str, &str); 47] = [
     ("access.audit.tenant=audit", "access.audit has no effect"),
     ("access.secret=a,access.oidc.isuer=https://a", "isuer"),
     ("access.secret=a,config.access.audit.directory=/audit", "cannot write"),
+    ("mode=agent", "the address of a Larch in agent.url"),
+    ("agent.url=https://a", "set mode=agent"),
+    ("agent.pods=false", "nothing to read"),
+    ("agent.config.server.http_listen_port=80", "port 9080"),
+    ("agent.tenants=a", "tenants"),
 ];
 
 /// The newest version that the checks know, and the one for which `k8s/` is rendered.
@@ -103,7 +111,7 @@ pub(super) fn refusals(root: &Path) -> Result<Outcome, Failure> {
 
 /// Lets Larch verify every rendered configuration.
 pub(super) fn settings(root: &Path) -> Result<Outcome, Failure> {
-    let Some(larch) = newest_binary(root)? else {
+    let Some(larch) = newest_binary(root, "larch")? else {
         return Ok(Outcome::Skipped("larch is not built (cargo build)".to_owned()));
     };
     for (name, overlay, values) in all_renderings() {
@@ -131,9 +139,28 @@ pub(super) fn settings(root: &Path) -> Result<Outcome, Failure> {
     Ok(Outcome::Passed)
 }
 
+/// Lets the agent verify its configuration, with the arguments of its pod.
+pub(super) fn agent_settings(root: &Path) -> Result<Outcome, Failure> {
+    let Some(agent) = newest_binary(root, "larch-agent")? else {
+        return Ok(Outcome::Skipped("larch-agent is not built (cargo build -p larch-agent)".to_owned()));
+    };
+    for (name, overlay, values) in all_renderings().chain([AGENT_RENDERING]) {
+        // The authority's certificate exists only in a pod.
+        let only_agent = [values, &["--set=agent.caSecret=", "--show-only=templates/agent.yaml"]].concat();
+        let Some(manifest) = render(root, overlay, &only_agent)? else { return Ok(no_helm()) };
+        let text =
+            literal(&manifest, "config.yaml").ok_or_else(|| Failure::new("the agent has no config.yaml"))?;
+        let file = scratch(root, name)?.join("agent.yaml");
+        write(&file, &text)?;
+        let config = format!("--config.file={}", file.display());
+        output(Command::new(&agent).args([&config, "--kubernetes", "--check-syntax"]))?;
+    }
+    Ok(Outcome::Passed)
+}
+
 /// Validates the rendered objects, except those of operators.
 pub(super) fn schemas(root: &Path) -> Result<Outcome, Failure> {
-    for (name, overlay, values) in all_renderings() {
+    for (name, overlay, values) in all_renderings().chain([AGENT_RENDERING]) {
         let Some(manifest) = render(root, overlay, values)? else { return Ok(no_helm()) };
         let file = scratch(root, name)?.join("manifest.yaml");
         write(&file, &manifest)?;
@@ -163,6 +190,21 @@ pub(super) fn operator_schemas(root: &Path) -> Result<Outcome, Failure> {
     let mut node = Command::new("node");
     node.current_dir(tools).args(["--input-type=module", "--eval", include_str!("operators.mjs")]);
     Ok(output(node.arg(file))?.map_or(skipped, |_| Outcome::Passed))
+}
+
+/// The mode `agent` must render no object of the servers, not even a hook.
+pub(super) fn agent_alone(root: &Path) -> Result<Outcome, Failure> {
+    let arguments =
+        [AGENT_ALONE, WITH_OPERATOR, "--set=monitoring.serviceMonitor=true,networkPolicy.enabled=true"];
+    let Some(manifest) = render(root, None, &arguments)? else { return Ok(no_helm()) };
+    let mut sources = manifest.lines().filter_map(|line| line.strip_prefix("# Source: larch/templates/"));
+    if let Some(template) = sources.find(|template| *template != "agent.yaml") {
+        return Err(Failure::new(format!("the mode agent renders {template}")));
+    }
+    if !manifest.contains("url: https://logs.example.com/loki/api/v1/push") {
+        return Err(Failure::new("the agent does not send to agent.url"));
+    }
+    Ok(Outcome::Passed)
 }
 
 pub(super) fn manifests_are_fresh(root: &Path) -> Result<Outcome, Failure> {
@@ -212,8 +254,13 @@ fn all_values() -> impl Iterator<Item = Option<&'static str>> {
     [None].into_iter().chain(OVERLAYS.map(Some))
 }
 
-/// Names, overlays and further arguments of helm that together render every template.
-fn all_renderings() -> impl Iterator<Item = (&'static str, Option<&'static str>, &'static [&'static str])> {
+/// A name, an overlay and further arguments of helm.
+type Rendering = (&'static str, Option<&'static str>, &'static [&'static str]);
+
+const AGENT_RENDERING: Rendering = ("agent", None, &[AGENT_ALONE]);
+
+/// Releases with servers that together render every template.
+fn all_renderings() -> impl Iterator<Item = Rendering> {
     let overlays = all_values().map(|overlay| (overlay.unwrap_or("single"), overlay, &[][..]));
     overlays.chain([("every-value", None, &[EVERY_VALUE][..])])
 }

@@ -16,7 +16,7 @@ access:
 retention: 30d
 storage: { s3: { bucket: logs, region: eu-central-1 }, secret: s3 }
 tls: { secret: certificate }
-config: { server: { http_listen_address: 0.0.0.0 }, ruler: { rule_path: /scratch/rules } }
+config: { server: { http_listen_address: 0.0.0.0, otlp_listen_port: 4317 }, ruler: { rule_path: /scratch/rules } }
 overrides: { team-a: { retention_period: 7d } }
 rules:
   team-a:
@@ -37,3 +37,11 @@ extraObjects: [{ apiVersion: v1, kind: ConfigMap, metadata: { name: more-rules }
 service: { type: LoadBalancer, annotations: { note: text } }
 httpRoute: { enabled: true, parentRefs: [{ name: gateway }], hostnames: [logs.example.com] }
 monitoring: { serviceMonitor: true }
+agent:
+  tenant: nodes
+  labels: { cluster: east }
+  caSecret: authority
+  otlp: true
+  env: [{ name: SITE, value: east }]
+  config:
+    scrape_configs: [{ job_name: audit, static_configs: [{ labels: { job: audit, __path__: /var/log/audit/*.log } }] }]

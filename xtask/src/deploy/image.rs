@@ -16,8 +16,9 @@ use super::tool::output;
 use crate::failure::Failure;
 use crate::repository::{cargo, workspace};
 
-/// The server, the command line tool, and the program behind `larchctl bucket`. Each is a package of the same name.
-pub(super) const BINARIES: [&str; 3] = ["larch", "larchctl", "larch-bucket"];
+/// The server, the collector, the command line tool, and the program behind `larchctl bucket`. Each is a package of the same
+/// name.
+pub(super) const BINARIES: [&str; 4] = ["larch", "larch-agent", "larchctl", "larch-bucket"];
 
 /// Links to `larch`, which looks at the name under which it is started.
 const LINKS: [&str; 7] = [

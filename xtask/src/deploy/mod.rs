@@ -29,13 +29,15 @@ struct Check {
     run: fn(&Path) -> Result<Outcome, Failure>,
 }
 
-const CHECKS: [Check; 12] = [
+const CHECKS: [Check; 14] = [
     Check { name: "chart: lint", run: chart::lint },
     Check { name: "chart: settings", run: chart::settings },
+    Check { name: "chart: settings of the agent", run: chart::agent_settings },
     Check { name: "chart: schemas of Kubernetes", run: chart::schemas },
     Check { name: "chart: schemas of operators", run: chart::operator_schemas },
     Check { name: "chart: refuses bad values", run: chart::refusals },
     Check { name: "chart: access control", run: access::check },
+    Check { name: "chart: the agent alone", run: chart::agent_alone },
     Check { name: "k8s: manifests are fresh", run: chart::manifests_are_fresh },
     Check { name: "rules", run: rules::check },
     Check { name: "terraform: format", run: terraform::format },

@@ -1,4 +1,4 @@
-//! A cluster with three copies of each line, a Prometheus that scrapes it, and a load for every panel.
+//! A cluster with three copies of each line, an agent, a Prometheus that scrapes them, and a load for every panel.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -32,7 +32,7 @@ const PAST: Duration = Duration::from_hours(3);
 pub(super) struct Cluster {
     /// Dropped before their folder.
     _processes: Vec<Daemon>,
-    _folder: TemporaryFolder,
+    folder: TemporaryFolder,
     /// In the order of `ROLES`.
     addresses: Vec<SocketAddr>,
     pub(super) prometheus: SocketAddr,
@@ -54,6 +54,14 @@ impl Cluster {
             jobs.push(json!({"targets": [address.to_string()], "labels": labels}));
             addresses.push(address);
         }
+        let agent = free_address()?;
+        let mut command = Command::new(larch.with_file_name("larch-agent"));
+        command.args([format!("--url=http://{}", addresses[0]), format!("--listen={agent}")]);
+        processes
+            .push(Daemon::start(command.args(["--state-dir=agent", "*.log"]).current_dir(&folder.path))?);
+        jobs.push(
+            json!({"targets": [agent.to_string()], "labels": {"job": "larch/agent", "namespace": "larch"}}),
+        );
         let prometheus = free_address()?;
         let settings = json!({
             "global": {"scrape_interval": "5s", "evaluation_interval": "5s"},
@@ -72,7 +80,7 @@ impl Cluster {
         for &address in &addresses {
             until(START_TIMEOUT, || call(address, "GET", "/ready", ""))?;
         }
-        let cluster = Self { _processes: processes, _folder: folder, addresses, prometheus };
+        let cluster = Self { _processes: processes, folder, addresses, prometheus };
         until(START_TIMEOUT, || call(cluster.entry(), "GET", "/loki/api/v1/labels", ""))?;
         Ok(cluster)
     }
@@ -85,6 +93,7 @@ impl Cluster {
     pub(super) fn load(&self, round: u64) -> Result<(), Failure> {
         let time = now();
         self.push("checkout", time)?;
+        write(&self.folder.path.join(format!("{round}.log")), &format!("round {round}\n"))?;
         if round.is_multiple_of(10) {
             self.push("archive", time - PAST)?;
             if self.push("discarded", time + PAST).is_ok() {

@@ -11,7 +11,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::daemon::{now, query};
-use crate::dev::build;
+use crate::dev::{build, build_package};
 use crate::failure::{Failure, read};
 use crate::tree::files;
 use cluster::Cluster;
@@ -48,9 +48,13 @@ pub(crate) fn run(root: &Path, args: &[String]) -> Result<bool, Failure> {
         return Ok(true);
     }
     let larch = match args {
-        [] => build(root, true)?,
+        [] => build_package(root, "larch-agent", true).and_then(|_| build(root, true))?,
         [path] => Path::new(path).canonicalize().map_err(|error| Failure::because(path, error))?,
-        _ => return Err(Failure::new("`panels` takes at most the path of a binary")),
+        _ => {
+            return Err(Failure::new(
+                "`panels` takes at most the path of a larch, with larch-agent beside it",
+            ));
+        }
     };
     let queries = read_queries(root)?;
     let cluster = Cluster::start(root, &larch)?;

@@ -1,6 +1,7 @@
 //! Checks that Larch exports all metrics that dashboards and rules use.
 //!
-//! Compares the names in `dashboards/` and `helm/` with the output of `larch metrics list --json`.
+//! Compares the names in `dashboards/` and `helm/` with the output of `larch metrics list --json`, and with the
+//! string literals of the agent.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -15,6 +16,8 @@ use crate::repository::workspace;
 use crate::tree::files;
 
 const FOLDERS: [&str; 2] = ["dashboards/", "helm/"];
+
+const AGENT_SOURCES: [&str; 2] = ["services/agent/src/", "crates/pipeline/src/"];
 
 /// Keys of PromQL expressions in Grafana dashboards: panels, annotations and variables.
 const JSON_KEYS: [&str; 3] = ["expr", "query", "definition"];
@@ -73,12 +76,12 @@ pub(crate) fn are_used(root: &Path) -> Result<bool, Failure> {
     Ok(!find_uses(root)?.is_empty())
 }
 
-/// The most recently built `larch`, debug or release.
-pub(crate) fn newest_binary(root: &Path) -> Result<Option<PathBuf>, Failure> {
+/// The most recently built binary of this name, debug or release.
+pub(crate) fn newest_binary(root: &Path, name: &str) -> Result<Option<PathBuf>, Failure> {
     let target = workspace(root)?.target;
     let mut newest = None;
     for profile in ["debug", "release"] {
-        let binary = target.join(profile).join("larch");
+        let binary = target.join(profile).join(name);
         if let Ok(built) = std::fs::metadata(&binary).and_then(|metadata| metadata.modified())
             && newest.as_ref().is_none_or(|(time, _)| built > *time)
         {
@@ -89,9 +92,16 @@ pub(crate) fn newest_binary(root: &Path) -> Result<Option<PathBuf>, Failure> {
 }
 
 pub(crate) fn check(root: &Path, inventory: &Inventory) -> Result<Vec<Violation>, Failure> {
+    let mut agent = String::new();
+    for file in files(root)? {
+        if AGENT_SOURCES.iter().any(|folder| file.path.starts_with(folder)) {
+            agent.extend(file.text()?);
+        }
+    }
     let mut violations = Vec::new();
     for MetricUse { path, line, name } in find_uses(root)? {
-        if !inventory.exports(&name) {
+        let family = name.trim_end_matches("_bucket").trim_end_matches("_count");
+        if !inventory.exports(&name) && !agent.contains(&format!("\"{family}\"")) {
             let message = format!(
                 "`{name}` is not exported by the built larch: correct the name, or build larch again"
             );
@@ -185,6 +195,8 @@ mod tests {
             "helm/larch/rules.yaml",
             "groups:\n- rules:\n  - expr: loki_b_seconds > loki_a_total_sum + loki_d_seconds_bucket\n",
         );
+        scratch.write("dashboards/agent.yaml", "expr: larch_agent_a_bucket");
+        scratch.write("services/agent/src/a.rs", r#"Spec::new("larch_agent_a")"#);
         scratch.write("docs/a.yaml", "expr: loki_elsewhere");
         assert!(are_used(scratch.root()).unwrap());
 

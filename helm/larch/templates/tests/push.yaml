@@ -1,3 +1,4 @@
+{{- if include "larch.hasServers" . }}
 {{- $address := printf "%s://%s:3100" (include "larch.toolScheme" .) (include "larch.name" .) }}
 {{- /* No API lists the tenants, so the test reads old lines of those that the values name. */}}
 {{- $tenants := list }}
@@ -14,3 +15,4 @@ apiVersion: v1
 kind: Pod
 metadata: {{- include "larch.metadata" (list . "test" .Values.podLabels $annotations) | nindent 2 }}
 spec: {{- include "larch.toolPod" (list . (merge (dict "name" "check" "command" $command) $key.container) (merge (dict "restartPolicy" "Never") $key.pod)) | nindent 2 }}
+{{- end }}

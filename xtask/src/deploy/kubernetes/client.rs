@@ -110,6 +110,14 @@ impl Client {
         Ok(samples.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum())
     }
 
+    /// Up to 5,000 lines of the last hour.
+    pub(super) fn lines(&self, expression: &str) -> Result<Vec<String>, Failure> {
+        let streams =
+            query(self.address, &self.path("/loki/api/v1/query_range?since=1h&limit=5000&"), expression)?;
+        let rows = streams.iter().filter_map(|stream| stream["values"].as_array()).flatten();
+        Ok(rows.filter_map(|row| row[1].as_str().map(str::to_owned)).collect())
+    }
+
     /// Returns the errors of the two requests, and fails for a wrong answer.
     fn push_and_count(&mut self) -> Result<Vec<Failure>, Failure> {
         let mut errors = Vec::new();

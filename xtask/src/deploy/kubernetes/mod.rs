@@ -1,7 +1,8 @@
 //! `kubernetes`: builds the image, installs the chart into a real cluster, and operates it as docs/install.md says.
 //!
-//! Each test has its own namespace and changes nothing outside of it.
+//! Each test has its own namespace. Outside of it, only the agent leaves something: its state on the nodes.
 
+mod agent;
 mod client;
 mod namespace;
 mod walk;
@@ -18,6 +19,7 @@ use client::{Client, Failures};
 use namespace::Namespace;
 
 const MINIO: &str = "quay.io/minio/minio:RELEASE.2025-01-20T14-49-07Z";
+const BUSYBOX: &str = "docker.io/library/busybox:1.37";
 
 const DEV_VALUES: &str = "--values=helm/larch/values-dev.yaml";
 const S3_VALUES: &str = "--set=storage.s3.bucket=larch-dev,storage.s3.region=eu-central-1,\
@@ -31,6 +33,7 @@ pub(crate) fn run(root: &Path, args: &[String]) -> Result<bool, Failure> {
     let options = image::Options::take(&mut flags);
     let (load, previous) = (flags.take("--load"), flags.take("--previous"));
     let minio = flags.take("--minio").unwrap_or_else(|| MINIO.to_owned());
+    let busybox = flags.take("--busybox").unwrap_or_else(|| BUSYBOX.to_owned());
     let steps = walk::choose(flags.take("--steps").as_deref().unwrap_or(".."))?;
     flags.finish()?;
     // The default context of kubectl may be a production cluster.
@@ -44,8 +47,10 @@ pub(crate) fn run(root: &Path, args: &[String]) -> Result<bool, Failure> {
         require(Command::new("sh").args(["-c", &format!("{load} \"$0\""), &options.tag]))?;
     }
     Namespace::with(root, |namespace| {
-        namespace.start_minio(&minio)?;
-        walk::run(namespace, &image, steps)
+        if walk::needs_bucket(&steps) {
+            namespace.start_minio(&minio)?;
+        }
+        walk::run(namespace, &image, &busybox, steps)
     })?;
     match previous {
         Some(previous) => Namespace::with(root, |namespace| {

@@ -31,12 +31,18 @@ impl Namespace {
         let name = format!("larch-test-{}", now().as_secs());
         let namespace = Self { root: root.to_owned(), name: name.clone() };
         namespace.kubectl(&["create", "namespace", &name])?;
-        namespace.kubectl(&["label", "namespace", &name, "pod-security.kubernetes.io/enforce=restricted"])?;
+        namespace.enforce("restricted")?;
         test(&namespace).inspect_err(|_| {
             println!("the pods still run; remove them with `kubectl delete namespace {name}`");
         })?;
         namespace.uninstall()?;
         namespace.kubectl(&["delete", "namespace", &name, TIMEOUT]).map(drop)
+    }
+
+    /// Sets the level of pod security.
+    pub(super) fn enforce(&self, level: &str) -> Result<(), Failure> {
+        let label = format!("pod-security.kubernetes.io/enforce={level}");
+        self.kubectl(&["label", "namespace", &self.name, &label, "--overwrite"]).map(drop)
     }
 
     pub(super) fn kubectl(&self, args: &[&str]) -> Result<String, Failure> {
@@ -90,8 +96,11 @@ impl Namespace {
         self.kubectl(&["create", "secret", "generic", "access", &files]).map(drop)
     }
 
+    /// Leaves out the agent, which restricted pod security forbids.
     pub(super) fn install(&self, values: &[&str]) -> Result<(), Failure> {
-        self.helm(&[&["install", "larch", "helm/larch", "--wait"], values].concat())?;
+        self.helm(
+            &[&["install", "larch", "helm/larch", "--wait", "--set=agent.enabled=false"], values].concat(),
+        )?;
         self.await_rollout().map(drop)
     }
 

@@ -20,14 +20,17 @@ struct Step {
 struct Walk<'a> {
     namespace: &'a Namespace,
     client: Client,
+    /// An image with a shell.
+    shell: &'a str,
     /// Arguments of helm that install the present state.
     values: Vec<&'a str>,
 }
 
 const TLS_VALUES: &str = "--set=tls.secret=tls";
 
-const STEPS: [Step; 14] = [
+const STEPS: [Step; 15] = [
     Step { name: "defaults", values: &[], run: defaults },
+    Step { name: "agent", values: &[], run: agent },
     Step { name: "bucket", values: &[S3_VALUES], run: bucket },
     Step { name: "replicas", values: &["--set=replicas=3"], run: upgrade_with_a_pause },
     // The overlay has the mode, and small pods. The disks keep the default size, in another unit.
@@ -75,9 +78,18 @@ pub(super) fn choose(text: &str) -> Result<Range<usize>, Failure> {
     Ok(steps)
 }
 
-pub(super) fn run(namespace: &Namespace, image: &str, steps: Range<usize>) -> Result<(), Failure> {
+pub(super) fn needs_bucket(steps: &Range<usize>) -> bool {
+    STEPS[..steps.end].iter().any(|step| step.values.contains(&S3_VALUES))
+}
+
+pub(super) fn run(
+    namespace: &Namespace,
+    image: &str,
+    shell: &str,
+    steps: Range<usize>,
+) -> Result<(), Failure> {
     namespace.create_certificate()?;
-    let mut walk = Walk { namespace, client: Client::connect(&namespace.name)?, values: vec![image] };
+    let mut walk = Walk { namespace, client: Client::connect(&namespace.name)?, shell, values: vec![image] };
     walk.values.extend(STEPS[..steps.start].iter().flat_map(|step| step.values));
     if walk.values.contains(&TLS_VALUES) {
         walk.client.scheme = "https";
@@ -109,6 +121,11 @@ fn defaults(walk: &mut Walk<'_>, _: &Step) -> Result<(), Failure> {
         expect_refusal(namespace, &[S3_VALUES, "--set=replicas=3"], "First upgrade with only the bucket")
     })?;
     walk.client.during("defaults: delete the pod", Failures::Allowed, || delete_ingester(namespace, 0, "-1"))
+}
+
+fn agent(walk: &mut Walk<'_>, _: &Step) -> Result<(), Failure> {
+    expect_refusal(walk.namespace, &["--set=agent.enabled=true"], "forbids the host paths")?;
+    super::agent::run(walk.namespace, &walk.client, walk.shell)
 }
 
 /// Some lines are in the local store, and later ones only in the write-ahead log.
@@ -286,7 +303,7 @@ mod tests {
     #[test]
     fn chooses_steps() {
         for (text, steps) in
-            [("..", 0..STEPS.len()), ("bucket", 1..2), ("..bucket", 0..2), ("bucket..cluster", 1..4)]
+            [("..", 0..STEPS.len()), ("bucket", 2..3), ("..bucket", 0..3), ("bucket..cluster", 2..5)]
         {
             assert_eq!(choose(text).unwrap(), steps, "{text}");
         }

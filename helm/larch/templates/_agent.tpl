@@ -1,0 +1,115 @@
+{{/* "true" unless the release is only the agent. */}}
+{{- define "larch.hasServers" -}}
+{{- if ne .Values.mode "agent" }}true{{ end -}}
+{{- end }}
+
+{{/* "true" if the release has the agent. `--reuse-values` can leave out its whole block. */}}
+{{- define "larch.hasAgent" -}}
+{{- if .Values.agent | default dict | dig "enabled" false }}true{{ end -}}
+{{- end }}
+
+{{/* Its own name keeps the agent out of the servers' Services, and away from their internal ports. */}}
+{{- define "larch.selectAgent" -}}
+app.kubernetes.io/name: larch-agent
+app.kubernetes.io/instance: {{ .Release.Name }}
+{{- end }}
+
+{{/* The Secret with the entry agent-key, or empty. */}}
+{{- define "larch.agentSecret" -}}
+{{ .Values.agent.secret | default (include "larch.accessSecret" .) }}
+{{- end }}
+
+{{- define "larch.agentTenant" -}}
+{{ .Values.agent.tenant | default (.Values.tenants | ternary "kubernetes" "") }}
+{{- end }}
+
+{{/* The agent's configuration file. */}}
+{{- define "larch.agentConfig" -}}
+{{- $agent := .Values.agent -}}
+{{- $own := printf "%s://%s.%s:3100" (include "larch.scheme" .) (include "larch.name" .) .Release.Namespace -}}
+{{- $address := $agent.url | default $own | trimSuffix "/loki/api/v1/push" | trimSuffix "/" -}}
+{{- $client := dict "name" "larch" "url" (print $address "/loki/api/v1/push") -}}
+{{- with include "larch.agentTenant" . }}{{ $_ := set $client "tenant_id" . }}{{ end -}}
+{{- with $agent.labels }}{{ $_ := set $client "external_labels" . }}{{ end -}}
+{{- if include "larch.agentSecret" . }}{{ $_ := set $client "bearer_token_file" "/etc/larch-key/key" }}{{ end -}}
+{{- if $agent.caSecret -}}
+{{- $_ := set $client "tls_config" (dict "ca_file" "/etc/larch-ca/ca.crt") -}}
+{{- else if and (not $agent.url) (hasPrefix "https" $own) -}}
+{{- $_ := set $client "tls_config" (dict "insecure_skip_verify" true) -}}
+{{- end -}}
+{{- /* A node without pods to read must not hold up a rollout. */}}
+{{- $server := dict "http_listen_address" "0.0.0.0" "http_listen_port" 9080 "health_check_target" false -}}
+{{- $config := mergeOverwrite (dict "server" $server "clients" (list $client)) (deepCopy ($agent.config | default dict)) -}}
+{{- if $agent.otlp -}}
+{{- $job := dict "job_name" "otlp" "otlp" (dict "listen_address" "0.0.0.0") -}}
+{{- $_ := set $config "scrape_configs" (append ($config.scrape_configs | default list) $job) -}}
+{{- end -}}
+{{ toYaml $config }}
+{{- end }}
+
+{{- define "larch.agentPod" -}}
+{{- $agent := .Values.agent -}}
+{{- $name := printf "%s-agent" (include "larch.name" .) -}}
+serviceAccountName: {{ $name }}
+enableServiceLinks: false
+{{- /* Root owns the log files and the state. Without capabilities, it can open nothing that belongs to others. */}}
+securityContext: { runAsUser: 0, runAsGroup: 0, seccompProfile: { type: RuntimeDefault } }
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets: {{ toJson . }}
+{{- end }}
+containers:
+  - name: agent
+    {{- include "larch.containerBasics" . | nindent 4 }}
+    command: [larch-agent]
+    args: [--config.file=/etc/larch-agent/config.yaml, --state-dir=/var/lib/larch-agent{{ if $agent.pods }}, --kubernetes{{ end }}]
+    env:
+      - { name: HOSTNAME, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
+      {{- range $agent.env }}
+      - {{ toJson . }}
+      {{- end }}
+    ports: [{ name: http-metrics, containerPort: 9080 }]
+    readinessProbe: { httpGet: { path: /ready, port: http-metrics }, periodSeconds: 5 }
+    resources: {{ toJson $agent.resources }}
+    volumeMounts:
+      - { name: config, mountPath: /etc/larch-agent, readOnly: true }
+      - { name: state, mountPath: /var/lib/larch-agent }
+      {{- range $index, $path := $agent.hostPaths }}
+      - { name: host-{{ $index }}, mountPath: {{ quote $path }}, readOnly: true }
+      {{- end }}
+      {{- if include "larch.agentSecret" . }}
+      - { name: key, mountPath: /etc/larch-key, readOnly: true }
+      {{- end }}
+      {{- if $agent.caSecret }}
+      - { name: ca, mountPath: /etc/larch-ca, readOnly: true }
+      {{- end }}
+volumes:
+  - { name: config, configMap: { name: {{ $name }}-config } }
+  - name: state
+    hostPath: { path: {{ printf "%s/%s/%s" $agent.stateDirectory .Release.Namespace .Release.Name | clean | quote }}, type: DirectoryOrCreate }
+  {{- range $index, $path := $agent.hostPaths }}
+  - { name: host-{{ $index }}, hostPath: { path: {{ quote $path }} } }
+  {{- end }}
+  {{- with include "larch.agentSecret" . }}
+  {{- /* Only a running server can create the key. Until it is there, the agent keeps its lines. */}}
+  - { name: key, secret: { secretName: {{ quote . }}, optional: true, items: [{ key: agent-key, path: key }] } }
+  {{- end }}
+  {{- with $agent.caSecret }}
+  - { name: ca, secret: { secretName: {{ quote . }}, items: [{ key: ca.crt, path: ca.crt }] } }
+  {{- end }}
+{{- end }}
+
+{{/* The part of the notes about the agent. */}}
+{{- define "larch.agentNotes" -}}
+{{- $namespace := .Release.Namespace -}}
+{{- $secret := include "larch.agentSecret" . -}}
+An agent on each node collects logs{{ with include "larch.agentTenant" . }} for the tenant {{ . }}{{ end }}. Read its own log with:
+
+  kubectl -n {{ $namespace }} logs daemonset/{{ include "larch.name" . }}-agent
+{{- if and $secret (not (lookup "v1" "Secret" $namespace $secret | dig "data" "agent-key" "")) }}
+
+THE AGENTS STILL NEED A KEY. They keep their lines until you run this, with the address of Larch and an admin's key:
+
+  key=$(larchctl key create --name agent --role write --tenant {{ include "larch.agentTenant" . | default "fake" }})
+  kubectl -n {{ $namespace }} patch secret {{ $secret }} -p '{"stringData":{"agent-key":"'$key'"}}'
+{{- end }}
+{{- end }}

@@ -1,0 +1,114 @@
+//! The agent in a real cluster: pods that live for a second, while the agent is killed again and again.
+
+use serde_json::json;
+
+use super::client::Client;
+use super::ensure;
+use super::namespace::{Namespace, PATIENCE, TIMEOUT};
+use crate::daemon::until;
+use crate::failure::Failure;
+
+const AGENTS: &str = "--selector=app.kubernetes.io/name=larch-agent";
+const WRITERS: &str = "--selector=app=writer";
+
+/// The agent is killed in every second round. Kubernetes waits longer after each crash.
+const ROUNDS: usize = 5;
+const PODS: usize = 4;
+
+/// Each pod writes this many numbered lines, and then as many equal ones. All pods together stay below a query's limit.
+const LINES: usize = 100;
+
+/// `shell` is an image with `sh`, `seq` and `killall`.
+pub(super) fn run(namespace: &Namespace, client: &Client, shell: &str) -> Result<(), Failure> {
+    namespace.enforce("privileged")?;
+    // The first process of a container ignores signals from inside it.
+    namespace.upgrade(&["--set=agent.enabled=true,agent.pod.shareProcessNamespace=true"])?;
+    let first = |field: &str| {
+        namespace.kubectl(&["get", "pods", AGENTS, &format!("--output=jsonpath={{.items[0].{field}}}")])
+    };
+    let (agent, node) = (first("metadata.name")?, first("spec.nodeName")?);
+    let own_pods =
+        format!(r#"{{namespace="{}", service_name="larch"}} | pod="larch-ingester-0""#, namespace.name);
+    until(PATIENCE, || {
+        ensure(!client.lines(&own_pods)?.is_empty(), "the lines of the server do not arrive")
+    })?;
+
+    let (mut written, mut kills) = (Vec::new(), 0);
+    for round in 0..ROUNDS {
+        for number in 0..PODS {
+            written.extend(start_writer(namespace, &format!("writer-{round}-{number}"), &node, shell)?);
+        }
+        if round % 2 == 1 {
+            let image = format!("--image={shell}");
+            namespace.kubectl(&[
+                "debug",
+                &agent,
+                &image,
+                "--profile=general",
+                "--",
+                "killall",
+                "-9",
+                "larch-agent",
+            ])?;
+            kills += 1;
+        }
+        namespace.kubectl(&["wait", "pods", WRITERS, "--for=jsonpath={.status.phase}=Succeeded", TIMEOUT])?;
+        // Kubernetes deletes the files with their pod, and no agent can read them if it is down until then.
+        until(PATIENCE, || {
+            let status = "--output=jsonpath={.status.containerStatuses[0].restartCount} {.status.containerStatuses[0].ready}";
+            let status = namespace.kubectl(&["get", "pod", &agent, status])?;
+            ensure(
+                status == format!("{kills} true"),
+                &format!("after {kills} kills, the agent's restarts and readiness are {status}"),
+            )
+        })?;
+        namespace.kubectl(&["delete", "pods", WRITERS, TIMEOUT])?;
+    }
+
+    written.sort();
+    let expect_each_line_once = || {
+        let mut found =
+            client.lines(&format!(r#"{{namespace="{}", service_name="writer"}}"#, namespace.name))?;
+        found.sort();
+        ensure(
+            found == written,
+            &format!("a query returns {} lines that differ from the {} written", found.len(), written.len()),
+        )
+    };
+    until(PATIENCE, expect_each_line_once)?;
+    // The agent sends its last lines when it stops.
+    namespace.upgrade(&["--set=agent.enabled=false"])?;
+    until(PATIENCE, || {
+        ensure(
+            namespace.kubectl(&["get", "pods", AGENTS, "--output=name"])?.is_empty(),
+            "the agent does not stop",
+        )
+    })?;
+    expect_each_line_once()?;
+    println!("ok: agent: {} pods, {kills} kills, each of {} lines once", ROUNDS * PODS, written.len());
+    namespace.enforce("restricted")
+}
+
+/// Returns the lines that the pod will write.
+fn start_writer(namespace: &Namespace, pod: &str, node: &str, shell: &str) -> Result<Vec<String>, Failure> {
+    let script = format!(
+        "for n in $(seq {LINES}); do echo {pod} $n; done; sleep 1; for n in $(seq {LINES}); do echo {pod} again; done"
+    );
+    let (image, place) =
+        (format!("--image={shell}"), format!("--overrides={}", json!({"spec": {"nodeName": node}})));
+    namespace.kubectl(&[
+        "run",
+        pod,
+        &image,
+        &place,
+        "--labels=app=writer",
+        "--restart=Never",
+        "--command",
+        "--",
+        "sh",
+        "-c",
+        &script,
+    ])?;
+    let numbered = (1..=LINES).map(|number| format!("{pod} {number}"));
+    Ok(numbered.chain(vec![format!("{pod} again"); LINES]).collect())
+}
