@@ -23,7 +23,10 @@ overrides:
   short: {max_line_size: 4, max_line_size_truncate: true}
   refused: {max_line_size: 4}
   blocked: {blocked_queries: [{pattern: '.*', regex: true}]}
-  denied: {label_rules: {denied: [pod]}, usage_labels: [app]}
+  denied:
+    label_rules: {denied: [pod]}
+    usage_labels: [app]
+    ingest_rules: [{name: pods, action: move_to_metadata, labels: [pod]}]
 ";
 
 /// Metrics that this test does not trigger, and the reason.

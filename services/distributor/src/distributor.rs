@@ -1,5 +1,6 @@
 //! Handles a push from request to response.
 
+use std::fmt::Display;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +20,7 @@ use larch_telemetry::{Throttle, outgoing_trace};
 use larch_types::{ErrorKind, RequestId, StreamId, TenantId};
 use tracing::{Span, debug, info, warn};
 
+use crate::activity::{Activity, INVALID_PUSH};
 use crate::body::read_body;
 use crate::check::{AcceptedStream, AcceptedVolume, CheckedPush};
 use crate::compiled_limits::{LimitDefaults, LimitsCache};
@@ -28,10 +30,11 @@ use crate::failures::{FailureLog, shortened};
 use crate::head::{Endpoint, Head};
 use crate::import::{self, ImportRefusal};
 use crate::inflight::{HeldBytes, Inflight};
+use crate::ingest_rules::HIDDEN;
 use crate::label_cache::LabelCache;
 use crate::label_rules::LabelValues;
 use crate::metrics::{Account, Metrics, Reason, Volume, show_ingesters};
-use crate::pages::Pages;
+use crate::outcome::{PushOutcome, Receipt};
 use crate::push_log::{agent_address, log_push, needs_address};
 use crate::rate::{Demand, RateExceeded, RateLimiter};
 use crate::send::{Origin, SendResult, Sender};
@@ -39,27 +42,15 @@ use crate::settings::DistributorSettings;
 use crate::stamp::Stamps;
 use crate::stream_rates::{PushedPart, StreamRates};
 use crate::task::PushTask;
-use crate::usage::UsageTracker;
+use crate::usage::{PushUsage, Unanswered, UsageTracker};
 use crate::workers::Workers;
 use crate::write_policy::WritePolicies;
-
-/// Result of a push that was not rejected as a whole.
-#[derive(Debug)]
-pub(crate) enum PushOutcome {
-    All,
-    /// Parts were rejected; the text lists them.
-    Partly(String),
-    /// Blocked streams were rejected, or streams that the writer may not push.
-    Blocked {
-        status: u16,
-        text: String,
-    },
-}
 
 /// A received push.
 struct Arrival {
     origin: Origin,
     granted: AccessPolicy,
+    usage: PushUsage,
     head: Head,
     body: Bytes,
     /// Address of the client, if it is logged.
@@ -73,7 +64,7 @@ pub(crate) struct Distributor {
     pub(crate) tenancy: Tenancy,
     write_policies: WritePolicies,
     limits: TenantLimits,
-    settings: DistributorSettings,
+    pub(crate) settings: DistributorSettings,
     inflight: Inflight,
     /// Without tenants, there is nobody to leave room for.
     has_tenants: bool,
@@ -87,6 +78,7 @@ pub(crate) struct Distributor {
     metrics: Metrics,
     buffers: BufferPool,
     usage: Arc<UsageTracker>,
+    pub(crate) activity: Arc<Activity>,
     label_values: Arc<LabelValues>,
     label_cache: Arc<LabelCache>,
     stream_rates: StreamRates,
@@ -127,7 +119,8 @@ impl Distributor {
             stamps: Stamps::new(&host.env),
             sender: Sender::new(host, metrics.clone(), settings.push_worker_count as usize),
             read_timeout: host.settings.server.http_server_read_timeout.to_std(),
-            usage: Arc::new(UsageTracker::new(has_tenants, &host.metrics)),
+            usage: Arc::new(UsageTracker::new(host.usage.clone(), has_tenants, &host.metrics)),
+            activity: Arc::new(Activity::new(host.env.clone())),
             label_values: Arc::new(LabelValues::new(metrics.denied_labels.clone())),
             label_cache: Arc::default(),
             stream_rates: StreamRates::new(
@@ -144,11 +137,6 @@ impl Distributor {
         }
     }
 
-    /// Creates the usage pages.
-    pub(crate) fn pages(&self, host: &Host) -> Pages {
-        Pages { tenancy: host.tenancy.clone(), usage: Arc::clone(&self.usage), started: host.env.clock.now() }
-    }
-
     /// Handles a push over HTTP.
     ///
     /// # Cancel safety
@@ -157,26 +145,28 @@ impl Distributor {
         &self,
         request: Request<Body>,
         endpoint: Endpoint,
-    ) -> Result<PushOutcome, PushError> {
-        let (parts, body) = request.into_parts();
-        let TenantAccess { tenant, policy: granted, .. } = match endpoint {
+    ) -> Result<Receipt, PushError> {
+        let (mut parts, body) = request.into_parts();
+        let TenantAccess { tenant, policy: granted, authority } = match endpoint {
             Endpoint::Import => self.tenancy.whole_tenant(&parts.headers, &parts.extensions)?,
             _ => self.tenancy.write_access(&parts.headers, &parts.extensions)?,
         };
+        let usage = PushUsage::new(&self.usage, &tenant, authority.credential_name(), self.env.clock.now());
         let process = async {
             if endpoint == Endpoint::Import && self.limits.limits(&tenant).import_rate_mb <= 0.0 {
                 return Err(ImportRefusal::Off(tenant.clone()).into());
             }
-            let head = Head::read(&parts.headers, endpoint)?;
+            let records = parts.extensions.remove().unwrap_or_default();
+            let head = Head { records, ..Head::read(&parts.headers, endpoint)? };
             let held = self.hold(&tenant)?;
             let max = self.settings.max_recv_msg_size.as_u64();
             let body = read_body(&parts.headers, body, max, &held).await?;
             let origin = self.origin(tenant.clone(), parts.extensions.get::<RequestId>());
             let peer = parts.extensions.get::<ConnectInfo<SocketAddr>>().map(|info| info.0);
             let address = self.address(&tenant, &parts.headers, peer);
-            self.process(Arrival { origin, granted, head, body, address, held }).await
+            self.process(Arrival { origin, granted, usage: usage.clone(), head, body, address, held }).await
         };
-        self.watch(&tenant, endpoint, process).await
+        self.watch(&tenant, &usage, endpoint, process).await
     }
 
     /// Handles a push over gRPC.
@@ -185,21 +175,31 @@ impl Distributor {
     /// After cancellation, parts of the push may or may not be stored.
     pub(crate) async fn push_message(
         &self,
-        TenantAccess { tenant, policy: granted, .. }: TenantAccess,
+        TenantAccess { tenant, policy: granted, authority }: TenantAccess,
         headers: &HeaderMap,
         request: Option<RequestId>,
         peer: Option<SocketAddr>,
         message: Bytes,
-    ) -> Result<PushOutcome, PushError> {
+    ) -> Result<Receipt, PushError> {
+        let usage = PushUsage::new(&self.usage, &tenant, authority.credential_name(), self.env.clock.now());
         let process = async {
             let head = Head::read(headers, Endpoint::Pusher)?;
             let held = self.hold(&tenant)?;
             held.grow(message.len())?;
             let origin = self.origin(tenant.clone(), request.as_ref());
             let address = self.address(&tenant, headers, peer);
-            self.process(Arrival { origin, granted, head, body: message, address, held }).await
+            self.process(Arrival {
+                origin,
+                granted,
+                usage: usage.clone(),
+                head,
+                body: message,
+                address,
+                held,
+            })
+            .await
         };
-        self.watch(&tenant, Endpoint::Pusher, process).await
+        self.watch(&tenant, &usage, Endpoint::Pusher, process).await
     }
 
     /// Returns the limits that decide what the tenant can import, as JSON.
@@ -217,12 +217,13 @@ impl Distributor {
     async fn watch(
         &self,
         tenant: &TenantId,
+        usage: &PushUsage,
         endpoint: Endpoint,
-        process: impl Future<Output = Result<PushOutcome, PushError>>,
-    ) -> Result<PushOutcome, PushError> {
+        process: impl Future<Output = Result<Receipt, PushError>>,
+    ) -> Result<Receipt, PushError> {
         Span::current().record("tenant", tenant.as_str());
         let outcome = process.await;
-        let refusal = match &outcome {
+        let refusal = match outcome.as_ref().map(|receipt| &receipt.outcome) {
             Ok(PushOutcome::All) => return outcome,
             Ok(PushOutcome::Partly(text) | PushOutcome::Blocked { text, .. }) => text.clone(),
             Err(error) if is_failure(error) => {
@@ -231,12 +232,25 @@ impl Distributor {
                 }
                 return outcome;
             }
+            // Only the client gets the reason, because it has the content already.
+            Err(error) if error.quotes_push() && self.limits.limits(tenant).hides_values() => {
+                format!("the push cannot be parsed {HIDDEN}")
+            }
             Err(error) => error.to_string(),
         };
-        if let Err(error) = &outcome
-            && error.kind() == ErrorKind::TooLarge
-        {
-            self.count_too_large(tenant, endpoint, error);
+        match &outcome {
+            Err(error) if error.kind() == ErrorKind::TooLarge => {
+                self.count_too_large(tenant, usage, endpoint, error)
+            }
+            Err(error) if error.kind() == ErrorKind::Invalid && !matches!(error, PushError::Ingester(_)) => {
+                self.activity.refused(
+                    tenant,
+                    INVALID_PUSH,
+                    Volume { rows: 1, ..Volume::default() },
+                    &refusal,
+                );
+            }
+            _ => {}
         }
         if self.limits.operational(tenant).limited_log_push_errors {
             self.refusals.note(self.env.clock.monotonic(), tenant, &refusal);
@@ -247,7 +261,7 @@ impl Distributor {
     }
 
     /// Counts a push that was too large to read as one row with its declared size.
-    fn count_too_large(&self, tenant: &TenantId, endpoint: Endpoint, error: &PushError) {
+    fn count_too_large(&self, tenant: &TenantId, usage: &PushUsage, endpoint: Endpoint, error: &PushError) {
         let compiled = self.limits_cache.get(self.limits.limits(tenant));
         let line_bytes = match error {
             PushError::BodyTooLarge { size, .. } => *size,
@@ -261,17 +275,19 @@ impl Distributor {
             policy: "",
             internal: false,
         };
-        self.discard(account, Reason::BodyTooLarge, volume);
+        self.discard(account, Reason::BodyTooLarge, volume, error);
+        // Nobody is billed for bytes that a header only claims.
+        usage.dropped(None, Reason::BodyTooLarge.label(), Volume { line_bytes: 0, ..volume });
     }
 
     /// Counts rejected rows.
-    fn discard(&self, account: Account<'_>, reason: Reason, volume: Volume) {
+    fn discard(&self, account: Account<'_>, reason: Reason, volume: Volume, error: &dyn Display) {
+        self.activity.refused(account.tenant, reason.label(), volume, error);
         self.metrics.discarded(account, reason, volume);
-        self.usage.discarded(account.tenant, reason, volume);
     }
 
-    async fn process(&self, arrival: Arrival) -> Result<PushOutcome, PushError> {
-        let Arrival { origin, granted, head, body, address, held } = arrival;
+    async fn process(&self, arrival: Arrival) -> Result<Receipt, PushError> {
+        let Arrival { origin, granted, usage, head, body, address, held } = arrival;
         head.check_grant(&granted)?;
         let granted = self.write_policies.get(&self.env, &granted).await?;
         // Invalid settings expire nothing.
@@ -288,8 +304,10 @@ impl Distributor {
             held,
             now: self.env.clock.now(),
             monotonic: self.env.clock.monotonic(),
+            clock: Arc::clone(&self.env.clock),
             metrics: self.metrics.clone(),
-            usage: Arc::clone(&self.usage),
+            usage,
+            activity: Arc::clone(&self.activity),
             label_values: Arc::clone(&self.label_values),
             label_cache: Arc::clone(&self.label_cache),
             buffers: self.buffers.clone(),
@@ -327,16 +345,9 @@ impl Distributor {
         origin: &Origin,
         task: &PushTask,
         checked: CheckedPush,
-    ) -> Result<PushOutcome, PushError> {
+    ) -> Result<Receipt, PushError> {
         let CheckedPush {
-            levels,
-            mut streams,
-            accepted_streams,
-            accepted,
-            problems,
-            has_denied,
-            blocked,
-            ..
+            levels, mut streams, accepted_streams, accepted, problems, blocked, actions, ..
         } = checked;
         if !streams.is_empty() {
             let is_import = task.head.is_import();
@@ -350,41 +361,40 @@ impl Distributor {
                     bytes,
                 )?;
             } else {
-                self.admit(task, &accepted)?;
+                self.admit(task, &accepted, &accepted_streams)?;
                 self.spread(task, &mut streams, &accepted_streams);
             }
             let (stamp, levels) = (self.stamps.next(&self.env), levels.into_names());
             let request = AppendRequest { stamp, levels, streams, is_import };
-            let sent = self.sender.send(origin, request).await?;
+            let streams = accepted_streams.iter().map(|stream| &stream.usage).collect();
+            let unanswered = Unanswered { usage: &task.usage, streams };
+            let sent = self.sender.send(origin, request).await;
+            unanswered.answered();
+            let sent = sent?;
             self.count_sent(task, &accepted_streams, &accepted, &sent);
             if let Some(failure) = sent.failure {
                 return Err(PushError::Ingester(failure));
             }
         }
-        // The other streams are stored, because collectors drop a batch after a 403.
-        if has_denied {
-            return Ok(PushOutcome::Blocked {
-                status: ErrorKind::Forbidden.http(),
-                text: problems.to_string(),
-            });
-        }
-        if !problems.is_empty() {
-            return Ok(PushOutcome::Partly(problems.to_string()));
-        }
-        match blocked {
-            Some(blocked) => Ok(PushOutcome::Blocked { status: blocked.status, text: blocked.to_string() }),
-            None => Ok(PushOutcome::All),
-        }
+        Ok(Receipt::new(problems, blocked, actions))
     }
 
-    fn admit(&self, task: &PushTask, accepted: &[AcceptedVolume]) -> Result<(), RateExceeded> {
+    fn admit(
+        &self,
+        task: &PushTask,
+        accepted: &[AcceptedVolume],
+        streams: &[AcceptedStream],
+    ) -> Result<(), RateExceeded> {
         let limits = &task.compiled.limits;
         let demands = demands(limits, accepted);
         let admitted = self.rates.admit(self.env.clock.monotonic(), &task.tenant, limits, &demands);
-        if admitted.is_err() {
+        if let Err(error) = &admitted {
             for accepted in accepted {
                 let account = accepted.account(&task.tenant, &task.head);
-                self.discard(account, Reason::RateLimited, accepted.volume);
+                self.discard(account, Reason::RateLimited, accepted.volume, error);
+            }
+            for stream in streams {
+                task.usage.dropped_stream(&stream.usage, Reason::RateLimited.label());
             }
         }
         admitted
@@ -414,16 +424,23 @@ impl Distributor {
         sent: &SendResult,
     ) {
         let mut failed = sent.failed.iter().peekable();
+        let mut stored = Volume::default();
         for (place, stream) in accepted_streams.iter().enumerate() {
             let Some((_, reason)) = failed.next_if(|(failed, _)| *failed == place) else {
-                self.usage.accepted(&task.tenant, stream.volume, &stream.tracked);
+                stored.add(stream.volume);
+                task.usage.stored(&stream.usage, sent.duplicates.get(&place).copied().unwrap_or_default());
                 continue;
             };
             // Clients retry after other failures, so these are not counted as rejected.
-            if let Some(reason) = reason {
+            if let (Some(reason), Some(error)) = (reason, &sent.failure) {
                 let account = accepted[stream.accepted].account(&task.tenant, &task.head);
-                self.discard(account, (*reason).into(), stream.volume);
+                self.discard(account, (*reason).into(), stream.volume, error);
+                task.usage.dropped_stream(&stream.usage, Reason::from(*reason).label());
             }
+        }
+        // Imports have a rate limit of their own.
+        if !task.head.is_import() {
+            self.activity.accepted(&task.tenant, stored);
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use http::StatusCode;
 use larch_api::{Denial, TenantError};
+use larch_ingest_rules::{InvalidRule, RuleError};
 use larch_logql::InvalidName;
 use larch_rpc::CallError;
 use larch_types::{ErrorKind, quoted};
@@ -31,6 +32,10 @@ pub(crate) enum PushError {
     OtlpContentType(String),
     #[error("unsupported content encoding {0}: only gzip, lz4 and zstd are supported")]
     OtlpContentEncoding(String),
+    #[error("unsupported grpc-encoding {}: use gzip, deflate or zstd", quoted(.0))]
+    GrpcEncoding(String),
+    #[error("invalid parameter: {0}")]
+    Parameter(String),
     #[error("invalid X-Loki-Backfill-Shard header: value length {0} exceeds limit of {MAX_SHARD_BYTES}")]
     LongShard(usize),
     #[error("invalid X-Loki-Backfill-Shard header: value is not a valid label value")]
@@ -56,6 +61,11 @@ pub(crate) enum PushError {
     #[error(transparent)]
     MetadataName(#[from] InvalidName),
     #[error(transparent)]
+    InvalidRule(#[from] InvalidRule),
+    /// The rules ran out of time, or failed for the labels of a stream.
+    #[error("the push cannot pass the ingest rules, because {0}")]
+    Rules(#[from] RuleError),
+    #[error(transparent)]
     Rate(#[from] RateExceeded),
     #[error("an import must be protobuf in a snappy block: send Content-Type: application/x-protobuf")]
     ImportFormat,
@@ -75,7 +85,7 @@ const MAX_RETRY_SECONDS: u64 = 60;
 impl PushError {
     pub(crate) fn kind(&self) -> ErrorKind {
         match self {
-            Self::Busy => ErrorKind::Unavailable,
+            Self::Busy | Self::InvalidRule(_) | Self::Rules(RuleError::Stopped) => ErrorKind::Unavailable,
             Self::Tenant(error) => error.kind(),
             Self::Denied(denial) => denial.kind,
             Self::BodyTooLarge { .. }
@@ -93,13 +103,21 @@ impl PushError {
             | Self::ContentEncoding(_)
             | Self::OtlpContentType(_)
             | Self::OtlpContentEncoding(_)
+            | Self::GrpcEncoding(_)
+            | Self::Parameter(_)
             | Self::LongShard(_)
             | Self::InvalidShard
             | Self::Undecodable(_)
             | Self::JsonWithoutType
             | Self::ImportFormat
+            | Self::Rules(_)
             | Self::Labels(_) => ErrorKind::Invalid,
         }
+    }
+
+    /// Whether the text may contain parts of the push, which no ingest rule has seen.
+    pub(crate) fn quotes_push(&self) -> bool {
+        matches!(self, Self::Undecodable(_) | Self::Parameter(_) | Self::Labels(_) | Self::MetadataName(_))
     }
 
     /// Returns the value for `Retry-After` in seconds.

@@ -3,6 +3,7 @@
 //! All push formats are decoded to the same types and then treated alike. The distributor stores nothing. It
 //! must never acknowledge a row before a quorum of ingesters has stored it.
 
+mod activity;
 mod attributes;
 mod body;
 mod check;
@@ -18,6 +19,8 @@ mod head;
 mod http;
 mod import;
 mod inflight;
+mod ingest_rules;
+mod inputs;
 mod label_cache;
 mod label_rules;
 mod labels;
@@ -25,7 +28,8 @@ mod media_type;
 mod metrics;
 mod module;
 mod otlp_answer;
-mod pages;
+mod outcome;
+mod proto_fields;
 mod push_log;
 mod pushed;
 mod rate;
@@ -45,8 +49,8 @@ mod write_policy;
 mod tests;
 
 pub use fuzz::{
-    fuzz_compressed, fuzz_json, fuzz_labels, fuzz_media_type, fuzz_otlp_json, fuzz_otlp_protobuf,
-    fuzz_protobuf,
+    fuzz_bulk, fuzz_compressed, fuzz_json, fuzz_labels, fuzz_plain_lines, fuzz_media_type, fuzz_otlp_grpc,
+    fuzz_otlp_json, fuzz_otlp_protobuf, fuzz_protobuf, fuzz_seq,
 };
 pub use role::{Config, role};
-pub use settings::{DistributorSettings, OtlpSettings, RateStoreSettings, WriteFailureSettings};
+pub use settings::{DistributorSettings, InputSettings, OtlpSettings, RateStoreSettings, WriteFailureSettings};

@@ -48,6 +48,8 @@ pub(crate) enum Reason {
     RateLimited,
     BodyTooLarge,
     InvalidLabels,
+    RuleFailed,
+    InvalidRecord,
     StreamLimit,
     StreamRate,
 }
@@ -83,6 +85,8 @@ impl Reason {
             Self::RateLimited => "rate_limited",
             Self::BodyTooLarge => "request_body_too_large",
             Self::InvalidLabels => "invalid_labels",
+            Self::RuleFailed => "ingest_rule_failed",
+            Self::InvalidRecord => "invalid_record",
             Self::StreamLimit => "stream_limit",
             Self::StreamRate => "per_stream_rate_limit",
         }
@@ -143,6 +147,8 @@ pub(crate) struct Metrics {
     pub(crate) underreplicated_rows: Counter,
     /// Labels removed by label rules.
     pub(crate) denied_labels: Family<Counter, 1>,
+    pub(crate) rule_lines: Family<Counter, 3>,
+    pub(crate) rule_bytes: Family<Counter, 3>,
 }
 
 impl Metrics {
@@ -168,6 +174,8 @@ impl Metrics {
             replication_factor: metrics.gauge(REPLICATION_FACTOR).with([]),
             underreplicated_rows: metrics.counter(UNDERREPLICATED).with([]),
             denied_labels: metrics.counter(DENIED_LABELS),
+            rule_lines: metrics.counter(RULE_LINES),
+            rule_bytes: metrics.counter(RULE_BYTES),
         }
     }
 
@@ -208,8 +216,8 @@ impl Metrics {
         let (content_type, version) = match head.format {
             BodyFormat::Json(Dialect::V1) => ("application/json", "v1"),
             BodyFormat::Json(Dialect::Legacy) => ("application/json", "legacy"),
-            BodyFormat::OtlpJson => ("application/json", ""),
-            BodyFormat::Protobuf | BodyFormat::Message | BodyFormat::OtlpProtobuf => {
+            BodyFormat::OtlpJson | BodyFormat::Records(_) => ("application/json", ""),
+            BodyFormat::Protobuf | BodyFormat::Message | BodyFormat::OtlpProtobuf | BodyFormat::OtlpFrame => {
                 ("application/x-protobuf", "")
             }
         };
@@ -335,6 +343,16 @@ const DENIED_LABELS: Spec<1> = Spec {
     name: "larch_distributor_denied_labels_total",
     help: "Labels that were denied by label_rules.",
     labels: ["tenant"],
+};
+const RULE_LINES: Spec<3> = Spec {
+    name: "larch_ingest_rule_lines_total",
+    help: "Lines that an ingest rule has dropped or changed.",
+    labels: ["tenant", "rule", "action"],
+};
+const RULE_BYTES: Spec<3> = Spec {
+    name: "larch_ingest_rule_bytes_total",
+    help: "Bytes of the lines that an ingest rule has dropped or changed, with their structured metadata.",
+    labels: ["tenant", "rule", "action"],
 };
 const INGESTER_CLIENTS: Spec<0> =
     Spec { name: "loki_distributor_ingester_clients", help: "Known ingesters.", labels: [] };

@@ -4,26 +4,29 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use larch_limits::{OperationalSettings, Retention};
-use larch_runtime::BufferPool;
+use larch_runtime::{BufferPool, Clock};
 use larch_types::{Monotonic, TenantId, Timestamp};
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::activity::Activity;
 use crate::check::{CheckContext, CheckedPush, InvalidStream, check};
 use crate::compiled_limits::CompiledLimits;
 use crate::decode::{
-    Allowance, DecodeError, Mapping, read_json, read_otlp_json, read_otlp_protobuf, read_protobuf, streams_of,
+    Allowance, DecodeError, Decoded, Mapping, RecordContext, ResourceLogs, read_frame, read_json,
+    read_otlp_json, read_otlp_protobuf, read_protobuf, read_records, streams_of,
 };
 use crate::decompress::{DecompressError, SizeBound, deflate, gzip, lz4, snappy, zstd};
 use crate::error::PushError;
 use crate::head::{BodyFormat, Compression, Head};
 use crate::inflight::HeldBytes;
+use crate::ingest_rules::{HIDDEN, PushRules, stop_condition};
 use crate::label_cache::LabelCache;
 use crate::label_rules::{LabelFixes, LabelValues};
 use crate::labels::{LabelError, StreamLabels};
 use crate::metrics::{Metrics, PushStep};
 use crate::pushed::{PushedEntry, PushedLabels, PushedStream};
 use crate::service_name::{SERVICE_NAME, log_discovery};
-use crate::usage::UsageTracker;
+use crate::usage::PushUsage;
 use crate::write_policy::WritePolicy;
 
 type LabelledStream = (Arc<StreamLabels>, Vec<PushedEntry>);
@@ -42,10 +45,12 @@ pub(crate) struct PushTask {
     /// Time of arrival.
     pub(crate) now: Timestamp,
     pub(crate) monotonic: Monotonic,
+    pub(crate) clock: Arc<dyn Clock>,
     pub(crate) metrics: Metrics,
     /// Reusable buffers for snappy.
     pub(crate) buffers: BufferPool,
-    pub(crate) usage: Arc<UsageTracker>,
+    pub(crate) usage: PushUsage,
+    pub(crate) activity: Arc<Activity>,
     pub(crate) label_values: Arc<LabelValues>,
     pub(crate) label_cache: Arc<LabelCache>,
     pub(crate) operational: Arc<OperationalSettings>,
@@ -58,31 +63,50 @@ pub(crate) struct PushTask {
 impl PushTask {
     /// Decompresses, decodes and checks the push.
     pub(crate) fn run(mut self, body: Bytes, bound: SizeBound) -> Result<(Self, CheckedPush), PushError> {
-        let streams = self.decode(body, bound)?;
-        if streams.is_empty() {
+        let Decoded { streams, invalid, actions } = self.decode(body, bound)?;
+        if streams.is_empty() && !self.head.reports_records() {
             self.metrics.without_streams(&self.tenant, PushStep::BeforeCheck);
             return Err(PushError::NoStreams);
         }
-        let (streams, unreadable) = self.label(streams)?;
+        let must_stop = stop_condition(&*self.clock, &self.held);
+        let rules = self.compiled.ingest_rules()?;
+        let mut rules = rules.map(|rules| PushRules::new(rules, &self.tenant, &self.held, &must_stop));
+        let (streams, unreadable) = self.label(streams, rules.as_mut())?;
         self.metrics.parsed(&self.tenant, &self.head);
         if self.operational.log_hash_of_labels {
             self.labels_hash = Some(hash_labels(streams.iter().map(|(labels, _)| labels.text.as_str())));
         }
-        let Self { tenant, head, compiled, now, metrics, usage, .. } = &self;
+        let Self { tenant, head, compiled, now, metrics, usage, activity, .. } = &self;
         let policy = head.policy.as_deref().and_then(|name| compiled.named_policy(name));
         let (retention, granted) = (self.retention.as_ref(), self.granted.as_deref());
-        let against =
-            CheckContext { tenant, compiled, head, granted, policy, retention, now: *now, metrics, usage };
-        let checked = check(&against, streams, &unreadable)?;
+        let against = CheckContext {
+            tenant,
+            compiled,
+            head,
+            granted,
+            policy,
+            retention,
+            now: *now,
+            metrics,
+            usage,
+            activity,
+        };
+        let mut checked = check(&against, streams, &unreadable, &invalid, rules.as_mut())?;
+        drop(must_stop);
+        checked.actions = actions;
         if checked.streams.is_empty() {
             metrics.without_streams(tenant, PushStep::AfterCheck);
         }
         Ok((self, checked))
     }
 
-    fn decode(&self, mut body: Bytes, bound: SizeBound) -> Result<Vec<PushedStream>, PushError> {
-        let held = &self.held;
+    fn decode(&self, mut body: Bytes, bound: SizeBound) -> Result<Decoded, PushError> {
+        let (held, mut is_compressed) = (&self.held, true);
+        if self.head.format == BodyFormat::OtlpFrame {
+            (body, is_compressed) = read_frame(&body)?;
+        }
         match self.head.compression {
+            _ if !is_compressed => {}
             Compression::None => {}
             Compression::Gzip => body = gzip(&body, bound, held)?,
             Compression::Deflate => body = deflate(&body, bound, held)?,
@@ -100,16 +124,31 @@ impl PushTask {
         }
         self.metrics.expanded(&self.tenant, self.head.protocol, body.len() as u64);
         let allowance = Allowance::for_body(body.len(), held);
-        let logs = match self.head.format {
-            BodyFormat::Json(dialect) => return Ok(read_json(&body, dialect, &allowance)?),
-            BodyFormat::Protobuf | BodyFormat::Message => return Ok(read_protobuf(&body, &allowance)?),
+        let mut logs = match self.head.format {
+            BodyFormat::Json(dialect) => return Ok(read_json(&body, dialect, &allowance)?.into()),
+            BodyFormat::Protobuf | BodyFormat::Message => return Ok(read_protobuf(&body, &allowance)?.into()),
+            BodyFormat::Records(format) => {
+                let allows_metadata = self.compiled.limits.allow_structured_metadata;
+                let context = RecordContext { options: &self.head.records, now: self.now, allows_metadata };
+                return Ok(read_records(&body, format, context, &allowance)?);
+            }
             BodyFormat::OtlpJson => read_otlp_json(&body, &allowance)?,
-            BodyFormat::OtlpProtobuf => read_otlp_protobuf(&body, &allowance)?,
+            BodyFormat::OtlpProtobuf | BodyFormat::OtlpFrame => read_otlp_protobuf(&body, &allowance)?,
         };
-        let watched = self.operational.log_service_name_discovery.then_some(&self.tenant);
+        // The log would get the attributes before the rules have seen them.
+        let is_watched = self.operational.log_service_name_discovery && !self.compiled.limits.hides_values();
+        let watched = is_watched.then_some(&self.tenant);
         let discover = &self.compiled.limits.discover_service_name;
         let mapping = Mapping { actions: &self.compiled.otlp, discover, now: self.now, watched };
-        Ok(streams_of(logs, mapping, Allowance::for_copies(held))?)
+        let records = logs.iter().flat_map(|logs| &logs.scopes).map(|scope| scope.records.len()).sum();
+        if self.head.reports_records() {
+            logs.iter_mut().for_each(ResourceLogs::remove_nameless);
+        }
+        let mut decoded = Decoded::from(streams_of(logs, mapping, Allowance::for_copies(held))?);
+        if self.head.reports_records() {
+            decoded.report_invalid_attributes(records);
+        }
+        Ok(decoded)
     }
 
     /// Parses all labels. Invalid labels reject the whole push, except over gRPC, where they only reject
@@ -117,6 +156,7 @@ impl PushTask {
     fn label(
         &self,
         streams: Vec<PushedStream>,
+        mut ingest_rules: Option<&mut PushRules<'_>>,
     ) -> Result<(Vec<LabelledStream>, Vec<InvalidStream>), PushError> {
         let limits = &self.compiled.limits;
         let rules = &limits.label_rules;
@@ -141,10 +181,20 @@ impl PushTask {
                 }
             };
             match (parsed, text) {
-                (Ok(labels), _) => {
+                (Ok(mut labels), _) => {
+                    if let Some(rules) = &mut ingest_rules {
+                        labels = rules.relabel(labels)?;
+                    }
                     self.count_copies(&labels, &entries, &copies)?;
                     self.note_discovery(&labels);
                     labelled.push((labels, entries));
+                }
+                (Err(LabelError::Syntax(_)), Some(_)) if limits.hides_values() => {
+                    unreadable.push(InvalidStream {
+                        text: HIDDEN.to_owned(),
+                        error: "syntax error".to_owned(),
+                        entries,
+                    })
                 }
                 (Err(LabelError::Syntax(error)), Some(text)) => unreadable.push(InvalidStream {
                     text: String::from_utf8_lossy(&text).into_owned(),

@@ -64,9 +64,9 @@ impl Workers {
 }
 
 /// A few kilobytes can become a million rows or pairs by compression, or by labels and attributes that are copied to
-/// each row.
+/// each row. The regexes of ingest rules can be slow for any size.
 fn is_small(task: &PushTask, body: &[u8]) -> bool {
-    if task.head.compression != Compression::None {
+    if task.head.compression != Compression::None || !task.compiled.limits.ingest_rules.is_empty() {
         return false;
     }
     let has_regexes = task.granted.as_ref().is_some_and(|granted| granted.is_costly);
@@ -78,6 +78,8 @@ fn is_small(task: &PushTask, body: &[u8]) -> bool {
     match task.head.format {
         BodyFormat::Json(_) | BodyFormat::Message => body.len() <= max,
         BodyFormat::Protobuf => snap::raw::decompress_len(body).is_ok_and(|size| size <= max),
-        BodyFormat::OtlpJson | BodyFormat::OtlpProtobuf => body.len() <= TINY_BODY_BYTES,
+        BodyFormat::OtlpJson | BodyFormat::OtlpProtobuf | BodyFormat::OtlpFrame | BodyFormat::Records(_) => {
+            body.len() <= TINY_BODY_BYTES
+        }
     }
 }

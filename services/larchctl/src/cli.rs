@@ -50,6 +50,7 @@ enum Command {
     Stats(sizes::StatsArgs),
     /// Show which services or streams write most
     Volume(sizes::VolumeArgs),
+    Usage(crate::usage::UsageArgs),
     /// Show what a query reads, and what it skips
     Explain(explain::ExplainArgs),
     /// Check and format a query
@@ -64,6 +65,9 @@ enum Command {
     /// Check, test and upload alerting and recording rules
     #[command(subcommand)]
     Rules(crate::rules::RulesCommand),
+    /// Test rules that drop, sample or redact incoming lines
+    #[command(subcommand)]
+    IngestRules(Box<crate::ingest_rules::IngestRulesCommand>),
     /// Delete lines, and follow or cancel such requests
     #[command(subcommand)]
     Delete(crate::delete::DeleteCommand),
@@ -105,12 +109,14 @@ pub(crate) fn run() -> Result<(), Failure> {
         Command::Patterns(args) => fields::patterns(&args),
         Command::Stats(args) => sizes::stats(&args),
         Command::Volume(args) => sizes::volume(&args),
+        Command::Usage(command) => command.run(),
         Command::Explain(args) => explain::run(&args),
         Command::Fmt(args) => format::run(args),
         Command::Analyze(command) => command.run(),
         Command::Mcp(command) => command.run(),
         Command::Import(command) => command.run(),
         Command::Rules(command) => command.run(),
+        Command::IngestRules(command) => command.run(),
         Command::Delete(command) => command.run(),
         Command::Access(command) => command.run(),
         Command::Key(command) => command.run(),

@@ -14,6 +14,7 @@ mod export;
 mod failure;
 mod habits;
 mod import;
+mod ingest_rules;
 mod input;
 mod manuals;
 mod mcp;
@@ -28,6 +29,7 @@ mod storage;
 mod syntax;
 mod terminal;
 mod times;
+mod usage;
 
 use std::process::ExitCode;
 

@@ -6,6 +6,7 @@ mod delete;
 mod export;
 mod import;
 mod incomplete;
+mod ingest_rules;
 mod mcp;
 mod proxy;
 mod push;

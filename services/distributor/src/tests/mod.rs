@@ -6,6 +6,8 @@ mod grpc;
 mod harness;
 mod hostile;
 mod imports;
+mod ingest_rules;
+mod inputs;
 mod limits;
 mod otlp;
 mod policies;
