@@ -66,7 +66,7 @@ impl Access {
 
     /// Keys, `whoami` and the login. They belong with the operational pages, which links may lead to.
     pub fn routes(&self) -> Router {
-        let caller = CallerApi { host: self.host.clone(), keeper: self.keeper.clone() }.routes();
+        let caller = CallerApi::new(self.host.clone(), self.keeper.clone()).routes();
         let Some(keeper) = &self.keeper else {
             return api::routes_without_access().merge(Login::routes_when_off()).merge(caller);
         };

@@ -1,50 +1,40 @@
 //! The HTTP API with which callers learn about themselves: who they are, their tenants, and how to log in and out.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::extract::State;
 use axum::response::Response;
 use axum::routing::{get, post};
 use axum::{Extension, Router};
-use futures_util::future::join;
 use http::{Extensions, HeaderMap, StatusCode};
-use larch_api::Tenancy;
-use larch_membership::ServiceKind;
-use larch_proto::OverviewRequest;
+use larch_api::{ORG_ID, Tenancy};
 use larch_role::Host;
 use larch_runtime::{json, plain};
-use larch_types::{ByteSize, TenantId};
+use larch_types::{ByteSize, TenantId, TenantSet};
 use serde_json::{Value, json};
 
 use crate::api::ACCESS_IS_OFF;
-use crate::grant::{AccessRole, GrantText, GrantedTenants, exact_tenant, tenants_with};
+use crate::grant::{AccessRole, GrantText, GrantedTenants, tenants_with};
 use crate::guard::{Gatekeeper, refusal};
 use crate::login::Logout;
 use crate::principal::{Identity, Principal};
-
-/// As long as the ingesters may take.
-const LISTING_TIME: Duration = Duration::from_secs(3);
+use crate::tenant_list::{SharedListing, TenantList, find_tenants};
 
 pub(crate) struct CallerApi {
-    pub(crate) host: Host,
+    host: Host,
     /// `None` while access control is off. Requests then have no principal.
-    pub(crate) keeper: Option<Arc<Gatekeeper>>,
-}
-
-#[derive(Default)]
-struct TenantList {
-    tenants: BTreeSet<TenantId>,
-    /// Whether the caller may also name other tenants.
-    is_open: bool,
-    warnings: Vec<String>,
+    keeper: Option<Arc<Gatekeeper>>,
+    listing: SharedListing,
 }
 
 type Api = State<Arc<CallerApi>>;
 type Caller = Option<Extension<Arc<Principal>>>;
 
 impl CallerApi {
+    pub(crate) fn new(host: Host, keeper: Option<Arc<Gatekeeper>>) -> Self {
+        Self { host, keeper, listing: SharedListing::default() }
+    }
+
     pub(crate) fn routes(self) -> Router {
         Router::new()
             .route("/larch/api/v1/whoami", get(whoami))
@@ -52,6 +42,10 @@ impl CallerApi {
             .route("/larch/api/v1/login", get(login_methods).post(log_in))
             .route("/logout", post(log_out))
             .with_state(Arc::new(self))
+    }
+
+    async fn all_tenants(&self) -> TenantList {
+        self.listing.get(find_tenants(&self.host)).await
     }
 }
 
@@ -108,10 +102,13 @@ fn describe_anonymous(tenancy: &Tenancy, headers: &HeaderMap) -> Value {
     })
 }
 
-async fn tenants(State(api): Api, caller: Caller) -> Response {
+async fn tenants(State(api): Api, caller: Caller, headers: HeaderMap) -> Response {
+    let is_named = headers.get(ORG_ID).is_some_and(|header| !header.is_empty());
     let list = match (&api.keeper, caller, &api.host.tenancy) {
-        (Some(keeper), Some(caller), _) => readable_tenants(&api.host, keeper, &caller).await,
-        (None, _, Tenancy::Header) => find_tenants(&api.host).await,
+        (Some(keeper), Some(caller), _) => readable_tenants(&api, keeper, &caller).await,
+        // A proxy that sets the header keeps its client from all other tenants.
+        (None, _, Tenancy::Header) if is_named => named_tenants(&headers),
+        (None, _, Tenancy::Header) => api.all_tenants().await,
         (_, _, Tenancy::Single(tenant)) => {
             TenantList { tenants: [tenant.clone()].into(), ..TenantList::default() }
         }
@@ -121,35 +118,22 @@ async fn tenants(State(api): Api, caller: Caller) -> Response {
     json(StatusCode::OK, &json!({"tenants": names, "any": list.is_open, "warnings": list.warnings}))
 }
 
-async fn readable_tenants(host: &Host, keeper: &Gatekeeper, caller: &Principal) -> TenantList {
+fn named_tenants(headers: &HeaderMap) -> TenantList {
+    let named = headers.get(ORG_ID).and_then(|header| header.to_str().ok()?.parse::<TenantSet>().ok());
+    let tenants = named.iter().flat_map(TenantSet::as_slice).cloned().collect();
+    TenantList { tenants, ..TenantList::default() }
+}
+
+async fn readable_tenants(api: &CallerApi, keeper: &Gatekeeper, caller: &Principal) -> TenantList {
     let grants = || caller.grants.iter().filter(|grant| grant.has_role(AccessRole::Read));
     // Otherwise, the name of a tenant would reveal that it has hidden streams.
     let sees_all = grants().any(|grant| grant.has_all_tenants && grant.text.selectors.is_empty());
-    let mut list = if sees_all { find_tenants(host).await } else { TenantList::default() };
+    let mut list = if sees_all { api.all_tenants().await } else { TenantList::default() };
     list.is_open = tenants_with(&caller.grants, AccessRole::Read) == GrantedTenants::All;
     // A grant for all tenants does not cover that of the audit log.
     list.tenants.retain(|tenant| keeper.authenticator.audit_tenant.as_ref() != Some(tenant));
     list.tenants.extend(grants().flat_map(|grant| grant.tenants.iter().cloned()));
     list.tenants.extend(keeper.default_tenant(caller, AccessRole::Read).ok().cloned());
-    list
-}
-
-/// The tenants that have rows. Those of a new tenant are only in the memory of ingesters.
-async fn find_tenants(host: &Host) -> TenantList {
-    let request = OverviewRequest { tenant: None, lists_tenants: true };
-    let stored = tokio::time::timeout(LISTING_TIME, host.catalog.tenants());
-    let (stored, ingesters) =
-        Box::pin(join(stored, host.overviews(&[ServiceKind::Ingester], &request))).await;
-    let mut list = TenantList { is_open: true, ..TenantList::default() };
-    match stored {
-        Ok(Ok(tenants)) => list.tenants.extend(tenants),
-        Ok(Err(_)) | Err(_) => list.warnings.push("the object store did not list its tenants".to_owned()),
-    }
-    for ingester in &ingesters {
-        list.warnings.extend(ingester.warning());
-        let names = ingester.answer.iter().flat_map(|answer| &answer.tenants);
-        list.tenants.extend(names.filter_map(|name| exact_tenant(name).ok()));
-    }
     list
 }
 

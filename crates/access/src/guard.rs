@@ -11,7 +11,7 @@ use axum::response::Response;
 use futures_util::future::poll_immediate;
 use http::header::{ACCEPT, CONTENT_TYPE, ORIGIN, RETRY_AFTER, WWW_AUTHENTICATE};
 use http::request::Parts;
-use http::{HeaderValue, StatusCode};
+use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use larch_api::{Authority, Denial, ORG_ID, SharedAuthority, name_tenant_from_url};
 use larch_proto::AccessPolicy;
 use larch_runtime::plain;
@@ -89,10 +89,7 @@ impl Gatekeeper {
             return Box::pin(self.ready(request, next)).await;
         }
         // The home page only sends browsers on to the web interface, which has its own login.
-        let accept = request.headers().get(ACCEPT).and_then(|accept| accept.to_str().ok());
-        if required.need == Need::Nothing
-            || (route == "/" && accept.is_some_and(|accept| accept.contains("text/html")))
-        {
+        if required.need == Need::Nothing || (route == "/" && wants_page(request.headers())) {
             return next.run(request).await;
         }
         let (mut head, body) = request.into_parts();
@@ -110,6 +107,9 @@ impl Gatekeeper {
             Err(denial) => return self.deny(&call, &head, &denial),
         };
         call.principal = Some(&principal);
+        if let Err(denial) = check_cookie(&principal, &head.method, required.effect) {
+            return self.deny(&call, &head, &denial);
+        }
         let authority = match self.authorize(&mut head, route, &principal, required.need).await {
             Ok(authority) => Arc::new(authority),
             Err(denial) if denial.kind == ErrorKind::TooMany => {
@@ -321,6 +321,21 @@ impl Authority for CallerAuthority {
             _ => format!("{name} ({})", identity.id()),
         }
     }
+}
+
+/// The same test as that of the home page, which shows its text to all other clients.
+fn wants_page(headers: &HeaderMap) -> bool {
+    let accept = headers.get(ACCEPT).and_then(|accept| accept.to_str().ok()).unwrap_or_default();
+    accept.contains("text/html") && !accept.contains("application/json")
+}
+
+/// Without TLS, a link or an image on another site can send the cookie with a `GET` that names no site. Other methods have
+/// an `Origin`.
+fn check_cookie(principal: &Principal, method: &Method, effect: Effect) -> Result<(), Denial> {
+    if principal.identity.login().is_some() && method.is_safe() && effect != Effect::Read {
+        return Err(Denial::forbidden("this call has an effect, so a browser must send it with POST"));
+    }
+    Ok(())
 }
 
 /// Every visitor can read the key of a page. A key that can do more than write must fail before it is published.

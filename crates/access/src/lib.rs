@@ -29,6 +29,7 @@ mod secrets;
 mod settings;
 mod stored;
 mod sweep;
+mod tenant_list;
 
 pub use access::Access;
 pub use audit::{AuditFinding, AuditReport, AuditVerifier, OpenChain, read_audit_day};

@@ -2,7 +2,7 @@
 
 use larch_tests::{Socket, node};
 
-use super::keys::wait_for_close;
+use super::keys::{basic, hash_password, wait_for_close};
 use super::*;
 
 const LOGIN: &str = "/larch/api/v1/login";
@@ -28,6 +28,7 @@ fn a_stranger_gets_the_page_and_no_dialog() {
     check(&larch.get("/ui/"), 200, "<title>");
     check(&larch.get(LOGIN), 200, r#"{"methods":["key"]}"#);
     assert_eq!(larch.request("GET", "/", &[("accept", "text/html")], "").header("location"), Some("/ui/"));
+    assert_eq!(larch.request("GET", "/", &[("accept", "text/html, application/json")], "").status, 401);
     let wrong = bearer(&ADMIN.replace("cdef", "0000"));
     for answer in [
         browse(&larch, "larch-login=AAAA", "GET", WHOAMI),
@@ -63,6 +64,65 @@ fn a_cookie_has_the_grants_and_the_budget_of_its_key() {
 
     let search = with_query("/loki/api/v1/query_range", [("query", r#"{app="a"} |= "line""#)]);
     larch.request_until(&search, &[("cookie", &cookie)], |answer| answer.status == 429);
+}
+
+#[test]
+fn a_login_with_a_password_ends_when_the_password_changes() {
+    let user = |password| {
+        let (hash, grant) = (hash_password(password), "{tenants: [shop], roles: [read]}");
+        format!("users: [{{name: ali, password_hash: '{hash}', grants: [{grant}]}}]")
+    };
+    let guarded = Guarded::start("", &user("open sesame"));
+    let larch = &guarded.larch;
+    check(&larch.get(LOGIN), 200, r#"{"methods":["key","password"]}"#);
+    let attempt = |password| larch.request("POST", LOGIN, &[("authorization", &basic("ali", password))], "");
+    let wrong = attempt("open barley");
+    assert_eq!((wrong.status, wrong.header("set-cookie")), (401, None));
+
+    let answer = attempt("open sesame");
+    let cookie = answer.header("set-cookie").and_then(|cookie| cookie.split(';').next()).expect("a cookie");
+    let me = parse(&browse(larch, cookie, "GET", WHOAMI));
+    assert_eq!(json!([me["name"], me["credential"], me["can_log_out"]]), json!(["ali", "password", true]));
+    check(&browse(larch, cookie, "GET", "/loki/api/v1/labels"), 200, "success");
+    check(&browse(larch, cookie, "GET", KEYS), 403, "admin");
+
+    let new = guarded.file().with_extension("new");
+    std::fs::write(&new, access_file(&user("another one"))).expect("write the file");
+    std::fs::rename(new, guarded.file()).expect("replace the file");
+    larch.request_until(WHOAMI, &[("cookie", cookie)], |answer| answer.body.contains("has ended"));
+}
+
+#[test]
+fn a_key_that_only_writes_cannot_log_in() {
+    let Guarded { larch, folder: _folder } = Guarded::start("", "");
+    let key = create_key(&larch, json!({"tenants": ["shop"], "roles": ["write"]}));
+    check(&call(&larch, &key, "", "POST", LOGIN, ""), 403, "only write");
+}
+
+#[test]
+fn other_sites_cannot_act_with_the_cookie() {
+    let Guarded { larch, folder: _folder } = Guarded::start("", "");
+    let cookie = log_in(&larch, ADMIN);
+    for (method, path) in [("POST", KEYS), ("POST", "/logout"), ("GET", "/loki/api/v1/tail?tenant=shop")] {
+        let answer =
+            larch.request(method, path, &[("cookie", &cookie), ("origin", "http://evil.example")], "");
+        check(&answer, 403, "other sites");
+    }
+    // Without TLS, a link with `rel="noreferrer"` sends no more than this.
+    for path in ["/flush", "/ingester/shutdown"] {
+        check(&larch.request("GET", path, &[("cookie", &cookie)], ""), 403, "with POST");
+    }
+    check(&browse(&larch, &cookie, "POST", "/flush"), 204, "");
+}
+
+#[test]
+fn a_page_with_tls_ignores_a_cookie_that_another_host_may_have_set() {
+    let Guarded { larch, folder: _folder } = Guarded::start("", "");
+    let cookie = log_in(&larch, ADMIN);
+    for (page, status) in [("http://a/ui/", 200), ("https://a/ui/", 401)] {
+        let headers = [("cookie", &*cookie), ("referer", page), ("sec-fetch-site", "same-origin")];
+        assert_eq!(larch.request("GET", WHOAMI, &headers, "").status, status, "{page}");
+    }
 }
 
 #[test]

@@ -9,7 +9,7 @@ use super::*;
 
 const SHOP: &str = r#"{app="shop"}"#;
 
-fn basic(name: &str, password: &str) -> String {
+pub(super) fn basic(name: &str, password: &str) -> String {
     use base64::Engine;
     format!("Basic {}", base64::engine::general_purpose::STANDARD.encode(format!("{name}:{password}")))
 }
@@ -156,16 +156,24 @@ fn rows_from_before_access_control_stay_readable() {
     assert_eq!(query(&larch, &key, "fake", SHOP).status, 403);
 }
 
-#[test]
-fn the_file_is_reloaded_and_a_broken_one_is_ignored() {
+pub(super) fn hash_password(password: &str) -> String {
     let mut hash = binary("larchctl");
     let hash = hash.args(["access", "hash"]).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
     let mut hash = hash.expect("larchctl starts");
-    hash.stdin.take().expect("a pipe").write_all(b"open sesame\n").expect("write the password");
-    let hash = String::from_utf8(hash.wait_with_output().expect("a hash").stdout).expect("text");
+    hash.stdin
+        .take()
+        .expect("a pipe")
+        .write_all(format!("{password}\n").as_bytes())
+        .expect("write the password");
+    String::from_utf8_lossy(&hash.wait_with_output().expect("a hash").stdout).trim().to_owned()
+}
+
+#[test]
+fn the_file_is_reloaded_and_a_broken_one_is_ignored() {
+    let hash = hash_password("open sesame");
     let with_user = |selectors: &str| {
         let grant = format!("{{tenants: [shop], roles: [read], {selectors}}}");
-        access_file(&format!("users: [{{name: ali, password_hash: '{}', grants: [{grant}]}}]", hash.trim()))
+        access_file(&format!("users: [{{name: ali, password_hash: '{hash}', grants: [{grant}]}}]"))
     };
 
     let guarded = Guarded::start("", "");

@@ -53,6 +53,8 @@ fn tenants_are_listed_from_memory_and_from_the_store() {
     assert_eq!(get_json(&larch, "/larch/api/v1/login", &[]), json!({"methods": []}));
     let listed = json!({"tenants": ["acme"], "any": true, "warnings": []});
     assert_eq!(get_json(&larch, "/larch/api/v1/tenants", &[]), listed);
+    let behind_proxy = get_json(&larch, "/larch/api/v1/tenants", &[("x-scope-orgid", "shop|bank")]);
+    assert_eq!(behind_proxy, json!({"tenants": ["bank", "shop"], "any": false, "warnings": []}));
     assert!(larch.request("POST", "/flush/all", &[], "").status < 300);
     larch.stop();
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use axum::response::Response;
-use http::header::{AUTHORIZATION, CACHE_CONTROL, ORIGIN};
+use http::header::{AUTHORIZATION, CACHE_CONTROL, ORIGIN, REFERER};
 use http::{HeaderMap, HeaderValue, StatusCode};
 use larch_api::Denial;
 use larch_runtime::{Env, plain};
@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use super::cookie::{Cookie, LOGIN_COOKIE, LOGIN_SECONDS, with_cookies};
 use crate::audit::Note;
 use crate::file::CurrentFile;
+use crate::grant::AccessRole;
 use crate::key::CredentialId;
 use crate::principal::{Identity, KeyLogin, Principal};
 
@@ -52,6 +53,10 @@ impl KeyLogins {
         {
             return Err(invalid("a login needs a key or a password in the header Authorization"));
         }
+        // The key of a page is public, and each login costs requests to the store.
+        if caller.grants.iter().flat_map(|grant| &grant.text.roles).all(|role| *role == AccessRole::Write) {
+            return Err(Denial::forbidden("this credential can only write; log in with one that can read"));
+        }
         self.admit(caller.identity.id())?;
         let login = KeyLogin {
             id: CredentialId::new(&self.env.random),
@@ -59,9 +64,7 @@ impl KeyLogins {
             fingerprint: caller.fingerprint(),
             expires: self.env.clock.now().millis() / 1000 + LOGIN_SECONDS,
         };
-        // A proxy may terminate TLS, so only the browser knows the scheme of its page.
-        let has_tls = headers.get(ORIGIN).is_some_and(|origin| origin.as_bytes().starts_with(b"https:"));
-        let cookie = if has_tls { &self.secure } else { &self.insecure };
+        let cookie = if page_has_tls(headers) { &self.secure } else { &self.insecure };
         let sealed = cookie.seal(&login, &self.file.load().secrets, &self.env.random);
         let sealed = sealed.ok_or_else(|| invalid("the name of the user is too long for a cookie"))?;
 
@@ -74,7 +77,9 @@ impl KeyLogins {
     /// The caller checks expiry and revocation.
     pub(crate) fn read_cookie(&self, headers: &HeaderMap) -> Option<KeyLogin> {
         let secrets = &self.file.load().secrets;
-        self.secure.open(headers, secrets).or_else(|| self.insecure.open(headers, secrets))
+        let secure = self.secure.open(headers, secrets);
+        // Any host of the domain can set the other cookie, to log a visitor in with its own key.
+        if page_has_tls(headers) { secure } else { secure.or_else(|| self.insecure.open(headers, secrets)) }
     }
 
     /// The headers that remove the cookies of this request.
@@ -99,4 +104,10 @@ impl KeyLogins {
         *count += 1;
         Ok(())
     }
+}
+
+/// A proxy may terminate TLS, so only the browser knows the scheme of its page.
+fn page_has_tls(headers: &HeaderMap) -> bool {
+    let page = headers.get(ORIGIN).or_else(|| headers.get(REFERER));
+    page.is_some_and(|page| page.as_bytes().starts_with(b"https:"))
 }
