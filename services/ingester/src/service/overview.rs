@@ -20,7 +20,10 @@ pub(crate) fn overview(service: &Arc<IngesterService>) -> OverviewPart {
         if let Some(tenant) = request.tenant.as_ref().and_then(|id| tenants.find(id)) {
             response.active_streams = tenant.streams.counts().active as u64;
         }
-        response.uploads = Some(uploads(ingester));
+        // This visits the files of all tenants, so the requests that a tenant can cause go without it.
+        if request.tenant.is_none() && !request.lists_tenants {
+            response.uploads = Some(uploads(ingester));
+        }
     })
 }
 
