@@ -17,19 +17,15 @@ const FNV_PRIME: u64 = 0x0100_0000_01b3;
 
 pub(crate) fn run(root: &Path) -> Result<bool, Failure> {
     install(root)?;
-    build(root)?;
+    let hash = hash_sources(root)?.ok_or_else(|| Failure::new("ui/ has no sources"))?;
+    execute(&mut npm(root, &["run", "build"]))?;
+    write(&root.join(HASH_FILE), &hash)?;
     Ok(true)
 }
 
 /// Installs exactly the packages of the lock file, and runs none of their scripts.
 pub(crate) fn install(root: &Path) -> Result<(), Failure> {
     execute(&mut npm(root, &["ci", "--ignore-scripts", "--no-audit", "--no-fund"]))
-}
-
-pub(crate) fn build(root: &Path) -> Result<(), Failure> {
-    let hash = hash_sources(root)?.ok_or_else(|| Failure::new("ui/ has no sources"))?;
-    execute(&mut npm(root, &["run", "build"]))?;
-    write(&root.join(HASH_FILE), &hash)
 }
 
 /// The content that [`HASH_FILE`] must have. `None` if there are no sources.

@@ -8,8 +8,7 @@ use std::process::Command;
 use super::{StepReport, skip};
 use crate::failure::Failure;
 use crate::repository::workspace;
-use crate::tree::files;
-use crate::ui::{ASSETS, build, execute, install, npm};
+use crate::ui::{ASSETS, execute, install, npm};
 
 /// Runs after the tests, because it uses the `larch` that they build.
 pub(super) fn run(root: &Path) -> Result<StepReport, Failure> {
@@ -32,20 +31,29 @@ pub(super) fn run(root: &Path) -> Result<StepReport, Failure> {
     Ok(StepReport::default())
 }
 
+/// Builds into a folder of its own. New files in the checkout would make Cargo build the server again.
 fn compare_bundle(root: &Path) -> Result<(), Failure> {
-    let checked_in = read_bundle(root)?;
-    build(root)?;
-    let built = read_bundle(root)?;
-    match built.keys().chain(checked_in.keys()).find(|path| built.get(*path) != checked_in.get(*path)) {
-        Some(path) => Err(Failure::new(format!("a build of ui/ has changed {path}: commit the result"))),
+    let folder = workspace(root)?.target.join("ui-bundle");
+    execute(npm(root, &["run", "build", "--", "--outDir"]).arg(&folder))?;
+    let (built, checked_in) = (read_bundle(&folder)?, read_bundle(&root.join(ASSETS))?);
+    match built.keys().chain(checked_in.keys()).find(|name| built.get(*name) != checked_in.get(*name)) {
+        Some(name) => {
+            Err(Failure::new(format!("{ASSETS}{name} differs from a build of ui/: run `cargo xtask ui`")))
+        }
         None => Ok(()),
     }
 }
 
-fn read_bundle(root: &Path) -> Result<BTreeMap<String, Vec<u8>>, Failure> {
+/// The files that the server embeds, by name.
+fn read_bundle(folder: &Path) -> Result<BTreeMap<String, Vec<u8>>, Failure> {
+    let failed = |error| Failure::because(format!("read {}", folder.display()), error);
     let mut bundle = BTreeMap::new();
-    for file in files(root)?.into_iter().filter(|file| file.path.starts_with(ASSETS)) {
-        bundle.insert(file.path.clone(), file.bytes()?);
+    for entry in std::fs::read_dir(folder).map_err(failed)? {
+        let entry = entry.map_err(failed)?;
+        if entry.path().extension().is_some_and(|extension| extension == "gz") {
+            let name = entry.file_name().to_string_lossy().into_owned();
+            bundle.insert(name, std::fs::read(entry.path()).map_err(failed)?);
+        }
     }
     Ok(bundle)
 }
