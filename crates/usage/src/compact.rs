@@ -32,7 +32,7 @@ pub(crate) struct Compaction {
 enum CompactError {
     #[error(transparent)]
     Store(#[from] StoreError),
-    #[error("{0} is damaged: {1}; restore it from a backup, or delete it")]
+    #[error("cannot read {0}: {1}; run larchctl verify")]
     Damaged(Key, Damage),
     #[error("compress the usage")]
     Encode(#[from] io::Error),

@@ -7,12 +7,12 @@
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 
-use larch_role::{Amount, DayUsage, QueryCost, QueryName, TenantUsage, UsageItem};
+use larch_role::{Amount, DayUsage, OTHER_TENANTS, QueryCost, QueryName, TenantUsage, UsageItem};
 use serde::{Deserialize, Serialize};
 
 const VERSION: u32 = 1;
-/// The limits of `DayUsage` allow about 9 MB for a tenant and 400 MB for all, if each character needs an escape.
-const MAX_LINE_BYTES: u64 = 16 << 20;
+/// The limits of `DayUsage` allow about 25 MB for a tenant and 400 MB for all, if each character needs an escape.
+const MAX_LINE_BYTES: u64 = 32 << 20;
 const MAX_TEXT_BYTES: u64 = 512 << 20;
 /// A process compresses its object every minute, so speed matters more than size.
 const LEVEL: i32 = 1;
@@ -36,13 +36,15 @@ pub(crate) enum Damage {
     Json,
     #[error("it is too large")]
     TooLarge,
-    #[error("it has version {0}, and this Larch reads only version {VERSION}")]
+    #[error("it has version {0}, and this Larch reads only version {VERSION}; use a newer Larch")]
     Version(u32),
 }
 
 #[derive(Serialize, Deserialize)]
 struct Header {
     version: u32,
+    /// Another version may lack it.
+    #[serde(default)]
     revision: u64,
 }
 
@@ -69,7 +71,7 @@ pub(crate) fn encode(usage: &DayUsage, revision: u64) -> io::Result<Vec<u8>> {
     out.finish()
 }
 
-/// Returns all tenants, or only the given one. It verifies the whole object in both cases.
+/// Returns all tenants, or only the given one and [`OTHER_TENANTS`]. It verifies the whole object in both cases.
 pub(crate) fn decode(bytes: &[u8], only: Option<&str>) -> Result<Content, Damage> {
     let mut decoder = zstd::Decoder::with_buffer(bytes)?;
     decoder.window_log_max(MAX_WINDOW_LOG)?;
@@ -106,12 +108,16 @@ fn decode_text(mut text: impl BufRead, only: Option<&str>) -> Result<Content, Da
     read_line(&mut line)?;
     let Header { version, revision } = serde_json::from_slice(&line).map_err(|_| Damage::Json)?;
     if version != VERSION {
+        // Only the checksum at the end tells another version from damage.
+        while read_line(&mut line)? {}
         return Err(Damage::Version(version));
     }
-    let start = only.map(|tenant| format!("{{\"tenant\":{},", serde_json::Value::from(tenant)));
+    let start_of = |tenant: &str| format!("{{\"tenant\":{},", serde_json::Value::from(tenant));
+    let starts = only.map(|tenant| [start_of(tenant), start_of(OTHER_TENANTS)]);
     let mut content = Content { revision, tenants: Vec::new() };
     while read_line(&mut line)? {
-        if start.as_ref().is_none_or(|start| line.starts_with(start.as_bytes())) {
+        if starts.as_ref().is_none_or(|starts| starts.iter().any(|start| line.starts_with(start.as_bytes())))
+        {
             let parsed: TenantLine = serde_json::from_slice(&line).map_err(|_| Damage::Json)?;
             content.tenants.push(parsed.into_usage());
         }

@@ -19,6 +19,7 @@ pub(crate) const WRITE_FOR: Span = Span::from_days(2);
 pub(crate) struct Ledger {
     env: Env,
     meter: UsageMeter,
+    keeps_queries: bool,
     /// Open parts, at most one for each day, and closed ones that the store may lack.
     parts: Vec<Part>,
 }
@@ -42,13 +43,16 @@ pub(crate) struct Unsaved {
 }
 
 impl Ledger {
-    pub(crate) fn new(env: Env, meter: UsageMeter) -> Self {
-        Self { env, meter, parts: Vec::new() }
+    pub(crate) fn new(env: Env, meter: UsageMeter, keeps_queries: bool) -> Self {
+        Self { env, meter, keeps_queries, parts: Vec::new() }
     }
 
     /// Adds the counts of the meter, and returns all parts.
     pub(crate) fn collect(&mut self) -> &[Part] {
-        for (day, usage) in self.meter.take() {
+        for (day, mut usage) in self.meter.take() {
+            if !self.keeps_queries {
+                usage.forget_queries();
+            }
             if let Some(part) = self.parts.iter_mut().find(|part| part.day == day && !part.is_closed) {
                 part.usage.add_day(usage);
                 part.revision += 1;

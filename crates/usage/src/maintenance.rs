@@ -3,6 +3,7 @@
 use larch_runtime::Env;
 use larch_store::{CopyTotals, Finding, Key, ObjectError, ObjectInfo, Problem, Store};
 
+use crate::format::Damage;
 use crate::objects::{Fetched, current, fetch, list_days};
 
 /// Reads all objects with usage, and returns the damaged ones.
@@ -56,10 +57,14 @@ async fn verify(
 ) -> Result<Result<(Fetched, u64), Finding>, ObjectError> {
     let (name, object) = (key.to_string(), fetch(store, key, info).await?);
     let decoded = env.compute(move || object.decode(None).map(|content| (object, content.revision))).await;
-    let decoded =
-        decoded.map_err(|error| ObjectError::Document { key: name.clone(), problem: error.to_string() })?;
-    Ok(decoded.map_err(|damage| {
-        let text = format!("{damage}; restore it from a backup, or delete it and lose its usage");
-        Finding { object: name, problem: Problem::Corrupt(text) }
-    }))
+    let invalid = |problem: String| ObjectError::Document { key: name.clone(), problem };
+    match decoded.map_err(|error| invalid(error.to_string()))? {
+        Ok(intact) => Ok(Ok(intact)),
+        // A newer process has written it, so nobody must replace or delete it.
+        Err(newer @ Damage::Version(_)) => Err(invalid(newer.to_string())),
+        Err(damage) => {
+            let text = format!("{damage}; restore it from a backup, or delete it and lose its usage");
+            Ok(Err(Finding { object: name, problem: Problem::Corrupt(text) }))
+        }
+    }
 }

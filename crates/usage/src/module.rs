@@ -9,6 +9,7 @@ use larch_runtime::{Module, Scope, StartError, StopPhase};
 
 use crate::compact::Compaction;
 use crate::http;
+use crate::ledger::Ledger;
 use crate::recorder::Recorder;
 use crate::report::Reader;
 use crate::settings::UsageSettings;
@@ -25,10 +26,11 @@ impl Usage {
     /// Starts nothing.
     pub fn new(host: &Host, settings: &UsageSettings, compacts: bool) -> Self {
         let Host { env, store, metrics, .. } = host;
+        let ledger = Ledger::new(env.clone(), host.usage.clone(), settings.keep_queries);
         // The last write must not wait behind uploads.
-        let recorder = Recorder::new(env.clone(), store.with_own_slots(), host.usage.clone(), metrics);
+        let recorder = Recorder::new(env.clone(), store.with_own_slots(), ledger, metrics);
         let compaction = Compaction { env: env.clone(), store: store.clone(), retention: settings.retention };
-        let reader = Reader::new(env.clone(), store.clone(), recorder.clone());
+        let reader = Reader::new(env.clone(), store.clone(), recorder.clone(), settings.retention);
         let routes = http::routes(reader, host.tenancy.clone());
         Self { recorder, compaction: compacts.then(|| Arc::new(compaction)), routes }
     }

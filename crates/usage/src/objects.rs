@@ -71,7 +71,7 @@ pub(crate) async fn fetch(store: &Store, key: Key, info: ObjectInfo) -> Result<F
 }
 
 impl Fetched {
-    /// Returns all tenants, or only the given one. A server must not call it on an async thread.
+    /// See [`decode`]. A server must not call it on an async thread.
     pub(crate) fn decode(&self, only: Option<&str>) -> Result<Content, Damage> {
         decode(self.bytes.as_ref().ok_or(Damage::TooLarge)?, only)
     }

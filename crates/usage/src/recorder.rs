@@ -4,7 +4,6 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use larch_role::UsageMeter;
 use larch_runtime::Env;
 use larch_store::{Store, StoreError};
 use larch_telemetry::{Counter, Registry, Spec};
@@ -49,8 +48,8 @@ enum WriteError {
 }
 
 impl Recorder {
-    pub(crate) fn new(env: Env, store: Store, meter: UsageMeter, metrics: &Registry) -> Self {
-        let ledger = Arc::new(Mutex::new(Ledger::new(env.clone(), meter)));
+    pub(crate) fn new(env: Env, store: Store, ledger: Ledger, metrics: &Registry) -> Self {
+        let ledger = Arc::new(Mutex::new(ledger));
         Self { env, store, ledger, failures: metrics.counter(FAILURES).with([]) }
     }
 

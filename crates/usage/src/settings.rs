@@ -8,12 +8,14 @@ use serde::{Deserialize, Serialize};
 pub struct UsageSettings {
     /// How long the usage of a day is kept after its end, with the texts of its costliest queries; 0 means forever.
     pub retention: Span,
+    /// Keeps the texts of the costliest queries. Turn it off if they can have personal data: delete requests do not reach them.
+    pub keep_queries: bool,
 }
 
 impl Default for UsageSettings {
     fn default() -> Self {
         // A month can be compared with the same month of the year before.
-        Self { retention: Span::from_days(400) }
+        Self { retention: Span::from_days(400), keep_queries: true }
     }
 }
 

@@ -9,12 +9,12 @@ pub const OTHER_TENANTS: &str = "(other tenants)";
 
 /// Five times the largest number of tenants that the benchmark runs.
 const MAX_TENANTS: usize = 50_000;
-/// Items of one tenant: a thousand services that are each pushed, dropped and scanned, by a few keys.
-const MAX_ITEMS: usize = 5_000;
-/// Label values leave half of the room to services.
-const MAX_ITEMS_FOR_LABELS: usize = MAX_ITEMS / 2;
+/// Items of one tenant with stored lines: a thousand services with a few keys each.
+const MAX_STORED_ITEMS: usize = 5_000;
+/// Items of one tenant for each other figure. Names are free in a refused push or an empty query, so figures share no room.
+const MAX_OTHER_ITEMS: usize = MAX_STORED_ITEMS / 2;
 /// Further room for items that only name a key, so that a flood of services does not hide who sends it.
-const MAX_ITEMS_FOR_KEYS: usize = MAX_ITEMS + 1_000;
+const MAX_ITEMS_FOR_KEYS: usize = 1_000;
 /// Items of all tenants: about 20 MB with usual names. A tenant gets at most as many as remain free.
 const MAX_ALL_ITEMS: usize = 100_000;
 /// Queries of one tenant: as many as a report shows.
@@ -72,6 +72,8 @@ pub struct TenantUsage {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DayUsage {
     tenants: BTreeMap<String, TenantUsage>,
+    /// The number of items of each tenant, by [`UsageItem::figure`].
+    sizes: BTreeMap<String, [usize; 4]>,
     /// Sums over all tenants.
     items: usize,
     queries: usize,
@@ -84,20 +86,27 @@ impl DayUsage {
 
     pub fn add(&mut self, tenant: &str, mut item: UsageItem, amount: Amount) {
         item.shorten();
-        let free = MAX_ALL_ITEMS.saturating_sub(self.items);
-        let items = &mut self.tenant(tenant).items;
+        // Most calls repeat an item, and pushes wait for them.
+        if let Some(known) = self.tenants.get_mut(tenant).and_then(|usage| usage.items.get_mut(&item)) {
+            known.add(amount);
+            return;
+        }
+        let (tenant, free) = (self.name_of(tenant), MAX_ALL_ITEMS.saturating_sub(self.items));
+        let items = &mut self.tenants.entry(tenant.to_owned()).or_default().items;
+        let size = &mut self.sizes.entry(tenant.to_owned()).or_default()[item.figure()];
         let before = items.len();
-        let fits = |item: &UsageItem, limit: usize| before < limit.min(free) || items.contains_key(item);
-        let limit = if matches!(item, UsageItem::Labelled { .. }) { MAX_ITEMS_FOR_LABELS } else { MAX_ITEMS };
+        let fits = |item: &UsageItem, limit| (*size < limit && before < free) || items.contains_key(item);
+        let limit = if matches!(item, UsageItem::Stored { .. }) { MAX_STORED_ITEMS } else { MAX_OTHER_ITEMS };
         if !fits(&item, limit) {
             item.forget_service();
-            if !fits(&item, MAX_ITEMS_FOR_KEYS) {
+            if !fits(&item, limit + MAX_ITEMS_FOR_KEYS) {
                 // The remaining names, reasons and labels, come from the configuration, so they are few.
                 item.forget_key();
             }
         }
         items.entry(item).or_default().add(amount);
         let added = items.len() - before;
+        *size += added;
         self.items += added;
     }
 
@@ -105,8 +114,8 @@ impl DayUsage {
     pub fn add_query(&mut self, tenant: &str, mut name: QueryName, cost: QueryCost) {
         shorten(&mut name.text, MAX_QUERY_BYTES);
         shorten(&mut name.key, MAX_NAME_BYTES);
-        let free = MAX_ALL_QUERIES.saturating_sub(self.queries);
-        let queries = &mut self.tenant(tenant).queries;
+        let (tenant, free) = (self.name_of(tenant), MAX_ALL_QUERIES.saturating_sub(self.queries));
+        let queries = &mut self.tenants.entry(tenant.to_owned()).or_default().queries;
         if let Some(known) = queries.get_mut(&name) {
             known.add(cost);
         } else if queries.len() < MAX_QUERIES.min(free) {
@@ -136,13 +145,30 @@ impl DayUsage {
         }
     }
 
-    fn tenant(&mut self, name: &str) -> &mut TenantUsage {
-        let has_room = self.tenants.len() < MAX_TENANTS || self.tenants.contains_key(name);
-        self.tenants.entry(if has_room { name } else { OTHER_TENANTS }.to_owned()).or_default()
+    /// Empties the lists of the costliest queries. Their bytes stay in the items.
+    pub fn forget_queries(&mut self) {
+        self.tenants.values_mut().for_each(|usage| usage.queries.clear());
+        self.queries = 0;
+    }
+
+    /// The name under which a tenant counts.
+    fn name_of<'a>(&self, tenant: &'a str) -> &'a str {
+        let has_room = self.tenants.len() < MAX_TENANTS || self.tenants.contains_key(tenant);
+        if has_room { tenant } else { OTHER_TENANTS }
     }
 }
 
 impl UsageItem {
+    /// Numbers the variants.
+    const fn figure(&self) -> usize {
+        match self {
+            Self::Stored { .. } => 0,
+            Self::Dropped { .. } => 1,
+            Self::Scanned { .. } => 2,
+            Self::Labelled { .. } => 3,
+        }
+    }
+
     fn shorten(&mut self) {
         let (Self::Stored { service: first, key: second }
         | Self::Dropped { service: first, key: second, .. }

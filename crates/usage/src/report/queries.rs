@@ -50,9 +50,9 @@ impl Report for CostliestQueries {
         Ok(Self { limit, candidates: BTreeMap::new() })
     }
 
-    fn add(&mut self, _: Day, tenant: &str, usage: TenantUsage) -> Result<(), ReportError> {
-        for (name, cost) in usage.queries {
-            self.candidates.entry((tenant.to_owned(), name)).or_default().add(cost);
+    fn add(&mut self, _: Day, tenant: &str, usage: &TenantUsage) -> Result<(), ReportError> {
+        for (name, cost) in &usage.queries {
+            self.candidates.entry((tenant.to_owned(), name.clone())).or_default().add(*cost);
         }
         if self.candidates.len() > MAX_CANDIDATES {
             self.candidates = self.take_costliest(MAX_CANDIDATES / 2).into_iter().collect();

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use larch_api::{Form, TenantError};
-use larch_role::TenantUsage;
+use larch_role::{OTHER_TENANTS, TenantUsage};
 use larch_runtime::{Env, FairQueue, Turn};
 use larch_store::Store;
-use larch_types::{Day, TenantId};
+use larch_types::{Day, Span, TenantId};
 use serde::Serialize;
 
 use super::error::ReportError;
@@ -22,7 +22,7 @@ const MAX_REPORTS: usize = 4;
 const MAX_WAIT: Duration = Duration::from_secs(20);
 /// A year then takes about two seconds from a store with a latency of 50 ms.
 const PARALLEL_READS: usize = 8;
-/// More damaged objects tell nothing new.
+/// More warnings tell nothing new.
 const MAX_WARNINGS: usize = 20;
 /// Reports on all tenants wait in the queue under this name.
 const ALL_TENANTS: &str = "(all)";
@@ -32,7 +32,7 @@ pub(crate) trait Report: Sized + Send + 'static {
     fn new(form: &Form) -> Result<Self, ReportError>;
 
     /// Adds counts. A tenant and a day can come several times.
-    fn add(&mut self, day: Day, tenant: &str, usage: TenantUsage) -> Result<(), ReportError>;
+    fn add(&mut self, day: Day, tenant: &str, usage: &TenantUsage) -> Result<(), ReportError>;
 
     /// The members of the response.
     fn finish(self) -> impl Serialize;
@@ -43,6 +43,8 @@ pub(crate) struct Reader {
     store: Store,
     recorder: Recorder,
     queue: FairQueue,
+    /// 0 keeps all days.
+    retention: Span,
 }
 
 /// A running report. It moves to a thread for each step.
@@ -66,8 +68,8 @@ struct Body<T> {
 }
 
 impl Reader {
-    pub(crate) fn new(env: Env, store: Store, recorder: Recorder) -> Self {
-        Self { env, store, recorder, queue: FairQueue::new(MAX_REPORTS, 1) }
+    pub(crate) fn new(env: Env, store: Store, recorder: Recorder, retention: Span) -> Self {
+        Self { env, store, recorder, queue: FairQueue::new(MAX_REPORTS, 1), retention }
     }
 
     /// Returns the JSON of a report.
@@ -77,7 +79,8 @@ impl Reader {
         report: R,
     ) -> Result<String, ReportError> {
         let (turn, days) = (self.wait_for_turn(&selection).await?, selection.from..=selection.to);
-        let run = Run { report, selection, own_parts: Vec::new(), warnings: Vec::new(), _turn: turn };
+        let warnings = Vec::from_iter(self.expiry_warning(selection.from));
+        let run = Run { report, selection, own_parts: Vec::new(), warnings, _turn: turn };
         // Memory comes first. A part that leaves it afterwards is known, and one that has left it is in the store.
         let mut run = self.recorder.with_ledger(move |ledger| run.add_memory(ledger)).await??;
         let mut wanted = Vec::new();
@@ -98,6 +101,17 @@ impl Reader {
         self.env.compute(move || run.finish()).await?
     }
 
+    /// Without it, the bill of a month that has partly expired would look complete.
+    fn expiry_warning(&self, from: Day) -> Option<String> {
+        let oldest = self.env.clock.now().minus(self.retention).day();
+        (!self.retention.is_zero() && from < oldest).then(|| {
+            format!(
+                "the usage before {} has expired; ask for later days, or raise usage.retention",
+                date(oldest)
+            )
+        })
+    }
+
     async fn wait_for_turn(&self, selection: &Selection) -> Result<Turn, ReportError> {
         let lane: TenantId = match &selection.tenant {
             Some(tenant) => tenant.clone(),
@@ -109,13 +123,11 @@ impl Reader {
 
 impl<R: Report> Run<R> {
     fn add_memory(mut self, ledger: &mut Ledger) -> Result<Self, ReportError> {
-        let (days, only) = (self.selection.from..=self.selection.to, self.selection.only_tenant());
+        let days = self.selection.from..=self.selection.to;
         for part in ledger.collect().iter().filter(|part| days.contains(&part.day)) {
             self.own_parts.push(part.id);
             for (tenant, usage) in part.usage.tenants() {
-                if only.is_none_or(|only| only == tenant) {
-                    self.report.add(part.day, tenant, usage.clone())?;
-                }
+                self.add_tenant(part.day, tenant, usage)?;
             }
         }
         Ok(self)
@@ -124,18 +136,30 @@ impl<R: Report> Run<R> {
     fn add_object(mut self, day: Day, object: &Fetched) -> Result<Self, ReportError> {
         match object.decode(self.selection.only_tenant()) {
             Ok(content) => {
-                for (tenant, usage) in content.tenants {
-                    self.report.add(day, &tenant, usage)?;
+                for (tenant, usage) in &content.tenants {
+                    self.add_tenant(day, tenant, usage)?;
                 }
             }
-            Err(damage) if self.warnings.len() < MAX_WARNINGS => {
-                let (day, key) = (date(day), &object.key);
-                self.warnings
-                    .push(format!("the usage of {day} is incomplete, because {key} is damaged: {damage}"));
-            }
-            Err(_) => {}
+            Err(damage) => self.warn(day, &format!("{} cannot be read: {damage}", object.key)),
         }
         Ok(self)
+    }
+
+    fn add_tenant(&mut self, day: Day, tenant: &str, usage: &TenantUsage) -> Result<(), ReportError> {
+        if tenant == OTHER_TENANTS {
+            self.warn(day, &format!("too many tenants were active, and some count as {OTHER_TENANTS}"));
+        }
+        if self.selection.only_tenant().is_none_or(|only| only == tenant) {
+            self.report.add(day, tenant, usage)?;
+        }
+        Ok(())
+    }
+
+    fn warn(&mut self, day: Day, cause: &str) {
+        let warning = format!("the usage of {} may be incomplete, because {cause}", date(day));
+        if self.warnings.len() < MAX_WARNINGS && !self.warnings.contains(&warning) {
+            self.warnings.push(warning);
+        }
     }
 
     fn finish(self) -> Result<String, ReportError> {

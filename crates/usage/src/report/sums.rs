@@ -105,7 +105,7 @@ impl Report for Sums {
         Ok(Self { by, ..Self::default() })
     }
 
-    fn add(&mut self, day: Day, tenant: &str, usage: TenantUsage) -> Result<(), ReportError> {
+    fn add(&mut self, day: Day, tenant: &str, usage: &TenantUsage) -> Result<(), ReportError> {
         let day = date(day);
         for (item, amount) in &usage.items {
             // Labels count the stored lines once more.

@@ -1,6 +1,6 @@
 //! Hostile tenants cannot make the usage of a day grow without a limit, nor change its totals.
 
-use larch_role::{Amount, DayUsage, OTHER_TENANTS, OTHERS, QueryCost, QueryName};
+use larch_role::{Amount, DayUsage, OTHER_TENANTS, OTHERS, QueryCost, QueryName, UsageItem};
 
 use super::process::stored;
 
@@ -26,6 +26,28 @@ fn a_flood_of_services_keeps_its_key_and_spares_other_tenants() {
     assert_eq!(loud[&stored(OTHERS, OTHERS)].bytes, 1001);
     assert!(loud.contains_key(&stored(&format!("0{}…", "ä".repeat(126)), "ci")));
     assert!(day.tenants()["quiet"].items.contains_key(&stored("cart", "ci")));
+}
+
+/// Any key can name services in refused pushes or in empty queries, also those outside its selectors.
+#[test]
+fn a_flood_of_one_figure_spares_the_others() {
+    let figures: [fn(String) -> UsageItem; 4] = [
+        |service| UsageItem::Dropped { service, key: "web".into(), reason: "rate_limited".into() },
+        |service| UsageItem::Scanned { service, key: "ann".into() },
+        |value| UsageItem::Labelled { label: "team".into(), value },
+        |service| stored(&service, "ci"),
+    ];
+    for (flooded, flood) in figures.iter().enumerate() {
+        let mut day = DayUsage::default();
+        for number in 0..8000 {
+            day.add("shop", flood(number.to_string()), ONE);
+        }
+        for (figure, item) in figures.iter().enumerate() {
+            day.add("shop", item("cart".into()), ONE);
+            let is_named = day.tenants()["shop"].items.contains_key(&item("cart".into()));
+            assert_eq!(is_named, figure != flooded, "figure {figure} after a flood of {flooded}");
+        }
+    }
 }
 
 #[test]

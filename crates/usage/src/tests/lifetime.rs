@@ -101,6 +101,23 @@ fn a_damaged_sum_keeps_its_parts() {
 }
 
 #[test]
+fn an_object_of_a_newer_version_is_neither_replaced_nor_called_damaged() {
+    sim::run(1, |world: World| async move {
+        let (env, archive) = (&world.env, SimStore::new(world.env.clone()));
+        let (store, backup) = (client(env, &world.store), client(env, &archive));
+        pass_days(&world, 1, 0).await;
+        copy_usage(env, (&store, &backup), &mut CopyTotals::default()).await.unwrap();
+        let key = damage(&world, "-closed").await;
+        let newer = zstd::encode_all(&b"{\"version\":2}\n"[..], 1).unwrap();
+        store.put(&key, newer.clone().into()).await.unwrap();
+        assert!(copy_usage(env, (&backup, &store), &mut CopyTotals::default()).await.is_err());
+        assert_eq!(store.get(&key, 1000).await.unwrap(), newer);
+        let error = check_usage(env, &store).await.unwrap_err().to_string();
+        assert!(error.contains("use a newer Larch"), "{error}");
+    });
+}
+
+#[test]
 fn a_copy_never_replaces_newer_totals() {
     sim::run(1, |world: World| async move {
         let (env, archive) = (&world.env, SimStore::new(world.env.clone()));

@@ -16,7 +16,9 @@ use larch_types::Span;
 use serde_json::Value;
 use tower::ServiceExt;
 
+use crate::UsageSettings;
 use crate::compact::Compaction;
+use crate::ledger::Ledger;
 use crate::recorder::Recorder;
 use crate::report::Reader;
 
@@ -60,9 +62,15 @@ impl TestProcess {
     }
 
     pub(super) fn on(env: &Env, store: &SimStore) -> Self {
+        Self::with_settings(env, store, &UsageSettings::default())
+    }
+
+    pub(super) fn with_settings(env: &Env, store: &SimStore, settings: &UsageSettings) -> Self {
         let (store, meter, scope) = (client(env, store), UsageMeter::default(), Scope::default());
-        let recorder = Recorder::new(env.clone(), store.clone(), meter.clone(), &Registry::default());
-        let router = crate::http::routes(Reader::new(env.clone(), store, recorder.clone()), Tenancy::Header);
+        let ledger = Ledger::new(env.clone(), meter.clone(), settings.keep_queries);
+        let recorder = Recorder::new(env.clone(), store.clone(), ledger, &Registry::default());
+        let reader = Reader::new(env.clone(), store, recorder.clone(), settings.retention);
+        let router = crate::http::routes(reader, Tenancy::Header);
         let (writer, stop) = (recorder.clone(), scope.clone());
         scope.spawn("store usage", async move {
             stop.until_cancelled(Box::pin(writer.write_forever())).await;

@@ -11,6 +11,7 @@ use larch_types::TenantId;
 use serde_json::{Value, json};
 
 use super::process::{DAY, MINUTE, TestProcess, stored};
+use crate::UsageSettings;
 
 /// Fills two days through two processes. The returned one has counts that are stored, and others that are not.
 async fn with_two_days(world: &World) -> TestProcess {
@@ -82,6 +83,58 @@ fn ranks_queries_by_the_sum_of_their_runs() {
         ] {
             let members = ["tenant", "query", "key", "runs", "scannedBytes", "seconds"];
             assert_eq!(lines(&process.json(target).await["queries"], &members), want);
+        }
+    });
+}
+
+#[test]
+fn the_texts_of_queries_can_stay_out_of_the_store() {
+    for keep_queries in [true, false] {
+        sim::run(1, |world: World| async move {
+            let settings = UsageSettings { keep_queries, ..UsageSettings::default() };
+            let process = TestProcess::with_settings(&world.env, &world.store, &settings);
+            let name = QueryName { text: "ann@example.com".into(), key: String::new() };
+            process.meter.add_query(
+                world.env.clock.now(),
+                &"shop".parse().unwrap(),
+                name,
+                QueryCost::default(),
+            );
+            process.add("shop", UsageItem::Scanned { service: "cart".into(), key: String::new() }, 70);
+            process.stop().await;
+            let (_, object) = world.store.contents().into_iter().next().unwrap();
+            let text = String::from_utf8(zstd::decode_all(&object[..]).unwrap()).unwrap();
+            assert_eq!((text.contains("cart"), text.contains("ann@")), (true, keep_queries), "{text}");
+        });
+    }
+}
+
+#[test]
+fn warns_of_days_that_have_expired() {
+    sim::run(1, |world: World| async move {
+        let process = TestProcess::start(&world);
+        let kept = process.json("/larch/api/v1/usage?from=2024-11-27&to=2024-11-30").await;
+        assert_eq!(kept["warnings"], json!([]));
+        let partly = process.json("/larch/api/v1/usage?from=2024-11-26&to=2024-11-30").await;
+        assert!(partly["warnings"].to_string().contains("before 2024-11-27"), "{partly}");
+    });
+}
+
+#[test]
+fn warns_a_tenant_that_has_found_no_room() {
+    sim::run(1, |world: World| async move {
+        let (writer, reader) = (TestProcess::start(&world), TestProcess::start(&world));
+        for tenant in 0..50_000 {
+            writer.add(&tenant.to_string(), stored("cart", ""), 1);
+        }
+        writer.push(1);
+        writer.add("bank", stored("vault", ""), 1);
+        world.env.sleep(MINUTE).await;
+        // The writer answers from its memory, and the reader from the store.
+        for process in [writer, reader] {
+            let report = process.json("/larch/api/v1/usage?by=service").await;
+            assert_eq!(report["rows"], json!([]));
+            assert!(report["warnings"].to_string().contains("too many tenants"), "{report}");
         }
     });
 }
