@@ -3,8 +3,10 @@
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "it prints what it measured")]
 #![allow(clippy::disallowed_methods, reason = "it measures another process with the real clock")]
 
+mod agent;
 mod bodies;
 mod flags;
+mod inputs;
 mod load_push;
 mod merge;
 mod rules;
@@ -25,8 +27,8 @@ const USAGE: &str = "usage: larch-bench COMMAND
     --larch BINARY                              by default, it builds the release binary
     --victorialogs BINARY --baseline BINARY     a peer and another larch, which answer in turns with it
     --runs N --only 'TEXT|TEXT'                 runs of each query (5), and parts of the names of queries
-    --phases fresh,stored,merged,cold,burst,dashboard
-                                                all by default; the last two use only the workload fleet
+    --phases fresh,stored,merged,cold,browser,burst,dashboard
+                                                all by default; the last three use only the workload fleet
     --out DIR                                   for the tables and the plot; target/bench by default
 
 These write BODIES, a file of pushes:
@@ -36,9 +38,15 @@ These write BODIES, a file of pushes:
 
 These start LARCH, the path of a release binary:
 
+  inputs LARCH [--records N] [--runs N] compares the CPU for the same records (1000000) through each input, and with rules
   lines LARCH BASELINE DIR              compares size, CPU of pushes and queries of two binaries on each file of collect-lines.sh
   merge LARCH BODIES DIR                stores the bodies as 300 segments in DIR/before, and measures their merge in DIR/after
   rules LARCH                           measures 10,000 rules in 100 tenants
+
+This starts AGENT, the path of a release binary of larch-agent, on one core:
+  agent AGENT                           measures the peak rate for 100 pods, and CPU and memory at 10,000 lines per second
+    --lines N --seconds N                       the backlog (4000000), and the time at the steady rate (30)
+    --vlagent BINARY                            a peer
 
 These load a running server:
 
@@ -66,9 +74,11 @@ fn main() -> ExitCode {
 fn dispatch(arguments: &[&str]) -> Result<()> {
     match *arguments {
         ["run", ref flags @ ..] => run::run(flags),
+        ["agent", binary, ref flags @ ..] => agent::run(binary, flags),
         ["generate", ref flags @ .., file] => run::generate(flags, file),
         ["pack", dir, file] => bodies::pack(Path::new(dir), file, f64::INFINITY),
         ["pack", dir, file, mib] => bodies::pack(Path::new(dir), file, mib.parse()?),
+        ["inputs", larch, ref flags @ ..] => inputs::run(larch, flags),
         ["lines", larch, baseline, dir] => run::compare_lines(larch, baseline, Path::new(dir)),
         ["merge", larch, file, dir] => merge::run(larch, file, Path::new(dir)),
         ["rules", larch] => rules::run(larch),

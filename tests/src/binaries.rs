@@ -1,6 +1,6 @@
 //! Finds the binaries under test.
 //!
-//! Cargo rebuilds only the binaries of the package that it tests. So this package has its own `larch` and `larchctl`,
+//! Cargo rebuilds only the binaries of the package that it tests. So this package has its own programs,
 //! and links give them their real names.
 
 use std::io::ErrorKind;
@@ -8,7 +8,7 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::Command;
 
-/// Command for `larch`, `larchctl` or the binary of a role. Both `larch` and `larchctl` are in its folder.
+/// Command for `larch`, `larchctl`, `larch-agent` or the binary of a role. Both `larch` and `larchctl` are in its folder.
 pub fn binary(name: &str) -> Command {
     let this = std::env::current_exe().expect("the path of this program");
     let built = this.ancestors().skip(1).find(|folder| !folder.ends_with("deps")).expect("its folder");
@@ -21,7 +21,8 @@ pub fn binary(name: &str) -> Command {
 }
 
 fn link(folder: &Path, name: &str) {
-    let target = if name == "larchctl" { "../larchctl-under-test" } else { "../larch-under-test" };
+    let program = if matches!(name, "larchctl" | "larch-agent") { name } else { "larch" };
+    let target = format!("../{program}-under-test");
     if let Err(error) = symlink(target, folder.join(name)) {
         assert_eq!(error.kind(), ErrorKind::AlreadyExists, "link {name} in {}", folder.display());
     }

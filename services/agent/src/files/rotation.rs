@@ -3,6 +3,7 @@
 //! Rotations go on meanwhile. So a search opens all files that may matter, and only counts if nothing has moved.
 
 use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -13,7 +14,7 @@ use super::format::Format;
 use super::mark;
 use super::names::{age_order, is_rotation_of};
 use super::tracked::TrackedFile;
-use crate::ledger::Mark;
+use crate::ledger::{FileState, Mark};
 
 /// A copy is at most this much older than the last write to its original: the truncation follows at once.
 const MAX_COPY_AGE_NANOS: i64 = 60_000_000_000;
@@ -32,6 +33,8 @@ pub(super) struct Candidate {
 pub(super) struct View {
     /// The file at the path.
     pub(super) live: Option<Candidate>,
+    /// The closed files whose content it had. It may be truncated at any time, so a later comparison could fail.
+    in_live: Vec<u64>,
     /// Oldest first.
     pub(super) others: Vec<Candidate>,
     /// Inodes of all files beside it.
@@ -70,6 +73,10 @@ impl Search<'_> {
         for other in &mut others {
             other.is_copy = live.as_mut().is_some_and(|live| other.repeats(&mut live.content));
         }
+        let is_in_live = |file: &&TrackedFile| {
+            file.content.is_none() && live.as_mut().is_some_and(|live| live.matches(&file.state.mark))
+        };
+        let in_live = files.iter().filter(is_in_live).map(|file| file.state.id).collect();
         let is_same_file = self.disk.stat(self.path)?.map(|stat| stat.identity)
             == live.as_ref().map(|live| live.stat.identity);
         let is_same_content = match (&mut live, fingerprint) {
@@ -78,11 +85,18 @@ impl Search<'_> {
         };
         let is_stable = is_same_file && is_same_content && self.list(files)? == listing;
         let inodes = listing.into_iter().map(|(_, identity)| identity.inode).collect();
-        Ok(is_stable.then_some(View { live, others, inodes }))
+        Ok(is_stable.then_some(View { live, in_live, others, inodes }))
     }
 
+    /// Whether an unknown file must be read. One that only has the inode of a vanished file belongs to somebody else.
     pub(super) fn is_new(&self, candidate: &Candidate) -> bool {
-        candidate.stat.modified >= self.modified || self.is_matched(&candidate.path)
+        let is_rotated = candidate.path.file_name().is_some_and(|name| self.is_rotated(name));
+        (is_rotated && candidate.stat.modified >= self.modified) || self.is_matched(&candidate.path)
+    }
+
+    fn is_rotated(&self, name: &OsStr) -> bool {
+        let base = self.path.file_name().unwrap_or_default();
+        self.format.compression.is_none() && is_rotation_of(&name.to_string_lossy(), &base.to_string_lossy())
     }
 
     fn is_matched(&self, path: &Path) -> bool {
@@ -94,16 +108,13 @@ impl Search<'_> {
         let closed = || files.iter().filter(|file| file.content.is_none());
         let mut paths: BTreeSet<PathBuf> = closed().map(|file| file.path().to_owned()).collect();
         paths.extend(self.matched.iter().map(|(path, _)| path.clone()));
-        let base = self.path.file_name().unwrap_or_default().to_string_lossy();
         let directory = self.path.parent().unwrap_or(self.path);
         let entries = match self.disk.list(directory) {
             Err(error) if is_missing(&error) || error.kind() == io::ErrorKind::PermissionDenied => Vec::new(),
             entries => entries?,
         };
         for entry in entries.iter().filter(|entry| entry.kind == EntryKind::File) {
-            let is_rotated =
-                self.format.compression.is_none() && is_rotation_of(&entry.name.to_string_lossy(), &base);
-            if is_rotated || closed().any(|file| file.state.mark.inode == entry.inode) {
+            if self.is_rotated(&entry.name) || closed().any(|file| file.state.mark.inode == entry.inode) {
                 paths.insert(directory.join(&entry.name));
             }
         }
@@ -169,14 +180,15 @@ impl Search<'_> {
 
 impl View {
     /// Takes the file that has the content of a closed one: that file itself, or else its copy.
-    pub(super) fn take_match(&mut self, mark: &Mark, finished: &[Mark]) -> Option<Candidate> {
+    pub(super) fn take_match(&mut self, file: &FileState, finished: &[Mark]) -> Option<Candidate> {
+        let (mark, is_in_live) = (&file.mark, self.in_live.contains(&file.id));
         let is_itself = |candidate: &mut Candidate| {
             candidate.stat.identity.inode == mark.inode && candidate.matches(mark)
         };
         if let Some(index) = self.others.iter_mut().position(is_itself) {
             return Some(self.others.remove(index));
         }
-        if let Some(live) = self.live.take_if(is_itself) {
+        if let Some(live) = self.live.take_if(|live| is_in_live && live.stat.identity.inode == mark.inode) {
             return Some(live);
         }
         let is_unknown = |other: &mut Candidate| {
@@ -190,9 +202,7 @@ impl View {
         match index {
             Some(index) => Some(self.others.remove(index)),
             // A volume that was moved has new inodes.
-            None => self.live.take_if(|live| {
-                mark.offset > 0 && live.stat.identity.inode != mark.inode && live.matches(mark)
-            }),
+            None => self.live.take_if(|_| is_in_live && mark.offset > 0),
         }
     }
 }

@@ -34,7 +34,7 @@ fn a_partial_line_spans_a_rotation() {
         for number in 0..10 {
             write_record(scene, "stdout P", &format!("start {number} "));
             scene.wait(1500).await;
-            scene.rotate(LOG);
+            scene.disk.rotate(LOG);
             scene.wait(number * 2000).await;
             write_record(scene, "stdout F", "end");
             scene.expected.push(format!("start {number} end"));

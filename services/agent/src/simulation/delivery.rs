@@ -190,7 +190,7 @@ fn a_full_state_disk_is_reported_and_loses_nothing() {
         scene.settle().await;
         scene.world.wal_dir.set_capacity(0);
         scene.write(LOG, 5);
-        scene.rotate(LOG);
+        scene.disk.rotate(LOG);
         scene.write(LOG, 5);
         scene.settle().await;
         assert!(scene.metric("larch_agent_ledger_errors_total") > 0);

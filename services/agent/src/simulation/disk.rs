@@ -14,11 +14,20 @@ use crate::files::{DirEntry, Disk, EntryKind, Handle, Identity, Stat};
 
 pub(super) struct SimDisk {
     clock: Arc<dyn Clock>,
-    pub(super) state: Mutex<State>,
+    pub(super) state: Mutex<FileSystem>,
+    pub(super) interruption: Interruption,
 }
 
+/// Work of another process, and the number of the agent's calls after which it happens.
+#[derive(Clone, Default)]
+pub(super) struct Interruption(Arc<Mutex<Option<(usize, Work)>>>);
+
+type Work = Box<dyn FnOnce() + Send>;
+
+struct OpenFile(Arc<File>, Interruption);
+
 #[derive(Default)]
-pub(super) struct State {
+pub(super) struct FileSystem {
     names: BTreeMap<PathBuf, Arc<File>>,
     inodes: Vec<Weak<File>>,
     /// Gets the events. Without it they are lost.
@@ -30,9 +39,23 @@ pub(super) struct State {
 #[derive(Default)]
 pub(super) struct File(Mutex<(Stat, Vec<u8>)>);
 
+impl Interruption {
+    pub(super) fn set(&self, calls: usize, work: impl FnOnce() + Send + 'static) {
+        *self.0.lock() = Some((calls, Box::new(work)));
+    }
+
+    fn count_call(&self) {
+        let mut waiting = self.0.lock();
+        match waiting.take() {
+            Some((0, work)) => work(),
+            other => *waiting = other.map(|(calls, work)| (calls - 1, work)),
+        }
+    }
+}
+
 impl SimDisk {
     pub(super) fn new(clock: Arc<dyn Clock>) -> Self {
-        Self { clock, state: Mutex::default() }
+        Self { clock, state: Mutex::default(), interruption: Interruption::default() }
     }
 
     /// Creates the file if it is missing.
@@ -69,6 +92,29 @@ impl SimDisk {
         state.watcher.iter().for_each(|watcher| watcher.notify_event());
     }
 
+    /// Renames `app.log.1` to `app.log.2` and so on, as logrotate does.
+    fn shift(&self, path: &str) {
+        for number in (1..120).rev() {
+            self.rename(&format!("{path}.{number}"), &format!("{path}.{}", number + 1));
+        }
+    }
+
+    pub(super) fn rotate(&self, path: &str) {
+        self.shift(path);
+        self.rename(path, &format!("{path}.1"));
+        self.append(path, "");
+    }
+
+    pub(super) fn copy(&self, path: &str) {
+        self.shift(path);
+        self.append(&format!("{path}.1"), self.content(path));
+    }
+
+    pub(super) fn compress(&self, path: &str) {
+        self.append(&format!("{path}.gz"), self.gzipped(path));
+        self.remove(path);
+    }
+
     /// Size of the deleted files that are open.
     pub(super) fn pinned_bytes(&self) -> u64 {
         let stats: Vec<Stat> =
@@ -97,6 +143,7 @@ impl SimDisk {
 
 impl Disk for SimDisk {
     fn list(&self, directory: &Path) -> io::Result<Vec<DirEntry>> {
+        self.interruption.count_call();
         let mut entries = BTreeSet::new();
         for (path, file) in &self.state.lock().names {
             let Ok(below) = path.strip_prefix(directory) else { continue };
@@ -111,15 +158,18 @@ impl Disk for SimDisk {
     }
 
     fn stat(&self, path: &Path) -> io::Result<Option<Stat>> {
+        self.interruption.count_call();
         Ok(self.state.lock().names.get(path).map(|file| file.0.lock().0))
     }
 
     fn open(&self, path: &Path) -> io::Result<Box<dyn Handle>> {
+        self.interruption.count_call();
         let state = self.state.lock();
         if let Some(error) = state.errors.get(path) {
             return Err((*error).into());
         }
-        Ok(Box::new(Arc::clone(state.names.get(path).ok_or(io::ErrorKind::NotFound)?)))
+        let file = state.names.get(path).ok_or(io::ErrorKind::NotFound)?;
+        Ok(Box::new(OpenFile(Arc::clone(file), self.interruption.clone())))
     }
 
     fn resolve(&self, path: &Path) -> Option<PathBuf> {
@@ -129,13 +179,15 @@ impl Disk for SimDisk {
     fn watch(&self, _directories: BTreeSet<PathBuf>) {}
 }
 
-impl Handle for Arc<File> {
+impl Handle for OpenFile {
     fn stat(&self) -> io::Result<Stat> {
-        Ok(self.0.lock().0)
+        self.1.count_call();
+        Ok(self.0.0.lock().0)
     }
 
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<usize> {
-        let file = self.0.lock();
+        self.1.count_call();
+        let file = self.0.0.lock();
         io::Read::read(&mut file.1.get(offset as usize..).unwrap_or_default(), buffer)
     }
 }

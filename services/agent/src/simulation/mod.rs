@@ -177,29 +177,6 @@ impl Scene {
             .append(path, self.expected[first..].iter().map(|line| format!("{line}\n")).collect::<String>());
     }
 
-    /// Renames `app.log.1` to `app.log.2` and so on, as logrotate does.
-    fn shift(&self, path: &str) {
-        for number in (1..120).rev() {
-            self.disk.rename(&format!("{path}.{number}"), &format!("{path}.{}", number + 1));
-        }
-    }
-
-    fn rotate(&self, path: &str) {
-        self.shift(path);
-        self.disk.rename(path, &format!("{path}.1"));
-        self.disk.append(path, "");
-    }
-
-    fn copy(&self, path: &str) {
-        self.shift(path);
-        self.disk.append(&format!("{path}.1"), self.disk.content(path));
-    }
-
-    fn compress(&self, path: &str) {
-        self.disk.append(&format!("{path}.gz"), self.disk.gzipped(path));
-        self.disk.remove(path);
-    }
-
     /// Sum of the samples that begin with this text.
     fn metric(&self, start: &str) -> u64 {
         let text = self.registry.encode(Format::Prometheus);

@@ -1,8 +1,11 @@
 //! Files that are renamed, copied, truncated, compressed and replaced.
 
+use std::sync::Arc;
+
 use rustix::io::Errno;
 
-use super::{FILES, LOG, Scene, check};
+use super::disk::SimDisk;
+use super::{FILES, LOG, Scene, check, check_seeds};
 
 /// Longer than the part of a file that identifies it.
 fn header() -> [String; 1] {
@@ -28,7 +31,7 @@ fn renames_every_100_ms() {
                 scene.write(LOG, 3);
                 scene.wait(100).await;
                 scene.write(LOG, 2);
-                scene.rotate(LOG);
+                scene.disk.rotate(LOG);
             }
             scene.settle().await;
             assert_eq!(scene.server.lines(), scene.expected);
@@ -45,10 +48,43 @@ fn copies_and_truncations_every_100_ms() {
                 scene.write(LOG, 3);
                 scene.wait(70).await;
                 scene.write(LOG, 2);
-                scene.copy(LOG);
+                scene.disk.copy(LOG);
                 scene.wait(30).await;
                 scene.disk.truncate(LOG);
             }
+        });
+    }
+}
+
+#[test]
+fn a_rotation_comes_between_any_two_calls_of_a_start() {
+    for (truncates, calls) in
+        [false, true].into_iter().flat_map(|truncates| (0..80).map(move |calls| (truncates, calls)))
+    {
+        println!("after {calls} calls");
+        let rotate = move |disk: &SimDisk| {
+            if truncates {
+                disk.copy(LOG);
+                disk.truncate(LOG);
+            } else {
+                disk.rotate(LOG);
+            }
+        };
+        check_seeds(0, FILES, async |scene| {
+            scene.write(LOG, 2);
+            scene.wait(100).await;
+            rotate(&scene.disk);
+            scene.write(LOG, 2);
+            scene.wait(1400).await;
+            scene.kill();
+            scene.write(LOG, 2);
+            let disk = Arc::clone(&scene.disk);
+            scene.expected.push("new".to_owned());
+            scene.disk.interruption.set(calls, move || {
+                rotate(&disk);
+                disk.append(LOG, "new\n");
+            });
+            scene.start().await;
         });
     }
 }
@@ -58,7 +94,7 @@ fn the_writer_stays_with_the_renamed_file() {
     check(FILES, async |scene| {
         scene.write(LOG, 3);
         scene.wait(2000).await;
-        scene.rotate(LOG);
+        scene.disk.rotate(LOG);
         for _ in 0..4 {
             scene.wait(30_000).await;
             scene.write("/log/app.log.1", 3);
@@ -77,7 +113,7 @@ fn three_rotations_while_the_agent_is_down_are_read_oldest_first() {
         go_down(scene).await;
         for _ in 0..3 {
             scene.write(LOG, 5);
-            scene.rotate(LOG);
+            scene.disk.rotate(LOG);
         }
         scene.write(LOG, 5);
         scene.start().await;
@@ -95,7 +131,7 @@ fn the_unread_rest_is_compressed() {
         for name in ["/log/app.log.20260101-000001", "/log/app.log.20260101-000002"] {
             scene.write(LOG, 2000);
             scene.disk.rename(LOG, name);
-            scene.compress(name);
+            scene.disk.compress(name);
         }
         scene.write(LOG, 5);
         scene.start().await;
@@ -108,7 +144,7 @@ fn a_finished_file_returns_compressed() {
         check(&configuration, async |scene| {
             scene.write(LOG, 100);
             scene.wait(2000).await;
-            scene.rotate(LOG);
+            scene.disk.rotate(LOG);
             scene.write(LOG, 5);
             scene.settle().await;
             let compressed = scene.disk.gzipped("/log/app.log.1");
@@ -132,7 +168,7 @@ fn a_truncated_file_is_finished_from_its_copy() {
         scene.write(LOG, 5);
         scene.wait(3000).await;
         scene.write(LOG, 3000);
-        scene.copy(LOG);
+        scene.disk.copy(LOG);
         scene.disk.truncate(LOG);
         scene.write(LOG, 5);
     });
@@ -144,7 +180,7 @@ fn a_copy_may_lack_lines_that_were_read() {
         check(FILES, async |scene| {
             scene.write(LOG, lines);
             scene.wait(3000).await;
-            scene.copy(LOG);
+            scene.disk.copy(LOG);
             scene.write(LOG, 2);
             scene.settle().await;
             scene.disk.truncate(LOG);
@@ -173,6 +209,20 @@ fn a_new_file_reuses_name_and_inode() {
         go_down(scene).await;
         scene.disk.remove(LOG);
         scene.write(LOG, 10);
+        scene.start().await;
+    });
+}
+
+#[test]
+fn the_copy_of_another_file_reuses_the_inode() {
+    check(FILES, async |scene| {
+        scene.write(LOG, 5);
+        scene.write("/log/other.log", 5);
+        scene.settle().await;
+        go_down(scene).await;
+        scene.disk.remove(LOG);
+        scene.disk.copy("/log/other.log");
+        scene.disk.truncate("/log/other.log");
         scene.start().await;
     });
 }
@@ -211,7 +261,7 @@ fn an_idle_file_is_closed_and_continued() {
         scene.write(LOG, 5);
         scene.wait(700_000).await;
         scene.write(LOG, 5);
-        scene.rotate(LOG);
+        scene.disk.rotate(LOG);
         scene.write(LOG, 5);
     });
 }

@@ -50,7 +50,7 @@ impl Tail {
                 Some(_) => view.live.take_if(|live| live.stat.identity == file.stat.identity),
                 // Nothing identifies a file that was empty. If it has lines now, it counts as a new one.
                 None if file.state.mark.head.length == 0 => None,
-                None => view.take_match(&file.state.mark, &self.finished),
+                None => view.take_match(&file.state, &self.finished),
             };
             let (was_live, unread) = (file.is_live, file.unread_bytes());
             if let Some(candidate) = found {
