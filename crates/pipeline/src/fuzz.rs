@@ -26,7 +26,8 @@ const STAGES: &str = r#"
 
 #[expect(clippy::expect_used, reason = "the stages are a constant, and a test runs them")]
 static PIPELINE: LazyLock<Arc<Pipeline>> = LazyLock::new(|| {
-    let options = Options { detects_framing: true, joins_stack_traces: true, max_line_bytes: 200 };
+    let options =
+        Options { detects_framing: true, joins_stack_traces: true, max_line_bytes: 200, local_zone: None };
     let stages = parse_yaml("fuzz", STAGES).expect("valid YAML");
     Pipeline::new(Some(&stages), options, &Arc::new(Counters::default())).expect("valid stages")
 });

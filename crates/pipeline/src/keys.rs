@@ -1,8 +1,7 @@
 //! Reads the keys of a stage. Every error has the line and the path of its key.
 
 use larch_config::{Node, Problem, switch};
-use larch_template::parse_size;
-use larch_types::{Span, quoted};
+use larch_types::{ByteSize, Span, quoted};
 
 use crate::pattern::Pattern;
 
@@ -127,7 +126,7 @@ impl<'a> Keys<'a> {
 
     pub(crate) fn size(&self, key: &str) -> Result<Option<usize>, Problem> {
         self.optional(key, "a size such as 8KB", |text| {
-            usize::try_from(parse_size(text.as_bytes()).ok()?).ok()
+            usize::try_from(text.parse::<ByteSize>().ok()?.as_u64()).ok()
         })
     }
 

@@ -14,21 +14,28 @@ const STAGE_NAMES: &str = "cri, decolorize, docker, drop, json, labelallow, labe
     metrics, multiline, output, pack, regex, replace, sampling, static_labels, structured_metadata, template, tenant, \
     timestamp";
 
-/// The stages that need no configuration.
+/// What a pipeline needs besides its stages.
 #[derive(Debug, Clone, Copy)]
-pub struct Options {
+pub struct Options<'a> {
     /// Removes the framing of CRI and Docker from lines that have it, unless a `cri` or `docker` stage does.
     pub detects_framing: bool,
     /// Joins stack traces of Java, Python, Go and Node.js, unless there is a `multiline` stage.
     pub joins_stack_traces: bool,
     /// The largest entry that joining makes.
     pub max_line_bytes: usize,
+    /// The name of the time zone that `location: Local` stands for, if it is known.
+    pub local_zone: Option<&'a str>,
 }
 
-impl Default for Options {
+impl Default for Options<'_> {
     fn default() -> Self {
         // The default of the server's `max_line_size`.
-        Self { detects_framing: false, joins_stack_traces: false, max_line_bytes: 256 << 10 }
+        Self {
+            detects_framing: false,
+            joins_stack_traces: false,
+            max_line_bytes: 256 << 10,
+            local_zone: None,
+        }
     }
 }
 
@@ -48,10 +55,10 @@ impl Pipeline {
     /// `stages` is the value of `pipeline_stages`.
     pub fn new(
         stages: Option<&Node>,
-        options: Options,
+        options: Options<'_>,
         counters: &Arc<Counters>,
     ) -> Result<Arc<Self>, Problem> {
-        let builder = Builder { max_bytes: options.max_line_bytes, counters };
+        let builder = Builder { max_bytes: options.max_line_bytes, local_zone: options.local_zone, counters };
         let mut steps = match stages {
             Some(stages) => builder.list(&Keys::new(stages, "pipeline_stages".to_owned()))?,
             None => Vec::new(),
@@ -76,6 +83,7 @@ impl Step {
 
 struct Builder<'a> {
     max_bytes: usize,
+    local_zone: Option<&'a str>,
     counters: &'a Arc<Counters>,
 }
 
@@ -101,7 +109,7 @@ impl Builder<'_> {
     }
 
     fn step(&self, name: &str, keys: &Keys<'_>) -> Result<Step, Problem> {
-        let Self { max_bytes, counters } = *self;
+        let Self { max_bytes, local_zone, counters } = *self;
         Ok(match name {
             "cri" => Step::new(name, Framing::cri(keys, max_bytes, counters)?),
             "docker" => {
@@ -117,7 +125,7 @@ impl Builder<'_> {
             "output" => Step::new(name, stages::Output::new(keys)?),
             "decolorize" => Step::new(name, stages::Decolorize::new(keys)?),
             "pack" => Step::new(name, stages::Pack::new(keys)?),
-            "timestamp" => Step::new(name, stages::ParseTime::new(keys)?),
+            "timestamp" => Step::new(name, stages::ParseTime::new(keys, local_zone)?),
             "labels" => Step::new(name, stages::SetLabels::new(keys)?),
             "static_labels" => Step::new(name, stages::StaticLabels::new(keys)?),
             "structured_metadata" | "non_indexed_labels" => Step::new(name, stages::SetMetadata::new(keys)?),

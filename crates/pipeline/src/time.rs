@@ -1,9 +1,15 @@
 //! Formats of timestamps.
 
 use larch_template::TimeParser;
-use larch_types::Timestamp;
+use larch_types::{Span, Timestamp};
 
 const NANOS_PER_SECOND: i64 = 1_000_000_000;
+
+/// A date this far ahead is from last year: all of December is, when it is read in January.
+const FAR_AHEAD: Span = Span::from_days(300);
+
+/// A date this far behind is from next year, in which it is at most a month ahead.
+const FAR_BEHIND: Span = Span::from_days(335);
 
 const NAMED_LAYOUTS: [(&str, &str); 8] = [
     ("ANSIC", "Mon Jan _2 15:04:05 2006"),
@@ -54,21 +60,24 @@ impl TimeFormat {
                     let dated = [format!("{year} ").as_bytes(), text].concat();
                     parser.parse(layout.as_bytes(), &dated).map(Timestamp::from_nanos)
                 };
-                let today = date_of(now)?;
-                let parsed = in_year(today.year())?;
-                match (today.month(), date_of(parsed)?.month()) {
-                    (1, 12) => in_year(today.year() - 1),
-                    (12, 1) => in_year(today.year() + 1),
-                    _ => Some(parsed),
+                // Distances decide, because the log's zone and UTC do not start a year together.
+                let year = year_of(now)?;
+                let parsed = in_year(year)?;
+                if parsed > now.plus(FAR_AHEAD) {
+                    in_year(year - 1)
+                } else if parsed < now.minus(FAR_BEHIND) {
+                    in_year(year + 1)
+                } else {
+                    Some(parsed)
                 }
             }
         }
     }
 }
 
-fn date_of(time: Timestamp) -> Option<jiff::civil::Date> {
+fn year_of(time: Timestamp) -> Option<i16> {
     let time = jiff::Timestamp::from_nanosecond(time.nanos().into()).ok()?;
-    Some(jiff::tz::Offset::UTC.to_datetime(time).date())
+    Some(jiff::tz::Offset::UTC.to_datetime(time).year())
 }
 
 /// Parses `2026-03-04T05:06:07.5+01:00`. Every line of a container has such a time, so this avoids the general parser.

@@ -28,8 +28,8 @@ const MAX_TIME_BYTES: usize = 35;
 /// The time, ` stdout `, and a flag with a few tags.
 const MAX_HEADER_BYTES: usize = 64;
 
-/// Key of the number that says that the source has CRI records.
-const HAS_CRI_RECORDS: u128 = 0;
+/// Key of the number that says that the last line was a CRI record. Only then is `20` the start of a torn one.
+const AFTER_CRI_RECORD: u128 = 0;
 
 /// State of a held line whose end was discarded.
 const CUT: u8 = 1;
@@ -79,12 +79,12 @@ impl Framing {
     /// A power cut can leave the start of a record, or zeros, and the runtime then appends the next record to that line.
     /// Removes such remains, and returns false if nothing else is left.
     fn skip_damage(&self, line: &mut Vec<u8>, memory: &Memory) -> bool {
-        let has_records = self.runtime == Runtime::Cri || memory.numbers.contains_key(&HAS_CRI_RECORDS);
+        let follows_record = memory.numbers.contains_key(&AFTER_CRI_RECORD);
         let is_record_at = |at: &usize| parse_cri(&line[*at..]).is_some();
         let after_zeros = memchr::memrchr(0, line).map(|zero| zero + 1).filter(is_record_at);
         let start = match after_zeros {
             Some(start) => start,
-            None if !has_records || parse_cri(line).is_some() => return true,
+            None if !follows_record || parse_cri(line).is_some() => return true,
             None => match (1..=line.len().min(MAX_HEADER_BYTES)).find(is_record_at) {
                 Some(start) if is_torn_header(&line[..start]) => start,
                 _ if is_torn_header(line) => line.len(),
@@ -110,9 +110,12 @@ impl Framing {
             }
             parsed = parse_cri(line);
         }
-        let (record, start) = parsed.ok_or(Flow::Next)?;
-        if self.runtime == Runtime::Any && memory.numbers.is_empty() {
-            memory.numbers.insert(HAS_CRI_RECORDS, 1);
+        let Some((record, start)) = parsed else {
+            memory.numbers.clear();
+            return Err(Flow::Next);
+        };
+        if memory.numbers.is_empty() {
+            memory.numbers.insert(AFTER_CRI_RECORD, 1);
         }
         content.extend_from_slice(&line[start..]);
         Ok(record)

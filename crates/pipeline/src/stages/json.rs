@@ -130,6 +130,7 @@ impl Member {
             match value.kind {
                 ValueKind::Null => {}
                 ValueKind::String => scratch.fields.set(name, unescaped(value.text, &mut scratch.text)?),
+                ValueKind::Number => set_number(&mut scratch.fields, name, value.text),
                 _ => scratch.fields.set(name, value.text),
             }
         }
@@ -161,6 +162,22 @@ fn set_variable(fields: &mut Fields, name: &str, value: &Variable) {
     match value {
         Variable::Null => {}
         Variable::String(text) => fields.set(name, text.as_bytes()),
+        Variable::Number(number) => set_number(fields, name, number.to_string().as_bytes()),
         other => fields.set(name, other.to_string().as_bytes()),
     }
+}
+
+/// Promtail prints numbers without an exponent or trailing zeros. Unlike its floats, this keeps all digits of an id or a time.
+fn set_number(fields: &mut Fields, name: &str, mut text: &[u8]) {
+    if text.iter().any(|byte| matches!(byte, b'e' | b'E')) {
+        if let Some(number) = searchable(text).parse().ok().filter(|number: &f64| number.is_finite()) {
+            return fields.set(name, number.to_string().as_bytes());
+        }
+    } else if text.contains(&b'.') {
+        while let [head @ .., b'0'] = text {
+            text = head;
+        }
+        text = text.strip_suffix(b".").unwrap_or(text);
+    }
+    fields.set(name, text);
 }

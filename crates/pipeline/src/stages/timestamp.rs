@@ -22,7 +22,7 @@ pub(crate) struct ParseTime {
 }
 
 impl ParseTime {
-    pub(crate) fn new(keys: &Keys<'_>) -> Result<Self, Problem> {
+    pub(crate) fn new(keys: &Keys<'_>, local_zone: Option<&str>) -> Result<Self, Problem> {
         keys.allow(&["source", "format", "fallback_formats", "location", "action_on_failure"])?;
         let mut formats = Vec::new();
         for format in [vec![keys.required_text("format")?], keys.texts("fallback_formats")?].concat() {
@@ -31,9 +31,15 @@ impl ParseTime {
             formats.push(TimeFormat::new(&format).ok_or_else(unknown)?);
         }
         let location = keys.text("location")?.unwrap_or_default();
-        let parser = TimeParser::in_zone(&location).filter(|_| location != "Local").ok_or_else(|| {
-            let text =
-                format!("unknown time zone {}; use a name such as UTC or Europe/Berlin", quoted(&location));
+        let zone = if location == "Local" { local_zone } else { Some(location.as_str()) };
+        let zone = zone.ok_or_else(|| {
+            keys.problem_at(
+                "location",
+                "the machine's time zone has no name; set TZ to one such as Europe/Berlin",
+            )
+        })?;
+        let parser = TimeParser::in_zone(zone).ok_or_else(|| {
+            let text = format!("unknown time zone {}; use a name such as UTC or Europe/Berlin", quoted(zone));
             keys.problem_at("location", text)
         })?;
         let fudges = keys.choice("action_on_failure", &["fudge", "skip"])? == "fudge";

@@ -105,6 +105,13 @@ fn the_remains_of_a_power_cut_are_counted_and_skipped() {
 }
 
 #[test]
+fn a_number_among_plain_lines_is_no_torn_record() {
+    check("[cri: {}]", &["404", "2026-03-04"], &["404", "2026-03-04"]);
+    let lines = [cri("stdout F a"), "plain".into(), "404".into()];
+    check_framing("cri", &lines, &[row("stdout", "a"), "plain".into(), "404".into()]);
+}
+
+#[test]
 fn multiline() {
     let stages = r"[multiline: {firstline: '^\[', max_lines: 3}]";
     check(

@@ -32,6 +32,7 @@ fn wrong_stages_are_refused() {
         ("template: {source: a, template: '{{ nothing }}'}", "\"nothing\" not defined"),
         ("timestamp: {source: a, format: '%Y-%m-%d'}", "write the time 2006-01-02"),
         ("timestamp: {source: a, format: Unix, location: Mars}", "unknown time zone"),
+        ("timestamp: {source: a, format: Unix, location: Local}", "set TZ"),
         ("timestamp: {source: a, format: Unix, action_on_failure: x}", "one of fudge, skip"),
         ("labels: {a-b: }", "not a valid name"),
         ("labels: [a]", "expected a mapping"),

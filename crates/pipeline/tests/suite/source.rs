@@ -6,8 +6,8 @@ use larch_config::{Node, parse_yaml};
 use larch_pipeline::{Counters, Line, Options, Pipeline, Row, Runner, Stream};
 use larch_types::{Labels, Timestamp};
 
-pub(crate) const AUTOMATIC: Options =
-    Options { detects_framing: true, joins_stack_traces: true, max_line_bytes: 1 << 20 };
+pub(crate) const AUTOMATIC: Options<'static> =
+    Options { detects_framing: true, joins_stack_traces: true, max_line_bytes: 1 << 20, local_zone: None };
 
 pub(crate) struct Source {
     pub(crate) counters: Arc<Counters>,
@@ -20,11 +20,11 @@ pub(crate) struct Source {
 }
 
 impl Source {
-    pub(crate) fn new(stages: &str, options: Options) -> Self {
+    pub(crate) fn new(stages: &str, options: Options<'_>) -> Self {
         Self::of(Some(&parse_yaml("test", stages).unwrap()), options)
     }
 
-    pub(crate) fn of(stages: Option<&Node>, options: Options) -> Self {
+    pub(crate) fn of(stages: Option<&Node>, options: Options<'_>) -> Self {
         let counters = Arc::new(Counters::default());
         let pipeline = Pipeline::new(stages, options, &counters).unwrap();
         Self {

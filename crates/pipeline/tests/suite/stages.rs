@@ -10,7 +10,7 @@ fn json() {
     let line = r#"{"a":{"b":"x\ty","n":1.50},"k\u0065y":true,"list":[{"id":7}],"nil":null,"trace-id":"t"}"#;
     for (expression, want) in [
         ("a.b", "x\ty"),
-        ("a.n", "1.50"),
+        ("a.n", "1.5"),
         ("a", r#"{"b":"x\ty","n":1.50}"#),
         ("key", "true"),
         ("\"trace-id\"", "t"),
@@ -28,10 +28,29 @@ fn json() {
     }
     check("[json: {expressions: {trace-id: }}, output: {source: trace-id}]", &[line], &["t"]);
     let nested = "[json: {expressions: {a: }}, json: {source: a, expressions: {n: }}, output: {source: n}]";
-    check(nested, &[line], &["1.50"]);
+    check(nested, &[line], &["1.5"]);
     let broken = ["text", "[1]", r#"{"a":"b""#, r#"{"a":"b",x}"#];
     check("[json: {expressions: {a: }}, output: {source: a}]", &broken, &broken);
     check("[json: {expressions: {a: }, drop_malformed: true}]", &[&broken[..], &["{}"]].concat(), &["{}"]);
+}
+
+#[test]
+fn json_numbers_have_no_exponent_and_keep_their_digits() {
+    for (number, want) in [
+        ("200.0", "200"),
+        ("200", "200"),
+        ("1e-05", "0.00001"),
+        ("1.5E3", "1500"),
+        ("1772600767.000000089", "1772600767.000000089"),
+        ("9007199254740993", "9007199254740993"),
+    ] {
+        check(
+            "[json: {expressions: {n: }}, output: {source: n}]",
+            &[&format!(r#"{{"n":{number}}}"#)],
+            &[want],
+        );
+    }
+    check("[json: {expressions: {n: 'a[0]'}}, output: {source: n}]", &[r#"{"a":[200.0]}"#], &["200"]);
 }
 
 #[test]
@@ -108,6 +127,14 @@ fn timestamp_formats() {
 }
 
 #[test]
+fn local_is_the_zone_of_the_machine() {
+    let options = Options { local_zone: Some("Asia/Tokyo"), ..Options::default() };
+    let mut source = Source::new(&timestamp_stages("format: '2006-01-02 15', location: Local"), options);
+    source.push("2026-03-04 12");
+    assert_eq!(source.rows, ["2026-03-04T03:00:00Z 2026-03-04 12"]);
+}
+
+#[test]
 fn a_time_without_a_year_crosses_new_year() {
     for (now, text, year) in
         [("2027-01-01", "Dec 31", 2026), ("2026-12-31", "Jan  1", 2027), ("2028-03-01", "Feb 29", 2028)]
@@ -116,6 +143,20 @@ fn a_time_without_a_year_crosses_new_year() {
         source.now = format!("{now}T00:00:00Z").parse().unwrap();
         source.push(text);
         assert!(source.rows[0].starts_with(&format!("{year}-")), "{:?}", source.rows);
+    }
+}
+
+#[test]
+fn a_time_without_a_year_crosses_new_year_in_its_zone() {
+    for (zone, now, text) in [
+        ("Europe/Berlin", "2026-12-31T23:30:00Z", "Jan  1 00:30"),
+        ("America/New_York", "2027-01-01T01:00:00Z", "Dec 31 20:00"),
+    ] {
+        let stages = timestamp_stages(&format!("format: 'Jan _2 15:04', location: {zone}"));
+        let mut source = Source::new(&stages, Options::default());
+        source.now = now.parse().unwrap();
+        source.push(text);
+        assert_eq!(source.rows, [format!("{now} {text}")]);
     }
 }
 
@@ -181,6 +222,12 @@ fn dropping() {
     let by_age = timestamp_stages("format: RFC3339").replace(']', ", drop: {older_than: 1h}]");
     let times = ["2026-05-31T22:59:59Z", "2026-05-31T23:00:00Z"];
     check(&by_age, &times, &["2026-05-31T23:00:00Z 2026-05-31T23:00:00Z"]);
+}
+
+#[test]
+fn a_kilobyte_has_1024_bytes() {
+    let line = "x".repeat(1024);
+    check("[drop: {longer_than: 1kb}]", &[&line, &format!("{line}x")], &[&line]);
 }
 
 #[test]

@@ -274,6 +274,7 @@ fn stdin_job(first: Option<&JobSettings>) -> JobSettings {
         job.sources.stdin_labels =
             first.own.static_configs.first().map(|group| group.labels.clone()).unwrap_or_default();
         job.pipeline_stages.clone_from(&first.pipeline_stages);
+        job.local_zone.clone_from(&first.local_zone);
     }
     job
 }

@@ -183,8 +183,9 @@ impl<'a> Graph<'a> {
     fn add_rules(&self, component: &Block, route: &mut Route) {
         self.notes.copy(component, "forward_to: max_cache_size: rule:");
         for (line, rule) in rules(component, self.notes) {
-            // Only lines have the label `filename`.
-            if route.stages.is_empty() && !mentions_filename(&rule) {
+            // Only lines have the label `filename`, and `labelkeep` would take `__path__` from a target.
+            let keeps_labels = rule.get("action").is_some_and(|action| action == "labelkeep");
+            if route.stages.is_empty() && !mentions_filename(&rule) && !keeps_labels {
                 route.rules.push(rule.into());
             } else if let Some(stage) = rule_as_stage(&rule) {
                 route.stages.push(stage);

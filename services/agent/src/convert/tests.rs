@@ -79,6 +79,15 @@ fn a_source_with_a_client_of_its_own_is_named() {
 }
 
 #[test]
+fn keeping_labels_of_lines_leaves_a_target_its_path() {
+    let relabel = r#"loki.relabel "p" { forward_to = [loki.write.w.receiver] rule { action = "labelkeep" regex = "job" } }"#;
+    let text = [WRITER, &SOURCE.replace("process", "relabel"), relabel].join("\n");
+    let yaml = convert(Format::Alloy, "a", &text).unwrap().yaml;
+    assert!(yaml.contains("labelallow") && !yaml.contains("relabel_configs"), "{yaml}");
+    assert_loads(&yaml);
+}
+
+#[test]
 fn syntax_errors_have_a_line() {
     let deep = format!("a {{ b = {} }}", "[".repeat(10_000));
     for (text, want) in [

@@ -24,6 +24,8 @@ pub(crate) struct JobSettings {
     pub(crate) sources: SourceSettings,
     #[serde(serialize_with = "serialize_stages")]
     pub(crate) pipeline_stages: Option<Node>,
+    #[serde(skip)]
+    pub(crate) local_zone: Option<String>,
 }
 
 /// The keys other than sources and stages.
@@ -101,6 +103,7 @@ impl JobSettings {
                 SourceSettings::default()
             },
             pipeline_stages: node.child("pipeline_stages").cloned(),
+            local_zone: reader.local_zone.clone(),
         };
         if reader.problems.len() == earlier_problems {
             job.check_sources(reader, node, path);
@@ -118,6 +121,7 @@ impl JobSettings {
             detects_framing: self.own.detect_framing || self.sources.has_container_files(),
             joins_stack_traces: self.own.join_stack_traces,
             max_line_bytes: limits.longest_line(),
+            local_zone: self.local_zone.as_deref(),
         };
         Pipeline::new(self.pipeline_stages.as_ref(), options, counters)
     }

@@ -6,6 +6,7 @@ mod reader;
 #[cfg(test)]
 mod tests;
 mod variables;
+mod zone;
 
 use std::path::PathBuf;
 
@@ -52,6 +53,7 @@ pub(crate) fn load(
 ) -> Result<Settings, Problems> {
     let top = parse_yaml(name, &expand_variables(name, text, expands, environment)?)?;
     let mut reader = Reader::new();
+    reader.local_zone = zone::local_zone(environment.get("TZ"), "/etc/localtime".as_ref());
     let NoFields {} = reader.section(&top, "", "");
     let mut settings = Settings {
         server: reader.block(&top, "server"),

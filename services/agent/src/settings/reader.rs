@@ -5,6 +5,7 @@ use larch_types::Section;
 
 pub(super) struct Reader {
     ignored: IgnoredKeys,
+    pub(super) local_zone: Option<String>,
     pub(super) problems: Vec<Problem>,
     pub(super) warnings: Vec<Problem>,
 }
@@ -13,6 +14,7 @@ impl Reader {
     pub(super) fn new() -> Self {
         Self {
             ignored: IgnoredKeys::parse(include_str!("ignored_keys.txt")),
+            local_zone: None,
             problems: Vec::new(),
             warnings: Vec::new(),
         }
