@@ -73,6 +73,11 @@ impl IngestRules {
         &self.rules[place].written
     }
 
+    /// Whether a rule may find a secret in a member of a JSON line by its name, and so would miss a copy of the value.
+    pub fn may_name_member(&self, name: &str, value: &str) -> bool {
+        self.finder.may_name_member(name, value)
+    }
+
     /// Returns those of the rules whose matchers select a stream.
     pub(crate) fn selecting(&self, rules: RuleSet, labels: &Labels) -> RuleSet {
         rules.places().filter(|rule| self.rules[*rule].selector.selects_stream(labels)).collect()

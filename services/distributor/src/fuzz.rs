@@ -124,7 +124,8 @@ fn check_records(bytes: &[u8], format: RecordFormat, message_field: &str) -> Opt
         index: "logs".to_owned(),
         ..RecordOptions::default()
     };
-    let context = RecordContext { options: &options, now: Timestamp::from_secs(1), allows_metadata: true };
+    let context =
+        RecordContext { options: &options, now: Timestamp::from_secs(1), allows_metadata: true, rules: None };
     let decoded = read_records(&Bytes::copy_from_slice(bytes), format, context, &allowance()).ok()?;
     let mut records: Vec<u32> = decoded.invalid.iter().filter_map(|invalid| invalid.record).collect();
     for stream in &decoded.streams {

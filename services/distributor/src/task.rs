@@ -129,7 +129,8 @@ impl PushTask {
             BodyFormat::Protobuf | BodyFormat::Message => return Ok(read_protobuf(&body, &allowance)?.into()),
             BodyFormat::Records(format) => {
                 let allows_metadata = self.compiled.limits.allow_structured_metadata;
-                let context = RecordContext { options: &self.head.records, now: self.now, allows_metadata };
+                let (options, rules) = (&self.head.records, self.compiled.ingest_rules()?);
+                let context = RecordContext { options, now: self.now, allows_metadata, rules };
                 return Ok(read_records(&body, format, context, &allowance)?);
             }
             BodyFormat::OtlpJson => read_otlp_json(&body, &allowance)?,

@@ -90,6 +90,10 @@ impl Finder {
         self.strictest(self.names.rules_for(name, rules))
     }
 
+    pub(crate) fn may_name_member(&self, name: &str, value: &str) -> bool {
+        self.names.may_name_member(name, value)
+    }
+
     pub(crate) fn find(
         &self,
         text: &Unescaped<'_>,

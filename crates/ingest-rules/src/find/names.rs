@@ -100,6 +100,18 @@ impl Names {
         naming & rules
     }
 
+    /// Whether a member at the top of a JSON object, or a part of it, may have a wanted name.
+    pub(super) fn may_name_member(&self, name: &str, value: &str) -> bool {
+        let written = name.as_bytes();
+        let is_named = |wanted: &Name| match overlap(&wanted.letters, written) {
+            Overlap::Whole(start) => wanted.may_start_at(written, start),
+            Overlap::Tail(_) | Overlap::None => false,
+        };
+        let is_opaque = value.starts_with(['{', '[']) || name.contains('\\');
+        (is_opaque && !self.names.is_empty())
+            || (self.may_end_with_name(written) && self.names.iter().any(is_named))
+    }
+
     /// Finds the values in a text. `choose` picks one of the rules that name a value.
     pub(crate) fn find(
         &self,

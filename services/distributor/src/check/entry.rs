@@ -7,6 +7,10 @@ use super::CheckContext;
 use super::problems::Problem;
 use crate::pushed::{PushedEntry, PushedTime};
 
+/// Loki's own protocols keep its message.
+const CURE_FOR_AGE: &str = "; send a current time, or accept older lines with the setting \
+                            `limits_config.reject_old_samples: false` and query the time that they have";
+
 /// Allowed range of timestamps.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct TimeBounds {
@@ -14,6 +18,8 @@ pub(super) struct TimeBounds {
     newest: PushedTime,
     /// Older rows are beyond their retention.
     expiry: Option<PushedTime>,
+    /// The end of the message for a row that is too old.
+    cure: &'static str,
 }
 
 impl TimeBounds {
@@ -27,7 +33,8 @@ impl TimeBounds {
         } else {
             Timestamp::MIN
         };
-        Self { oldest: oldest.into(), newest: now.plus(limits.creation_grace_period).into(), expiry }
+        let cure = if head.reports_records() { CURE_FOR_AGE } else { "" };
+        Self { oldest: oldest.into(), newest: now.plus(limits.creation_grace_period).into(), expiry, cure }
     }
 }
 
@@ -40,7 +47,7 @@ pub(super) fn check_entry<'s>(
 ) -> Result<Timestamp, Problem<'s>> {
     let time = entry.time;
     if time < times.oldest {
-        return Err(Problem::TooOld { stream, time, oldest: times.oldest });
+        return Err(Problem::TooOld { stream, time, oldest: times.oldest, cure: times.cure });
     }
     if let Some(oldest) = times.expiry.filter(|expiry| time < *expiry) {
         return Err(Problem::Expired { stream, oldest });

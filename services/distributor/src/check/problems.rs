@@ -41,9 +41,9 @@ pub(crate) enum Problem<'s> {
     )]
     EnforcedLabels { labels: String, tenant: &'s str, stream: &'s str, policy: &'s str },
     #[error(
-        "entry for stream '{stream}' has timestamp too old: {time}, oldest acceptable timestamp is: {oldest}"
+        "entry for stream '{stream}' has timestamp too old: {time}, oldest acceptable timestamp is: {oldest}{cure}"
     )]
-    TooOld { stream: &'s str, time: PushedTime, oldest: PushedTime },
+    TooOld { stream: &'s str, time: PushedTime, oldest: PushedTime, cure: &'static str },
     #[error(
         "stream '{stream}' has entries from before {oldest}, which its retention would delete at once: raise \
          retention_period or retention_stream"
@@ -256,6 +256,7 @@ mod tests {
             stream: "{}",
             time: PushedTime::from_nanos(0),
             oldest: PushedTime::from_nanos(1_999_999_999),
+            cure: "",
         };
         problems.add(&old, &[]);
         let text = "entry for stream '{}' has timestamp too old: 1970-01-01T00:00:00Z, oldest acceptable \

@@ -19,6 +19,8 @@ use crate::settings::InputSettings;
 
 /// Each stream of a request gets a copy of the labels in the URL. Proxies often allow half of this.
 const MAX_QUERY_BYTES: usize = 16 << 10;
+/// Each label is compared with all others. A stream has at most 15 by default.
+const MAX_LABELS: usize = 256;
 
 /// One input with its configured options.
 pub(super) struct Input {
@@ -84,6 +86,9 @@ impl Parameters {
     /// Makes a label of each parameter that is no option.
     pub(super) fn with_labels(self) -> Result<RecordOptions, PushError> {
         let Self { mut options, others } = self;
+        if others.len() > MAX_LABELS {
+            return Err(PushError::Parameter(format!("the URL has more than {MAX_LABELS} labels")));
+        }
         for (name, value) in others {
             let problem = if name.starts_with('_') {
                 "is none of _time_field, _time_offset, _message_field and _label_fields"

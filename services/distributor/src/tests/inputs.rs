@@ -277,6 +277,9 @@ fn settings_and_parameters_choose_the_fields() {
                 400 invalid parameter: _time_offset: "CET" is no offset such as +02:00
                 400 invalid parameter: _label_fields: "__a__=b" is neither a field nor label=field
             "#]].assert_eq(&refusals);
+            let many: String = (0..300).map(|number| format!("a{number}=&")).collect();
+            let reply = post(&distributor, &format!("{LINES}?{many}"), "line").await;
+            assert_eq!(reply.text(), "400 invalid parameter: the URL has more than 256 labels\n");
         },
     );
 }
@@ -294,8 +297,25 @@ fn seq_reports_bad_events_and_stores_the_others() {
             reply.status == 400 && error.contains("record 2 is invalid") && error.contains("too old"),
             "{error}"
         );
+        assert!(error.contains("`limits_config.reject_old_samples: false`"), "{error}");
         assert_eq!(distributor.rows().len(), 1);
         assert_eq!(post(&distributor, "/api/events/raw", r#"{"Events":[]}"#).await.status, 201);
+    });
+}
+
+#[test]
+fn a_message_gets_no_copy_of_a_field_that_rules_hide() {
+    let rule =
+        json!({"name": "r", "action": "redact", "patterns": ["password"], "fields": ["ssn", "patient.name"]});
+    let limits = json!({"ingest_rules": [rule], "ingest_rules_key": "0123456789abcdef0123456789abcdef"});
+    with_distributor(with_limits(serde_json::from_value(limits).unwrap()), async |distributor| {
+        let event = json!({
+            "@t": 1_790_000_000, "@mt": "{user} has {NewPassword} and {ssn:0} as {@patient}", "@r": ["plum!"],
+            "user": "ann", "NewPassword": "plum!", "ssn": "plum!", "patient": {"name": "plum!"},
+        });
+        assert_eq!(post(&distributor, "/ingest/clef", event.to_string()).await.status, 201);
+        let row = distributor.rows().concat();
+        assert!(row.contains("ann has {NewPassword} and {ssn:") && !row.contains("plum!"), "{row}");
     });
 }
 

@@ -4,11 +4,12 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 
 use bytes::Bytes;
+use larch_ingest_rules::IngestRules;
 use larch_types::Timestamp;
 
 use super::object::{Member, find, text_of};
 use super::options::RecordOptions;
-use super::time::separate_repetitions;
+use super::time::{TimeReader, separate_repetitions};
 use crate::decode::{Allowance, DecodeError};
 use crate::pushed::{PushedEntry, PushedLabels, PushedPair, PushedStream, PushedTime};
 
@@ -21,6 +22,7 @@ pub(crate) struct RecordContext<'c> {
     pub(crate) now: Timestamp,
     /// Whether the tenant may push structured metadata.
     pub(crate) allows_metadata: bool,
+    pub(crate) rules: Option<&'c IngestRules>,
 }
 
 /// A record that cannot be decoded.
@@ -44,11 +46,14 @@ pub(super) struct Collector<'c> {
     body: &'c Bytes,
     pub(super) context: RecordContext<'c>,
     pub(super) allowance: &'c Allowance<'c>,
+    pub(super) times: TimeReader,
     streams: Vec<PushedStream>,
     /// Index of the stream for each key.
     places: HashMap<String, usize>,
     /// The values of a record's label fields and its index, separated by NUL, which JSON cannot contain.
     key: String,
+    /// The key and the stream of the previous record, which most records share.
+    previous: Option<(String, usize)>,
     invalid: Vec<InvalidRecord>,
     records: u32,
     has_untimed: bool,
@@ -56,8 +61,19 @@ pub(super) struct Collector<'c> {
 
 impl<'c> Collector<'c> {
     pub(super) fn new(body: &'c Bytes, context: RecordContext<'c>, allowance: &'c Allowance<'c>) -> Self {
-        let (streams, places, key, invalid) = Default::default();
-        Self { body, context, allowance, streams, places, key, invalid, records: 0, has_untimed: false }
+        Self {
+            body,
+            context,
+            allowance,
+            times: TimeReader::new(context.options.time_offset),
+            streams: Vec::new(),
+            places: HashMap::new(),
+            key: String::new(),
+            previous: None,
+            invalid: Vec::new(),
+            records: 0,
+            has_untimed: false,
+        }
     }
 
     /// Borrowed text must be a part of the body, and is not copied.
@@ -104,13 +120,36 @@ impl<'c> Collector<'c> {
     }
 
     fn find_stream(&mut self, fields: &[Member<'_>], index: &str) -> Result<usize, DecodeError> {
+        self.write_key(fields, index);
+        if let Some((_, place)) = self.previous.as_ref().filter(|(key, _)| *key == self.key) {
+            return Ok(*place);
+        }
+        let place = self.stream_of_key()?;
+        let previous = self.previous.get_or_insert_default();
+        std::mem::swap(&mut previous.0, &mut self.key);
+        previous.1 = place;
+        Ok(place)
+    }
+
+    fn write_key(&mut self, fields: &[Member<'_>], index: &str) {
         self.key.clear();
+        let mut filled_label = "";
         for wanted in &self.context.options.label_fields {
-            let value = find(fields, &wanted.field).filter(|value| !value.starts_with(['{', '[']));
-            self.key.push_str(value.map_or("", |value| &value[..value.floor_char_boundary(MAX_VALUE_BYTES)]));
+            // Alternatives for one label follow each other.
+            if wanted.label != filled_label
+                && let Some(value) = find(fields, &wanted.field)
+                && !value.starts_with(['{', '['])
+                && value != "\"\""
+            {
+                self.key.push_str(&value[..value.floor_char_boundary(MAX_VALUE_BYTES)]);
+                filled_label = &wanted.label;
+            }
             self.key.push('\0');
         }
         self.key.push_str(index);
+    }
+
+    fn stream_of_key(&mut self) -> Result<usize, DecodeError> {
         if let Some(place) = self.places.get(&self.key) {
             return Ok(*place);
         }

@@ -14,7 +14,6 @@ use larch_types::quoted;
 
 use super::collector::{Collector, Row};
 use super::object::{Member, find, text_of};
-use super::time::read_time;
 use crate::decode::DecodeError;
 use crate::pushed::PushedPair;
 
@@ -36,7 +35,7 @@ pub(super) fn add_document(document: Document<'_>, collector: &mut Collector<'_>
     let mut timed = None;
     for field in &options.time_fields {
         let Some(value) = find(members, field) else { continue };
-        timed = read_time(value, options.time_offset).map(|time| (time, field.as_str()));
+        timed = collector.times.read(value).map(|time| (time, field.as_str()));
         if timed.is_some() {
             break;
         }

@@ -8,13 +8,13 @@
 use std::fmt;
 
 use bytes::Bytes;
+use larch_ingest_rules::IngestRules;
 use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
 use super::collector::{Collector, Row};
 use super::lines::{filled_lines, is_indented_object};
 use super::object::{Member, ObjectSeed, find, read_object, unquoted};
 use super::template::render;
-use super::time::read_time;
 use crate::decode::DecodeError;
 use crate::decode::seeds::Key;
 
@@ -124,20 +124,20 @@ impl<'t> Event<'t> {
     }
 
     fn add(&mut self, collector: &mut Collector<'_>) -> Result<(), DecodeError> {
-        let (size, offset) = (self.size(), collector.context.options.time_offset);
-        let Some(time) = self.take_standard(TIME).and_then(|value| read_time(value, offset)) else {
+        let size = self.size();
+        let Some(time) = self.take_standard(TIME).and_then(|value| collector.times.read(value)) else {
             return collector
                 .refuse(size, &"it needs a time such as 2026-03-04T05:06:07Z, in @t or Timestamp");
         };
         collector.allowance.take_copies(0, size)?;
-        self.write_line(size);
+        self.write_line(size, collector.context.rules);
         collector.allowance.take_copies(0, self.line.len().saturating_sub(size))?;
         let line = Bytes::copy_from_slice(self.line.as_bytes());
         self.standard.append(&mut self.properties);
         collector.add(Row { time: Some(time), line, metadata: Vec::new() }, &self.standard, "")
     }
 
-    fn write_line(&mut self, size: usize) {
+    fn write_line(&mut self, size: usize, rules: Option<&IngestRules>) {
         let renderings = self.take_standard(RENDERINGS);
         if find(&self.standard, LEVEL).or_else(|| find(&self.properties, LEVEL)).is_none() {
             self.standard.push(Member { name: LEVEL, value: DEFAULT_LEVEL });
@@ -156,7 +156,7 @@ impl<'t> Event<'t> {
             (None, Some(template)) => {
                 line.push_str("\"message\":\"");
                 let start = line.len();
-                render(template, properties, renderings, size, line);
+                render(template, properties, renderings, size, rules, line);
                 is_template_stored = line[start..] != *template;
                 line.push_str("\",");
             }
@@ -164,7 +164,8 @@ impl<'t> Event<'t> {
         }
         for Member { name, value } in standard.iter() {
             if ![LEVEL, MESSAGE].contains(name) && (*name != TEMPLATE || is_template_stored) {
-                line.extend(["\"", name, "\":", value, ","]);
+                line.push('"');
+                push_member(name, value, line);
             }
         }
         for Member { name, value } in properties.iter() {
@@ -172,11 +173,23 @@ impl<'t> Event<'t> {
             let bare = name.trim_start_matches('_');
             let is_taken =
                 standard.iter().any(|known| known.name == bare) || (bare == MESSAGE && template.is_some());
-            line.extend([if is_taken { "\"_" } else { "\"" }, name, "\":", value, ","]);
+            line.push('"');
+            if is_taken {
+                line.push('_');
+            }
+            push_member(name, value, line);
         }
         line.pop();
         line.push('}');
     }
+}
+
+/// Appends a member behind its opening quote.
+fn push_member(name: &str, value: &str, line: &mut String) {
+    line.push_str(name);
+    line.push_str("\":");
+    line.push_str(value);
+    line.push(',');
 }
 
 /// The object around the events. Returns whether it has them.

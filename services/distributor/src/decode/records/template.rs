@@ -4,6 +4,8 @@
 
 use std::collections::HashMap;
 
+use larch_ingest_rules::IngestRules;
+
 use super::object::{Member, for_each_element, unquoted};
 
 /// Bytes that values may add to any message. A larger event may add twice its size, which has room for each property
@@ -26,12 +28,13 @@ enum Token<'t> {
 }
 
 /// Appends the message. `renderings` is CLEF's array of the texts for all holes with a format. A hole stays as it is if
-/// it has no property, or if the message has grown too much.
+/// it has no property, if the message has grown too much, or if `rules` would not recognize its value without the name.
 pub(super) fn render(
     template: &str,
     properties: &[Member<'_>],
     renderings: Option<&str>,
     event_bytes: usize,
+    rules: Option<&IngestRules>,
     out: &mut String,
 ) {
     let index: Option<HashMap<&str, &str>> = (properties.len() > MAX_SEARCHED)
@@ -48,11 +51,15 @@ pub(super) fn render(
             Token::Text(text) => out.push_str(text),
             Token::Hole { text, name, has_format } => {
                 let formatted = if has_format { renderings.next() } else { None };
-                match formatted.or_else(|| value_of(name)).filter(|value| value.len() <= room) {
+                let property = value_of(name);
+                let is_secret =
+                    rules.is_some_and(|rules| rules.may_name_member(name, property.unwrap_or_default()));
+                match formatted.or(property).filter(|value| !is_secret && value.len() <= room) {
                     Some(value) => {
                         let before = out.len();
                         push_value(value, out);
-                        room = room.saturating_sub(out.len() - before);
+                        // Space that is left out was still read.
+                        room = room.saturating_sub(value.len().max(out.len() - before));
                     }
                     None => out.push_str(text),
                 }
@@ -80,6 +87,9 @@ fn matching_renderings<'t>(template: &str, array: &'t str) -> Option<Vec<&'t str
 fn push_value(value: &str, out: &mut String) {
     if let Some(content) = unquoted(value) {
         return out.push_str(content);
+    }
+    if !value.starts_with(['{', '[']) {
+        return out.push_str(value);
     }
     for c in value.chars() {
         match c {
@@ -113,8 +123,9 @@ fn read_hole(text: &str) -> Option<(Token<'_>, usize)> {
     let end = 1 + next_brace(&text[1..])?;
     let hole = text[..=end].strip_suffix('}')?;
     let inside = hole[1..].strip_prefix(['@', '$']).unwrap_or(&hole[1..]);
-    let name = inside.split([',', ':']).next()?;
-    Some((Token::Hole { text: &text[..=end], name, has_format: inside.contains(':') }, end + 1))
+    let name_bytes = inside.bytes().position(|byte| byte == b',' || byte == b':').unwrap_or(inside.len());
+    let (name, options) = inside.split_at(name_bytes);
+    Some((Token::Hole { text: &text[..=end], name, has_format: options.contains(':') }, end + 1))
 }
 
 fn next_brace(text: &str) -> Option<usize> {

@@ -43,7 +43,7 @@ fn options() -> RecordOptions {
 }
 
 fn decode(format: RecordFormat, options: &RecordOptions, body: &[u8]) -> Result<Decoded, DecodeError> {
-    let context = RecordContext { options, now: Timestamp::from_secs(1), allows_metadata: true };
+    let context = RecordContext { options, now: Timestamp::from_secs(1), allows_metadata: true, rules: None };
     read_records(&Bytes::copy_from_slice(body), format, context, &Allowance::of(1 << 20))
 }
 
@@ -160,6 +160,29 @@ fn a_template_cannot_multiply_its_properties() {
         format!(r#"{{"@t":1790000000,"@mt":"{}","a":"{}"}}"#, "{a}".repeat(30_000), "x".repeat(90_000));
     let decoded = decode(RecordFormat::Clef, &options(), event.as_bytes()).unwrap();
     assert!(decoded.streams[0].entries[0].line.len() < 4 * event.len());
+}
+
+#[test]
+fn space_in_a_value_is_not_read_for_each_hole() {
+    let event = format!(r#"{{"@t":1790000000,"@mt":"{}","a":[{}]}}"#, "{a}".repeat(100), "\t".repeat(10_000));
+    let decoded = decode(RecordFormat::Clef, &options(), event.as_bytes()).unwrap();
+    let line = String::from_utf8_lossy(&decoded.streams[0].entries[0].line);
+    assert_eq!(line.matches("[]").count(), 2);
+}
+
+#[test]
+fn a_time_does_not_depend_on_the_one_before() {
+    let east = Some(Offset::constant(2));
+    let mut reader = time::TimeReader::new(east);
+    for second in ["2026-03-04T05:06:07", "2026-03-04 05:06:08", "2026-13-04T05:06:07", "2999-01-01T00:00:00"]
+    {
+        for zone in ["Z", "+01:00", "", r"\u002B03:00", "x"] {
+            for fraction in [".5", ".007", ".123456789", ".1234567891", ".", "", ".0"] {
+                let value = format!("\"{second}{fraction}{zone}\"");
+                assert_eq!(reader.read(&value), time::read_time(&value, east), "{value}");
+            }
+        }
+    }
 }
 
 #[test]
@@ -309,13 +332,23 @@ fn equal_records_stay_distinct_and_a_retry_gives_the_same_rows() {
         ["a", "b", "a", "a"].map(|text| format!("{{\"time\":1790000000,\"m\":\"{text}\"}}\n")).concat();
     assert_eq!([times(&timed), times(&timed)], [[0, 0, 1, 2]; 2]);
     assert_eq!([times("ok\nok"), times("ok\nok")], [[0, 1], [2, 3]], "the clock stands still");
+    let event = |nanos: u64| format!("{{\"@t\":{}}}\n", 1_790_000_000_000_000_000 + nanos);
+    for (sent, want) in
+        [([0, 0, 0, 2, 500, 500], [0, 1, 2, 3, 500, 501]), ([500, 0, 500, 0, 9, 1], [500, 0, 501, 1, 9, 2])]
+    {
+        let streams =
+            decode(RecordFormat::Clef, &options, sent.map(event).concat().as_bytes()).unwrap().streams;
+        let nanos = streams[0].entries.iter().map(|entry| entry.time.timestamp().unwrap().nanos() % 1_000);
+        assert_eq!(Vec::from_iter(nanos), want);
+    }
 }
 
 #[test]
 fn records_and_their_copies_count_against_the_allowance() {
     let too_many = |format, body: String| {
         let options = RecordOptions { index: "logs".to_owned(), ..options() };
-        let context = RecordContext { options: &options, now: Timestamp::MIN, allows_metadata: true };
+        let context =
+            RecordContext { options: &options, now: Timestamp::MIN, allows_metadata: true, rules: None };
         let refused = read_records(&body.into(), format, context, &Allowance::of(100)).unwrap_err();
         assert_eq!(refused, DecodeError::TooMany { max: 100 }, "{format:?}");
     };

@@ -13,6 +13,56 @@ use crate::pushed::{PushedEntry, PushedTime};
 const NANO_DIGITS: usize = 19;
 /// Length of `2026-03-04T05:06`. A date alone is not the time of a record.
 const MIN_LOCAL_BYTES: usize = 16;
+/// Length of `"2026-03-04T05:06:07.`
+const SECOND_BYTES: usize = 21;
+const FRACTION_DIGITS: usize = 9;
+const NANOS_PER_SECOND: i64 = 1_000_000_000;
+
+/// Reads the times of one request. Neighbours usually differ only in their fraction, so the rest is parsed once.
+pub(super) struct TimeReader {
+    offset: Option<Offset>,
+    /// The texts before and behind the fraction of an earlier time.
+    second: String,
+    zone: String,
+    /// That time without its fraction, in seconds since 1970.
+    seconds: i64,
+}
+
+impl TimeReader {
+    pub(super) fn new(offset: Option<Offset>) -> Self {
+        Self { offset, second: String::new(), zone: String::new(), seconds: 0 }
+    }
+
+    /// Like [`read_time`].
+    pub(super) fn read(&mut self, value: &str) -> Option<PushedTime> {
+        let Some((second, nanos, zone)) = split_at_fraction(value) else {
+            return read_time(value, self.offset);
+        };
+        if second == self.second && zone == self.zone {
+            return PushedTime::new(self.seconds, nanos).ok();
+        }
+        let time = read_time(value, self.offset)?;
+        if let Some(timestamp) = time.timestamp()
+            && timestamp.nanos() % NANOS_PER_SECOND == i64::from(nanos)
+        {
+            second.clone_into(&mut self.second);
+            zone.clone_into(&mut self.zone);
+            self.seconds = timestamp.nanos() / NANOS_PER_SECOND;
+        }
+        Some(time)
+    }
+}
+
+/// Returns the fraction of a time in RFC 3339 as nanoseconds, between the texts around it.
+fn split_at_fraction(value: &str) -> Option<(&str, i32, &str)> {
+    let (second, rest) = value.split_at_checked(SECOND_BYTES)?;
+    let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
+    if !matches!(second.as_bytes(), [.., b':', _, _, b':', _, _, b'.']) || digits > FRACTION_DIGITS {
+        return None;
+    }
+    let fraction: i32 = rest[..digits].parse().ok()?;
+    Some((second, fraction * 10_i32.pow((FRACTION_DIGITS - digits) as u32), &rest[digits..]))
+}
 
 /// Reads a JSON value: RFC 3339, also with a space or without an offset, or a number since 1970.
 pub(super) fn read_time(value: &str, offset: Option<Offset>) -> Option<PushedTime> {
@@ -70,8 +120,25 @@ pub(super) fn separate_repetitions(entries: &mut [PushedEntry]) {
     if entries.is_sorted_by(|one, next| one.time < next.time) {
         return;
     }
-    let mut order: Vec<(u64, PushedTime, usize)> =
-        entries.iter().enumerate().map(|(place, entry)| (content_hash(entry), entry.time, place)).collect();
+    let mut order = Vec::new();
+    if !entries.is_sorted_by_key(|entry| entry.time) {
+        return separate_group(entries, &mut order);
+    }
+    // No record moves further than this, so only close neighbours must be compared.
+    let reach = entries.len() as u64;
+    let is_close = |one: &PushedEntry, next: &PushedEntry| {
+        let times = one.time.timestamp().zip(next.time.timestamp());
+        times.is_some_and(|(one, next)| one.nanos().abs_diff(next.nanos()) <= reach)
+    };
+    for group in entries.chunk_by_mut(is_close).filter(|group| group.len() > 1) {
+        separate_group(group, &mut order);
+    }
+}
+
+/// `order` only lends its memory.
+fn separate_group(entries: &mut [PushedEntry], order: &mut Vec<(u64, PushedTime, usize)>) {
+    order.clear();
+    order.extend(entries.iter().enumerate().map(|(place, entry)| (content_hash(entry), entry.time, place)));
     order.sort_unstable();
     for same in order.chunk_by(|one, other| one.0 == other.0) {
         for pair in same.windows(2) {
