@@ -28,6 +28,9 @@ use crate::send::Forwarder;
 const SERVER_PATH: &str = "/otlp/v1/logs";
 const GRPC_PATH: &str = "/opentelemetry.proto.collector.logs.v1.LogsService/Export";
 
+/// The server's answer while it discards a tenant's logs.
+const BLOCKED_STATUS: u16 = 260;
+
 /// Long headers break connections.
 const MAX_STATUS_BYTES: usize = 1024;
 
@@ -78,6 +81,17 @@ struct Receiver {
     bodies: Bodies,
 }
 
+impl Receiver {
+    async fn forward(&self, headers: &HeaderMap, body: Bytes) -> http::Response<Bytes> {
+        let mut answer = self.forwarder.forward(SERVER_PATH, headers, body).await;
+        // Exporters would take it for success. They report this one, and do not repeat the request.
+        if answer.status() == BLOCKED_STATUS {
+            *answer.status_mut() = StatusCode::FORBIDDEN;
+        }
+        answer
+    }
+}
+
 pub(super) async fn start(settings: &OtlpSettings, job: &Job, forwarder: &Forwarder) -> Result<(), String> {
     let router = Router::new()
         .route("/v1/logs", post(export_over_http))
@@ -96,14 +110,14 @@ async fn export_over_http(
     body: Body,
 ) -> Result<Response, Refusal> {
     let (body, _held) = receiver.bodies.read(body).await?;
-    Ok(receiver.forwarder.forward(SERVER_PATH, &headers, body).await.map(Body::from))
+    Ok(receiver.forward(&headers, body).await.map(Body::from))
 }
 
 async fn export_over_grpc(State(receiver): State<Receiver>, mut headers: HeaderMap, body: Body) -> Response {
     let forwarded = async {
         let (body, _held) = receiver.bodies.read(body).await?;
         let message = unframe(body, &mut headers)?;
-        Ok::<_, Refusal>(receiver.forwarder.forward(SERVER_PATH, &headers, message).await)
+        Ok::<_, Refusal>(receiver.forward(&headers, message).await)
     };
     let mut response = match forwarded.await {
         Ok(answer) if answer.status().is_success() => grpc_success(answer.body()),
@@ -148,6 +162,8 @@ fn grpc_success(message: &[u8]) -> Response {
 
 fn grpc_failure(status: StatusCode, text: &[u8]) -> Response {
     let code = match status.as_u16() {
+        // PERMISSION_DENIED.
+        403 => 7,
         // RESOURCE_EXHAUSTED.
         413 => 8,
         // UNAVAILABLE is the status that every exporter retries.

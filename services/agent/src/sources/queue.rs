@@ -35,15 +35,6 @@ impl Queue {
         self.entries.send((entry, room)).await.map_err(|_| Stopped)
     }
 
-    /// Like [`Queue::send`], for a thread outside the runtime.
-    pub(super) fn send_blocking(
-        &self,
-        runtime: &tokio::runtime::Handle,
-        entry: Entry,
-    ) -> Result<(), Stopped> {
-        runtime.block_on(self.send(entry))
-    }
-
     /// Returns false if there is no room.
     pub(super) fn try_send(&self, entry: Entry) -> bool {
         let room = Arc::clone(&self.room).try_acquire_many_owned(permits(&entry));

@@ -25,7 +25,7 @@ pub(super) fn start(mut labels: LabelMap, job: &Job) -> Result<(), String> {
         let outcome = read_lines(io::stdin().lock(), |line, is_cut| {
             cut_lines.add(is_cut.into());
             let entry = Entry { stream: stream.clone(), timestamp: None, line, metadata: Vec::new() };
-            queue.send_blocking(&runtime, entry).is_ok()
+            runtime.block_on(queue.send(entry)).is_ok()
         });
         if let Err(error) = outcome {
             scope.fail("stdin", format!("cannot read the standard input: {error}"));

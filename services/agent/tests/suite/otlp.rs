@@ -65,6 +65,7 @@ async fn both_protocols_are_forwarded() {
     for (text, wanted) in [
         ("zipped", Ok(r#"zipped ["application/x-protobuf", "gzip", "Bearer key"]"#)),
         ("429", Err((Code::Unavailable, "not now, 100 %"))),
+        ("260", Err((Code::PermissionDenied, "not now, 100 %"))),
         ("400", Err((Code::InvalidArgument, "not now, 100 %"))),
     ] {
         grpc.ready().await.unwrap();

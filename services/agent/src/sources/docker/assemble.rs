@@ -105,7 +105,9 @@ impl Assembler {
     pub(super) fn cursor(&self) -> Cursor {
         let stored = [self.streams[STDOUT].done, self.streams[STDERR].done];
         let open = self.streams.iter().filter_map(|stream| stream.open.as_ref()?.0);
-        let nanos = open.map(Timestamp::nanos).fold(stored[STDOUT].nanos.max(stored[STDERR].nanos), i64::min);
+        // Not the stored marks: a new response may not have reached an unfinished line that lies before them.
+        let reached = self.streams[STDOUT].seen.nanos.max(self.streams[STDERR].seen.nanos);
+        let nanos = open.map(Timestamp::nanos).fold(reached, i64::min);
         // One second earlier, because the daemon can write the pieces of the two streams slightly out of order.
         let since = if nanos > 0 { nanos / 1_000_000_000 - 1 } else { self.since };
         Cursor { since, stored }

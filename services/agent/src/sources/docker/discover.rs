@@ -51,7 +51,8 @@ pub(super) struct Lister {
     /// Asks for a list before its time.
     wake: Arc<Notify>,
     known: BTreeMap<String, Known>,
-    dropped: Vec<Target>,
+    /// Rows of the containers that a rule drops, by id.
+    dropped: BTreeMap<String, Target>,
 }
 
 impl Lister {
@@ -63,7 +64,7 @@ impl Lister {
             claims: Arc::clone(claims),
             wake: Arc::default(),
             known: BTreeMap::new(),
-            dropped: Vec::new(),
+            dropped: BTreeMap::new(),
         };
         job.spawn(
             "docker events",
@@ -80,7 +81,6 @@ impl Lister {
             match self.list().await {
                 Ok((containers, networks)) => {
                     self.remove_missing(&containers).await?;
-                    self.dropped.clear();
                     for container in &containers {
                         self.update(container, &networks, first_start);
                     }
@@ -132,6 +132,7 @@ impl Lister {
 
     async fn remove_missing(&mut self, containers: &[Container]) -> Result<(), Stopped> {
         let listed: BTreeSet<&String> = containers.iter().map(|container| &container.id).collect();
+        self.dropped.retain(|id, _| listed.contains(id));
         let is_missing = |id: &String, known: &mut Known| !listed.contains(id) && !known.is_active();
         let missing: Vec<String> = self.known.extract_if(.., is_missing).map(|(id, _)| id).collect();
         for id in missing {
@@ -154,7 +155,12 @@ impl Lister {
             None if self.claims.lock().contains(id) => return,
             _ => {}
         }
+        // A stopped container has no ports or addresses, so the rule that dropped it may no longer match.
+        if !container.is_running() && self.dropped.contains_key(id) {
+            return;
+        }
         let Some((discovered, streams)) = self.select(container, networks) else { return };
+        self.dropped.remove(id);
         if !self.known.contains_key(id) && !self.claims.lock().insert(id.clone()) {
             return;
         }
@@ -204,7 +210,7 @@ impl Lister {
             state.discovered = targets.pop().unwrap_or_default();
             state.error = Some("dropped by relabel_configs".to_owned());
         });
-        self.dropped.push(row);
+        self.dropped.insert(container.id.clone(), row);
         None
     }
 }

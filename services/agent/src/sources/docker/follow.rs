@@ -7,7 +7,7 @@ use http_body_util::BodyExt;
 use larch_pipeline::Stream;
 use larch_telemetry::Spec;
 use larch_types::Timestamp;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::api::{Api, ApiError};
 use super::assemble::{Assembler, Cursor, Line};
@@ -21,6 +21,9 @@ const LINGER: Duration = Duration::from_millis(50);
 /// The first and the longest pause after a failure.
 const MIN_PAUSE: Duration = Duration::from_millis(250);
 const MAX_PAUSE: Duration = Duration::from_secs(15);
+/// A stuck request looks like a quiet container, so both are asked again. Not more often, because the daemon searches
+/// the whole log for the start.
+const MAX_SILENCE: Duration = Duration::from_mins(10);
 
 const ENTRIES: Spec<0> = Spec {
     name: "promtail_docker_target_entries_total",
@@ -41,6 +44,8 @@ enum ReadError {
     Logs(#[from] InvalidLogs),
     #[error(transparent)]
     Stopped(#[from] Stopped),
+    #[error("the daemon sends nothing")]
+    Silent,
 }
 
 pub(super) struct Follower {
@@ -72,6 +77,7 @@ impl Follower {
                 Ok(true) => {}
                 Ok(false) | Err(ReadError::Api(ApiError::NotFound)) => break,
                 Err(ReadError::Stopped(stopped)) => return Err(stopped),
+                Err(ReadError::Silent) => continue,
                 Err(error) => {
                     errors(&self.job, "docker", "read").inc();
                     report(&self.target, Some(error.to_string()));
@@ -122,13 +128,13 @@ impl Follower {
         assembler: &mut Assembler,
         lines: &mut Vec<Line>,
     ) -> Result<(), ReadError> {
-        let mut body = self.api.open(path).await?;
+        let mut body = timeout(MAX_SILENCE, self.api.open(path)).await.or(Err(ReadError::Silent))??;
         let (mut pieces, mut bytes, mut deadline) = (Vec::new(), 0, None);
         loop {
             let frame = match deadline {
                 Some(deadline) if bytes < BATCH_BYTES => timeout_at(deadline, body.frame()).await.ok(),
                 Some(_) => None,
-                None => Some(body.frame().await),
+                None => Some(timeout(MAX_SILENCE, body.frame()).await.or(Err(ReadError::Silent))?),
             };
             let chunk = match frame {
                 Some(Some(frame)) => {

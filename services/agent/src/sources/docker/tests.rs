@@ -122,6 +122,8 @@ struct Host {
     containers: BTreeMap<String, FakeContainer>,
     /// Filters and `Authorization` of the last list.
     asked: String,
+    /// The next request for logs gets no answer.
+    is_stuck: bool,
 }
 
 type Daemon = watch::Sender<Host>;
@@ -137,9 +139,10 @@ async fn list(
     });
     let describe = |(name, container): (&String, &FakeContainer)| {
         let networks = json!({"front": {"NetworkID": "n1", "IPAddress": "10.0.0.2"}, "spare": null});
+        let ports = json!([{"PrivatePort": 80, "PublicPort": 8080, "IP": "::", "Type": "tcp"}]);
         json!({"Id": name, "Names": [format!("/{name}")], "Labels": {"a.b/c": "d"}, "HostConfig": null,
             "State": if container.is_running { "running" } else { "stopped" }, "Status": container.runs.to_string(),
-            "Ports": [{"PrivatePort": 80, "PublicPort": 8080, "IP": "::", "Type": "tcp"}],
+            "Ports": container.is_running.then_some(ports),
             "NetworkSettings": {"Networks": networks}})
     };
     daemon.borrow().containers.iter().map(describe).collect::<Value>().to_string()
@@ -157,6 +160,9 @@ async fn logs(
     Path(id): Path<String>,
     Query(query): Query<BTreeMap<String, i64>>,
 ) -> Body {
+    if daemon.send_if_modified(|host| std::mem::take(&mut host.is_stuck)) {
+        return std::future::pending().await;
+    }
     let (since, follows) = (query["since"], query["follow"] == 1);
     let next = move |(mut changes, id, sent): (watch::Receiver<Host>, String, usize)| async move {
         let is_quiet = |own: &FakeContainer| follows && own.is_running && own.log.len() == sent;
@@ -264,6 +270,48 @@ async fn a_remote_daemon_gets_filters_and_credentials_and_a_cursor_of_promtail_c
         }
     "#]]
     .assert_eq(&discovered);
+}
+
+/// Starts the source. The daemon has no containers yet.
+async fn connect(rules: &str) -> (Harness, Daemon) {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let yaml = format!("docker_sd_configs: [{{host: 'tcp://{}'}}]", listener.local_addr().unwrap());
+    let harness = Harness::new(rules);
+    start(&settings(&yaml).docker_sd_configs, &harness.job).unwrap();
+    (harness, serve(listener))
+}
+
+#[tokio::test]
+async fn a_new_request_starts_before_an_unfinished_line() {
+    let (harness, daemon) = connect("[]").await;
+    change(&daemon, "web", true, &[(2, 10, "slow "), (1, 20, "a\n")]);
+    harness.lines_until("a").await;
+    change(&daemon, "web", false, &[(2, 30, "line\n"), (1, 30, "b\n")]);
+    assert_eq!(harness.lines_until("b").await, ["{} a", "{} slow line", "{} b"]);
+}
+
+#[tokio::test]
+async fn a_container_that_was_dropped_for_its_port_is_not_read_after_it_stops() {
+    let rules = "[{source_labels: [__meta_docker_port_private], regex: '80', action: drop}]";
+    let (harness, daemon) = connect(rules).await;
+    change(&daemon, "secret", true, &[(1, 10, "dropped\n")]);
+    harness.poll(|harness| harness.target(TargetKind::Dropped)).await;
+    change(&daemon, "secret", false, &[]);
+    change(&daemon, "task", false, &[(1, 10, "kept\n")]);
+    assert_eq!(harness.lines_until("kept").await, ["{} kept"]);
+    assert_eq!(harness.target(TargetKind::Docker).unwrap().name, "task");
+}
+
+#[tokio::test]
+async fn a_request_without_an_answer_is_repeated() {
+    let (harness, daemon) = connect("[]").await;
+    daemon.send_modify(|host| host.is_stuck = true);
+    change(&daemon, "web", true, &[(1, 10, "a\n")]);
+    drop(daemon.subscribe().wait_for(|host| !host.is_stuck).await);
+    tokio::time::pause();
+    tokio::time::advance(std::time::Duration::from_hours(1)).await;
+    tokio::time::resume();
+    harness.lines_until("a").await;
 }
 
 #[tokio::test]

@@ -8,6 +8,8 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
+use rustix::io::Errno;
+
 use super::file::{EntryHead, EntryIndex, Fields, HEADER_BYTES, JournalFile, SequenceId};
 use crate::sources::lines::{BATCH_BYTES, OVERHEAD_BYTES};
 
@@ -62,10 +64,26 @@ pub(super) struct Batch {
     pub(super) problem: Option<String>,
 }
 
+#[derive(Default)]
+struct Problems {
+    last: Option<String>,
+    /// Whether descriptors or memory ran out, so that a readable file may be missing.
+    has_shortage: bool,
+}
+
 /// Reads the next entries that are not older than `oldest_micros`, and moves the cursor behind them.
 pub(super) fn read(folders: &[PathBuf], cursor: &mut Cursor, oldest_micros: u64) -> Batch {
-    let mut batch = Batch::default();
-    let paths = list(folders, &mut batch.problem);
+    read_with(|path| File::open(path), folders, cursor, oldest_micros)
+}
+
+pub(super) fn read_with(
+    open: impl Fn(&Path) -> io::Result<File>,
+    folders: &[PathBuf],
+    cursor: &mut Cursor,
+    oldest_micros: u64,
+) -> Batch {
+    let mut problems = Problems::default();
+    let paths = list(folders, &mut problems);
     let is_unread = |cursor: &Cursor, file: &JournalFile<File>| {
         file.last_micros >= oldest_micros
             && cursor.is_before(file.sequence, file.last_number, file.last_micros)
@@ -73,7 +91,7 @@ pub(super) fn read(folders: &[PathBuf], cursor: &mut Cursor, oldest_micros: u64)
     // The files of a sequence are opened one after the other while they grow. Only the entries up to a number that
     // was seen beforehand are sure to be there without gaps.
     let (mut limits, mut sequences) = (BTreeMap::new(), Vec::new());
-    for file in paths.iter().filter_map(|path| open(path, &mut batch.problem)) {
+    for file in paths.iter().filter_map(|path| read_header(open(path), path, &mut problems)) {
         sequences.push(file.sequence);
         if is_unread(cursor, &file) {
             let limit = limits.entry(file.sequence).or_insert(0);
@@ -82,13 +100,19 @@ pub(super) fn read(folders: &[PathBuf], cursor: &mut Cursor, oldest_micros: u64)
     }
     let mut readers = Vec::new();
     if !limits.is_empty() {
-        let files = paths.iter().filter_map(|path| open(path, &mut batch.problem));
+        let files = paths.iter().filter_map(|path| read_header(open(path), path, &mut problems));
         readers.extend(files.filter(|file| is_unread(cursor, file)).map(FileReader::new));
     }
     // A rotation in between may have hidden a file.
-    if list(folders, &mut batch.problem) != paths {
+    let is_complete = list(folders, &mut problems) == paths;
+    if problems.has_shortage {
+        // Entries of the other files would move the cursor past those of the missing one.
+        return Batch { entries: Vec::new(), problem: problems.last };
+    }
+    if !is_complete {
         return Batch::default();
     }
+    let mut batch = Batch { entries: Vec::new(), problem: problems.last };
     if batch.problem.is_none() {
         cursor.numbers.retain(|sequence, _| sequences.contains(sequence));
     }
@@ -162,7 +186,9 @@ impl FileReader {
     fn move_to(&mut self, position: u64) {
         self.head = None;
         for position in position..self.file.entries.min(position.saturating_add(MAX_DAMAGED_ENTRIES)) {
-            if let Ok(head) = self.file.head(&self.index, position) {
+            if let Ok(head) = self.file.head(&self.index, position)
+                && head.number <= self.file.last_number
+            {
                 (self.position, self.head) = (position, Some(head));
                 return;
             }
@@ -170,18 +196,18 @@ impl FileReader {
     }
 }
 
-fn open(path: &Path, problem: &mut Option<String>) -> Option<JournalFile<File>> {
-    let opened = File::open(path).and_then(|file| match file.metadata()?.len() {
+fn read_header(file: io::Result<File>, path: &Path, problems: &mut Problems) -> Option<JournalFile<File>> {
+    let opened = file.and_then(|file| match file.metadata()?.len() {
         // journald is creating it.
         length if length < HEADER_BYTES as u64 => Ok(None),
         _ => JournalFile::open(file).map(Some),
     });
-    opened.inspect_err(|error| *problem = Some(describe(path, error))).ok().flatten()
+    opened.inspect_err(|error| problems.add(path, error)).ok().flatten()
 }
 
 /// Lists the journal files in the folders and one level below, where each machine has its own. Names that end with
 /// `~` belong to files that were open during a crash.
-fn list(folders: &[PathBuf], problem: &mut Option<String>) -> Vec<PathBuf> {
+fn list(folders: &[PathBuf], problems: &mut Problems) -> Vec<PathBuf> {
     let mut files = Vec::new();
     let mut pending: Vec<(PathBuf, bool)> = folders.iter().map(|folder| (folder.clone(), true)).collect();
     while let Some((folder, is_top)) = pending.pop() {
@@ -189,7 +215,7 @@ fn list(folders: &[PathBuf], problem: &mut Option<String>) -> Vec<PathBuf> {
             Ok(entries) => entries,
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
             Err(error) => {
-                *problem = Some(describe(&folder, &error));
+                problems.add(&folder, &error);
                 continue;
             }
         };
@@ -204,19 +230,26 @@ fn list(folders: &[PathBuf], problem: &mut Option<String>) -> Vec<PathBuf> {
     files.sort();
     if files.len() > MAX_FILES {
         files.truncate(MAX_FILES);
-        *problem =
+        problems.last =
             Some(format!("the journal has more than {MAX_FILES} files: run journalctl --vacuum-files"));
     }
-    if files.is_empty() && problem.is_none() {
-        *problem = Some(format!("no journal files in {folders:?}: set journal.path, or mount the folder"));
+    if files.is_empty() && problems.last.is_none() {
+        problems.last =
+            Some(format!("no journal files in {folders:?}: set journal.path, or mount the folder"));
     }
     files
 }
 
-fn describe(path: &Path, error: &io::Error) -> String {
-    let cure = match error.kind() {
-        io::ErrorKind::PermissionDenied => "add the agent's user to the group systemd-journal",
-        _ => "check it with journalctl --verify",
-    };
-    format!("cannot read {}: {error}: {cure}", path.display())
+impl Problems {
+    fn add(&mut self, path: &Path, error: &io::Error) {
+        let cure = match Errno::from_io_error(error) {
+            Some(Errno::ACCESS | Errno::PERM) => "add the agent's user to the group systemd-journal",
+            Some(Errno::MFILE | Errno::NFILE | Errno::NOMEM) => {
+                self.has_shortage = true;
+                "raise the agent's limit of open files or memory"
+            }
+            _ => "check it with journalctl --verify",
+        };
+        self.last = Some(format!("cannot read {}: {error}: {cure}", path.display()));
+    }
 }

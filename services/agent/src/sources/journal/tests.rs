@@ -118,6 +118,30 @@ fn compressed_fields_are_cut_and_damage_stops_nothing() {
     assert!(problem.contains("zeros.journal: it is not a journal file"), "{problem}");
 }
 
+#[test]
+fn an_entry_with_a_damaged_number_does_not_hide_the_rest_of_its_file() {
+    let folder = tempfile::tempdir().unwrap();
+    write(folder.path(), "system.journal", 1, &[(1, 1, "M=a"), (1 << 40, 2, "M=damaged"), (3, 3, "M=b")]);
+    assert_eq!(messages(folder.path(), &mut String::new(), 0), ["a", "b"]);
+}
+
+#[test]
+fn the_cursor_waits_for_a_file_while_descriptors_are_short() {
+    let (folder, mut cursor) = (tempfile::tempdir().unwrap(), Cursor::default());
+    write(folder.path(), "system.journal", 1, &[(2, 2, "M=b")]);
+    write(folder.path(), "user.journal", 1, &[(1, 1, "M=a")]);
+    let open = |path: &Path| {
+        if path.ends_with("user.journal") {
+            Err(rustix::io::Errno::MFILE.into())
+        } else {
+            std::fs::File::open(path)
+        }
+    };
+    let batch = reader::read_with(open, &[folder.path().to_owned()], &mut cursor, 0);
+    assert!(batch.problem.unwrap().contains("limit of open files"));
+    assert_eq!(messages(folder.path(), &mut cursor.to_string(), 0), ["a", "b"]);
+}
+
 #[tokio::test]
 async fn fields_become_labels_and_a_restart_resumes() {
     let mut harness = Harness::new("[{action: labelmap, regex: '__journal_(priority_keyword)'}]");

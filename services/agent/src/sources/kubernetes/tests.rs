@@ -154,6 +154,14 @@ async fn without_the_api_the_labels_come_from_the_path() {
 }
 
 #[test]
+fn an_annotation_cannot_name_the_files_of_other_pods() {
+    let mut hostile = pod("a", "web");
+    hostile["metadata"]["annotations"] = json!({"kubernetes.io/config.mirror": "*/../bank_*"});
+    let hostile: pod::Pod = serde_json::from_value(hostile).unwrap();
+    assert_eq!(hostile.targets("/pods")[0]["__path__"], "/pods/shop_a_a-id/main/*.log");
+}
+
+#[test]
 fn a_static_pod_has_all_labels_and_the_folder_of_its_hash() {
     let owner = json!({"apiVersion": "v1", "kind": "Node", "name": "n", "uid": "1", "controller": true});
     let pod: pod::Pod = serde_json::from_value(json!({

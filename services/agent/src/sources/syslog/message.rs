@@ -62,6 +62,8 @@ pub(super) fn parse(
         if let Some(element) = parsed.structured_data.first() {
             let bracket = element.id.as_ptr().addr().wrapping_sub(whole.as_ptr().addr() + 1);
             text = whole.get(bracket..).unwrap_or(text);
+        } else if let Some(dash) = leading_dash(whole, parsed.msg) {
+            text = whole[dash..].trim_end();
         }
     } else if labels_structured_data {
         for element in parsed.structured_data.iter().filter(|element| element.id.len() <= MAX_ID_BYTES) {
@@ -72,6 +74,13 @@ pub(super) fn parse(
     }
     let timestamp = parsed.timestamp.and_then(|time| time.timestamp_nanos_opt()).map(Timestamp::from_nanos);
     Some(Message { text, timestamp, labels })
+}
+
+/// The parser also takes a `-` behind the tag for "no structured data", and leaves it out of `text`.
+fn leading_dash(whole: &str, text: &str) -> Option<usize> {
+    let head = whole.get(..text.as_ptr().addr().wrapping_sub(whole.as_ptr().addr()))?;
+    let head = head.trim_end().strip_suffix('-')?;
+    head.trim_end().ends_with([':', ']']).then_some(head.len())
 }
 
 /// RFC 3164 has no year. Around New Year, the sender and the agent can be in different ones.
@@ -120,6 +129,14 @@ mod tests {
             invalid
         "#]]
         .assert_eq(&shown);
+    }
+
+    #[test]
+    fn a_text_keeps_its_first_dash() {
+        for text in ["-5 degrees", "-- MARK --", "- item", "-", "a - b"] {
+            let whole = format!("<14>Mar  4 05:06:07 shed probe[8]: {text}");
+            assert_eq!(parse(&whole, None, false, Timestamp::EPOCH).unwrap().text, text);
+        }
     }
 
     #[test]
