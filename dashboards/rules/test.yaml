@@ -251,6 +251,21 @@ tests:
               summary: Rules of tenant shop in errors fail; their alerts do not fire
               runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/processes.md#larchrulesfail
 
+  - name: one process keeps failing to store its usage, and another fails once
+    interval: 1m
+    input_series:
+      - { series: 'larch_usage_write_failures_total{pod="a"}', values: 0+1x30 }
+      - { series: 'larch_usage_write_failures_total{pod="b"}', values: 0 1x30 }
+    alert_rule_test:
+      - { eval_time: 10m, alertname: LarchUsageNotStored }
+      - eval_time: 20m
+        alertname: LarchUsageNotStored
+        exp_alerts:
+          - exp_labels: { pod: a, severity: warning }
+            exp_annotations:
+              summary: A process cannot store its usage, so bills are too low
+              runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/processes.md#larchusagenotstored
+
   - name: the access file stays broken, and a certificate is repaired at once
     interval: 1m
     input_series:

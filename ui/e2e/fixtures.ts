@@ -10,23 +10,15 @@ export { expect };
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
 
-/** `server` is not started yet. All tests share `demo`, and must not push to it. */
-export const test = base.extend<{ server: Server }, { demo: Server }>({
+/** `server` is not started yet. Each test gets a new `demo`, because its incident leaves the first view after minutes. */
+export const test = base.extend<{ server: Server; demo: Server }>({
   // biome-ignore lint/correctness/noEmptyPattern: Playwright reads the needed fixtures from this pattern
   server: async ({}, use) => {
     const server = new Server();
     await use(server);
     await server.remove();
   },
-  demo: [
-    // biome-ignore lint/correctness/noEmptyPattern: as above
-    async ({}, use) => {
-      const server = new Server();
-      await use(await server.start(["-demo"]));
-      await server.remove();
-    },
-    { scope: "worker" },
-  ],
+  demo: async ({ server }, use) => use(await server.start(["-demo"])),
   page: async ({ page }, use) => {
     const faults: string[] = [];
     page.on("pageerror", (error) => faults.push(error.stack ?? error.message));

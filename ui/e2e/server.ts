@@ -29,7 +29,9 @@ export class Server {
     this.flags = flags;
     for (const [name, text] of Object.entries(files)) writeFileSync(join(this.directory, name), text);
     const ports = [`-server.http-listen-port=${this.port}`, "-server.grpc-listen-port=0"];
-    const child = spawn(BINARY, [...ports, ...flags], { cwd: this.directory });
+    // The tests must also pass on a disk that is nearly full.
+    const anyDisk = "-ingester.wal.disk-full-threshold=0";
+    const child = spawn(BINARY, [...ports, anyDisk, ...flags], { cwd: this.directory });
     this.process = child;
     let log = "";
     for (const stream of [child.stdout, child.stderr]) {

@@ -130,8 +130,12 @@ fn run(args: &[String]) -> Result<bool, Failure> {
         "peers" => {
             reject_arguments(command, rest)?;
             let root = find_root()?;
-            Ok(peers::run(&root)? && mcp::run(&root)? && oidc::run(&root)? && clients::run(&root, rest)?
-                && agent::run(&root, rest)? && panels::run(&root, rest)?)
+            Ok(peers::run(&root)?
+                && mcp::run(&root)?
+                && oidc::run(&root)?
+                && clients::run(&root, rest)?
+                && agent::run(&root, rest)?
+                && panels::run(&root, rest)?)
         }
         "dev" => {
             let options = dev::parse(rest)?;

@@ -48,7 +48,9 @@ pub use request::{
 pub use tail::{
     DroppedEntry, InvalidTail, MAX_TAIL_FRAME_ENTRIES, TailRequest, TailShape, fuzz_tail_request,
 };
-pub use tenancy::{InvalidTenancy, ORG_ID, ReadAccess, Tenancy, TenantAccess, TenantError, name_tenant_from_url};
+pub use tenancy::{
+    InvalidTenancy, ORG_ID, ReadAccess, Tenancy, TenantAccess, TenantError, name_tenant_from_url,
+};
 
 /// The version of Loki's API that Larch serves. Grafana enables features by it.
 pub const INTERFACE_VERSION: &str = "3.7.0";

@@ -49,8 +49,10 @@ mod write_policy;
 mod tests;
 
 pub use fuzz::{
-    fuzz_bulk, fuzz_compressed, fuzz_json, fuzz_labels, fuzz_plain_lines, fuzz_media_type, fuzz_otlp_grpc,
-    fuzz_otlp_json, fuzz_otlp_protobuf, fuzz_protobuf, fuzz_seq,
+    fuzz_bulk, fuzz_compressed, fuzz_json, fuzz_labels, fuzz_media_type, fuzz_otlp_grpc, fuzz_otlp_json,
+    fuzz_otlp_protobuf, fuzz_plain_lines, fuzz_protobuf, fuzz_seq,
 };
 pub use role::{Config, role};
-pub use settings::{DistributorSettings, InputSettings, OtlpSettings, RateStoreSettings, WriteFailureSettings};
+pub use settings::{
+    DistributorSettings, InputSettings, OtlpSettings, RateStoreSettings, WriteFailureSettings,
+};

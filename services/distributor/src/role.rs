@@ -9,6 +9,7 @@ use larch_settings::Blocks;
 use crate::distributor::Distributor;
 use crate::grpc::{self, OwnPushes};
 use crate::http::routes;
+use crate::inputs::otlp_grpc_routes;
 use crate::module::{DistributorModule, NAME};
 use crate::settings::DistributorSettings;
 
@@ -43,13 +44,14 @@ impl Role for DistributorRole {
         let pushes = Arc::new(OwnPushes(Arc::clone(&distributor)));
         let own = host.grpc_services().pushes(Arc::clone(&pushes) as _);
         let module = DistributorModule { host: host.clone(), pushes, node: host.env.new_node_id() };
-        let pages = distributor.pages(host);
         Ok(Service {
-            http: pages.routes(),
             http_self_bounded: routes(Arc::clone(&distributor)),
+            overview: vec![Arc::clone(&distributor.activity).overview()],
             grpc: own.into_routes().into_axum_router(),
-            grpc_for_clients: grpc::routes(distributor, max_message),
+            grpc_for_clients: grpc::routes(Arc::clone(&distributor), max_message)
+                .merge(otlp_grpc_routes(distributor)),
             modules: vec![Arc::new(module)],
+            ..Service::default()
         })
     }
 }

@@ -47,7 +47,7 @@ export function Metric({ search }: { search: Search }) {
               {text}
             </Button>
           ))}
-          <span class="grow cut muted">
+          <span class={`grow muted ${styles.step}`}>
             {isTable
               ? `At ${formatSecond(range.end, isUtc.value)}`
               : `A point every ${formatDuration(metricStep(range))}`}

@@ -3,7 +3,7 @@
 use larch_logql::{LabelMatcher, parse_any_selector};
 use larch_types::{InvalidSetting, MatchOp, Matcher, NamedFile, Section, Span, ensure};
 
-use super::{AttributeAction, AttributesSettings, LimitsSettings, SseType};
+use super::{AttributeAction, AttributesSettings, IngestAction, LimitsSettings, MAX_INGEST_RULES, SseType};
 
 impl Section for LimitsSettings {
     fn check(&self) -> Result<(), InvalidSetting> {
@@ -11,7 +11,7 @@ impl Section for LimitsSettings {
         check_spans(self)?;
         check_otlp(self)?;
         self.label_rules.check()?;
-        self.check_ingest_rules()?;
+        check_ingest_rules(self)?;
         ensure(self.usage_labels.len() <= MAX_USAGE_LABELS, "usage_labels", "must be at most 10 labels")?;
         check_selectors(self)?;
         check_ruler(self)?;
@@ -158,6 +158,31 @@ fn check_selector(key: &str, selector: &str) -> Result<(), InvalidSetting> {
         Some(error) => ensure(false, key, format!("invalid selector: {error}")),
         None => Ok(()),
     }
+}
+
+/// 128 bits as hexadecimal digits.
+const MIN_KEY_BYTES: usize = 32;
+
+fn check_ingest_rules(limits: &LimitsSettings) -> Result<(), InvalidSetting> {
+    let rules = &limits.ingest_rules;
+    ensure(rules.len() <= MAX_INGEST_RULES, "ingest_rules", "must be at most 64 rules; join some")?;
+    let key_bytes = limits.ingest_rules_key.reveal().len();
+    let cure = "at least 32 random characters, such as the output of `openssl rand -hex 32`";
+    ensure(key_bytes == 0 || key_bytes >= MIN_KEY_BYTES, "ingest_rules_key", format!("must be {cure}"))?;
+    for (index, rule) in rules.iter().enumerate() {
+        let at = |key: &str| format!("ingest_rules.{index}.{key}");
+        rule.check().map_err(|invalid| InvalidSetting { key: at(&invalid.key), ..invalid })?;
+        let is_new = rules[..index].iter().all(|earlier| earlier.name != rule.name);
+        ensure(is_new, &at("name"), "an earlier rule has this name; choose another")?;
+        let has_key = key_bytes > 0 || !rule.action.hides_values();
+        ensure(has_key, &at("action"), format!("needs a key; set ingest_rules_key to {cure}"))?;
+        ensure(
+            limits.allow_structured_metadata || rule.action != IngestAction::MoveToMetadata,
+            &at("action"),
+            "needs structured metadata; set allow_structured_metadata to true",
+        )?;
+    }
+    Ok(())
 }
 
 fn check_ruler(limits: &LimitsSettings) -> Result<(), InvalidSetting> {

@@ -4,16 +4,11 @@ use larch_logql::{Expr, LogExpr, Stage, check_stages, compile_for_template, norm
 use larch_types::{InvalidSetting, ensure};
 use serde::{Deserialize, Serialize};
 
-use super::LimitsSettings;
-
 /// A set of rules fits into the bits of one number.
 pub const MAX_INGEST_RULES: usize = 64;
 
 /// Each field is compared with every name in a line.
 const MAX_FIELDS: usize = 64;
-
-/// 128 bits as hexadecimal digits.
-const MIN_KEY_BYTES: usize = 32;
 
 /// A name is a label of metrics.
 const MAX_NAME_BYTES: usize = 64;
@@ -117,7 +112,7 @@ impl IngestRule {
     }
 
     /// The keys of errors are those of the rule.
-    fn check(&self) -> Result<(), InvalidSetting> {
+    pub(super) fn check(&self) -> Result<(), InvalidSetting> {
         let is_plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
         let is_name = (1..=MAX_NAME_BYTES).contains(&self.name.len()) && self.name.chars().all(is_plain);
         ensure(is_name, "name", "must be 1 to 64 letters, digits, dots, dashes or underscores")?;
@@ -191,33 +186,4 @@ const FIELD_NAME: &str = "must be the name of a field: letters, digits, dots, da
 fn is_field(name: &str) -> bool {
     let is_plain = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.');
     name.chars().all(is_plain) && name.ends_with(char::is_alphanumeric)
-}
-
-impl LimitsSettings {
-    /// Whether a rule redacts or pseudonymizes.
-    pub fn hides_values(&self) -> bool {
-        self.ingest_rules.iter().any(|rule| rule.action.hides_values())
-    }
-
-    pub(super) fn check_ingest_rules(&self) -> Result<(), InvalidSetting> {
-        let rules = &self.ingest_rules;
-        ensure(rules.len() <= MAX_INGEST_RULES, "ingest_rules", "must be at most 64 rules; join some")?;
-        let key_bytes = self.ingest_rules_key.reveal().len();
-        let cure = "at least 32 random characters, such as the output of `openssl rand -hex 32`";
-        ensure(key_bytes == 0 || key_bytes >= MIN_KEY_BYTES, "ingest_rules_key", format!("must be {cure}"))?;
-        for (index, rule) in rules.iter().enumerate() {
-            let at = |key: &str| format!("ingest_rules.{index}.{key}");
-            rule.check().map_err(|invalid| InvalidSetting { key: at(&invalid.key), ..invalid })?;
-            let is_new = rules[..index].iter().all(|earlier| earlier.name != rule.name);
-            ensure(is_new, &at("name"), "an earlier rule has this name; choose another")?;
-            let has_key = key_bytes > 0 || !rule.action.hides_values();
-            ensure(has_key, &at("action"), format!("needs a key; set ingest_rules_key to {cure}"))?;
-            ensure(
-                self.allow_structured_metadata || rule.action != IngestAction::MoveToMetadata,
-                &at("action"),
-                "needs structured metadata; set allow_structured_metadata to true",
-            )?;
-        }
-        Ok(())
-    }
 }

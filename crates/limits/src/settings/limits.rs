@@ -354,3 +354,10 @@ impl Default for LimitsSettings {
         }
     }
 }
+
+impl LimitsSettings {
+    /// Whether a rule redacts or pseudonymizes.
+    pub fn hides_values(&self) -> bool {
+        self.ingest_rules.iter().any(|rule| rule.action.hides_values())
+    }
+}

@@ -85,7 +85,8 @@ impl<'de> Visitor<'de> for LegacyEntryVisitor<'_> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-        let mut entry = PushedEntry { time: PushedTime::MISSING, line: Bytes::new(), metadata: Vec::new(), record: 0 };
+        let mut entry =
+            PushedEntry { time: PushedTime::MISSING, line: Bytes::new(), metadata: Vec::new(), record: 0 };
         while let Some(key) = map.next_key_seed(Key::in_any_case(&["ts", "line", "structuredMetadata"]))? {
             match key {
                 Some(0) => {
