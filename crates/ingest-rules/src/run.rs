@@ -202,12 +202,17 @@ impl<'r> RuleRun<'r> {
         if value.is_empty() || is_mask(value) {
             return Ok(None);
         }
-        let Some(rule) = self.rules.finder.rule_for_name(name, rules) else {
+        let Some(mut rule) = self.rules.finder.rule_for_name(name, rules) else {
             return self.hide_in_text(value, rules, place, by);
         };
         self.meter.spend(value.len())?;
-        let mut mask = Vec::new();
-        self.write_mask(&mut mask, rule, value, &Unescaped::new(value)?.bytes, place);
+        let (finder, text, mut mask) = (&self.rules.finder, Unescaped::new(value)?, Vec::new());
+        if !finder.redacting.contains(rule) {
+            // As in a line, a mask wins over a pseudonym.
+            let found = finder.find(&text, rules & finder.redacting, &mut self.meter)?;
+            rule = found.iter().find(|one| one.range.len() == text.bytes.len()).map_or(rule, |one| one.rule);
+        }
+        self.write_mask(&mut mask, rule, value, &text.bytes, place);
         *by |= RuleSet::of(rule);
         Ok(Some(mask))
     }

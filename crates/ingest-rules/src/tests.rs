@@ -94,10 +94,23 @@ fn named_secrets_are_found_in_every_format() {
         Cookie: «a=b; c=d»
         run --password «abc» --token=«def» --secret --verbose
         ["run","--password","«abc»","--user","ann"]
+        password := "«abc»" password == «abc» password=r'«a b»'
+        password='«it's me»' secret="""«a b»""" token="" n=1
+        1,"{""password"":""«abc»"",""n"":1}"
+        [('authorization', '«Basic dXNlcg==»'), (b'cookie', b'«a=b»'), (b'host', b'shop')]
+        [{"name":"DB_PASSWORD","value":"«abc»"},{"name":"PORT","value":"80"}] { name: 'token', value: '«abc»' }
+        Authorization: «Splunk  abc» cookie=«a=b; c=d» n=1
+        "POST /in" 200 "{\x22password\x22:\x22«a\x5C\x22b»\x22,\x22to\x22:\x22«kim@example.org»\x22}"
+        /in?body=%7B%22password%22%3A%22«a%5C%22b%5C%5C»%22%7D
         a 5" disk has password="«abc»" and {"secret":"«,x»"}
         {"msg":"\u001b[2mpassword\u001b[0m=\u001b[35m«abc»\u001b[0m n=1"}
         "#,
     );
+}
+
+#[test]
+fn a_tab_may_follow_a_name() {
+    check(&built_in(), "password\t= «abc» {\"password\"\t:\"«abc»\"}");
 }
 
 #[test]
@@ -109,6 +122,8 @@ fn values_without_a_name_are_found() {
         keys «ghp_abcdefghijklmnopqrst0123», «AKIAABCDEFGHIJKLMNOP» and «sk-proj-Abc_def-0123456789»
         {"pem":"-----BEGIN RSA PRIVATE KEY-----«\nMIIB\nAAAA\n»-----END RSA PRIVATE KEY-----\n"}
         {"dsn":"postgres://ann:«p%40ss#1»@db:5432/shop","cache":"redis:\/\/:«abc»@cache"}
+        mysql://ann:«a/b?c»@db/shop CREATE USER ann PASSWORD '«it''s»'; IDENTIFIED BY '«a b»'
+        card-«4111111111111111»-declined number=«4111+1111+1111+1111» recv«10.0.0.1»
         your code is «123456», OTP «12345678» {"code":"«654321»"}
         {"code":‹654321›}
         to «kim.lee+x@mail.example.org». <«jörg@example.de»> ('«kim@example.org»',)
@@ -135,6 +150,8 @@ fn harmless_values_survive() {
         v1.2.3.4 1.2.3.4.5 1.2.3 999.1.1.1 Chrome/120.0.0.0 2026-03-04T05:06:07.890Z 00:1a:2b:3c:4d:5e
         std::fmt Face::add a::b :: https://example.org:8080/a?b=c sk-learn-worker-5d4f7c larch_ingester_flushes_total
         4111111111111112 1790812822494853000 0.4111111111111111 id4111111111111111 ab-4111-1111-1111-1111
+        {"app_version":"2.0.0.1"} Version=4.0.0.0, rows[1::2] e2e::add git@github.com:a/b.git Exit code 123456
+        ann : TTY=pts/0 ; PWD=/home/ann ; USER=root get('token', 'none') http://[fe::]:80/@ann http://a:80/b@c
         100% done, 50%25 C:\\temp\\new -----BEGIN CERTIFICATE-----
         "#,
     );
@@ -216,6 +233,14 @@ fn a_mask_wins_over_a_pseudonym() {
     ]));
     let line = stored(&rules, 1, "password=a@example.org 192.0.2.9 a@example.org");
     assert_eq!(without_tags(&line), "password=[redacted:] [redacted:] [anon:]");
+
+    let rules = compile(json!([
+        {"name": "p", "action": "pseudonymize", "fields": ["account"]},
+        {"name": "r", "action": "redact", "patterns": ["card"]},
+    ]));
+    let labels = r#"{account="4111111111111111"}"#.parse().unwrap();
+    let changed = RuleRun::new(&rules, "acme", &|| false).labels(&labels).unwrap().unwrap();
+    assert_eq!(without_tags(&changed.kept[0].1), "[redacted:]");
 }
 
 #[test]
@@ -325,7 +350,9 @@ fn built_in_searches_take_linear_time() {
         "://a",
         "%3A%2F%2F",
     ];
-    for part in parts.into_iter().chain(["{\"b\":", "BEGIN PRIVATE KEY-", "code ", "\"", " :", "pin=a,"]) {
+    let parts =
+        parts.into_iter().chain(["('pin', '", "\"pin\",value:", "password '", "://a:b/", "pin=%22%5C"]);
+    for part in parts.chain(["{\"b\":", "BEGIN PRIVATE KEY-", "code ", "\"", " :", "pin=a,"]) {
         verdict(&rules, 1, &part.repeat((256 << 10) / part.len()), &[]).unwrap();
     }
 }
@@ -367,7 +394,12 @@ fn invalid_rules_name_their_key_and_the_cure() {
     assert!(!format!("{:?}{:?}", built_in(), limits(json!([rule])).published(&[])).contains(KEY));
 }
 
-const PARTS: [&str; 44] = [
+const PARTS: [&str; 49] = [
+    "value",
+    "password '",
+    "('pin', '",
+    "\\x22",
+    "%5C",
     "password",
     "pin",
     "a",

@@ -167,8 +167,18 @@ fn read_backslashes(text: &[u8]) -> Unit {
         b'b' => escaped(0x08, 0),
         b'f' => escaped(0x0c, 0),
         b'u' => read_code_point(text, count).unwrap_or_else(|| backslash(count)),
+        b'x' => read_hexadecimal_byte(text, count).unwrap_or_else(|| backslash(count)),
         _ => backslash(count),
     }
+}
+
+/// Reads `\x22`, as nginx writes a quote.
+fn read_hexadecimal_byte(text: &[u8], backslashes: usize) -> Option<Unit> {
+    let length = backslashes + "x00".len();
+    let byte = hexadecimal(text.get(length - 2..length)?)? as u8;
+    let depth = if b"\"\\".contains(&byte) { backslashes.trailing_zeros() as u8 + 1 } else { 0 };
+    // The paths of Windows, such as `bin\x64`, have no escapes.
+    (!byte.is_ascii_alphanumeric()).then_some(Unit { length, meaning: Meaning::Byte(byte), depth })
 }
 
 /// Reads `\u00e9`, or both halves of `\ud83d\ude00`.

@@ -19,7 +19,8 @@ pub(super) fn find_emails(findings: &mut Findings<'_, '_>, rule: usize) {
         let (Some(top), Some(_)) = (parts.next(), parts.next()) else { continue };
         // `react@18.2.0` has no domain.
         let is_domain = top.len() >= 2 && !top[0].is_ascii_digit() && !NO_DOMAINS.contains(&top);
-        if start < at && is_domain {
+        let is_repository = &text.bytes[start..at] == b"git";
+        if start < at && is_domain && !is_repository {
             findings.add(start..end, rule, Shape::Text);
         }
     }
@@ -81,15 +82,23 @@ fn is_ipv4(text: &[u8]) -> bool {
     octets().count() == 4 && octets().all(is_octet)
 }
 
-/// `v1.2.3.4` and `Chrome/120.0.0.0`.
+/// `v1.2.3.4`, `Chrome/120.0.0.0` and `"version":"1.2.3.4"`.
 fn is_version(text: &Unescaped<'_>, range: &Range<usize>) -> bool {
     match text.before(range.start) {
-        b'v' | b'V' => true,
+        b'v' | b'V' => !text.before(range.start - 1).is_ascii_alphabetic(),
         b'/' => {
             text.before(range.start - 1).is_ascii_alphabetic() && text.bytes[..range.end].ends_with(b".0.0")
         }
-        _ => false,
+        _ => {
+            let name = &text.bytes[..text.run_start(range.start, |byte| b" :=\"'".contains(&byte))];
+            name.last_chunk::<7>().is_some_and(|end| end.eq_ignore_ascii_case(b"version"))
+        }
     }
+}
+
+/// `rows[1::2]` and `e2e::add` have the form of addresses that no network uses.
+fn is_in_use(address: Ipv6Addr) -> bool {
+    !matches!(address.segments(), [..0x2000, 0, 0, 0, 0, 0, 0, _]) || address.is_loopback()
 }
 
 /// Takes a run of hexadecimal digits, colons and dots, such as `ce:2001:db8::1.` of `source:2001:db8::1.`.
@@ -111,7 +120,7 @@ fn ipv6_in(text: &Unescaped<'_>, run: Range<usize>) -> Option<Range<usize>> {
         let written = text.bytes.get(range.clone()).and_then(|bytes| str::from_utf8(bytes).ok());
         // `Face::add` is a function.
         let written = written.filter(|written| written.contains(|c: char| c.is_ascii_digit()));
-        !is_word(text.byte(range.end)) && written.is_some_and(|written| written.parse::<Ipv6Addr>().is_ok())
+        !is_word(text.byte(range.end)) && written.is_some_and(|written| written.parse().is_ok_and(is_in_use))
     };
     [start..end, start..shorter].into_iter().find(is_address)
 }

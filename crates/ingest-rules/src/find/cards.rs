@@ -11,7 +11,7 @@ const MAX_DIGITS: usize = 19;
 
 pub(super) fn find_cards(findings: &mut Findings<'_, '_>, rule: usize) {
     let text = findings.text;
-    let belongs = |byte: u8| byte.is_ascii_digit() || byte == b' ' || byte == b'-';
+    let belongs = |byte: u8| byte.is_ascii_digit() || is_gap(byte);
     // One of the bytes that this visits is in each number.
     let mut probe = MIN_DIGITS - 1;
     while probe < text.bytes.len() {
@@ -39,7 +39,7 @@ fn find_in_run(findings: &mut Findings<'_, '_>, run: Range<usize>, rule: usize) 
 
 /// Returns the end of the longest card number that starts here.
 fn card_end(text: &Unescaped<'_>, start: usize) -> Option<usize> {
-    if is_joined(text.before(start), text.before(start.wrapping_sub(1))) {
+    if is_joined(text.bytes[..start].iter().rev().copied()) {
         return None;
     }
     let (mut digits, mut count) = ([0; MAX_DIGITS], 0);
@@ -53,22 +53,29 @@ fn card_end(text: &Unescaped<'_>, start: usize) -> Option<usize> {
         }
         digits[count..count + group.len()].copy_from_slice(group);
         count += group.len();
-        if is_card(&digits[..count], at > start) && !is_joined(text.byte(end), text.byte(end + 1)) {
+        if is_card(&digits[..count], at > start) && !is_joined(text.bytes[end..].iter().copied()) {
             found = Some(end);
         }
-        if !matches!(text.byte(end), b' ' | b'-') {
+        if !is_gap(text.byte(end)) {
             return found;
         }
         at = end + 1;
     }
 }
 
-/// Whether a number with these neighbours on one side is part of an id or a fraction.
-fn is_joined(next: u8, beyond: u8) -> bool {
+/// A form sends a blank as a plus sign.
+fn is_gap(byte: u8) -> bool {
+    matches!(byte, b' ' | b'-' | b'+')
+}
+
+/// Whether a number with these neighbours on one side, from the nearest on, is part of an id or a fraction.
+fn is_joined(mut neighbours: impl Iterator<Item = u8>) -> bool {
+    let next = neighbours.next();
+    let mut word = neighbours.take_while(u8::is_ascii_alphanumeric).peekable();
     match next {
-        b'.' => beyond.is_ascii_digit(),
-        b'-' => beyond.is_ascii_hexdigit(),
-        _ => next.is_ascii_alphanumeric(),
+        Some(b'.') => word.peek().is_some_and(u8::is_ascii_digit),
+        Some(b'-') => word.peek().is_some() && word.all(|byte| byte.is_ascii_hexdigit()),
+        _ => next.is_some_and(|byte| byte.is_ascii_alphanumeric()),
     }
 }
 

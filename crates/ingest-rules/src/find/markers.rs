@@ -17,11 +17,13 @@ enum Marker {
     Bearer,
     Pem,
     Url,
+    /// The start of a string in SQL.
+    Sql,
     Code,
 }
 
 /// With three bytes or more in each, the searcher rarely stops in vain.
-const MARKERS: [(&str, Marker); 28] = [
+const MARKERS: [(&str, Marker); 31] = [
     ("AIza", Marker::Prefix),
     ("AKIA", Marker::Prefix),
     ("ASIA", Marker::Prefix),
@@ -46,6 +48,9 @@ const MARKERS: [(&str, Marker); 28] = [
     ("bearer ", Marker::Bearer),
     ("BEGIN ", Marker::Pem),
     ("://", Marker::Url),
+    ("PASSWORD '", Marker::Sql),
+    ("password '", Marker::Sql),
+    ("IDENTIFIED BY '", Marker::Sql),
     ("code", Marker::Code),
     ("Code", Marker::Code),
     ("otp", Marker::Code),
@@ -58,7 +63,7 @@ const MIN_BEARER_BYTES: usize = 8;
 /// `ENCRYPTED PRIVATE KEY` and `PGP PRIVATE KEY BLOCK` fit.
 const MAX_PEM_TITLE_BYTES: usize = 32;
 /// Words before `code` that show that it is no secret.
-const HARMLESS_CODES: [&[u8]; 5] = [b"error ", b"Error ", b"exit ", b"status ", b"postal "];
+const HARMLESS_CODES: [&[u8]; 5] = [b"error ", b"exit ", b"status ", b"postal ", b"zip "];
 
 #[derive(Debug)]
 pub(super) struct Markers(AhoCorasick);
@@ -85,7 +90,7 @@ impl Markers {
             let (kind, marker) = (MARKERS[found.pattern().as_usize()].1, found.range());
             from = marker.end;
             let is_url = matches!(kind, Marker::Url);
-            let rule = if is_url || matches!(kind, Marker::Code) { passwords } else { tokens };
+            let rule = if is_url || matches!(kind, Marker::Sql | Marker::Code) { passwords } else { tokens };
             let starts_word = is_url || !text.before(marker.start).is_ascii_alphanumeric();
             let Some(rule) = rule.filter(|_| starts_word) else { continue };
             let (range, is_secret) = match kind {
@@ -94,6 +99,7 @@ impl Markers {
                 Marker::Bearer => bearer_token(text, marker.end),
                 Marker::Pem => private_key(text, marker.end),
                 Marker::Url => url_password(text, marker.end),
+                Marker::Sql => sql_string(text, marker.end),
                 Marker::Code => one_time_code(text, marker),
             };
             // Reading a candidate again for each marker in it would take quadratic time.
@@ -158,18 +164,19 @@ fn private_key(text: &Unescaped<'_>, title: usize) -> Candidate {
     (start..(start..text.bytes.len()).find(ends).unwrap_or(text.bytes.len()), true)
 }
 
-/// The password of `://ann:password@host/`. A slash or an at sign in it must be escaped more deeply than the URL.
+/// The password of `://ann:password@host/`. It may have a slash, unless what comes before that could be a port.
 fn url_password(text: &Unescaped<'_>, start: usize) -> Candidate {
     let depth = text.depth(start - 1);
-    let (mut colon, mut at_sign) = (None, None);
+    let (mut colon, mut at_sign, mut may_be_port) = (None, None, true);
     for (at, byte) in text.bytes.iter().enumerate().skip(start) {
         match byte {
             // Another URL starts, whose search goes on from here.
             b':' if text.bytes[at..].starts_with(b"://") => break,
             b':' => colon = colon.or(Some(at)),
             b'@' if text.depth(at) <= depth => at_sign = Some(at),
+            b'/' | b'?' if !may_be_port && at_sign.is_none() => {}
             b'/' | b'?' | b' ' | b'\n' | b'"' if text.depth(at) <= depth => break,
-            _ => {}
+            _ => may_be_port &= colon.is_none() || byte.is_ascii_digit() || text.byte(start) == b'[',
         }
     }
     match (colon, at_sign) {
@@ -178,10 +185,25 @@ fn url_password(text: &Unescaped<'_>, start: usize) -> Candidate {
     }
 }
 
+/// The rest of `'it''s'`. One that was cut ends with the string around it.
+fn sql_string(text: &Unescaped<'_>, start: usize) -> Candidate {
+    let mut end = start;
+    loop {
+        match (text.bytes.get(end), text.byte(end + 1)) {
+            (Some(b'\''), b'\'') => end += 2,
+            (Some(b'\'' | b'"'), _) if text.depth(end) == 0 => return (start..end, true),
+            (Some(_), _) => end += 1,
+            (None, _) => return (start..end, true),
+        }
+    }
+}
+
 /// Six to eight digits after the word: `code 123456`, `OTP is 123456`, `"code":"123456"`.
 fn one_time_code(text: &Unescaped<'_>, word: Range<usize>) -> Candidate {
-    let before = &text.bytes[..word.start];
-    if b"_.-".contains(&text.before(word.start)) || HARMLESS_CODES.iter().any(|word| before.ends_with(word)) {
+    let follows = |other: &&[u8]| {
+        text.bytes[word.start.saturating_sub(other.len())..word.start].eq_ignore_ascii_case(other)
+    };
+    if b"_.-".contains(&text.before(word.start)) || HARMLESS_CODES.iter().any(follows) {
         return NO_CANDIDATE;
     }
     let from = word.end + if text.bytes[word.end..].starts_with(b" is") { " is".len() } else { 0 };

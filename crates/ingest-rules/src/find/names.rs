@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::sync::LazyLock;
 
 use larch_limits::BuiltInPattern;
-use memchr::{memchr2_iter, memmem};
+use memchr::{memchr_iter, memchr2_iter, memmem};
 
 use super::found::Findings;
 use super::parents::Parents;
@@ -19,7 +19,7 @@ const PASSWORD_NAMES: &str = "password passwords password1 password2 passwordhas
     passwd pwd passphrase passcode dbpass smtppass userpass pin otp totp otpcode totpcode mfacode 2facode onetimecode \
     verificationcode resetcode recoverycode backupcode";
 const TOKEN_NAMES: &str = "token secret apikey accesskey secretkey privatekey signingkey encryptionkey accountkey \
-    authorization credential credentials jwt cookie cookies jsessionid phpsessid amzsignature";
+    apikeys masterkey secretkeybase authorization credential credentials jwt cookie cookies jsessionid phpsessid amzsignature";
 const CARD_NAMES: &str = "cardnumber cvv cvc";
 
 /// A shorter built-in name must be a whole word, because `spin` has no `pin`.
@@ -127,6 +127,8 @@ impl Names {
         self.read_values(findings, assigned, |naming| choose(naming & rules));
         let flags = DASHES.find_iter(&text.bytes).filter_map(|at| flag_at(text, at));
         self.read_values(findings, flags, |naming| choose(naming & rules));
+        let pairs = memchr_iter(b'(', &text.bytes).filter_map(|at| pair_at(text, at));
+        self.read_values(findings, pairs, |naming| choose(naming & rules));
     }
 
     fn read_values(
@@ -152,10 +154,10 @@ impl Names {
 
     /// Reads the name before a colon or an equals sign, if it may be a wanted one.
     fn assignment_at(&self, text: &Unescaped<'_>, separator: usize) -> Option<Assignment> {
-        let last = text.run_start(separator, |byte| byte == b' ');
+        let last = text.run_start(separator, is_blank);
         // `"user[password]":` and `form['password']=`.
         let end = text.run_start(last, |byte| is_quote(byte) || byte == b']');
-        if !self.may_end_with_name(&text.bytes[..end]) {
+        if !self.may_end_with_name(&text.bytes[..end]) && !text.bytes[..end].ends_with(b"value") {
             return None;
         }
         let name = text.run_start(end, is_name_byte)..end;
@@ -166,11 +168,16 @@ impl Names {
         if is_colon && quote.is_none() && is_path {
             return None;
         }
-        let from = separator + if text.bytes[separator..].starts_with(b"=>") { 2 } else { 1 };
+        // In the log of `sudo`, this is the working directory.
+        if text.bytes[..separator].ends_with(b" ; PWD") && text.byte(separator + 1) == b'/' {
+            return None;
+        }
+        let is_long = matches!(text.bytes[separator..], [b'=', b'>', ..] | [_, b'=', b' ', ..]);
+        let from = separator + if is_long { 2 } else { 1 };
         // In `password= user=ann`, the password is empty.
         let from = match (quote, is_colon || last < separator) {
             (Some(_), _) => text.run_end(from, |byte| byte.is_ascii_whitespace()),
-            (None, true) => text.run_end(from, |byte| byte == b' ' || byte == b'\t'),
+            (None, true) => text.run_end(from, is_blank),
             (None, false) => from,
         };
         Some(Assignment { name, quote, separator, from })
@@ -200,6 +207,9 @@ impl Names {
                 naming |= name.rules;
             }
         }
+        if let Some(end) = end_of_string_before_value(text, assignment.name.end) {
+            naming |= self.rules_for(&text.bytes[text.run_start(end, is_name_byte)..end], self.rules);
+        }
         naming
     }
 }
@@ -227,6 +237,26 @@ fn flag_at(text: &Unescaped<'_>, at: usize) -> Option<Assignment> {
     let is_in_list = is_quote(text.before(at)) && is_quote(text.byte(from));
     let has_value = if is_listed { is_in_list } else { from > separator && text.byte(from) != b'-' };
     has_value.then(|| Assignment { quote: is_listed.then_some(name.end), name, separator, from })
+}
+
+/// Reads `('cookie', 'x')` or `(b'cookie', b'x')`, as Python prints headers.
+fn pair_at(text: &Unescaped<'_>, at: usize) -> Option<Assignment> {
+    let quote_at =
+        |at: usize| Some(at + usize::from(text.byte(at) == b'b')).filter(|at| text.byte(*at) == b'\'');
+    // `get('token', 'none')` is a call.
+    let start = quote_at(at + 1).filter(|_| !is_name_byte(text.before(at)))? + 1;
+    let name = start..text.run_end(start, is_name_byte);
+    let (separator, from) = (name.end + 1, name.end + "', ".len());
+    let is_pair = text.bytes[name.end..].starts_with(b"', ") && quote_at(from).is_some();
+    is_pair.then_some(Assignment { quote: Some(name.end), name, separator, from })
+}
+
+/// In `{"name":"DB_PASSWORD","value":"x"}`, the string before the name `value` tells what the value is.
+fn end_of_string_before_value(text: &Unescaped<'_>, name_end: usize) -> Option<usize> {
+    let before = text.bytes[..name_end].strip_suffix(b"value")?;
+    let before = before.strip_suffix(b"\"").or(before.strip_suffix(b"'")).unwrap_or(before);
+    let before = before.trim_ascii_end().strip_suffix(b",")?;
+    is_quote(*before.last()?).then(|| before.len() - 1)
 }
 
 /// Whether the innermost names around a value spell these letters.
@@ -260,6 +290,10 @@ fn overlap(letters: &[u8], written: &[u8]) -> Overlap {
 /// Whether only separators come before an offset, as in `_id` and `--id`.
 fn is_start(written: &[u8], start: usize) -> bool {
     written[..start].iter().all(|byte| is_separator(*byte))
+}
+
+fn is_blank(byte: u8) -> bool {
+    byte == b' ' || byte == b'\t'
 }
 
 fn is_separator(byte: u8) -> bool {

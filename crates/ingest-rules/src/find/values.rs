@@ -71,8 +71,10 @@ pub(super) fn read_value(
     if is_quote(text.byte(opener)) {
         return reader.opens_string(opener).then(|| (opener + 1..reader.string_end(opener), Shape::Text));
     }
-    let is_cookie =
-        text.bytes[name.clone()].last_chunk::<6>().is_some_and(|end| end.eq_ignore_ascii_case(b"cookie"));
+    let ends_with = |word: &[u8]| {
+        name.len() >= word.len() && text.bytes[name.end - word.len()..name.end].eq_ignore_ascii_case(word)
+    };
+    let is_cookie = ends_with(b"cookie");
     let (end, shape) = match (quote, text.byte(*from)) {
         (Some(_), b'[' | b'{' | b'(') => (reader.brackets_end(*from), Shape::Bare { quote: *quote }),
         (Some(_), _) => {
@@ -82,21 +84,28 @@ pub(super) fn read_value(
         (None, _) if is_cookie && text.bytes[*separator] == b':' => {
             (reader.end(*from, |byte, _| b"\r\n".contains(&byte)), Shape::Loose)
         }
-        (None, _) => (reader.words_end(*from), Shape::Loose),
+        (None, _) if is_cookie => (reader.cookies_end(*from), Shape::Loose),
+        (None, _) => (reader.words_end(*from, ends_with(b"authorization")), Shape::Loose),
     };
     (!NO_VALUES.contains(&&text.bytes[*from..end])).then_some((*from..end, shape))
 }
 
 impl Reader<'_, '_> {
-    /// Skips what comes before the quote of `b'…'` and `Secret("…")`.
+    /// Skips what comes before the quote of `b'…'` and `Secret("…")`, and the first quotes of `""…""` in CSV.
     fn opening_quote(&self, from: usize) -> usize {
         let word_end = self.text.run_end(from, |byte| byte.is_ascii_alphabetic());
         let at = match (&self.text.bytes[from..word_end], self.text.byte(word_end)) {
-            (b"b" | b"u", _) => word_end,
+            (b"b" | b"f" | b"r" | b"u", _) => word_end,
             ([_, ..], b'(') => word_end + 1,
             _ => from,
         };
-        if is_quote(self.text.byte(at)) && !self.ends_outer_string(at) { at } else { from }
+        if !is_quote(self.text.byte(at)) || self.ends_outer_string(at) {
+            return from;
+        }
+        let content = self.text.run_end(at, |byte| byte == self.text.bytes[at]);
+        let next = self.text.byte(content);
+        let is_empty = next.is_ascii_whitespace() || b"\0,;:&/>)]}'\"".contains(&next);
+        if is_empty || self.text.depth(content - 1) != self.text.depth(at) { at } else { content - 1 }
     }
 
     /// In `"msg":"enter a password:"`, the last quote opens none.
@@ -113,10 +122,18 @@ impl Reader<'_, '_> {
     fn string_end(&self, opener: usize) -> usize {
         let (quote, depth) = (self.text.bytes[opener], self.text.depth(opener));
         let closes = |at: &usize| match self.text.bytes[*at] {
-            byte if byte == quote => self.text.depth(*at) <= depth,
+            byte if byte == quote => self.text.depth(*at) <= depth && !self.is_inner_quote(*at),
             _ => self.ends_outer_string(*at),
         };
         (opener + 1..self.text.bytes.len()).find(closes).unwrap_or(self.text.bytes.len())
+    }
+
+    /// The apostrophe of `'it's'`, or a quote that was escaped before it was encoded: `%5C%22`.
+    fn is_inner_quote(&self, at: usize) -> bool {
+        let (text, depth) = (self.text, self.text.depth(at));
+        let is_encoded = |before: &usize| text.bytes[*before] == b'\\' && text.depth(*before) == depth;
+        let is_escaped = depth > 0 && (0..at).rev().take_while(is_encoded).count() % 2 == 1;
+        is_escaped || (text.bytes[at] == b'\'' && text.byte(at + 1).is_ascii_alphanumeric())
     }
 
     fn brackets_end(&self, from: usize) -> usize {
@@ -139,11 +156,23 @@ impl Reader<'_, '_> {
         at
     }
 
-    /// One word, or two for `Basic dXNlcg==`.
-    fn words_end(&self, from: usize) -> usize {
+    /// One word, or two for `Basic dXNlcg==`. In an `Authorization` header, any capitalized word is a scheme.
+    fn words_end(&self, from: usize, is_authorization: bool) -> usize {
         let end = self.word_end(from);
-        let is_scheme = SCHEMES.iter().any(|scheme| scheme.eq_ignore_ascii_case(&self.text.bytes[from..end]));
-        if is_scheme && self.text.byte(end) == b' ' { self.word_end(end + 1) } else { end }
+        let word = &self.text.bytes[from..end];
+        let is_capitalized =
+            self.text.byte(from).is_ascii_uppercase() && word.iter().all(u8::is_ascii_alphabetic);
+        let is_scheme = (is_authorization && is_capitalized)
+            || SCHEMES.iter().any(|scheme| scheme.eq_ignore_ascii_case(word));
+        let next = self.text.run_end(end, |byte| byte == b' ');
+        if is_scheme && next > end { self.word_end(next) } else { end }
+    }
+
+    /// The end of `a=b; c=d`.
+    fn cookies_end(&self, from: usize) -> usize {
+        self.end(from, |byte, at| {
+            byte.is_ascii_whitespace() && (byte != b' ' || self.text.before(at) != b';')
+        })
     }
 
     /// A password may contain punctuation. So a word ends only at a blank, or before the next name: `&user=`.
