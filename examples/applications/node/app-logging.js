@@ -91,12 +91,16 @@ function callSite() {
 // The end of a name counts, so `access_token` is hidden and `token_lifetime` is not.
 const NAMES = String.raw`password|passwd|secret|token|api[_-]?key|authorization|cookie|otp|(?<![\w-])code`;
 const SECRET_NAME = new RegExp(`(?:${NAMES})$`, "i");
-const QUOTED = String.raw`"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'`;
+const AFTER_NAME = String.raw`(?:${NAMES})\\*["']?\s*[:=]\s*|Bearer |\bcode (?:is )?(?=\d{6})`;
+// The password of a URL, and a JSON Web Token.
+const NAMELESS = String.raw`://[^\s/:@]*:(?=[^\s/@]+@)|(?<![\w-])(?=eyJ[\w-]+\.)`;
+// A string may be cut, or be inside another one.
+const QUOTED = String.raw`"(?:\\.|[^"\\])*"?|'(?:\\.|[^'\\])*'?|\\".*?(?:(?<!\\)\\"|$)`;
 const SECRET_IN_TEXT = new RegExp(
-  String.raw`((?:${NAMES})["']?\s*[:=]\s*|Bearer |\bcode (?:is )?(?=\d{6}))(?:${QUOTED}|(?:Bearer |Basic )?\S+)`,
-  "gi",
+  String.raw`(${AFTER_NAME}|${NAMELESS})(?:${QUOTED}|(?:Bearer |Basic )?\S+)`,
+  "gis",
 );
-const EMAIL = String.raw`[\w.+-]{1,64}@[\w-]+(?:\.[\w-]+)*\.[a-z]{2,}`;
+const EMAIL = String.raw`[\w.+-]{1,64}(?:@|%40)[\w-]+(?:\.[\w-]+)*\.[a-z]{2,}`;
 // Not the version in `Chrome/120.0.0.0`.
 const IPV4 = String.raw`(?<![\w.])(?!\d+\.\d+\.0\.0\b)(?:\d{1,3}\.){3}\d{1,3}(?!\.?\w)`;
 const IPV6 = String.raw`(?<![\w:])(?:(?:[0-9a-f]{1,4}:){7}|(?:[0-9a-f]{1,4}:){0,6}[0-9a-f]{0,4}::(?:[0-9a-f]{1,4}:){0,6})[0-9a-f]{1,4}(?![\w.])`;
@@ -106,14 +110,18 @@ const KEY = env.LOG_PSEUDONYM_KEY || randomBytes(32);
 // An object may contain itself.
 const MAX_DEPTH = 6;
 
+function pseudonym(found) {
+  const address = found.toLowerCase().replace("%40", "@");
+  return `anon-${createHmac("sha256", KEY).update(address).digest("hex").slice(0, 16)}`;
+}
+
 /** Returns a copy of any value without secrets, and with pseudonyms for email and IP addresses. */
 function redact(value, depth = 0) {
   if (typeof value === "string") {
-    const pseudonym = (found) =>
-      `anon-${createHmac("sha256", KEY).update(found.toLowerCase()).digest("hex").slice(0, 16)}`;
     return value.replace(SECRET_IN_TEXT, "$1[redacted]").replace(PERSONAL, pseudonym);
   }
   if (value === null || typeof value !== "object" || value instanceof Date) return value;
+  if (Buffer.isBuffer(value)) return redact(value.toString());
   if (depth === MAX_DEPTH) return "[nested]";
   if (Array.isArray(value)) return value.map((inner) => redact(inner, depth + 1));
   const fields =

@@ -84,7 +84,7 @@ def records(larch, text):
     return [json.loads(line) for stream in streams for _, line, *_ in stream["values"]]
 
 
-def send_requests(gateway):
+def send_requests(gateway, api):
     def sign_in(account, password, request_id):
         body, headers = {"account": account, "password": password}, {"X-Correlation-ID": request_id}
         return web.post(f"{gateway}/sign-in", json=body, headers=headers, timeout=30)
@@ -94,6 +94,11 @@ def send_requests(gateway):
     assert float(answer.headers["X-Process-Time-Ms"]) > 0
     assert sign_in("zebra@example.invalid", PASSWORD, "failing-job").ok
     assert sign_in(ACCOUNT, WRONG_PASSWORD, "refused").status_code == 401
+    # Both services log this header.
+    nested = json.dumps(json.dumps({"password": PASSWORD}))
+    agent = f"{nested} db://ann:{WRONG_PASSWORD}@db ?to=zebra%40example.org"
+    for service in [gateway, api]:
+        assert web.get(f"{service}/crates/7", headers={"User-Agent": agent}, timeout=30).ok
     broken = web.post(
         f"{gateway}/sign-in",
         data=f"okapi {PASSWORD}",
@@ -208,7 +213,7 @@ def run(folder):
         lambda: web.get(f"{api}/health", timeout=30).ok and web.get(f"{gateway}/crates/1", timeout=30).ok,
     )
 
-    check_records(larch, send_requests(gateway))
+    check_records(larch, send_requests(gateway, api))
     check_dashboard(larch)
     (folder / "database").rename(folder / "lost")
     assert web.get(f"{api}/health", timeout=30).status_code == 503
