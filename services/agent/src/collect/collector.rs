@@ -86,6 +86,7 @@ pub(crate) struct Collector {
     /// Ended tracks, and answers, that wait for the end of a commit.
     removed: Vec<u64>,
     committing: (Vec<u64>, Vec<oneshot::Sender<()>>),
+    has_committed: bool,
     needs_scan: bool,
     /// Whether a drain has read everything.
     is_drained: bool,
@@ -149,6 +150,7 @@ impl Collector {
             is_dry_run: inspector.is_some(),
             removed: Vec::new(),
             committing: Default::default(),
+            has_committed: false,
             needs_scan: false,
             is_drained: false,
             last: LastTimes {
@@ -258,6 +260,7 @@ impl Collector {
 
     /// Called when a commit is durable. The rows and answers of a failed one wait for the next.
     pub(super) fn end_commit(&mut self) {
+        self.has_committed = true;
         self.outlets.iter_mut().for_each(Outlet::end_commit);
         for answer in std::mem::take(&mut self.committing).1 {
             // The source may have stopped waiting.
@@ -279,7 +282,7 @@ impl Collector {
         let key = page.key.clone().unwrap_or_default();
         match self.lanes.iter().find(|lane| lane.owns(&key)) {
             Some(lane) if key.is_feed => self.feeds.restore(lane, page),
-            Some(lane) => self.files.restore(lane, page, moment),
+            Some(lane) => self.files.restore(lane, page, &self.imports, moment),
             None => {
                 let bytes: u64 = page.steps.iter().map(|step| step.bytes()).sum();
                 if key.is_feed && bytes > 0 {
@@ -330,17 +333,13 @@ impl Collector {
     }
 
     fn write_positions(&mut self) {
-        let Some(settings) = &self.positions else { return };
-        let mut offsets: Vec<_> = self
-            .files
-            .tracks
-            .iter()
-            .filter_map(|track| Some((track.position()?, &track.tail.path)))
-            .collect();
+        // Until the ledger has the imported positions, the file is their only copy.
+        let Some(settings) = self.positions.as_ref().filter(|_| self.has_committed) else { return };
+        let mut offsets: Vec<_> = self.files.tracks.iter().flat_map(FileTrack::positions).collect();
         // The slowest track of a path comes last, and wins.
-        offsets.sort_by_key(|(offset, _)| std::cmp::Reverse(*offset));
+        offsets.sort_by_key(|(_, offset)| std::cmp::Reverse(*offset));
         let mut entries = BTreeMap::new();
-        for (offset, path) in offsets {
+        for (path, offset) in offsets {
             entries.insert(path.to_string_lossy().into_owned(), offset.to_string());
         }
         for ((key, _), track) in &self.feeds.tracks {

@@ -1,6 +1,7 @@
 //! The track of one path: passes the blocks of its tail to its flow, as far as its target allows.
 
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -107,6 +108,15 @@ impl FileTrack {
         self.problem.is_some() || (self.flow.next_to_replay().is_none() && (is_read || !self.is_reading()))
     }
 
+    /// See [`Tail::find_known`].
+    pub(super) fn find_known(&mut self, moment: Moment) {
+        if self.needs_files()
+            && let Err(error) = self.tail.find_known(&self.lane.surroundings(moment))
+        {
+            self.fail(&error);
+        }
+    }
+
     /// Looks for changes. The longer a file is idle, the less often, up to `max_interval`.
     pub(super) fn poll(&mut self, moment: Moment, max_interval: Duration, outlet: &mut Outlet) {
         let interval = (moment.now.since(self.changed) / 4).min(max_interval);
@@ -114,8 +124,8 @@ impl FileTrack {
             return;
         }
         self.polled = Some(moment.now);
-        if self.mode == Mode::Dormant && self.flow.next_to_replay().is_none() {
-            return self.tail.close();
+        if self.mode == Mode::Dormant {
+            return if self.needs_files() { self.find_known(moment) } else { self.tail.close() };
         }
         match self.tail.poll(&self.lane.surroundings(moment)) {
             Ok(has_changed) => {
@@ -186,15 +196,12 @@ impl FileTrack {
         !(is_gone && self.flow.is_settled())
     }
 
-    /// The position in Promtail's sense, before which all lines of the file at the path are acknowledged.
-    pub(super) fn position(&self) -> Option<u64> {
-        let live = self.tail.live()?;
-        let pending = self.flow.steps().filter_map(Step::block).find(|block| block.file == live.id);
-        Some(match (self.lane.job.format.compression, pending) {
-            (None, pending) => pending.map_or(live.mark.offset, |block| block.offset),
-            (Some(_), Some(_)) => 0,
-            (Some(_), None) => live.lines,
-        })
+    /// The positions in Promtail's sense, before which all lines of a file are acknowledged.
+    pub(super) fn positions(&self) -> impl Iterator<Item = (&Path, u64)> {
+        let rotated = self.tail.matched_offsets().map(|(path, offset, file)| {
+            (path, file.and_then(|file| self.first_pending(file)).unwrap_or(offset))
+        });
+        rotated.chain(self.position().map(|position| (self.tail.path.as_path(), position)))
     }
 
     pub(super) fn has_changes(&self) -> bool {
@@ -211,6 +218,25 @@ impl FileTrack {
             page.finished = Some(Finished { marks: self.tail.finished().to_vec() });
         }
         page
+    }
+
+    fn needs_files(&self) -> bool {
+        self.mode != Mode::Dormant || self.flow.next_to_replay().is_some()
+    }
+
+    /// The position in the file at the path.
+    fn position(&self) -> Option<u64> {
+        let live = self.tail.live()?;
+        Some(match (self.lane.job.format.compression, self.first_pending(live.id)) {
+            (None, pending) => pending.unwrap_or(live.mark.offset),
+            (Some(_), Some(_)) => 0,
+            (Some(_), None) => live.lines,
+        })
+    }
+
+    /// The offset of the first block of a file that a crash would repeat.
+    fn first_pending(&self, file: u64) -> Option<u64> {
+        self.flow.steps().filter_map(Step::block).find(|block| block.file == file).map(|block| block.offset)
     }
 
     fn read(

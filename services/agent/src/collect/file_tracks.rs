@@ -61,11 +61,13 @@ impl FileTracks {
         }
     }
 
-    pub(super) fn restore(&mut self, lane: &Arc<Lane>, mut page: Page, moment: Moment) {
+    pub(super) fn restore(&mut self, lane: &Arc<Lane>, mut page: Page, imports: &Imports, moment: Moment) {
         let (mut place, finished) =
             (page.place.take().unwrap_or_default(), page.finished.take().unwrap_or_default());
         let (labels, flow) = (place.labels.take(), lane.restore_flow(page));
-        let tail = Tail::restore(OsStr::from_bytes(&flow.key.name).into(), place, finished.marks, moment.now);
+        let mut tail =
+            Tail::restore(OsStr::from_bytes(&flow.key.name).into(), place, finished.marks, moment.now);
+        tail.import(imports);
         self.tracks.push(FileTrack::new(lane, flow, tail, labels, moment.now));
     }
 
@@ -97,6 +99,9 @@ impl FileTracks {
                 for track in self.tracks.iter_mut().filter(|track| Arc::ptr_eq(&track.lane, lane)) {
                     let access = found.get(&track.tail.path).cloned();
                     track.set_access(&access.unwrap_or_else(|| targets.access(&track.tail.path)));
+                    track.find_known(moment);
+                }
+                for track in self.tracks.iter_mut().filter(|track| Arc::ptr_eq(&track.lane, lane)) {
                     track.poll(moment, Duration::MAX, outlet);
                     known.insert(track.tail.path.clone());
                 }
@@ -105,6 +110,7 @@ impl FileTracks {
                     let mut track = new_track(lane, path, origin, moment);
                     track.set_access(access);
                     track.tail.set_matched(rotated.get(path).cloned().unwrap_or_default());
+                    track.tail.import(origin.imports);
                     track.poll(moment, Duration::ZERO, outlet);
                     self.tracks.push(track);
                 }
@@ -251,6 +257,5 @@ fn sort_out<'a>(
 fn new_track(lane: &Arc<Lane>, path: &Path, origin: &mut Origin<'_>, moment: Moment) -> FileTrack {
     let flow = lane.new_flow(*origin.next_id, false, path.as_os_str().as_bytes());
     *origin.next_id += 1;
-    let import = origin.imports.files.get(&*path.to_string_lossy()).copied();
-    FileTrack::new(lane, flow, Tail::new(path.to_owned(), origin.since, import, moment.now), None, moment.now)
+    FileTrack::new(lane, flow, Tail::new(path.to_owned(), origin.since, moment.now), None, moment.now)
 }

@@ -60,11 +60,14 @@ impl Search<'_> {
         let mut live = self.open(self.path, self.format.compression)?;
         let fingerprint = live.as_mut().map(Candidate::mark_at_end).transpose()?;
         for file in files.iter_mut() {
-            if let Some(content) = &mut file.content
-                && !content.is_compressed()
-                && (content.stat()?.size < file.state.size
-                    || !mark::still_matches(&file.state.mark, content)?)
-            {
+            let Some(content) = &mut file.content else { continue };
+            let stat = content.stat()?;
+            let may_be_replaced = if content.is_compressed() {
+                (stat.size, stat.modified) != (file.stat.size, file.stat.modified)
+            } else {
+                stat.size < file.state.size || !mark::still_matches(&file.state.mark, content)?
+            };
+            if may_be_replaced {
                 file.content = None;
             }
         }

@@ -75,7 +75,7 @@ impl Ledger {
             match Record::decode(bytes) {
                 Ok(record) => book.apply(record),
                 Err(error) => {
-                    warn!(%position, %error, "skipped a record of the ledger; lines may be sent twice")
+                    warn!(%position, %error, "skipped a record of the ledger; lines may be lost or sent twice")
                 }
             }
             Ok::<(), Infallible>(())

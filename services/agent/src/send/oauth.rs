@@ -66,7 +66,7 @@ impl Tokens {
             form += &format!("&scope={}", percent_encode(&settings.scopes.join(" ")));
         }
         for (name, value) in &settings.endpoint_params {
-            form += &format!("&{}={}", percent_encode(name), percent_encode(value));
+            form += &format!("&{}={}", percent_encode(name), percent_encode(value.reveal()));
         }
         let secret = read_secret(&settings.client_secret, &settings.client_secret_file)?;
         let login = BasicAuth {

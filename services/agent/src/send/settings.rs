@@ -61,7 +61,8 @@ pub(crate) struct OAuth {
     pub(crate) client_secret_file: String,
     pub(crate) token_url: String,
     pub(crate) scopes: Vec<String>,
-    pub(crate) endpoint_params: BTreeMap<String, String>,
+    /// Some servers take a password or an assertion here.
+    pub(crate) endpoint_params: BTreeMap<String, Secret>,
     pub(crate) tls_config: TlsSettings,
     pub(crate) proxy_url: String,
 }

@@ -23,6 +23,7 @@ impl Verdict {
     pub(super) fn of(answer: &Result<Response<Bytes>, String>) -> Self {
         let Ok(response) = answer else { return Self::Failed };
         match response.status().as_u16() {
+            400 if wants_tls(response) => Self::Failed,
             260 => Self::Blocked,
             200..300 => Self::Accepted,
             413 => Self::TooLarge,
@@ -37,6 +38,13 @@ impl Verdict {
     }
 }
 
+/// Whether Go's server or nginx answers a plain request on its TLS port. Neither has looked at the rows.
+fn wants_tls(response: &Response<Bytes>) -> bool {
+    let text = String::from_utf8_lossy(response.body());
+    text.starts_with("Client sent an HTTP request to an HTTPS server")
+        || (text.starts_with("<html>") && text.contains("plain HTTP request was sent to HTTPS port"))
+}
+
 /// The answer for the agent's log, with the cure if it is known.
 pub(super) fn describe(answer: &Result<Response<Bytes>, String>) -> String {
     // Enough for the first reason in a refusal.
@@ -47,6 +55,7 @@ pub(super) fn describe(answer: &Result<Response<Bytes>, String>) -> String {
     };
     let text: String = String::from_utf8_lossy(response.body()).trim().chars().take(MAX_CHARS).collect();
     let cure = match response.status().as_u16() {
+        400 if wants_tls(response) => ": begin the URL with https://",
         401 | 403 => ": check the tenant and the key",
         300..=399 | 404 | 405 => ": configure the final URL, which usually ends with /loki/api/v1/push",
         _ => "",

@@ -76,7 +76,7 @@ fn printed_settings_have_no_secrets() {
     let text = "\
 clients:
   - {url: 'http://ann:hunter2@a/loki/api/v1/push', headers: {X-Key: hunter2}, bearer_token: hunter2}
-  - {url: 'http://b/hunter2', oauth2: {token_url: 'http://c', client_secret: hunter2}}
+  - {url: 'http://b/hunter2', oauth2: {token_url: 'http://c', client_secret: hunter2, endpoint_params: {a: hunter2}}}
 ";
     let printed = load("agent.yaml", text, None, &Environment::from_pairs([])).unwrap().to_yaml();
     assert!(printed.contains("@a/loki/api/v1/push") && !printed.contains("hunter2"), "{printed}");

@@ -90,6 +90,19 @@ fn a_revoked_key_loses_nothing() {
 }
 
 #[test]
+fn a_url_without_tls_loses_nothing() {
+    check(FILES, async |scene| {
+        scene.server.set_rule(|rows| {
+            rows.clear();
+            Some((400, "Client sent an HTTP request to an HTTPS server.\n"))
+        });
+        scene.write(LOG, 5);
+        scene.wait(10_000).await;
+        scene.server.accept_all();
+    });
+}
+
+#[test]
 fn a_limited_stream_is_parked_and_the_others_go_on() {
     check(FILES, async |scene| {
         scene.server.set_rule(|rows| {

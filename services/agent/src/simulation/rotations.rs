@@ -256,6 +256,34 @@ fn a_file_that_gets_another_matching_name_is_not_read_again() {
 }
 
 #[test]
+fn a_file_that_gets_the_name_of_another_is_not_read_again_after_a_start() {
+    check(FILES, async |scene| {
+        scene.write("/log/app.1.log", 5);
+        scene.write(LOG, 5);
+        for _ in 0..3 {
+            scene.wait(5000).await;
+            scene.disk.rename("/log/app.1.log", "/log/app.2.log");
+            scene.disk.rename(LOG, "/log/app.1.log");
+            scene.write(LOG, 5);
+            scene.wait(5000).await;
+            scene.restart().await;
+        }
+    });
+}
+
+#[test]
+fn a_compressed_file_is_overwritten_with_a_shorter_one() {
+    check(&(FILES.replace("*.log", "*.gz") + "    decompression: {enabled: true}"), async |scene| {
+        for (plain, lines) in [("/log/first", 50), ("/log/second", 5)] {
+            scene.write(plain, lines);
+            scene.disk.truncate("/log/a.gz");
+            scene.disk.append("/log/a.gz", scene.disk.gzipped(plain));
+            scene.settle().await;
+        }
+    });
+}
+
+#[test]
 fn an_idle_file_is_closed_and_continued() {
     check(FILES, async |scene| {
         scene.write(LOG, 5);

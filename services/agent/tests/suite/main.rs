@@ -4,5 +4,6 @@
 
 mod acceptance;
 mod otlp;
+mod positions;
 mod recipes;
 mod surroundings;

@@ -16,7 +16,7 @@ use super::claims::Claims;
 use super::disk::{Disk, Stat};
 use super::format::Format;
 use super::tracked::{Outcome, TrackedFile};
-use crate::ledger::{Block, FileState, Mark, Place};
+use crate::ledger::{Block, FileState, Imports, Mark, Place};
 
 /// A rotated file that has not grown for this long is complete, even without a last newline.
 const COMPLETE_AFTER: Duration = Duration::from_secs(5);
@@ -68,10 +68,10 @@ pub(crate) struct Tail {
 
 impl Tail {
     /// Starts with the file at the path, and those rotated from it that are not older than `since`.
-    pub(crate) fn new(path: PathBuf, since: Timestamp, import: Option<Mark>, now: Monotonic) -> Self {
+    pub(crate) fn new(path: PathBuf, since: Timestamp, now: Monotonic) -> Self {
         let real_path = path.as_os_str().as_bytes().to_vec();
         let place = Place { real_path, modified: since.nanos(), ..Place::default() };
-        Self { import, ..Self::restore(path, place, Vec::new(), now) }
+        Self::restore(path, place, Vec::new(), now)
     }
 
     pub(crate) fn restore(path: PathBuf, place: Place, finished: Vec<Mark>, now: Monotonic) -> Self {
@@ -90,6 +90,30 @@ impl Tail {
             has_new_place: false,
             has_new_finished: false,
         }
+    }
+
+    /// Starts at the positions of Promtail, also in the rotated files that a pattern matches, unless it has started.
+    pub(crate) fn import(&mut self, imports: &Imports) {
+        if self.next_file > 0 {
+            return;
+        }
+        let mark_of = |path: &Path| imports.files.get(&*path.to_string_lossy()).copied();
+        self.import = mark_of(&self.path);
+        for (path, stat) in self.matched.clone() {
+            if let Some(mark) = mark_of(&path).filter(|mark| (1..=stat.size).contains(&mark.offset)) {
+                self.remember(mark);
+            }
+        }
+    }
+
+    /// The rotated files that a pattern matches, with the offset up to which they are read, and the id of an open one.
+    pub(crate) fn matched_offsets(&self) -> impl Iterator<Item = (&Path, u64, Option<u64>)> {
+        self.matched.iter().filter_map(|(path, stat)| {
+            let open = self.files.iter().map(|file| (&file.state.mark, Some(file.state.id)));
+            let mut all = open.chain(self.finished.iter().rev().map(|mark| (mark, None)));
+            let (mark, id) = all.find(|(mark, _)| mark.inode == stat.identity.inode)?;
+            Some((path.as_path(), mark.offset, id))
+        })
     }
 
     pub(crate) fn place(&self) -> Place {
@@ -178,7 +202,8 @@ impl Tail {
             _ => self.needs_search = true,
         }
         if self.needs_search && !at_path.is_some_and(|stat| self.must_wait_for(stat, around)) {
-            self.search(around).inspect_err(|error| {
+            self.unreadable = None;
+            self.search(around, true).inspect_err(|error| {
                 let is_damaged = error.raw_os_error().is_none() && around.format.compression.is_some();
                 self.unreadable = at_path.filter(|_| is_damaged);
             })?;

@@ -15,7 +15,15 @@ use crate::ledger::{FileState, Mark};
 const SEARCH_ATTEMPTS: usize = 3;
 
 impl Tail {
-    pub(super) fn search(&mut self, around: &Surroundings<'_>) -> io::Result<()> {
+    /// Opens and claims the known files after a start, but adds no others.
+    ///
+    /// One of them may have the path of another tail by now, which would take it for a new file.
+    pub(crate) fn find_known(&mut self, around: &Surroundings<'_>) -> io::Result<()> {
+        let is_missing = self.needs_search && self.files.iter().any(|file| file.content.is_none());
+        if is_missing && self.unreadable.is_none() { self.search(around, false) } else { Ok(()) }
+    }
+
+    pub(super) fn search(&mut self, around: &Surroundings<'_>, adopts: bool) -> io::Result<()> {
         let (matched, finished) = (self.matched.clone(), self.finished.clone());
         for _ in 0..SEARCH_ATTEMPTS {
             let path = around.disk.resolve(&self.path).unwrap_or_else(|| self.real_path.clone());
@@ -33,8 +41,10 @@ impl Tail {
             if let Some(mut view) = search.view(&mut self.files)? {
                 self.real_path.clone_from(&path);
                 self.relocate(&mut view, around)?;
-                self.adopt(view, &search, around)?;
-                self.needs_search = false;
+                if adopts {
+                    self.adopt(view, &search, around)?;
+                    self.needs_search = false;
+                }
                 break;
             }
         }
@@ -167,6 +177,10 @@ fn imported_start(import: &Mark, file: &mut Candidate, format: &Format) -> io::R
         let before = file.content.bytes_at(import.offset - length, length as usize)?;
         let is_line_start = format.whole_lines(&before) as u64 == length;
         return Ok((if is_line_start && file.matches(import) { import.offset } else { 0 }, 0));
+    }
+    // The mark has the compressed bytes, so only the time tells whether this is still that file.
+    if import.modified != file.stat.modified {
+        return Ok((0, 0));
     }
     let (mut offset, mut lines) = (0, 0);
     while lines < import.offset {

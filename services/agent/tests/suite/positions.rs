@@ -1,0 +1,73 @@
+//! The positions file: the way from Promtail, and the way on without a ledger.
+
+use std::io::Write;
+use std::path::Path;
+
+use flate2::write::ZlibEncoder;
+
+use crate::surroundings::{Recorder, agent, write};
+
+/// Writes the positions, and a configuration with one job for `logs/PATTERN`. `more` continues that job.
+fn prepare(folder: &Path, pattern: &str, more: &str, positions: &[(&str, u64)]) {
+    let logs = folder.join("logs").display().to_string();
+    let entries: String = positions.iter().map(|(name, at)| format!("  {logs}/{name}: \"{at}\"\n")).collect();
+    write(folder, "state/positions.yaml", &format!("positions:\n{entries}"));
+    let targets = format!("[{{labels: {{__path__: '{logs}/{pattern}'}}}}]");
+    write(
+        folder,
+        "agent.yaml",
+        &format!("scrape_configs:\n- job_name: app\n  static_configs: {targets}\n{more}"),
+    );
+}
+
+/// Sends all files to a new server, and returns its lines.
+async fn send(folder: &Path) -> Vec<String> {
+    let recorder = Recorder::start().await;
+    let url = format!("http://{}", recorder.address);
+    let output = agent(folder).args(["-config.file=agent.yaml", "--once", "--url", &url]).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    recorder.rows(0, folder).await.lines().map(|row| row.rsplit('"').nth(1).unwrap().to_owned()).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rotated_files_continue_at_their_positions() {
+    let temporary = tempfile::tempdir().unwrap();
+    let folder = temporary.path();
+    for (name, text) in [("app.log.2", "a\n"), ("app.log.1", "b\nc\n"), ("app.log", "d\ne\n")] {
+        write(folder, &format!("logs/{name}"), text);
+    }
+    prepare(folder, "app.log*", "", &[("app.log.2", 2), ("app.log.1", 2), ("app.log", 2)]);
+    assert_eq!(send(folder).await, ["c", "e"]);
+
+    std::fs::remove_dir_all(folder.join("state/positions.ledger")).unwrap();
+    write(folder, "logs/app.log", "d\ne\nf\n");
+    assert_eq!(send(folder).await, ["f"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_position_of_a_compressed_file_counts_lines() {
+    let temporary = tempfile::tempdir().unwrap();
+    let folder = temporary.path();
+    prepare(folder, "*.z", "  decompression: {enabled: true, format: z}", &[("app.z", 2)]);
+    std::fs::create_dir(folder.join("logs")).unwrap();
+    let file = std::fs::File::create(folder.join("logs/app.z")).unwrap();
+    let mut encoder = ZlibEncoder::new(file, flate2::Compression::fast());
+    encoder.write_all(b"a\nb\nc\n").unwrap();
+    encoder.finish().unwrap();
+    assert_eq!(send(folder).await, ["c"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_start_keeps_the_positions() {
+    let temporary = tempfile::tempdir().unwrap();
+    let folder = temporary.path();
+    write(folder, "logs/app.log", "a\nb\n");
+    prepare(folder, "*.log", "", &[("app.log", 2)]);
+    // Promtail still runs, and has the port.
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let job = format!("{{job_name: app, syslog: {{listen_address: '{}'}}}}", taken.local_addr().unwrap());
+    write(folder, "failing.yaml", &format!("scrape_configs: [{job}]"));
+    let output = agent(folder).arg("-config.file=failing.yaml").output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stderr).contains("job app:"), "{output:?}");
+    assert_eq!(send(folder).await, ["b"]);
+}
