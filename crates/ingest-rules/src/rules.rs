@@ -78,6 +78,12 @@ impl IngestRules {
         self.finder.may_name_member(name, value)
     }
 
+    /// Whether a rule hides a field by its path, and would miss a copy under another name. A line has the empty name.
+    pub fn misses_copy(&self, field: &str, copy: &str) -> bool {
+        let hiding = |name: &str| self.finder.rules_for_name(name.as_bytes(), self.hiding);
+        !(hiding(field) - hiding(copy)).is_empty()
+    }
+
     /// Returns those of the rules whose matchers select a stream.
     pub(crate) fn selecting(&self, rules: RuleSet, labels: &Labels) -> RuleSet {
         rules.places().filter(|rule| self.rules[*rule].selector.selects_stream(labels)).collect()

@@ -90,7 +90,7 @@ impl<'r> RuleRun<'r> {
         let (mut by, mut hidden) = (RuleSet::default(), Vec::new());
         for label in labels.iter().filter(|_| !hiding.is_empty()) {
             let (name, value) = (label.name.as_bytes(), label.value.as_bytes());
-            if let Some(masked) = self.hide_pair(name, value, hiding, Place::Label, &mut by)? {
+            if let Some(masked) = self.hide_pair((name, value), b"", hiding, Place::Label, &mut by)? {
                 hidden.push((label, String::from_utf8_lossy(&masked).into_owned()));
             }
         }
@@ -181,20 +181,37 @@ impl<'r> RuleRun<'r> {
 
     fn hide_row(&mut self, row: IncomingRow<'_>, rules: RuleSet) -> Result<ChangedRow, RuleError> {
         let mut changed = ChangedRow::default();
-        changed.line = self.hide_in_text(row.line, rules, Place::Line(row.timestamp), &mut changed.by)?;
+        changed.line =
+            self.hide_in_text(b"", row.line, rules, Place::Line(row.timestamp), &mut changed.by)?;
         for (index, (name, value)) in row.metadata.iter().enumerate() {
-            let masked =
-                self.hide_pair(name, value, rules, Place::Metadata(row.timestamp), &mut changed.by)?;
+            let meaning = self.meaning_of(name, row)?;
+            let masked = self.hide_pair(
+                (name, value),
+                meaning,
+                rules,
+                Place::Metadata(row.timestamp),
+                &mut changed.by,
+            )?;
             changed.metadata.extend(masked.map(|masked| (index, masked)));
         }
         Ok(changed)
     }
 
+    /// With `env_name=DB_PASSWORD`, the metadata `env_value` means `DB_PASSWORD`. Empty for most names.
+    fn meaning_of<'m>(&mut self, name: &[u8], row: IncomingRow<'m>) -> Result<&'m [u8], RuleError> {
+        let Some(object) = name.strip_suffix(b"value") else { return Ok(b"") };
+        self.meter.spend(row.metadata.len() * name.len())?;
+        let tells = |other: &[u8]| matches!(other.strip_prefix(object), Some(b"name" | b"key"));
+        let meaning = row.metadata.iter().find(|(other, _)| tells(other)).map_or(&b""[..], |pair| pair.1);
+        self.meter.spend(meaning.len())?;
+        Ok(meaning)
+    }
+
     /// Returns the new value of a label or of metadata, and adds the rules that have changed it to `by`.
     fn hide_pair(
         &mut self,
-        name: &[u8],
-        value: &[u8],
+        (name, value): (&[u8], &[u8]),
+        meaning: &[u8],
         rules: RuleSet,
         place: Place,
         by: &mut RuleSet,
@@ -202,14 +219,16 @@ impl<'r> RuleRun<'r> {
         if value.is_empty() || is_mask(value) {
             return Ok(None);
         }
-        let Some(mut rule) = self.rules.finder.rule_for_name(name, rules) else {
-            return self.hide_in_text(value, rules, place, by);
+        let finder = &self.rules.finder;
+        let naming = finder.rules_for_name(name, rules) | finder.rules_for_name(meaning, rules);
+        let Some(mut rule) = finder.strictest(naming) else {
+            return self.hide_in_text(name, value, rules, place, by);
         };
         self.meter.spend(value.len())?;
-        let (finder, text, mut mask) = (&self.rules.finder, Unescaped::new(value)?, Vec::new());
+        let (text, mut mask) = (Unescaped::new(value)?, Vec::new());
         if !finder.redacting.contains(rule) {
             // As in a line, a mask wins over a pseudonym.
-            let found = finder.find(&text, rules & finder.redacting, &mut self.meter)?;
+            let found = finder.find(name, &text, rules & finder.redacting, &mut self.meter)?;
             rule = found.iter().find(|one| one.range.len() == text.bytes.len()).map_or(rule, |one| one.rule);
         }
         self.write_mask(&mut mask, rule, value, &text.bytes, place);
@@ -219,6 +238,7 @@ impl<'r> RuleRun<'r> {
 
     fn hide_in_text(
         &mut self,
+        name: &[u8],
         raw: &[u8],
         rules: RuleSet,
         place: Place,
@@ -226,7 +246,7 @@ impl<'r> RuleRun<'r> {
     ) -> Result<Option<Vec<u8>>, RuleError> {
         self.meter.spend(raw.len())?;
         let (finder, text) = (&self.rules.finder, Unescaped::new(raw)?);
-        let found = finder.find(&text, rules, &mut self.meter)?;
+        let found = finder.find(name, &text, rules, &mut self.meter)?;
         if found.is_empty() {
             return Ok(None);
         }

@@ -32,12 +32,18 @@ pub(crate) enum Shape {
 /// Collects the values of one text.
 pub(crate) struct Findings<'f, 't> {
     pub(crate) text: &'f Unescaped<'t>,
+    /// The label or metadata whose value the text is. Empty for a line.
+    pub(super) name: &'f [u8],
     values: Vec<Found>,
 }
 
 impl<'f, 't> Findings<'f, 't> {
     pub(crate) fn new(text: &'f Unescaped<'t>) -> Self {
-        Self { text, values: Vec::new() }
+        Self::named(b"", text)
+    }
+
+    pub(super) fn named(name: &'f [u8], text: &'f Unescaped<'t>) -> Self {
+        Self { text, name, values: Vec::new() }
     }
 
     pub(crate) fn add(&mut self, range: Range<usize>, rule: usize, shape: Shape) {

@@ -85,22 +85,24 @@ impl Finder {
         })
     }
 
-    /// Returns the rule that hides the whole value of a label or of metadata.
-    pub(crate) fn rule_for_name(&self, name: &[u8], rules: RuleSet) -> Option<usize> {
-        self.strictest(self.names.rules_for(name, rules))
+    /// Returns those of the rules that hide the whole value of a label or of metadata.
+    pub(crate) fn rules_for_name(&self, name: &[u8], rules: RuleSet) -> RuleSet {
+        self.names.rules_for_path(name, rules)
     }
 
     pub(crate) fn may_name_member(&self, name: &str, value: &str) -> bool {
         self.names.may_name_member(name, value)
     }
 
+    /// `name` is that of the label or metadata with this text, and empty for a line.
     pub(crate) fn find(
         &self,
+        name: &[u8],
         text: &Unescaped<'_>,
         rules: RuleSet,
         meter: &mut Meter<'_>,
     ) -> Result<Vec<Found>, RuleError> {
-        let mut findings = Findings::new(text);
+        let mut findings = Findings::named(name, text);
         self.names.find(&mut findings, rules, |naming| self.strictest(naming));
         let (mut tokens, mut passwords) = (None, None);
         for (pattern, naming) in &self.patterns {
@@ -122,7 +124,7 @@ impl Finder {
     }
 
     /// A mask reveals less than a pseudonym.
-    fn strictest(&self, rules: RuleSet) -> Option<usize> {
+    pub(crate) fn strictest(&self, rules: RuleSet) -> Option<usize> {
         (rules & self.redacting).first().or(rules.first())
     }
 }

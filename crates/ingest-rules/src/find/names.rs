@@ -22,6 +22,13 @@ const TOKEN_NAMES: &str = "token secret apikey accesskey secretkey privatekey si
     apikeys masterkey secretkeybase authorization credential credentials jwt cookie cookies jsessionid phpsessid amzsignature";
 const CARD_NAMES: &str = "cardnumber cvv cvc";
 
+/// After a built-in name, these words describe a secret and are no part of it: `password_changed_at`.
+const DESCRIBING_WORDS: &str = "age at changed count created enabled expiration expired expires expiry in length \
+    lifetime ms policy required seconds ttl type updated valid";
+
+/// Queries depend on these names, so a field such as `name` or `id` does not hide them.
+const OWN_NAMES: [&[u8]; 4] = [b"service_name", b"detected_level", b"trace_id", b"span_id"];
+
 /// A shorter built-in name must be a whole word, because `spin` has no `pin`.
 const MIN_SUFFIX_BYTES: usize = 5;
 
@@ -83,8 +90,34 @@ impl Names {
         }
     }
 
-    /// Returns those of the rules that name a label or metadata. Its dots may have become underscores, so a field must be
-    /// the whole name.
+    /// Returns those of the rules that name a label or metadata, or an object that it may come from. Nesting and dots have
+    /// become underscores, so `password_new` counts as `{"password":{"new":…}}`.
+    pub(super) fn rules_for_path(&self, path: &[u8], rules: RuleSet) -> RuleSet {
+        if (rules & self.rules).is_empty() || OWN_NAMES.contains(&path) {
+            return self.rules_for(path, rules);
+        }
+        let ends_part = |end: &usize| {
+            path.get(*end).is_none_or(|byte| is_separator(*byte)) && !is_separator(path[end - 1])
+        };
+        let mut naming = RuleSet::default();
+        for end in (1..=path.len()).filter(ends_part).filter(|end| self.may_end_with_name(&path[..*end])) {
+            let (written, below) = path.split_at(end);
+            for name in &self.names {
+                let Overlap::Whole(start) = overlap(&name.letters, written) else { continue };
+                let is_named = if name.is_built_in {
+                    name.may_start_at(written, start) && !only_describes(below)
+                } else {
+                    starts_part(written, start)
+                };
+                if is_named {
+                    naming |= name.rules;
+                }
+            }
+        }
+        naming & rules
+    }
+
+    /// Returns those of the rules that name exactly this value: a field must be the whole name.
     pub(crate) fn rules_for(&self, written: &[u8], rules: RuleSet) -> RuleSet {
         let mut naming = RuleSet::default();
         if (rules & self.rules).is_empty() || !self.may_end_with_name(written) {
@@ -138,7 +171,7 @@ impl Names {
         choose: impl Fn(RuleSet) -> Option<usize>,
     ) {
         let text = findings.text;
-        let (mut quotes, mut parents, mut hidden) = (OpenQuotes::default(), Parents::default(), 0);
+        let (mut quotes, mut parents, mut hidden) = (OpenQuotes::default(), Parents::below(findings.name), 0);
         for assignment in assignments {
             // Reading a value again for each name in it would take quadratic time.
             if assignment.separator < hidden {
@@ -193,14 +226,22 @@ impl Names {
         }
     }
 
-    fn rules_in_text(&self, text: &Unescaped<'_>, assignment: &Assignment, parents: &mut Parents) -> RuleSet {
+    fn rules_in_text(
+        &self,
+        text: &Unescaped<'_>,
+        assignment: &Assignment,
+        parents: &mut Parents<'_>,
+    ) -> RuleSet {
         let (written, mut naming) = (&text.bytes[assignment.name.clone()], RuleSet::default());
         for name in &self.names {
             let is_named = match overlap(&name.letters, written) {
                 Overlap::Whole(start) => name.may_start_at(written, start),
-                Overlap::Tail(rest) if !name.is_built_in && rest < name.letters.len() => {
-                    is_below(&name.letters[..rest], text, parents.at(text, assignment.separator))
-                }
+                Overlap::Tail(rest) if !name.is_built_in && rest < name.letters.len() => is_below(
+                    &name.letters[..rest],
+                    parents.outermost,
+                    text,
+                    parents.at(text, assignment.separator),
+                ),
                 Overlap::Tail(_) | Overlap::None => false,
             };
             if is_named {
@@ -260,17 +301,34 @@ fn end_of_string_before_value(text: &Unescaped<'_>, name_end: usize) -> Option<u
 }
 
 /// Whether the innermost names around a value spell these letters.
-fn is_below(mut letters: &[u8], text: &Unescaped<'_>, parents: &[Range<usize>]) -> bool {
+fn is_below(mut letters: &[u8], outermost: &[u8], text: &Unescaped<'_>, parents: &[Range<usize>]) -> bool {
     for parent in parents.iter().rev() {
-        // A key of dots could be as long as the line, and would be read again for each value below it.
-        let written = &text.bytes[parent.start.max(parent.end.saturating_sub(4 * letters.len()))..parent.end];
+        let written = end_for(letters, &text.bytes[parent.clone()]);
         match overlap(letters, written) {
             Overlap::Whole(start) => return is_start(written, start) || written[start - 1] == b'.',
             Overlap::Tail(rest) => letters = &letters[..rest],
             Overlap::None => return false,
         }
     }
-    false
+    let written = end_for(letters, outermost);
+    matches!(overlap(letters, written), Overlap::Whole(start) if starts_part(written, start))
+}
+
+/// A key of dots could be as long as the line, and would be read again for each value below it.
+fn end_for<'w>(letters: &[u8], written: &'w [u8]) -> &'w [u8] {
+    &written[written.len().saturating_sub(4 * letters.len())..]
+}
+
+/// Whether the rest of a path has words, and all of them only describe a secret.
+fn only_describes(rest: &[u8]) -> bool {
+    let mut words = rest.split(|byte| is_separator(*byte)).filter(|word| !word.is_empty()).peekable();
+    let describes =
+        |word: &[u8]| DESCRIBING_WORDS.split(' ').any(|known| known.as_bytes().eq_ignore_ascii_case(word));
+    words.peek().is_some() && words.all(describes)
+}
+
+fn starts_part(path: &[u8], start: usize) -> bool {
+    path[..start].last().is_none_or(|byte| is_separator(*byte))
 }
 
 fn overlap(letters: &[u8], written: &[u8]) -> Overlap {

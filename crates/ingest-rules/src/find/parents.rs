@@ -9,7 +9,9 @@ const MAX_LEVELS: usize = 128;
 
 /// Reads the text only as far as it is asked, and only once.
 #[derive(Default)]
-pub(super) struct Parents {
+pub(super) struct Parents<'n> {
+    /// The name of the whole text.
+    pub(super) outermost: &'n [u8],
     read: usize,
     /// The start of the string that is open.
     string: Option<usize>,
@@ -18,7 +20,11 @@ pub(super) struct Parents {
     names: Vec<Range<usize>>,
 }
 
-impl Parents {
+impl<'n> Parents<'n> {
+    pub(super) fn below(outermost: &'n [u8]) -> Self {
+        Self { outermost, ..Self::default() }
+    }
+
     /// Returns the names from the outermost one on. Positions must not decrease.
     pub(super) fn at(&mut self, text: &Unescaped<'_>, position: usize) -> &[Range<usize>] {
         for at in self.read..position {

@@ -107,3 +107,70 @@ fn nothing_is_stored_while_the_rules_cannot_be_compiled() {
         assert!(answer.text.contains("the ingest rule secrets cannot be compiled"), "{answer:?}");
     });
 }
+
+fn clinic() -> TestOptions {
+    let rule = json!({
+        "name": "r", "action": "redact", "patterns": ["token", "password"], "fields": ["diagnosis", "patient.name", "id"],
+    });
+    options(json!({"discover_service_name": []}), json!([rule]))
+}
+
+const JSON: [(&str, &str); 1] = [("content-type", "application/json")];
+
+#[test]
+fn nested_attributes_are_hidden() {
+    fn attributes(object: &Value) -> Vec<Value> {
+        let value = |value: &Value| match value {
+            Value::Object(_) => json!({"kvlistValue": {"values": attributes(value)}}),
+            _ => json!({"stringValue": value}),
+        };
+        object
+            .as_object()
+            .unwrap()
+            .iter()
+            .map(|(key, one)| json!({"key": key, "value": value(one)}))
+            .collect()
+    }
+    let hidden = json!({
+        "password": {"new": "S"}, "credentials": {"user": "S"}, "headers": {"cookie": {"sid": "S"}},
+        "visit": {"diagnosis": "S"}, "diagnosis": {"code": "S"}, "patient": {"name": {"first": "S"}},
+        "env": {"name": "db_password", "value": "S"},
+    });
+    let harmless = json!({
+        "token_lifetime": "1", "password_changed_at": "1", "max_tokens": "1", "spin_rate": "1", "misdiagnosis": "1",
+        "span_id": "1", "port": {"name": "http", "value": "1"},
+    });
+    with_distributor(clinic(), async |distributor| {
+        let records = [hidden, harmless]
+            .map(|object| json!({"body": {"stringValue": "x"}, "attributes": attributes(&object)}));
+        let resource = json!({"attributes": attributes(&json!({"service.name": "a"}))});
+        let body = json!({"resourceLogs": [{"resource": resource, "scopeLogs": [{"logRecords": records}]}]});
+        assert_eq!(distributor.push("/otlp/v1/logs", &JSON, body.to_string()).await.status, 204);
+        let rows = rows(&distributor);
+        assert!(rows[0].matches("=[redacted:]").count() == 7 && !rows[0].contains('S'), "{rows:?}");
+        assert!(rows[1].matches("=1").count() == 7 && !rows[1].contains("redacted"), "{rows:?}");
+    });
+}
+
+#[test]
+fn fields_stay_hidden_as_metadata_label_or_line() {
+    let user = r#"{"credentials":{"user":"S"}}"#;
+    for (parameter, document, want) in [
+        ("_message_field=m", r#"{"m":"a","patient":{"name":"S"}}"#, r#"} a patient={"name":"[redacted:]"}"#),
+        ("_message_field=m", r#"{"m":"a","ward":{"name":"b"}}"#, r#"} a ward={"name":"b"}"#),
+        ("_message_field=m", r#"{"m":"a","name":"DB_PWD","value":"S"}"#, "} a name=DB_PWD value=[redacted:]"),
+        ("_message_field=m", r#"{"m":"a","x.diagnosis":"S"}"#, "} a x_diagnosis=[redacted:]"),
+        ("_message_field=credentials.user", user, r#"} {"credentials":"[redacted:]"}"#),
+        ("_message_field=patient", r#"{"patient":{"name":"S"}}"#, r#"} {"patient":{"name":"[redacted:]"}}"#),
+        ("_label_fields=x.diagnosis", r#"{"x":{"diagnosis":"S"}}"#, r#"x_diagnosis="[redacted:]"}"#),
+        ("_label_fields=credentials.user", user, r#"credentials_user="[redacted:]"}"#),
+        ("_label_fields=who=credentials.user", user, r#"{app="a"} "#),
+    ] {
+        with_distributor(clinic(), async |distributor| {
+            let path = format!("/larch/api/v1/lines?app=a&{parameter}");
+            let answer = distributor.push(&path, &JSON, document).await;
+            let stored = rows(&distributor).concat();
+            assert!(stored.contains(want) && !stored.contains('S'), "{parameter}: {stored} {answer:?}");
+        });
+    }
+}

@@ -8,7 +8,7 @@ use larch_ingest_rules::IngestRules;
 use larch_types::Timestamp;
 
 use super::object::{Member, find, text_of};
-use super::options::RecordOptions;
+use super::options::{LabelField, RecordOptions};
 use super::time::{TimeReader, separate_repetitions};
 use crate::decode::{Allowance, DecodeError};
 use crate::pushed::{PushedEntry, PushedLabels, PushedPair, PushedStream, PushedTime};
@@ -47,6 +47,8 @@ pub(super) struct Collector<'c> {
     pub(super) context: RecordContext<'c>,
     pub(super) allowance: &'c Allowance<'c>,
     pub(super) times: TimeReader,
+    /// Without those that would reveal a hidden value under another name.
+    label_fields: Vec<&'c LabelField>,
     streams: Vec<PushedStream>,
     /// Index of the stream for each key.
     places: HashMap<String, usize>,
@@ -61,11 +63,15 @@ pub(super) struct Collector<'c> {
 
 impl<'c> Collector<'c> {
     pub(super) fn new(body: &'c Bytes, context: RecordContext<'c>, allowance: &'c Allowance<'c>) -> Self {
+        let reveals = |wanted: &LabelField| {
+            context.rules.is_some_and(|rules| rules.misses_copy(&wanted.field, &wanted.label))
+        };
         Self {
             body,
             context,
             allowance,
             times: TimeReader::new(context.options.time_offset),
+            label_fields: context.options.label_fields.iter().filter(|wanted| !reveals(wanted)).collect(),
             streams: Vec::new(),
             places: HashMap::new(),
             key: String::new(),
@@ -134,7 +140,7 @@ impl<'c> Collector<'c> {
     fn write_key(&mut self, fields: &[Member<'_>], index: &str) {
         self.key.clear();
         let mut filled_label = "";
-        for wanted in &self.context.options.label_fields {
+        for wanted in &self.label_fields {
             // Alternatives for one label follow each other.
             if wanted.label != filled_label
                 && let Some(value) = find(fields, &wanted.field)
@@ -162,8 +168,7 @@ impl<'c> Collector<'c> {
     }
 
     fn labels_of_key(&self) -> Vec<(String, String)> {
-        let RecordOptions { labels, label_fields, .. } = self.context.options;
-        let mut labels = labels.clone();
+        let (mut labels, label_fields) = (self.context.options.labels.clone(), &self.label_fields);
         let mut add = |name: &str, value: Cow<'_, str>| {
             if !value.is_empty() && labels.iter().all(|(known, _)| known != name) {
                 labels.push((name.to_owned(), value.into_owned()));

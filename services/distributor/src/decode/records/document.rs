@@ -55,8 +55,8 @@ pub(super) fn add_document(document: Document<'_>, collector: &mut Collector<'_>
     collector.add(Row { time: timed.map(|(time, _)| time), line, metadata }, members, index)
 }
 
-/// Returns the message and the other fields. `None` if the object must stay whole: it has no message, or a field would
-/// be lost, because it has no valid name of its own as metadata.
+/// Returns the message and the other fields. `None` if the object must stay whole: it has no message, rules need the
+/// name of the message, or a field would be lost, because it has no valid name of its own as metadata.
 fn split(
     members: &[Member<'_>],
     time_field: Option<&str>,
@@ -67,6 +67,10 @@ fn split(
         return Ok(None);
     }
     let Some(message) = find(members, field) else { return Ok(None) };
+    let rules = collector.context.rules;
+    if rules.is_some_and(|rules| rules.misses_copy(field, "") || rules.may_name_member(field, message)) {
+        return Ok(None);
+    }
     collector.allowance.take(members.len() as u32)?;
     let mut metadata = Vec::with_capacity(members.len());
     for member in members {
