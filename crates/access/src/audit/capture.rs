@@ -88,7 +88,12 @@ impl Capture {
 }
 
 /// Adds the first parameters in the URL. The body of a denied request is never read.
-pub(super) fn describe_denied(head: &Parts, record: &mut Record) {
+pub(super) fn describe_denied(effect: Effect, head: &Parts, record: &mut Record) {
+    // The URL of a push has labels and ids that no ingest rule has searched.
+    if effect == Effect::Push {
+        record.path = None;
+        return;
+    }
     let (all, mut url) = (head.uri.query().unwrap_or_default(), Parameters::default());
     url.feed(prefix(all, MAX_DENIED_BYTES).as_bytes());
     url.describe(record);
@@ -187,6 +192,17 @@ mod tests {
                 r#"{"access_token": ["***"], "match[]": ["a", "b"]}"#
             );
             assert!(!record.truncated);
+        }
+    }
+
+    #[test]
+    fn the_url_of_a_denied_push_is_not_recorded() {
+        let (head, ()) =
+            http::Request::post("/elasticsearch/u/_doc/a@b.c?to=a@b.c").body(()).unwrap().into_parts();
+        for (effect, copies) in [(Effect::Push, 0), (Effect::Change, 2)] {
+            let mut record = Record::of_request(&Default::default(), &head, larch_types::Timestamp::EPOCH);
+            describe_denied(effect, &head, &mut record);
+            assert_eq!(record.to_json().matches("a@b.c").count(), copies);
         }
     }
 

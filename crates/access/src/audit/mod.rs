@@ -235,7 +235,7 @@ impl Audit {
         caller.deny(head, denial);
         if self.summaries.add_denial(&caller) {
             let mut record = Record::of_request(&caller, head, self.host.env.clock.now());
-            capture::describe_denied(head, &mut record);
+            capture::describe_denied(call.effect, head, &mut record);
             journal.add(&record, Rank::Read);
         }
     }
