@@ -9,10 +9,11 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use larch_config::{Problem, without_credentials};
+use larch_limits::Overrides;
 use larch_role::TenantLimits;
 use larch_runtime::{Env, Job, Module, Next, Scope, StartError, spawn_job};
 use larch_telemetry::{Family, Gauge, Registry, Spec};
-use larch_types::{Timestamp, with_causes};
+use larch_types::{TenantId, Timestamp, with_causes};
 use tracing::{info, warn};
 
 use crate::fetch;
@@ -116,6 +117,7 @@ impl OverridesModule {
             metrics: self.metrics.clone(),
             hash: String::new(),
             reported: HashSet::new(),
+            tenants: Vec::new(),
         };
         reload.load_changes().await?;
         Ok(Some(reload))
@@ -158,6 +160,8 @@ pub(crate) struct Reload {
     hash: String,
     /// Paths of the settings without effect in these files. Each is logged only once.
     reported: HashSet<String>,
+    /// The tenants with limits in these files.
+    tenants: Vec<TenantId>,
 }
 
 impl Job for Reload {
@@ -189,7 +193,11 @@ impl Reload {
         for problem in self.take_unreported(without_effect) {
             warn!("{problem}");
         }
-        info!(tenants = overrides.tenants().count(), sha256 = %hash, "overrides loaded");
+        for (tenant, rule) in self.lost_redactions(&overrides) {
+            warn!(%tenant, rule, "the new overrides remove an ingest rule, so the values that it hid are now stored");
+        }
+        self.tenants = overrides.tenants().map(|(tenant, _)| tenant.clone()).collect();
+        info!(tenants = self.tenants.len(), sha256 = %hash, "overrides loaded");
         self.limits.set(overrides);
         self.metrics.hash.remove([&self.hash]);
         self.metrics.hash.with([&hash]).set(1);
@@ -199,6 +207,21 @@ impl Reload {
 }
 
 impl Reload {
+    /// Returns the rules that hide values now, and would not with the new overrides. For a tenant that is new in the
+    /// files, the document has a warning.
+    fn lost_redactions(&self, new: &Overrides) -> Vec<(TenantId, String)> {
+        let mut lost = Vec::new();
+        for tenant in &self.tenants {
+            let (old, kept) = (self.limits.limits(tenant), &new.limits(tenant).ingest_rules);
+            for rule in old.ingest_rules.iter().filter(|rule| rule.action.hides_values()) {
+                if !kept.iter().any(|other| other.name == rule.name && other.action.hides_values()) {
+                    lost.push((tenant.clone(), rule.name.clone()));
+                }
+            }
+        }
+        lost
+    }
+
     /// Returns the settings that the previous files did not have. So a setting that was removed and comes
     /// back is logged again.
     fn take_unreported(&mut self, mut without_effect: Vec<Problem>) -> Vec<Problem> {

@@ -41,6 +41,7 @@ fn reload(files: Vec<String>, metrics: &Registry, limits: TenantLimits) -> Reloa
         metrics: ReloadMetrics { successful: metrics.gauge(SUCCESSFUL).with([]), hash: metrics.gauge(HASH) },
         hash: String::new(),
         reported: HashSet::new(),
+        tenants: Vec::new(),
     }
 }
 
@@ -279,4 +280,22 @@ async fn keeps_old_overrides_if_a_reload_fails() {
         assert!(text.lines().any(|found| found == line), "{line} is not in\n{text}");
     }
     assert!(!text.contains(&first), "the hash of the old file is removed");
+}
+
+#[tokio::test]
+async fn notices_when_a_reload_ends_redaction() {
+    let text = "
+overrides:
+  a:
+    ingest_rules_key: abcdef0123456789abcdef0123456789
+    ingest_rules: [{name: secrets, action: redact, patterns: [token]}, {name: all, action: drop, selector: '{}'}]
+";
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("overrides.yaml");
+    std::fs::write(&file, text).unwrap();
+    let limits = TenantLimits::new(LimitsSettings::default(), OperationalSettings::default());
+    let mut reload = reload(vec![file.display().to_string()], &Registry::default(), limits);
+    reload.load_changes().await.unwrap();
+    assert_eq!(reload.lost_redactions(&accepted("{}", text)), []);
+    assert_eq!(reload.lost_redactions(&accepted("{}", "")), [(tenant("a"), "secrets".to_owned())]);
 }
