@@ -83,7 +83,7 @@ test("a metric query draws lines, bars and a table", async ({ page, demo }) => {
   await expectAccessible(page);
   await page.getByRole("button", { name: "Table" }).click();
   await expect(page.getByRole("row", { name: /^payments [\d,]+$/ })).toBeVisible();
-  await page.getByRole("link", { name: "Show the lines" }).click();
+  await page.getByRole("link", { name: "Show the log lines" }).click();
   await expect(editor(page)).toHaveText('{env="prod"}');
 });
 
@@ -221,4 +221,21 @@ test("the newest lines show even if the browser's clock is behind", async ({ pag
   await page.getByRole("button", { name: "Copy link" }).click();
   const end = Date.parse(new URL(await clipboard(page)).searchParams.get("to") ?? "");
   expect(Date.now() - end).toBeLessThan(300_000);
+});
+
+test("a field is found as the rows show it, and a click keeps what was typed", async ({ page, demo }) => {
+  await explore(page, demo);
+  await page.keyboard.press("?");
+  await expect(page.getByRole("dialog", { name: "Help" })).toBeVisible();
+  await page.keyboard.press("Escape");
+  await editor(page).click();
+  await page.keyboard.type("version=2.4.0");
+  await page.getByRole("button", { name: /^error \d/ }).click();
+  await expect(editor(page)).toContainText('| version="2.4.0" | detected_level="error"');
+  await expect(rows(page).first()).toContainText(/error payments.*version=2\.4\.0/);
+});
+
+test("Grafana's variables for windows work", async ({ page, demo }) => {
+  await explore(page, demo, { q: 'sum(count_over_time({env="prod"} [$__auto]))' });
+  await expect(page.getByRole("img", { name: /A chart of 1 series/ })).toBeVisible();
 });

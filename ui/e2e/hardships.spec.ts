@@ -123,3 +123,14 @@ test("a damaged link says what is wrong", async ({ page, demo }) => {
   await expect(panel(page, "Details").getByRole("alert")).toContainText("cursor");
   await expect(rows(page).first()).toBeVisible();
 });
+
+test("hundreds of levels leave a histogram without levels", async ({ page, server }) => {
+  await server.start();
+  await pushAll(
+    server,
+    { app: "odd" },
+    Array.from({ length: 600 }, (_, n) => ({ line: `level=l${n}`, age: 60_000 })),
+  );
+  await explore(page, server);
+  await expect(page.getByRole("img", { name: /^600 lines/ })).toBeVisible();
+});

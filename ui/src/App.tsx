@@ -9,7 +9,7 @@ import { Navigation, PAGES, shownPage } from "./Navigation";
 import { Notice } from "./parts/Parts";
 import { Problem } from "./parts/Problem";
 import { useShortcuts } from "./parts/shortcuts";
-import { Toast } from "./parts/Toast";
+import { say, Toast } from "./parts/Toast";
 import { loadSession, principal, session, tenant, tenants } from "./state/session";
 import { view } from "./state/view";
 
@@ -29,6 +29,11 @@ export function App() {
     const timer = setTimeout(loadTheRest, needsTheRest ? 0 : LOAD_DELAY);
     return () => clearTimeout(timer);
   }, [needsTheRest]);
+  const asked = view.value.page;
+  useEffect(() => {
+    if (page && page !== asked && asked !== "explore")
+      say(`The page ${asked} is not open to you. An administrator can grant its role.`);
+  }, [page, asked]);
   useEffect(() => {
     document.title = page ? `${(page === "explore" && q.slice(0, 80)) || title} – Larch` : title;
   }, [page, title, q]);

@@ -63,7 +63,7 @@ export function Navigation({ onHelp }: { onHelp(): void }) {
         )}
       </nav>
       {principal.value?.multi_tenant && <TenantMenu />}
-      <Button kind="quiet" icon="help" label="Help (?)" onClick={onHelp} />
+      <Button id="help" kind="quiet" icon="help" label="Help (?)" onClick={onHelp} />
       <Settings />
     </header>
   );

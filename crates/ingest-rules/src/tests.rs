@@ -151,7 +151,7 @@ fn harmless_values_survive() {
         std::fmt Face::add a::b :: https://example.org:8080/a?b=c sk-learn-worker-5d4f7c larch_ingester_flushes_total
         4111111111111112 1790812822494853000 0.4111111111111111 id4111111111111111 ab-4111-1111-1111-1111
         {"app_version":"2.0.0.1"} Version=4.0.0.0, rows[1::2] e2e::add git@github.com:a/b.git Exit code 123456
-        ann : TTY=pts/0 ; PWD=/home/ann ; USER=root get('token', 'none') http://[fe::]:80/@ann http://a:80/b@c
+        ann : TTY=pts/0 ; PWD=/srv/shop ; USER=root get('token', 'none') http://[fe::]:80/@ann http://a:80/b@c
         100% done, 50%25 C:\\temp\\new -----BEGIN CERTIFICATE-----
         "#,
     );

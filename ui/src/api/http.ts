@@ -81,7 +81,8 @@ async function send(path: string, call: Call) {
   const url = address(path, call.parameters);
   // With this header, a 401 opens no password dialog.
   const headers: Record<string, string> = { "X-Requested-With": "larch", ...call.headers };
-  if (call.tenant) headers["X-Scope-OrgID"] = call.tenant;
+  // A header takes only ASCII. The server says what is wrong with other names.
+  if (call.tenant) headers["X-Scope-OrgID"] = call.tenant.replace(/[^ -~]/g, "?");
   const signals = [AbortSignal.timeout(REQUEST_TIMEOUT), ...(call.signal ? [call.signal] : [])];
   const init: RequestInit = {
     method: call.method,

@@ -23,6 +23,8 @@ export interface Rule {
   alerts?: Alert[];
   /** The rule's `for`, in seconds. */
   duration?: number;
+  /** `unknown` before the first evaluation. */
+  health: string;
   lastError: string;
 }
 

@@ -37,6 +37,7 @@ export interface EditorOptions {
   onChange(text: string): void;
   onRun(text: string): void;
   onLeave(): void;
+  onHelp(): void;
 }
 
 const setUnderline = StateEffect.define<DecorationSet>();
@@ -113,6 +114,8 @@ function keys(options: EditorOptions) {
     { key: "Mod-Enter", run },
     { key: "Tab", run: (view) => acceptCompletion(view) || acceptFirst(view) },
     { key: "Escape", run: handled(options.onLeave) },
+    // The page starts with the focus here, and no search starts with this key.
+    { key: "?", run: (view) => view.state.doc.length === 0 && handled(options.onHelp)(view) },
     ...closeBracketsKeymap,
     ...standardKeymap,
     ...historyKeymap,
@@ -121,7 +124,7 @@ function keys(options: EditorOptions) {
 
 async function check(view: EditorView) {
   const query = view.state.doc.toString();
-  if (kindOf(query) === "words") return;
+  if (kindOf(query) === "words" || query.includes("[$")) return;
   try {
     await checkSyntax({ tenant: tenant.peek() }, query);
   } catch (error) {

@@ -12,17 +12,14 @@ import { run, runTime, view } from "../state/view";
 import { durationText, SECOND } from "../time/range";
 import styles from "./Explore.module.css";
 import { failure } from "./failure";
-import { isLive, isMetric, presentRange, type Search, search } from "./search";
+import { draft, isLive, isMetric, presentRange, type Search, search } from "./search";
 
 const PLACEHOLDER = "Search for words or an id, or write LogQL";
 
 export function QueryBar() {
-  const { q } = view.value;
-  const [draft, setDraft] = useState(q);
   const [createsAlert, setCreatesAlert] = useState(false);
   const later = panels.value;
   const current = search.value;
-  useLayoutEffect(() => setDraft(q), [q]);
 
   function submit(text: string, change = {}) {
     const next = text.trim() && toQuery(text);
@@ -32,17 +29,17 @@ export function QueryBar() {
   }
 
   function toggleLive() {
-    if (isLive.value || !current) return submit(draft, { live: "" });
+    if (isLive.value || !current) return submit(draft.value, { live: "" });
     const length = Math.ceil((current.range.end - current.range.start) / SECOND) * SECOND;
-    submit(draft, { live: "1", order: "", from: `now-${durationText(length)}`, to: "now" });
+    submit(draft.value, { live: "1", order: "", from: `now-${durationText(length)}`, to: "now" });
   }
-  useShortcuts({ r: () => submit(draft), l: isMetric.value ? undefined : toggleLive });
+  useShortcuts({ r: () => submit(draft.value), l: isMetric.value ? undefined : toggleLive });
 
   return (
     <search class={styles.queryBar} aria-label="Query">
-      <QueryInput text={draft} onChange={setDraft} onRun={submit} />
-      <RangePicker onChoose={(change) => submit(draft, change)} />
-      <Button kind="primary" onClick={() => submit(draft)}>
+      <QueryInput text={draft.value} onChange={setDraft} onRun={submit} />
+      <RangePicker onChoose={(change) => submit(draft.value, change)} />
+      <Button kind="primary" onClick={() => submit(draft.value)}>
         Run
       </Button>
       <Button
@@ -80,6 +77,10 @@ export function QueryBar() {
   );
 }
 
+function setDraft(text: string) {
+  draft.value = text;
+}
+
 function present(search: Search): Search {
   return { ...search, range: presentRange(search) };
 }
@@ -114,6 +115,7 @@ function QueryInput(props: InputProps) {
       onChange: (text) => latest.current.onChange(text),
       onRun: (text) => latest.current.onRun(text),
       onLeave: focusRows,
+      onHelp: () => document.getElementById("help")?.click(),
     });
     setMounted(created);
     return created.destroy;

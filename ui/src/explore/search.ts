@@ -1,10 +1,10 @@
 // The question that Explore answers, and the ways to change it.
 
-import { computed } from "@preact/signals";
+import { computed, signal } from "@preact/signals";
 import { now } from "../api/http";
 import { kindOf, toQuery } from "../logql/text";
 import { adjust, rangeOrProblem, runTime, view } from "../state/view";
-import type { Range } from "../time/range";
+import { durationText, metricStep, type Range } from "../time/range";
 
 export interface Search {
   query: string;
@@ -13,7 +13,14 @@ export interface Search {
   runTime: number;
 }
 
-export const query = computed(() => toQuery(view.value.q));
+/** The text of the editor, which may not have run yet. */
+export const draft = signal("");
+const submitted = computed(() => view.value.q);
+submitted.subscribe((text) => {
+  draft.value = text;
+});
+
+export const query = computed(() => fillInVariables(toQuery(submitted.value)));
 export const isMetric = computed(() => kindOf(query.value) === "metric");
 export const isLive = computed(() => view.value.live !== "" && !isMetric.value);
 
@@ -22,6 +29,15 @@ export const search = computed((): Search | undefined => {
   const range = rangeOrProblem.value;
   return typeof range === "string" ? undefined : { query: query.value, range, runTime: runTime.value };
 });
+
+/** Queries from Grafana have windows such as `[$__auto]` and `[$__range]`. */
+function fillInVariables(text: string): string {
+  const range = rangeOrProblem.value;
+  if (typeof range === "string") return text;
+  return text.replace(/\[\$\{?__(auto|interval|rate_interval|range)\}?\]/g, (_, name) => {
+    return `[${durationText(name === "range" ? range.end - range.start : metricStep(range))}]`;
+  });
+}
 
 /** While the view is live, its range moves with the clock. */
 export function presentRange({ range, runTime }: Search): Range {

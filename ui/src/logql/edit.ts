@@ -3,7 +3,7 @@
 import { parser } from "@grafana/lezer-logql";
 import type { SyntaxNode } from "@lezer/common";
 import type { FieldSource } from "../api/logs";
-import { ALL_SERVICES, escapeRegex, quote, unquote } from "./text";
+import { ALL_SERVICES, escapeRegex, isKeyword, quote, unquote } from "./text";
 
 /** `stage` marks a field that the query itself makes. */
 export type Source = FieldSource | "stage";
@@ -37,9 +37,6 @@ interface LogQuery {
 
 /** The server cuts the values of fields at 1024 bytes, without splitting a character. */
 const CUT_VALUE_BYTES = 1021;
-
-const KEYWORD =
-  /^(by|without|bool|on|ignoring|group_left|group_right|or|and|unless|offset|json|logfmt|regexp|pattern|unpack|unwrap|line_format|label_format|decolorize|drop|keep)$/i;
 
 export function selectorText(query: string): string {
   const { selector } = parse(query);
@@ -125,8 +122,8 @@ function plainText(regex: string): string {
 }
 
 function addFilter(query: string, { name, value, sources, excludes }: Filter): string {
-  // `| offset="5"` is a syntax error, so such a field is copied first.
-  const label = KEYWORD.test(name) ? `${name}_` : name;
+  // A field with the name of a keyword is copied first.
+  const label = isKeyword(name) ? `${name}_` : name;
   const matcher =
     new TextEncoder().encode(value).length < CUT_VALUE_BYTES
       ? `${label}${excludes ? "!=" : "="}${quote(value)}`

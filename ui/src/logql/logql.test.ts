@@ -46,6 +46,7 @@ test("queries are combined, widened and counted", () => {
 test.each([
   ["", ""],
   ['a.b "Two words" -c 500', ' |~ `(?i)a\\.b` |= "Two words" !~ "(?i)c" |= "500"'],
+  ['v=2.4 a OR b AND -m="x y" offset=3', ' |~ "(?i)a|b" |= "offset=3" | json | logfmt | v="2.4" | m!="x y"'],
   ["-5 sum of", ' |= "-5" |~ "(?i)sum" |~ "(?i)of"'],
   ['{"a":1}', ' |~ `(?i)\\{"a":1\\}`'],
 ])("the words %s become a search", (words, stages) => {

@@ -16,6 +16,11 @@ const METRIC_START = new RegExp(`^(${FUNCTIONS.join("|")})\\s*(\\(|(by|without)\
 /** Comments and parentheses before the first token. */
 const PRELUDE = /^(\s|\(|#.*\n)*/;
 const ID_FIELD = /(trace|request|correlation|req)_?id$|^traceparent$/i;
+const KEYWORD =
+  /^(by|without|bool|on|ignoring|group_left|group_right|or|and|unless|offset|json|logfmt|regexp|pattern|unpack|unwrap|line_format|label_format|decolorize|drop|keep)$/i;
+/** An optional minus, and then `name=value`, a quoted phrase, or words joined by `OR`. */
+const SEARCH_TERM =
+  /(-(?=[\p{L}"]))?(?:([a-zA-Z_]\w*)=("[^"]+"|[^\s"=]+)(?!\S)|"([^"]+)"(?!\S)|(\S+(?:\s+OR\s+\S+)*))/gu;
 
 export type QueryKind = "logs" | "metric" | "words";
 
@@ -51,16 +56,30 @@ export function toQuery(text: string): string {
 /**
  * Words match in any case, quotes keep a phrase and its case, and a minus excludes:
  * `timeout "Card 4" -retry` is `{service_name=~".+"} |~ "(?i)timeout" |= "Card 4" !~ "(?i)retry"`.
+ * Rows show the fields of JSON as `name=value`, so that form selects by a field.
  */
 function searchWords(text: string): string {
   if (/^(?=.*\d)[\w-]{12,}$/.test(text) && !text.startsWith("-")) return searchId(text);
-  let query = ALL_SERVICES;
-  for (const [, minus, phrase, word = ""] of text.matchAll(/(-(?=[\p{L}"]))?(?:"([^"]+)"(?!\S)|(\S+))/gu)) {
-    const hasCase = phrase === undefined && word.toLowerCase() !== word.toUpperCase();
-    const operand = hasCase ? `(?i)${escapeRegex(word)}` : (phrase ?? word);
-    query += ` ${minus ? "!" : "|"}${hasCase ? "~" : "="} ${quote(operand)}`;
+  let [lineFilters, fieldFilters] = ["", ""];
+  for (const [term, minus, name = "", value = "", phrase, words = ""] of text.matchAll(SEARCH_TERM)) {
+    if (name && !isKeyword(name))
+      fieldFilters += ` | ${name}${minus ? "!=" : "="}${quote(value.replace(/^"|"$/g, ""))}`;
+    else if (name || phrase) lineFilters += ` ${minus ? "!" : "|"}= ${quote(phrase ?? `${name}=${value}`)}`;
+    else if (term !== "AND") lineFilters += ` ${minus ? "!" : "|"}${wordFilter(words.split(/\s+OR\s+/))}`;
   }
-  return query;
+  return ALL_SERVICES + lineFilters + (fieldFilters && ` | json | logfmt${fieldFilters}`);
+}
+
+/** The end of a line filter that matches any of the words. */
+function wordFilter(words: string[]): string {
+  const [first = ""] = words;
+  if (words.length === 1 && first.toLowerCase() === first.toUpperCase()) return `= ${quote(first)}`;
+  return `~ ${quote(`(?i)${words.map(escapeRegex).join("|")}`)}`;
+}
+
+/** `| offset="5"` is a syntax error. */
+export function isKeyword(name: string): boolean {
+  return KEYWORD.test(name);
 }
 
 export function isIdField(name: string): boolean {

@@ -91,15 +91,23 @@ function RuleLine({ rule, all, onChange }: { rule: Rule; all: Rule[]; onChange()
     <li class={styles.rule}>
       <button type="button" aria-expanded={isOpen} onClick={() => adjust({ rule: isOpen ? "" : idOf(rule) })}>
         <Icon name={isOpen ? "down" : "right"} />
-        <Badge tone={rule.lastError ? "error" : rule.state ? TONES[rule.state] : "other"}>
-          {rule.lastError ? "failed" : (rule.state ?? "recording")}
-        </Badge>
+        <State rule={rule} />
         <strong class="cut">{rule.name}</strong>
         <code class="cut muted">{rule.query}</code>
         <span class="muted number">{since && `for ${age(since, now())}`}</span>
       </button>
       {isOpen && <RuleDetails rule={rule} all={all} onChange={onChange} />}
     </li>
+  );
+}
+
+function State({ rule: { state, health, lastError } }: { rule: Rule }) {
+  if (lastError) return <Badge tone="error">failed</Badge>;
+  if (!state) return <Badge tone="other">recording</Badge>;
+  return health === "unknown" ? (
+    <Badge tone="other">not run yet</Badge>
+  ) : (
+    <Badge tone={TONES[state]}>{state}</Badge>
   );
 }
 

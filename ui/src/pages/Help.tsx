@@ -4,6 +4,7 @@ import styles from "./Pages.module.css";
 const SEARCHES = [
   ["card declined", "lines with both words, in any case"],
   ['"card declined" -test', "this phrase, but not that word"],
+  ["status=502", "a label, or a field of JSON or logfmt"],
   ["4bf92f3577b34da6", "an id, in lines and in metadata"],
   ['{app="shop"} | json | status >= 500', "LogQL for lines"],
   ['sum by (app) (rate({env="prod"}[1m]))', "LogQL for a chart"],

@@ -68,7 +68,7 @@ function PatternsOf({ range }: { range: Range }) {
         {data?.trends.length === 0 && (
           <NoResult
             search={{ query: selector, range, runTime: runTime.value }}
-            title="No pattern has 30 lines"
+            title="Too few lines for patterns"
           />
         )}
         {data && data.trends.length > 0 && (

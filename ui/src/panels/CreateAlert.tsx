@@ -158,10 +158,14 @@ function Preview({ search, query, condition, threshold, hold }: PreviewProps) {
     [data, condition, threshold, hold],
   );
 
-  const last = Math.max(0, ...fired.map(({ start }) => start));
+  const last = fired.reduce((time, { end }) => Math.max(time, end), 0);
+  const ending =
+    last >= range.end
+      ? "and is firing at the end"
+      : `last until ${formatSecond(last, isUtc.value).slice(5, 16)}`;
   const period = `In the ${formatDuration(range.end - range.start).replace("1 day", "24 hours")} before ${formatSecond(range.end, isUtc.value).slice(0, 16)}`;
   const length = formatDuration(sum(fired, ({ start, end }) => end - start));
-  const outcome = `${fired.length === 1 ? "once" : plural(fired.length, "time")}, for ${length} in all, last at ${formatSecond(last, isUtc.value).slice(5, 16)}`;
+  const outcome = `${fired.length === 1 ? "once" : plural(fired.length, "time")}, for ${length} in all, ${ending}`;
   const sentence = `${period}, it would ${fired.length > 0 ? `have fired ${outcome}` : "not have fired"}.`;
   return (
     <div>

@@ -11,10 +11,9 @@ import { useResource } from "../state/resource";
 import { view } from "../state/view";
 import { sum } from "../sum";
 import { formatBytes, formatCount, formatDuration, formatSpan, plural } from "../time/format";
-import { durationText, millisOf } from "../time/range";
+import { durationText, metricStep, millisOf } from "../time/range";
 import { advise, funnel } from "./advice";
 import styles from "./Explain.module.css";
-import { metricStep } from "./series";
 
 /** A query over a month can have thousands. The slowest ones matter. */
 const LISTED_PIECES = 40;
@@ -52,7 +51,7 @@ export function Explain({ search, onClose }: { search: Search; onClose(): void }
       {pieces.data && (
         <>
           <p class={styles.advice}>{advise(reads, isMetric.value)}</p>
-          {reads.every(({ read }) => read) && <Funnel pieces={reads} />}
+          {reads.some(({ plan }) => plan?.chunks) && <Funnel pieces={reads} />}
           <Pieces pieces={pieces.data} />
         </>
       )}

@@ -32,9 +32,12 @@ export function Histogram({
   return (
     <section class={styles.histogram} aria-label="Lines over time" aria-busy={counts?.isLoading}>
       <div class={styles.legend}>
-        {data?.levels.slice(0, LISTED_LEVELS).map(({ level, total }) => (
-          <Level key={level} level={level} total={total} />
-        ))}
+        {data?.levels
+          .filter(({ level }) => level !== "")
+          .slice(0, LISTED_LEVELS)
+          .map(({ level, total }) => (
+            <Level key={level} level={level} total={total} />
+          ))}
       </div>
       <div class={styles.bars}>
         {counts?.error ? (
@@ -70,7 +73,7 @@ export function Histogram({
 }
 
 function Level({ level, total }: { level: string; total: number }) {
-  const name = shorten(level, 40) || "none";
+  const name = shorten(level, 40);
   return (
     <button
       type="button"
@@ -92,7 +95,7 @@ function Bars({ counts }: { counts: LevelCounts }) {
   const series = useMemo(
     () =>
       counts.levels.map(({ level, counts: values }) => ({
-        name: shorten(level, 40) || "none",
+        name: shorten(level, 40) || "lines",
         colour: `var(--bar-${toneOf(level)})`,
         values,
       })),

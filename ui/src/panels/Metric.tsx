@@ -18,9 +18,10 @@ import { useResource } from "../state/resource";
 import { adjust, view } from "../state/view";
 import { sum } from "../sum";
 import { formatDuration, formatSecond, plural } from "../time/format";
+import { metricStep } from "../time/range";
 import { NoResult } from "./Empty";
 import styles from "./Panels.module.css";
-import { formatValue, type Graph, metricStep, readGraph } from "./series";
+import { formatValue, type Graph, readGraph } from "./series";
 
 /** More cannot be told apart. The table below the chart lists all, and a click draws one. */
 const DRAWN_SERIES = 20;
@@ -52,7 +53,7 @@ export function Metric({ search }: { search: Search }) {
               ? `At ${formatSecond(range.end, isUtc.value)}`
               : `A point every ${formatDuration(metricStep(range))}`}
           </span>
-          {logQuery && <Link to={{ q: logQuery }}>Show the lines</Link>}
+          {logQuery && <Link to={{ q: logQuery }}>Show the log lines</Link>}
           <Button isSmall onClick={() => zoomOut(range)}>
             Zoom out
           </Button>

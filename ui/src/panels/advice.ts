@@ -36,6 +36,8 @@ export function advise(pieces: Piece[], isMetric: boolean): string {
     sum(pieces, ({ nanoseconds }) => nanoseconds?.[part]);
 
   if (reason("needles")) return `${reason("needles")}.`;
+  if (inRange === 0)
+    return "All lines of this range are still in memory, so the query reads nothing from storage.";
   if (read <= FEW_CHUNKS)
     return `This query is as fast as it gets: it reads ${plural(read, "stored chunk")}.`;
   if (time("queued") + time("waited") > time("fetched") + time("run")) {

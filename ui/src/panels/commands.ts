@@ -4,8 +4,7 @@ import { address } from "../api/http";
 import { isMetric, type Search } from "../explore/search";
 import { principal, tenant } from "../state/session";
 import { view } from "../state/view";
-import { durationText, isoTime } from "../time/range";
-import { metricStep } from "./series";
+import { durationText, isoTime, metricStep } from "../time/range";
 
 export function curlHeaders(): string[] {
   const headers = tenant.value ? [`-H ${shellQuote(`X-Scope-OrgID: ${tenant.value}`)}`] : [];

@@ -20,15 +20,25 @@ export interface LevelCounts {
   warnings: string[];
 }
 
-/** The server aligns steps to the clock. So the partial buckets at both ends get queries of their own. */
 export async function countLevels(caller: Caller, query: string, range: Range): Promise<LevelCounts> {
+  try {
+    return await countBy(["detected_level"], caller, query, range);
+  } catch (error) {
+    // One application that invents hundreds of levels must not take the histogram from everybody.
+    if (String(error).includes("number of series")) return countBy([], caller, query, range);
+    throw error;
+  }
+}
+
+/** The server aligns steps to the clock. So the partial buckets at both ends get queries of their own. */
+async function countBy(labels: string[], caller: Caller, query: string, range: Range): Promise<LevelCounts> {
   const step = stepFor(range, MAX_BUCKETS);
   const all = buckets(range, step);
   const whole = all.filter(({ start, end }) => end - start === step);
   // A window of LogQL has its end but not its start, unlike a range. That matters for times in whole seconds. With
   // steps of minutes it hardly does, and the offset would keep the server from using its ready counts.
   const offset = step < MINUTE ? " offset 1ns" : "";
-  const count = (length: number) => countQuery(countable(query), length, ["detected_level"], offset);
+  const count = (length: number) => countQuery(countable(query), length, labels, offset);
 
   const requests: Promise<Metrics>[] = [];
   const [first, last] = [whole[0], whole.at(-1)];
@@ -40,8 +50,8 @@ export async function countLevels(caller: Caller, query: string, range: Range): 
   const answers = await Promise.all(requests);
 
   const byLevel = new Map<string, number[]>();
-  for (const { labels, points } of answers.flatMap(({ series }) => series)) {
-    const level = labels.detected_level ?? "";
+  for (const { labels: found, points } of answers.flatMap(({ series }) => series)) {
+    const level = found.detected_level ?? "";
     const counts = byLevel.get(level);
     byLevel.set(
       level,

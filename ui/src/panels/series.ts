@@ -4,7 +4,7 @@ import type { Caller } from "../api/http";
 import { type Labels, type Metrics, readMetrics } from "../api/logs";
 import type { ChartSeries } from "../chart/draw";
 import { shorten } from "../lines/summary";
-import { type Range, stepFor } from "../time/range";
+import { metricStep, type Range } from "../time/range";
 
 /** Each is distinct from its neighbours, and visible on the light and the dark canvas. */
 const COLOURS = [
@@ -19,7 +19,6 @@ const COLOURS = [
   "#a47551",
   "#7d8a96",
 ];
-const MAX_POINTS = 240;
 
 export interface Graph extends Omit<Metrics, "series"> {
   range: Range;
@@ -27,10 +26,6 @@ export interface Graph extends Omit<Metrics, "series"> {
   buckets: Range[];
   /** The highest first. */
   series: ChartSeries[];
-}
-
-export function metricStep(range: Range): number {
-  return stepFor(range, MAX_POINTS);
 }
 
 export async function readGraph(

@@ -23,6 +23,8 @@ const CURES_BY_TEXT: [RegExp, string][] = [
     "Choose a shorter time range, or fewer services.",
   ],
   [/required matchers|less label matchers/, "Add the labels that it names to the selector."],
+  [/org ID|tenant ID/i, "Choose one tenant at the top of the page."],
+  [/cursor/, "The link to this line is damaged. Ask for it again, or close the details."],
   [/blocked by policy/, "An operator has blocked this query. Ask them, or write it differently."],
   [/unsupported in rule local store/, "This server reads its rules from files. Change the files instead."],
 ];

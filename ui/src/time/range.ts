@@ -82,6 +82,11 @@ export function stepFor(range: Range, count: number): number {
   return Math.ceil(least / DAY) * DAY;
 }
 
+/** About one point for every five pixels of a wide chart. */
+export function metricStep(range: Range): number {
+  return stepFor(range, 240);
+}
+
 /** Cuts a range at the multiples of `step`. The first and the last bucket can be shorter than the others. */
 export function buckets(range: Range, step: number): Range[] {
   const all = [];

@@ -221,7 +221,8 @@ fn access(walk: &mut Walk<'_>, _: &Step) -> Result<(), Failure> {
     expect_refusal(namespace, &[secret, "--set=monitoring.serviceMonitor=true"], "no entry monitor-key")?;
     expect_refusal(namespace, &[secret, ingress], "answers everybody")?;
     namespace.upgrade(&[secret, "--set=roles.ingester.replicas=4"])?;
-    let is_refused = client.flush().is_err_and(|failure| failure.to_string().contains(": 401"));
+    let is_refused =
+        client.lines(r#"{app="test"}"#).is_err_and(|failure| failure.to_string().contains(": 401"));
     ensure(is_refused, "a stranger does not get 401")?;
     namespace.helm(&["test", "larch"])?;
     expect_refusal(namespace, &["--set=access.secret="], "asks for credentials")?;
