@@ -111,6 +111,9 @@ impl Flags {
                 let text =
                     std::fs::read_to_string(name).map_err(|error| format!("cannot read {name}: {error}"))?;
                 let expands = self.value("config.expand-env").and_then(switch);
+                // Shells set this variable, but do not export it.
+                let text =
+                    if expands == Some(false) { text } else { text.replace("${HOSTNAME}", &self.hostname) };
                 settings::load(name, &text, expands, &self.environment)
                     .map_err(|problems| problems.to_string())?
             }
@@ -120,11 +123,13 @@ impl Flags {
         self.set_clients(&mut settings.clients)?;
         self.set_server(&mut settings)?;
         if let Some(directory) = self.state_directory().map(Path::new) {
-            settings.positions.filename = directory.join("positions.yaml");
+            let replaced =
+                std::mem::replace(&mut settings.positions.filename, directory.join("positions.yaml"));
+            settings.positions.replaced = self.value("config.file").map(|_| replaced);
             settings.wal.dir = PathBuf::new();
         }
         if let Some(file) = self.value("positions.file") {
-            settings.positions.filename = file.into();
+            (settings.positions.filename, settings.positions.replaced) = (file.into(), None);
         }
         Ok(settings)
     }
@@ -308,6 +313,14 @@ mod tests {
         assert_eq!(format!("{:?}", client.external_labels), r#"{"a": "1", "b": "3"}"#);
         assert_eq!(settings.ledger_directory(), Path::new("/s/positions.ledger"));
         assert_eq!((&*settings.server.http_listen_address, settings.server.http_listen_port), ("::", 1));
+    }
+
+    #[test]
+    fn the_name_of_the_machine_needs_no_variable() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "clients: [{url: 'http://a', tenant_id: '${HOSTNAME}'}]").unwrap();
+        let settings = settings(&format!("a.log --config.file={}", file.path().display()), &[]).unwrap();
+        assert_eq!(settings.clients[0].tenant_id, "shed");
     }
 
     #[test]

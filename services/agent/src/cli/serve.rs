@@ -1,6 +1,6 @@
 //! The life of the process: start, reloads and stop.
 
-use std::io::Write;
+use std::io::{ErrorKind, Write};
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -99,6 +99,7 @@ async fn start(flags: &Flags, settings: &Settings, shared: &Shared) -> Result<Ag
     })?;
     let control = Arc::new(Control::default());
     let woken = Arc::clone(&control);
+    let inspector = is_dry_run.then(|| printer(&shared.scope, &control));
     let outside = Outside {
         control,
         disk: Arc::new(OsDisk::new(move || woken.notify_event())),
@@ -106,7 +107,7 @@ async fn start(flags: &Flags, settings: &Settings, shared: &Shared) -> Result<Ag
         keeps_positions: flags.keeps_state(),
         transports,
         forwarder: Forwarder::new(endpoints),
-        inspector: is_dry_run.then(|| printer(&shared.scope)),
+        inspector,
     };
     let agent = Agent::start(settings, shared, outside).await?;
     let has_only_files = settings.scrape_configs.iter().all(|job| job.sources.is_empty());
@@ -173,12 +174,12 @@ fn endpoints(settings: &Settings, shared: &Shared) -> Result<Vec<Arc<Endpoint>>,
 }
 
 /// Prints the lines of a dry run. It ends when nobody reads them, as in `| head`.
-fn printer(scope: &Scope) -> Inspector {
-    let scope = scope.clone();
-    Arc::new(move |text| {
-        if let Err(error) = writeln!(std::io::stdout(), "{text}") {
-            scope.fail("dry-run", error.to_string());
-        }
+fn printer(scope: &Scope, control: &Arc<Control>) -> Inspector {
+    let (scope, control) = (scope.clone(), Arc::clone(control));
+    Arc::new(move |text| match writeln!(std::io::stdout(), "{text}") {
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => control.enter(Phase::Stopping),
+        Err(error) => scope.fail("dry-run", error.to_string()),
+        Ok(()) => {}
     })
 }
 

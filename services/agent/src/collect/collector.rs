@@ -105,7 +105,7 @@ struct LastTimes {
 
 impl Collector {
     /// Continues the tracks of the book. Blocks while it imports positions.
-    pub(crate) fn new(setup: Setup, book: Book) -> Result<Self, String> {
+    pub(crate) fn new(setup: Setup, mut book: Book) -> Result<Self, String> {
         let Setup { env, disk, board, metrics, limits, inspector, .. } = setup;
         let moment = Moment { now: env.clock.monotonic(), time: env.clock.now() };
         let mut outlets = Vec::new();
@@ -144,7 +144,7 @@ impl Collector {
             intervals: setup.intervals,
             positions: setup.positions,
             written_positions: String::new(),
-            imports: book.imports,
+            imports: std::mem::take(&mut book.imports),
             next_id: book.pages.last_key_value().map_or(0, |(id, _)| id + 1),
             since: book.since.map_or(moment.time, Timestamp::from_nanos),
             is_dry_run: inspector.is_some(),
@@ -162,17 +162,7 @@ impl Collector {
                 commit: now,
             },
         };
-        book.pages.into_values().for_each(|page| collector.restore(page, moment));
-        if moment.time.since(Timestamp::from_nanos(collector.imports.time)) > IMPORT_LIFETIME {
-            collector.imports = Imports::default();
-        }
-        // A job or client with a new name continues where the old one stopped, as in Promtail.
-        if let Some(settings) =
-            collector.positions.as_ref().filter(|_| book.since.is_none() || !collector.removed.is_empty())
-        {
-            collector.imports.time = moment.time.nanos();
-            positions::import(settings, &*disk, &mut collector.imports)?;
-        }
+        collector.resume(book, &*disk, moment)?;
         Ok(collector)
     }
 
@@ -204,6 +194,9 @@ impl Collector {
             || self.files.tracks.iter().all(FileTrack::is_caught_up) && self.feeds.is_caught_up();
         if phase == Phase::Draining && !has_read && !self.needs_scan && is_caught_up() {
             self.is_drained = true;
+            if self.files.matches_nothing() {
+                warn!("no file matches, so nothing is read: check the paths");
+            }
             let Self { files, feeds, outlets, .. } = self;
             flows(files, feeds)
                 .for_each(|(flow, client)| flow.flush(true, moment.time, &mut outlets[client]));
@@ -276,6 +269,27 @@ impl Collector {
     pub(super) fn finish(&mut self) {
         self.maintain(self.moment());
         self.write_positions();
+    }
+
+    /// Restores the tracks of the book. The positions file stands in for those that it lacks.
+    fn resume(&mut self, mut book: Book, disk: &dyn Disk, moment: Moment) -> Result<(), String> {
+        if moment.time.since(Timestamp::from_nanos(self.imports.time)) > IMPORT_LIFETIME {
+            self.imports = Imports::default();
+        }
+        if let Some(settings) = self.positions.as_ref().filter(|_| book.is_damaged) {
+            positions::repair(settings, disk, &mut book)?;
+            self.imports.time = moment.time.nanos();
+            positions::import(settings, disk, &mut self.imports)?;
+        }
+        book.pages.into_values().for_each(|page| self.restore(page, moment));
+        let Some(settings) = &self.positions else { return Ok(()) };
+        // A job or client with a new name continues where the old one stopped, as in Promtail.
+        if book.since.is_none() || !self.removed.is_empty() {
+            self.imports.time = moment.time.nanos();
+            let import = if book.since.is_none() { positions::import_first } else { positions::import };
+            import(settings, disk, &mut self.imports)?;
+        }
+        Ok(())
     }
 
     fn restore(&mut self, page: Page, moment: Moment) {

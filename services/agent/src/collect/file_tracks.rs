@@ -129,6 +129,12 @@ impl FileTracks {
         disk.watch(listings.directories);
     }
 
+    /// Whether there are patterns, but no files for them.
+    pub(super) fn matches_nothing(&self) -> bool {
+        self.targets.values().any(|targets| targets.count() > 0)
+            && self.tracks.iter().all(|track| track.tail.is_empty() && !track.tail.needs_search())
+    }
+
     /// Lets each track read one block, as far as a turn goes. Returns whether any did.
     pub(super) fn read(&mut self, moment: Moment, ends_lines: bool, outlets: &mut [Outlet]) -> bool {
         let mut order: Vec<&mut FileTrack> = self.tracks.iter_mut().collect();

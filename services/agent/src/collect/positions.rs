@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use tracing::warn;
 
 use crate::files::{Disk, import_position};
-use crate::ledger::Imports;
+use crate::ledger::{Book, Imports};
 
 /// The block `positions`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -25,6 +25,9 @@ pub(crate) struct PositionSettings {
     pub(crate) filename: PathBuf,
     pub(crate) sync_period: Span,
     pub(crate) ignore_invalid_yaml: bool,
+    /// The file of the configuration, if `--state-dir` has replaced it. The first start imports it.
+    #[serde(skip)]
+    pub(crate) replaced: Option<PathBuf>,
 }
 
 impl Default for PositionSettings {
@@ -33,6 +36,7 @@ impl Default for PositionSettings {
             filename: "/var/log/positions.yaml".into(),
             sync_period: Span::from_secs(10),
             ignore_invalid_yaml: false,
+            replaced: None,
         }
     }
 }
@@ -42,6 +46,37 @@ impl Section for PositionSettings {
         ensure(self.filename.file_name().is_some(), "filename", "must name a file")?;
         ensure(self.sync_period > Span::ZERO, "sync_period", "must be above 0, such as 10s")
     }
+}
+
+/// Adds the positions from which a new ledger starts.
+pub(super) fn import_first(
+    settings: &PositionSettings,
+    disk: &dyn Disk,
+    imports: &mut Imports,
+) -> Result<(), String> {
+    let replaced = settings.replaced.as_ref().filter(|_| matches!(disk.stat(&settings.filename), Ok(None)));
+    let filename = replaced.unwrap_or(&settings.filename).clone();
+    import(&PositionSettings { filename, ..settings.clone() }, disk, imports)
+}
+
+/// Moves the files of a damaged book forward to their positions. It may lack their last records.
+pub(super) fn repair(settings: &PositionSettings, disk: &dyn Disk, book: &mut Book) -> Result<(), String> {
+    let Ok(Some(written)) = disk.stat(&settings.filename) else { return Ok(()) };
+    let mut imports = Imports::default();
+    import(settings, disk, &mut imports)?;
+    for page in book.pages.values_mut() {
+        let (Some(key), Some(place)) = (&page.key, &mut page.place) else { continue };
+        let Some(position) = imports.files.get(&*String::from_utf8_lossy(&key.name)) else { continue };
+        for file in &mut place.files {
+            let is_same = (file.mark.inode, file.mark.first_line) == (position.inode, position.first_line);
+            // An older position may belong to an earlier file at the path.
+            if is_same && file.mark.modified <= written.modified && file.mark.offset < position.offset {
+                (file.mark.offset, file.mark.tail_hash) = (position.offset, position.tail_hash);
+                (file.size, file.is_inside_line) = (file.size.max(position.offset), false);
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Adds the entries of the file, if it exists.

@@ -14,7 +14,7 @@ use larch_telemetry::Registry;
 use larch_types::with_causes;
 use larch_wal::{Dir, Log, LogMetrics, LogSettings, OpenError, Outcomes, Position, Recovery};
 use prost::Message;
-use tracing::warn;
+use tracing::{Dispatch, dispatcher, warn};
 
 pub(crate) use records::{
     Block, Checkpoint, FileState, Finished, Flush, Imports, Input, Mark, Page, Pairs, Place, Prefix, Record,
@@ -34,6 +34,8 @@ pub(crate) struct Book {
     pub(crate) imports: Imports,
     /// See [`Record::since`]. `None` if the ledger is new.
     pub(crate) since: Option<i64>,
+    /// Whether records are missing.
+    pub(crate) is_damaged: bool,
 }
 
 pub(crate) struct Ledger {
@@ -71,16 +73,21 @@ impl Ledger {
             _ => with_causes(&error),
         })?;
         let mut book = Book::default();
-        let replayed = recovery.replay(|position, bytes| {
+        let visit = |_: Position, bytes: &[u8]| {
             match Record::decode(bytes) {
                 Ok(record) => book.apply(record),
-                Err(error) => {
-                    warn!(%position, %error, "skipped a record of the ledger; lines may be lost or sent twice")
-                }
+                Err(_) => book.is_damaged = true,
             }
             Ok::<(), Infallible>(())
-        });
-        replayed.map_err(|error| with_causes(&error))?;
+        };
+        // The log's own messages describe what damage means to an ingester.
+        let replayed = dispatcher::with_default(&Dispatch::none(), || recovery.replay(visit));
+        book.is_damaged |= replayed.map_err(|error| with_causes(&error))?.corruptions > 0;
+        if book.is_damaged {
+            warn!(
+                "the ledger is damaged, so the positions file fills its gaps, and some lines may be lost or sent twice: check the disk of the state directory"
+            );
+        }
         // The first records of these tracks were freed, and so were their removals.
         book.pages.retain(|_, page| page.key.is_some());
         let (log, outcomes) = recovery.start(scope);

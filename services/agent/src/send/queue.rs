@@ -11,7 +11,7 @@ use super::chunk::Chunk;
 use super::verdict::Verdict;
 
 /// No burst size is smaller. Halving further would only slow down the recovery.
-const MIN_LIMITED_BYTES: usize = 1 << 10;
+pub(super) const MIN_LIMITED_BYTES: usize = 1 << 10;
 
 pub(super) struct TenantQueue {
     streams: BTreeMap<u128, StreamQueue>,

@@ -16,7 +16,7 @@ use tracing::{info, warn};
 
 use super::chunk::{Chunk, write_stream};
 use super::endpoint::Transport;
-use super::queue::{Batch, Retry, TenantQueue};
+use super::queue::{Batch, MIN_LIMITED_BYTES, Retry, TenantQueue};
 use super::settings::ClientSettings;
 use super::verdict::{Verdict, describe, refused_rows};
 use crate::connection::Url;
@@ -24,6 +24,9 @@ use crate::metrics::ClientMetrics;
 
 /// Each kind of refusal is logged this often.
 const WARNING_PERIOD: Duration = Duration::from_secs(60);
+
+/// A single line that a rate limit has refused this often is probably above its burst size.
+const FAILURES_OF_LARGE_LINE: u32 = 2;
 
 /// The collector's end of a client. It bounds the bytes that it hands over.
 pub(crate) struct Outbox {
@@ -48,7 +51,7 @@ pub(crate) struct Sender {
     max_streams: usize,
     tenants: BTreeMap<String, TenantQueue>,
     last_tenant: String,
-    /// By status.
+    /// By status, or another kind.
     warnings: BTreeMap<String, Throttle>,
     /// The uncompressed push, kept for its memory.
     encoded: Vec<u8>,
@@ -191,6 +194,7 @@ impl Sender {
         } else {
             self.warn(&tenant, status, verdict, &answer);
         }
+        self.warn_of_large_line(&tenant, &queue, &batch, verdict);
         self.react(&tenant, &mut queue, batch, verdict, &answer);
 
         if queue.stream_count() > 0 {
@@ -291,6 +295,33 @@ impl Sender {
                 warn!(host, tenant, error, suppressed, "the server refused lines; they are dropped");
             }
             _ => warn!(host, tenant, error, suppressed, "a push failed"),
+        }
+    }
+
+    /// The answer names the rate but not the burst size, so it never proves that the line cannot pass.
+    fn warn_of_large_line(&mut self, tenant: &str, queue: &TenantQueue, batch: &Batch, verdict: Verdict) {
+        let (retry, limit) = match verdict {
+            Verdict::RateLimited => (queue.retry, "ingestion_burst_size_mb"),
+            Verdict::StreamLimited => {
+                (queue.retry_of_stream(batch).unwrap_or_default(), "per_stream_rate_limit_burst")
+            }
+            _ => return,
+        };
+        let is_stuck =
+            batch.rows == 1 && batch.bytes > MIN_LIMITED_BYTES && retry.failures >= FAILURES_OF_LARGE_LINE;
+        let Some(part) = batch.parts.first().filter(|_| is_stuck) else { return };
+        let throttle =
+            self.warnings.entry(limit.to_owned()).or_insert_with(|| Throttle::new(1, WARNING_PERIOD));
+        if let Some(suppressed) = throttle.admit(self.env.clock.monotonic()) {
+            let (host, stream, bytes) = (self.outbox.host.as_str(), part.labels.as_str(), batch.bytes);
+            warn!(
+                host,
+                tenant,
+                stream,
+                bytes,
+                suppressed,
+                "a limit keeps refusing one line, which holds up its stream: raise the server's {limit} above its size, or drop it with the agent's limits_config.max_line_size"
+            );
         }
     }
 

@@ -5,6 +5,7 @@ mod delivery;
 mod disk;
 mod rotations;
 mod server;
+mod twins;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

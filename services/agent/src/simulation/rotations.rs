@@ -13,7 +13,7 @@ fn header() -> [String; 1] {
 }
 
 /// The agent is down for long enough that its files are closed.
-async fn go_down(scene: &mut Scene) {
+pub(super) async fn go_down(scene: &mut Scene) {
     scene.kill();
     scene.wait(15_000).await;
 }

@@ -1,5 +1,6 @@
 //! The positions file: the way from Promtail, and the way on without a ledger.
 
+use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::Path;
 
@@ -22,11 +23,19 @@ fn prepare(folder: &Path, pattern: &str, more: &str, positions: &[(&str, u64)]) 
 
 /// Sends all files to a new server, and returns its lines.
 async fn send(folder: &Path) -> Vec<String> {
-    let recorder = Recorder::start().await;
+    send_to(&Recorder::start().await, folder).await.lines().map(line_of).collect()
+}
+
+fn line_of(row: &str) -> String {
+    row.rsplit('"').nth(1).unwrap().to_owned()
+}
+
+/// Returns all rows that the server has.
+async fn send_to(recorder: &Recorder, folder: &Path) -> String {
     let url = format!("http://{}", recorder.address);
     let output = agent(folder).args(["-config.file=agent.yaml", "--once", "--url", &url]).output().unwrap();
     assert!(output.status.success(), "{output:?}");
-    recorder.rows(0, folder).await.lines().map(|row| row.rsplit('"').nth(1).unwrap().to_owned()).collect()
+    recorder.rows(0, folder).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -70,4 +79,48 @@ async fn a_failed_start_keeps_the_positions() {
     let output = agent(folder).arg("-config.file=failing.yaml").output().unwrap();
     assert!(String::from_utf8_lossy(&output.stderr).contains("job app:"), "{output:?}");
     assert_eq!(send(folder).await, ["b"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_state_directory_starts_from_the_positions_of_the_configuration() {
+    let temporary = tempfile::tempdir().unwrap();
+    let folder = temporary.path();
+    write(folder, "logs/app.log", "a\nb\n");
+    prepare(folder, "*.log", "positions: {filename: promtail.yaml}", &[("app.log", 2)]);
+    std::fs::rename(folder.join("state/positions.yaml"), folder.join("promtail.yaml")).unwrap();
+    assert_eq!(send(folder).await, ["b"]);
+
+    std::fs::remove_dir_all(folder.join("state/positions.ledger")).unwrap();
+    write(folder, "logs/app.log", "a\nb\nc\n");
+    assert_eq!(send(folder).await, ["c"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_positions_fill_the_gaps_of_a_damaged_ledger() {
+    for is_cut in [false, true] {
+        let temporary = tempfile::tempdir().unwrap();
+        let folder = temporary.path();
+        write(folder, "logs/app.log", "a\nb\n");
+        prepare(folder, "*.log", "", &[]);
+        let recorder = Recorder::start().await;
+        send_to(&recorder, folder).await;
+
+        let files = std::fs::read_dir(folder.join("state/positions.ledger")).unwrap();
+        let paths = files.map(|entry| entry.unwrap().path());
+        let log = paths.filter(|path| path.extension().is_some_and(|end| end == "wal")).max().unwrap();
+        let mut bytes = std::fs::read(&log).unwrap();
+        let middle = bytes.len() / 2;
+        if is_cut {
+            bytes.truncate(middle);
+        } else {
+            bytes[middle] ^= 0xff;
+        }
+        std::fs::write(log, bytes).unwrap();
+        write(folder, "logs/app.log", "a\nb\nc\n");
+        // A step that has lost its checkpoint gives the same rows again, which Larch merges.
+        let rows = send_to(&recorder, folder).await;
+        let mut lines: Vec<_> = rows.lines().collect::<BTreeSet<_>>().into_iter().map(line_of).collect();
+        lines.sort();
+        assert_eq!(lines, ["a", "b", "c"], "{rows}");
+    }
 }

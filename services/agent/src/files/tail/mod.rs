@@ -30,6 +30,10 @@ const LINGER_ALONE: Duration = Duration::from_secs(300);
 const MAX_FINISHED: usize = 1024;
 const RECENT_FINISHED: usize = 16;
 
+/// A file of this size may have nothing but a header, which its writer repeats after a truncation. Ample for the names
+/// of columns or a banner.
+const MAX_HEADER_BYTES: u64 = 4096;
+
 pub(crate) struct Surroundings<'a> {
     pub(crate) disk: &'a dyn Disk,
     pub(crate) format: &'a Format,
@@ -192,8 +196,11 @@ impl Tail {
                 if live.stat.identity == stat.identity && live.state.mark.head.length > 0 =>
             {
                 has_changed = true;
-                self.needs_search |=
-                    around.format.compression.is_some() || !live.observe(stat, around.format, around.now)?;
+                // Only the rotated files tell whether it was truncated, and got the same bytes again.
+                let may_repeat = live.stat.size <= MAX_HEADER_BYTES || live.stat.size == stat.size;
+                self.needs_search |= may_repeat
+                    || around.format.compression.is_some()
+                    || !live.observe(stat, around.format, around.now)?;
             }
             (None, None) => {}
             (None, Some(stat)) if !is_ours => {
@@ -334,11 +341,14 @@ impl Tail {
     }
 
     fn remember(&mut self, mark: Mark) {
-        self.finished.retain(|known| {
-            (known.head, known.offset, known.tail_hash) != (mark.head, mark.offset, mark.tail_hash)
-        });
+        self.forget(mark);
         self.finished.push(mark);
         self.finished.drain(..self.finished.len().saturating_sub(MAX_FINISHED));
+        self.has_new_finished = true;
+    }
+
+    fn forget(&mut self, mark: Mark) {
+        self.finished.retain(|known| *known != mark);
         self.has_new_finished = true;
     }
 

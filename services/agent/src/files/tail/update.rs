@@ -56,11 +56,14 @@ impl Tail {
         let at_path = view.live.as_ref().map(|live| live.stat.identity);
         let mut index = 0;
         while let Some(file) = self.files.get_mut(index) {
+            if file.content.is_some() && view.shows_truncation(&file.state) {
+                file.content = None;
+            }
             let found = match &file.content {
                 Some(_) => view.live.take_if(|live| live.stat.identity == file.stat.identity),
                 // Nothing identifies a file that was empty. If it has lines now, it counts as a new one.
                 None if file.state.mark.head.length == 0 => None,
-                None => view.take_match(&file.state, &self.finished),
+                None => view.take_match(&file.state),
             };
             let (was_live, unread) = (file.is_live, file.unread_bytes());
             if let Some(candidate) = found {
@@ -86,32 +89,37 @@ impl Tail {
     }
 
     /// Adds the unknown files.
-    fn adopt(&mut self, view: View, search: &Search<'_>, around: &Surroundings<'_>) -> io::Result<()> {
+    fn adopt(&mut self, mut view: View, search: &Search<'_>, around: &Surroundings<'_>) -> io::Result<()> {
+        if let Some(newest) = view.others.iter().rposition(|other| other.is_copy && other.known.is_none()) {
+            view.others.remove(newest);
+        }
         for mut other in view.others {
-            let is_open =
-                |file: &mut TrackedFile| file.content.as_mut().is_some_and(|open| other.repeats(open));
-            if self.files.iter_mut().any(is_open) || other.is_copy {
-                continue;
-            }
             let Some(size) = other.size() else { continue };
-            let inode = other.stat.identity.inode;
-            match other.finished_as(&self.finished) {
-                Some(known) if known.offset >= size => self.remember(other.mark_at(size)?),
-                Some(known) if known.inode == inode || search.is_new(&other) => {
-                    self.add(other, known.offset, around)?
+            let known = other.known;
+            match known {
+                Some(known) if other.is_finished() => {
+                    let mark = other.mark_at(size)?;
+                    self.forget(known);
+                    self.remember(mark);
+                }
+                Some(known) if other.has_inode_of(&known) || (search.is_new(&other) && !other.is_copy) => {
+                    self.add(other, known.offset, around)?;
+                    self.forget(known);
                 }
                 None if size > 0 && search.is_new(&other) => self.add(other, 0, around)?,
                 _ => {}
             }
         }
         if let Some(mut live) = view.live.filter(|live| !around.claims.contains(live.stat.identity)) {
-            let inode = live.stat.identity.inode;
-            let returned = live.finished_as(&self.finished).filter(|known| known.inode == inode);
+            let (inode, returned) = (live.stat.identity.inode, live.known);
             let (offset, lines) = match self.import.take().filter(|import| import.inode == inode) {
                 Some(import) => imported_start(&import, &mut live, around.format)?,
                 None => (returned.map_or(0, |known| known.offset), 0),
             };
             self.add(live, offset, around)?;
+            if let Some(known) = returned {
+                self.forget(known);
+            }
             if let Some(live) = self.files.last_mut() {
                 (live.is_live, live.state.lines) = (true, lines);
             }
