@@ -65,7 +65,7 @@ test("a restricted key sees only its streams and pages, until it is revoked", as
   const key = await clipboard(admin);
   await admin.keyboard.press("Escape");
 
-  await page.goto(`${server.url}/`);
+  await page.goto(server.url);
   await signIn(page, key);
   await expect(rows(page)).toHaveText([/a line for developers/]);
   await expect(page.getByRole("navigation").getByRole("link")).toHaveText(["Explore", "Patterns"]);
