@@ -17,7 +17,8 @@ export const REFRESH_INTERVAL = 5 * SECOND;
 
 export function Page({ isLoading, children }: { isLoading?: boolean } & Children) {
   return (
-    <div class={styles.scroller} aria-busy={isLoading}>
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll a page without buttons
+    <div class={styles.scroller} aria-busy={isLoading} tabIndex={0}>
       <div class={styles.page}>{children}</div>
     </div>
   );

@@ -190,7 +190,8 @@ ingester: {lifecycler: {min_ready_duration: 1h}}
 ";
     let mut larch = ServerProcess::start(with_config(binary(), folder.path(), configuration));
     larch.wait_for_line("msg=started");
-    let ready = larch.get("/ready");
+    // Until the first answer of the object store, that is the reason.
+    let ready = larch.get_until("/ready", |answer| !answer.body.contains("has not responded yet"));
     let reason = "Ingester not ready: waiting for 1h after being ready\n";
     assert_eq!((ready.status, ready.body.as_str()), (503, reason));
     larch.stop();
