@@ -2147,6 +2147,15 @@ spec:
       for: 10m
       labels:
         severity: warning
+    - alert: LarchUsageNotStored
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/processes.md#larchusagenotstored
+        summary: A process cannot store its usage, so bills are too low
+      expr: sum by (cluster, namespace, pod, instance) (increase(larch_usage_write_failures_total[5m]))
+        > 0
+      for: 15m
+      labels:
+        severity: warning
   - name: larch-access
     rules:
     - alert: LarchReloadFailed
