@@ -189,6 +189,7 @@ async fn routing_as_clients_of_loki_expect() {
     let prefix = ServerSettings { http_path_prefix: "/loki".to_owned(), ..ServerSettings::default() };
     let server = start(prefix, Router::new()).await;
     assert_eq!(fetch(server.address, "/loki/ready").await.body, "ready\n");
+    assert_eq!(fetch(server.address, "/loki/").await.header("location"), Some("/loki"));
     assert_eq!(fetch(server.address, "/ready").await.status(), 404);
 }
 

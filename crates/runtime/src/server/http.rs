@@ -7,9 +7,9 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
-use axum::response::Response;
-use http::StatusCode;
+use axum::response::{IntoResponse, Response};
 use http::header::LOCATION;
+use http::{StatusCode, Uri};
 use larch_types::Span;
 
 use crate::server::answers::{method_not_allowed, not_found, plain};
@@ -84,7 +84,9 @@ pub(super) fn router(
     router = router.fallback(async || not_found()).method_not_allowed_fallback(async || method_not_allowed());
     let prefix = settings.http_path_prefix.trim_end_matches('/');
     if !prefix.is_empty() {
-        router = Router::new().nest(prefix, router).fallback(async || not_found());
+        let home = prefix.to_owned();
+        let outside = move |uri: Uri| std::future::ready(answer_outside(&home, &uri));
+        router = Router::new().nest(prefix, router).fallback(outside);
     }
     let router = router
         .layer(from_fn(redirect))
@@ -92,6 +94,14 @@ pub(super) fn router(
         .layer(from_fn(read_leftover))
         .layer(from_fn_with_state(observer, observe));
     guarded(router, routes.front.as_ref())
+}
+
+/// The home page is at the prefix itself, but people type a slash after it.
+fn answer_outside(prefix: &str, uri: &Uri) -> Response {
+    if uri.path().strip_suffix('/') != Some(prefix) {
+        return not_found();
+    }
+    (StatusCode::FOUND, [(LOCATION, prefix)]).into_response()
 }
 
 /// Sends clients from paths such as `//ready` to the ones that are meant.
