@@ -1,6 +1,6 @@
-// The results of a log query. Rows load first, then the histogram, then the values of open fields.
+// The results of a log query. Rows load first, then the histogram and the values of open fields together.
 
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { ApiError } from "../api/http";
 import type { Row } from "../api/logs";
 import { loadTheRest, panels } from "../later";
@@ -38,7 +38,7 @@ export function Logs({ search }: { search: Search }) {
   useFailureReport(search.query, list.error);
   useShortcuts({ c: () => togglePanel("compare") });
   useEffect(() => setShowsFields(false), [search]);
-  useEffect(() => {
+  useLayoutEffect(() => {
     if (!list.isLoading) void loadTheRest();
   }, [list.isLoading]);
 
@@ -60,7 +60,7 @@ export function Logs({ search }: { search: Search }) {
             key={hasFailed}
             search={search}
             sample={list.first?.rows}
-            waits={waits || counts.isLoading}
+            waits={waits}
             onClose={() => setShowsFields(false)}
           />
         )}

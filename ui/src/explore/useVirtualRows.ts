@@ -7,7 +7,7 @@ import type { Row } from "../api/logs";
 
 export const ROW_HEIGHT = 24;
 /** Rows above and below the screen. They hide the drawing during a fast scroll, and the browser's search finds them. */
-const OVERSCAN = 20;
+const OVERSCAN = 10;
 
 const keys = new WeakMap<Row, number>();
 let lastKey = 0;
@@ -24,6 +24,8 @@ export function useVirtualRows(list: RefObject<HTMLDivElement | null>, rows: Row
   const options = {
     count: rows.length,
     overscan: OVERSCAN,
+    // With a guess at its size, the list has rows before it is measured.
+    initialRect: { width: innerWidth, height: innerHeight / 2 },
     getScrollElement: () => list.current,
     getItemKey: useCallback((index: number) => keyOf(rows[index]), [rows]),
     estimateSize: () => (wraps ? 2 * ROW_HEIGHT : ROW_HEIGHT),

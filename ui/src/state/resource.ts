@@ -1,6 +1,6 @@
 // Results of requests, as hooks. Outdated requests are cancelled, and failed ones run again when the server returns.
 
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { type Caller, isOnline } from "../api/http";
 import { tenant } from "./session";
 
@@ -31,7 +31,8 @@ export function useResource<T>(
   const reload = () => setAttempt((count) => count + 1);
   const finished = useRef("");
 
-  useEffect(() => {
+  // An ordinary effect would wait for the next frame, and the server can work while that is drawn.
+  useLayoutEffect(() => {
     const request = `${attempt} ${key}`;
     if (waits || finished.current === request) return;
     const controller = new AbortController();
