@@ -14,7 +14,7 @@ const STAGE_NAMES: &str = "cri, decolorize, docker, drop, json, labelallow, labe
     metrics, multiline, output, pack, regex, replace, sampling, static_labels, structured_metadata, template, tenant, \
     timestamp";
 
-/// What a pipeline needs besides its stages.
+/// The settings of a pipeline, apart from its stages.
 #[derive(Debug, Clone, Copy)]
 pub struct Options<'a> {
     /// Removes the framing of CRI and Docker from lines that have it, unless a `cri` or `docker` stage does.

@@ -1,4 +1,4 @@
-//! What the agent tells its operator.
+//! The agent's messages to its operator.
 
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;

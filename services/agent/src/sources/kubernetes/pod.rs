@@ -109,7 +109,7 @@ impl Pod {
     fn folder_name(&self) -> String {
         let meta = &self.metadata;
         let hash = meta.annotations.as_ref().and_then(|all| all.get("kubernetes.io/config.mirror"));
-        // Whoever creates a pod can set the annotation, and must not turn the path into a pattern.
+        // A pod's author can set the annotation, so it must not turn the path into a pattern.
         let hash = hash.filter(|hash| hash.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-'));
         let parts = [meta.namespace.as_ref(), meta.name.as_ref(), hash.or(meta.uid.as_ref())];
         parts.map(|part| part.map_or("", String::as_str)).join("_")
