@@ -4,7 +4,7 @@ use std::error::Error;
 
 const ROOT: &str = "../../proto";
 
-const FILES: [&str; 8] = [
+const FILES: [&str; 10] = [
     "larch/types/v1/types.proto",
     "larch/ingest/v1/ingest.proto",
     "larch/ingest/v1/replica.proto",
@@ -13,6 +13,8 @@ const FILES: [&str; 8] = [
     "larch/plan/v1/plan.proto",
     "larch/query/v1/query.proto",
     "larch/rules/v1/rules.proto",
+    "larch/sql/v1/engine.proto",
+    "larch/sql/v1/table.proto",
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {

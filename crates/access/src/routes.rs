@@ -131,6 +131,7 @@ const READ_ROUTES: [&str; 28] = [
     "/larch/api/v1/fields",
     "/larch/api/v1/rows",
     "/larch/api/v1/context",
+    "/larch/api/v1/sql",
     "/larch/api/v1/usage",
     "/larch/api/v1/usage/queries",
     "/api/prom/query",

@@ -35,7 +35,7 @@ pub use answer::{
     DetectedField, DetectedLabel, ExplainedPiece, JsonBody, LogRows, PageRow, RowContext, Statistics,
     TopField, TopFields, TopValue, Volume, byte_text, detected_fields, detected_labels, detected_values,
     drilldown_limits, explains, format_answer, index_statistics, legacy_list, legacy_logs, logs, metric,
-    name_list, patterns, row_context, row_page, series, shards, top_fields, volumes,
+    name_list, patterns, row_context, row_page, series, shards, sql_table, top_fields, volumes,
 };
 pub use authority::{Authority, Denial, OpenAuthority, SharedAuthority};
 pub use fuzz::fuzz_requests;
@@ -43,7 +43,7 @@ pub use policy::{ALERT_HISTORY, INTERNAL_LABELS, hide_limits};
 pub use request::{
     Aggregation, Bounds, ContextRequest, DetectedFieldsRequest, EncodingFlags, FieldsRequest, Form,
     InstantRequest, InvalidDuration, InvalidForm, InvalidNumber, ParamError, PatternsRequest, QueryTags,
-    RangeRequest, RowsRequest, SelectorRequest, SeriesRequest, VolumeRequest,
+    RangeRequest, RowsRequest, SelectorRequest, SeriesRequest, SqlRequest, VolumeRequest,
 };
 pub use tail::{
     DroppedEntry, InvalidTail, MAX_TAIL_FRAME_ENTRIES, TailRequest, TailShape, fuzz_tail_request,

@@ -39,7 +39,6 @@ mod environment;
 mod expand;
 mod ignored;
 mod mask;
-mod nearest;
 mod node;
 mod old_keys;
 mod origin;

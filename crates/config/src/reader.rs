@@ -4,10 +4,10 @@ use std::fs::File;
 
 use figment::value::{Dict, Value as Typed};
 use larch_types::Section;
+use larch_types::nearest;
 use serde_json::Value as Json;
 
 use crate::mask::{mask_urls, may_be_secret, without_value};
-use crate::nearest::nearest;
 use crate::overlay::remove_replaced;
 use crate::schema::KeyLookup;
 use crate::section::AnySection;

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use larch_types::Section;
+use larch_types::nearest;
 use serde_json::Value as Json;
 
 use crate::ignored::IgnoredKey;
-use crate::nearest::nearest;
 use crate::section::AnySection;
 use crate::{FlagKind, IgnoredKeys};
 

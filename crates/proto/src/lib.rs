@@ -48,6 +48,7 @@ mod result;
 mod rows;
 mod rules;
 mod segments;
+pub mod sql;
 mod statistics;
 mod tail;
 mod text;
@@ -99,4 +100,5 @@ pub use text::Text;
 // Plain counters need no validation, so the generated types are used directly.
 pub use wire::overview::{MergeFailure, MergeRound, Merges, OverviewResponse, RefusedLines, Uploads};
 pub use wire::query::QueryStatistics;
+pub use wire::rules::SqlResponse;
 pub use wire::types::Estimate;

@@ -7,6 +7,7 @@ use larch_types::{NodeId, RequestId, Span, StreamShard, TenantId, Timestamp, Tra
 use crate::check::{list, missing, node_id, required, span, tenant, to_id, to_list, to_nanos, to_span};
 use crate::matching::{direction, policy, range, shard, to_direction, to_policy, to_shard};
 use crate::result::cache_key;
+use crate::sql::TableQuestion;
 use crate::{
     AccessPolicy, Direction, InvalidMessage, LabelsQuery, NeedleGroup, PageQuestion, PieceId, Selector, wire,
 };
@@ -32,7 +33,7 @@ pub struct PieceTenant {
     pub policy: AccessPolicy,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub enum Question {
     /// Entries of a log query.
     Logs {
@@ -44,6 +45,8 @@ pub enum Question {
         interval: Span,
     },
     Page(PageQuestion),
+    /// Rows or groups for an SQL statement.
+    Table(TableQuestion),
     /// Samples of a metric query at `start`, `start + step` and so on up to `end`, inclusive.
     Metric {
         query: String,
@@ -85,7 +88,7 @@ pub enum Question {
 }
 
 /// Unit of work: a question about one time range and one shard of the streams.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct Piece {
     pub id: PieceId,
     /// Never empty. If there are several, results have the tenant as a label.
@@ -179,6 +182,7 @@ impl From<Question> for wire::query::piece::Question {
                 interval_ns: to_span(interval),
             }),
             Question::Page(question) => Self::Page(question.into()),
+            Question::Table(question) => Self::Table(question),
             Question::Metric { query, start, end, step } => Self::Metric(wire::MetricQuestion {
                 query,
                 start_ns: start.nanos(),
@@ -255,6 +259,7 @@ impl TryFrom<wire::query::piece::Question> for Question {
         match question {
             Wire::Logs(question) => logs(question).map_err(|error| error.inside("logs")),
             Wire::Page(question) => required("page", Some(question)).map(Self::Page),
+            Wire::Table(question) => Ok(Self::Table(question)),
             Wire::Metric(question) => metric(question).map_err(|error| error.inside("metric")),
             Wire::Fields(question) => Ok(Self::Fields { query: question.query, names: question.names }),
             Wire::Labels(question) => labels(question).map_err(|error| error.inside("labels")),

@@ -5,6 +5,7 @@ use larch_types::{NodeId, TenantId, Timestamp};
 
 use crate::check::{id, list, missing, node_id, place, required, tenant, to_id, to_list};
 use crate::page::{places, to_places};
+use crate::sql::TableBatch;
 use crate::wire::query::QueryStatistics;
 use crate::wire::types::Estimate;
 use crate::{Failure, FieldBatch, InvalidMessage, Pair, PieceId, RowPlace, TextBatch, wire};
@@ -30,6 +31,7 @@ pub enum ResultPart {
     Entries(EntryBatch),
     Samples(Vec<SampleSeries>),
     Fields(FieldBatch),
+    Table(TableBatch),
     Texts(TextBatch),
     Stats(Estimate),
     Patterns(Vec<PatternSeries>),
@@ -149,6 +151,7 @@ impl From<ReportPart> for wire::query::ReportPart {
                 Wire::Samples(wire::query::SampleBatch { series: to_list(series) })
             }
             ReportPart::Result(ResultPart::Fields(batch)) => Wire::Fields(batch),
+            ReportPart::Result(ResultPart::Table(batch)) => Wire::Table(batch),
             ReportPart::Result(ResultPart::Texts(texts)) => Wire::Texts(texts.into()),
             ReportPart::Result(ResultPart::Stats(stats)) => Wire::Stats(stats),
             ReportPart::Result(ResultPart::Patterns(patterns)) => {
@@ -175,6 +178,7 @@ impl TryFrom<wire::query::ReportPart> for ReportPart {
             Wire::Entries(batch) => ResultPart::Entries(required("entries", Some(batch))?),
             Wire::Samples(batch) => ResultPart::Samples(list("samples.series", batch.series)?),
             Wire::Fields(batch) => ResultPart::Fields(batch),
+            Wire::Table(batch) => ResultPart::Table(batch),
             Wire::Texts(texts) => ResultPart::Texts(required("texts", Some(texts))?),
             Wire::Stats(stats) => ResultPart::Stats(stats),
             Wire::Patterns(batch) => ResultPart::Patterns(list("patterns.patterns", batch.patterns)?),

@@ -6,7 +6,7 @@ use larch_types::{TenantId, Timestamp};
 use crate::check::{list, tenant, to_list};
 use crate::{InvalidMessage, Pair, wire};
 
-/// A metric query at one time.
+/// A metric query or an SQL statement at one time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InstantRequest {
     pub query: String,

@@ -17,4 +17,5 @@ pub use generated::larch::overview::v1 as overview;
 pub use generated::larch::plan::v1 as plan;
 pub use generated::larch::query::v1 as query;
 pub use generated::larch::rules::v1 as rules;
+pub use generated::larch::sql::v1 as sql;
 pub use generated::larch::types::v1 as types;

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 
 use protox::prost_reflect::{DescriptorPool, FieldDescriptor, MessageDescriptor};
 
-const FILES: [&str; 8] = [
+const FILES: [&str; 10] = [
     "larch/types/v1/types.proto",
     "larch/ingest/v1/ingest.proto",
     "larch/ingest/v1/replica.proto",
@@ -23,6 +23,8 @@ const FILES: [&str; 8] = [
     "larch/plan/v1/plan.proto",
     "larch/query/v1/query.proto",
     "larch/rules/v1/rules.proto",
+    "larch/sql/v1/engine.proto",
+    "larch/sql/v1/table.proto",
 ];
 
 const RETIRED: &str = " (retired)";

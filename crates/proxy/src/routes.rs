@@ -57,6 +57,7 @@ pub(crate) const ROUTES: [RoleRoutes; 5] = [
             "/larch/api/v1/fields",
             "/larch/api/v1/rows",
             "/larch/api/v1/context",
+            "/larch/api/v1/sql",
             "/api/prom/query",
             "/api/prom/label",
             "/api/prom/label/{name}/values",

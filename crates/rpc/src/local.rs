@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use larch_proto::{
+use larch_proto::{SqlResponse, 
     AdoptRequest, AppendRequest, AppendResponse, Assignment, Attempt, CompareRequest, CompareResponse,
     Estimate, EstimateRequest, FlushRequest, FlushResponse, GroupsResponse, HistogramBatch, HistogramRequest,
     InstantRequest, InstantResponse, LabelsRequest, NodeStatus, OverviewRequest, OverviewResponse,
@@ -313,6 +313,11 @@ impl Queries for Local {
     ) -> Result<InstantResponse, CallError> {
         let service = self.find("query-frontend", |services| services.queries)?;
         within(context.call.deadline, service.instant(context, request)).await
+    }
+
+    async fn sql(&self, context: TenantContext, request: InstantRequest) -> Result<SqlResponse, CallError> {
+        let service = self.find("query-frontend", |services| services.queries)?;
+        within(context.call.deadline, service.sql(context, request)).await
     }
 }
 

@@ -1,7 +1,7 @@
 //! Calls of rulers.
 
 use async_trait::async_trait;
-use larch_proto::{GroupsResponse, InstantRequest, InstantResponse, PushRequest};
+use larch_proto::{GroupsResponse, InstantRequest, InstantResponse, PushRequest, SqlResponse};
 
 use crate::{CallError, TenantContext};
 
@@ -16,6 +16,9 @@ pub trait Queries: Send + Sync {
         context: TenantContext,
         request: InstantRequest,
     ) -> Result<InstantResponse, CallError>;
+
+    /// Runs an SQL statement in which `now()` is the time of the request. Each of its scans needs a lower time bound.
+    async fn sql(&self, context: TenantContext, request: InstantRequest) -> Result<SqlResponse, CallError>;
 }
 
 /// Pushes of Larch's own log lines. Distributors handle them like those of clients.

@@ -10,6 +10,7 @@ mod logs;
 mod numbers;
 mod rows;
 mod samples;
+mod sql;
 mod statistics;
 mod strings;
 
@@ -32,4 +33,5 @@ pub use logs::{LogRows, legacy_logs, logs};
 pub use numbers::byte_text;
 pub use rows::{PageRow, RowContext, row_context, row_page};
 pub use samples::metric;
+pub use sql::sql_table;
 pub use statistics::Statistics;

@@ -50,6 +50,8 @@ pub enum ParamError {
     Baseline,
     #[error("{0} must be a number from 1 to {1}")]
     NotInRange(&'static str, u32),
+    #[error("{0} must be {1}")]
+    Choice(&'static str, &'static str),
     #[error("field has more than {0} names")]
     FieldNames(u32),
     #[error(

@@ -8,6 +8,7 @@ mod form;
 mod metadata;
 mod query;
 mod rows;
+mod sql;
 mod tags;
 mod values;
 
@@ -23,5 +24,6 @@ pub use metadata::{
 };
 pub use query::{Bounds, InstantRequest, RangeRequest};
 pub use rows::{ContextRequest, RowsRequest};
+pub use sql::SqlRequest;
 pub use tags::QueryTags;
 pub use values::{InvalidDuration, InvalidNumber};

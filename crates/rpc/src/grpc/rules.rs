@@ -8,7 +8,7 @@ use larch_proto::wire::rules::pushes_client::PushesClient;
 use larch_proto::wire::rules::queries_client::QueriesClient;
 use larch_proto::wire::rules::rules_client::RulesClient;
 use larch_proto::wire::rules::{pushes_server, queries_server, rules_server};
-use larch_proto::{GroupsResponse, InstantRequest, InstantResponse, PushRequest};
+use larch_proto::{GroupsResponse, InstantRequest, InstantResponse, PushRequest, SqlResponse};
 use tonic::{Request, Response, Status};
 
 use super::client_calls::{self, Remote, tenant_request};
@@ -26,6 +26,13 @@ impl Queries for Remote {
         let mut client =
             QueriesClient::new(self.peer.clone()).max_decoding_message_size(self.limits.max_receive_bytes);
         client_calls::single(context.call.deadline, client.instant(request)).await
+    }
+
+    async fn sql(&self, context: TenantContext, request: InstantRequest) -> Result<SqlResponse, CallError> {
+        let request = tenant_request::<wire::InstantRequest>(&context, self.limits, request)?;
+        let mut client =
+            QueriesClient::new(self.peer.clone()).max_decoding_message_size(self.limits.max_receive_bytes);
+        client_calls::single(context.call.deadline, client.sql(request)).await
     }
 }
 
@@ -80,6 +87,11 @@ impl queries_server::Queries for Endpoint<dyn Queries> {
     ) -> Result<Response<wire::InstantResponse>, Status> {
         let (context, request) = tenant_call(request)?;
         self.single(context.call.deadline, self.service.instant(context, request)).await
+    }
+
+    async fn sql(&self, request: Request<wire::InstantRequest>) -> Result<Response<SqlResponse>, Status> {
+        let (context, request) = tenant_call(request)?;
+        self.single(context.call.deadline, self.service.sql(context, request)).await
     }
 }
 

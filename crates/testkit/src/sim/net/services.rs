@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use futures_util::{StreamExt, stream};
-use larch_proto::{
+use larch_proto::{SqlResponse, 
     AdoptRequest, AppendRequest, AppendResponse, Assignment, Attempt, CompareRequest, CompareResponse,
     Estimate, EstimateRequest, FlushRequest, FlushResponse, GroupsResponse, HistogramBatch, HistogramRequest,
     InstantRequest, InstantResponse, LabelsRequest, NodeStatus, OverviewRequest, OverviewResponse,
@@ -246,6 +246,10 @@ impl Queries for Link<dyn Queries> {
         request: InstantRequest,
     ) -> Result<InstantResponse, CallError> {
         self.call(context.call.deadline, self.service.instant(context, request)).await
+    }
+
+    async fn sql(&self, context: TenantContext, request: InstantRequest) -> Result<SqlResponse, CallError> {
+        self.call(context.call.deadline, self.service.sql(context, request)).await
     }
 }
 

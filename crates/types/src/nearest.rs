@@ -2,7 +2,7 @@
 
 /// Returns the candidate with the smallest edit distance, and the first in alphabetical order of several. Returns
 /// `None` if the distance is more than two edits and more than a third of the name's length.
-pub(crate) fn nearest<'a>(name: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+pub fn nearest<'a>(name: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let allowed = (name.chars().count() / 3).max(2);
     let mut best: Option<(usize, &str)> = None;
     for candidate in candidates {
