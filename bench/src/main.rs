@@ -27,8 +27,8 @@ const USAGE: &str = "usage: larch-bench COMMAND
     --larch BINARY                              by default, it builds the release binary
     --victorialogs BINARY --baseline BINARY     a peer and another larch, which answer in turns with it
     --runs N --only 'TEXT|TEXT'                 runs of each query (5), and parts of the names of queries
-    --phases fresh,stored,merged,cold,browser,burst,dashboard
-                                                all by default; the last three use only the workload fleet
+    --phases fresh,stored,merged,cold,sql,browser,burst,dashboard
+                                                all by default; the last four use only the workload fleet
     --out DIR                                   for the tables and the plot; target/bench by default
 
 These write BODIES, a file of pushes:
@@ -38,7 +38,8 @@ These write BODIES, a file of pushes:
 
 These start LARCH, the path of a release binary:
 
-  inputs LARCH [--records N] [--runs N] compares the CPU for the same records (1000000) through each input, and with rules
+  inputs LARCH [--records N] [--runs N] [--only inputs|rules]
+                                        compares the CPU for the same records (1000000) through each input, and with rules
   lines LARCH BASELINE DIR              compares size, CPU of pushes and queries of two binaries on each file of collect-lines.sh
   merge LARCH BODIES DIR                stores the bodies as 300 segments in DIR/before, and measures their merge in DIR/after
   rules LARCH                           measures 10,000 rules in 100 tenants

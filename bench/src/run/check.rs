@@ -153,7 +153,7 @@ fn samples(result: &Value) -> Result<BTreeMap<SampleKey, f64>> {
     Ok(samples)
 }
 
-fn check_samples<'a>(
+pub(super) fn check_samples<'a>(
     keys: impl Iterator<Item = &'a SampleKey>,
     found: &BTreeMap<SampleKey, f64>,
     wanted: &BTreeMap<SampleKey, f64>,
@@ -178,7 +178,7 @@ fn check_names<'a>(found: Vec<&'a str>, wanted: &BTreeSet<&'a str>) -> Result<()
     }
 }
 
-fn same<T: PartialEq + std::fmt::Debug>(subject: &str, found: &T, wanted: &T) -> Result<()> {
+pub(super) fn same<T: PartialEq + std::fmt::Debug>(subject: &str, found: &T, wanted: &T) -> Result<()> {
     if found == wanted { Ok(()) } else { Err(format!("{subject}: {found:?} instead of {wanted:?}").into()) }
 }
 

@@ -86,6 +86,19 @@ impl Expected {
         samples
     }
 
+    /// SQL names an hour by its start, where LogQL names it by its end. Its percentile does not interpolate.
+    /// Both put a row into the same hour, because no row of the fleet lies on a border.
+    pub(super) fn sql_samples(&self, query: &Query) -> BTreeMap<SampleKey, f64> {
+        let mut samples = self.sums.clone();
+        for (key, values) in &self.unwrapped {
+            let mut values = values.clone();
+            values.sort_by(f64::total_cmp);
+            samples.extend(values.get(values.len() * 99 / 100).map(|value| (key.clone(), *value)));
+        }
+        let at_start = |key: SampleKey| SampleKey { millis: key.millis - query.step * 1000, ..key };
+        samples.into_iter().map(|(key, value)| (at_start(key), value)).collect()
+    }
+
     fn trim(&mut self, query: &Query) {
         let limit = if let Kind::Logs(limit) = query.kind { limit } else { SAMPLED_ROWS };
         while self.newest.len() > limit {

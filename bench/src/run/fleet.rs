@@ -82,7 +82,9 @@ pub(super) fn batch(random: &Random, times: Range<u64>) -> Vec<Row> {
     let (mut rows, mut bytes) = (Vec::new(), 0);
     while bytes < BATCH_BYTES {
         let jitter = 1 + random.below(nanos_per_byte as usize - 1) as u64;
-        let row = new_row(random, times.start + bytes as u64 * nanos_per_byte + jitter);
+        let time = times.start + bytes as u64 * nanos_per_byte + jitter;
+        // LogQL would count a row on the full hour for the hour before, and SQL for the hour after.
+        let row = new_row(random, time + u64::from(time.is_multiple_of(HOUR_SECONDS * NANOS_PER_SECOND)));
         bytes += row.size();
         rows.push(row);
     }

@@ -27,6 +27,7 @@ mod report;
 mod row;
 mod single;
 mod slow_store;
+mod sql;
 mod system;
 mod target;
 #[cfg(test)]

@@ -7,9 +7,10 @@ use super::system::{BASELINE, Binary, LARCH, PEER, build_larch};
 use crate::Result;
 use crate::flags::Flags;
 
-const PHASES: [(&str, Phase); 7] = [
+const PHASES: [(&str, Phase); 8] = [
     ("fresh", Phase::Fresh),
     ("stored", Phase::Stored),
+    ("sql", Phase::Sql),
     ("merged", Phase::Merged),
     ("browser", Phase::Browser),
     ("burst", Phase::Burst),
@@ -24,11 +25,18 @@ pub(super) const DEFAULT_RUNS: usize = 5;
 pub(super) enum Phase {
     Fresh,
     Stored,
+    Sql,
     Merged,
     Browser,
     Burst,
     Dashboard,
     Cold,
+}
+
+impl Phase {
+    pub(super) fn uses(self, workload: Workload) -> bool {
+        workload == Workload::Fleet || matches!(self, Self::Fresh | Self::Stored | Self::Merged | Self::Cold)
+    }
 }
 
 pub(super) struct Options {
@@ -49,7 +57,8 @@ impl Options {
         let recipes = take_recipes(&mut flags)?;
         let runs = flags.take::<usize>("--runs")?.unwrap_or(DEFAULT_RUNS).max(1);
         let only = flags.take::<String>("--only")?.unwrap_or_default();
-        let phases = match flags.take::<String>("--phases")? {
+        let names = flags.take::<String>("--phases")?;
+        let phases = match &names {
             Some(names) => names.split(',').map(parse_phase).collect::<Result<Vec<_>>>()?,
             None => PHASES.map(|(_, phase)| phase).to_vec(),
         };
@@ -61,7 +70,9 @@ impl Options {
             binaries.extend(flags.take::<String>(flag)?.map(|path| Binary { name, path }));
         }
         flags.finish()?;
-        binaries.insert(0, Binary { name: LARCH, path: larch.map_or_else(build_larch, Ok)? });
+        // DataFusion takes many minutes to compile, so a run has to ask for it.
+        let has_sql = names.is_some() && phases.contains(&Phase::Sql);
+        binaries.insert(0, Binary { name: LARCH, path: larch.map_or_else(|| build_larch(has_sql), Ok)? });
         Ok(Self { recipes, binaries, runs, only, phases, out })
     }
 

@@ -11,6 +11,7 @@ use super::query::Kind;
 use super::report::{Cells, Figure, Figures, Report};
 use super::single::Timing;
 use super::slow_store::LATENCY;
+use super::sql::Languages;
 use super::system::{PEER, System};
 use super::{browser, concurrent, ingest, merged, single};
 use crate::Result;
@@ -28,20 +29,12 @@ pub(super) struct Benchmark<'a> {
 impl Benchmark<'_> {
     /// Returns the figures of Larch that depend on the size.
     pub(super) fn run(&self, report: &mut Report) -> Result<Vec<Figure>> {
-        let has = |phase: Phase| self.options.phases.contains(&phase);
         let (workload, progress) = (self.recipe.workload, self.progress);
-        let [has_browser, has_burst, has_dashboard] = [Phase::Browser, Phase::Burst, Phase::Dashboard]
-            .map(|phase| has(phase) && workload == Workload::Fleet);
+        let has = |phase: Phase| self.options.phases.contains(&phase) && phase.uses(workload);
         if has(Phase::Fresh) {
             self.fresh(report)?;
         }
-        if !(has(Phase::Stored)
-            || has(Phase::Merged)
-            || has(Phase::Cold)
-            || has_browser
-            || has_burst
-            || has_dashboard)
-        {
+        if !self.options.phases.iter().any(|phase| *phase != Phase::Fresh && has(*phase)) {
             return Ok(Vec::new());
         }
         let dataset = self.generate(self.recipe.bytes)?;
@@ -63,6 +56,16 @@ impl Benchmark<'_> {
             report.panels.extend(self.panel(&dataset, &costs, &timings));
             figures.extend(single::medians("stored", &timings));
         }
+        if has(Phase::Sql) {
+            let languages =
+                Languages { larch: systems[0].target, range: &dataset.range, runs: self.options.runs };
+            languages.compare(
+                &self.title("SQL against LogQL", &dataset),
+                &self.cases(&dataset),
+                progress,
+                report,
+            )?;
+        }
         if has(Phase::Merged) {
             let title = self.title("merges", &dataset);
             systems = merged::merge_all(&self.options.binaries, systems, &dataset, &title, progress, report)?;
@@ -74,13 +77,13 @@ impl Benchmark<'_> {
         if has(Phase::Cold) {
             figures.extend(self.cold(&systems, &dataset, report)?);
         }
-        if has_browser {
+        if has(Phase::Browser) {
             browser::first_view(&systems[0], &dataset, progress, report)?;
         }
-        if has_burst {
+        if has(Phase::Burst) {
             concurrent::burst(&systems, &dataset, self.options.runs, progress, report)?;
         }
-        if has_dashboard {
+        if has(Phase::Dashboard) {
             concurrent::dashboard(&systems, self.recipe, &dataset, progress, report)?;
         }
         Ok(figures)

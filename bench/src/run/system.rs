@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::thread::sleep;
 use std::time::Duration;
@@ -205,10 +206,18 @@ impl Drop for Process {
     }
 }
 
-/// Builds the server of this repository on its own, so that the features of its dependencies are the usual ones.
-pub(super) fn build_larch() -> Result<String> {
+/// Builds the server of this repository, and `larch-sql` beside it if asked to. Returns the path of the server.
+pub(super) fn build_larch(has_sql: bool) -> Result<String> {
+    if has_sql {
+        build("larch-sql", &["--features", "engine"])?;
+    }
+    build("larch", &[])
+}
+
+/// Builds a package on its own, so that the features of its dependencies are the usual ones.
+fn build(package: &str, flags: &[&str]) -> Result<String> {
     let mut cargo = Command::new(env!("CARGO"));
-    cargo.args(["build", "--release", "-p", "larch", "--message-format=json-render-diagnostics"]);
+    cargo.args(["build", "--release", "-p", package, "--message-format=json-render-diagnostics"]).args(flags);
     // `cargo run` describes this package in variables. Build scripts that watch them would run again.
     for (name, _) in std::env::vars_os() {
         if name
@@ -221,9 +230,9 @@ pub(super) fn build_larch() -> Result<String> {
     let output = cargo.current_dir(env!("CARGO_MANIFEST_DIR")).stderr(Stdio::inherit()).output()?;
     for line in String::from_utf8_lossy(&output.stdout).lines() {
         let message: Value = serde_json::from_str(line)?;
-        if let Some(path) = message["executable"].as_str().filter(|path| path.ends_with("/larch")) {
+        if let Some(path) = message["executable"].as_str().filter(|path| Path::new(path).ends_with(package)) {
             return Ok(path.to_owned());
         }
     }
-    Err("cannot build larch: fix the errors above, or name a binary with --larch".into())
+    Err(format!("cannot build {package}: fix the errors above, or name a server with --larch").into())
 }

@@ -17,6 +17,8 @@ use crate::server::connect;
 /// VictoriaLogs accepts only numbers as tenants.
 const TENANT: (&str, &str) = ("x-scope-orgid", "0");
 
+const NO_CACHE: (&str, &str) = ("cache-control", "no-cache");
+
 /// A server may refuse a push for a minute.
 const PUSH_PAUSE: Duration = Duration::from_millis(100);
 const PUSH_TRIES: usize = 600;
@@ -50,9 +52,15 @@ impl Target {
             format!("/loki/api/v1/{}", query.endpoint())
         };
         let path = with_query(&path, parameters.iter().map(|(name, value)| (*name, value.as_str())));
-        let headers =
-            [TENANT, ("cache-control", "no-cache"), ("x-loki-response-encoding-flags", "categorize-labels")];
+        let headers = [TENANT, NO_CACHE, ("x-loki-response-encoding-flags", "categorize-labels")];
         self.send("GET", &path, &headers, b"")
+    }
+
+    /// Asks Larch for a range of seconds.
+    pub(super) fn ask_sql(self, statement: &str, range: &Range<u64>) -> Result<Answer> {
+        let (start, end) = (range.start.to_string(), range.end.to_string());
+        let path = with_query("/larch/api/v1/sql", [("query", statement), ("start", &start), ("end", &end)]);
+        self.send("GET", &path, &[TENANT, NO_CACHE], b"")
     }
 
     /// Repeats a push while the server is overloaded, as agents do. Returns the milliseconds of all tries.

@@ -7,7 +7,7 @@ use larch_testkit::http::Client;
 use serde_json::{Value, json};
 
 use super::check::{ALL_TIMES, check};
-use super::dataset::{Dataset, Recipe, Workload};
+use super::dataset::{Case, Dataset, Recipe, Workload};
 use super::expected::Expected;
 use super::measurement::{Measurement, Verdict};
 use super::plot::{Comparison, Panel, draw};
@@ -17,6 +17,7 @@ use super::query::{Kind, Query, Selector};
 use super::row::Row;
 use super::single::{Timing, summary_row};
 use super::slow_store::SlowStore;
+use super::sql;
 
 fn generate(workload: Workload, seed: u64) -> Dataset {
     let recipe = Recipe { workload, seed, bytes: 3 << 20 };
@@ -42,6 +43,7 @@ fn each_query_of_the_fleet_finds_rows_and_needles_find_few() {
     let dataset = generate(Workload::Fleet, 1);
     let names: BTreeSet<&str> = dataset.cases.iter().map(|case| case.query.name.as_str()).collect();
     assert_eq!(names.len(), 26);
+    assert_eq!(dataset.cases.iter().filter_map(|case| sql::statement(&case.query)).count(), 18);
     for case in dataset.cases.iter().chain(&dataset.burst) {
         let max_rows = if case.query.is_needle() { 3 } else { u64::MAX };
         assert!((1..=max_rows).contains(&case.expected.rows), "{}: {}", case.query.name, case.expected.rows);
@@ -81,13 +83,11 @@ fn the_summary_names_slower_and_failed_queries() {
     assert_eq!(texts, ["peer", "3", "0.500", "0.08", "newest 1000 (4.00)", "patterns"]);
 }
 
-/// Checks an answer about three rows, at the seconds 1, 3600 and 3601. An empty `problem` means that it is right.
-#[track_caller]
-fn check_answer(kind: Kind, result: Value, problem: &str) {
+fn case_with_rows_at(kind: Kind, seconds: [u64; 3]) -> Case {
     let selector = Selector { text: "", label: "app", values: &["cart"] };
     let query = Query::new("test", kind, selector, "", "").grouped_by(&["app"]);
     let mut expected = Expected::default();
-    for second in [1_u64, 3600, 3601] {
+    for second in seconds {
         let row = Row {
             time: second * 1_000_000_000,
             labels: vec![("app", "cart".to_owned())],
@@ -98,9 +98,21 @@ fn check_answer(kind: Kind, result: Value, problem: &str) {
         };
         expected.add(&query, &Arc::new(row), 7200);
     }
+    Case { query, expected }
+}
+
+/// Checks an answer about three rows, at the seconds 1, 3600 and 3601.
+#[track_caller]
+fn check_answer(kind: Kind, result: Value, problem: &str) {
+    let Case { query, expected } = case_with_rows_at(kind, [1, 3600, 3601]);
     let body = json!({"data": {"result": result}}).to_string();
-    let found = check(&query, &expected, body.as_bytes(), &ALL_TIMES).err().map(|error| error.to_string());
-    let found = found.unwrap_or_default();
+    assert_problem(check(&query, &expected, body.as_bytes(), &ALL_TIMES), problem);
+}
+
+/// An empty `problem` means that the answer is right.
+#[track_caller]
+fn assert_problem(outcome: crate::Result<()>, problem: &str) {
+    let found = outcome.err().map(|error| error.to_string()).unwrap_or_default();
     assert!(found.contains(problem) && found.is_empty() == problem.is_empty(), "{found:?}");
 }
 
@@ -131,6 +143,30 @@ fn wrong_rows_are_noticed() {
         (vec![row(3601, "at 3601"), row(3600, "other")], "the line"),
     ] {
         check_answer(Kind::Logs(2), json!([{"stream": {"app": "cart"}, "values": values}]), problem);
+    }
+}
+
+#[test]
+fn wrong_sql_answers_are_noticed() {
+    let hour = |hour: u8, value: f64| json!([format!("1970-01-01T0{hour}:00:00Z"), "cart", value]);
+    let row = |clock: &str, labels: &str, line: &str| {
+        json!([format!("1970-01-01T{clock}Z"), "info", line, labels, "{}", line])
+    };
+    let cart = r#"{"app":"cart"}"#;
+    for (kind, rows, problem) in [
+        (Kind::Count, vec![hour(1, 1.0), hour(0, 2.0)], ""),
+        (Kind::Count, vec![hour(1, 2.0), hour(2, 1.0)], "at 0 ms: None"),
+        (Kind::Count, vec![hour(0, 2.0), hour(1, 1.0), hour(1, 1.0)], "distinct groups"),
+        (Kind::P99("second"), vec![hour(0, 3599.0), hour(1, 3601.0)], ""),
+        (Kind::P99("second"), vec![hour(0, 3563.02), hour(1, 3601.0)], "instead of Some(3599.0)"),
+        (Kind::Logs(1), vec![row("01:00:01", cart, "at 3601")], ""),
+        (Kind::Logs(2), vec![row("01:00:01", cart, "at 3601")], "rows: 1 instead of 2"),
+        (Kind::Logs(1), vec![row("00:59:59", cart, "at 3599")], "the time"),
+        (Kind::Logs(1), vec![row("01:00:01", "{}", "at 3601")], "app: None"),
+        (Kind::Logs(1), vec![row("01:00:01", cart, "other")], "the line"),
+    ] {
+        let body = json!({"data": {"rows": rows}}).to_string();
+        assert_problem(sql::check(&case_with_rows_at(kind, [1, 3599, 3601]), body.as_bytes()), problem);
     }
 }
 
