@@ -4,6 +4,7 @@ import { useEffect, useErrorBoundary, useState } from "preact/hooks";
 import styles from "./App.module.css";
 import { isOnline } from "./api/http";
 import { Explore } from "./explore/Explore";
+import { submitted } from "./explore/search";
 import { hasLoadFailed, loadTheRest, pages } from "./later";
 import { Navigation, PAGES, shownPage } from "./Navigation";
 import { Notice } from "./parts/Parts";
@@ -21,7 +22,7 @@ export function App() {
   const later = pages.value;
   const page = principal.value && shownPage();
   const title = page ? PAGES[page].title : "Larch";
-  const { q } = view.value;
+  const q = submitted.value;
   const needsTheRest = session.value.state !== "loading" && page !== "explore";
 
   useShortcuts({ "?": () => setShowsHelp(true) });

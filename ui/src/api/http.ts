@@ -20,6 +20,9 @@ let clockError = 0;
 
 export type Parameters = Record<string, string | number | string[] | undefined>;
 
+/** Replaces the values of JSON. Older browsers give no `context`. */
+export type Reviver = (key: string, value: unknown, context?: { source?: string }) => unknown;
+
 /** The tenant and the lifetime of requests. */
 export interface Caller {
   tenant: string;
@@ -57,10 +60,10 @@ export function address(path: string, parameters: Parameters = {}): URL {
   return url;
 }
 
-export async function getJson<T>(path: string, call: Call): Promise<T> {
+export async function getJson<T>(path: string, call: Call, reviver?: Reviver): Promise<T> {
   const text = await request(path, call);
   try {
-    return JSON.parse(text);
+    return JSON.parse(text, reviver);
   } catch {
     throw new ApiError(502, `The answer to /${path} is not Larch's.`);
   }
@@ -68,16 +71,23 @@ export async function getJson<T>(path: string, call: Call): Promise<T> {
 
 /** Returns the body of a successful response. */
 export async function request(path: string, call: Call): Promise<string> {
-  const { response, text } = await send(path, call);
+  const response = await openResponse(path, call);
+  return overNetwork(call, response.text());
+}
+
+/** Returns a successful response before its body has arrived. */
+export async function openResponse(path: string, call: Call): Promise<Response> {
+  const response = await overNetwork(call, send(path, call));
   // A form of the server reports its success with a redirect.
-  if (response.ok || (response.type === "opaqueredirect" && call.method === "POST")) return text;
+  if (response.ok || (response.type === "opaqueredirect" && call.method === "POST")) return response;
+  const text = await overNetwork(call, response.text());
   if (response.status === 401 && !call.headers?.Authorization) rejections.value += 1;
   if (response.status === 502 || response.status === 503) void waitForServer();
   const isPage = response.headers.get("Content-Type")?.includes("html");
   throw new ApiError(response.status, (isPage ? "" : errorText(text)) || `HTTP status ${response.status}`);
 }
 
-async function send(path: string, call: Call) {
+async function send(path: string, call: Call): Promise<Response> {
   const url = address(path, call.parameters);
   // With this header, a 401 opens no password dialog.
   const headers: Record<string, string> = { "X-Requested-With": "larch", ...call.headers };
@@ -98,10 +108,14 @@ async function send(path: string, call: Call) {
     init.body = new URLSearchParams(url.searchParams);
     url.search = "";
   }
+  const response = await fetch(url, init);
+  readClock(response);
+  return response;
+}
+
+async function overNetwork<T>(call: Call, transfer: Promise<T>): Promise<T> {
   try {
-    const response = await fetch(url, init);
-    readClock(response);
-    return { response, text: await response.text() };
+    return await transfer;
   } catch (error) {
     if (call.signal?.aborted) throw error;
     void waitForServer();

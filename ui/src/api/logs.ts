@@ -1,7 +1,7 @@
 // The endpoints that read logs. docs/api.md describes them.
 
 import { durationText, isoTime, type Range, SECOND } from "../time/range";
-import { type Caller, getJson, type Parameters } from "./http";
+import { type Caller, getJson, type Parameters, type Reviver } from "./http";
 
 export type Labels = Record<string, string>;
 export type FieldSource = "stream" | "metadata" | "json" | "logfmt";
@@ -49,6 +49,8 @@ export interface FieldCounts {
 export interface CountedField {
   name: string;
   sources: FieldSource[];
+  /** The keys that lead to a field of JSON. */
+  jsonPath?: string[];
   rows: number;
   cardinality?: number;
   maxError: number;
@@ -89,13 +91,14 @@ export function rangeParameters(range: Range): Parameters {
   return { start: isoTime(range.start), end: isoTime(range.end) };
 }
 
-async function read<T>(
+export async function read<T>(
   caller: Caller,
   path: string,
   parameters: Parameters,
+  reviver?: Reviver,
 ): Promise<{ data: T; cost: Cost }> {
   const started = performance.now();
-  const { data, warnings = [] } = await getJson<Answer<T>>(path, { ...caller, parameters });
+  const { data, warnings = [] } = await getJson<Answer<T>>(path, { ...caller, parameters }, reviver);
   const bytes = data?.stats?.summary.totalBytesProcessed ?? 0;
   return { data, cost: { milliseconds: performance.now() - started, bytes, warnings } };
 }

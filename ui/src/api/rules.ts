@@ -18,6 +18,8 @@ export interface Rule {
   group: string;
   name: string;
   query: string;
+  /** Missing for LogQL. */
+  language?: "sql";
   /** Recording rules have no state, and no alerts. */
   state?: AlertState;
   alerts?: Alert[];

@@ -1,13 +1,20 @@
-// The editor for queries. Only the server decides whether a query is valid.
+// The editor for LogQL and SQL. Only the server decides whether a text is valid.
 
 import {
   acceptCompletion,
   autocompletion,
   closeBrackets,
   closeBracketsKeymap,
+  closeCompletion,
   moveCompletionSelection,
 } from "@codemirror/autocomplete";
-import { history, historyKeymap, insertNewline, standardKeymap } from "@codemirror/commands";
+import {
+  history,
+  historyKeymap,
+  insertNewline,
+  insertNewlineKeepIndent,
+  standardKeymap,
+} from "@codemirror/commands";
 import { StateEffect, StateField } from "@codemirror/state";
 import { Decoration, type DecorationSet, EditorView, keymap, placeholder } from "@codemirror/view";
 import { ApiError } from "../api/http";
@@ -16,8 +23,9 @@ import { findMistake } from "../logql/mistake";
 import { kindOf } from "../logql/text";
 import { tenant } from "../state/session";
 import type { Range } from "../time/range";
-import { complete } from "./complete";
+import { logql } from "./logql/language";
 import { look } from "./look";
+import { sql } from "./sql/language";
 
 /** The pause in typing after which the server checks the syntax. */
 const CHECK_DELAY = 600;
@@ -32,6 +40,7 @@ export interface Editor {
 }
 
 export interface EditorOptions {
+  language: "logql" | "sql";
   /** Suggestions come from the lines of this range. */
   range(): Range;
   onChange(text: string): void;
@@ -57,7 +66,7 @@ export function createEditor(host: HTMLElement, area: HTMLTextAreaElement, optio
     if (!docChanged) return;
     options.onChange(state.doc.toString());
     clearTimeout(timer);
-    timer = setTimeout(() => check(view), CHECK_DELAY);
+    if (options.language === "logql") timer = setTimeout(() => check(view), CHECK_DELAY);
   });
   const view = new EditorView({
     root,
@@ -67,15 +76,12 @@ export function createEditor(host: HTMLElement, area: HTMLTextAreaElement, optio
     extensions: [
       history(),
       closeBrackets(),
-      // With nothing selected at first, Enter always runs what was typed.
-      autocompletion({
-        override: [(context) => complete(context, options.range())],
-        selectOnOpen: false,
-        icons: false,
-      }),
+      // With nothing selected at first, Enter never changes what was typed.
+      autocompletion({ selectOnOpen: false, icons: false }),
+      { logql, sql }[options.language](options.range),
       keys(options),
       placeholder(area.placeholder),
-      EditorView.contentAttributes.of({ "aria-label": "Query" }),
+      EditorView.contentAttributes.of({ "aria-label": area.ariaLabel ?? "" }),
       EditorView.lineWrapping,
       underline,
       onUpdate,
@@ -108,9 +114,12 @@ function keys(options: EditorOptions) {
     return true;
   };
   const acceptFirst = (view: EditorView) => moveCompletionSelection(true)(view) && acceptCompletion(view);
-  const run = handled((view) => options.onRun(view.state.doc.toString()));
+  const run = handled((view) => {
+    closeCompletion(view);
+    options.onRun(view.state.doc.toString());
+  });
   return keymap.of([
-    { key: "Enter", run, shift: insertNewline },
+    { key: "Enter", run: options.language === "sql" ? insertNewlineKeepIndent : run, shift: insertNewline },
     { key: "Mod-Enter", run },
     { key: "Tab", run: (view) => acceptCompletion(view) || acceptFirst(view) },
     { key: "Escape", run: handled(options.onLeave) },

@@ -1,39 +1,20 @@
-// The colours of LogQL, and the styles of the editor.
+// The styles of the editor.
 
-import { HighlightStyle, LRLanguage, syntaxHighlighting } from "@codemirror/language";
 import { EditorView } from "@codemirror/view";
-import { parser } from "@grafana/lezer-logql";
-import { styleTags, tags } from "@lezer/highlight";
-
-const language = LRLanguage.define({
-  parser: parser.configure({
-    props: [
-      styleTags({
-        "String Number Duration Bytes": tags.literal,
-        "RangeOp! VectorOp! ConvOp! LabelReplace Vector Ip": tags.keyword,
-        "Json Logfmt Unpack Pattern Regexp Unwrap LabelFormat LineFormat Decolorize Drop Keep": tags.keyword,
-        "By Without And Or Unless Offset Bool On Ignoring GroupLeft GroupRight": tags.keyword,
-        "Pipe Filter! Eq Neq Re Nre Gtr Gte Lss Lte Eql": tags.operator,
-        LineComment: tags.comment,
-      }),
-    ],
-  }),
-});
-
-const colours = HighlightStyle.define([
-  { tag: tags.literal, color: "var(--accent)" },
-  { tag: tags.keyword, color: "var(--info)" },
-  { tag: [tags.operator, tags.comment], color: "var(--muted)" },
-]);
 
 const font = { font: "13px/20px var(--mono)", fontVariantLigatures: "none" };
 
-const theme = EditorView.theme({
+export const look = EditorView.theme({
   "&.cm-focused": { outline: "none" },
   ".cm-scroller": { ...font, maxHeight: "30vh", overflowY: "auto" },
   ".cm-content": { padding: "5px 0", caretColor: "var(--text)" },
   ".cm-line": { padding: "0 8px" },
   ".cm-placeholder": { color: "var(--muted)" },
+  ".cm-gutters": { border: "0", background: "none", color: "var(--muted)" },
+  ".keyword": { color: "var(--info)" },
+  ".text, .number": { color: "var(--accent)" },
+  ".function": { color: "var(--warning)" },
+  ".symbol, .comment": { color: "var(--muted)" },
   ".mistake": {
     textDecoration: "underline wavy var(--error)",
     textDecorationSkipInk: "none",
@@ -58,5 +39,3 @@ const theme = EditorView.theme({
     font: "13px/20px system-ui, sans-serif",
   },
 });
-
-export const look = [language, syntaxHighlighting(colours), theme];

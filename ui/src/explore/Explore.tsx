@@ -1,21 +1,22 @@
-// The page Explore: a query, and its lines or its chart.
+// The page Explore: a query with its lines or its chart, or a statement of SQL with its table.
 
 import { useEffect } from "preact/hooks";
-import { loadTheRest, panels } from "../later";
+import { loadTheRest, panels, sql } from "../later";
 import { Notice } from "../parts/Parts";
 import { useShortcuts } from "../parts/shortcuts";
 import { adjust, rangeOrProblem, view } from "../state/view";
 import { Logs } from "./Logs";
 import { QueryBar } from "./QueryBar";
-import { isMetric, search, togglePanel } from "./search";
+import { isMetric, isSql, search, togglePanel } from "./search";
 
 export function Explore() {
   const later = panels.value;
   const current = search.value;
+  const showsLines = !isMetric.value && !isSql.value;
   useShortcuts({ e: () => togglePanel("explain") });
   useEffect(() => {
-    if (isMetric.value) void loadTheRest();
-  }, [isMetric.value]);
+    if (!showsLines) void loadTheRest();
+  }, [showsLines]);
 
   return (
     <>
@@ -25,9 +26,10 @@ export function Explore() {
           <p>{String(rangeOrProblem.value)}</p>
         </Notice>
       )}
-      {current && !isMetric.value && <Logs search={current} />}
+      {current && showsLines && <Logs search={current} />}
       {current && isMetric.value && later && <later.Metric search={current} />}
-      {current && later && view.value.panel === "explain" && (
+      {current && isSql.value && sql.value && <sql.value.Statement search={current} />}
+      {current && !isSql.value && later && view.value.panel === "explain" && (
         <later.Explain search={current} onClose={() => adjust({ panel: "" })} />
       )}
     </>

@@ -14,7 +14,7 @@ import { formatTime } from "../time/format";
 import { millisOf, type Range } from "../time/range";
 import styles from "./Rows.module.css";
 import { columns, isLive, moveColumnLeft, query, toggleColumn } from "./search";
-import { keyOf, ROW_HEIGHT, useVirtualRows } from "./useVirtualRows";
+import { keyOf, ROW_HEIGHT, stepOfKey, useVirtualRows } from "./useVirtualRows";
 
 /** The next page loads when the screen is so many rows from the end. */
 const NEAR_END = 100;
@@ -125,10 +125,6 @@ export function Rows({ rows, version, range, openRow, onOpen, onNearEnd, onScrol
       </div>
     </div>
   );
-}
-
-function stepOfKey(key: string, page: number): number | undefined {
-  return { ArrowDown: 1, ArrowUp: -1, PageDown: page, PageUp: -page, End: Infinity, Home: -Infinity }[key];
 }
 
 function toggleWrap() {

@@ -15,14 +15,20 @@ export interface Search {
 
 /** The text of the editor, which may not have run yet. */
 export const draft = signal("");
-const submitted = computed(() => view.value.q);
+export const isSql = computed(() => view.value.lang === "sql");
+export const submitted = computed(() => (isSql.value ? view.value.sql : view.value.q));
 submitted.subscribe((text) => {
   draft.value = text;
 });
 
-export const query = computed(() => fillInVariables(toQuery(submitted.value)));
-export const isMetric = computed(() => kindOf(query.value) === "metric");
-export const isLive = computed(() => view.value.live !== "" && !isMetric.value);
+export const query = computed(() =>
+  isSql.value ? submitted.value : fillInVariables(toQuery(submitted.value)),
+);
+export const isMetric = computed(() => !isSql.value && kindOf(query.value) === "metric");
+export const isLive = computed(() => view.value.live !== "" && !isMetric.value && !isSql.value);
+
+/** Set while a statement runs. */
+export const cancelStatement = signal<(() => void) | undefined>(undefined);
 
 /** Missing if the range is invalid. */
 export const search = computed((): Search | undefined => {

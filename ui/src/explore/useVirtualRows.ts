@@ -3,23 +3,22 @@
 import { elementScroll, observeElementOffset, observeElementRect, Virtualizer } from "@tanstack/virtual-core";
 import type { RefObject } from "preact";
 import { useCallback, useLayoutEffect, useState } from "preact/hooks";
-import type { Row } from "../api/logs";
 
 export const ROW_HEIGHT = 24;
 /** Rows above and below the screen. They hide the drawing during a fast scroll, and the browser's search finds them. */
 const OVERSCAN = 10;
 
-const keys = new WeakMap<Row, number>();
+const keys = new WeakMap<object, number>();
 let lastKey = 0;
 
 /** A number for each row that stays the same when a tail puts others before it. */
-export function keyOf(row: Row | undefined): number {
+export function keyOf(row: object | undefined): number {
   if (!row) return 0;
   if (!keys.has(row)) keys.set(row, ++lastKey);
   return keys.get(row) ?? 0;
 }
 
-export function useVirtualRows(list: RefObject<HTMLDivElement | null>, rows: Row[], wraps: boolean) {
+export function useVirtualRows(list: RefObject<HTMLDivElement | null>, rows: object[], wraps: boolean) {
   const [, setChanges] = useState(0);
   const options = {
     count: rows.length,
@@ -45,4 +44,8 @@ export function useVirtualRows(list: RefObject<HTMLDivElement | null>, rows: Row
     if (top > 0) virtualizer.scrollToIndex(top, { align: "start" });
   }, [wraps]);
   return virtualizer;
+}
+
+export function stepOfKey(key: string, page: number): number | undefined {
+  return { ArrowDown: 1, ArrowUp: -1, PageDown: page, PageUp: -page, End: Infinity, Home: -Infinity }[key];
 }

@@ -6,9 +6,9 @@ export interface Mistake {
   text: string;
 }
 
-/** Reads `parse error at line 1, col 17: …`, and errors that quote a stage. */
+/** Reads `parse error at line 1, col 17: …`, errors that quote a stage, and SQL's `line 1, column 17: …`. */
 export function findMistake(query: string, error: string): Mistake | undefined {
-  const position = /at line (\d+), col (\d+): (?:syntax error: )?(.*)/s.exec(error);
+  const position = /(?:at |^)line (\d+), col(?:umn)? (\d+): (?:syntax error: )?(.*)/s.exec(error);
   if (position) {
     const [, line, column, text = ""] = position;
     const lines = query.split("\n");
@@ -19,7 +19,7 @@ export function findMistake(query: string, error: string): Mistake | undefined {
       [...(lines[index] ?? "")].slice(0, Number(column) - 1).join(""),
     ];
     const from = Math.min(before.join("\n").length, Math.max(query.trimEnd().length - 1, 0));
-    const token = /^(\w+|"[^"]*"?|`[^`]*`?|.)/su.exec(query.slice(from))?.[0] ?? "";
+    const token = /^(\w+|"[^"]*"?|'[^']*'?|`[^`]*`?|.)/su.exec(query.slice(from))?.[0] ?? "";
     return { from, to: from + token.length, text: text.replace("$end", "end of the query") };
   }
   const [, stage = "", text = ""] = /stage '(.*?)' : (.*)/s.exec(error) ?? [];

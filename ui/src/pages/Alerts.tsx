@@ -12,6 +12,7 @@ import { formatValue, seriesName } from "../panels/series";
 import { Button, Icon } from "../parts/Button";
 import { Badge, CodeBlock, Link, Notice } from "../parts/Parts";
 import { Problem } from "../parts/Problem";
+import { statementView } from "../sql/text";
 import { isUtc } from "../state/preferences";
 import { useResource } from "../state/resource";
 import { may } from "../state/session";
@@ -46,8 +47,8 @@ export function Alerts() {
     return (
       <Notice title="No rules yet">
         <p>
-          Find the lines that matter in <Link to={{ page: "explore" }}>Explore</Link>, and choose Create
-          alert. Or upload Loki's rule files:
+          Find the lines that matter in <Link to={{ page: "explore", lang: "" }}>Explore</Link>, and choose
+          Create alert. Or upload Loki's rule files:
         </p>
         <CodeBlock name="the command" text="larchctl rules sync rules/" />
       </Notice>
@@ -115,7 +116,8 @@ function RuleDetails({ rule, all, onChange }: { rule: Rule; all: Rule[]; onChang
   const [asksToDelete, setAsksToDelete] = useState(false);
   const { namespace, group, alerts = [] } = rule;
   const inGroup = all.filter((other) => other.namespace === namespace && other.group === group);
-  const lines = innerLogQuery(rule.query);
+  const isSql = rule.language === "sql";
+  const lines = isSql ? undefined : innerLogQuery(rule.query);
   const explore = { page: "explore", from: "now-1h", to: "now" };
   return (
     <div class="down">
@@ -125,7 +127,11 @@ function RuleDetails({ rule, all, onChange }: { rule: Rule; all: Rule[]; onChang
           In {namespace}/{group}.
           {rule.duration ? ` Fires after ${formatDuration(rule.duration * SECOND)}.` : ""}
         </span>
-        {may("read") && <Link to={{ ...explore, q: rule.query }}>Show the chart</Link>}
+        {may("read") && (
+          <Link to={{ ...explore, ...(isSql ? statementView(rule.query) : { q: rule.query }) }}>
+            {isSql ? "Run the statement" : "Show the chart"}
+          </Link>
+        )}
         {may("read") && lines && <Link to={{ ...explore, q: lines }}>Show the lines</Link>}
         <Button isSmall onClick={() => setAsksToDelete(true)}>
           Delete the group
@@ -167,10 +173,12 @@ function ActiveAlerts({ alerts }: { alerts: Alert[] }) {
           <td>
             <code>{labelsOf(labels)}</code>
             {Object.entries(annotations).map(([name, text]) => (
-              <p key={name}>{shorten(text)}</p>
+              <p key={name} class={styles.annotation}>
+                {shorten(text)}
+              </p>
             ))}
           </td>
-          <td class="number">{formatValue(Number(value))}</td>
+          <td class="number">{value === "NaN" ? "" : formatValue(Number(value))}</td>
         </tr>
       ))}
     </Table>

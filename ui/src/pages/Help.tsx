@@ -8,12 +8,15 @@ const SEARCHES = [
   ["4bf92f3577b34da6", "an id, in lines and in metadata"],
   ['{app="shop"} | json | status >= 500', "LogQL for lines"],
   ['sum by (app) (rate({env="prod"}[1m]))', "LogQL for a chart"],
+  ["select count(*) from logs", "SQL for a table"],
 ];
 
 const KEYS = [
   ["/", "Edit the query"],
   ["Enter", "Run the query, or open the line"],
   ["Shift+Enter", "New line in the query"],
+  ["s", "Switch between LogQL and SQL"],
+  ["Ctrl+Enter", "Run the SQL statement"],
   ["Ctrl+Space", "Suggest; Tab accepts"],
   ["Esc", "Leave the query, or close a panel"],
   ["r", "Run again"],

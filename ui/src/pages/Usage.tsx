@@ -14,6 +14,7 @@ import { csvLine, download } from "../panels/files";
 import { Button } from "../parts/Button";
 import { Link, Meter } from "../parts/Parts";
 import { Problem, Warnings } from "../parts/Problem";
+import { viewOf } from "../sql/text";
 import { useResource } from "../state/resource";
 import { adjust, view } from "../state/view";
 import { formatBytes, formatCount, plural } from "../time/format";
@@ -192,7 +193,7 @@ function CostlyQueries({ days }: { days: { from: string; to: string } }) {
         {data?.map(({ query, key, runs, scannedBytes }) => (
           <tr key={key + query}>
             <td>
-              <Link class={styles.plainLink} to={{ page: "explore", q: query }}>
+              <Link class={styles.plainLink} to={{ page: "explore", ...viewOf(query) }}>
                 <code>{shorten(query)}</code>
               </Link>
             </td>

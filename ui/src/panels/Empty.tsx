@@ -4,7 +4,7 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import { ApiError, address, type Caller, now } from "../api/http";
 import { readLabels } from "../api/logs";
-import type { Search } from "../explore/search";
+import { isSql, type Search } from "../explore/search";
 import { ALL_SERVICES } from "../logql/text";
 import { Button } from "../parts/Button";
 import { CodeBlock, Link, Notice } from "../parts/Parts";
@@ -121,7 +121,7 @@ export function NoResult({
         {(wider.length === 0 || view.value.to !== "now") && (
           <Button onClick={() => zoomOut(search.range)}>Double the range</Button>
         )}
-        {view.value.q && <Button onClick={() => run({ q: "" })}>Clear the query</Button>}
+        {view.value.q && !isSql.value && <Button onClick={() => run({ q: "" })}>Clear the query</Button>}
       </div>
       {children}
     </Notice>

@@ -7,17 +7,14 @@ import { LARGEST_PAGE, MAX_ROWS, readPage } from "../explore/useRows";
 import { fieldValue } from "../lines/fields";
 import { levelOf } from "../lines/summary";
 import { MenuItem } from "../parts/Menu";
-import { copy, say } from "../parts/Toast";
-import { tenant } from "../state/session";
+import { copy } from "../parts/Toast";
 import { view } from "../state/view";
 import { formatCount, formatNanos, plural } from "../time/format";
 import { isoTime } from "../time/range";
 import { larchctlCommand } from "./commands";
+import { fileName, MAX_BYTES, withProgress } from "./exporting";
 import { csvLine, download } from "./files";
 import { readGraph } from "./series";
-
-/** The browser holds the whole file before it saves it. */
-const MAX_BYTES = 500_000_000;
 
 const FORMATS = {
   // The same members as `larchctl export` writes.
@@ -43,22 +40,6 @@ export function Export({ search }: { search: Search }) {
       </MenuItem>
     </>
   );
-}
-
-/** `save` returns the last message. */
-async function withProgress(save: (caller: Caller, report: (text: string) => void) => Promise<string>) {
-  const controller = new AbortController();
-  const report = (text: string) => say(text, () => controller.abort());
-  report("Exporting…");
-  try {
-    say(await save({ tenant: tenant.value, signal: controller.signal }, report));
-  } catch (error) {
-    if (controller.signal.aborted) say("The export is cancelled.");
-    else
-      say(`Nothing was saved: ${(error as Error).message} Try again, or export with larchctl.`, () =>
-        say(""),
-      );
-  }
 }
 
 async function saveRows(
@@ -101,8 +82,4 @@ async function saveSeries(caller: Caller, search: Search) {
 
 function timestamp(row: Row): string {
   return `${formatNanos(row.time, true).replace(" ", "T")}Z`;
-}
-
-function fileName({ range }: Search): string {
-  return `larch-${isoTime(range.start).slice(0, 19).replaceAll(":", "")}`;
 }

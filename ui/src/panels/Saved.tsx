@@ -1,11 +1,12 @@
 // Saved queries and the history. Both stay in this browser.
 
 import { useState } from "preact/hooks";
-import { isMetric, query } from "../explore/search";
+import { isMetric, isSql, query } from "../explore/search";
 import { combine } from "../logql/edit";
 import { kindOf } from "../logql/text";
 import { Button } from "../parts/Button";
 import { closeMenu, MenuItem } from "../parts/Menu";
+import { viewOf } from "../sql/text";
 import { isUtc, queryHistory, type SavedQuery, savedQueries } from "../state/preferences";
 import { tenant } from "../state/session";
 import { run } from "../state/view";
@@ -37,7 +38,9 @@ export function Saved() {
           value={name}
           onInput={(event) => setName(event.currentTarget.value)}
         />
-        <Button type="submit">Save</Button>
+        <Button type="submit" disabled={query.value === ""}>
+          Save
+        </Button>
       </form>
       {saved.length > 0 && <h2>Saved in this browser</h2>}
       {saved.map((entry) => (
@@ -45,7 +48,7 @@ export function Saved() {
       ))}
       {history.length > 0 && <h2>History</h2>}
       {history.map((entry) => (
-        <MenuItem key={entry.query} onClick={() => run({ q: entry.query })}>
+        <MenuItem key={entry.query} onClick={() => run(viewOf(entry.query))}>
           <code class="cut">{entry.query}</code>
           <span class="muted number">
             {formatSecond(Date.parse(entry.name) || 0, isUtc.value).slice(5, 16)}
@@ -66,11 +69,11 @@ function SavedLine({ entry }: { entry: SavedQuery }) {
   }
   return (
     <div class={styles.savedLine}>
-      <MenuItem onClick={() => run({ q: entry.query })}>
+      <MenuItem onClick={() => run(viewOf(entry.query))}>
         <span>{entry.name}</span>
         <code class="cut muted">{entry.query}</code>
       </MenuItem>
-      {!isMetric.value && kindOf(entry.query) === "logs" && (
+      {!isMetric.value && !isSql.value && kindOf(entry.query) === "logs" && (
         <Button isSmall kind="quiet" icon="plus" label={`Add ${entry.name} to the query`} onClick={add} />
       )}
       <Button isSmall kind="quiet" icon="close" label={`Remove ${entry.name}`} onClick={remove} />

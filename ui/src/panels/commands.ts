@@ -1,7 +1,8 @@
 // The current search as commands for a shell.
 
 import { address } from "../api/http";
-import { isMetric, type Search } from "../explore/search";
+import { SQL_PATH } from "../api/sql";
+import { isMetric, isSql, type Search } from "../explore/search";
 import { principal, tenant } from "../state/session";
 import { view } from "../state/view";
 import { durationText, isoTime, metricStep } from "../time/range";
@@ -15,19 +16,19 @@ export function curlCommand({ query, range }: Search): string {
   const direction = view.value.order === "oldest" ? " -d direction=forward" : "";
   const shape = isMetric.value ? `-d step=${durationText(metricStep(range))}` : `-d limit=1000${direction}`;
   return [
-    `curl -G ${shellQuote(address("loki/api/v1/query_range").href)}`,
+    `curl -G ${shellQuote(address(isSql.value ? SQL_PATH : "loki/api/v1/query_range").href)}`,
     ...curlHeaders(),
     `--data-urlencode ${shellQuote(`query=${query}`)}`,
-    `-d start=${isoTime(range.start)} -d end=${isoTime(range.end)} ${shape}`,
+    `-d start=${isoTime(range.start)} -d end=${isoTime(range.end)} ${isSql.value ? "-d format=csv" : shape}`,
   ].join(" \\\n  ");
 }
 
 /** `larchctl` reads its credential from the environment or a profile. */
 export function larchctlCommand({ query, range }: Search, command: "query" | "export" = "query"): string {
-  const words = ["larchctl", command, shellQuote(query)];
+  const words = ["larchctl", isSql.value ? "sql" : command, shellQuote(query)];
   if (command === "export") words.push("lines.jsonl.zst");
   else if (isMetric.value) words.push("--step", durationText(metricStep(range)));
-  else if (view.value.order === "oldest") words.push("--forward");
+  else if (view.value.order === "oldest" && !isSql.value) words.push("--forward");
   words.push("--from", isoTime(range.start), "--to", isoTime(range.end));
   words.push("--addr", shellQuote(address("").href.replace(/\/$/, "")));
   if (tenant.value) words.push("--tenant", shellQuote(tenant.value));

@@ -1,13 +1,23 @@
 import { MINUTE } from "../time/range";
 
-/** Spreadsheets run a cell that starts with one of `=+-@`, so such texts get an apostrophe before them. */
+const CSV_CELL = /"([^"]*(?:""[^"]*)*)"|[^,\r\n]+/g;
+
 export function csvLine(cells: (string | number)[]): string {
-  const texts = cells.map((cell) => {
-    const isFormula = typeof cell === "string" && /^[=+\-@\t\r]/.test(cell) && Number.isNaN(Number(cell));
-    const text = isFormula ? `'${cell}` : String(cell);
-    return /[",;\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
-  });
-  return `${texts.join(",")}\r\n`;
+  return `${cells.map(csvCell).join(",")}\r\n`;
+}
+
+/** Makes a CSV file of the server as safe to open as those that this page writes. */
+export function withoutFormulas(csv: string): string {
+  return csv.replace(CSV_CELL, (cell, quoted?: string) =>
+    quoted === "" ? cell : csvCell(quoted?.replaceAll('""', '"') ?? cell),
+  );
+}
+
+/** Spreadsheets run a cell that starts with one of `=+-@`, so such texts get an apostrophe before them. */
+function csvCell(cell: string | number): string {
+  const isFormula = typeof cell === "string" && /^[=+\-@\t\r]/.test(cell) && Number.isNaN(Number(cell));
+  const text = isFormula ? `'${cell}` : String(cell);
+  return /[",;\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }
 
 export function download(name: string, parts: BlobPart[]) {

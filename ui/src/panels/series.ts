@@ -2,23 +2,10 @@
 
 import type { Caller } from "../api/http";
 import { type Labels, type Metrics, readMetrics } from "../api/logs";
+import { COLOURS } from "../chart/colours";
 import type { ChartSeries } from "../chart/draw";
 import { shorten } from "../lines/summary";
 import { metricStep, type Range } from "../time/range";
-
-/** Each is distinct from its neighbours, and visible on the light and the dark canvas. */
-const COLOURS = [
-  "#2a9d78",
-  "#4c8bd9",
-  "#d9822b",
-  "#c556a8",
-  "#8d76e0",
-  "#23a3b8",
-  "#d95555",
-  "#8fa02e",
-  "#a47551",
-  "#7d8a96",
-];
 
 export interface Graph extends Omit<Metrics, "series"> {
   range: Range;

@@ -5,6 +5,7 @@ import styles from "./Parts.module.css";
 const ICONS = {
   bell: "M3 11.5h10c-1-1-1.5-2-1.5-5a3.5 3.5 0 0 0-7 0c0 3-.5 4-1.5 5zM7 14h2",
   bookmark: "M4 2.5h8v11l-4-3-4 3z",
+  bulb: "M6 11.5c0-2-2-2.5-2-5a4 4 0 0 1 8 0c0 2.5-2 3-2 5zM6.5 14h3",
   clock: "M8 2a6 6 0 1 0 0 12A6 6 0 0 0 8 2zM8 5v3l2 1.5",
   close: "M4 4l8 8M12 4l-8 8",
   column: "M2.5 3h11v10h-11zM6 3v10M10 3v10",

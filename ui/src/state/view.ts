@@ -8,6 +8,9 @@ const DEFAULTS = {
   page: "explore",
   tenant: "",
   q: "",
+  /** `sql` makes Explore run the statement `sql` in place of `q`. */
+  lang: "",
+  sql: "",
   from: "now-15m",
   to: "now",
   /** `1` follows new lines. */
@@ -22,7 +25,7 @@ const DEFAULTS = {
   panel: "",
   /** The start of the time that Compare holds against the range. */
   baseline: "",
-  /** `lines`, `bars` or `table`, for a metric query. */
+  /** `lines`, `bars` or `table`, for a metric query or a statement. */
   chart: "lines",
   /** The name of the only series that the chart draws. */
   series: "",
@@ -88,14 +91,16 @@ export function sharedLink(tenant: string, range: Range, change: Partial<View> =
 }
 
 function asksAnew(before: View, after: View): boolean {
-  return (["page", "tenant", "q", "from", "to", "live", "order"] as const).some(
+  return (["page", "tenant", "q", "lang", "sql", "from", "to", "live", "order"] as const).some(
     (key) => before[key] !== after[key],
   );
 }
 
-/** The open row and the baseline belong to the old results. */
+/** The open row and the baseline belong to the old results, and the statement to the old query. */
 function changed(change: Partial<View>): View {
   const next = { ...view.value, ...change };
+  if (change.q !== undefined) next.lang = change.lang ?? "";
+  if (next.q !== view.value.q) next.sql = change.sql ?? "";
   if (asksAnew(view.value, next)) next.row = change.row ?? "";
   if (next.from !== view.value.from) next.baseline = change.baseline ?? "";
   if (next.page !== view.value.page) Object.assign(next, { live: "", panel: "", rule: "" });

@@ -1,15 +1,15 @@
 // Suggests labels, fields, their values, stages and functions.
 
 import type { Completion, CompletionContext, CompletionResult } from "@codemirror/autocomplete";
-import type { Caller } from "../api/http";
-import { rangeParameters, readFields, readLabels, readRows } from "../api/logs";
-import { fieldsOf } from "../lines/fields";
-import { shorten } from "../lines/summary";
-import { innerLogQuery } from "../logql/edit";
-import { ALL_SERVICES, FUNCTIONS } from "../logql/text";
-import { tenant } from "../state/session";
-import { formatShort } from "../time/format";
-import type { Range } from "../time/range";
+import type { Caller } from "../../api/http";
+import { rangeParameters, readFields, readLabels, readRows } from "../../api/logs";
+import { fieldsOf } from "../../lines/fields";
+import { shorten } from "../../lines/summary";
+import { innerLogQuery } from "../../logql/edit";
+import { ALL_SERVICES, FUNCTIONS } from "../../logql/text";
+import { tenant } from "../../state/session";
+import { formatShort } from "../../time/format";
+import type { Range } from "../../time/range";
 import { type Place, placeOf } from "./place";
 
 const STAGES = {
