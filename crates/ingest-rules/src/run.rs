@@ -145,6 +145,9 @@ impl<'r> RuleRun<'r> {
         for (_, value) in row.metadata {
             possible |= all.gate.pass((stream.rules & all.with_label_literals) - possible, value);
         }
+        if (possible | stream.relabelled_by).is_empty() {
+            return Ok(Verdict::Keep);
+        }
         for rule in (possible & all.dropping).places() {
             if self.selects(rule, stream.labels, row)? && !self.is_sampled(rule, stream.labels, row)? {
                 self.count(RuleSet::of(rule), bytes);

@@ -109,6 +109,31 @@ fn named_secrets_are_found_in_every_format() {
 }
 
 #[test]
+fn pairs_and_short_names_are_found() {
+    check(
+        &built_in(),
+        r#"
+        ["password","«a\",b»"] [["host","shop"],["cookie", "«a=b»"]] [ 'token', '«x»' ] ("pin", "«1»")
+        {"msg":"[\"password\",\"«abc»\"]","required":["password","email","name"],"loc":["body","pin"]}
+        { user: 'ann', pass: '«abc»' } REDIS_PASS=«abc» {"secrets":‹{"db":"abc"}›} bypass=1
+        --- PASS: TestSignIn (0.01s)
+        "#,
+    );
+}
+
+#[test]
+fn the_password_of_curl_is_found() {
+    check(
+        &built_in(),
+        r#"
+        curl -u ann:«a:b» -H 'X: Bearer «mF_9.B5f-4.1JqM»' --proxy-user 'bob:«a b»' -sSu ann:"«a b»" shop:80
+        {"argv":["/bin/curl","--user","ann:«a\"b»"],"command":"curl -u \"ann:«a b»\" -U bob:«abc»"}
+        docker run -u 1000:1000 alpine curl -u ann shop:80 -x proxy:80 --menu a:b
+        "#,
+    );
+}
+
+#[test]
 fn a_tab_may_follow_a_name() {
     check(&built_in(), "password\t= «abc» {\"password\"\t:\"«abc»\"}");
 }
@@ -130,6 +155,8 @@ fn values_without_a_name_are_found() {
         {"msg":"to\n«kim\u0040example.org»","url":"/?to=«kim%40example.org»&cc=«kim%2540example.org»"}
         from «192.0.2.9»:443, /«10.0.0.1» and «10.0.0.0»/8. Last «203.0.113.255».
         [«2001:db8::1»]:443 source:«fe80::1» «::ffff:192.0.2.9» «2001:db8:0:0:0:0:0:1»:8080 «::1»: refused
+        {"peer":"«2001:db8:0:0:0:0:0:1»"}
+        {"peer":"«::1»"}
         paid with «4111111111111111», «5500-0000-0000-0004» and 12 «3782 822463 10005» 99
         {"card":‹4111111111111111›,"text":"«4111 1111 1111 1111»","cvv":‹123›}
         "#,
@@ -352,6 +379,7 @@ fn built_in_searches_take_linear_time() {
     ];
     let parts =
         parts.into_iter().chain(["('pin', '", "\"pin\",value:", "password '", "://a:b/", "pin=%22%5C"]);
+    let parts = parts.chain(["[\"pin\",\"", "curl -u a", "curl -u a:[", "curl -u 'a:"]);
     for part in parts.chain(["{\"b\":", "BEGIN PRIVATE KEY-", "code ", "\"", " :", "pin=a,"]) {
         verdict(&rules, 1, &part.repeat((256 << 10) / part.len()), &[]).unwrap();
     }
@@ -394,7 +422,9 @@ fn invalid_rules_name_their_key_and_the_cure() {
     assert!(!format!("{:?}{:?}", built_in(), limits(json!([rule])).published(&[])).contains(KEY));
 }
 
-const PARTS: [&str; 49] = [
+const PARTS: [&str; 51] = [
+    "[\"pin\",",
+    "curl -u a:",
     "value",
     "password '",
     "('pin', '",

@@ -2,14 +2,20 @@
 
 use std::net::Ipv6Addr;
 use std::ops::Range;
+use std::sync::LazyLock;
 
-use memchr::memchr_iter;
+use memchr::{memchr_iter, memmem};
 
 use super::found::{Findings, Shape};
 use crate::unescape::Unescaped;
 
 /// Endings of names that look like addresses: `getty@tty1.service`, `logo@2x.png`.
 const NO_DOMAINS: [&[u8]; 8] = [b"service", b"slice", b"png", b"jpg", b"jpeg", b"gif", b"svg", b"webp"];
+
+/// An IPv6 address without `::` has this many.
+const IPV6_COLONS: usize = 7;
+
+static TWO_COLONS: LazyLock<memmem::Finder<'static>> = LazyLock::new(|| memmem::Finder::new("::"));
 
 pub(super) fn find_emails(findings: &mut Findings<'_, '_>, rule: usize) {
     let text = findings.text;
@@ -64,6 +70,9 @@ pub(super) fn find_ips(findings: &mut Findings<'_, '_>, rule: usize) {
             }
         }
     }
+    if !may_have_ipv6(&text.bytes) {
+        return;
+    }
     searched = 0;
     for at in memchr_iter(b':', &text.bytes) {
         let (before, after) = (text.before(at), text.byte(at + 1));
@@ -73,6 +82,18 @@ pub(super) fn find_ips(findings: &mut Findings<'_, '_>, rule: usize) {
             findings.add(ipv6_in(text, run).unwrap_or_default(), rule, Shape::Text);
         }
     }
+}
+
+/// Most colons of a line follow a name of JSON. Counting the others takes much less time than stopping at each.
+fn may_have_ipv6(text: &[u8]) -> bool {
+    // The compiler compares many bytes at once only if their count fits into a byte.
+    const CHUNK_BYTES: usize = 128;
+    let count = |(before, bytes): (&[u8], &[u8])| {
+        let pairs = before.iter().zip(bytes);
+        usize::from(pairs.map(|(before, byte)| u8::from(*before != b'"' && *byte == b':')).sum::<u8>())
+    };
+    let chunks = text.chunks(CHUNK_BYTES).zip(text.get(1..).unwrap_or_default().chunks(CHUNK_BYTES));
+    chunks.map(count).sum::<usize>() >= IPV6_COLONS || TWO_COLONS.find(text).is_some()
 }
 
 fn is_ipv4(text: &[u8]) -> bool {
@@ -106,7 +127,7 @@ fn ipv6_in(text: &Unescaped<'_>, run: Range<usize>) -> Option<Range<usize>> {
     let bytes = &text.bytes[run.clone()];
     // Most runs are times of day.
     let colons = bytes.iter().filter(|byte| **byte == b':').count();
-    if colons < 7 && !bytes.windows(2).any(|pair| pair == b"::") {
+    if colons < IPV6_COLONS && !bytes.windows(2).any(|pair| pair == b"::") {
         return None;
     }
     let is_word = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';

@@ -6,6 +6,7 @@
 mod addresses;
 mod cards;
 mod found;
+mod lists;
 mod markers;
 mod names;
 mod parents;
@@ -114,6 +115,9 @@ impl Finder {
                 BuiltInPattern::Ip => addresses::find_ips(&mut findings, rule),
                 BuiltInPattern::Card => cards::find_cards(&mut findings, rule),
             }
+        }
+        if let Some(rule) = passwords {
+            lists::find_curl_passwords(&mut findings, rule);
         }
         self.markers.find(&mut findings, tokens, passwords);
         let possible = self.regex_gate.pass(rules & self.with_regex, &text.bytes);

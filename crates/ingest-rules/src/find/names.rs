@@ -7,24 +7,25 @@ use std::ops::Range;
 use std::sync::LazyLock;
 
 use larch_limits::BuiltInPattern;
-use memchr::{memchr_iter, memchr2_iter, memmem};
+use memchr::{memchr2_iter, memmem};
 
 use super::found::Findings;
+use super::lists::{flag_at, pair_at};
 use super::parents::Parents;
 use super::values::{Assignment, OpenQuotes, is_name_byte, is_quote, read_value};
 use crate::rule_set::RuleSet;
 use crate::unescape::Unescaped;
 
 const PASSWORD_NAMES: &str = "password passwords password1 password2 passwordhash passwordconfirm passwordconfirmation \
-    passwd pwd passphrase passcode dbpass smtppass userpass pin otp totp otpcode totpcode mfacode 2facode onetimecode \
+    passwd pwd pass passphrase passcode dbpass smtppass userpass pin otp totp otpcode totpcode mfacode 2facode onetimecode \
     verificationcode resetcode recoverycode backupcode";
-const TOKEN_NAMES: &str = "token secret apikey accesskey secretkey privatekey signingkey encryptionkey accountkey \
+const TOKEN_NAMES: &str = "token secret secrets apikey accesskey secretkey privatekey signingkey encryptionkey accountkey \
     apikeys masterkey secretkeybase authorization credential credentials jwt cookie cookies jsessionid phpsessid amzsignature";
 const CARD_NAMES: &str = "cardnumber cvv cvc";
 
 /// After a built-in name, these words describe a secret and are no part of it: `password_changed_at`.
 const DESCRIBING_WORDS: &str = "age at changed count created enabled expiration expired expires expiry in length \
-    lifetime ms policy required seconds ttl type updated valid";
+    lifetime ms policy rate required seconds ttl type updated valid";
 
 /// Queries depend on these names, so a field such as `name` or `id` does not hide them.
 const OWN_NAMES: [&[u8]; 4] = [b"service_name", b"detected_level", b"trace_id", b"span_id"];
@@ -36,10 +37,13 @@ static DASHES: LazyLock<memmem::Finder<'static>> = LazyLock::new(|| memmem::Find
 
 #[derive(Debug, Default)]
 pub(crate) struct Names {
-    names: Vec<Name>,
+    /// By their last letter.
+    names: [Vec<Name>; 32],
     rules: RuleSet,
     /// A bit for the last two letters of each name. It rules out most names of a line at once.
     endings: [u32; 32],
+    /// The same for the two letters before the last, which tell `flowId` from `jsessionid`.
+    before_endings: [u32; 32],
 }
 
 #[derive(Debug)]
@@ -77,16 +81,19 @@ impl Names {
     fn add(&mut self, name: &str, is_built_in: bool, rule: usize) {
         let letters: Vec<u8> =
             name.bytes().filter(|byte| !is_separator(*byte)).map(|byte| byte.to_ascii_lowercase()).collect();
-        match letters[..] {
-            [.., first, last] => self.endings[slot(last)] |= 1 << slot(first),
-            [last] => self.endings[slot(last)] = u32::MAX,
-            [] => return,
+        let Some((last, others)) = letters.split_last() else { return };
+        self.endings[slot(*last)] |= others.last().map_or(u32::MAX, |first| 1 << slot(*first));
+        match *others {
+            [.., first, second] if is_built_in => self.before_endings[slot(second)] |= 1 << slot(first),
+            // The `id` of `user.id` may follow anything.
+            [.., second] => self.before_endings[slot(second)] = u32::MAX,
+            [] => self.before_endings.fill(u32::MAX),
         }
         self.rules |= RuleSet::of(rule);
-        match self.names.iter_mut().find(|known| known.letters == letters && known.is_built_in == is_built_in)
-        {
+        let names = &mut self.names[slot(*last)];
+        match names.iter_mut().find(|known| known.letters == letters && known.is_built_in == is_built_in) {
             Some(known) => known.rules |= RuleSet::of(rule),
-            None => self.names.push(Name { letters, is_built_in, rules: RuleSet::of(rule) }),
+            None => names.push(Name { letters, is_built_in, rules: RuleSet::of(rule) }),
         }
     }
 
@@ -102,7 +109,7 @@ impl Names {
         let mut naming = RuleSet::default();
         for end in (1..=path.len()).filter(ends_part).filter(|end| self.may_end_with_name(&path[..*end])) {
             let (written, below) = path.split_at(end);
-            for name in &self.names {
+            for name in self.ending_like(written) {
                 let Overlap::Whole(start) = overlap(&name.letters, written) else { continue };
                 let is_named = if name.is_built_in {
                     name.may_start_at(written, start) && !only_describes(below)
@@ -123,7 +130,7 @@ impl Names {
         if (rules & self.rules).is_empty() || !self.may_end_with_name(written) {
             return naming;
         }
-        for name in &self.names {
+        for name in self.ending_like(written) {
             if let Overlap::Whole(start) = overlap(&name.letters, written)
                 && if name.is_built_in { name.may_start_at(written, start) } else { is_start(written, start) }
             {
@@ -141,8 +148,8 @@ impl Names {
             Overlap::Tail(_) | Overlap::None => false,
         };
         let is_opaque = value.starts_with(['{', '[']) || name.contains('\\');
-        (is_opaque && !self.names.is_empty())
-            || (self.may_end_with_name(written) && self.names.iter().any(is_named))
+        (is_opaque && !self.rules.is_empty())
+            || (self.may_end_with_name(written) && self.ending_like(written).iter().any(is_named))
     }
 
     /// Finds the values in a text. `choose` picks one of the rules that name a value.
@@ -160,7 +167,7 @@ impl Names {
         self.read_values(findings, assigned, |naming| choose(naming & rules));
         let flags = DASHES.find_iter(&text.bytes).filter_map(|at| flag_at(text, at));
         self.read_values(findings, flags, |naming| choose(naming & rules));
-        let pairs = memchr_iter(b'(', &text.bytes).filter_map(|at| pair_at(text, at));
+        let pairs = memchr2_iter(b'(', b'[', &text.bytes).filter_map(|at| pair_at(text, at));
         self.read_values(findings, pairs, |naming| choose(naming & rules));
     }
 
@@ -186,6 +193,7 @@ impl Names {
     }
 
     /// Reads the name before a colon or an equals sign, if it may be a wanted one.
+    #[inline]
     fn assignment_at(&self, text: &Unescaped<'_>, separator: usize) -> Option<Assignment> {
         let last = text.run_start(separator, is_blank);
         // `"user[password]":` and `form['password']=`.
@@ -217,13 +225,20 @@ impl Names {
     }
 
     fn may_end_with_name(&self, text: &[u8]) -> bool {
+        let has = |table: &[u32; 32], first, second| table[slot(second)] >> slot(first) & 1 == 1;
         match *text {
-            [.., first, last] if first.is_ascii_alphanumeric() => {
-                self.endings[slot(last)] >> slot(first) & 1 == 1
+            [.., first, second, last] if second.is_ascii_alphanumeric() => {
+                has(&self.endings, second, last)
+                    && (is_separator(first) || has(&self.before_endings, first, second))
             }
             [.., last] => self.endings[slot(last)] != 0,
             [] => false,
         }
+    }
+
+    /// The names that may have the same last letter.
+    fn ending_like(&self, written: &[u8]) -> &[Name] {
+        written.iter().rfind(|byte| !is_separator(**byte)).map_or(&[], |last| &self.names[slot(*last)])
     }
 
     fn rules_in_text(
@@ -233,8 +248,9 @@ impl Names {
         parents: &mut Parents<'_>,
     ) -> RuleSet {
         let (written, mut naming) = (&text.bytes[assignment.name.clone()], RuleSet::default());
-        for name in &self.names {
+        for name in self.ending_like(written) {
             let is_named = match overlap(&name.letters, written) {
+                Overlap::Whole(_) if name.is_built_in && is_test_result(text, assignment) => false,
                 Overlap::Whole(start) => name.may_start_at(written, start),
                 Overlap::Tail(rest) if !name.is_built_in && rest < name.letters.len() => is_below(
                     &name.letters[..rest],
@@ -266,30 +282,9 @@ impl Name {
     }
 }
 
-/// Reads `--password x` or `"--password", "x"`.
-fn flag_at(text: &Unescaped<'_>, at: usize) -> Option<Assignment> {
-    if is_name_byte(text.before(at)) {
-        return None;
-    }
-    let name = at + 2..text.run_end(at + 2, is_name_byte);
-    let is_listed = is_quote(text.byte(name.end)) && text.byte(name.end + 1) == b',';
-    let separator = name.end + usize::from(is_listed);
-    let from = text.run_end(separator + usize::from(is_listed), |byte| byte == b' ');
-    let is_in_list = is_quote(text.before(at)) && is_quote(text.byte(from));
-    let has_value = if is_listed { is_in_list } else { from > separator && text.byte(from) != b'-' };
-    has_value.then(|| Assignment { quote: is_listed.then_some(name.end), name, separator, from })
-}
-
-/// Reads `('cookie', 'x')` or `(b'cookie', b'x')`, as Python prints headers.
-fn pair_at(text: &Unescaped<'_>, at: usize) -> Option<Assignment> {
-    let quote_at =
-        |at: usize| Some(at + usize::from(text.byte(at) == b'b')).filter(|at| text.byte(*at) == b'\'');
-    // `get('token', 'none')` is a call.
-    let start = quote_at(at + 1).filter(|_| !is_name_byte(text.before(at)))? + 1;
-    let name = start..text.run_end(start, is_name_byte);
-    let (separator, from) = (name.end + 1, name.end + "', ".len());
-    let is_pair = text.bytes[name.end..].starts_with(b"', ") && quote_at(from).is_some();
-    is_pair.then_some(Assignment { quote: Some(name.end), name, separator, from })
+/// Go and Automake print `PASS: TestSignIn`.
+fn is_test_result(text: &Unescaped<'_>, assignment: &Assignment) -> bool {
+    text.bytes[assignment.name.start..].starts_with(b"PASS: ") && !is_quote(text.byte(assignment.from))
 }
 
 /// In `{"name":"DB_PASSWORD","value":"x"}`, the string before the name `value` tells what the value is.
