@@ -12,6 +12,9 @@ use crate::templates::{Text, parse_steps};
 /// Names are repeated in errors, logs and alerts.
 const MAX_NAME_BYTES: usize = 1 << 10;
 
+/// Query-frontends refuse longer statements.
+const MAX_STATEMENT_BYTES: usize = 64 << 10;
+
 /// Nobody reads more, and each error may quote a long text.
 const MAX_ERRORS: usize = 20;
 
@@ -81,14 +84,7 @@ fn check_rule(rule: &Rule, group: &str) -> Result<(), String> {
     if !is_recording && rule.alert.is_empty() {
         return Err("one of 'record' or 'alert' must be set".to_owned());
     }
-    if rule.expr.is_empty() {
-        return Err("field 'expr' must be set in rule".to_owned());
-    }
-    if let Err(error) = parse(&rule.expr) {
-        let kind = if is_recording { "record" } else { "alert" };
-        let name = rule.name();
-        return Err(format!("could not parse expression for {kind} '{name}' in group '{group}': {error}"));
-    }
+    check_query(rule, group)?;
     if is_recording {
         check_recording(rule)?;
     }
@@ -99,6 +95,23 @@ fn check_rule(rule: &Rule, group: &str) -> Result<(), String> {
         return Err(format!("invalid annotation name: {name}"));
     }
     Ok(())
+}
+
+/// Only the engine of a query-frontend can parse a statement.
+fn check_query(rule: &Rule, group: &str) -> Result<(), String> {
+    let kind = if rule.record.is_empty() { "alert" } else { "record" };
+    let place = || format!("{kind} '{}' in group '{group}'", rule.name());
+    match (rule.expr.as_str(), rule.sql.as_str()) {
+        ("", "") => Err("field 'expr' must be set in rule".to_owned()),
+        (expr, "") => parse(expr)
+            .map(drop)
+            .map_err(|error| format!("could not parse expression for {}: {error}", place())),
+        ("", sql) if sql.len() > MAX_STATEMENT_BYTES => {
+            Err(format!("the sql of {} is longer than {MAX_STATEMENT_BYTES} bytes", place()))
+        }
+        ("", _) => Ok(()),
+        _ => Err("only one of 'expr' and 'sql' must be set".to_owned()),
+    }
 }
 
 fn check_recording(rule: &Rule) -> Result<(), String> {
@@ -134,6 +147,24 @@ mod tests {
 
     fn errors(text: &str) -> String {
         check(&read_file("f", text).unwrap(), &mut RuleBudget::default()).unwrap().join(", ")
+    }
+
+    #[test]
+    fn a_statement_replaces_the_expression() {
+        for (rule, want) in [
+            ("alert: A, sql: select 1".to_owned(), ""),
+            ("record: a, sql: select 1".to_owned(), ""),
+            (
+                "alert: A, sql: select 1, expr: vector(1)".to_owned(),
+                "only one of 'expr' and 'sql' must be set",
+            ),
+            (
+                format!("alert: A, sql: {}", "x".repeat(MAX_STATEMENT_BYTES + 1)),
+                "the sql of alert 'A' in group 'g' is longer than 65536 bytes",
+            ),
+        ] {
+            assert_eq!(errors(&format!("groups: [{{name: g, rules: [{{{rule}}}]}}]")), want);
+        }
     }
 
     #[test]

@@ -9,8 +9,9 @@ use larch_logql::Sample;
 use larch_template::AlertWork;
 
 use crate::alerts::FoundAlert;
-use crate::budget::{MAX_STEPS, OverBudget, PAIR_BYTES, RuleBudget};
+use crate::budget::{MAX_STEPS, OverBudget, PAIR_BYTES, RuleBudget, pair_bytes};
 use crate::program::{MAX_ALERT_BYTES, RuleError, RuleProgram, overlaid};
+use crate::rows::QueryResult;
 use crate::templates::{
     MissingAnswer, QueryAnswers, TemplateContext, TemplateInput, Text, parse_steps, parsed_bytes,
 };
@@ -18,7 +19,7 @@ use crate::templates::{
 /// The alerts of one evaluation of a rule. It pauses when a template needs a query, and continues with the same series.
 #[derive(Debug)]
 pub struct Expansion {
-    samples: Vec<Sample>,
+    result: QueryResult,
     answers: QueryAnswers,
     /// Alerts of the samples that are expanded so far.
     found: Vec<FoundAlert>,
@@ -45,8 +46,8 @@ enum Interruption {
 }
 
 impl Expansion {
-    pub fn new(samples: Vec<Sample>) -> Self {
-        Self { samples, answers: QueryAnswers::new(), found: Vec::new(), spent_steps: 0, annotation_steps: 0 }
+    pub fn new(result: QueryResult) -> Self {
+        Self { result, answers: QueryAnswers::new(), found: Vec::new(), spent_steps: 0, annotation_steps: 0 }
     }
 
     /// Provides the result that [`Progress::Needs`] asked for.
@@ -61,7 +62,7 @@ impl Expansion {
         context: &TemplateContext<'_>,
         budget: &mut RuleBudget<'_>,
     ) -> Result<Progress, RuleError> {
-        if self.samples.is_empty() {
+        if self.result.samples.is_empty() {
             return Ok(Progress::Done(Vec::new()));
         }
         budget.spent_steps = self.spent_steps;
@@ -97,14 +98,15 @@ impl Expansion {
         let work = AlertWork::default();
         let input =
             TemplateInput { context, answers: &self.answers, work: &work, is_stopped: budget.is_stopped };
-        for sample in &self.samples[self.found.len()..] {
-            let mut size = 0;
+        for sample in &self.result.samples[self.found.len()..] {
+            let of_row = self.result.annotations.get(self.found.len());
+            let mut size = of_row.map_or(0, pair_bytes);
             let own = expand(&labels, &mut size, |text| {
                 let text = text.expand(sample, &input);
                 budget.steps(1 + work.take_steps())?;
                 text.map_err(|MissingAnswer(query)| Interruption::Needs(query))
             })?;
-            let annotations = expand(&annotations, &mut size, |text| {
+            let own_annotations = expand(&annotations, &mut size, |text| {
                 let text = match text {
                     Text::Template { .. } if self.annotation_steps > MAX_STEPS => {
                         Ok(format!("<error expanding template: {}>", OverBudget::Steps))
@@ -115,6 +117,8 @@ impl Expansion {
                 budget.steps(1)?;
                 text.map_err(|MissingAnswer(query)| Interruption::Needs(query))
             })?;
+            let mut annotations = of_row.cloned().unwrap_or_default();
+            annotations.extend(own_annotations);
             let labels = overlaid(&sample.labels, own, ("alertname", &rule.name));
             budget.result_bytes(rule.alert_bytes(&labels, &annotations))?;
             self.found.push(FoundAlert { labels, annotations, value: sample.value });
@@ -172,6 +176,10 @@ mod tests {
         Sample { labels: LabelSet::from_pairs([("__name__", "x"), ("app", app)]).into(), value }
     }
 
+    fn expansion_of(samples: impl IntoIterator<Item = Sample>) -> Expansion {
+        Expansion::new(Vec::from_iter(samples).into())
+    }
+
     fn advance(expansion: &mut Expansion, texts: &str) -> Result<Progress, RuleError> {
         let rule = format!("{{alert: A, expr: vector(1), {texts}}}");
         let program =
@@ -185,18 +193,34 @@ mod tests {
     #[test]
     fn labels_and_annotations_are_templates() {
         let texts = "labels: {tier: '{{ $labels.app }}'}, annotations: {s: '{{ $value }} {{ $externalLabels.cluster }}'}";
-        let found = advance(&mut Expansion::new(vec![sample("web", 2.5)]), texts);
+        let found = advance(&mut expansion_of([sample("web", 2.5)]), texts);
         let Ok(Progress::Done(found)) = found else { panic!("{found:?}") };
         assert_eq!(found[0].labels.canonical(), r#"{alertname="A", app="web", tier="web"}"#);
         assert_eq!(found[0].annotations["s"], "2.5 eu");
-        let mut two = Expansion::new(vec![sample("web", 1.0), sample("db", 1.0)]);
+        let mut two = expansion_of([sample("web", 1.0), sample("db", 1.0)]);
         assert_eq!(advance(&mut two, "labels: {app: all}"), Err(RuleError::DuplicateAlerts));
+    }
+
+    #[test]
+    fn annotations_of_rows_are_no_templates_and_yield_to_the_rule() {
+        let of_row =
+            |line: &str| [("line", line), ("s", "row")].map(|(a, b)| (a.to_owned(), b.to_owned())).into();
+        let mut expansion = Expansion::new(QueryResult {
+            samples: vec![sample("web", 1.0), sample("db", 2.0)],
+            annotations: vec![of_row("{{ query `y` }}"), of_row("second")],
+        });
+        let texts = "annotations: {s: '{{ if eq $value 2.0 }}{{ query `x` | len }}{{ end }}'}";
+        assert_eq!(advance(&mut expansion, texts), Ok(Progress::Needs("x".to_owned())));
+        expansion.answer("x".to_owned(), Ok(Vec::new()));
+        let Ok(Progress::Done(found)) = advance(&mut expansion, texts) else { panic!("a query is missing") };
+        let got = found.iter().map(|alert| [&*alert.annotations["line"], &*alert.annotations["s"]]);
+        assert_eq!(Vec::from_iter(got), [["{{ query `y` }}", ""], ["second", "0"]]);
     }
 
     #[test]
     fn templates_wait_for_their_queries() {
         let texts = r#"annotations: {s: '{{ query "x" | first | value }} {{ query "y" }}'}"#;
-        let mut expansion = Expansion::new(vec![sample("web", 1.0)]);
+        let mut expansion = expansion_of([sample("web", 1.0)]);
         assert_eq!(advance(&mut expansion, texts), Ok(Progress::Needs("x".to_owned())));
         expansion.answer("x".to_owned(), Ok(vec![sample("", 7.0)]));
         assert_eq!(advance(&mut expansion, texts), Ok(Progress::Needs("y".to_owned())));
@@ -211,8 +235,7 @@ mod tests {
         // Copying the text takes about 60,000 steps, and is done twice for a series with a query.
         let texts = "labels: {s: '{{ $x := printf `%999999d` 1 }}{{ $y := $x }}{{ query $labels.app }}'}";
         for (series, fits) in [(20, true), (200, false)] {
-            let mut expansion =
-                Expansion::new((0..series).map(|app| sample(&app.to_string(), 1.0)).collect());
+            let mut expansion = expansion_of((0..series).map(|app| sample(&app.to_string(), 1.0)));
             let result = loop {
                 match advance(&mut expansion, texts) {
                     Ok(Progress::Needs(query)) => expansion.answer(query, Ok(Vec::new())),
@@ -225,7 +248,7 @@ mod tests {
 
     /// The annotations of the alerts for 500 series.
     fn annotations(texts: &str) -> Vec<BTreeMap<String, String>> {
-        let mut expansion = Expansion::new((0..500).map(|app| sample(&app.to_string(), 1.0)).collect());
+        let mut expansion = expansion_of((0..500).map(|app| sample(&app.to_string(), 1.0)));
         loop {
             match advance(&mut expansion, texts).unwrap() {
                 Progress::Needs(query) => expansion.answer(query, Ok(vec![sample("", 7.0); 500])),

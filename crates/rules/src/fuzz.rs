@@ -87,7 +87,8 @@ groups:
     #[test]
     fn no_text_breaks_a_group() {
         let group = write_group(&read_file("f", FILE).unwrap()[0]);
-        mutations(&[FILE.as_bytes(), group.as_bytes(), b"name: a\nrules: []", b""], fuzz_rules);
+        let statement = b"name: a\nrules: [{alert: A, sql: select 1}]";
+        mutations(&[FILE.as_bytes(), group.as_bytes(), statement, b"name: a\nrules: []", b""], fuzz_rules);
     }
 
     #[test]

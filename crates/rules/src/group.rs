@@ -25,7 +25,7 @@ pub struct RuleGroup {
     pub source_tenants: Vec<TenantId>,
 }
 
-/// A rule. Exactly one of `record` and `alert` is set in a valid one.
+/// A rule. A valid one has exactly one of `record` and `alert`, and one of `expr` and `sql`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Rule {
     /// Name of the series that a recording rule writes.
@@ -33,6 +33,8 @@ pub struct Rule {
     /// Name of the alert.
     pub alert: String,
     pub expr: String,
+    /// A statement whose rows are the alerts or samples.
+    pub sql: String,
     /// How long the expression must hold before the alert fires (`for`).
     pub hold: Span,
     /// How long an alert keeps firing after the expression stopped to hold.
@@ -49,7 +51,8 @@ impl RuleGroup {
         };
         let mut bytes = "name: ".len() + self.name.len() + pairs(&self.labels);
         for rule in &self.rules {
-            bytes += "- expr: ".len() + rule.record.len() + rule.alert.len() + rule.expr.len();
+            bytes +=
+                "- sql: ".len() + rule.record.len() + rule.alert.len() + rule.expr.len() + rule.sql.len();
             bytes += pairs(&rule.labels) + pairs(&rule.annotations);
         }
         bytes + self.source_tenants.iter().map(|tenant| tenant.as_str().len()).sum::<usize>()

@@ -24,7 +24,7 @@
 //! let RuleKind::Alerting(timing) = rule.kind else { panic!("a recording rule") };
 //!
 //! // The caller runs the query of the rule.
-//! let mut expansion = Expansion::new(vec![Sample { labels: Default::default(), value: 3.0 }]);
+//! let mut expansion = Expansion::new(vec![Sample { labels: Default::default(), value: 3.0 }].into());
 //! let now = Timestamp::from_secs(1_800_000_000);
 //! let context = TemplateContext { external_labels: &BTreeMap::new(), external_url: "", now };
 //! let Progress::Done(found) = expansion.advance(rule, &context, budget)? else { panic!("needs a query") };
@@ -44,6 +44,7 @@ mod group;
 mod lint;
 mod program;
 mod read;
+mod rows;
 mod schedule;
 mod shared;
 mod templates;
@@ -59,6 +60,7 @@ pub use group::{Rule, RuleGroup, RuleNamespaces};
 pub use lint::RuleFiles;
 pub use program::{GroupProgram, InvalidRule, RuleError, RuleKind, RuleProgram, Series};
 pub use read::{InvalidRules, read_file, read_group, read_namespaces};
+pub use rows::{Column, InvalidRows, QueryResult};
 pub use schedule::Schedule;
 pub use shared::SharedQueries;
 pub use templates::TemplateContext;

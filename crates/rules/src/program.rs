@@ -44,8 +44,10 @@ pub struct GroupProgram {
 #[derive(Debug)]
 pub struct RuleProgram {
     pub name: String,
-    pub expr: String,
-    /// `None` for a log query, which cannot be evaluated.
+    /// The text of `expr`, or of `sql`.
+    pub query: String,
+    pub is_sql: bool,
+    /// `None` for a statement, and for a log query, which cannot be evaluated.
     pub metric: Option<MetricExpr>,
     pub kind: RuleKind,
     /// Of the rule and its group, as written.
@@ -97,8 +99,8 @@ impl GroupProgram {
         let mut rules = Vec::new();
         for rule in &group.rules {
             // The group has the texts too, and the labels identify the rule in the stored states.
-            let texts =
-                group_labels + pair_bytes(&rule.labels) + pair_bytes(&rule.annotations) + rule.name().len();
+            let pairs = group_labels + pair_bytes(&rule.labels) + pair_bytes(&rule.annotations);
+            let texts = pairs + rule.name().len() + rule.sql.len();
             budget.bytes(RULE_BYTES + 2 * texts + TREE_BYTES_PER_BYTE * rule.expr.len())?;
             budget.steps(rule.expr.len() / EXPR_BYTES_PER_STEP)?;
             let mut program = RuleProgram::unparsed(rule);
@@ -126,12 +128,12 @@ impl GroupProgram {
     /// The error of a log query, which cannot be evaluated. Files may contain such rules, as in Loki: they show their
     /// error after each evaluation. New rules are refused.
     pub fn log_query_error(&self) -> Option<String> {
-        let rule = self.rules.iter().find(|rule| rule.metric.is_none())?;
+        let rule = self.rules.iter().find(|rule| rule.metric.is_none() && !rule.is_sql)?;
         Some(format!(
             "the expression of '{}' in group '{}' is a log query; use a metric query such as count_over_time({}[5m])",
             rule.name,
             self.group.name,
-            rule.expr.trim()
+            rule.query.trim()
         ))
     }
 
@@ -143,14 +145,22 @@ impl GroupProgram {
     }
 }
 
+impl RuleKind {
+    pub fn of(rule: &Rule) -> Self {
+        let timing = AlertTiming { hold: rule.hold, keep_firing_for: rule.keep_firing_for };
+        if rule.record.is_empty() { Self::Alerting(timing) } else { Self::Recording }
+    }
+}
+
 impl RuleProgram {
     fn unparsed(rule: &Rule) -> Self {
-        let timing = AlertTiming { hold: rule.hold, keep_firing_for: rule.keep_firing_for };
+        let is_sql = !rule.sql.is_empty();
         Self {
             name: rule.name().to_owned(),
-            expr: rule.expr.clone(),
+            query: if is_sql { rule.sql.clone() } else { rule.expr.clone() },
+            is_sql,
             metric: None,
-            kind: if rule.record.is_empty() { RuleKind::Alerting(timing) } else { RuleKind::Recording },
+            kind: RuleKind::of(rule),
             labels: BTreeMap::new(),
             annotations: BTreeMap::new(),
             shared: None,
@@ -178,10 +188,10 @@ impl RuleProgram {
         alerts.iter().map(|(labels, alert)| self.alert_bytes(labels, &alert.annotations)).sum()
     }
 
-    /// The stored state of an alert repeats the labels of the rule, and its notification links to the expression.
+    /// The stored state of an alert repeats the labels of the rule, and its notification has a link.
     pub(crate) fn alert_bytes(&self, labels: &Labels, annotations: &BTreeMap<String, String>) -> usize {
-        series_bytes(labels)
-            + TEXT_COPIES * (pair_bytes(annotations) + pair_bytes(&self.labels) + self.expr.len())
+        let link = if self.is_sql { &self.name } else { &self.query };
+        series_bytes(labels) + TEXT_COPIES * (pair_bytes(annotations) + pair_bytes(&self.labels) + link.len())
     }
 }
 
@@ -226,5 +236,6 @@ mod tests {
              count_over_time({a=\"b\"}[5m])"
         );
         assert_eq!(program(r#"alert: A, expr: 'count_over_time({a="b"}[1m])'"#).log_query_error(), None);
+        assert_eq!(program("alert: A, sql: select 1").log_query_error(), None);
     }
 }

@@ -60,8 +60,8 @@ pub fn read_namespaces(text: &str) -> Result<RuleNamespaces, InvalidRules> {
 
 pub(crate) const GROUP_KEYS: [&str; 7] =
     ["name", "interval", "query_offset", "limit", "rules", "labels", "source_tenants"];
-pub(crate) const RULE_KEYS: [&str; 7] =
-    ["record", "alert", "expr", "for", "keep_firing_for", "labels", "annotations"];
+pub(crate) const RULE_KEYS: [&str; 8] =
+    ["record", "alert", "expr", "sql", "for", "keep_firing_for", "labels", "annotations"];
 
 fn read_node(node: &Node, unknown: UnknownKeys) -> Result<RuleGroup, InvalidRules> {
     check_keys(node, &GROUP_KEYS, unknown)?;
@@ -95,6 +95,7 @@ pub(crate) fn read_rule(node: &Node) -> Result<Rule, InvalidRules> {
         record: text(node, "record")?,
         alert: text(node, "alert")?,
         expr: text(node, "expr")?,
+        sql: text(node, "sql")?,
         hold: span(node, "for")?,
         keep_firing_for: span(node, "keep_firing_for")?,
         labels: texts(node, "labels")?,

@@ -227,8 +227,8 @@ mod tests {
             }
             let results: Vec<&[Sample]> = results.iter().map(Vec::as_slice).collect();
             let joined = shared.join(metric, &results, now, &RuleBudget::default()).unwrap();
-            assert!(!joined.is_empty(), "{}", rule.expr);
-            assert_eq!(joined, evaluate(metric, &lines, now).unwrap(), "{}", rule.expr);
+            assert!(!joined.is_empty(), "{}", rule.query);
+            assert_eq!(joined, evaluate(metric, &lines, now).unwrap(), "{}", rule.query);
         }
     }
 }

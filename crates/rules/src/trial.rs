@@ -66,6 +66,9 @@ impl<'a> Trial<'a> {
 
     pub(crate) fn evaluate_rule(&mut self, index: usize, lines: &[LogLine], now: Timestamp) -> RuleResult {
         let (group, rule) = (&self.program.group, &self.program.rules[index]);
+        if rule.is_sql {
+            return Err("the rule has sql, which only a server can run: try it with `larchctl sql`".into());
+        }
         let metric = rule.metric.as_ref().ok_or("rule result is not a vector or scalar")?;
         let samples = evaluate(metric, lines, now.minus(group.query_offset))?;
         let budget = &mut RuleBudget::default();
@@ -78,7 +81,7 @@ impl<'a> Trial<'a> {
         };
         let context =
             TemplateContext { external_labels: &self.external_labels, external_url: self.external_url, now };
-        let mut expansion = Expansion::new(samples);
+        let mut expansion = Expansion::new(samples.into());
         let found = loop {
             match expansion.advance(rule, &context, budget)? {
                 Progress::Done(found) => break found,

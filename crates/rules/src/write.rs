@@ -92,7 +92,13 @@ fn push_rule(out: &mut String, rule: &Rule, indent: &str, long: LongTexts) {
             first.clone_from(&indent);
         }
     }
-    out.push_str(&format!("{first}expr: {}\n", long_text(&rule.expr, &indent, long)));
+    if !rule.expr.is_empty() || rule.sql.is_empty() {
+        out.push_str(&format!("{first}expr: {}\n", long_text(&rule.expr, &indent, long)));
+        first.clone_from(&indent);
+    }
+    if !rule.sql.is_empty() {
+        out.push_str(&format!("{first}sql: {}\n", long_text(&rule.sql, &indent, long)));
+    }
     push_span(out, &indent, "for", rule.hold);
     push_span(out, &indent, "keep_firing_for", rule.keep_firing_for);
     push_texts(out, &indent, "labels", &rule.labels, long);
@@ -188,7 +194,9 @@ mod tests {
         {
             let annotations = BTreeMap::from([("a".to_owned(), text.to_owned())]);
             let rule = Rule { expr: text.to_owned(), annotations, ..Rule::default() };
-            let group = RuleGroup { rules: vec![rule], ..RuleGroup::default() };
+            let statement = Rule { sql: text.to_owned(), ..Rule::default() };
+            let both = Rule { sql: text.to_owned(), ..rule.clone() };
+            let group = RuleGroup { rules: vec![rule, statement, both], ..RuleGroup::default() };
             assert_eq!(crate::read::read_group(&write_readable_group(&group)), Ok(group), "{text:?}");
         }
     }

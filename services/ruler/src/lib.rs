@@ -30,6 +30,7 @@ mod services;
 mod settings;
 mod store;
 mod sync;
+mod table;
 mod work;
 
 #[cfg(test)]

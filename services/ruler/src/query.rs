@@ -3,12 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use larch_limits::LimitsSettings;
 use larch_logql::{LabelSet, Sample};
 use larch_membership::ServiceKind;
 use larch_proto::{InstantRequest, InstantResponse, InstantSample};
 use larch_role::TenantLimits;
-use larch_rpc::{CallError, Deadline};
+use larch_rpc::{CallError, Deadline, Queries, TenantContext};
+use larch_rules::RuleKind;
 use larch_types::{Address, ErrorKind, TenantId, Timestamp};
 
 use crate::metrics::Metrics;
@@ -22,18 +24,18 @@ pub(crate) struct RuleQueries {
     pub(crate) metrics: Metrics,
 }
 
-/// The owner of a rule, and the tenants whose logs it reads.
+/// The rule that asks, its owner, and the tenants whose logs it reads.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct QueryOrigin<'a> {
     pub(crate) tenant: &'a TenantId,
     /// Empty means the tenant itself.
     pub(crate) sources: &'a [TenantId],
-    /// Value of `X-Query-Tags`, which the log lines of queries show.
-    pub(crate) tags: &'a str,
+    pub(crate) rule: &'a str,
+    pub(crate) kind: RuleKind,
 }
 
 impl RuleQueries {
-    /// Evaluates a metric query at a time. The error is the text to show.
+    /// Evaluates a metric query at a time.
     ///
     /// # Cancel safety
     /// Dropping the future cancels the query.
@@ -42,48 +44,75 @@ impl RuleQueries {
         origin: QueryOrigin<'_>,
         query: &str,
         time: Timestamp,
-    ) -> Result<Vec<Sample>, String> {
-        let begun = self.services.env.clock.monotonic();
-        self.metrics.queries.inc();
-        let limits = self.limits.limits(origin.tenant);
-        let result = self.send(origin, query, time, &limits).await;
-        let took = self.services.env.clock.monotonic().since(begun);
-        self.metrics.query_seconds.with([origin.tenant.as_str()]).add(took.as_secs_f64());
-        if result.is_err() {
-            self.metrics.failed_queries.inc();
-        }
-        result
+    ) -> Result<Vec<Sample>, CallError> {
+        let limits = &self.limits.limits(origin.tenant);
+        self.run(origin.tenant, timeout(limits), |frontend, context| async move {
+            read(frontend.instant(context, origin.request(query, time)).await?, limits)
+        })
+        .await
     }
 
-    async fn send(
+    /// Runs a statement in which `now()` is this time, and returns the JSON of its table.
+    ///
+    /// # Cancel safety
+    /// Dropping the future cancels the statement.
+    pub(crate) async fn sql(
         &self,
         origin: QueryOrigin<'_>,
-        query: &str,
+        statement: &str,
         time: Timestamp,
-        limits: &LimitsSettings,
-    ) -> Result<Vec<Sample>, String> {
-        let timeout = timeout(limits);
-        let deadline = Deadline::after(timeout);
-        let mut last = "no query-frontend is known".to_owned();
+    ) -> Result<Bytes, CallError> {
+        let limits = &self.limits.limits(origin.tenant);
+        self.run(origin.tenant, timeout(limits), |frontend, context| async move {
+            let table = frontend.sql(context, origin.request(statement, time)).await?.table;
+            check_size(table.len(), limits)?;
+            Ok(table)
+        })
+        .await
+    }
+
+    /// Makes the call to one query-frontend after the other, until one is available.
+    async fn run<T, F: Future<Output = Result<T, CallError>>>(
+        &self,
+        tenant: &TenantId,
+        timeout: Duration,
+        call: impl Fn(Arc<dyn Queries>, TenantContext) -> F,
+    ) -> Result<T, CallError> {
+        let (begun, deadline) = (self.services.env.clock.monotonic(), Deadline::after(timeout));
+        self.metrics.queries.inc();
         let addresses = match &self.configured {
             Some(address) => vec![address.clone()],
             None => self.services.addresses(ServiceKind::WorkQueue),
         };
+        let mut result = Err(CallError::new(ErrorKind::Unavailable, "no query-frontend is known"));
         for address in addresses {
-            let request = InstantRequest {
-                query: query.to_owned(),
-                time,
-                tenants: origin.sources.to_vec(),
-                query_tags: origin.tags.to_owned(),
-            };
-            let context = self.services.context(origin.tenant, deadline);
-            match self.services.transport.queries(&address).instant(context, request).await {
-                Ok(response) => return read(response, limits),
-                Err(error) if error.kind() == ErrorKind::Unavailable => last = error.to_string(),
-                Err(error) => return Err(error_text(&error, timeout)),
+            let frontend = self.services.transport.queries(&address);
+            result = call(frontend, self.services.context(tenant, deadline)).await;
+            if !result.as_ref().is_err_and(|error| error.kind() == ErrorKind::Unavailable) {
+                break;
             }
         }
-        Err(last)
+        let took = self.services.env.clock.monotonic().since(begun);
+        self.metrics.query_seconds.with([tenant.as_str()]).add(took.as_secs_f64());
+        if result.is_err() {
+            self.metrics.failed_queries.inc();
+        }
+        result.map_err(|error| with_limit(error, timeout))
+    }
+}
+
+impl QueryOrigin<'_> {
+    fn request(self, query: &str, time: Timestamp) -> InstantRequest {
+        let kind = if self.kind == RuleKind::Recording { "recording" } else { "alerting" };
+        let name: String =
+            self.rule.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '_' }).collect();
+        InstantRequest {
+            query: query.to_owned(),
+            time,
+            tenants: self.sources.to_vec(),
+            // The log lines of queries show them.
+            query_tags: format!("source=ruler,rule_name={name},rule_type={kind}"),
+        }
     }
 }
 
@@ -92,31 +121,36 @@ fn timeout(limits: &LimitsSettings) -> Duration {
     if own.is_zero() { limits.query_timeout.to_std() } else { own.to_std() }
 }
 
-fn error_text(error: &CallError, timeout: Duration) -> String {
-    match error.kind() {
-        ErrorKind::Timeout => format!(
-            "remote rule evaluation exceeded deadline of {:.6}s (defined by ruler_remote_evaluation_timeout)",
-            timeout.as_secs_f64()
-        ),
-        _ => error.to_string(),
+/// Names the limit behind a timeout.
+fn with_limit(error: CallError, timeout: Duration) -> CallError {
+    if error.kind() != ErrorKind::Timeout {
+        return error;
     }
+    let text = format!(
+        "remote rule evaluation exceeded deadline of {:.6}s (defined by ruler_remote_evaluation_timeout)",
+        timeout.as_secs_f64()
+    );
+    CallError::new(ErrorKind::Timeout, text)
 }
 
-fn read(response: InstantResponse, limits: &LimitsSettings) -> Result<Vec<Sample>, String> {
-    let max_bytes = limits.ruler_remote_evaluation_max_response_size.as_u64();
+fn read(response: InstantResponse, limits: &LimitsSettings) -> Result<Vec<Sample>, CallError> {
     let (mut bytes, mut samples) = (0, Vec::with_capacity(response.samples.len()));
     for InstantSample { labels, value } in response.samples {
-        bytes += 8 + labels
-            .iter()
-            .map(|pair| pair.name.as_str().len() as u64 + pair.value.as_str().len() as u64)
-            .sum::<u64>();
-        if max_bytes > 0 && bytes > max_bytes {
-            return Err(format!(
-                "the result is larger than {max_bytes} bytes (ruler_remote_evaluation_max_response_size)"
-            ));
-        }
         let labels = labels.iter().map(|pair| (pair.name.as_str(), pair.value.as_str()));
+        bytes += 8 + labels.clone().map(|(name, value)| name.len() + value.len()).sum::<usize>();
+        check_size(bytes, limits)?;
         samples.push(Sample { labels: Arc::new(LabelSet::from_pairs(labels)), value });
     }
     Ok(samples)
+}
+
+fn check_size(bytes: usize, limits: &LimitsSettings) -> Result<(), CallError> {
+    let max_bytes = limits.ruler_remote_evaluation_max_response_size.as_u64();
+    if max_bytes > 0 && bytes as u64 > max_bytes {
+        let text = format!(
+            "the result is larger than {max_bytes} bytes (ruler_remote_evaluation_max_response_size)"
+        );
+        return Err(CallError::new(ErrorKind::TooLarge, text));
+    }
+    Ok(())
 }

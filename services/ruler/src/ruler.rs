@@ -11,7 +11,7 @@ use larch_proto::GroupsResponse;
 use larch_ring::Ring;
 use larch_role::{Host, TenantLimits};
 use larch_rpc::{CallError, Deadline, GrpcClientSettings, Transport};
-use larch_rules::{RuleGroup, RuleNamespaces};
+use larch_rules::{RuleGroup, RuleNamespaces, RuleProgram};
 use larch_runtime::{Env, StartError};
 use larch_types::{Address, ByteSize, ErrorKind, NodeId, Span, TenantId};
 use parking_lot::Mutex;
@@ -277,12 +277,15 @@ impl Ruler {
         self.settings.evaluation.max_jitter.to_std().mul_f64(f64::from(hash) / 4_294_967_296.0)
     }
 
-    /// A link to the query in Grafana.
-    pub(crate) fn link(&self, expr: &str) -> String {
-        let datasource = json!({"type": "loki", "uid": self.settings.datasource_uid});
-        let query = json!({"expr": expr, "queryType": "range", "datasource": datasource});
-        let left = json!({"queries": [query]}).to_string();
+    /// A link to the query in Grafana. Its data source cannot run a statement, so that link shows the rule.
+    pub(crate) fn link(&self, rule: &RuleProgram) -> String {
         let url = self.settings.external_url.trim_end_matches('/');
+        if rule.is_sql {
+            return format!("{url}/alerting/list?search={}", escaped(&format!("rule:\"{}\"", rule.name)));
+        }
+        let datasource = json!({"type": "loki", "uid": self.settings.datasource_uid});
+        let query = json!({"expr": rule.query, "queryType": "range", "datasource": datasource});
+        let left = json!({"queries": [query]}).to_string();
         format!("{url}/explore?left={}", escaped(&left))
     }
 }

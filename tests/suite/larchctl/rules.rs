@@ -271,6 +271,23 @@ fn failed_tests_show_what_they_expected_and_got() {
 }
 
 #[test]
+fn statements_are_not_checked_without_a_server() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let mut shell = Shell::without_server(folder.path());
+    let rules = "groups:\n- name: a\n  rules:\n  - alert: A\n    sql: select 1\n";
+    shell.write("a.yaml", rules);
+    shell.write("both.yaml", &format!("{rules}    expr: vector(1)\n"));
+    shell.write(
+        "t.yaml",
+        "{rule_files: [a.yaml], tests: [{alert_rule_test: [{eval_time: 1m, alertname: A}]}]}",
+    );
+    for words in ["lint a.yaml", "lint both.yaml", "test t.yaml"] {
+        shell.run(words);
+    }
+    expect_file!["expected/rules_sql.txt"].assert_eq(&shell.text);
+}
+
+#[test]
 fn the_examples_pass_their_tests() {
     let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let mut shell = Shell::without_server(&repository);

@@ -31,6 +31,13 @@ impl LintArgs {
         let groups: Vec<_> = files.namespaces.values().flatten().collect();
         let rules = counted(groups.iter().map(|group| group.rules.len() as u64).sum(), "rule");
         note(format_args!("No problems in {} with {rules}.", counted(groups.len() as u64, "group")));
+        let statements = groups.iter().flat_map(|group| &group.rules).filter(|rule| !rule.sql.is_empty());
+        if let count @ 1.. = statements.count() {
+            note(format_args!(
+                "The sql of {} is not checked, because only a server can parse it. It does so in `rules sync`.",
+                counted(count as u64, "rule")
+            ));
+        }
         Ok(())
     }
 }

@@ -4,15 +4,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use larch_logql::{Memory, Sample};
+use larch_rpc::CallError;
 use larch_rules::{
-    AlertTiming, Expansion, LimitExceeded, OverBudget, Progress, RuleBudget, RuleError, RuleKind,
-    RuleProgram, Series, TemplateContext, Transition, sample_bytes, series_bytes,
+    AlertTiming, Expansion, InvalidRows, LimitExceeded, OverBudget, Progress, QueryResult, RuleBudget,
+    RuleError, RuleKind, RuleProgram, Series, TemplateContext, Transition, sample_bytes, series_bytes,
 };
 use larch_types::Timestamp;
 
 use crate::group::RunningGroup;
 use crate::query::QueryOrigin;
 use crate::ruler::Ruler;
+use crate::table::{TableError, read_table, table_bytes};
 use crate::work::WorkError;
 
 /// The rules of a group at one evaluation time.
@@ -39,8 +41,12 @@ pub(super) struct Outcome {
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum RuleFailure {
-    #[error("{0}")]
-    Query(String),
+    #[error("rule result is not a vector or scalar")]
+    LogQuery,
+    #[error(transparent)]
+    Query(#[from] CallError),
+    #[error(transparent)]
+    Table(TableError),
     #[error(transparent)]
     Rule(#[from] RuleError),
     #[error(transparent)]
@@ -79,27 +85,37 @@ impl<'a> Evaluator<'a> {
         index: usize,
         paid: Result<usize, OverBudget>,
     ) -> Result<Outcome, RuleFailure> {
-        let samples = self.result(index).await?;
-        let prepaid = if samples.is_empty() { 0 } else { paid.map_err(RuleError::from)? };
+        let rule = &self.group.program.rules[index];
+        let time = self.now.minus(self.group.group().query_offset);
+        let result =
+            if rule.is_sql { self.rows(rule, time).await? } else { self.samples(index, time).await?.into() };
+        let prepaid = if result.samples.is_empty() { 0 } else { paid.map_err(RuleError::from)? };
         let mut memory = self.ruler.memory.of(&self.group.id.tenant);
-        pay(&mut memory, &samples)?;
-        match self.group.program.rules[index].kind {
+        pay(&mut memory, result.bytes())?;
+        match rule.kind {
             RuleKind::Alerting(timing) => {
-                let expansion = Expansion::new(samples);
+                let expansion = Expansion::new(result);
                 self.alert(AlertRun { index, timing, now: self.now, expansion, prepaid }, memory).await
             }
-            RuleKind::Recording => self.record(index, samples, memory, prepaid).await,
+            RuleKind::Recording => self.record(index, result.samples, memory, prepaid).await,
         }
     }
 
+    /// The result of the statement.
+    async fn rows(&self, rule: &RuleProgram, time: Timestamp) -> Result<QueryResult, RuleFailure> {
+        let json = self.wait_for(self.ruler.queries.sql(self.origin(rule), &rule.query, time)).await?;
+        let (mut memory, kind) = (self.ruler.memory.of(&self.group.id.tenant), rule.kind);
+        pay(&mut memory, table_bytes(&json))?;
+        Ok(self.compute(memory, move |_, _, budget| Ok(read_table(&json, kind, budget)?)).await?.0)
+    }
+
     /// The result of the expression, from queries that are shared with other rules if possible.
-    async fn result(&mut self, index: usize) -> Result<Vec<Sample>, RuleFailure> {
+    async fn samples(&mut self, index: usize, time: Timestamp) -> Result<Vec<Sample>, RuleFailure> {
         let group = self.group;
         let rule = &group.program.rules[index];
         if rule.metric.is_none() {
-            return Err(RuleFailure::Query("rule result is not a vector or scalar".to_owned()));
+            return Err(RuleFailure::LogQuery);
         }
-        let time = self.now.minus(group.group().query_offset);
         // A part can have too many series although the whole expression has few.
         if let Some(results) = self.shared_results(rule, time).await {
             let memory = self.ruler.memory.of(&group.id.tenant);
@@ -113,7 +129,7 @@ impl<'a> Evaluator<'a> {
                 return Ok(samples);
             }
         }
-        self.ask(rule, &rule.expr, time).await
+        self.ask(rule, &rule.query, time).await
     }
 
     async fn shared_results(&mut self, rule: &RuleProgram, time: Timestamp) -> Option<Vec<Arc<[Sample]>>> {
@@ -121,7 +137,7 @@ impl<'a> Evaluator<'a> {
         for query in &rule.shared.as_ref()?.queries {
             if !self.answers.contains_key(query) {
                 let answer = self.ask(rule, query, time).await.ok();
-                let answer = answer.filter(|samples| pay(&mut self.memory, samples).is_ok());
+                let answer = answer.filter(|samples| pay(&mut self.memory, sample_bytes(samples)).is_ok());
                 self.answers.insert(Arc::clone(query), answer.map(Arc::from));
             }
             results.push(self.answers.get(query)?.clone()?);
@@ -135,15 +151,22 @@ impl<'a> Evaluator<'a> {
         query: &str,
         time: Timestamp,
     ) -> Result<Vec<Sample>, RuleFailure> {
-        let (tenant, tags) = (&self.group.id.tenant, query_tags(rule));
-        let origin = QueryOrigin { tenant, sources: &self.group.group().source_tenants, tags: &tags };
+        self.wait_for(self.ruler.queries.instant(self.origin(rule), query, time)).await
+    }
+
+    fn origin<'r>(&'r self, rule: &'r RuleProgram) -> QueryOrigin<'r> {
+        let (tenant, sources) = (&self.group.id.tenant, &self.group.group().source_tenants);
+        QueryOrigin { tenant, sources, rule: &rule.name, kind: rule.kind }
+    }
+
+    /// Runs a query when it is the tenant's turn.
+    async fn wait_for<T>(&self, query: impl Future<Output = Result<T, CallError>>) -> Result<T, RuleFailure> {
         let (ruler, scope) = (self.ruler, &self.group.scope);
-        let _turn =
-            scope.until_cancelled(ruler.query_slots.turn(tenant)).await.ok_or(WorkError::Cancelled)?;
+        let turn = ruler.query_slots.turn(&self.group.id.tenant);
+        let _turn = scope.until_cancelled(turn).await.ok_or(WorkError::Cancelled)?;
         // The scope cancels only the query, so that a clean stop waits until the mark is removed.
-        let answer = scope.until_cancelled(ruler.queries.instant(origin, query, time));
-        let asked = ruler.crashes.mark_if_slow(self.group.fingerprint, answer);
-        asked.await.ok_or(WorkError::Cancelled)?.map_err(RuleFailure::Query)
+        let asked = ruler.crashes.mark_if_slow(self.group.fingerprint, scope.until_cancelled(query));
+        Ok(asked.await.ok_or(WorkError::Cancelled)??)
     }
 
     async fn record(
@@ -176,7 +199,7 @@ impl<'a> Evaluator<'a> {
                 (Step::Needs(query, paused), paid) => (query, paused, paid),
             };
             let answer = self.ask(&self.group.program.rules[paused.index], &query, self.now).await;
-            pay(&mut paid, answer.as_deref().unwrap_or_default())?;
+            pay(&mut paid, answer.as_deref().map_or(0, sample_bytes))?;
             paused.expansion.answer(query, answer.map_err(|error| error.to_string()));
             run = paused;
             memory = paid;
@@ -228,12 +251,16 @@ impl AlertRun {
     }
 }
 
-fn pay(memory: &mut Memory, samples: &[Sample]) -> Result<(), RuleError> {
-    memory.take(sample_bytes(samples)).map_err(|error| OverBudget::from(error).into())
+impl From<TableError> for RuleFailure {
+    fn from(error: TableError) -> Self {
+        match error {
+            // A lack of memory has one form, because it makes the rule forget its resolved alerts.
+            TableError::Rows(InvalidRows::OverBudget(error)) => Self::Rule(error.into()),
+            error => Self::Table(error),
+        }
+    }
 }
 
-fn query_tags(rule: &RuleProgram) -> String {
-    let kind = if rule.kind == RuleKind::Recording { "recording" } else { "alerting" };
-    let name: String = rule.name.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '_' }).collect();
-    format!("source=ruler,rule_name={name},rule_type={kind}")
+fn pay(memory: &mut Memory, bytes: usize) -> Result<(), RuleError> {
+    memory.take(bytes).map_err(|error| OverBudget::from(error).into())
 }

@@ -55,7 +55,7 @@ pub(super) async fn evaluate(
     let mut evaluator = Evaluator::new(ruler, group, now);
     let (mut samples, mut transitions, mut series) = (0, Vec::new(), Vec::new());
     for (index, (rule, kept)) in group.program.rules.iter().zip(&mut progress.kept).enumerate() {
-        if group.scope.until_cancelled(ruler.env.sleep(ruler.jitter(&rule.expr))).await.is_none() {
+        if group.scope.until_cancelled(ruler.env.sleep(ruler.jitter(&rule.query))).await.is_none() {
             break;
         }
         let rule_begun = ruler.env.clock.monotonic();
@@ -117,7 +117,7 @@ fn report(
     ruler.metrics.groups.evaluations.with(labels).inc();
     ruler.metrics.rule_duration.with([]).observe_duration(took);
     if ruler.settings.query_stats_enabled {
-        info!(group = %group.id, rule = rule.name, query = rule.expr, ?took, "evaluated rule");
+        info!(group = %group.id, rule = rule.name, query = rule.query, ?took, "evaluated rule");
     }
     let mut status = group.status.lock();
     let status = &mut status.rules[index];
@@ -192,7 +192,7 @@ fn notify(ruler: &Ruler, group: &RunningGroup, now: Timestamp) {
                 starts_at: alert.fired_at.unwrap_or(alert.active_at),
                 is_resolved: alert.resolved_at.is_some(),
                 ends_at: alert.resolved_at.unwrap_or(valid_until),
-                generator_url: ruler.link(&program.expr),
+                generator_url: ruler.link(program),
             });
         }
     }

@@ -2,6 +2,7 @@
 
 mod answers;
 mod rules;
+mod statements;
 mod states;
 
 use std::sync::Arc;

@@ -17,6 +17,7 @@ use larch_types::TenantId;
 use tracing::info;
 
 use super::answers::{MAX_WAIT, Refusal, accepted, access, check_source_grants, turn, yaml};
+use super::statements::check_statements;
 use super::states::announce;
 use crate::ruler::Ruler;
 use crate::store::{MAX_GROUP_BYTES, StoredGroup};
@@ -30,7 +31,7 @@ const MAX_PUNCTUATION: usize = 400_000;
 
 /// A valid group, as it is stored.
 struct CheckedGroup {
-    name: String,
+    group: Arc<RuleGroup>,
     text: String,
 }
 
@@ -83,11 +84,12 @@ pub(super) async fn set_group(
         let mut budget = RuleBudget::new(inner.requests.memory.of(&inner_tenant), is_stopped);
         checked(&inner, &inner_tenant, &*authority, &body, &mut budget)
     });
-    let group = checked.await??;
+    let CheckedGroup { group, text } = checked.await??;
     let objects = ruler.rules.objects("SetRuleGroup")?;
+    check_statements(&ruler, &tenant, &group).await?;
     let stored = objects.list(&tenant).await?;
-    check_totals(&ruler, &tenant, &stored, &namespace, &group)?;
-    objects.set(&tenant, &namespace, &group.name, group.text).await?;
+    check_totals(&ruler, &tenant, &stored, (&namespace, &group.name), &text)?;
+    objects.set(&tenant, &namespace, &group.name, text).await?;
     drop(turn);
     info!(tenant = tenant.as_str(), namespace, group = group.name, "stored a rule group");
     announce(&ruler, &tenant).await;
@@ -218,7 +220,7 @@ fn checked(
     check_sources(ruler, tenant, &program.group)?;
     let text = write_group(&program.group);
     check_size(text.len())?;
-    Ok(CheckedGroup { name: program.group.name.clone(), text })
+    Ok(CheckedGroup { group: program.group, text })
 }
 
 fn check_size(bytes: usize) -> Result<(), Refusal> {
@@ -253,10 +255,10 @@ fn check_totals(
     ruler: &Ruler,
     tenant: &TenantId,
     stored: &[StoredGroup],
-    namespace: &str,
-    group: &CheckedGroup,
+    (namespace, name): (&str, &str),
+    text: &str,
 ) -> Result<(), Refusal> {
-    let replaced = stored.iter().find(|known| known.namespace == namespace && known.name == group.name);
+    let replaced = stored.iter().find(|known| known.namespace == namespace && known.name == name);
     let (limit, actual) =
         (ruler.limits.limits(tenant).ruler_max_rule_groups_per_tenant as usize, stored.len() + 1);
     if limit > 0 && actual > limit && replaced.is_none() {
@@ -264,7 +266,7 @@ fn check_totals(
             "per-user rule groups limit (limit: {limit} actual: {actual}) exceeded"
         )));
     }
-    let growth = (group.text.len() as u64).saturating_sub(replaced.map_or(0, |known| known.info.size));
+    let growth = (text.len() as u64).saturating_sub(replaced.map_or(0, |known| known.info.size));
     let limit = ruler.settings.max_rules_size_per_tenant.as_u64();
     let actual = stored.iter().map(|known| known.info.size).sum::<u64>() + growth;
     if actual > limit && growth > 0 {

@@ -181,7 +181,7 @@ fn shown_group(group: &RunningGroup) -> Value {
 }
 
 fn shown_rule(rule: &RuleProgram, status: &RuleStatus) -> Value {
-    let query = rule.metric.as_ref().map_or_else(|| rule.expr.clone(), ToString::to_string);
+    let query = rule.metric.as_ref().map_or_else(|| rule.query.clone(), ToString::to_string);
     let mut shown = Map::new();
     if let RuleKind::Alerting(timing) = rule.kind {
         let active = status.alerts.iter().filter(|(_, alert)| alert.state != AlertState::Inactive);
@@ -200,6 +200,9 @@ fn shown_rule(rule: &RuleProgram, status: &RuleStatus) -> Value {
         if !rule.labels.is_empty() {
             shown.insert("labels".to_owned(), json!(rule.labels));
         }
+    }
+    if rule.is_sql {
+        shown.insert("language".to_owned(), "sql".into());
     }
     let kind = if rule.kind == RuleKind::Recording { "recording" } else { "alerting" };
     shown.insert("health".to_owned(), status.health.name().into());

@@ -67,3 +67,24 @@ fn groups_need_whole_tenants() {
         ruler.stop().await;
     });
 }
+
+#[test]
+fn a_refused_caller_runs_no_statement() {
+    with_cluster(async |cluster| {
+        let mut config = Config::default();
+        config.ruler.source_tenants.insert("acme".to_owned(), vec!["payments".to_owned()]);
+        let ruler = cluster.start("ruler:1", config).await;
+        let [owner, restricted] =
+            ["acme", "payments"].map(|tenant| ruler.for_caller(Arc::new(Whole(tenant))));
+        for (caller, sources, status) in
+            [(&restricted, "", 403), (&owner, "payments", 403), (&ruler, "other", 400), (&owner, "", 202)]
+        {
+            assert!(cluster.frontend.statements.lock().is_empty());
+            let group =
+                format!("{{name: g, source_tenants: [{sources}], rules: [{{alert: A, sql: select 1}}]}}");
+            assert_eq!(caller.send("POST", RULES, &group).await.status, status, "{sources}");
+        }
+        assert!(!cluster.frontend.statements.lock().is_empty());
+        ruler.stop().await;
+    });
+}

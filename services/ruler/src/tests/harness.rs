@@ -12,7 +12,7 @@ use http_body_util::BodyExt;
 use larch_api::{SharedAuthority, Tenancy};
 use larch_limits::LimitsSettings;
 use larch_membership::{Members, ServiceKind};
-use larch_proto::{InstantRequest, InstantResponse, InstantSample, Pair, PushRequest};
+use larch_proto::{InstantRequest, InstantResponse, InstantSample, Pair, PushRequest, SqlResponse};
 use larch_role::{Host, Role, TenantLimits};
 use larch_rpc::{CallError, LocalTransport, Pushes, Queries, TenantContext};
 use larch_runtime::{Module, Scope, StopPhase};
@@ -42,6 +42,9 @@ pub(super) struct Frontend {
     /// By query: the values of series with the label `series`. Other queries have no samples.
     results: Mutex<BTreeMap<String, BTreeMap<String, f64>>>,
     asked: Mutex<Vec<(String, Timestamp)>>,
+    /// By statement: the JSON of its table. Other statements have no columns and no rows.
+    tables: Mutex<BTreeMap<String, Result<String, CallError>>>,
+    pub(super) statements: Mutex<Vec<InstantRequest>>,
     is_down: Mutex<bool>,
     pub(super) pushed: Mutex<Vec<String>>,
 }
@@ -136,6 +139,10 @@ impl Frontend {
         self.results.lock().insert(query.to_owned(), series);
     }
 
+    pub(super) fn set_table(&self, statement: &str, table: Result<String, CallError>) {
+        self.tables.lock().insert(statement.to_owned(), table);
+    }
+
     pub(super) fn set_down(&self, is_down: bool) {
         *self.is_down.lock() = is_down;
     }
@@ -162,6 +169,15 @@ impl Queries for Frontend {
             value,
         };
         Ok(InstantResponse { samples: series.into_iter().map(sample).collect() })
+    }
+
+    async fn sql(&self, _: TenantContext, request: InstantRequest) -> Result<SqlResponse, CallError> {
+        self.statements.lock().push(request.clone());
+        if request.query.contains("hangs") {
+            std::future::pending::<()>().await;
+        }
+        let table = self.tables.lock().get(&request.query).cloned().transpose()?;
+        Ok(SqlResponse { table: table.unwrap_or_else(|| r#"{"columns":[],"rows":[]}"#.to_owned()).into() })
     }
 }
 

@@ -5,4 +5,5 @@ mod grants;
 mod harness;
 mod hostile;
 mod memory;
+mod statements;
 mod surviving;
