@@ -99,7 +99,7 @@ impl Client {
             .map_err(|_| ClientError::Timeout { server: self.endpoint().to_string(), limit: self.timeout })?
     }
 
-    async fn send_with_retries(
+    pub(crate) async fn send_with_retries(
         &self,
         mut request: Request<Bytes>,
         repetition: Repetition,

@@ -43,8 +43,8 @@ mod transport;
 pub use api::{
     Caller, CancelForce, CreatedDelete, CreatedKey, DeleteReport, DeleteRequest, DetectedField, Direction,
     FieldQuery, FieldsResponse, Grant, Json, LabelSet, List, ListedKey, NewKey, Pattern, Point, PushFormat,
-    Query, QueryResponse, QueryResult, Ring, Row, RowContext, RowPage, Sample, Series, Stats, Stream,
-    TimeRange, TopField, TopFields, TopValue, VolumeQuery,
+    Query, QueryResponse, QueryResult, Ring, Row, RowContext, RowPage, Sample, Series, SqlStream, SqlTable,
+    Statement, Stats, Stream, TimeRange, TopField, TopFields, TopValue, VolumeQuery,
 };
 pub use blocking::BlockingClient;
 pub use body::Body;

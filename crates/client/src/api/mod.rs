@@ -10,6 +10,7 @@ mod read;
 mod results;
 mod rows;
 mod rules;
+mod sql;
 mod write;
 
 pub use call::Json;
@@ -22,4 +23,5 @@ pub use read::{Direction, Query, TimeRange};
 pub use results::{LabelSet, List, Point, QueryResponse, QueryResult, Sample, Series, Stream};
 pub(crate) use rows::CATEGORIZE;
 pub use rows::{Row, RowContext, RowPage};
+pub use sql::{SqlStream, SqlTable, Statement};
 pub use write::PushFormat;

@@ -6,7 +6,7 @@ use std::thread::{scope, spawn};
 
 use larch_client::{
     Client, ClientError, ClientOptions, Credentials, Direction, LabelSet, Point, PushFormat, Query,
-    QueryResult, Sample, Series, Stream, TimeRange,
+    QueryResult, Sample, Series, SqlTable, Statement, Stream, TimeRange,
 };
 use larch_types::{Secret, Timestamp};
 
@@ -199,4 +199,26 @@ fn calls_can_move_between_threads() {
     let call = async move { client.metrics().await };
     let metrics = spawn(|| tokio::runtime::Runtime::new().unwrap().block_on(call));
     assert_eq!(metrics.join().unwrap().unwrap(), "up 1");
+}
+
+#[test]
+fn a_statement_is_a_form_and_its_result_has_a_range() {
+    let body = r#"{"data":{"columns":[{"name":"n","type":"integer"}],"rows":[[1]]},"warnings":["w"]}"#;
+    let range = "\r\nX-Larch-Time-Range: 1970-01-01T00:00:01Z/1970-01-01T00:00:02Z\r\n";
+    let server = ScriptedServer::start(&[&response(200, body).replacen("\r\n", range, 1)]);
+    let client = connect(server.address, &options());
+    let statement = Statement {
+        text: "a+b".to_owned(),
+        parameters: vec![("id".to_owned(), "&".to_owned())],
+        range: TimeRange { start: None, end: Some("2".to_owned()) },
+        max_bytes_read: None,
+    };
+    let want = SqlTable {
+        range: Some([1, 2].map(Timestamp::from_secs)),
+        columns: vec!["n".to_owned()],
+        rows: vec![vec![1.into()]],
+        warnings: vec!["w".to_owned()],
+    };
+    assert_eq!(client.wait(client.sql(&statement)).unwrap(), want);
+    assert!(server.requests()[0].1.ends_with("\r\n\r\nformat=json&query=a%2Bb&end=2&%24id=%26"));
 }
