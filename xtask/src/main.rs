@@ -11,6 +11,7 @@ mod daemon;
 mod deploy;
 mod dev;
 mod dev_cluster;
+mod duckdb;
 mod failure;
 mod fuzz;
 mod http;
@@ -37,7 +38,9 @@ cargo xtask COMMAND
 
   tidy    check dependencies between crates, manifests, module docs, file sizes, module cycles,
           banned phrases, paths in docs, fuzz targets, metric names and the age of the web interface
-  ci      run everything that CI runs, in its order: format, clippy, tidy, deny, tests, interface, applications
+  ci [STEP...]
+          run these steps of CI, or all, in this order: format, tidy, deny, build, tests, metric-names,
+          interface, applications, deploy, clippy
   ui      build the web interface in ui/ into crates/ui/assets; it needs Node.js
   dev     build larch and run it with a temporary directory on a free port
             --cluster        run each role in its own processes, with a local S3 server
@@ -45,7 +48,7 @@ cargo xtask COMMAND
             --for SECONDS    stop after this time, not on Ctrl-C
   image   compile Larch and build the container image
             --profile NAME   use this cargo profile, not dist
-            --binaries DIR   use larch, larchctl and larch-bucket of this directory, and compile nothing
+            --binaries DIR   use larch, larch-sql, larch-agent, larchctl and larch-bucket of this directory
             --tag NAME:TAG   name of the image, not larch:VERSION
   release build the archive for Linux on this processor, its SBOM, the image, the chart and their checksums
           in target/artifacts; takes the options of image
@@ -62,7 +65,7 @@ cargo xtask COMMAND
           check the Helm chart, manifests, alerts, the Terraform module and the workflows with the installed tools
             --write          render k8s/ first
   soak    run long versions of the tests: segment filters, random histories of rows, many clients,
-          store outages, hostile requests, and overlapping faults in network namespaces
+          random SQL, store outages, hostile requests, and overlapping faults in network namespaces
             network          only the last one; it needs root, ip, nft and minio
             network --debug  the same with debug binaries and a light load
             upgrade PATH     only a rolling upgrade from the older larch at PATH; also with --debug
@@ -77,6 +80,9 @@ cargo xtask COMMAND
   clients [LARCH [NAME...]]
           let the installed clients of Seq, Elasticsearch, Loki and OTLP deliver through rate limits and crashes;
           peers includes it; LARCH is a binary to use instead of a debug build, and NAME one of the clients
+  duckdb [LARCH LARCH-SQL]
+          compare SQL with DuckDB, and let it and pyarrow read our Parquet and Arrow, if they are installed;
+          peers includes it; LARCH and LARCH-SQL are binaries to use instead of debug builds
   panels [LARCH]
           let Prometheus scrape a cluster under load, and run the query of every panel;
           LARCH is a binary to use instead of a debug build
@@ -110,10 +116,7 @@ fn run(args: &[String]) -> Result<bool, Failure> {
             reject_arguments(command, rest)?;
             tidy::run(&find_root()?)
         }
-        "ci" => {
-            reject_arguments(command, rest)?;
-            ci::run(&find_root()?)
-        }
+        "ci" => ci::run(&find_root()?, rest),
         "ui" => {
             reject_arguments(command, rest)?;
             ui::run(&find_root()?)
@@ -123,6 +126,7 @@ fn run(args: &[String]) -> Result<bool, Failure> {
         "kubernetes" => deploy::kubernetes::run(&find_root()?, rest),
         "agent" => agent::run(&find_root()?, rest),
         "clients" => clients::run(&find_root()?, rest),
+        "duckdb" => duckdb::run(&find_root()?, rest),
         "panels" => panels::run(&find_root()?, rest),
         "deploy-check" => deploy::run(&find_root()?, rest),
         "soak" => soak::run(&find_root()?, rest),
@@ -135,6 +139,7 @@ fn run(args: &[String]) -> Result<bool, Failure> {
                 && oidc::run(&root)?
                 && clients::run(&root, rest)?
                 && agent::run(&root, rest)?
+                && duckdb::run(&root, rest)?
                 && panels::run(&root, rest)?)
         }
         "dev" => {

@@ -7,6 +7,9 @@ use serde_json::Value;
 
 use crate::failure::Failure;
 
+/// Without this argument of Cargo, `larch-sql` has no binary.
+pub(crate) const SQL_ENGINE: &str = "--features=larch-sql/engine";
+
 /// Searches upwards from `start` for the folder that contains `xtask/layers.toml`.
 pub(crate) fn find_root(start: &Path) -> Result<PathBuf, Failure> {
     let start = start.canonicalize().map_err(|e| Failure::because("find the current folder", e))?;

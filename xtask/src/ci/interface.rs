@@ -10,7 +10,7 @@ use crate::failure::Failure;
 use crate::repository::workspace;
 use crate::ui::{ASSETS, execute, install, npm};
 
-/// Runs after the tests, because it uses the `larch` that they build.
+/// Runs after the tests, because it uses the `larch` and `larch-sql` that they build.
 pub(super) fn run(root: &Path) -> Result<StepReport, Failure> {
     if !succeeds(npm(root, &["--version"])) {
         return Ok(skip("everything, because Node.js is not installed"));
@@ -26,8 +26,11 @@ pub(super) fn run(root: &Path) -> Result<StepReport, Failure> {
     let Some(chromium) = find_chromium() else {
         return Ok(skip("the tests in a browser, because chromium is not installed"));
     };
-    let larch = workspace(root)?.target.join("debug/larch-under-test");
-    execute(npm(root, &["run", "e2e"]).env("LARCH_BINARY", larch).env("CHROMIUM", chromium))?;
+    let binaries = workspace(root)?.target.join("debug");
+    let mut tests = npm(root, &["run", "e2e"]);
+    tests.env("LARCH_BINARY", binaries.join("larch-under-test"));
+    tests.env("LARCH_SQL_BINARY", binaries.join("larch-sql-under-test"));
+    execute(tests.env("CHROMIUM", chromium))?;
     Ok(StepReport::default())
 }
 

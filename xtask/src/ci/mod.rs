@@ -1,6 +1,7 @@
-//! `cargo xtask ci`: runs all CI steps in order and stops at the first failure.
+//! `cargo xtask ci`: runs the CI steps in order and stops at the first failure.
 
 mod applications;
+mod clippy;
 mod deny;
 mod interface;
 mod test_run;
@@ -15,6 +16,10 @@ use crate::repository::{cargo, workspace};
 use crate::tidy::metrics::{self, Inventory};
 use crate::tidy::{self, Violation};
 
+/// Every step that compiles passes these. Other packages or features would compile most dependencies again.
+const EVERYTHING: [&str; 3] = ["--workspace", "--locked", "--features=larch-tests/sql"];
+
+#[derive(Clone, Copy)]
 struct Step {
     name: &'static str,
     run: fn(&Path) -> Result<StepReport, Failure>,
@@ -28,21 +33,32 @@ struct StepReport {
     skipped: Vec<String>,
 }
 
-const STEPS: [Step; 9] = [
+const STEPS: [Step; 10] = [
     Step { name: "format", run: format },
-    Step { name: "clippy", run: clippy },
     Step { name: "tidy", run: check_sources },
     Step { name: "deny", run: deny::run },
+    Step { name: "build", run: build },
     Step { name: "tests", run: test_run::run },
-    Step { name: "metric names", run: metric_names },
+    Step { name: "metric-names", run: metric_names },
     Step { name: "interface", run: interface::run },
     Step { name: "applications", run: applications::run },
     Step { name: "deploy", run: deployment },
+    Step { name: "clippy", run: clippy::run },
 ];
 
-/// Returns whether all steps passed.
-pub(crate) fn run(root: &Path) -> Result<bool, Failure> {
-    run_steps(root, &STEPS, &mut io::stdout()).map_err(|e| Failure::because("write to the terminal", e))
+/// Runs the steps with these names, or all. Returns whether they passed.
+pub(crate) fn run(root: &Path, names: &[String]) -> Result<bool, Failure> {
+    let steps = choose(names)?;
+    run_steps(root, &steps, &mut io::stdout()).map_err(|e| Failure::because("write to the terminal", e))
+}
+
+fn choose(names: &[String]) -> Result<Vec<Step>, Failure> {
+    let known = STEPS.map(|step| step.name);
+    if let Some(name) = names.iter().find(|name| !known.contains(&name.as_str())) {
+        return Err(Failure::new(format!("`{name}` is not a step: choose from {}", known.join(", "))));
+    }
+    let is_chosen = |step: &Step| names.is_empty() || names.iter().any(|name| name == step.name);
+    Ok(STEPS.into_iter().filter(is_chosen).collect())
 }
 
 #[expect(clippy::disallowed_methods, reason = "prints the duration of each step")]
@@ -94,8 +110,9 @@ fn format(root: &Path) -> Result<StepReport, Failure> {
     run_cargo(root, &["fmt", "--all", "--check"])
 }
 
-fn clippy(root: &Path) -> Result<StepReport, Failure> {
-    run_cargo(root, &["clippy", "--workspace", "--all-targets", "--locked", "--", "-D", "warnings"])
+/// Needs no tool but Cargo, so `.ci/run` installs the others meanwhile.
+fn build(root: &Path) -> Result<StepReport, Failure> {
+    run_cargo(root, &[&["test", "--no-run"][..], &EVERYTHING].concat())
 }
 
 /// Runs cargo with output to the terminal.
@@ -159,6 +176,17 @@ mod tests {
         let mut out = Vec::new();
         assert_eq!(run_steps(Path::new("."), steps, &mut out).unwrap(), passed);
         String::from_utf8(out).unwrap()
+    }
+
+    #[test]
+    fn chooses_steps_in_their_order() {
+        let names = |names: &[&str]| {
+            let steps = choose(&Vec::from_iter(names.iter().map(|name| name.to_string())));
+            steps.map(|steps| Vec::from_iter(steps.iter().map(|step| step.name)))
+        };
+        assert_eq!(names(&[]).unwrap().len(), STEPS.len());
+        assert_eq!(names(&["build", "format"]).unwrap(), ["format", "build"]);
+        assert!(names(&["build", "biuld"]).unwrap_err().to_string().starts_with("`biuld` is not a step"));
     }
 
     #[test]

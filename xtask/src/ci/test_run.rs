@@ -3,24 +3,22 @@
 use std::io::{self, BufRead, BufReader, PipeReader, Write};
 use std::path::Path;
 
-use super::StepReport;
+use super::{EVERYTHING, StepReport, clippy};
 use crate::failure::Failure;
 use crate::repository::cargo;
 
-const ARGS: [&str; 3] = ["test", "--workspace", "--locked"];
-
 pub(super) fn run(root: &Path) -> Result<StepReport, Failure> {
-    let name = format!("cargo {}", ARGS.join(" "));
+    let name = format!("cargo test {}", EVERYTHING.join(" "));
     println!("{name}");
     let failed = |e| Failure::because(format!("run `{name}`"), e);
     let (reader, writer) = io::pipe().map_err(failed)?;
     // A single pipe keeps the names of test suites (stderr) before their results (stdout).
     let mut command = cargo(root);
-    command.args(ARGS).stdout(writer.try_clone().map_err(failed)?).stderr(writer);
+    command.arg("test").args(EVERYTHING).stdout(writer.try_clone().map_err(failed)?).stderr(writer);
     let mut child = command.spawn().map_err(failed)?;
     // The command holds the write ends of the pipe. Without this, the reader would never see the end.
     drop(command);
-    let counted = pass_through(reader).map_err(failed);
+    let counted = pass_through(reader, || clippy::start_in_background(root)).map_err(failed);
     let status = child.wait().map_err(failed)?;
     let counts = counted?;
     if !status.success() {
@@ -36,12 +34,17 @@ pub(super) fn run(root: &Path) -> Result<StepReport, Failure> {
     Ok(StepReport { note: Some(counts.text()), skipped })
 }
 
-fn pass_through(reader: PipeReader) -> io::Result<Counts> {
+/// Calls `on_running` at the first test suite, when Cargo has built all of them and released its lock.
+fn pass_through(reader: PipeReader, on_running: impl FnOnce()) -> io::Result<Counts> {
+    let mut on_running = Some(on_running);
     let mut counts = Counts::default();
     let mut reader = BufReader::new(reader);
     let mut out = io::stdout();
     let mut line = Vec::new();
     while reader.read_until(b'\n', &mut line)? > 0 {
+        if let Some(on_running) = on_running.take_if(|_| line.starts_with(b"running ")) {
+            on_running();
+        }
         counts.add(&String::from_utf8_lossy(&line));
         out.write_all(&line)?;
         line.clear();
