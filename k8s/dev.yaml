@@ -76,7 +76,7 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: larch-config-0b843929ab
+  name: larch-config-f73036e105
   namespace: larch
   labels:
     app.kubernetes.io/instance: larch
@@ -109,6 +109,8 @@ data:
       grpc_server_max_send_msg_size: 100MB
       log_level: debug
     shutdown_delay: 5s
+    sql:
+      max_memory: 256MB
     storage_config:
       object_store:
         s3:
@@ -651,7 +653,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-0b843929ab
+              name: larch-config-f73036e105
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -776,7 +778,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-0b843929ab
+              name: larch-config-f73036e105
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -900,7 +902,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-0b843929ab
+              name: larch-config-f73036e105
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -1024,7 +1026,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-0b843929ab
+              name: larch-config-f73036e105
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -1099,7 +1101,7 @@ spec:
           periodSeconds: 5
         resources:
           limits:
-            memory: 256Mi
+            memory: 512Mi
           requests:
             cpu: 50m
             memory: 64Mi
@@ -1148,7 +1150,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-0b843929ab
+              name: larch-config-f73036e105
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -1285,7 +1287,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-0b843929ab
+              name: larch-config-f73036e105
           - configMap:
               name: larch-overrides
 ---
@@ -1414,6 +1416,6 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-0b843929ab
+              name: larch-config-f73036e105
           - configMap:
               name: larch-overrides

@@ -228,7 +228,7 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: larch-config-bb4a669480
+  name: larch-config-4dff6bcd2e
   namespace: larch
   labels:
     app.kubernetes.io/instance: larch
@@ -261,6 +261,8 @@ data:
       grpc_server_max_recv_msg_size: 100MB
       grpc_server_max_send_msg_size: 100MB
     shutdown_delay: 5s
+    sql:
+      max_memory: 1024MB
     storage_config:
       object_store:
         s3:
@@ -839,7 +841,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-bb4a669480
+              name: larch-config-4dff6bcd2e
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -981,7 +983,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-bb4a669480
+              name: larch-config-4dff6bcd2e
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -1123,7 +1125,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-bb4a669480
+              name: larch-config-4dff6bcd2e
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -1264,7 +1266,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-bb4a669480
+              name: larch-config-4dff6bcd2e
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -1354,10 +1356,10 @@ spec:
           periodSeconds: 5
         resources:
           limits:
-            memory: 1Gi
+            memory: 2Gi
           requests:
-            cpu: 250m
-            memory: 512Mi
+            cpu: "1"
+            memory: 2Gi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1406,7 +1408,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-bb4a669480
+              name: larch-config-4dff6bcd2e
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -1607,7 +1609,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-bb4a669480
+              name: larch-config-4dff6bcd2e
           - configMap:
               name: larch-overrides
       - name: access-file
@@ -1754,7 +1756,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-bb4a669480
+              name: larch-config-4dff6bcd2e
           - configMap:
               name: larch-overrides
       - name: access-file

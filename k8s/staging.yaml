@@ -214,7 +214,7 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: larch-config-0a876cd0b8
+  name: larch-config-546e673305
   namespace: larch
   labels:
     app.kubernetes.io/instance: larch
@@ -245,6 +245,8 @@ data:
       grpc_server_max_recv_msg_size: 100MB
       grpc_server_max_send_msg_size: 100MB
     shutdown_delay: 5s
+    sql:
+      max_memory: 1024MB
     storage_config:
       object_store:
         s3:
@@ -819,7 +821,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-0a876cd0b8
+              name: larch-config-546e673305
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -958,7 +960,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-0a876cd0b8
+              name: larch-config-546e673305
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -1096,7 +1098,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-0a876cd0b8
+              name: larch-config-546e673305
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -1234,7 +1236,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-0a876cd0b8
+              name: larch-config-546e673305
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -1320,7 +1322,7 @@ spec:
           periodSeconds: 5
         resources:
           limits:
-            memory: 1Gi
+            memory: 2Gi
           requests:
             cpu: 250m
             memory: 512Mi
@@ -1372,7 +1374,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-0a876cd0b8
+              name: larch-config-546e673305
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -1523,7 +1525,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-0a876cd0b8
+              name: larch-config-546e673305
           - configMap:
               name: larch-overrides
       - name: access-file
@@ -1666,7 +1668,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-0a876cd0b8
+              name: larch-config-546e673305
           - configMap:
               name: larch-overrides
       - name: access-file

@@ -39,7 +39,7 @@ jobs:
           - { processor: amd64, runner: ubuntu-24.04 }
           - { processor: arm64, runner: ubuntu-24.04-arm }
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 90
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
         with: { persist-credentials: false }
@@ -49,11 +49,16 @@ jobs:
       # Binaries need the glibc that they were built with, or a later one. That of the runner is too new for many servers.
       - name: Compile on Debian 12
         run: |
-          for package in larch larchctl larch-bucket; do
+          compile() {
             docker run --rm --volume "$PWD:/source" --workdir /source \
               --env CARGO_TARGET_DIR=/source/compiled --env "LARCH_BUILD_REVISION=$GITHUB_SHA" \
-              rust:1-bookworm cargo build --locked --profile dist --package "$package"
-          done
+              rust:1-bookworm cargo build --locked --profile dist --package "$@"
+          }
+          compile larch
+          compile larch-sql --features=larch-sql/engine
+          compile larch-agent
+          compile larchctl
+          compile larch-bucket
       # Registries accept only names in lower case.
       - run: cargo xtask release --binaries compiled/dist --tag "ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}-${{ matrix.processor }}"
       - uses: actions/upload-artifact@v4

@@ -13,7 +13,7 @@ roles:
   distributor:    { replicas: 1, resources: { requests: { cpu: 50m, memory: 64Mi }, limits: { memory: 256Mi } } }
   ingester:       { replicas: 3, resources: { requests: { cpu: 100m, memory: 128Mi }, limits: { memory: 512Mi } } }
   querier:        { replicas: 1, resources: { requests: { cpu: 100m, memory: 128Mi }, limits: { memory: 512Mi } } }
-  query-frontend: { replicas: 1, resources: { requests: { cpu: 50m, memory: 64Mi }, limits: { memory: 256Mi } } }
+  query-frontend: { replicas: 1, resources: { requests: { cpu: 50m, memory: 64Mi }, limits: { memory: 512Mi } } }
   index-gateway:  { replicas: 1, resources: { requests: { cpu: 50m, memory: 64Mi }, limits: { memory: 256Mi } } }
   compactor:      { replicas: 1, resources: { requests: { cpu: 50m, memory: 64Mi }, limits: { memory: 256Mi } } }
   ruler:          { replicas: 1, resources: { requests: { cpu: 20m, memory: 64Mi }, limits: { memory: 256Mi } } }

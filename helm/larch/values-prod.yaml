@@ -28,6 +28,9 @@ roles:
   querier:
     scale: { min: 3, max: 20 }
     resources: { requests: { cpu: "2", memory: 2Gi }, limits: { memory: 4Gi } }
+  # A SQL statement uses one core.
+  query-frontend:
+    resources: { requests: { cpu: "1", memory: 2Gi }, limits: { memory: 2Gi } }
   index-gateway:
     replicas: 3
   # A merge uses one core, and a line is merged up to twice. With one core, the compactor can fall behind at 50 MB/s.

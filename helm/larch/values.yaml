@@ -2,7 +2,7 @@
 # agent: only the agent, which sends to the Larch at agent.url.
 mode: single
 replicas: 1 # of single; more than 1 needs a bucket
-resources: { requests: { cpu: 250m, memory: 512Mi }, limits: { memory: 4Gi } } # of single
+resources: { requests: { cpu: 250m, memory: 512Mi }, limits: { memory: 4Gi } } # of single; SQL gets an eighth of the limit
 
 # Copies of each line until its upload; needs as many ingesters. Only a single pod keeps one copy regardless.
 replicationFactor: 3
@@ -103,7 +103,7 @@ roles:
     resources: { requests: { cpu: "1", memory: 1Gi }, limits: { memory: 2Gi } }
   query-frontend:
     replicas: 2
-    resources: { requests: { cpu: 250m, memory: 512Mi }, limits: { memory: 1Gi } }
+    resources: { requests: { cpu: 250m, memory: 512Mi }, limits: { memory: 2Gi } } # SQL gets half of the limit
   index-gateway:
     replicas: 2
     resources: { requests: { cpu: 250m, memory: 1Gi }, limits: { memory: 2Gi } }

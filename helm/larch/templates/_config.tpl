@@ -6,9 +6,10 @@
   "common" (dict "path_prefix" "/var/larch" "replication_factor" (include "larch.factor" . | int))
   "runtime_config" (dict "file" "/etc/larch/overrides.yaml")
 -}}
-{{- with include "larch.roles" . | fromYaml | dig "ingester" "resources" "limits" "memory" "" | include "larch.halfMemory" -}}
-{{- $_ := set $chosen "ingester" (dict "wal" (dict "replay_memory_ceiling" .)) -}}
+{{- with include "larch.memoryLimit" (list . "ingester") -}}
+{{- $_ := set $chosen "ingester" (dict "wal" (dict "replay_memory_ceiling" (printf "%dMB" (div . 2)))) -}}
 {{- end -}}
+{{- with include "larch.sqlConfig" . | fromYaml }}{{ $_ := set $chosen "sql" . }}{{ end -}}
 {{- if include "larch.store" . -}}
 {{- $_ := set $chosen "memberlist" (dict "cluster_label" (printf "%s/%s" .Release.Namespace .Release.Name)) -}}
 {{- /* Without seeds, a single pod waits for nobody. Further pods find it all the same. */}}
@@ -65,10 +66,23 @@ config-{{ include "larch.config" . | sha256sum | trunc 10 }}
 rules-{{ sha256sum . | trunc 10 }}
 {{- end }}
 
-{{/* Half of a memory limit such as 4Gi, in MB; empty without a limit. */}}
-{{- define "larch.halfMemory" -}}
-{{- $units := dict "Mi" 1.0 "Gi" 1024.0 "M" 0.9537 "G" 953.7 -}}
-{{- with get $units (regexFind "[A-Za-z]+$" (toString .)) -}}
-{{ mulf (regexFind "^[0-9.]+" (toString $) | float64) . 0.5 | floor | int }}MB
+{{/* Statements run in the container of a query-frontend, and Larch must stop them before the kernel kills that container. */}}
+{{- define "larch.sqlConfig" -}}
+{{- $isSingle := eq .Values.mode "single" -}}
+{{- $limit := include "larch.memoryLimit" (list . ($isSingle | ternary "ingester" "query-frontend")) -}}
+{{- if and $limit (not (include "larch.setting" (list . "sql.max_memory"))) -}}
+{{- /* A single process needs half for its rows, and most of the rest for its querier and caches. */}}
+{{- $megabytes := div $limit ($isSingle | ternary 8 2) -}}
+max_memory: {{ $megabytes }}MB
+{{- /* Larch's default for one statement. */}}
+{{- if lt $megabytes 256 }}
+max_statement_memory: {{ $megabytes }}MB
 {{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/* The memory limit of a role in MB; empty without one. Takes a list: the root and the role. */}}
+{{- define "larch.memoryLimit" -}}
+{{- $role := get (include "larch.roles" (first .) | fromYaml) (last .) | default dict -}}
+{{- with (($role.resources).limits).memory }}{{ div (include "larch.bytes" (toString .)) 1048576 }}{{ end -}}
 {{- end }}

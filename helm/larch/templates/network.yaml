@@ -6,7 +6,7 @@
 {{- $paths = concat $paths (list "/larch" "/login" "/logout") }}
 {{- else }}
 {{- /* A proxy sets the tenant, so its clients must not reach the routes that cover all tenants. */}}
-{{- range list "context" "fields" "lines" "login" "rows" "tenant" "usage" "usage/queries" "whoami" }}
+{{- range list "context" "fields" "lines" "login" "rows" "sql" "tenant" "usage" "usage/queries" "whoami" }}
 {{- $pages = append $pages (print "/larch/api/v1/" .) }}
 {{- end }}
 {{- end }}

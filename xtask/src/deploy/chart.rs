@@ -80,6 +80,17 @@ const REFUSED: [(&str, &str); 52] = [
     ("agent.tenants=a", "tenants"),
 ];
 
+/// Values on top of values-dev.yaml, and the settings of the block `sql` that follow from them.
+const SQL_MEMORY: [(&str, &str); 7] = [
+    ("roles.query-frontend.resources.limits.memory=3Gi", "max_memory: 1536MB"),
+    ("roles.query-frontend.resources.limits.memory=1G", "max_memory: 476MB"),
+    ("roles.query-frontend.resources.limits.memory=256Mi", "max_memory: 128MB, max_statement_memory: 128MB"),
+    ("roles.query-frontend.resources.limits=null", ""),
+    ("mode=single", "max_memory: 512MB"),
+    ("mode=single,resources.limits.memory=1073741824", "max_memory: 128MB, max_statement_memory: 128MB"),
+    ("mode=single,resources.limits.memory=1Gi,config.sql.max_memory=300MB", "max_memory: 300MB"),
+];
+
 /// The newest version that the checks know, and the one for which `k8s/` is rendered.
 const KUBERNETES: &str = "1.37.0";
 
@@ -135,6 +146,21 @@ pub(super) fn settings(root: &Path) -> Result<Outcome, Failure> {
             verify.env("LARCH__ACCESS__FILE", file).env("LARCH__MEMBERLIST__CLUSTER_SECRET", secret);
         }
         output(&mut verify)?;
+    }
+    Ok(Outcome::Passed)
+}
+
+/// The memory of SQL must follow the limit of the container in which statements run.
+pub(super) fn sql_memory(root: &Path) -> Result<Outcome, Failure> {
+    for (values, expected) in SQL_MEMORY {
+        let arguments = ["--set", values, "--show-only=templates/config.yaml"];
+        let Some(manifest) = render(root, Some("dev"), &arguments)? else { return Ok(no_helm()) };
+        let config = literal(&manifest, "config.yaml").unwrap_or_default();
+        let block = config.lines().skip_while(|line| *line != "sql:").skip(1);
+        let settings = Vec::from_iter(block.map_while(|line| line.strip_prefix("  "))).join(", ");
+        if settings != expected {
+            return Err(Failure::new(format!("{values} gives `{settings}`, not `{expected}`")));
+        }
     }
     Ok(Outcome::Passed)
 }

@@ -14,11 +14,11 @@ use super::flags::Flags;
 use super::sbom::{Sbom, sbom};
 use super::tool::output;
 use crate::failure::Failure;
-use crate::repository::{cargo, workspace};
+use crate::repository::{SQL_ENGINE, cargo, workspace};
 
-/// The server, the collector, the command line tool, and the program behind `larchctl bucket`. Each is a package of the same
-/// name.
-pub(super) const BINARIES: [&str; 4] = ["larch", "larch-agent", "larchctl", "larch-bucket"];
+/// The server, its SQL engine, the collector, the command line tool, and the program behind `larchctl bucket`. Each is a
+/// package of the same name.
+pub(super) const BINARIES: [&str; 5] = ["larch", "larch-sql", "larch-agent", "larchctl", "larch-bucket"];
 
 /// Links to `larch`, which looks at the name under which it is started.
 const LINKS: [&str; 7] = [
@@ -36,8 +36,8 @@ pub(super) const DEFAULT_TAG: &str = concat!("larch:", env!("CARGO_PKG_VERSION")
 
 const CERTIFICATES: &str = "/etc/ssl/certs/ca-certificates.crt";
 
-/// Limit for the files of a `dist` image, so that a new node starts its pods within seconds.
-const MAX_BYTES: u64 = 60_000_000;
+/// Limit for the files of a `dist` image, so that a new node starts its pods within seconds. Half of it is for `larch-sql`.
+const MAX_BYTES: u64 = 120_000_000;
 
 pub(super) struct Options {
     profile: String,
@@ -90,8 +90,7 @@ pub(super) fn make(root: &Path, options: &Options) -> Result<Image, Failure> {
     let sbom = sbom(root, &BINARIES, &libraries)?;
     let documents = context.join("system/usr/share/doc/larch");
     create(&documents)?;
-    fs::write(documents.join("sbom.cdx.json"), &sbom.text)
-        .map_err(|error| Failure::because("write the SBOM", error))?;
+    sbom.write_into(&documents)?;
     let bytes = size(&context)?;
     println!("{} has {:.1} MB", context.display(), bytes as f64 / 1e6);
     if bytes > MAX_BYTES {
@@ -104,11 +103,14 @@ pub(super) fn make(root: &Path, options: &Options) -> Result<Image, Failure> {
 fn compile(root: &Path, profile: &str) -> Result<(), Failure> {
     let head = output(Command::new("git").args(["rev-parse", "HEAD"]).current_dir(root));
     let revision = head.ok().flatten().unwrap_or_else(|| "unknown".to_owned());
-    // Together, the server would get the features that the AWS SDK asks of shared dependencies.
+    // Together, the server would get the features that the AWS SDK and DataFusion ask of shared dependencies.
     for package in BINARIES {
         let mut command = cargo(root);
         command.env("LARCH_BUILD_REVISION", revision.trim());
         command.args(["build", "--locked", "--profile", profile, "--package", package]);
+        if package == "larch-sql" {
+            command.arg(SQL_ENGINE);
+        }
         let status = command.status().map_err(|error| Failure::because("start cargo build", error))?;
         if !status.success() {
             return Err(Failure::new(format!("cargo build failed: {status}")));

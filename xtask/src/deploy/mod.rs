@@ -29,9 +29,10 @@ struct Check {
     run: fn(&Path) -> Result<Outcome, Failure>,
 }
 
-const CHECKS: [Check; 14] = [
+const CHECKS: [Check; 15] = [
     Check { name: "chart: lint", run: chart::lint },
     Check { name: "chart: settings", run: chart::settings },
+    Check { name: "chart: memory of SQL", run: chart::sql_memory },
     Check { name: "chart: settings of the agent", run: chart::agent_settings },
     Check { name: "chart: schemas of Kubernetes", run: chart::schemas },
     Check { name: "chart: schemas of operators", run: chart::operator_schemas },

@@ -83,18 +83,30 @@ fn fill_archive(root: &Path, image: &Image, folder: &Path) -> Result<(), Failure
     for name in DOCUMENTS {
         copy(&root.join(name), &folder.join(name))?;
     }
-    write(&folder.join("sbom.cdx.json"), &image.sbom.text)
+    image.sbom.write_into(folder)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::repository::SQL_ENGINE;
 
     #[test]
     fn the_chart_has_the_version_of_the_workspace() {
         let chart = include_str!("../../../helm/larch/Chart.yaml");
         check_chart_version(chart, env!("CARGO_PKG_VERSION")).unwrap();
         assert!(check_chart_version("version: 1.2.3\nappVersion: 1.2.30", "1.2.3").is_err());
+    }
+
+    #[test]
+    fn the_workflow_compiles_every_binary() {
+        let workflow = include_str!("../../../.github/workflows/ci.yaml");
+        let packages = workflow.lines().filter_map(|line| line.trim().strip_prefix("compile "));
+        let expected = BINARIES.map(|name| match name {
+            "larch-sql" => format!("{name} {SQL_ENGINE}"),
+            _ => name.to_owned(),
+        });
+        assert_eq!(Vec::from_iter(packages), expected);
     }
 
     #[test]

@@ -8,7 +8,7 @@
 {{- $tenants = concat $former (keys .Values.overrides .Values.rules) | uniq | sortAlpha }}
 {{- end }}
 {{- $key := include "larch.toolKey" (list . "admin-key") | fromYaml }}
-{{- $command := concat (list "larchctl" "check" "--addr" $address "--tenant" "helm-test" "--old") $tenants }}
+{{- $command := concat (list "larchctl" "check" "--addr" $address "--tenant" "helm-test" "--sql" "--old") $tenants }}
 {{- /* The pod stays, so that `helm test --logs` can show how many days had lines. */}}
 {{- $annotations := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation" "helm.sh/hook-output-log-policy" "hook-failed" }}
 apiVersion: v1

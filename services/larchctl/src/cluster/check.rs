@@ -1,7 +1,7 @@
 //! `check`: pushes a line to a server and finds it again. With `--old`, it also reads earlier lines.
 
 use clap::Args;
-use larch_client::{Client, Direction, PushFormat, Query, QueryResult, TimeRange};
+use larch_client::{Client, Direction, PushFormat, Query, QueryResult, Statement, TimeRange};
 use serde_json::json;
 
 use crate::connect::ConnectArgs;
@@ -10,6 +10,7 @@ use crate::process::{block_on, now};
 use crate::terminal::print;
 
 const STREAM: &str = r#"{job="larchctl-check"}"#;
+const STATEMENT: &str = "SELECT line FROM logs WHERE job = 'larchctl-check'";
 
 /// Each day has segments of its own. A month of them takes 90 small queries at most.
 const OLD_DAYS: i64 = 30;
@@ -28,6 +29,9 @@ pub(crate) struct CheckArgs {
     /// Also read a line of each of the last 30 days, for --tenant and for these tenants
     #[arg(long, value_name = "TENANT", num_args = 0..)]
     old: Option<Vec<String>>,
+    /// Also find the line with SQL
+    #[arg(long)]
+    sql: bool,
     #[command(flatten)]
     connect: ConnectArgs,
 }
@@ -42,7 +46,11 @@ impl CheckArgs {
             None => Vec::new(),
         };
         block_on(async {
-            let mut report = vec![push_and_find(&client, time).await?];
+            let line = format!("pushed by larchctl at {time}");
+            let mut report = vec![push_and_find(&client, time, &line).await?];
+            if self.sql {
+                report.push(find_with_sql(&client, time, &line).await?);
+            }
             for tenant in old_tenants {
                 let (client, whose) = match tenant {
                     Some(tenant) => (client.with_tenant(&tenant), format!(" of {tenant}")),
@@ -58,8 +66,7 @@ impl CheckArgs {
     }
 }
 
-async fn push_and_find(client: &Client, time: i64) -> Result<String, Failure> {
-    let line = format!("pushed by larchctl at {time}");
+async fn push_and_find(client: &Client, time: i64, line: &str) -> Result<String, Failure> {
     let push =
         json!({"streams": [{"stream": {"job": "larchctl-check"}, "values": [[time.to_string(), line]]}]});
     match client.push(PushFormat::Json, push.to_string()).await.map_err(Failure::from) {
@@ -72,10 +79,22 @@ async fn push_and_find(client: &Client, time: i64) -> Result<String, Failure> {
 
     let response = client.query_range(&Query::new(STREAM), &TimeRange::new(time, time + 1)).await?;
     let address = client.endpoint();
-    if first_line(&response.decode()?.result) == Some(&line) {
+    if first_line(&response.decode()?.result) == Some(line) {
         Ok(format!("{address} accepted a line and returned it"))
     } else {
         Err(Failure::Command(format!("{address} accepted a line but did not return it")))
+    }
+}
+
+async fn find_with_sql(client: &Client, time: i64, line: &str) -> Result<String, Failure> {
+    let range = TimeRange::new(time, time + 1);
+    let table = client
+        .sql(&Statement { max_bytes_read: None, text: STATEMENT.to_owned(), range, parameters: Vec::new() })
+        .await?;
+    if table.rows == [[line]] {
+        Ok("SQL returned it too".to_owned())
+    } else {
+        Err(Failure::Command(format!("{} returned the line to LogQL, but not to SQL", client.endpoint())))
     }
 }
 
