@@ -1,6 +1,7 @@
 //! `inputs`: compares the server's CPU for the same records through each input, and with rules for incoming lines.
 //!
-//! Each case gets a new server in each run, and its cheapest run counts. The time ends when the server is idle.
+//! Each case gets a new server in each run. The speed of a shared machine changes from second to second, so the servers
+//! live at the same time and take short turns. The time ends when they are idle. One case repeats the first, to show the noise.
 
 mod encode;
 
@@ -10,11 +11,13 @@ use std::time::Duration;
 use http_body_util::{BodyExt, Full};
 use larch_testkit::process::ServerProcess;
 use prost::bytes::Bytes;
+use tempfile::TempDir;
 use tonic::transport::Channel;
 use tower::ServiceExt;
 
 use crate::Result;
 use crate::flags::Flags;
+use crate::run::random::Random;
 use crate::server::start;
 use crate::usage::sum;
 use encode::{BATCH_RECORDS, Record};
@@ -23,6 +26,9 @@ const SETTINGS: &str = "
 auth_enabled: false
 common: {path_prefix: ./data, replication_factor: 1}
 runtime_config: {file: overrides.yaml}";
+
+/// A turn takes about a tenth of a second: long enough to warm the processor's caches.
+const BATCHES_PER_TURN: usize = 10;
 
 const GRPC: &str = "/opentelemetry.proto.collector.logs.v1.LogsService/Export";
 
@@ -47,15 +53,15 @@ struct Case {
     encode: fn(&[Record]) -> Vec<u8>,
     rules: &'static str,
     /// The most CPU that it should take, as a multiple of the first case.
-    target: f64,
+    target: Option<f64>,
 }
 
 const LOKI: Case =
-    Case { name: "Loki JSON", path: "/loki/api/v1/push", encode: encode::loki, rules: " []", target: 1.0 };
-const INPUT: Case = Case { target: 1.5, ..LOKI };
+    Case { name: "Loki JSON", path: "/loki/api/v1/push", encode: encode::loki, rules: " []", target: None };
+const INPUT: Case = Case { target: Some(1.5), ..LOKI };
 
-const CASES: [Case; 8] = [
-    LOKI,
+const BASELINES: [Case; 2] = [LOKI, Case { name: "Loki JSON, again", ..LOKI }];
+const INPUTS: [Case; 5] = [
     Case { name: "OTLP over gRPC", path: GRPC, encode: encode::otlp, ..INPUT },
     Case { name: "Seq Events", path: "/api/events/raw", encode: encode::seq_events, ..INPUT },
     Case { name: "Seq CLEF", path: "/ingest/clef", encode: encode::clef, ..INPUT },
@@ -66,65 +72,110 @@ const CASES: [Case; 8] = [
         encode: encode::lines,
         ..INPUT
     },
-    Case { name: "Loki JSON, ten rules", rules: TEN_RULES, target: 1.05, ..LOKI },
-    Case { name: "Loki JSON, all patterns", rules: ALL_PATTERNS, target: 1.4, ..LOKI },
+];
+const RULES: [Case; 2] = [
+    Case { name: "Loki JSON, ten rules", rules: TEN_RULES, target: Some(1.05), ..LOKI },
+    Case { name: "Loki JSON, all patterns", rules: ALL_PATTERNS, target: Some(1.4), ..LOKI },
 ];
 
 pub(crate) fn run(binary: &str, arguments: &[&str]) -> Result<()> {
     let mut flags = Flags::parse(arguments)?;
     let batches = flags.take::<usize>("--records")?.unwrap_or(1_000_000).div_ceil(BATCH_RECORDS).max(1);
-    let runs = flags.take::<usize>("--runs")?.unwrap_or(5).max(1);
+    let runs = flags.take::<usize>("--runs")?.unwrap_or(3).max(1);
+    let cases: Vec<&Case> = match flags.take::<String>("--only")?.as_deref() {
+        None => BASELINES.iter().chain(&INPUTS).chain(&RULES).collect(),
+        Some("inputs") => BASELINES.iter().chain(&INPUTS).collect(),
+        Some("rules") => BASELINES.iter().chain(&RULES).collect(),
+        Some(other) => return Err(format!("--only takes `inputs` or `rules`, not `{other}`").into()),
+    };
     flags.finish()?;
-    let mut best = [Duration::MAX; CASES.len()];
+    let mut seconds = Vec::new();
     for run in 1..=runs {
         eprintln!("run {run} of {runs}");
-        for (case, best) in CASES.iter().zip(&mut best) {
-            let cpu = measure(binary, case, batches).map_err(|error| format!("{}: {error}", case.name))?;
-            *best = cpu.min(*best);
-        }
+        seconds.push(measure(binary, &cases, batches, &Random::new(2, run))?);
     }
-    println!(
-        "| {} records | CPU s | µs per record | ratio | target |\n|---|--:|--:|--:|--:|",
-        batches * BATCH_RECORDS
-    );
-    for (case, cpu) in CASES.iter().zip(best) {
-        let (seconds, ratio) = (cpu.as_secs_f64(), cpu.div_duration_f64(best[0]));
-        let micros = seconds * 1e6 / (batches * BATCH_RECORDS) as f64;
-        let verdict = if ratio > case.target { ", missed" } else { "" };
-        println!("| {} | {seconds:.2} | {micros:.2} | {ratio:.2} | {:.2}{verdict} |", case.name, case.target);
-    }
+    report(&cases, &seconds, batches * BATCH_RECORDS);
     Ok(())
 }
 
-fn measure(binary: &str, case: &Case, batches: usize) -> Result<Duration> {
-    let folder = tempfile::tempdir()?;
-    let key = "0123456789abcdef".repeat(2);
-    let overrides =
-        format!("overrides:\n  fake:\n    ingest_rules_key: k{key}\n    ingest_rules:{}\n", case.rules);
-    std::fs::write(folder.path().join("overrides.yaml"), overrides)?;
-    // Encoding them in between would give the server idle time, which costs CPU too.
-    let bodies: Vec<Vec<u8>> = (0..batches).map(|batch| (case.encode)(&encode::records(batch))).collect();
-    let server = start(binary, folder.path(), SETTINGS, &[])?;
-    let before = server.cpu_time();
-    if case.path == GRPC {
-        tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()?
-            .block_on(export(server.address(), bodies))?;
-    } else {
-        post(&server, case.path, &bodies)?;
+/// Returns the seconds of CPU for each case.
+fn measure(binary: &str, cases: &[&Case], batches: usize, random: &Random) -> Result<Vec<f64>> {
+    let servers: Vec<_> = cases.iter().map(|case| CaseServer::start(binary, case)).collect::<Result<_>>()?;
+    let before: Vec<_> = servers.iter().map(CaseServer::cpu_when_idle).collect();
+    let mut order: Vec<_> = servers.iter().collect();
+    for first in (0..batches).step_by(BATCHES_PER_TURN) {
+        let records: Vec<_> = (first..batches).take(BATCHES_PER_TURN).map(encode::records).collect();
+        // A server may still work during the next turn, so none must always follow the same one.
+        order.sort_by_cached_key(|_| random.below(1 << 30));
+        for server in &order {
+            server.push(&records).map_err(|error| format!("{}: {error}", server.case.name))?;
+        }
     }
-    server.wait_until_idle();
-    let cpu = server.cpu_time().saturating_sub(before);
-    let metrics = server.get("/metrics").body;
-    let received = sum(&metrics, "loki_distributor_lines_received_total");
-    if received != (batches * BATCH_RECORDS) as f64 || sum(&metrics, "loki_discarded_samples_total") > 0.0 {
-        return Err("the server has not accepted all records".into());
+    let after: Vec<_> = servers.iter().map(CaseServer::cpu_when_idle).collect();
+    for server in &servers {
+        server.check(batches * BATCH_RECORDS).map_err(|error| format!("{}: {error}", server.case.name))?;
     }
-    if (sum(&metrics, "larch_ingest_rule_lines_total") > 0.0) != (case.rules == ALL_PATTERNS) {
-        return Err("the patterns must match, and no other rule".into());
+    Ok(after.iter().zip(before).map(|(after, before)| after.saturating_sub(before).as_secs_f64()).collect())
+}
+
+/// Takes the seconds of each case in each run. The ratio is that of their sums.
+fn report(cases: &[&Case], runs: &[Vec<f64>], records: usize) {
+    let total = |place: usize| runs.iter().map(|run| run[place]).sum::<f64>();
+    println!("| {records} records | µs per record | ratio | in each run | target |\n|---|--:|--:|---|--:|");
+    for (place, case) in cases.iter().enumerate() {
+        let (micros, ratio) = (total(place) * 1e6 / (records * runs.len()) as f64, total(place) / total(0));
+        let each: Vec<_> = runs.iter().map(|run| format!("{:.3}", run[place] / run[0])).collect();
+        let target = match case.target {
+            Some(target) if ratio > target => format!("{target:.2}, missed"),
+            Some(target) => format!("{target:.2}"),
+            None => String::new(),
+        };
+        println!("| {} | {micros:.2} | {ratio:.3} | {} | {target} |", case.name, each.join(", "));
     }
-    Ok(cpu)
+}
+
+struct CaseServer<'c> {
+    case: &'c Case,
+    process: ServerProcess,
+    /// Removed after the process has ended.
+    _folder: TempDir,
+}
+
+impl<'c> CaseServer<'c> {
+    fn start(binary: &str, case: &'c Case) -> Result<Self> {
+        let folder = tempfile::tempdir()?;
+        let key = "0123456789abcdef".repeat(2);
+        let overrides =
+            format!("overrides:\n  fake:\n    ingest_rules_key: k{key}\n    ingest_rules:{}\n", case.rules);
+        std::fs::write(folder.path().join("overrides.yaml"), overrides)?;
+        Ok(Self { case, process: start(binary, folder.path(), SETTINGS, &[])?, _folder: folder })
+    }
+
+    fn cpu_when_idle(&self) -> Duration {
+        self.process.wait_until_idle();
+        self.process.cpu_time()
+    }
+
+    fn push(&self, batches: &[Vec<Record>]) -> Result<()> {
+        let bodies: Vec<_> = batches.iter().map(|records| (self.case.encode)(records)).collect();
+        if self.case.path != GRPC {
+            return post(&self.process, self.case.path, &bodies);
+        }
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        runtime.block_on(export(self.process.address(), bodies))
+    }
+
+    fn check(&self, records: usize) -> Result<()> {
+        let metrics = self.process.get("/metrics").body;
+        let received = sum(&metrics, "loki_distributor_lines_received_total");
+        if received != records as f64 || sum(&metrics, "loki_discarded_samples_total") > 0.0 {
+            return Err("the server has not accepted all records".into());
+        }
+        if (sum(&metrics, "larch_ingest_rule_lines_total") > 0.0) != (self.case.rules == ALL_PATTERNS) {
+            return Err("the patterns must match, and no other rule".into());
+        }
+        Ok(())
+    }
 }
 
 fn post(server: &ServerProcess, path: &str, bodies: &[Vec<u8>]) -> Result<()> {
