@@ -15,7 +15,10 @@ const NODE_FILES: [&str; 4] = ["package.json", "package-lock.json", "app-logging
 pub(super) fn run(root: &Path) -> Result<StepReport, Failure> {
     let (examples, target) = (root.join(EXAMPLES), workspace(root)?.target);
     let (python, node) = (target.join("tools/applications/python"), target.join("tools/applications/node"));
-    fs::create_dir_all(&node).map_err(|e| Failure::because(format!("create {}", node.display()), e))?;
+    for folder in [&python, &node] {
+        fs::create_dir_all(folder)
+            .map_err(|e| Failure::because(format!("create {}", folder.display()), e))?;
+    }
     for name in NODE_FILES {
         write(&node.join(name), &read(&examples.join("node").join(name))?)?;
     }
@@ -25,21 +28,8 @@ pub(super) fn run(root: &Path) -> Result<StepReport, Failure> {
     {
         return Ok(skip("everything, because Python 3.11 with venv, or Node.js, is not installed"));
     }
-    let requirements = examples.join("python/requirements.txt");
-    let has_packages = install_once(&requirements, &python, || {
-        succeeds(Command::new("python3").args(["-m", "venv", "--clear"]).arg(&python))
-            && succeeds(
-                Command::new(python.join("bin/pip")).args(["install", "--quiet", "-r"]).arg(&requirements),
-            )
-    })? && install_once(&node.join("package-lock.json"), &node, || {
-        succeeds(
-            Command::new("npm")
-                .args(["ci", "--ignore-scripts", "--no-audit", "--no-fund"])
-                .current_dir(&node),
-        )
-    })?;
-    if !has_packages {
-        return Ok(skip("everything, because the packages cannot be installed"));
+    if !install_python(&examples.join("python/requirements.txt"), &python)? || !install_node(&node)? {
+        return Ok(skip("everything, because PyPI or the registry of npm cannot be reached"));
     }
     let mut check = Command::new(python.join("bin/python"));
     check.args([root.join("xtask/src/ci/applications.py"), examples, node]);
@@ -52,19 +42,78 @@ pub(super) fn run(root: &Path) -> Result<StepReport, Failure> {
     }
 }
 
-/// Keeps a copy of the list of versions in the folder, and installs again only after it has changed.
-fn install_once(versions: &Path, folder: &Path, install: impl FnOnce() -> bool) -> Result<bool, Failure> {
-    let (wanted, installed) = (read(versions)?, folder.join("installed-versions"));
+fn install_python(requirements: &Path, folder: &Path) -> Result<bool, Failure> {
+    let pip = || Command::new(folder.join("bin/pip"));
+    let install = || {
+        succeeds(Command::new("python3").args(["-m", "venv", "--clear"]).arg(folder))
+            && succeeds(pip().args(["install", "--quiet", "-r"]).arg(requirements))
+    };
+    let is_online = || succeeds(pip().args(["index", "versions", "--no-cache-dir", "structlog"]));
+    install_once(&[requirements], folder, install, is_online)
+}
+
+fn install_node(folder: &Path) -> Result<bool, Failure> {
+    let npm = |arguments: &[&str]| succeeds(Command::new("npm").args(arguments).current_dir(folder));
+    let install = || npm(&["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
+    // With its usual cache, npm also answers without a network.
+    let is_online = || {
+        npm(&["cache", "clean", "--cache=empty-cache", "--force"])
+            && npm(&["view", "--cache=empty-cache", "--fetch-retries=0", "winston", "version"])
+    };
+    install_once(
+        &[&folder.join("package.json"), &folder.join("package-lock.json")],
+        folder,
+        install,
+        is_online,
+    )
+}
+
+/// Keeps a copy of the lists of versions in the folder, and installs again only after a change. Returns `false` if the
+/// registry cannot be reached.
+fn install_once(
+    versions: &[&Path],
+    folder: &Path,
+    install: impl FnOnce() -> bool,
+    is_online: impl FnOnce() -> bool,
+) -> Result<bool, Failure> {
+    let wanted = versions.iter().map(|file| read(file)).collect::<Result<String, _>>()?;
+    let installed = folder.join("installed-versions");
     if fs::read_to_string(&installed).is_ok_and(|installed| installed == wanted) {
         return Ok(true);
     }
-    if !install() {
-        return Ok(false);
+    // An attempt that fails may remove the old packages.
+    write(&installed, "")?;
+    if install() {
+        return write(&installed, &wanted).map(|()| true);
     }
-    write(&installed, &wanted).map(|()| true)
+    if is_online() {
+        return Err(Failure::new(format!(
+            "the packages of {EXAMPLES} cannot be installed, although their registry answers; correct the version that the error above names"
+        )));
+    }
+    Ok(false)
 }
 
 /// Errors go to the terminal.
 fn succeeds(command: &mut Command) -> bool {
     command.stdin(Stdio::null()).stdout(Stdio::null()).status().is_ok_and(|status| status.success())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_installation_is_skipped_only_without_a_registry() {
+        let folder = tempfile::tempdir().unwrap();
+        let versions = folder.path().join("requirements.txt");
+        let attempt = |pin: &str, installs: bool, is_online: bool| {
+            fs::write(&versions, pin).unwrap();
+            install_once(&[&versions], folder.path(), || installs, || is_online).ok()
+        };
+        assert_eq!(attempt("a==1", true, true), Some(true));
+        assert_eq!(attempt("a==1", false, false), Some(true), "installed packages need no registry");
+        assert_eq!(attempt("a==2", false, true), None);
+        assert_eq!(attempt("a==1", false, false), Some(false));
+    }
 }
