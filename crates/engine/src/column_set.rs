@@ -1,4 +1,4 @@
-//! Chooses the pages of a chunk that a metric query fetches.
+//! Chooses the pages of a chunk that a query fetches.
 
 use larch_segment::{ChunkDirectory, Column, PageRef};
 
@@ -28,6 +28,9 @@ impl ColumnSet {
         levels: true,
         stamps: true,
     };
+
+    /// Enough to rebuild whole rows.
+    pub const ROWS: Self = Self { lengths: false, stamps: false, ..Self::ALL };
 
     pub fn pages(self, directory: &ChunkDirectory<'_>) -> Vec<PageRef> {
         let wanted = Self { lines: self.needs_lines(directory), ..self };

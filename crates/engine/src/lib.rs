@@ -16,6 +16,8 @@
 //!
 //! [`FieldQuery`] counts the fields of the rows that a log query selects, and their most frequent values.
 //!
+//! [`TableQuery`] returns the columns that an SQL statement names, of rows or of groups.
+//!
 //! [`PatternQuery`] mines the patterns of lines.
 //!
 //! This crate does no I/O and reads no clock. Callers fetch the pages.
@@ -77,6 +79,7 @@ mod series;
 mod span;
 mod stored_rows;
 mod streams;
+mod table;
 mod ties;
 mod values;
 mod volume;
@@ -98,5 +101,6 @@ pub use patterns::{Pattern, PatternCounts, PatternQuery};
 pub use query::MetricQuery;
 pub use range::VolumeLabels;
 pub use streams::{KnownStream, StreamLabels, StreamTable};
+pub use table::{PartialTable, TableQuery, parse_filter, table_selection};
 pub use ties::TieFinder;
 pub use volume::{Bucket, Volume, Volumes};

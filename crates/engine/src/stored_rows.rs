@@ -1,5 +1,8 @@
-//! Decodes rows of a chunk with all their metadata, for queries for fields and patterns.
+//! Decodes rows of a chunk with all their metadata, for queries for fields, patterns and tables.
 
+use std::sync::Arc;
+
+use larch_logql::stage::{Pipeline, Row};
 use larch_logql::{EvalError, InputRow, QueryBudget};
 use larch_segment::{Chunk, Decoder, MetadataColumns, OptionalTexts, ReadError};
 use larch_types::Timestamp;
@@ -42,6 +45,33 @@ impl<'c> StoredRows<'c> {
             numbers = rest;
         }
         split
+    }
+
+    /// Returns the rows that pass the stages.
+    pub(crate) fn filter(
+        &self,
+        numbers: Vec<u32>,
+        stages: &Pipeline,
+        needs_lines: bool,
+        (now, budget): (Timestamp, &Arc<QueryBudget>),
+        decoder: &mut Decoder,
+    ) -> Result<Vec<u32>, ReadFailure> {
+        if stages.is_empty() {
+            return Ok(numbers);
+        }
+        let mut passed = Vec::new();
+        self.read(&numbers, needs_lines, decoder, |rows| {
+            let mut work = Row::within(now, budget);
+            for (row, number) in rows.iter().zip(&numbers) {
+                row.load_into(&mut work);
+                if stages.run(&mut work) {
+                    passed.push(*number);
+                }
+                work.check()?;
+            }
+            Ok(())
+        })?;
+        Ok(passed)
     }
 
     /// Removes the rows that another source has counted.

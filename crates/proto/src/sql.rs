@@ -6,12 +6,12 @@
 use bytes::Bytes;
 use prost::Message;
 
-pub use crate::wire::sql::{
-    Block, Condition, Format, FromEngine, Grouping, Measure, MeasureKind, NumberColumn, NumberRange, Parameter, Plan,
-    Scan, Source, SourceKind, Statement, TableBatch, TableColumn, TableQuestion, TextColumn, TimeOrder, ToEngine,
-    from_engine, to_engine,
-};
 use crate::InvalidMessage;
+pub use crate::wire::sql::{
+    Block, Condition, Format, FromEngine, Grouping, Measure, MeasureKind, NumberColumn, NumberRange,
+    Parameter, Plan, Scan, Source, SourceKind, Statement, TableBatch, TableColumn, TableQuestion, TextColumn,
+    TimeOrder, ToEngine, from_engine, to_engine,
+};
 
 /// A piece with a larger result fails with [`PIECE_TOO_LARGE`], and the query-frontend splits it. A query-frontend has memory
 /// for a few of them.
@@ -85,7 +85,11 @@ mod tests {
 
     #[test]
     fn damaged_columns_have_nulls() {
-        let column = TextColumn { entries: "aäb".to_owned(), ends: vec![1, 2, 4, 3, 9], codes: vec![0, 1, 2, 4, 5, 6] };
+        let column = TextColumn {
+            entries: "aäb".to_owned(),
+            ends: vec![1, 2, 4, 3, 9],
+            codes: vec![0, 1, 2, 4, 5, 6],
+        };
         let values: Vec<_> = (0..7).map(|row| column.get(row)).collect();
         assert_eq!(values, [None, Some("a"), None, None, None, None, None]);
     }

@@ -53,6 +53,14 @@ pub(crate) fn check_query(
     Ok(())
 }
 
+/// Checks an SQL statement before it is planned. Its scans are checked like queries.
+pub(crate) fn check_statement(text: &str, limits: &ReadLimits, tags: &QueryTags) -> Result<(), LimitError> {
+    if limits.parallelism == 0 {
+        return Err(LimitError::Disabled);
+    }
+    if is_blocked(text, QueryType::Sql, limits, tags) { Err(LimitError::Blocked) } else { Ok(()) }
+}
+
 fn check_labels(scan: &Scan<'_>, limits: &ReadLimits) -> Result<(), LimitError> {
     let (mut present, mut known) = (Vec::new(), BTreeSet::new());
     for matcher in scan.matchers {
@@ -104,6 +112,8 @@ fn is_type(rule: QueryKind, query_type: QueryType) -> bool {
         (QueryKind::Metric, QueryType::Metric)
             | (QueryKind::Filter, QueryType::Filter)
             | (QueryKind::Limited, QueryType::Limited)
+            // A statement can do what each kind of query does.
+            | (_, QueryType::Sql)
     )
 }
 

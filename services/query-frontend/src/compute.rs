@@ -20,6 +20,9 @@ const PARSED_FACTOR: u64 = 16;
 /// Longer parameters may take more than a millisecond to parse and check.
 const LONG_PARAMETERS: u64 = 2 << 10;
 
+/// Added to the size of parameters for requests that always compute for longer than a millisecond.
+pub(crate) const COSTLY_PARAMETERS: usize = LONG_PARAMETERS as usize + 1;
+
 /// Larger results take more than a millisecond to merge.
 const LARGE_RESULTS: u64 = 1 << 20;
 

@@ -5,6 +5,7 @@ use larch_logql::{BudgetError, EvalError, ParseError};
 use larch_rpc::CallError;
 use larch_types::ErrorKind;
 
+use crate::engines::SqlError;
 use crate::limits::LimitError;
 use crate::queue::QueueError;
 
@@ -41,6 +42,8 @@ pub(crate) enum ReadError {
     Evaluation(#[from] EvalError),
     #[error(transparent)]
     Queue(#[from] QueueError),
+    #[error(transparent)]
+    Sql(#[from] SqlError),
     #[error(
         "request timed out, decrease the duration of the request or add more label matchers (prefer exact \
          match over regex match) to reduce the amount of data processed"
@@ -76,6 +79,7 @@ impl ReadError {
             Self::Limit(error) => error.kind(),
             Self::Evaluation(error) => error.kind(),
             Self::Queue(error) => error.kind(),
+            Self::Sql(error) => error.kind(),
             Self::Piece(error) => error.kind(),
             Self::BodyBroken | Self::Parquet | Self::LegacyMetric | Self::TenantsDiffer => ErrorKind::Invalid,
             Self::TimedOut | Self::Waited(_) => ErrorKind::Timeout,

@@ -1,13 +1,14 @@
 //! State shared by all handlers.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use larch_api::Tenancy;
 use larch_logql::{MemoryPool, QueryBudget, StopFlag};
 use larch_role::{Host, TenantLimits};
-use larch_runtime::{Env, ReadThreads};
+use larch_runtime::{Env, ReadThreads, Scope};
 use larch_types::{ByteSize, Span, TenantId, TenantSet};
 
+use crate::engines::Engines;
 use crate::limits::ReadLimits;
 use crate::observe::{Metrics, QueryObserver};
 use crate::queue::{Queue, QueueMetrics};
@@ -38,6 +39,9 @@ pub(crate) struct Frontend {
     pub(crate) observer: Arc<QueryObserver>,
     pub(crate) threads: ReadThreads,
     pub(crate) merges: Arc<MemoryPool>,
+    pub(crate) engines: Engines,
+    /// For the tasks of SQL statements. Set when the role starts.
+    pub(crate) scope: OnceLock<Scope>,
     results: Arc<MemoryPool>,
 }
 
@@ -70,6 +74,8 @@ impl Frontend {
             observer: Arc::new(observer),
             threads: ReadThreads::new(&host.env),
             merges: MemoryPool::new(ByteSize::bytes(2 * MERGE_MEMORY.as_u64())),
+            engines: Engines::new(&config.sql),
+            scope: OnceLock::new(),
             results: MemoryPool::new(ALL_RESULTS),
         })
     }

@@ -42,6 +42,7 @@ impl Role for QueryFrontend {
             frontend: blocks.section("frontend"),
             query_range: blocks.section("query_range"),
             scheduler: blocks.section("query_scheduler"),
+            sql: blocks.section("sql"),
         };
     }
 
@@ -81,6 +82,7 @@ impl Module for QueueModule {
     fn start<'a>(&'a self, scope: &'a Scope) -> BoxFuture<'a, Result<(), StartError>> {
         Box::pin(async move {
             spawn_job(scope, &self.host.env, SWEEP_INTERVAL, AbsenceSweep(Arc::downgrade(&self.queue)));
+            self.rule_queries.0.scope.get_or_init(|| scope.clone());
             let here = self.host.here.clone();
             self.host.local.add_work_queue(here.clone(), Arc::new(WorkQueueService(Arc::clone(&self.queue))));
             self.host.local.add_queries(here.clone(), Arc::clone(&self.rule_queries) as _);
@@ -97,6 +99,7 @@ impl Module for QueueModule {
                 StopPhase::Leave => {
                     self.host.members.leave(ServiceKind::WorkQueue, self.node);
                     self.queue.close();
+                    self.rule_queries.0.engines.close();
                 }
                 StopPhase::Close => self.host.local.remove(&self.host.here),
             }

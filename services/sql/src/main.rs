@@ -1,1 +1,5 @@
-fn main(){}
+//! The `larch-sql` binary.
+
+fn main() -> std::process::ExitCode {
+    larch_sql::main()
+}

@@ -39,7 +39,13 @@ impl SqlRequest {
         }
         let text = form.get("query").to_owned();
         Ok(Self {
-            statement: Statement { text, parameters, now_ns: now.nanos(), format: format.into(), no_pushdown },
+            statement: Statement {
+                text,
+                parameters,
+                now_ns: now.nanos(),
+                format: format.into(),
+                no_pushdown,
+            },
             start: (has("start") || has("since")).then_some(bounds.start),
             end: has("end").then_some(bounds.end),
         })

@@ -135,22 +135,10 @@ impl<'c> Combinations<'c> {
         if count <= 1 {
             return;
         }
-        let product = self.count.saturating_mul(count);
-        let Some(codes) = &mut self.codes else {
-            (self.codes, self.count) = (Some(classes.to_vec()), count);
-            return;
-        };
-        if product <= MAX_PER_ROW * codes.len() {
-            codes.iter_mut().zip(classes).for_each(|(code, class)| *code = *code * count as u32 + class);
-            self.count = product;
-            return;
+        match &mut self.codes {
+            Some(codes) => self.count = combine_codes(codes, self.count, classes, count),
+            None => (self.codes, self.count) = (Some(classes.to_vec()), count),
         }
-        let mut numbers: HashMap<(u32, u32), u32> = HashMap::default();
-        for (code, class) in codes.iter_mut().zip(classes) {
-            let next = numbers.len() as u32;
-            *code = *numbers.entry((*code, *class)).or_insert(next);
-        }
-        self.count = numbers.len();
     }
 
     /// A hash of the row's combination that is the same in all chunks. `None` if the row must take the row path.
@@ -181,6 +169,21 @@ impl<'c> Combinations<'c> {
         example.line = self.lines.as_ref().and_then(|lines| lines.example(row)).unwrap_or_default();
         example
     }
+}
+
+/// Replaces each code by one for its pair with the row's class. Takes and returns the number of codes.
+pub(crate) fn combine_codes(codes: &mut [u32], count: usize, classes: &[u32], class_count: usize) -> usize {
+    let product = count.saturating_mul(class_count);
+    if product <= MAX_PER_ROW * codes.len() {
+        codes.iter_mut().zip(classes).for_each(|(code, class)| *code = *code * class_count as u32 + class);
+        return product;
+    }
+    let mut numbers: HashMap<(u32, u32), u32> = HashMap::default();
+    for (code, class) in codes.iter_mut().zip(classes) {
+        let next = numbers.len() as u32;
+        *code = *numbers.entry((*code, *class)).or_insert(next);
+    }
+    numbers.len()
 }
 
 /// `None` if the columns do not tell the order of metadata where it matters.

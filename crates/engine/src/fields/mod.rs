@@ -114,37 +114,18 @@ impl FieldQuery {
             return Ok(examined);
         }
         let stored = StoredRows::new(rows, &survivors.rows, chunk, decoder)?;
-        let selected = self.run_stages(&stored, survivors.rows, decoder)?;
+        let selected = stored.filter(
+            survivors.rows,
+            &self.stages,
+            self.stages_read_line,
+            (self.now, &self.budget),
+            decoder,
+        )?;
         let selected = stored.remove_copies(selected, &self.seen, &self.budget, decoder)?;
         counter.add_rows(selected.len());
         let unparsed = count_columns(&stored, &selected, &self.parsers, decoder, counter)?;
         stored.read(&unparsed, true, decoder, |rows| self.parsers.count(rows, Category::Parsed, counter))?;
         counter.charge().map_err(EvalError::from)?;
         Ok(examined)
-    }
-
-    /// Returns the rows that pass.
-    fn run_stages(
-        &self,
-        stored: &StoredRows<'_>,
-        numbers: Vec<u32>,
-        decoder: &mut Decoder,
-    ) -> Result<Vec<u32>, ReadFailure> {
-        if self.stages.is_empty() {
-            return Ok(numbers);
-        }
-        let mut passed = Vec::new();
-        stored.read(&numbers, self.stages_read_line, decoder, |rows| {
-            let mut work = Row::within(self.now, &self.budget);
-            for (row, number) in rows.iter().zip(&numbers) {
-                row.load_into(&mut work);
-                if self.stages.run(&mut work) {
-                    passed.push(*number);
-                }
-                work.check()?;
-            }
-            Ok(())
-        })?;
-        Ok(passed)
     }
 }

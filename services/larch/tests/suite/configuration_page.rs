@@ -14,7 +14,7 @@ use serde_json::json;
 const MARKER: &str = "<!-- Generated from the code: UPDATE_EXPECT=1 cargo test -p larch the_page_lists -->\n";
 
 /// The struct of each block, in the order of the page. The empty name is the top of the file.
-const BLOCKS: [(&str, &str); 24] = [
+const BLOCKS: [(&str, &str); 25] = [
     ("", "TopSettings"),
     ("server", "ServerSettings"),
     ("access", "AccessSettings"),
@@ -33,6 +33,7 @@ const BLOCKS: [(&str, &str); 24] = [
     ("frontend", "FrontendSettings"),
     ("query_range", "QueryRangeSettings"),
     ("query_scheduler", "QuerySchedulerSettings"),
+    ("sql", "SqlSettings"),
     ("querier", "QuerierSettings"),
     ("frontend_worker", "FrontendWorkerSettings"),
     ("compactor", "CompactorSettings"),

@@ -4,6 +4,7 @@
 //! a row that arrives later changes the next key: it is then in an ingester or in another segment.
 
 use futures_util::StreamExt;
+use larch_engine::parse_filter;
 use larch_logql::{Expr, Steps, parse, parse_log};
 use larch_proto::{
     CountedLabels, Direction, PieceTenant, PlanRequest, PlanTarget, Question, ReadBatch, ReadHead,
@@ -12,6 +13,7 @@ use larch_rpc::{CallError, StreamResponse};
 use larch_types::SegmentId;
 use xxhash_rust::xxh3::Xxh3Default;
 
+use super::table::table_read;
 use crate::rows::{Expiry, Read, ReadAnswer, fetch_plan, log_read, metric_reads, needs_new_plan, plan_scope};
 use crate::task::Task;
 
@@ -47,6 +49,9 @@ fn reads(task: &Task, question: &Question) -> Option<Vec<Read>> {
         }
         Question::Fields { query, .. } => {
             Some(vec![log_read(&parse_log(query).ok()?, task.range, Direction::Forward, 0)])
+        }
+        Question::Table(question) => {
+            Some(vec![table_read(question, &parse_filter(&question.filter).ok()?, task.range)])
         }
         Question::Metric { query, start, end, step } => {
             let expr: Expr = parse(query).ok()?;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use larch_engine::{CountedField, FieldCounts, FieldQuery};
-use larch_logql::parse_log;
+use larch_logql::parse_any_log;
 use larch_proto::{AnswerPath, Direction, FieldBatch, FieldSummary, ResultPart, ValueCount};
 use larch_rpc::CallError;
 use larch_types::ErrorKind;
@@ -21,7 +21,7 @@ pub(super) async fn answer(
     names: &[String],
     output: &Output,
 ) -> Result<Execution, CallError> {
-    let log = parse_log(query).map_err(|error| CallError::new(ErrorKind::Invalid, error.to_string()))?;
+    let log = parse_any_log(query).map_err(|error| CallError::new(ErrorKind::Invalid, error.to_string()))?;
     let read = log_read(&log, task.range, Direction::Forward, 0);
     let (names, now, memory) = (names.iter().cloned().collect(), task.now, Arc::clone(&task.context.memory));
     // Compiling regexes may take half a second.

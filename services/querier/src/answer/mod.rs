@@ -14,6 +14,7 @@ mod patterns;
 mod samples;
 mod statistics;
 mod stats;
+mod table;
 mod unused_needles;
 mod volume;
 
@@ -91,6 +92,7 @@ async fn answer_once(task: &Task, question: &Question, output: &Output) -> Resul
             metric::answer(task, query, *start, *end, *step, output).await?
         }
         Question::Fields { query, names } => fields::answer(task, query, names, output).await?,
+        Question::Table(question) => table::answer(task, question, output).await?,
         Question::Labels { query, any_of } => {
             Execution::new(AnswerPath::Index, labels::answer(task, query, any_of, output).await?)
         }
@@ -141,6 +143,7 @@ pub(crate) fn question_kind(question: &Question) -> &'static str {
         Question::Page(_) => "page",
         Question::Metric { .. } => "metric",
         Question::Fields { .. } => "fields",
+        Question::Table(_) => "table",
         Question::Labels { .. } => "labels",
         Question::Volume { .. } => "volume",
         Question::Stats { .. } => "stats",
@@ -160,6 +163,7 @@ pub(crate) fn question_bytes(question: &Question) -> usize {
         | Question::Page(PageQuestion { query, .. })
         | Question::Metric { query, .. } => query.len(),
         Question::Fields { query, names } => query.len() + names.iter().map(String::len).sum::<usize>(),
+        Question::Table(question) => question.bytes(),
         Question::Labels { any_of, .. }
         | Question::Volume { any_of, .. }
         | Question::Stats { any_of }
@@ -177,6 +181,7 @@ pub(crate) fn question_text(question: &Question) -> &str {
         | Question::Page(PageQuestion { query, .. })
         | Question::Metric { query, .. }
         | Question::Fields { query, .. } => query,
+        Question::Table(question) => &question.filter,
         Question::Labels { .. }
         | Question::Volume { .. }
         | Question::Stats { .. }

@@ -22,7 +22,7 @@ pub(super) fn of_log_scan<R>(scan: &LogScan<R>) -> QueryStatistics {
     new(scan.streams.table.len(), scan.totals, &scan.segments, &scan.heads, scan.passed, scan.run_ns)
 }
 
-/// As [`of_metric_scan`], for fields and patterns.
+/// As [`of_metric_scan`], for fields, patterns and tables.
 pub(super) fn of_full_scan(report: ScanReport, passed: u64) -> QueryStatistics {
     new(report.streams.table.len(), report.rows, &report.segments, &report.heads, passed, 0)
 }

@@ -1,5 +1,7 @@
 //! Scans rows and chunks to count their fields.
 
+use std::sync::Arc;
+
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_engine::{ChunkRows, FieldCounter, FieldCounts, FieldQuery, LooseRow, ReadFailure};
 use larch_logql::EvalError;
@@ -16,7 +18,7 @@ pub(crate) async fn scan_fields(
     query: FieldQuery,
     read: &Read,
 ) -> Result<(FieldCounts, ScanReport), CallError> {
-    let OpenScan { scan, partial, units, mut report } = open_scan(task, query, read).await?;
+    let OpenScan { scan, partial, units, mut report } = open_scan(task, Arc::new(query), read).await?;
     let calls = units.into_iter().map(|unit| scan.add_unit(unit));
     let mut running = stream::iter(calls).buffer_unordered(scan.units_at_once());
     while running.try_next().await?.is_some() {}

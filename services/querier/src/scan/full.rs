@@ -1,11 +1,11 @@
-//! Scans the lines, levels and metadata of all rows of one read. Queries for fields and patterns need that.
+//! Scans all rows of one read. Queries for fields, patterns and tables need that.
 
 use std::sync::Arc;
 
-use larch_engine::{ChunkRows, Overlaps, ReadFailure};
-use larch_logql::{EvalError, Memory};
+use larch_engine::{ChunkRows, ColumnSet, Overlaps, ReadFailure};
+use larch_logql::{EvalError, Memory, QueryBudget};
 use larch_rpc::CallError;
-use larch_segment::{Chunk, Columns, Decoder};
+use larch_segment::{Chunk, Decoder, ReadError, Section};
 use larch_types::Monotonic;
 use tokio::sync::OwnedSemaphorePermit;
 
@@ -15,8 +15,9 @@ use super::streams::KnownStreams;
 use super::threads::{Thread, Threads};
 use super::ties;
 use super::totals::ChunkTotals;
+use super::units::ChunkWork;
 use crate::rows::{
-    AnswerHead, Budget, ChunkPlace, MergedRows, OpenSources, Read, ReadSources, Reader, RowTotals,
+    AnswerHead, Budget, ChunkPlace, MergedRows, OpenSources, Pages, Read, ReadSources, Reader, RowTotals,
     SegmentTotals, invalid_plan, is_unit_full, nanos, refuse_bytes,
 };
 use crate::task::Task;
@@ -24,11 +25,19 @@ use crate::task::Task;
 /// How many units are fetched while all threads are busy.
 const PREFETCHED_UNITS: usize = 2;
 
-const COLUMNS: Columns = Columns { lengths: false, stamps: false, ..Columns::ALL };
-
 /// A query that also takes chunks.
 pub(super) trait ChunkSink: RowSink {
     fn new_partial(&self) -> Self::Partial;
+
+    /// The columns to fetch first.
+    fn columns(&self, _: &ChunkRows) -> ColumnSet {
+        ColumnSet::ROWS
+    }
+
+    /// The columns to fetch if [`ChunkSink::add_chunk`] has missed a page of this section.
+    fn more_columns(&self, _fetched: ColumnSet, _: Section, _: &Chunk, _: &mut Decoder) -> Option<ColumnSet> {
+        None
+    }
 
     /// Returns the number of rows in the time range of the read.
     fn add_chunk(
@@ -77,10 +86,10 @@ pub(super) struct FullScan<'a, S: ChunkSink> {
 
 pub(super) async fn open_scan<'a, S: ChunkSink>(
     task: &'a Task,
-    query: S,
+    query: Arc<S>,
     read: &Read,
 ) -> Result<OpenScan<'a, S>, CallError> {
-    let (context, query) = (&task.context, Arc::new(query));
+    let context = &task.context;
     let OpenSources { mut reads, heads, segments } = context.open_sources(std::slice::from_ref(read)).await?;
     let ReadSources { mut rows, segments: planned } = reads.pop().ok_or_else(invalid_plan)?;
     let (begun, mut streams) = (context.deps.env.clock.monotonic(), KnownStreams::new(context));
@@ -126,8 +135,12 @@ fn list_units(parts: Vec<PlanPart>) -> Result<Vec<Unit>, CallError> {
 }
 
 impl Unit {
+    pub(super) fn rows(&self) -> impl Iterator<Item = &ChunkRows> {
+        self.chunks.iter().map(|(_, rows)| rows)
+    }
+
     pub(super) fn is_contested(&self) -> bool {
-        self.chunks.iter().any(|(_, rows)| rows.is_contested())
+        self.rows().any(ChunkRows::is_contested)
     }
 }
 
@@ -162,36 +175,76 @@ impl<S: ChunkSink> FullScan<'_, S> {
     /// Fetches the pages of a unit, and scans them when a thread is free.
     async fn scan_unit(&self, unit: Unit) -> Result<(Thread<S::Partial>, OwnedSemaphorePermit), CallError> {
         let Unit { reader, chunks } = unit;
-        let wanted: Vec<(&ChunkPlace, Columns)> =
-            chunks.iter().map(|(place, _)| (&**place, COLUMNS)).collect();
-        let pages = reader.pages(&wanted).await?;
-        let raw_bytes: u64 = chunks.iter().map(|(place, _)| place.directory.info().raw_bytes).sum();
-        let (query, totals) = (Arc::clone(&self.query), Arc::clone(&self.chunk_totals));
-        let (budget, counters) = (Arc::clone(&self.task.context.memory), Arc::clone(&reader));
-        let (mut thread, permit) = self.threads.take().await?;
-        let step = self.task.scan(raw_bytes, move |_| {
-            for ((place, rows), pages) in chunks.into_iter().zip(pages) {
-                let (chunk, mut memory) = (place.directory.chunk(pages), Memory::of(&budget));
-                let raw_bytes = chunk.info().raw_bytes;
-                let examined = match budget.check().and_then(|()| memory.take(raw_bytes as usize)) {
-                    Ok(()) => query.add_chunk(&rows, &chunk, &mut thread.decoder, &mut thread.result),
-                    Err(error) => Err(ReadFailure::Query(EvalError::from(error))),
-                };
-                match examined {
-                    Ok(rows) => totals.add(&chunk, rows),
-                    Err(failure) => return Err((Arc::clone(&place), failure)),
+        let to_work = |(place, rows)| ChunkWork { needed: self.query.columns(&rows), place, rows };
+        let mut chunks: Vec<ChunkWork> = chunks.into_iter().map(to_work).collect();
+        loop {
+            let wanted = chunks.iter().map(|chunk| chunk.needed.pages(&chunk.place.directory)).collect();
+            let pages = reader.fetch(&chunks.first().ok_or_else(invalid_plan)?.place.entry, wanted).await?;
+            let raw_bytes: u64 = chunks.iter().map(|chunk| chunk.place.directory.info().raw_bytes).sum();
+            let scanner = ChunkScanner {
+                query: Arc::clone(&self.query),
+                totals: Arc::clone(&self.chunk_totals),
+                budget: Arc::clone(&self.task.context.memory),
+                reader: Arc::clone(&reader),
+            };
+            let (mut thread, permit) = self.threads.take().await?;
+            let step = self.task.scan(raw_bytes, move |_| {
+                let mut incomplete = Vec::new();
+                for (work, pages) in chunks.into_iter().zip(pages) {
+                    let place = Arc::clone(&work.place);
+                    incomplete
+                        .extend(scanner.scan(work, pages, &mut thread).map_err(|failure| (place, failure))?);
                 }
-                counters.count_chunk();
-                counters.count_decompressed(raw_bytes);
-                chunk.recycle(&mut thread.decoder);
+                Ok::<_, (Arc<ChunkPlace>, ReadFailure)>((thread, incomplete))
+            });
+            (thread, chunks) = match step.await? {
+                Ok(scanned) => scanned,
+                Err((place, failure)) => return Err(reader.report(&place, failure).await),
+            };
+            refuse_bytes(self.ingester_bytes + self.chunk_totals.bytes(), self.task.context.max_bytes)?;
+            if chunks.is_empty() {
+                return Ok((thread, permit));
             }
-            Ok(thread)
-        });
-        let thread = match step.await? {
-            Ok(thread) => thread,
-            Err((place, failure)) => return Err(reader.report(&place, failure).await),
-        };
-        refuse_bytes(self.ingester_bytes + self.chunk_totals.bytes(), self.task.context.max_bytes)?;
-        Ok((thread, permit))
+            self.threads.put_back(thread, permit);
+        }
+    }
+}
+
+/// The part of a scan that runs on a thread.
+struct ChunkScanner<S> {
+    query: Arc<S>,
+    totals: Arc<ChunkTotals>,
+    budget: Arc<QueryBudget>,
+    reader: Arc<Reader>,
+}
+
+impl<S: ChunkSink> ChunkScanner<S> {
+    /// Returns the chunk if it needs more columns.
+    fn scan(
+        &self,
+        work: ChunkWork,
+        pages: Pages,
+        thread: &mut Thread<S::Partial>,
+    ) -> Result<Option<ChunkWork>, ReadFailure> {
+        let (chunk, mut memory) = (work.place.directory.chunk(pages), Memory::of(&self.budget));
+        let raw_bytes = chunk.info().raw_bytes;
+        self.budget.check().and_then(|()| memory.take(raw_bytes as usize)).map_err(EvalError::from)?;
+        match self.query.add_chunk(&work.rows, &chunk, &mut thread.decoder, &mut thread.result) {
+            Ok(rows) => self.totals.add(&chunk, rows),
+            Err(failure @ ReadFailure::Chunk(ReadError::NotFetched(missing))) => {
+                let needed = self
+                    .query
+                    .more_columns(work.needed, missing, &chunk, &mut thread.decoder)
+                    .ok_or(failure)?;
+                return Ok(Some(ChunkWork { needed, ..work }));
+            }
+            Err(failure) => return Err(failure),
+        }
+        self.reader.count_chunk();
+        if work.needed.lines {
+            self.reader.count_decompressed(raw_bytes);
+        }
+        chunk.recycle(&mut thread.decoder);
+        Ok(None)
     }
 }

@@ -25,7 +25,8 @@ pub(crate) async fn scan_patterns(
 ) -> Result<(PatternCounts, ScanReport), CallError> {
     // Patterns are added up over all streams.
     let read = Read { labels: Arc::new(CountedLabels::Only(BTreeSet::new())), ..read };
-    let OpenScan { scan, partial: mut counts, units, mut report } = open_scan(task, query, &read).await?;
+    let OpenScan { scan, partial: mut counts, units, mut report } =
+        open_scan(task, Arc::new(query), &read).await?;
     let (with_copies, others): (Vec<Unit>, Vec<Unit>) = units.into_iter().partition(Unit::is_contested);
     for (units, at_once) in [(with_copies, 1), (others, scan.units_at_once())] {
         let calls = units.into_iter().map(|unit| scan.read_unit(unit));

@@ -6,13 +6,17 @@ mod fields;
 mod logs;
 mod metadata;
 mod metric;
+mod names;
 mod pieces;
+mod slices;
+mod table;
 
 use std::borrow::Cow;
 use std::sync::Arc;
+use std::time::Duration;
 
 use larch_api::{Bounds, ExplainedPiece, Statistics, explains};
-use larch_logql::{Expr, Memory};
+use larch_logql::{Expr, Memory, QueryBudget};
 use larch_proto::PieceTenant;
 use larch_rpc::Deadline;
 use larch_types::{Monotonic, Span};
@@ -23,6 +27,7 @@ pub(super) use logs::LogParams;
 pub(super) use metadata::StreamSelection;
 pub(super) use metric::MetricQuery;
 use pieces::PieceList;
+pub(super) use table::TableScan;
 
 use super::request::ReadRequest;
 use crate::check::{check_length, within_lookback};
@@ -45,6 +50,8 @@ pub(super) struct Execution<'a> {
     pub(super) request: &'a ReadRequest,
     pub(super) limits: ReadLimits,
     pub(super) record: QueryRecord,
+    /// Of an SQL statement, which has many results.
+    pub(super) warnings: Vec<String>,
     started: Monotonic,
     /// Deadline for all pieces of the request.
     deadline: Deadline,
@@ -81,9 +88,18 @@ impl<'a> Execution<'a> {
             request,
             limits,
             record: QueryRecord::start(&frontend.observer, op, client, usage),
+            warnings: Vec::new(),
             started: frontend.env.clock.monotonic(),
             explained: explains(&request.form).then(Mutex::default),
         }
+    }
+
+    pub(super) fn time_left(&self) -> Duration {
+        self.deadline.time_left()
+    }
+
+    pub(super) fn elapsed(&self) -> Duration {
+        self.frontend.env.clock.monotonic().since(self.started)
     }
 
     /// The statistics for the response. Logs and metrics get all of them.
@@ -135,6 +151,16 @@ impl<'a> Execution<'a> {
     }
 
     async fn run_pieces(&self, list: PieceList, sharing: Sharing) -> Result<Vec<PieceResult>, ReadError> {
+        self.run_pieces_within(list, sharing, &self.request.memory).await
+    }
+
+    /// The results count against `budget` until it is dropped.
+    async fn run_pieces_within(
+        &self,
+        list: PieceList,
+        sharing: Sharing,
+        budget: &Arc<QueryBudget>,
+    ) -> Result<Vec<PieceResult>, ReadError> {
         let PieceList { pieces, memory, .. } = list;
         let described: Vec<ExplainedPiece> = match &self.explained {
             Some(_) => {
@@ -148,7 +174,7 @@ impl<'a> Execution<'a> {
             pieces,
             deadline: self.deadline,
             parallelism: self.limits.parallelism,
-            memory: Arc::clone(&self.request.memory),
+            memory: Arc::clone(budget),
             sharing,
             authority: Arc::clone(&self.request.access.authority),
             scanned: Arc::clone(&self.record.usage.scanned),
@@ -165,7 +191,7 @@ impl<'a> Execution<'a> {
     /// Sums the statistics of all pieces.
     fn finish(&self, results: Vec<PieceResult>, counts: PieceCounts) -> QueryResult {
         let (mut statistics, warnings) = join::sum_statistics(&results);
-        statistics.exec = self.frontend.env.clock.monotonic().since(self.started);
+        statistics.exec = self.elapsed();
         statistics.splits = counts.ranges as u64;
         statistics.shards = counts.shards as u64;
         statistics.explained = self.explained.as_ref().map(|pieces| pieces.lock().clone());

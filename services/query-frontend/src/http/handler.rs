@@ -47,20 +47,28 @@ async fn answer(
     let request = ReadRequest::parse(&frontend, access, raw)?;
     Span::current().record("tenant", request.user.as_str());
     let mut execution = Execution::begin(&frontend, &request, endpoint.name());
-    let mut response = match dispatch(&mut execution, &endpoint).await {
+    let response = match dispatch(&mut execution, &endpoint).await {
         Ok(body) => json_response(body, Some(Arc::clone(&request.memory))),
-        Err(error) => {
-            if error == ReadError::Limit(LimitError::Blocked) {
-                frontend.observer.metrics.blocked.with([&request.user]).inc();
-            }
-            error_response(&if request.access.is_restricted() { error.without_sizes() } else { error })
-        }
+        Err(error) => failure_response(&execution, error),
     };
+    Ok(finish_response(execution, response))
+}
+
+pub(super) fn failure_response(execution: &Execution<'_>, error: ReadError) -> Response {
+    let Execution { frontend, request, .. } = execution;
+    if error == ReadError::Limit(LimitError::Blocked) {
+        frontend.observer.metrics.blocked.with([&request.user]).inc();
+    }
+    error_response(&if request.access.is_restricted() { error.without_sizes() } else { error })
+}
+
+/// Records the end of the query.
+pub(super) fn finish_response(execution: Execution<'_>, mut response: Response) -> Response {
     if let Some(value) = execution.record.server_timing().and_then(|text| HeaderValue::try_from(text).ok()) {
         response.headers_mut().insert(SERVER_TIMING, value);
     }
     execution.record.finish(response.status().as_u16());
-    Ok(response)
+    response
 }
 
 async fn dispatch(execution: &mut Execution<'_>, endpoint: &Endpoint) -> Result<JsonBody, ReadError> {

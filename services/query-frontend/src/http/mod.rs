@@ -15,6 +15,8 @@ mod response;
 mod routes;
 mod rows;
 mod rule_queries;
+mod sql;
+mod statement;
 
 pub(crate) use routes::routes;
 pub(crate) use rule_queries::RuleQueries;

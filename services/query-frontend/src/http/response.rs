@@ -15,6 +15,7 @@ use larch_runtime::plain;
 use larch_types::ErrorKind;
 
 use crate::compute::hold_answer;
+use crate::engines::SqlError;
 use crate::error::ReadError;
 
 /// Clients compare this value, including the upper case.
@@ -61,7 +62,10 @@ pub(super) fn json_response(mut parts: JsonBody, memory: Option<Arc<QueryBudget>
 
 /// Builds an error response. Like in Loki, only the message for a missing tenant ends with a newline.
 pub(super) fn error_response(error: &ReadError) -> Response {
-    let status = StatusCode::from_u16(error.kind().http()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    let status = match error {
+        ReadError::Sql(SqlError::NotInstalled) => StatusCode::NOT_IMPLEMENTED,
+        _ => StatusCode::from_u16(error.kind().http()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR),
+    };
     let end = if error.kind() == ErrorKind::Unauthenticated { "\n" } else { "" };
     let mut response = plain(status, format!("{error}{end}"));
     // A budget does not return within a second.

@@ -12,6 +12,7 @@ use super::endpoint::Endpoint;
 use super::format_query::format_query;
 use super::handler::handle;
 use super::index::drilldown_limits;
+use super::sql::sql;
 use crate::frontend::Frontend;
 
 pub(crate) fn routes(frontend: Arc<Frontend>) -> Router {
@@ -50,6 +51,7 @@ pub(crate) fn routes(frontend: Arc<Frontend>) -> Router {
             "/loki/api/v1/detected_field/{name}/values",
             named_handler(|name| Endpoint::DetectedFieldValues { name }),
         )
+        .route("/larch/api/v1/sql", get(sql).post(sql))
         .route("/loki/api/v1/format_query", get(format_query).post(format_query))
         .route("/loki/api/v1/drilldown-limits", get(drilldown_limits));
     if compresses {

@@ -4,16 +4,18 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use http::{HeaderMap, HeaderValue};
-use larch_api::{Form, QueryTags, ReadAccess};
+use larch_api::{Form, QueryTags, ReadAccess, SqlRequest};
 use larch_logql::{MetricAnswer, Sample};
-use larch_proto::{InstantRequest, InstantResponse, InstantSample, Pair};
+use larch_proto::sql::{Format, Statement};
+use larch_proto::{InstantRequest, InstantResponse, InstantSample, Pair, SqlResponse};
 use larch_rpc::{CallError, Queries, TenantContext};
 use larch_types::{TenantId, TenantSet};
 
 use super::execute::Execution;
 use super::query::samples_at;
 use super::request::ReadRequest;
-use crate::compute::{paying_tenant, run_request};
+use super::statement::{Sink, run_statement};
+use crate::compute::{COSTLY_PARAMETERS, paying_tenant, run_request};
 use crate::error::ReadError;
 use crate::frontend::Frontend;
 
@@ -35,6 +37,34 @@ impl Queries for RuleQueries {
         let found = run_request(frontend, &tenants, &memory, bytes, work).await;
         found.map_err(|error| CallError::new(error.kind(), error.to_string()))
     }
+
+    async fn sql(&self, context: TenantContext, request: InstantRequest) -> Result<SqlResponse, CallError> {
+        let frontend = &self.0;
+        let read = read_request(frontend, context, &request)?;
+        let (tenants, memory) = (read.access.tenants.clone(), Arc::clone(&read.memory));
+        let bytes = COSTLY_PARAMETERS + request.query.len();
+        let work = Box::pin(answer_statement(Arc::clone(frontend), read, request));
+        let found = run_request(frontend, &tenants, &memory, bytes, work).await;
+        found.map_err(|error| CallError::new(error.kind(), error.to_string()))
+    }
+}
+
+async fn answer_statement(
+    frontend: Arc<Frontend>,
+    read: ReadRequest,
+    request: InstantRequest,
+) -> Result<SqlResponse, ReadError> {
+    let (text, now_ns, format) = (request.query, request.time.nanos(), Format::Json.into());
+    let params = SqlRequest {
+        statement: Statement { text, now_ns, format, ..Statement::default() },
+        start: None,
+        end: None,
+    };
+    let (mut execution, mut table) = (Execution::begin(&frontend, &read, "sql"), b"{".to_vec());
+    let ran = run_statement(&mut execution, &params, Sink::Rule(&mut table)).await;
+    execution.record.finish(ran.as_ref().map_or_else(|error| error.kind().http(), |_| 200));
+    table.push(b'}');
+    ran.map(|_| SqlResponse { table: table.into() })
 }
 
 async fn answer(

@@ -79,6 +79,7 @@ pub(crate) enum QueryType {
     DetectedLabels,
     DetectedFields,
     Fields,
+    Sql,
 }
 
 impl QueryParams {
@@ -107,6 +108,7 @@ impl QueryType {
             Self::DetectedLabels => "detected_labels",
             Self::DetectedFields => "detected_fields",
             Self::Fields => "fields",
+            Self::Sql => "sql",
         }
     }
 }

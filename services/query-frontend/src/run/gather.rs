@@ -4,6 +4,7 @@ use std::mem::size_of;
 use std::time::Duration;
 
 use larch_logql::QueryBudget;
+use larch_proto::sql::TableBatch;
 use larch_proto::{
     EntryBatch, Estimate, FieldBatch, FieldSummary, Pair, PatternSeries, ResultEntry, ResultPart,
     ResultSummary, SampleSeries,
@@ -27,6 +28,7 @@ pub(crate) struct PieceResult {
     pub(crate) entries: Vec<EntryBatch>,
     pub(crate) samples: Vec<SampleSeries>,
     pub(crate) fields: Vec<FieldBatch>,
+    pub(crate) tables: Vec<TableBatch>,
     pub(crate) texts: Vec<String>,
     pub(crate) stats: Estimate,
     pub(crate) patterns: Vec<PatternSeries>,
@@ -117,6 +119,7 @@ impl PieceResult {
             ResultPart::Entries(batch) => self.entries.push(batch),
             ResultPart::Samples(series) => self.samples.extend(series),
             ResultPart::Fields(batch) => self.fields.push(batch),
+            ResultPart::Table(batch) => self.tables.push(batch),
             ResultPart::Texts(batch) => self.texts.extend(batch.texts),
             ResultPart::Patterns(patterns) => self.patterns.extend(patterns),
             ResultPart::Stats(stats) => add_estimate(&mut self.stats, &stats),
@@ -153,6 +156,7 @@ fn estimate_bytes(part: &ResultPart) -> u64 {
         }
         ResultPart::Samples(series) => series.iter().map(series_bytes).sum(),
         ResultPart::Fields(batch) => batch.fields.iter().map(field_bytes).sum(),
+        ResultPart::Table(batch) => batch.bytes(),
         ResultPart::Texts(batch) => batch.texts.iter().map(|text| text.len() + size_of::<String>()).sum(),
         ResultPart::Patterns(patterns) => patterns.iter().map(pattern_bytes).sum(),
         ResultPart::Stats(_) | ResultPart::Done(_) => 0,

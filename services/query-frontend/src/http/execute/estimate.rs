@@ -39,17 +39,13 @@ impl Execution<'_> {
         // Hidden streams can put a needle into a chunk. The size would then decide on limits and pieces, which the caller sees.
         let needles = if self.request.access.is_restricted() { Vec::new() } else { rare_needles(&scans) };
         let bytes = self.estimate_bytes(tenants, any_of, needles, range).await?;
-        let limit = self.limits.query_bytes;
-        if limit > 0 && bytes > limit {
-            let (requested, limit) = (ByteSize::bytes(bytes), ByteSize::bytes(limit));
-            return Err(LimitError::QueryBytes { requested, limit }.into());
-        }
+        self.check_bytes(bytes)?;
         let is_old_enough = range.1 <= self.request.now.minus(self.limits.min_sharding_lookback);
         let allows_shards = self.frontend.config.query_range.parallelise_shardable_queries && is_old_enough;
         Ok(Extent { bytes, piece_bytes: self.limits.shard_bytes, has_shards: has_shards && allows_shards })
     }
 
-    async fn estimate_bytes(
+    pub(super) async fn estimate_bytes(
         &self,
         tenants: &[PieceTenant],
         any_of: Vec<Selector>,
@@ -72,6 +68,18 @@ impl Execution<'_> {
         let bytes = results.iter().fold(0, |sum: u64, piece| sum.saturating_add(piece.stats.bytes));
         sizes.insert(key, range, bytes, self.started);
         Ok(bytes)
+    }
+
+    /// Checks the size of a whole query.
+    pub(super) fn check_bytes(&self, bytes: u64) -> Result<(), LimitError> {
+        let limit = self.limits.query_bytes;
+        if limit > 0 && bytes > limit {
+            return Err(LimitError::QueryBytes {
+                requested: ByteSize::bytes(bytes),
+                limit: ByteSize::bytes(limit),
+            });
+        }
+        Ok(())
     }
 
     /// Checks the size of each piece against the limit for one querier.

@@ -12,6 +12,7 @@ pub(super) fn describe_piece(piece: &Piece) -> ExplainedPiece {
         Question::Page(question) => ("page", question.query.clone()),
         Question::Metric { query, .. } => ("metric", query.clone()),
         Question::Fields { query, .. } => ("fields", query.clone()),
+        Question::Table(question) => ("table", question.filter.clone()),
         Question::Labels { .. } => ("labels", String::new()),
         Question::Volume { .. } => ("volume", String::new()),
         Question::Stats { .. } => ("stats", String::new()),

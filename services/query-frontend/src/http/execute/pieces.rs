@@ -42,6 +42,7 @@ fn text_bytes(piece: &Piece) -> usize {
     let question = match &piece.question {
         Question::Logs { query, .. } | Question::Metric { query, .. } => query.len(),
         Question::Page(question) => question.query.len(),
+        Question::Table(question) => question.bytes(),
         Question::Fields { query, names } => {
             query.len() + names.iter().map(|name| NAME_BYTES + name.len()).sum::<usize>()
         }

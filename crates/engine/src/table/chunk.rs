@@ -1,0 +1,242 @@
+//! Reads the values of a scan from the columns of a chunk. Lines are rebuilt only if their skeleton does not show a field.
+
+use std::collections::BTreeSet;
+
+use foldhash::HashMap;
+use larch_logql::{EvalError, QueryBudget};
+use larch_proto::sql::{Source, SourceKind, TextColumn};
+use larch_segment::{ByteSet, Chunk, Decoder, Fields, OptionalTexts, Skeleton, SkeletonKind, Substring};
+
+use super::line::{Place, Places, Quoting, find_field, unescape};
+use super::values::{RowValues, add_value, labels_object, push_value, to_object};
+use crate::chunk_rows::ChunkRows;
+use crate::error::ReadFailure;
+use crate::streams::KnownStream;
+
+/// The code of an entry that no selected row has used yet.
+const UNUSED: u32 = u32::MAX;
+
+pub(super) struct ChunkValues<'a> {
+    pub(super) rows: &'a ChunkRows,
+    pub(super) chunk: &'a Chunk,
+    pub(super) times: &'a [i64],
+    pub(super) decoder: &'a mut Decoder,
+    pub(super) places: &'a mut Places,
+    pub(super) budget: &'a QueryBudget,
+}
+
+/// How the rows of a skeleton get a field.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Method {
+    Skip,
+    Column(u32, Quoting),
+    /// Parses the lines that contain the name and `=`.
+    Search,
+    Parse,
+}
+
+impl RowValues for ChunkValues<'_> {
+    type Error = ReadFailure;
+
+    fn times(&self) -> &[i64] {
+        self.times
+    }
+
+    fn read(&mut self, source: &Source, rows: &[u32]) -> Result<TextColumn, ReadFailure> {
+        let name = source.name.as_str();
+        match source.kind() {
+            SourceKind::Label => {
+                Ok(self.read_streams(rows, |stream| stream.labels().get(name).map(str::to_owned)))
+            }
+            SourceKind::AllLabels => {
+                Ok(self.read_streams(rows, |stream| Some(labels_object(stream.labels()))))
+            }
+            SourceKind::Metadata => self.read_metadata(name, rows),
+            SourceKind::AllMetadata => self.read_all_metadata(rows),
+            SourceKind::Level => Ok(pick_texts(self.chunk.levels(self.decoder)?, rows)),
+            SourceKind::Field => self.read_field(name, rows),
+            SourceKind::Line => {
+                let (lines, mut column) = (self.chunk.pick_lines(rows, self.decoder)?, TextColumn::default());
+                (0..rows.len()).for_each(|index| push_value(&mut column, Some(lines.get(index))));
+                Ok(column)
+            }
+            SourceKind::Unspecified => Ok(nulls(rows)),
+        }
+    }
+}
+
+impl ChunkValues<'_> {
+    fn read_streams(&self, rows: &[u32], value_of: impl Fn(&KnownStream) -> Option<String>) -> TextColumn {
+        let (mut column, mut codes) = (TextColumn::default(), HashMap::<String, u32>::default());
+        let mut last: Option<(&KnownStream, u32)> = None;
+        column.codes.reserve(rows.len());
+        for one in &self.rows.streams {
+            let (start, end) = (column.codes.len(), one.first_row.saturating_add(one.rows));
+            let count = rows[start..].partition_point(|row| *row < end);
+            if count == 0 {
+                continue;
+            }
+            let code = match last.filter(|(stream, _)| stream.shares_labels(&one.stream)) {
+                Some((_, code)) => code,
+                None => value_of(&one.stream).map_or(0, |value| {
+                    *codes.entry(value).or_insert_with_key(|value| column.add_entry(value))
+                }),
+            };
+            last = Some((&one.stream, code));
+            column.codes.resize(start + count, code);
+        }
+        column
+    }
+
+    fn read_metadata(&mut self, name: &str, rows: &[u32]) -> Result<TextColumn, ReadFailure> {
+        if !self.chunk.metadata_names(self.decoder)?.iter().any(|known| **known == *name) {
+            return Ok(nulls(rows));
+        }
+        let metadata = self.chunk.metadata(|known| known == name, Some(rows), self.decoder)?;
+        if let Some([(_, only)]) = metadata.columns().map(Iterator::collect::<Vec<_>>).as_deref() {
+            return Ok(pick_texts(only, rows));
+        }
+        let (mut column, mut pairs) = (TextColumn::default(), Vec::new());
+        for row in rows {
+            pairs.clear();
+            metadata.add_pairs(*row as usize, &mut pairs);
+            push_value(&mut column, pairs.last().map(|(_, value)| value.as_bytes()));
+        }
+        Ok(column)
+    }
+
+    fn read_all_metadata(&mut self, rows: &[u32]) -> Result<TextColumn, ReadFailure> {
+        let metadata = self.chunk.metadata(|_| true, Some(rows), self.decoder)?;
+        let (mut column, mut pairs) = (TextColumn::default(), Vec::new());
+        for row in rows {
+            metadata.add_pairs(*row as usize, &mut pairs);
+            push_value(&mut column, Some(to_object(pairs.drain(..)).as_bytes()));
+        }
+        Ok(column)
+    }
+
+    fn read_field(&mut self, name: &str, rows: &[u32]) -> Result<TextColumn, ReadFailure> {
+        let mut column = nulls(rows);
+        let Some(fields) = self.chunk.fields(self.decoder)? else {
+            self.parse_lines(name, rows, &(0..rows.len()).collect::<Vec<_>>(), &mut column)?;
+            return Ok(column);
+        };
+        let methods = self.choose_methods(fields, name, rows);
+        for method in methods.iter().copied().collect::<BTreeSet<_>>() {
+            self.budget.check().map_err(EvalError::from)?;
+            let is_wanted: Vec<bool> = methods.iter().map(|other| *other == method).collect();
+            let wanted =
+                (0..rows.len()).filter(|index| is_wanted[fields.of_rows()[rows[*index] as usize] as usize]);
+            match method {
+                Method::Skip => {}
+                Method::Column(number, quoting) => {
+                    let (values, positions) =
+                        (fields.values(number, self.decoder)?, value_positions(fields, number));
+                    let mut codes = vec![UNUSED; values.entries.len()];
+                    for index in wanted {
+                        let position = positions[rows[index] as usize] as usize;
+                        let entry = values
+                            .codes
+                            .as_ref()
+                            .map_or(Some(position), |all| Some(*all.get(position)? as usize));
+                        let entry = entry.filter(|entry| *entry < codes.len()).ok_or(ReadFailure::Plan)?;
+                        if codes[entry] == UNUSED {
+                            codes[entry] =
+                                add_value(&mut column, Some(&unescape(values.entries.get(entry), quoting)));
+                        }
+                        column.codes[index] = codes[entry];
+                    }
+                }
+                Method::Search => {
+                    let hits =
+                        self.chunk.rows_with(&Substring::new(format!("{name}=").as_bytes()), self.decoder)?;
+                    let wanted: Vec<usize> =
+                        wanted.filter(|index| hits.binary_search(&rows[*index]).is_ok()).collect();
+                    self.parse_lines(name, rows, &wanted, &mut column)?;
+                }
+                Method::Parse => self.parse_lines(name, rows, &wanted.collect::<Vec<_>>(), &mut column)?,
+            }
+        }
+        Ok(column)
+    }
+
+    /// By skeleton. Those without selected rows are skipped.
+    fn choose_methods(&mut self, fields: Fields<'_>, name: &str, rows: &[u32]) -> Vec<Method> {
+        let mut is_used = vec![false; fields.skeletons().len()];
+        rows.iter().for_each(|row| is_used[fields.of_rows()[*row as usize] as usize] = true);
+        let (mut methods, mut bytes) = (Vec::new(), None);
+        for (skeleton, is_used) in fields.skeletons().zip(is_used) {
+            methods.push(match skeleton.kind() {
+                _ if !is_used => Method::Skip,
+                SkeletonKind::Text => text_method(skeleton, bytes.get_or_insert_with(|| fields.bytes())),
+                SkeletonKind::Json | SkeletonKind::Logfmt => match self.places.find(skeleton, name) {
+                    Place::Nowhere => Method::Skip,
+                    Place::Slot(slot, quoting) => Method::Column(skeleton.column(slot), quoting),
+                    Place::Unknown => Method::Parse,
+                },
+            });
+        }
+        methods
+    }
+
+    /// `indexes` are those of `rows` and of the column.
+    fn parse_lines(
+        &mut self,
+        name: &str,
+        rows: &[u32],
+        indexes: &[usize],
+        column: &mut TextColumn,
+    ) -> Result<(), ReadFailure> {
+        if indexes.is_empty() {
+            return Ok(());
+        }
+        let wanted: Vec<u32> = indexes.iter().map(|index| rows[*index]).collect();
+        let lines = self.chunk.pick_lines(&wanted, self.decoder)?;
+        for (number, index) in indexes.iter().enumerate() {
+            column.codes[*index] = add_value(column, find_field(lines.get(number), name).as_deref());
+        }
+        Ok(())
+    }
+}
+
+/// `bytes` are by column.
+fn text_method(skeleton: Skeleton<'_>, bytes: &[ByteSet]) -> Method {
+    let has =
+        |byte| skeleton.text().contains(&byte) || skeleton.columns().any(|one| bytes[one as usize].has(byte));
+    let may_be_json =
+        skeleton.piece(0).trim_ascii_start().first().map_or_else(|| has(b'{'), |first| *first == b'{');
+    if may_be_json {
+        Method::Parse
+    } else if has(b'=') {
+        Method::Search
+    } else {
+        Method::Skip
+    }
+}
+
+/// By row: how many earlier rows have a value in the column.
+fn value_positions(fields: Fields<'_>, column: u32) -> Vec<u32> {
+    let (users, mut next) = (fields.users(column), 0);
+    let position = |skeleton: &u32| {
+        let own = next;
+        next += u32::from(users[*skeleton as usize]);
+        own
+    };
+    fields.of_rows().iter().map(position).collect()
+}
+
+fn pick_texts(texts: &OptionalTexts, rows: &[u32]) -> TextColumn {
+    let (mut column, mut codes) = (nulls(rows), vec![UNUSED; texts.code_count()]);
+    for (index, row) in rows.iter().enumerate() {
+        let entry = texts.codes()[*row as usize] as usize;
+        if codes[entry] == UNUSED {
+            codes[entry] = texts.text_of(entry).map_or(0, |text| column.add_entry(text));
+        }
+        column.codes[index] = codes[entry];
+    }
+    column
+}
+
+fn nulls(rows: &[u32]) -> TextColumn {
+    TextColumn { codes: vec![0; rows.len()], ..TextColumn::default() }
+}

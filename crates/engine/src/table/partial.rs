@@ -1,0 +1,213 @@
+//! The result of one thread: batches of rows, or of groups.
+
+use std::sync::Arc;
+
+use foldhash::HashMap;
+use larch_logql::{EvalError, Memory, QueryBudget};
+use larch_proto::sql::{
+    Grouping, MeasureKind, NumberColumn, TableBatch, TableQuestion, TextColumn, parse_number,
+};
+
+use super::line::Places;
+use super::values::Selected;
+use crate::columns::combinations::combine_codes;
+
+/// A batch of rows is sent when it has this size. The same as for the parts of other answers.
+const ROWS_BYTES: usize = 1 << 20;
+
+/// The same for groups, of which about 80,000 fit. The next batch may repeat them.
+const GROUPS_BYTES: usize = 4 << 20;
+
+/// Batches grow by doubling, and the index has a copy of the keys.
+const MEMORY_FACTOR: usize = 3;
+
+/// The number of a group or the code of an entry that is not known yet.
+const UNKNOWN: u32 = u32::MAX;
+
+#[derive(Debug)]
+pub struct PartialTable {
+    pub(super) places: Places,
+    full: Vec<TableBatch>,
+    open: TableBatch,
+    /// The groups of the open batch, by their keys.
+    groups: HashMap<Box<[u8]>, u32>,
+    rows: u64,
+    memory: Memory,
+}
+
+impl PartialTable {
+    pub(super) fn new(question: &TableQuestion, budget: &Arc<QueryBudget>) -> Self {
+        let (places, full, groups) = Default::default();
+        Self { places, full, open: new_batch(question), groups, rows: 0, memory: Memory::of(budget) }
+    }
+
+    /// The number of rows that were added.
+    pub const fn rows(&self) -> u64 {
+        self.rows
+    }
+
+    pub(super) fn take_batches(&mut self) -> Vec<TableBatch> {
+        self.full.extend(Some(std::mem::take(&mut self.open)).filter(|open| !open.times_ns.is_empty()));
+        std::mem::take(&mut self.full)
+    }
+
+    /// Returns by how many bytes the result has grown. `times` is by row.
+    pub(super) fn add(
+        &mut self,
+        question: &TableQuestion,
+        selected: &Selected,
+        times: &[i64],
+    ) -> Result<usize, EvalError> {
+        if selected.rows.is_empty() {
+            return Ok(0);
+        }
+        let before = self.open.bytes();
+        let times: Vec<i64> = selected.rows.iter().map(|row| times[*row as usize]).collect();
+        let outputs: Vec<&TextColumn> =
+            question.outputs.iter().map(|column| selected.column(*column)).collect();
+        self.rows += times.len() as u64;
+        match &question.grouping {
+            Some(grouping) => self.add_groups(grouping, selected, &outputs, &times)?,
+            None => {
+                self.open.times_ns.extend(times);
+                self.open.texts.iter_mut().zip(outputs).for_each(|(all, more)| append(all, more));
+            }
+        }
+        let after = self.open.bytes();
+        if after >= if question.grouping.is_some() { GROUPS_BYTES } else { ROWS_BYTES } {
+            self.full.push(std::mem::replace(&mut self.open, new_batch(question)));
+            self.groups.clear();
+        }
+        self.memory.take(MEMORY_FACTOR * (after - before))?;
+        Ok(after - before)
+    }
+
+    fn add_groups(
+        &mut self,
+        grouping: &Grouping,
+        selected: &Selected,
+        keys: &[&TextColumn],
+        times: &[i64],
+    ) -> Result<(), EvalError> {
+        let step = i64::try_from(grouping.step_ns).unwrap_or(i64::MAX);
+        let (mut codes, mut count) = number_steps(times, step);
+        for key in keys {
+            count = combine_codes(&mut codes, count, &key.codes, key.ends.len() + 1);
+        }
+        // Rows can share a large value, of which each of their groups gets a copy.
+        let (mut groups, mut key, mut copies) =
+            (vec![UNKNOWN; count], Vec::new(), Memory::of(self.memory.budget()));
+        for (row, (code, time)) in codes.iter_mut().zip(times).enumerate() {
+            let group = &mut groups[*code as usize];
+            if *group == UNKNOWN {
+                write_key(&mut key, time.checked_div_euclid(step).unwrap_or(0), keys, row);
+                *group = match self.groups.get(key.as_slice()) {
+                    Some(known) => *known,
+                    None => {
+                        copies.take(MEMORY_FACTOR * key.len())?;
+                        self.add_group(&key, keys.iter().map(|key| key.get(row)), *time, grouping)
+                    }
+                };
+            }
+            *code = *group;
+            let (open, group) = (&mut self.open, *group as usize);
+            open.counts[group] += 1;
+            open.times_ns[group] = open.times_ns[group].min(*time);
+            open.last_times_ns[group] = open.last_times_ns[group].max(*time);
+        }
+        for (measure, totals) in grouping.measures.iter().zip(&mut self.open.measures) {
+            measure_rows(measure.kind(), selected.column(measure.column), &codes, &mut totals.values);
+        }
+        Ok(())
+    }
+
+    fn add_group<'v>(
+        &mut self,
+        key: &[u8],
+        values: impl Iterator<Item = Option<&'v str>>,
+        time: i64,
+        grouping: &Grouping,
+    ) -> u32 {
+        let (open, number) = (&mut self.open, self.groups.len() as u32);
+        self.groups.insert(key.into(), number);
+        open.times_ns.push(time);
+        open.last_times_ns.push(time);
+        open.counts.push(0);
+        for (column, value) in open.texts.iter_mut().zip(values) {
+            let code = value.map_or(0, |value| column.add_entry(value));
+            column.codes.push(code);
+        }
+        for (totals, measure) in open.measures.iter_mut().zip(&grouping.measures) {
+            let is_count = matches!(measure.kind(), MeasureKind::Values | MeasureKind::Numbers);
+            totals.values.push(if is_count { 0.0 } else { f64::NAN });
+        }
+        number
+    }
+}
+
+fn new_batch(question: &TableQuestion) -> TableBatch {
+    let measures = question.grouping.as_ref().map_or(0, |grouping| grouping.measures.len());
+    TableBatch {
+        texts: vec![TextColumn::default(); question.outputs.len()],
+        measures: vec![NumberColumn::default(); measures],
+        ..TableBatch::default()
+    }
+}
+
+/// Copies only the entries that rows use.
+fn append(all: &mut TextColumn, more: &TextColumn) {
+    let mut codes = vec![UNKNOWN; more.ends.len() + 1];
+    for code in &more.codes {
+        let new = &mut codes[*code as usize];
+        if *new == UNKNOWN {
+            *new = more.entry(*code).map_or(0, |text| all.add_entry(text));
+        }
+        all.codes.push(*new);
+    }
+}
+
+/// Gives times the same code if they are in the same step. Also returns the number of codes.
+fn number_steps(times: &[i64], step: i64) -> (Vec<u32>, usize) {
+    if step == 0 {
+        return (vec![0; times.len()], 1);
+    }
+    // The rows of a stream are sorted by time, so most are in the step of the row before them.
+    let (mut known, mut current, mut code) = (HashMap::<i64, u32>::default(), 0..0, 0);
+    let code_of = |time: &i64| {
+        if !current.contains(time) {
+            let (offset, next) = (time.rem_euclid(step), known.len() as u32);
+            current = time.saturating_sub(offset)..time.saturating_add(step - offset);
+            code = *known.entry(current.start).or_insert(next);
+        }
+        code
+    };
+    let codes = times.iter().map(code_of).collect();
+    (codes, known.len())
+}
+
+fn write_key(key: &mut Vec<u8>, step: i64, columns: &[&TextColumn], row: usize) {
+    key.clear();
+    key.extend(step.to_le_bytes());
+    for column in columns {
+        // UTF-8 has neither of these bytes.
+        key.extend_from_slice(column.get(row).map_or(&[0xfe], str::as_bytes));
+        key.push(0xff);
+    }
+}
+
+/// `groups` has the group of each row, and `totals` is by group.
+fn measure_rows(kind: MeasureKind, column: &TextColumn, groups: &[u32], totals: &mut [f64]) {
+    let number_of = |text| if kind == MeasureKind::Values { Some(0.0) } else { parse_number(text) };
+    let numbers: Vec<Option<f64>> =
+        (0..=column.ends.len() as u32).map(|code| number_of(column.entry(code)?)).collect();
+    for (code, group) in column.codes.iter().zip(groups) {
+        let (Some(number), total) = (numbers[*code as usize], &mut totals[*group as usize]) else { continue };
+        *total = match kind {
+            MeasureKind::Values | MeasureKind::Numbers => *total + 1.0,
+            _ if total.is_nan() => number,
+            MeasureKind::Min => total.min(number),
+            MeasureKind::Max => total.max(number),
+            MeasureKind::Sum | MeasureKind::Unspecified => *total + number,
+        };
+    }
+}

@@ -1,0 +1,49 @@
+use larch_proto::sql::{Condition, TableColumn};
+
+use super::line::find_field;
+use super::*;
+
+#[test]
+fn finds_fields() {
+    for (line, name, expected) in [
+        (r#"{"user":{"id":7}}"#, "user.id", Some("7")),
+        (r#"{"user":{"id":7}}"#, "user", Some(r#"{"id":7}"#)),
+        (r#"{"user":{"id":7}}"#, "user_id", None),
+        (r#"{"a":{"x":1},"a.b":"flat"}"#, "a.b", Some("flat")),
+        (r#"{"a":null,"a":"","a":"late"}"#, "a", Some("")),
+        (r#" {"\u0061":"caf\u00e9\n"}"#, "a", Some("café\n")),
+        (r#"{"a":"\x"}"#, "a", Some(r"\x")),
+        (r#"{"a":1,"b":"#, "a", Some("1")),
+        (r#"{"a":"text"}"#, "a.b", None),
+        (r#"GET /cart a= a="x \"y\"" a=z"#, "a", Some(r#"x "y""#)),
+        ("a b c", "a", None),
+    ] {
+        assert_eq!(
+            find_field(line.as_bytes(), name).as_deref(),
+            expected.map(str::as_bytes),
+            "{name} in {line}"
+        );
+    }
+}
+
+#[test]
+fn selections_keep_rows_that_have_a_value_elsewhere() {
+    use SourceKind::{Field, Label, Level, Line, Metadata};
+    let check = |kinds: &[SourceKind], condition: &Condition, expected: &str| {
+        let sources =
+            kinds.iter().map(|kind| Source { kind: (*kind).into(), name: "app".to_owned() }).collect();
+        let (columns, conditions) = (vec![TableColumn { sources }], vec![condition.clone()]);
+        let question = TableQuestion { columns, conditions, ..TableQuestion::default() };
+        let selection = table_selection(&question, &parse_filter("").unwrap());
+        assert_eq!(selection, parse_filter(expected).unwrap(), "{kinds:?}");
+    };
+    let equal = Condition { texts: vec!["a.b".to_owned()], ..Condition::default() };
+    check(&[Label], &equal, r#"{app="a.b"} | app="a.b""#);
+    check(&[Label, Metadata, Field], &equal, r#"{app=~`a\.b|`} | json | app="a.b""#);
+    check(&[Label, Field, Level], &equal, r#"{app=~`a\.b|`}"#);
+    check(&[Label], &Condition { passes_null: true, ..equal.clone() }, "");
+    check(&[Label], &Condition { is_negated: true, ..equal }, "");
+    let regex = Condition { regexes: vec!["pa+id".to_owned()], ..Condition::default() };
+    check(&[Line], &regex, r#"{} |~ "pa+id""#);
+    check(&[Field, Line], &regex, "");
+}

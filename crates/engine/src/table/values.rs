@@ -1,0 +1,158 @@
+//! The values of the rows that a scan has selected so far.
+
+use std::sync::Arc;
+
+use larch_logql::{EvalError, InputRow, Memory, QueryBudget};
+use larch_proto::sql::{Source, SourceKind, TableColumn, TextColumn};
+use larch_types::Labels;
+use serde_json::{Map, Value};
+
+use super::line::find_field;
+use crate::loose::LooseRow;
+
+/// Rows whose values can be read, source by source.
+pub(super) trait RowValues {
+    type Error: From<EvalError>;
+
+    /// By row.
+    fn times(&self) -> &[i64];
+
+    /// Returns the values that a source has for some ascending rows.
+    fn read(&mut self, source: &Source, rows: &[u32]) -> Result<TextColumn, Self::Error>;
+}
+
+/// Ascending rows, and the columns that were read for them.
+pub(super) struct Selected {
+    pub(super) rows: Vec<u32>,
+    /// Columns that were not read have no codes.
+    columns: Vec<TextColumn>,
+    memory: Memory,
+}
+
+/// Rows outside of chunks.
+pub(super) struct LooseValues<'r> {
+    rows: &'r [LooseRow<'r>],
+    times: Vec<i64>,
+}
+
+impl Selected {
+    pub(super) fn new(rows: Vec<u32>, columns: usize, budget: &Arc<QueryBudget>) -> Self {
+        Self { rows, columns: vec![TextColumn::default(); columns], memory: Memory::of(budget) }
+    }
+
+    pub(super) fn column(&self, index: u32) -> &TextColumn {
+        &self.columns[index as usize]
+    }
+
+    /// Reads a column, unless it was read before. Each source is read only for the rows that have no value yet.
+    pub(super) fn read<V: RowValues>(
+        &mut self,
+        index: u32,
+        of: &TableColumn,
+        values: &mut V,
+    ) -> Result<(), V::Error> {
+        let column = &mut self.columns[index as usize];
+        if column.codes.len() == self.rows.len() {
+            return Ok(());
+        }
+        for source in &of.sources {
+            self.memory.budget().check().map_err(EvalError::from)?;
+            if column.ends.is_empty() {
+                *column = values.read(source, &self.rows)?;
+                continue;
+            }
+            if !column.codes.contains(&0) {
+                break;
+            }
+            let open = self.rows.iter().zip(&column.codes).filter(|(_, code)| **code == 0);
+            fill_nulls(column, &values.read(source, &open.map(|(row, _)| *row).collect::<Vec<_>>())?);
+        }
+        column.codes.resize(self.rows.len(), 0);
+        let bytes =
+            column.entries.len() + size_of_val(column.ends.as_slice()) + size_of_val(column.codes.as_slice());
+        Ok(self.memory.take(bytes).map_err(EvalError::from)?)
+    }
+
+    /// `is_kept` has an entry for each selected row.
+    pub(super) fn retain(&mut self, is_kept: &[bool]) {
+        if !is_kept.contains(&false) {
+            return;
+        }
+        for list in self.columns.iter_mut().map(|column| &mut column.codes).chain([&mut self.rows]) {
+            let mut kept = 0;
+            for (index, is_kept) in is_kept.iter().enumerate().take(list.len()) {
+                list[kept] = list[index];
+                kept += usize::from(*is_kept);
+            }
+            list.truncate(kept);
+        }
+    }
+}
+
+/// `more` has a row for each NULL of the column.
+fn fill_nulls(column: &mut TextColumn, more: &TextColumn) {
+    let (entries, bytes) = (column.ends.len() as u32, column.entries.len() as u32);
+    column.entries.push_str(&more.entries);
+    column.ends.extend(more.ends.iter().map(|end| bytes + end));
+    for (code, found) in column.codes.iter_mut().filter(|code| **code == 0).zip(&more.codes) {
+        *code = if *found == 0 { 0 } else { entries + found };
+    }
+}
+
+/// Adds an entry for a value, and returns its code. Bytes that are not UTF-8 become U+FFFD.
+pub(super) fn add_value(column: &mut TextColumn, value: Option<&[u8]>) -> u32 {
+    value.map_or(0, |value| match str::from_utf8(value) {
+        Ok(text) => column.add_entry(text),
+        Err(_) => column.add_entry(&String::from_utf8_lossy(value)),
+    })
+}
+
+/// Adds a row. It shares the entry of the row before it, if their values are equal.
+pub(super) fn push_value(column: &mut TextColumn, value: Option<&[u8]>) {
+    let last = column.codes.last().copied().filter(|last| column.entry(*last).map(str::as_bytes) == value);
+    let code = last.unwrap_or_else(|| add_value(column, value));
+    column.codes.push(code);
+}
+
+/// The last value of a name wins.
+pub(super) fn to_object<'p>(pairs: impl Iterator<Item = (&'p str, &'p str)>) -> String {
+    let members: Map<String, Value> = pairs.map(|(name, value)| (name.to_owned(), value.into())).collect();
+    Value::Object(members).to_string()
+}
+
+pub(super) fn labels_object(labels: &Labels) -> String {
+    to_object(labels.iter().map(|label| (&*label.name, &*label.value)))
+}
+
+impl<'r> LooseValues<'r> {
+    pub(super) fn new(rows: &'r [LooseRow<'r>]) -> Self {
+        Self { rows, times: rows.iter().map(|one| one.row.timestamp().nanos()).collect() }
+    }
+}
+
+impl RowValues for LooseValues<'_> {
+    type Error = EvalError;
+
+    fn times(&self) -> &[i64] {
+        &self.times
+    }
+
+    fn read(&mut self, source: &Source, rows: &[u32]) -> Result<TextColumn, EvalError> {
+        let (mut column, name) = (TextColumn::default(), source.name.as_str());
+        for row in rows {
+            let InputRow { labels, line, metadata, level, .. } = self.rows[*row as usize].row;
+            let mut push = |value: Option<&str>| push_value(&mut column, value.map(str::as_bytes));
+            match source.kind() {
+                SourceKind::Label => push(labels.get(name)),
+                SourceKind::Metadata => push(metadata.iter().rfind(|pair| pair.0 == name).map(|pair| pair.1)),
+                SourceKind::Level => push(level),
+                SourceKind::AllLabels => push(Some(&labels_object(labels))),
+                SourceKind::AllMetadata => push(Some(&to_object(metadata.iter().copied()))),
+                SourceKind::Unspecified => push(None),
+                SourceKind::Field => push_value(&mut column, find_field(line, name).as_deref()),
+                SourceKind::Line => push_value(&mut column, Some(line)),
+            }
+        }
+        Ok(column)
+    }
+}

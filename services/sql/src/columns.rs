@@ -1,0 +1,146 @@
+//! The columns of the table `logs`: the standard ones, and one for each name in the statement.
+//!
+//! Their names have backquotes, so that they never equal an alias: the field `route` is the column `` `route` ``.
+
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef, TimeUnit};
+use larch_logql::normalized_name;
+use larch_proto::sql::{Source, SourceKind, TableColumn};
+
+pub(crate) const TIMESTAMP: &str = "`timestamp`";
+
+/// All times are in UTC. A zone would only cause casts.
+pub(crate) const TIME: DataType = DataType::Timestamp(TimeUnit::Nanosecond, None);
+
+/// The columns of `*`, behind the timestamp.
+const STANDARD: [&str; 5] = ["level", "message", "labels", "metadata", "line"];
+
+/// The columns with texts.
+#[derive(Debug)]
+pub(crate) struct Columns(Vec<Column>);
+
+#[derive(Debug)]
+pub(crate) struct Column {
+    name: String,
+    /// Its name in warnings. Empty for the standard columns.
+    pub(crate) written: String,
+    pub(crate) sources: TableColumn,
+}
+
+impl Columns {
+    pub(crate) fn new() -> Self {
+        let mut columns = Self(Vec::new());
+        STANDARD.iter().for_each(|name| drop(columns.add(name)));
+        columns.0.iter_mut().for_each(|column| column.written.clear());
+        columns
+    }
+
+    /// Returns the column of a name that is looked up everywhere.
+    pub(crate) fn add(&mut self, name: &str) -> String {
+        let stored = [SourceKind::Label, SourceKind::Metadata].map(|kind| source(kind, name));
+        let anywhere = stored.iter().flatten().cloned().chain(source(SourceKind::Field, name));
+        let or_else = |more: &[(SourceKind, &str)]| -> Vec<Source> {
+            anywhere.clone().chain(more.iter().filter_map(|(kind, name)| source(*kind, name))).collect()
+        };
+        let sources = match name {
+            "timestamp" => return TIMESTAMP.to_owned(),
+            "line" => source(SourceKind::Line, "").into_iter().collect(),
+            "labels" => source(SourceKind::AllLabels, "").into_iter().collect(),
+            "metadata" => source(SourceKind::AllMetadata, "").into_iter().collect(),
+            "level" => or_else(&[
+                (SourceKind::Field, "@l"),
+                (SourceKind::Metadata, "detected_level"),
+                (SourceKind::Level, ""),
+            ]),
+            "message" => {
+                or_else(&[(SourceKind::Field, "@m"), (SourceKind::Field, "msg"), (SourceKind::Line, "")])
+            }
+            "detected_level" => {
+                stored.iter().flatten().cloned().chain(source(SourceKind::Level, "")).collect()
+            }
+            _ => or_else(&[]),
+        };
+        self.insert(format!("`{name}`"), name, sources)
+    }
+
+    /// Returns the column of a name that is looked up in one place.
+    pub(crate) fn add_from(&mut self, kind: SourceKind, name: &str) -> String {
+        let function = match kind {
+            SourceKind::Label => "label",
+            SourceKind::Metadata => "meta",
+            _ => "field",
+        };
+        let is_level = kind == SourceKind::Metadata && name == "detected_level";
+        let level = source(SourceKind::Level, "").filter(|_| is_level);
+        self.insert(
+            format!("`{function}('{name}')`"),
+            name,
+            source(kind, name).into_iter().chain(level).collect(),
+        )
+    }
+
+    /// Returns the column of `metadata.name`: structured metadata, or else a member of the field `metadata`.
+    pub(crate) fn add_metadata_member(&mut self, name: &str) -> String {
+        let path = format!("metadata.{name}");
+        let sources =
+            source(SourceKind::Metadata, name).into_iter().chain(source(SourceKind::Field, &path)).collect();
+        self.insert(format!("`{path}`"), &path, sources)
+    }
+
+    pub(crate) fn get(&self, name: &str) -> Option<&Column> {
+        self.0.iter().find(|column| column.name == name)
+    }
+
+    /// Whether the column is one of those that `*` leaves out in the result.
+    pub(crate) fn is_hidden(&self, name: &str) -> bool {
+        self.0.iter().skip(STANDARD.len()).any(|column| column.name == name)
+    }
+
+    /// The name of a column in the result.
+    pub(crate) fn shown_name(name: &str) -> &str {
+        let bare = name.strip_prefix('`').and_then(|rest| rest.split('`').next());
+        bare.filter(|bare| *bare == "timestamp" || STANDARD.contains(bare)).unwrap_or(name)
+    }
+
+    pub(crate) fn schema(&self) -> SchemaRef {
+        let texts = self.0.iter().map(|column| Field::new(&column.name, DataType::Utf8, true));
+        Arc::new(Schema::new(
+            [Field::new(TIMESTAMP, TIME, false)].into_iter().chain(texts).collect::<Vec<_>>(),
+        ))
+    }
+
+    fn insert(&mut self, name: String, written: &str, sources: Vec<Source>) -> String {
+        if self.get(&name).is_none() {
+            self.0.push(Column {
+                name: name.clone(),
+                written: written.to_owned(),
+                sources: TableColumn { sources },
+            });
+        }
+        name
+    }
+}
+
+/// Labels and metadata are stored with underscores for dots and dashes. `None` if none can have the name.
+fn source(kind: SourceKind, name: &str) -> Option<Source> {
+    let is_plain = !name.starts_with(|first: char| first.is_ascii_digit())
+        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+    let name = match kind {
+        SourceKind::Label | SourceKind::Metadata if !is_plain || name.is_empty() => {
+            normalized_name(name).ok()?
+        }
+        _ => name.into(),
+    };
+    Some(Source { kind: kind.into(), name: name.into_owned() })
+}
+
+/// Adds a number to a name that is taken: `count`, `count_2`.
+pub(crate) fn unique_name(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
+    let (mut unique, mut number) = (name.to_owned(), 1);
+    while is_taken(&unique) {
+        number += 1;
+        unique = format!("{name}_{number}");
+    }
+    unique
+}

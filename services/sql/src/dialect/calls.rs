@@ -1,0 +1,107 @@
+//! The functions that a statement may call. Others of DataFusion, such as `repeat`, exist only to make large values.
+
+use datafusion::error::Result;
+use datafusion::sql::sqlparser::ast::{
+    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, ObjectName, Spanned, Value,
+};
+use datafusion::sql::sqlparser::tokenizer::Span;
+use larch_logql::parse_any_log;
+use larch_proto::sql::SourceKind;
+
+use super::operators::{TypeClass, check_regex, classify};
+use super::scope::Scopes;
+use super::tree::{as_text, call, take, to_condition, to_number, unify_numbers};
+use crate::error::{mistake, unknown};
+
+const AGGREGATES: &str = "approx_distinct avg bool_and bool_or count first_value last_value max median min percentile stddev \
+    stddev_pop string_agg sum var var_pop";
+
+const OTHERS: &str = "cume_dist dense_rank lag lead nth_value ntile percent_rank rank row_number \
+    abs ceil exp floor ln log10 log2 number power round sqrt trunc \
+    concat concat_ws contains ends_with left length lower ltrim octet_length regexp_extract regexp_like regexp_replace replace \
+    right rtrim split_part starts_with strpos substr trim upper \
+    current_date current_timestamp date_bin date_part date_trunc from_unixtime now time to_char to_timestamp to_unixtime \
+    coalesce field greatest has json_get label least logql meta nullif";
+
+/// Their first argument is converted.
+const OF_NUMBERS: &str =
+    "avg max median min percentile stddev stddev_pop sum var var_pop abs exp ln log10 log2 round sqrt trunc";
+
+pub(super) fn is_aggregate(expr: &Expr) -> bool {
+    matches!(expr, Expr::Function(function) if function.over.is_none() && is_in(AGGREGATES, &name_of(function)))
+}
+
+/// Its arguments are rewritten already.
+pub(super) fn rewrite_call(expr: &mut Expr, scopes: &mut Scopes) -> Result<()> {
+    let Expr::Function(function) = expr else { return Ok(()) };
+    let (name, span) = (name_of(function), function.name.span());
+    if !is_in(AGGREGATES, &name) && !is_in(OTHERS, &name) {
+        return Err(unknown(span, "function", &name, AGGREGATES.split(' ').chain(OTHERS.split(' '))));
+    }
+    function.name = ObjectName::from(vec![Ident::with_span(span, &name)]);
+    function.filter.iter_mut().for_each(|filter| to_condition(filter));
+    let mut arguments = list_arguments(&mut function.args, &name, span)?;
+    let wrong = |expected: &str| mistake(span, format!("{name} takes {expected}"));
+    let mut timestamp = || scopes.resolve(&[Ident::with_span(span, "timestamp")]);
+    match (name.as_str(), arguments.as_mut_slice()) {
+        ("has", [value]) => *expr = Expr::IsNotNull(Box::new(take(value))),
+        ("time", [length]) => *expr = call("date_bin", [take(length), timestamp()?]),
+        ("has" | "time", _) => return Err(wrong("one argument")),
+        ("logql", [query]) if as_text(query).is_some() => {
+            parse_any_log(as_text(query).unwrap_or_default())
+                .map_err(|error| mistake(query.span(), error))?;
+            // The column ties it to its table.
+            *expr = call("logql", [take(query), timestamp()?]);
+        }
+        ("label" | "meta" | "field", [key]) if as_text(key).is_some() => {
+            let kind = match name.as_str() {
+                "label" => SourceKind::Label,
+                "meta" => SourceKind::Metadata,
+                _ => SourceKind::Field,
+            };
+            *expr = scopes.resolve_in(kind, as_text(key).unwrap_or_default(), span)?;
+        }
+        ("logql" | "label" | "meta" | "field", _) => return Err(wrong("one text in single quotes")),
+        ("regexp_like" | "regexp_extract", [_, regex]) => check_regex(regex)?,
+        ("regexp_like" | "regexp_extract", _) => return Err(wrong("a text and a regular expression")),
+        ("percentile", [] | [_] | [_, _, _, ..]) => return Err(wrong("a value and a rank from 0 to 100")),
+        ("min" | "max", [Expr::Cast { data_type, .. }]) if classify(data_type) == TypeClass::Text => {}
+        ("coalesce" | "nullif", all) => unify_numbers(all),
+        ("greatest" | "least" | "power", all) => all.iter_mut().for_each(|one| to_number(one)),
+        ("bool_and" | "bool_or", [value]) => to_condition(value),
+        (_, [first, ..]) if is_in(OF_NUMBERS, &name) => to_number(first),
+        _ => {}
+    }
+    Ok(())
+}
+
+/// `count(*)` becomes `count(1)`.
+fn list_arguments<'a>(
+    arguments: &'a mut FunctionArguments,
+    name: &str,
+    span: Span,
+) -> Result<Vec<&'a mut Expr>> {
+    let FunctionArguments::List(list) = arguments else { return Ok(Vec::new()) };
+    let mut all = Vec::new();
+    for argument in &mut list.args {
+        if name == "count" && *argument == FunctionArg::Unnamed(FunctionArgExpr::Wildcard) {
+            *argument = FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::value(Value::Number(
+                "1".to_owned(),
+                false,
+            ))));
+        }
+        let FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) = argument else {
+            return Err(mistake(span, format!("{name} takes only expressions as arguments")));
+        };
+        all.push(expr);
+    }
+    Ok(all)
+}
+
+fn name_of(function: &Function) -> String {
+    function.name.to_string().to_lowercase()
+}
+
+fn is_in(list: &str, name: &str) -> bool {
+    list.split(' ').any(|one| one == name)
+}

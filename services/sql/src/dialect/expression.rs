@@ -1,0 +1,158 @@
+//! Walks through an expression from its leaves to its root, and replaces names and parameters.
+
+use std::ops::ControlFlow;
+
+use datafusion::error::{DataFusionError, Result};
+use datafusion::sql::sqlparser::ast::{
+    AccessExpr, Expr, Ident, OrderByExpr, Query, SetExpr, Spanned, Subscript, Value, ValueWithSpan, Values,
+    VisitorMut,
+};
+use datafusion::sql::sqlparser::tokenizer::Span;
+use larch_proto::sql::Parameter;
+
+use super::calls::{is_aggregate, rewrite_call};
+use super::operators::rewrite_operator;
+use super::scope::Scopes;
+use super::tree::{call, quoted, take, text};
+use crate::error::mistake;
+
+/// An item of `SELECT`, rewritten.
+pub(super) struct Alias {
+    pub(super) name: String,
+    pub(super) expr: Expr,
+}
+
+/// The caller's way to rewrite subqueries.
+pub(super) type RewriteQuery<R> = fn(&mut R, &mut Query) -> Result<()>;
+
+pub(super) struct ExprRewriter<'r, R> {
+    clauses: &'r mut R,
+    rewrite_query: RewriteQuery<R>,
+    parameters: &'r [Parameter],
+    aliases: &'r [Alias],
+    /// The number of aggregates around the current node. Aliases do not count inside them.
+    aggregates: usize,
+    /// A subquery that is rewritten already, while the walk passes the empty query in its place.
+    subquery: Option<Query>,
+}
+
+impl<'r, R: AsMut<Scopes>> ExprRewriter<'r, R> {
+    pub(super) fn new(
+        clauses: &'r mut R,
+        rewrite_query: RewriteQuery<R>,
+        parameters: &'r [Parameter],
+        aliases: &'r [Alias],
+    ) -> Self {
+        Self { clauses, rewrite_query, parameters, aliases, aggregates: 0, subquery: None }
+    }
+
+    fn rewrite(&mut self, expr: &mut Expr) -> Result<()> {
+        match expr {
+            Expr::Identifier(name) => *expr = self.resolve(std::slice::from_ref(name))?,
+            Expr::CompoundIdentifier(path) => *expr = self.resolve(path)?,
+            Expr::Value(ValueWithSpan { value, span }) => {
+                if let Value::Placeholder(name) = value {
+                    *value = Value::SingleQuotedString(self.parameter(name, *span)?.to_owned());
+                }
+            }
+            Expr::Function(_) => rewrite_call(expr, self.clauses.as_mut())?,
+            _ => rewrite_operator(expr)?,
+        }
+        Ok(())
+    }
+
+    fn resolve(&mut self, path: &[Ident]) -> Result<Expr> {
+        let dotted = path.iter().map(|name| name.value.as_str()).collect::<Vec<_>>().join(".");
+        match self.aliases.iter().find(|alias| self.aggregates == 0 && alias.name == dotted) {
+            Some(alias) => Ok(alias.expr.clone()),
+            None => self.clauses.as_mut().resolve(path),
+        }
+    }
+
+    fn parameter(&self, name: &str, span: Span) -> Result<&str> {
+        let found = self.parameters.iter().find(|parameter| name.strip_prefix('$') == Some(&parameter.name));
+        let missing =
+            || mistake(span, format!("the parameter {name} has no value; pass one with the statement"));
+        found.map(|parameter| parameter.value.as_str()).ok_or_else(missing)
+    }
+}
+
+impl<R: AsMut<Scopes>> VisitorMut for ExprRewriter<'_, R> {
+    type Break = DataFusionError;
+
+    fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<DataFusionError> {
+        to_flow((self.rewrite_query)(self.clauses, query))?;
+        self.subquery = Some(std::mem::replace(query, empty_query()));
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<DataFusionError> {
+        *query = self.subquery.take().unwrap_or_else(empty_query);
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<DataFusionError> {
+        to_flow(flatten_access(expr))?;
+        self.aggregates += usize::from(is_aggregate(expr));
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<DataFusionError> {
+        self.aggregates -= usize::from(is_aggregate(expr));
+        to_flow(self.rewrite(expr))
+    }
+
+    /// For windows and aggregates. The order of a query gets its keys when their types are known.
+    fn post_visit_order_by_expr(&mut self, key: &mut OrderByExpr) -> ControlFlow<DataFusionError> {
+        key.expr = call("sort_key", [take(&mut key.expr)]);
+        ControlFlow::Continue(())
+    }
+}
+
+/// Turns `a['b']` into `a.b`, and `f(x).b` into `json_get(f(x), 'b')`.
+fn flatten_access(expr: &mut Expr) -> Result<()> {
+    let Expr::CompoundFieldAccess { root, access_chain } = expr else { return Ok(()) };
+    let mut keys = Vec::new();
+    for access in access_chain {
+        keys.push(match access {
+            AccessExpr::Dot(Expr::Identifier(key)) => key.clone(),
+            AccessExpr::Subscript(Subscript::Index {
+                index:
+                    Expr::Value(ValueWithSpan {
+                        value: Value::SingleQuotedString(key) | Value::Number(key, _),
+                        span,
+                    }),
+            }) => quoted(key.as_str(), *span),
+            _ => return Err(mistake(root.span(), "expected a name, a text or a number as the key")),
+        });
+    }
+    *expr = match take(root) {
+        Expr::Identifier(first) => Expr::CompoundIdentifier([vec![first], keys].concat()),
+        Expr::CompoundIdentifier(path) => Expr::CompoundIdentifier([path, keys].concat()),
+        value => keys.into_iter().fold(value, |value, key| call("json_get", [value, text(key.value)])),
+    };
+    Ok(())
+}
+
+fn to_flow(result: Result<()>) -> ControlFlow<DataFusionError> {
+    result.map_or_else(ControlFlow::Break, ControlFlow::Continue)
+}
+
+fn empty_query() -> Query {
+    Query {
+        with: None,
+        body: Box::new(SetExpr::Values(Values {
+            explicit_row: false,
+            value_keyword: false,
+            rows: Vec::new(),
+        })),
+        order_by: None,
+        limit_clause: None,
+        fetch: None,
+        locks: Vec::new(),
+        for_clause: None,
+        settings: None,
+        format_clause: None,
+        pipe_operators: Vec::new(),
+    }
+}

@@ -1,0 +1,198 @@
+//! Rewrites operators, so that a text that is no number gives NULL, and so that queriers and the engine share one kind of regex.
+//!
+//! `plan::operands` converts the operands of arithmetic and comparisons later, when their types are known.
+
+use datafusion::error::Result;
+use datafusion::sql::sqlparser::ast::{
+    BinaryOperator as Op, CastKind, DataType, ExactNumberInfo, Expr, Interval, Spanned, UnaryOperator,
+};
+use larch_logql::{Flavor, Regex};
+use larch_types::Span;
+
+use super::tree::{
+    as_text, binary, call, is_number, negate_if, take, text, to_condition, to_number, unify_numbers,
+};
+use crate::error::mistake;
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum TypeClass {
+    Float,
+    Integer,
+    Text,
+    Other,
+}
+
+/// Its operands are rewritten already.
+pub(super) fn rewrite_operator(expr: &mut Expr) -> Result<()> {
+    match expr {
+        Expr::BinaryOp { left, op: Op::And | Op::Or, right } => {
+            [left, right].into_iter().for_each(|side| to_condition(side))
+        }
+        Expr::UnaryOp { op: UnaryOperator::Not, expr } | Expr::IsTrue(expr) | Expr::IsFalse(expr) => {
+            to_condition(expr)
+        }
+        Expr::UnaryOp { op: UnaryOperator::Minus, expr }
+        | Expr::Ceil { expr, .. }
+        | Expr::Floor { expr, .. } => to_number(expr),
+        Expr::BinaryOp {
+            left,
+            op: op @ (Op::PGRegexMatch | Op::PGRegexIMatch | Op::PGRegexNotMatch | Op::PGRegexNotIMatch),
+            right,
+        } => {
+            check_regex(right)?;
+            let flags = if matches!(op, Op::PGRegexIMatch | Op::PGRegexNotIMatch) { "(?i)" } else { "" };
+            let regex = text(format!("{flags}{}", as_text(right).unwrap_or_default()));
+            *expr = negate_if(
+                matches!(op, Op::PGRegexNotMatch | Op::PGRegexNotIMatch),
+                call("regexp_like", [take(left), regex]),
+            );
+        }
+        Expr::Like { negated, any: false, expr: value, pattern, escape_char }
+        | Expr::ILike { negated, any: false, expr: value, pattern, escape_char } => {
+            let escape = escape_char.as_deref().map_or(Some('\\'), |escape| as_text(escape)?.chars().next());
+            *expr = match as_text(pattern) {
+                Some(pattern) => {
+                    negate_if(*negated, call("regexp_like", [take(value), text(like_regex(pattern, escape))]))
+                }
+                None => {
+                    let (expr, pattern) = (Box::new(take(value)), Box::new(take(pattern)));
+                    Expr::ILike {
+                        negated: *negated,
+                        any: false,
+                        expr,
+                        pattern,
+                        escape_char: escape_char.take(),
+                    }
+                }
+            };
+        }
+        Expr::Between { expr: value, negated, low, high } => {
+            let (lower, upper) =
+                (binary((**value).clone(), Op::GtEq, take(low)), binary(take(value), Op::LtEq, take(high)));
+            *expr = negate_if(*negated, binary(lower, Op::And, upper));
+        }
+        Expr::InList { expr: value, list, .. } if list.iter().any(is_number) => {
+            list.iter_mut().chain([&mut **value]).for_each(to_number);
+        }
+        Expr::IsDistinctFrom(left, right) | Expr::IsNotDistinctFrom(left, right) => {
+            unify_numbers(&mut [left, right])
+        }
+        Expr::Case { operand, conditions, else_result, .. } => {
+            for when in conditions.iter_mut() {
+                match operand {
+                    Some(operand) => {
+                        when.condition = binary((**operand).clone(), Op::Eq, take(&mut when.condition))
+                    }
+                    None => to_condition(&mut when.condition),
+                }
+            }
+            *operand = None;
+            let results =
+                conditions.iter_mut().map(|when| &mut when.result).chain(else_result.as_deref_mut());
+            unify_numbers(&mut results.collect::<Vec<_>>());
+        }
+        Expr::Cast { expr: value, data_type, .. } => *expr = cast(take(value), data_type.clone()),
+        Expr::Interval(interval) => rewrite_interval(interval)?,
+        _ => {}
+    }
+    Ok(())
+}
+
+pub(super) fn check_regex(regex: &Expr) -> Result<()> {
+    let pattern = as_text(regex)
+        .ok_or_else(|| mistake(regex.span(), "a regular expression must be a text in single quotes"))?;
+    Regex::new(pattern, Flavor::Search).map(drop).map_err(|error| mistake(regex.span(), error))
+}
+
+pub(super) fn classify(data_type: &DataType) -> TypeClass {
+    let name = data_type.to_string().to_lowercase();
+    match name.split([' ', '(']).next().unwrap_or_default() {
+        "float" | "float4" | "float8" | "real" | "double" | "numeric" | "decimal" => TypeClass::Float,
+        "int" | "int2" | "int4" | "int8" | "integer" | "tinyint" | "smallint" | "bigint" => {
+            TypeClass::Integer
+        }
+        "text" | "varchar" | "char" | "character" | "string" => TypeClass::Text,
+        _ => TypeClass::Other,
+    }
+}
+
+/// Only the cast of a literal can fail, because that is a mistake in the statement.
+fn cast(value: Expr, data_type: DataType) -> Expr {
+    let kind = if matches!(value, Expr::Value(_)) { CastKind::Cast } else { CastKind::TryCast };
+    let to = |kind, value, data_type| Expr::Cast { kind, expr: Box::new(value), data_type, format: None };
+    match classify(&data_type) {
+        TypeClass::Float => {
+            to(CastKind::TryCast, call("number", [value]), DataType::Double(ExactNumberInfo::None))
+        }
+        // A float would lose the last digits of a large id.
+        TypeClass::Integer => {
+            let ways = [value.clone(), call("number", [value])];
+            call("coalesce", ways.map(|way| to(CastKind::TryCast, way, DataType::BigInt(None))))
+        }
+        TypeClass::Text => to(kind, value, DataType::Text),
+        TypeClass::Other => to(kind, value, data_type),
+    }
+}
+
+/// Reads lengths as LogQL writes them. DataFusion reads those with words.
+fn rewrite_interval(interval: &mut Interval) -> Result<()> {
+    let Some(written) = as_text(&interval.value).filter(|_| interval.leading_field.is_none()) else {
+        return Ok(());
+    };
+    match Span::parse_prometheus(written).or_else(|_| Span::parse_go(written)) {
+        Ok(length) => *interval.value = text(format!("{} microseconds", length.nanos() / 1000)),
+        Err(_) if written.contains(' ') => {}
+        Err(_) => {
+            return Err(mistake(
+                interval.value.span(),
+                format!("{written} is no length of time, such as 90s, 5m, 1h or 7d"),
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// `%a_b` becomes `(?is)a.b$`. Without `.*` at its ends, a regex is searched faster.
+fn like_regex(pattern: &str, escape: Option<char>) -> String {
+    let (mut parts, mut characters) = (vec![String::new()], pattern.chars());
+    while let Some(character) = characters.next() {
+        let literal = match character {
+            _ if Some(character) == escape => characters.next().unwrap_or(character),
+            '%' => {
+                parts.push(String::new());
+                continue;
+            }
+            '_' => {
+                parts.last_mut().into_iter().for_each(|part| part.push('.'));
+                continue;
+            }
+            _ => character,
+        };
+        let backslash = r"\.+*?()|[]{}^$".contains(literal).then_some('\\');
+        parts.last_mut().into_iter().for_each(|part| part.extend(backslash.into_iter().chain([literal])));
+    }
+    let is_open = |part: Option<&String>| parts.len() > 1 && part.is_some_and(String::is_empty);
+    let (start, end) =
+        (if is_open(parts.first()) { "" } else { "^" }, if is_open(parts.last()) { "" } else { "$" });
+    parts.retain(|part| !part.is_empty());
+    format!("(?is){start}{}{end}", parts.join(".*"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn turns_like_into_a_regex() {
+        for (pattern, expected) in [
+            ("%paid%", "paid"),
+            ("a%%b_", "^a.*b.$"),
+            ("", "^$"),
+            ("%", ""),
+            (r"10\%.(%", r"^10%\.\("),
+            (r"%\", r"\\$"),
+        ] {
+            assert_eq!(like_regex(pattern, Some('\\')), format!("(?is){expected}"));
+        }
+    }
+}

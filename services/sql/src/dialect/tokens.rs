@@ -1,0 +1,152 @@
+//! Parses a statement, after it has replaced the tokens that SQL lacks.
+//!
+//! ```text
+//! # note      a comment
+//! 5m          INTERVAL '5m'
+//! a->>'b'     a."b", so that a cast behind it applies to the value
+//! ```
+
+use datafusion::error::{DataFusionError, Result};
+use datafusion::sql::sqlparser::ast::Statement;
+use datafusion::sql::sqlparser::dialect::Dialect;
+use datafusion::sql::sqlparser::parser::{Parser, ParserError};
+use datafusion::sql::sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan, Tokenizer};
+
+use crate::error::mistake;
+
+const MAX_STATEMENT_BYTES: usize = 64 << 10;
+
+/// Levels of parentheses, functions and subqueries. Some mistakes make the parser try each level twice.
+const MAX_NESTING: usize = 100;
+
+/// It has none of the special words of other dialects, so that `user` and `match` are names.
+#[derive(Debug)]
+struct LogsDialect;
+
+impl Dialect for LogsDialect {
+    fn is_identifier_start(&self, character: char) -> bool {
+        character.is_alphabetic() || character == '_' || character == '@'
+    }
+
+    fn is_identifier_part(&self, character: char) -> bool {
+        character.is_alphanumeric() || character == '_' || character == '@'
+    }
+
+    fn supports_filter_during_aggregation(&self) -> bool {
+        true
+    }
+
+    fn supports_group_by_expr(&self) -> bool {
+        true
+    }
+
+    fn supports_window_function_null_treatment_arg(&self) -> bool {
+        true
+    }
+}
+
+pub(super) fn parse(text: &str) -> Result<Statement> {
+    if text.len() > MAX_STATEMENT_BYTES {
+        return Err(mistake(Span::empty(), "the statement is longer than 64 KB"));
+    }
+    let tokens = Tokenizer::new(&LogsDialect, &blank_hash_comments(text)).tokenize_with_location();
+    let tokens = replace_tokens(
+        tokens.map_err(|error| mistake(error.location.span_to(error.location), error.message))?,
+    );
+    let end = tokens.last().map_or(Location::of(1, 1), |last| last.span.end);
+    let mut parser =
+        Parser::new(&LogsDialect).with_recursion_limit(MAX_NESTING).with_tokens_with_locations(tokens);
+    let mut statements = parser.parse_statements().map_err(|error| syntax_error(error, end))?;
+    match statements.pop() {
+        Some(only) if statements.is_empty() => Ok(only),
+        Some(_) => Err(mistake(Span::empty(), "a request takes only one statement")),
+        None => Err(mistake(Span::empty(), "the statement is empty; pass it in the parameter `query`")),
+    }
+}
+
+/// Comments may have single quotes, so they must go before the tokenizer runs. All other text keeps its place.
+fn blank_hash_comments(text: &str) -> String {
+    let (mut kept, mut rest) = (String::with_capacity(text.len()), text);
+    while let Some(first) = rest.chars().next() {
+        let (open, close) = match first {
+            '\'' | '"' | '`' => (1, &rest[..1]),
+            '#' => (1, "\n"),
+            '-' if rest.starts_with("--") => (2, "\n"),
+            '/' if rest.starts_with("/*") => (2, "*/"),
+            _ => (first.len_utf8(), ""),
+        };
+        let (part, behind) =
+            rest.split_at(rest[open..].find(close).map_or(rest.len(), |end| open + end + close.len()));
+        kept.push_str(if first == '#' { "\n" } else { part });
+        rest = behind;
+    }
+    kept
+}
+
+fn replace_tokens(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+    let mut replaced: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());
+    for TokenWithSpan { token, span } in tokens {
+        let last = replaced.last().map(|last| (&last.token, last.span));
+        let (first, second) = match (last, &token) {
+            (_, Token::Whitespace(_)) => continue,
+            (
+                Some((Token::Arrow | Token::LongArrow, _)),
+                Token::SingleQuotedString(key) | Token::Number(key, _),
+            ) => (Token::Period, Token::make_word(key, Some('"'))),
+            (Some((Token::Number(number, _), before)), Token::Word(unit))
+                if before.end == span.start && unit.quote_style.is_none() =>
+            {
+                (
+                    Token::make_keyword("INTERVAL"),
+                    Token::SingleQuotedString(format!("{number}{}", unit.value)),
+                )
+            }
+            _ => {
+                replaced.push(TokenWithSpan { token, span });
+                continue;
+            }
+        };
+        let start = replaced.pop().map_or(span, |last| last.span);
+        replaced.extend([TokenWithSpan::new(first, start), TokenWithSpan::new(second, start.union(&span))]);
+    }
+    replaced
+}
+
+/// The parser appends the place to its text: `Expected: x, found: y at Line: 1, Column: 8`.
+fn syntax_error(error: ParserError, end: Location) -> DataFusionError {
+    let (ParserError::ParserError(text) | ParserError::TokenizerError(text)) = error else {
+        return mistake(
+            Span::empty(),
+            format!("the statement is nested more than {MAX_NESTING} levels deep"),
+        );
+    };
+    let placed = text.rsplit_once(" at Line: ").and_then(|(text, place)| {
+        let (line, column) = place.split_once(", Column: ")?;
+        Some((text, Location::of(line.parse().ok()?, column.parse().ok()?)))
+    });
+    let (text, at) = placed.unwrap_or((&text, end));
+    let text = text.replacen("Expected: ", "expected ", 1).replacen("found: EOF", "found the end", 1);
+    mistake(at.span_to(at), text.replacen("found: ", "found ", 1))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::error::to_failure;
+
+    #[test]
+    fn replaces_tokens() {
+        for (written, expected) in [
+            ("select a->>'b'::float # it's\n, '#' -- it's #\n", r#"SELECT a."b"::FLOAT, '#'"#),
+            ("select a->0->>'b' /* ' # */, \"#\";", r##"SELECT a."0"."b", "#""##),
+            ("select now() - 1h30m, 5 m", "SELECT now() - INTERVAL '1h30m', 5 AS m"),
+            ("select\n  a from", "line 2, column 9: expected identifier, found the end"),
+            ("select 'a", "line 1, column 8: Unterminated string literal"),
+            ("select 1; select 2", "a request takes only one statement"),
+        ] {
+            let parsed =
+                parse(written).map_or_else(|error| to_failure(&error).text, |parsed| parsed.to_string());
+            assert_eq!(parsed, expected);
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! `percentile(x, 95)`: of n sorted values, the one at index ⌊n · 95 / 100⌋.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{ArrayRef, AsArray};
+use datafusion::arrow::datatypes::{DataType, Float64Type};
+use datafusion::common::{ScalarValue, exec_err};
+use datafusion::error::Result;
+use datafusion::logical_expr::{Accumulator, AggregateUDF, Volatility, create_udaf};
+
+#[derive(Debug, Default)]
+struct Percentile {
+    values: Vec<f64>,
+    rank: Option<f64>,
+}
+
+pub(crate) fn percentile() -> AggregateUDF {
+    let state = Arc::new(vec![DataType::new_list(DataType::Float64, true), DataType::Float64]);
+    let new = Arc::new(|_: datafusion::logical_expr::function::AccumulatorArgs<'_>| {
+        Ok(Box::<Percentile>::default() as _)
+    });
+    create_udaf(
+        "percentile",
+        vec![DataType::Float64; 2],
+        Arc::new(DataType::Float64),
+        Volatility::Immutable,
+        new,
+        state,
+    )
+}
+
+impl Percentile {
+    fn add(&mut self, values: &ArrayRef, ranks: &ArrayRef) -> Result<()> {
+        self.values.extend(values.as_primitive::<Float64Type>().iter().flatten());
+        for rank in ranks.as_primitive::<Float64Type>().iter().flatten() {
+            if !(0.0..=100.0).contains(&rank) || *self.rank.get_or_insert(rank) != rank {
+                return exec_err!("the rank of percentile must be a constant from 0 to 100");
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Accumulator for Percentile {
+    fn update_batch(&mut self, arguments: &[ArrayRef]) -> Result<()> {
+        self.add(&arguments[0], &arguments[1])
+    }
+
+    fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
+        states[0].as_list::<i32>().iter().flatten().try_for_each(|values| self.add(&values, &states[1]))
+    }
+
+    fn state(&mut self) -> Result<Vec<ScalarValue>> {
+        let values: Vec<ScalarValue> = self.values.iter().map(|value| (*value).into()).collect();
+        Ok(vec![
+            ScalarValue::List(ScalarValue::new_list_nullable(&values, &DataType::Float64)),
+            self.rank.into(),
+        ])
+    }
+
+    fn evaluate(&mut self) -> Result<ScalarValue> {
+        let Some((last, rank)) = self.values.len().checked_sub(1).zip(self.rank) else {
+            return Ok(ScalarValue::Float64(None));
+        };
+        let index = (self.values.len() as f64 * rank / 100.0) as usize;
+        Ok((*self.values.select_nth_unstable_by(index.min(last), f64::total_cmp).1).into())
+    }
+
+    fn size(&self) -> usize {
+        size_of::<Self>() + self.values.capacity() * size_of::<f64>()
+    }
+}

@@ -1,0 +1,124 @@
+//! Plans a statement with DataFusion, and then moves as much of its work as possible into scans.
+
+mod chain;
+mod conditions;
+mod explain;
+mod groups;
+mod operands;
+mod pushdown;
+
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{DataType, SchemaRef};
+use datafusion::common::TableReference;
+use datafusion::common::tree_node::Transformed;
+use datafusion::config::ConfigOptions;
+use datafusion::error::Result;
+use datafusion::execution::SessionState;
+use datafusion::logical_expr::builder::LogicalTableSource;
+use datafusion::logical_expr::planner::{ContextProvider, ExprPlanner};
+use datafusion::logical_expr::{
+    AggregateUDF, Expr, ExprSchemable, HigherOrderUDF, LogicalPlan, LogicalPlanBuilder, ScalarUDF,
+    TableSource, WindowUDF,
+};
+use datafusion::sql::planner::SqlToRel;
+use datafusion::sql::sqlparser::ast::{Query, Statement};
+
+use crate::columns::{Columns, unique_name};
+use crate::functions::{Scalar, is_text};
+
+pub(crate) use explain::explain;
+pub(crate) use operands::Operands;
+pub(crate) use pushdown::Pushdown;
+
+/// All that a statement can refer to. It has no files, table functions or variables.
+struct Catalog<'s> {
+    state: &'s SessionState,
+    logs: SchemaRef,
+}
+
+/// Returns the optimised plan, in which scans still read whole tables.
+pub(crate) fn plan_query(
+    state: &SessionState,
+    query: Box<Query>,
+    columns: &Columns,
+    max_rows: Option<usize>,
+) -> Result<LogicalPlan> {
+    let catalog = Catalog { state, logs: columns.schema() };
+    let plan = SqlToRel::new(&catalog).sql_statement_to_plan(Statement::Query(query))?;
+    let plan = plan.transform_up_with_subqueries(sort_numbers_by_value)?.data;
+    let (mut names, mut shown) = (Vec::<String>::new(), Vec::new());
+    for column in plan.schema().columns().into_iter().filter(|column| !columns.is_hidden(&column.name)) {
+        let name =
+            unique_name(Columns::shown_name(&column.name), |name| names.iter().any(|taken| taken == name));
+        shown.push(Expr::Column(column).alias(&name));
+        names.push(name);
+    }
+    let mut plan = LogicalPlanBuilder::from(plan).project(shown)?;
+    if max_rows.is_some() {
+        plan = plan.limit(0, max_rows)?;
+    }
+    state.optimize(&plan.build()?)
+}
+
+fn sort_numbers_by_value(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+    let LogicalPlan::Sort(mut sort) = plan else { return Ok(Transformed::no(plan)) };
+    for key in &mut sort.expr {
+        if is_text(&key.expr.get_type(sort.input.schema())?) {
+            key.expr = Scalar::SortKey.function().call(vec![key.expr.clone()]);
+        }
+    }
+    Ok(Transformed::yes(LogicalPlan::Sort(sort)))
+}
+
+impl ContextProvider for Catalog<'_> {
+    /// The dialect has refused all other names.
+    fn get_table_source(&self, _: TableReference) -> Result<Arc<dyn TableSource>> {
+        Ok(Arc::new(LogicalTableSource::new(Arc::clone(&self.logs))))
+    }
+
+    fn get_expr_planners(&self) -> &[Arc<dyn ExprPlanner>] {
+        self.state.expr_planners()
+    }
+
+    fn get_function_meta(&self, name: &str) -> Option<Arc<ScalarUDF>> {
+        self.state.scalar_functions().get(name).cloned()
+    }
+
+    fn get_higher_order_meta(&self, _: &str) -> Option<Arc<HigherOrderUDF>> {
+        None
+    }
+
+    fn get_aggregate_meta(&self, name: &str) -> Option<Arc<AggregateUDF>> {
+        self.state.aggregate_functions().get(name).cloned()
+    }
+
+    fn get_window_meta(&self, name: &str) -> Option<Arc<WindowUDF>> {
+        self.state.window_functions().get(name).cloned()
+    }
+
+    fn get_variable_type(&self, _: &[String]) -> Option<DataType> {
+        None
+    }
+
+    fn options(&self) -> &ConfigOptions {
+        self.state.config_options()
+    }
+
+    // DataFusion would suggest these names for a mistyped one. The dialect does that, with those that are allowed.
+    fn udf_names(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn higher_order_function_names(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn udaf_names(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn udwf_names(&self) -> Vec<String> {
+        Vec::new()
+    }
+}
