@@ -71,8 +71,8 @@ rules-{{ sha256sum . | trunc 10 }}
 {{- $isSingle := eq .Values.mode "single" -}}
 {{- $limit := include "larch.memoryLimit" (list . ($isSingle | ternary "ingester" "query-frontend")) -}}
 {{- if and $limit (not (include "larch.setting" (list . "sql.max_memory"))) -}}
-{{- /* A single process needs half for its rows, and most of the rest for its querier and caches. */}}
-{{- $megabytes := div $limit ($isSingle | ternary 8 2) -}}
+{{- /* A single process needs half for its rows, and most of the rest for its querier and caches. Larch refuses less than 48MB. */}}
+{{- $megabytes := div $limit ($isSingle | ternary 8 2) | max 48 -}}
 max_memory: {{ $megabytes }}MB
 {{- /* Larch's default for one statement. */}}
 {{- if lt $megabytes 256 }}

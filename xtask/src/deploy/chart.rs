@@ -81,13 +81,14 @@ const REFUSED: [(&str, &str); 52] = [
 ];
 
 /// Values on top of values-dev.yaml, and the settings of the block `sql` that follow from them.
-const SQL_MEMORY: [(&str, &str); 7] = [
+const SQL_MEMORY: [(&str, &str); 8] = [
     ("roles.query-frontend.resources.limits.memory=3Gi", "max_memory: 1536MB"),
     ("roles.query-frontend.resources.limits.memory=1G", "max_memory: 476MB"),
     ("roles.query-frontend.resources.limits.memory=256Mi", "max_memory: 128MB, max_statement_memory: 128MB"),
     ("roles.query-frontend.resources.limits=null", ""),
     ("mode=single", "max_memory: 512MB"),
     ("mode=single,resources.limits.memory=1073741824", "max_memory: 128MB, max_statement_memory: 128MB"),
+    ("mode=single,resources.limits.memory=256Mi", "max_memory: 48MB, max_statement_memory: 48MB"),
     ("mode=single,resources.limits.memory=1Gi,config.sql.max_memory=300MB", "max_memory: 300MB"),
 ];
 
