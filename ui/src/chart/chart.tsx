@@ -20,7 +20,7 @@ interface ChartProps extends Drawing {
 
 /** It fills its parent. */
 export function Chart({ description, onSelect, ...drawing }: ChartProps) {
-  const { kind, range, buckets, series, threshold, highlights } = drawing;
+  const { kind, isScattered, range, buckets, series, threshold, highlights } = drawing;
   const canvas = useRef<HTMLDivElement>(null);
   const [area, setArea] = useState({ left: 0, width: 1, height: 0 });
   // Both in pixels from the left edge of the area.
@@ -29,7 +29,7 @@ export function Chart({ description, onSelect, ...drawing }: ChartProps) {
 
   useLayoutEffect(
     () => (canvas.current ? draw(canvas.current, drawing, setArea) : undefined),
-    [kind, range, buckets, series, threshold, highlights, isDark.value, isUtc.value],
+    [kind, isScattered, range, buckets, series, threshold, highlights, isDark.value, isUtc.value],
   );
 
   const xOf = (time: number) => ((time - range.start) / (range.end - range.start)) * area.width;

@@ -16,6 +16,8 @@ export interface ChartSeries {
 export interface Drawing {
   /** A bar covers its bucket. A line has a point at the end of each. */
   kind: "bars" | "lines";
+  /** Leaves out the lines between points, for values that are single events. */
+  isScattered?: boolean;
   range: Range;
   buckets: Range[];
   series: ChartSeries[];
@@ -38,7 +40,7 @@ export function draw(parent: HTMLElement, drawing: Drawing, onLayout: (area: Are
     const name = /^var\((.*)\)$/.exec(text)?.[1];
     return name ? getComputedStyle(parent).getPropertyValue(name) : text;
   };
-  const lines = kind === "lines" ? series : [];
+  const lines = kind === "lines" && !drawing.isScattered ? series : [];
   const axis = {
     stroke: colour("var(--muted)"),
     font: "11px system-ui, sans-serif",
@@ -134,7 +136,8 @@ function drawAreas(plot: uPlot, drawing: Drawing, colour: (text: string) => stri
       if (drawing.kind === "lines") {
         // A point without neighbours makes no line.
         const isAlone = values[index - 1] == null && values[index + 1] == null;
-        if (isAlone) ctx.fillRect(x(end) - 2 * pixel, y(value) - 2 * pixel, 4 * pixel, 4 * pixel);
+        if (isAlone || drawing.isScattered)
+          ctx.fillRect(x(end) - 2 * pixel, y(value) - 2 * pixel, 4 * pixel, 4 * pixel);
       } else if (value !== 0) {
         const side = value > 0 ? "up" : "down";
         // One error among a million lines still gets two pixels.

@@ -58,6 +58,12 @@ export function isStructured(line: string): boolean {
   return isJsonObject(line) || [...line.matchAll(LOGFMT_PAIR)].every(([, key]) => key);
 }
 
+/** The keys of a line of logfmt as it spells them, by their names in LogQL: `user_id` can be `user.id`. */
+export function logfmtKeys(line: string): [string, string][] {
+  const pairs = isJsonObject(line) ? [] : [...line.matchAll(LOGFMT_PAIR)].slice(0, MAX_FIELDS);
+  return pairs.flatMap(([, key]): [string, string][] => (key ? [[labelName("", key), key]] : []));
+}
+
 function entries(labels: Record<string, string> | undefined, source: Source): Field[] {
   return Object.entries(labels ?? {}).map(([name, value]) => ({ name, value, source }));
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { fieldsOf, parseLine } from "./fields";
+import { fieldsOf, logfmtKeys, parseLine } from "./fields";
 import { summarize } from "./summary";
 
 test.each([
@@ -34,4 +34,11 @@ test("hostile lines are parsed within bounds", () => {
   expect(parseLine("a=1 ".repeat(50_000)).length).toBe(1000);
   expect(parseLine(`a=1${" ".repeat(250_000)}`).length).toBe(1);
   expect(parseLine('a="\\" '.repeat(40_000))).toEqual([]);
+});
+
+test("the keys of logfmt keep their spelling", () => {
+  expect(Object.fromEntries(logfmtKeys('user.name=ann bare x-id="a b=c"'))).toEqual({
+    user_name: "user.name",
+    x_id: "x-id",
+  });
 });

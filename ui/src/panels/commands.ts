@@ -25,7 +25,8 @@ export function curlCommand({ query, range }: Search): string {
 
 /** `larchctl` reads its credential from the environment or a profile. */
 export function larchctlCommand({ query, range }: Search, command: "query" | "export" = "query"): string {
-  const words = ["larchctl", isSql.value ? "sql" : command, shellQuote(query)];
+  // A statement that starts with a comment would be read as a flag.
+  const words = ["larchctl", isSql.value ? "sql" : command, shellQuote(query.replace(/^-/, " -"))];
   if (command === "export") words.push("lines.jsonl.zst");
   else if (isMetric.value) words.push("--step", durationText(metricStep(range)));
   else if (view.value.order === "oldest" && !isSql.value) words.push("--forward");

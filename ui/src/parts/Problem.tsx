@@ -8,6 +8,7 @@ import styles from "./Parts.module.css";
 /** By the text of the server's error. The first match counts. */
 const CURES_BY_TEXT: [RegExp, string][] = [
   [/^line \d+, column \d+: /, "Correct the underlined place. Ctrl+Space suggests what can follow."],
+  [/more than [\d,]+ rows/, "Add LIMIT, or choose a shorter time range. Export saves all rows."],
   [
     /empty-compatible/,
     'Name at least one label, as in {service_name="shop"}. Or type plain words to search all services.',

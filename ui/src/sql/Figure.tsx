@@ -37,7 +37,7 @@ export function Figure({ table, range }: { table: Table; range: Range }) {
         <div class="across">
           {forms.map((chart) => (
             <Button key={chart} isSmall aria-pressed={chart === form} onClick={() => adjust({ chart })}>
-              {FORMS[chart]}
+              {chart === "lines" && !forms.includes("bars") ? "Points" : FORMS[chart]}
             </Button>
           ))}
         </div>
@@ -92,6 +92,7 @@ function OverTime({ plot, isBars, whole }: { plot: TimePlot; isBars: boolean; wh
       <Chart
         {...drawing}
         kind={isBars ? "bars" : "lines"}
+        isScattered={!plot.step}
         description={`A chart of ${plural(drawing.series.length, "series", "series")} over time. The table below has its values.`}
         onSelect={(part) => part.start < part.end && zoomTo(part, whole)}
       />

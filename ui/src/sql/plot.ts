@@ -38,9 +38,10 @@ export function plotOf({ columns, rows }: Table): TimePlot | RowPlot | undefined
   if (measures.length === 0 || rows.length < 2) return undefined;
 
   const names = rows.map((row) => keys.map((index) => String(row[index] ?? "NULL") || "''").join(", "));
-  // With one row for each name, as in `app, max(timestamp), count(*)`, nothing changes over time.
-  const plot =
-    axis >= 0 && new Set(names).size < rows.length && timePlot({ columns, rows }, axis, measures, names);
+  // With about one row for each name, as in `app, max(timestamp), count(*)`, nothing changes over time.
+  const nameCount = new Set(names).size;
+  const namesRepeat = nameCount < rows.length && nameCount <= Math.max(rows.length / 2, COLOURS.length);
+  const plot = axis >= 0 && namesRepeat && timePlot({ columns, rows }, axis, measures, names);
   if (plot) return plot;
   return keys.length > 0 ? { kind: "rows", names, measures } : undefined;
 }

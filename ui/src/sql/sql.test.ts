@@ -121,6 +121,8 @@ test("a result gets bars, or no chart, if nothing changes over time", () => {
   const latest = table("app:text t:timestamp n:integer", ["a", minute(1), 1], ["b", minute(2), 2]);
   expect(plotOf(latest)).toEqual({ kind: "rows", names: ["a", "b"], measures: [2] });
   expect(plotOf(table("t:timestamp line:text", [minute(1), "a"], [minute(2), "a"]))).toBeUndefined();
+  const events = Array.from({ length: 40 }, (_, id) => [`r-${id % 39}`, minute(id % 9), id]);
+  expect(plotOf(table("id:text t:timestamp n:integer", ...events))?.kind).toBe("rows");
   expect(plotOf(table("n:integer", [1], [2]))).toBeUndefined();
 });
 

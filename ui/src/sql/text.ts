@@ -36,7 +36,9 @@ export function quoteText(text: string): string {
 }
 
 export function quoteName(name: string): string {
-  return /^[a-z_]\w*$/i.test(name) && !isKeyword(name) ? name : `"${name.replaceAll('"', '""')}"`;
+  // The server's parser knows `SELECT TOP 10`.
+  const isReserved = isKeyword(name) || name.toLowerCase() === "top";
+  return /^[a-z_]\w*$/i.test(name) && !isReserved ? name : `"${name.replaceAll('"', '""')}"`;
 }
 
 /** The expression for a field that the server lists under its name in LogQL. */

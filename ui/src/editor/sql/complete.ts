@@ -2,7 +2,8 @@
 
 import type { Completion, CompletionContext, CompletionResult } from "@codemirror/autocomplete";
 import type { Caller } from "../../api/http";
-import { type CountedField, readFields, readLabels } from "../../api/logs";
+import { type CountedField, rangeParameters, readFields, readLabels, readRows } from "../../api/logs";
+import { logfmtKeys } from "../../lines/fields";
 import { shorten } from "../../lines/summary";
 import { columnOf, quoteName, quoteText, selectionOf } from "../../sql/text";
 import { COLUMNS, FUNCTIONS, KEYWORDS } from "../../sql/tokens";
@@ -13,6 +14,8 @@ import { type Place, placeOf } from "./place";
 
 /** The server reads every line for a list of fields, so they come from the end of a long range. */
 const SAMPLE_LENGTH = 15 * MINUTE;
+/** As many as Explore reads at first. */
+const SAMPLE_ROWS = 200;
 /** The most that the server returns. */
 const MAX_VALUES = 100;
 const NAME = /^[\p{L}\w@]*$/u;
@@ -108,15 +111,30 @@ function namesOf(source: Source): Promise<Names> {
 
 async function readNames(caller: Caller, { query, range }: Source): Promise<Names> {
   const end = { start: Math.max(range.start, range.end - SAMPLE_LENGTH), end: range.end };
-  // Limits can refuse either request, and the other one still helps.
-  const fieldsIn = (part: Range) =>
-    readFields(caller, query, part, { limit: 1 }).then(
-      ({ fields }) => fields,
-      () => [],
-    );
-  const [labels, fields] = await Promise.all([readLabels(caller, range).catch(() => []), fieldsIn(end)]);
+  const [labels, fields] = await Promise.all([
+    readLabels(caller, range).catch(() => []),
+    readFieldPaths(caller, query, end),
+  ]);
   if (fields.length > 0 || end.start === range.start) return { labels, fields, sample: end };
-  return { labels, fields: await fieldsIn(range), sample: range };
+  return { labels, fields: await readFieldPaths(caller, query, range), sample: range };
+}
+
+/** SQL needs the keys as lines spell them. The server lists these only for JSON, so those of logfmt come from the newest lines. */
+async function readFieldPaths(caller: Caller, query: string, range: Range): Promise<CountedField[]> {
+  try {
+    const [{ fields }, { rows }] = await Promise.all([
+      readFields(caller, query, range, { limit: 1 }),
+      readRows(caller, { query, ...rangeParameters(range), limit: SAMPLE_ROWS }),
+    ]);
+    const keys = new Map(rows.flatMap(({ line }) => logfmtKeys(line)));
+    return fields.map((field) => ({
+      ...field,
+      jsonPath: field.jsonPath ?? keys.get(field.name)?.split("."),
+    }));
+  } catch {
+    // A limit can refuse these requests, and the labels still help.
+    return [];
+  }
 }
 
 function nameOptions({ labels, fields }: Names): Completion[] {
