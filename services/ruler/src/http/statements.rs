@@ -38,7 +38,7 @@ pub(super) async fn check_statements(
     match checked.unwrap_or_else(|_| Err(format!("they take longer than {MAX_TIME:?}"))) {
         Ok(None) => Ok(()),
         Ok(Some((name, mistake))) => Err(Refusal::invalid(format!(
-            "the sql of '{name}' in group '{}' is invalid: {mistake}",
+            "cannot run the sql of '{name}' in group '{}': {mistake}",
             group.name
         ))),
         Err(error) => {

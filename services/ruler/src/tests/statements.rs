@@ -148,7 +148,7 @@ fn mistakes_are_refused_but_outages_are_not() {
             answer.text
         };
         cluster.frontend.set_table(STATEMENT, Err(CallError::new(ErrorKind::Invalid, "line 1, column 8")));
-        assert_eq!(refusal(&group("")).await, "the sql of 'A' in group 'g' is invalid: line 1, column 8\n");
+        assert_eq!(refusal(&group("")).await, "cannot run the sql of 'A' in group 'g': line 1, column 8\n");
         set_rows(&cluster, "value:float count(*):integer", json!([]));
         assert!(refusal(&group("")).await.contains("the column \"count(*)\" needs a name"));
         set_rows(&cluster, COLUMNS, json!([]));
