@@ -12,8 +12,15 @@ function tableRows(page: Page) {
   return page.getByRole("grid", { name: "Rows" }).getByRole("rowgroup").getByRole("row");
 }
 
+/** With `fill`, Chromium would copy the styles of the replaced text, which the content security policy reports. */
+async function replaceText(page: Page, text: string) {
+  await editor(page).press("ControlOrMeta+a");
+  await page.keyboard.press("Backspace");
+  await page.keyboard.insertText(text);
+}
+
 async function runStatement(page: Page, statement: string) {
-  await editor(page).fill(statement);
+  await replaceText(page, statement);
   await page.keyboard.press("ControlOrMeta+Enter");
 }
 
@@ -72,7 +79,7 @@ test.describe("with the engine", () => {
     await expect(page.getByRole("alert")).toContainText("line 2, column 3");
     await expect(page.locator(".mistake")).toHaveText("cout");
 
-    await editor(page).fill("SELECT message FROM logs WHERE ");
+    await replaceText(page, "SELECT message FROM logs WHERE ");
     for (const [typed, suggested] of [
       ["cust", "customer.plan"],
       [" = 'p", "pro"],
