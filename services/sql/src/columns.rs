@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef, TimeUnit};
-use larch_logql::normalized_name;
+use larch_logql::{Expr, LineFilter, LineOp, LineOperand, LogExpr, Stage, check_stages, normalized_name};
 use larch_proto::sql::{Source, SourceKind, TableColumn};
 
 pub(crate) const TIMESTAMP: &str = "`timestamp`";
@@ -23,7 +23,7 @@ pub(crate) struct Columns(Vec<Column>);
 #[derive(Debug)]
 pub(crate) struct Column {
     name: String,
-    /// Its name in warnings. Empty for the standard columns.
+    /// Its name in warnings. Empty if it gets none.
     pub(crate) written: String,
     pub(crate) sources: TableColumn,
 }
@@ -88,6 +88,23 @@ impl Columns {
         self.insert(format!("`{path}`"), &path, sources)
     }
 
+    /// Returns the column of `regexp_extract()` of another one. `None` if only the engine can compute it.
+    pub(crate) fn add_extract(&mut self, of: &str, regex: &str) -> Option<String> {
+        let sources = self.get(of).filter(|column| column.sources.extract.is_none())?.sources.sources.clone();
+        let (name, extract) =
+            (format!("`regexp_extract({}, '{regex}')`", of.trim_matches('`')), Some(regex.to_owned()));
+        if self.get(&name).is_none() {
+            let others = self.0.iter().filter_map(|column| column.sources.extract.as_ref());
+            fit_together(others.chain(&extract)).then_some(())?;
+            self.0.push(Column {
+                name: name.clone(),
+                written: String::new(),
+                sources: TableColumn { sources, extract },
+            });
+        }
+        Some(name)
+    }
+
     pub(crate) fn get(&self, name: &str) -> Option<&Column> {
         self.0.iter().find(|column| column.name == name)
     }
@@ -115,7 +132,7 @@ impl Columns {
             self.0.push(Column {
                 name: name.clone(),
                 written: written.to_owned(),
-                sources: TableColumn { sources },
+                sources: TableColumn { sources, extract: None },
             });
         }
         name
@@ -143,4 +160,11 @@ pub(crate) fn unique_name(name: &str, is_taken: impl Fn(&str) -> bool) -> String
         unique = format!("{name}_{number}");
     }
     unique
+}
+
+/// Whether a LogQL query could have all these regexes.
+pub(crate) fn fit_together<'r>(regexes: impl Iterator<Item = &'r String>) -> bool {
+    let operands = regexes.map(|regex| LineOperand::Text(regex.as_str().into())).collect();
+    let pipeline = vec![Stage::LineFilter(LineFilter { op: LineOp::Regex, operands })];
+    check_stages(&Expr::Log(LogExpr { matchers: Vec::new(), pipeline })).is_ok()
 }

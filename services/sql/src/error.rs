@@ -49,10 +49,18 @@ pub(crate) fn to_failure(error: &DataFusionError) -> Failure {
             }
             other => other.to_string(),
         },
-        other => other.message().into_owned(),
+        other => {
+            error.diagnostic().map_or_else(|| other.message().into_owned(), |short| short.message.clone())
+        }
     };
     // Further lines list signatures of functions.
-    let message = message.lines().next().unwrap_or_default().replace("\"`", "`").replace("`\"", "`");
+    let message = message.lines().next().unwrap_or_default();
+    // The names of columns have quotes of their own.
+    let message = if message.contains('`') {
+        message.replace('"', "").replace("'logs.`", "`").replace("`'", "`")
+    } else {
+        message.to_owned()
+    };
     let message = &message[..message.floor_char_boundary(MAX_TEXT_BYTES)];
     let start = error.diagnostic().and_then(|diagnostic| diagnostic.span).map(|span| span.start);
     Failure {

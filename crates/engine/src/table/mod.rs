@@ -20,7 +20,8 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use larch_logql::stage::{Pipeline, Row};
 use larch_logql::{
-    EvalError, Expr, LabelNeed, LogExpr, QueryBudget, Stage, build_pipeline, check_stages, run_order,
+    EvalError, Expr, Flavor, LabelNeed, LogExpr, QueryBudget, Regex, Stage, build_pipeline, check_stages,
+    run_order,
 };
 use larch_proto::sql::{
     MAX_COLUMNS, MAX_PIECE_BYTES, PIECE_TOO_LARGE, Source, SourceKind, TableBatch, TableQuestion,
@@ -53,6 +54,8 @@ pub struct TableQuery {
     line_filters: LineFilters,
     /// The stages of the filter, up to the last one that can drop a row.
     stages: Pipeline,
+    /// By column.
+    extracts: Vec<Option<Regex>>,
     /// Cheapest first.
     tests: Vec<Test>,
     cutoff: Cutoff,
@@ -82,6 +85,11 @@ impl TableQuery {
             tests.push(Test::new(condition, &question.columns[condition.column as usize])?);
         }
         tests.sort_by_key(Test::cost);
+        let mut extracts = Vec::new();
+        for column in &question.columns {
+            let regex = column.extract.as_ref().map(|regex| Regex::with_groups(regex, Flavor::Search));
+            extracts.push(regex.transpose().map_err(|error| EvalError::Filter(error.to_string()))?);
+        }
         let ordered = run_order(&filter.pipeline);
         let is_filter = |stage: &&Stage| matches!(stage, Stage::LineFilter(_) | Stage::LabelFilter(_));
         let stages =
@@ -97,6 +105,7 @@ impl TableQuery {
             question,
             line_filters,
             stages,
+            extracts,
             tests,
             now,
         })
@@ -249,9 +258,10 @@ impl TableQuery {
         selected: &mut Selected,
         values: &mut V,
     ) -> Result<(), V::Error> {
-        selected.read(column, &self.question.columns[column as usize], values)?;
+        let index = column as usize;
+        selected.read(column, &self.question.columns[index], self.extracts[index].as_ref(), values)?;
         if !selected.column(column).ends.is_empty() {
-            self.found[column as usize].store(true, Ordering::Relaxed);
+            self.found[index].store(true, Ordering::Relaxed);
         }
         Ok(())
     }

@@ -24,7 +24,8 @@ pub fn parse_filter(filter: &str) -> Result<LogExpr, ParseError> {
 pub fn table_selection(question: &TableQuestion, filter: &LogExpr) -> LogExpr {
     let (mut matchers, mut pipeline, mut by_value) = (filter.matchers.clone(), Vec::new(), Vec::new());
     for condition in &question.conditions {
-        let Some(column) = question.columns.get(condition.column as usize) else { continue };
+        let column = question.columns.get(condition.column as usize);
+        let Some(column) = column.filter(|column| column.extract.is_none()) else { continue };
         pipeline.extend(line_filter(condition, column).map(Stage::LineFilter));
         if let Some(texts) = required_texts(condition) {
             matchers.extend(stream_matcher(&column.sources, texts));
@@ -38,7 +39,8 @@ pub fn table_selection(question: &TableQuestion, filter: &LogExpr) -> LogExpr {
 
 /// The line filter that does exactly what the condition does, if there is one.
 pub(super) fn line_filter(condition: &Condition, column: &TableColumn) -> Option<LineFilter> {
-    let is_line = matches!(column.sources.as_slice(), [source] if source.kind() == SourceKind::Line);
+    let is_line = matches!(column.sources.as_slice(), [source] if source.kind() == SourceKind::Line)
+        && column.extract.is_none();
     if !is_line || condition.regexes.is_empty() || !condition.texts.is_empty() || !condition.ranges.is_empty()
     {
         return None;

@@ -32,7 +32,7 @@ fn selections_keep_rows_that_have_a_value_elsewhere() {
     let check = |kinds: &[SourceKind], condition: &Condition, expected: &str| {
         let sources =
             kinds.iter().map(|kind| Source { kind: (*kind).into(), name: "app".to_owned() }).collect();
-        let (columns, conditions) = (vec![TableColumn { sources }], vec![condition.clone()]);
+        let (columns, conditions) = (vec![TableColumn { sources, extract: None }], vec![condition.clone()]);
         let question = TableQuestion { columns, conditions, ..TableQuestion::default() };
         let selection = table_selection(&question, &parse_filter("").unwrap());
         assert_eq!(selection, parse_filter(expected).unwrap(), "{kinds:?}");

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use larch_logql::{EvalError, InputRow, Memory, QueryBudget};
+use foldhash::HashMap;
+use larch_logql::{EvalError, InputRow, Memory, QueryBudget, Regex};
 use larch_proto::sql::{Source, SourceKind, TableColumn, TextColumn};
 use larch_types::Labels;
 use serde_json::{Map, Value};
@@ -49,6 +50,7 @@ impl Selected {
         &mut self,
         index: u32,
         of: &TableColumn,
+        extract: Option<&Regex>,
         values: &mut V,
     ) -> Result<(), V::Error> {
         let column = &mut self.columns[index as usize];
@@ -68,6 +70,9 @@ impl Selected {
             fill_nulls(column, &values.read(source, &open.map(|(row, _)| *row).collect::<Vec<_>>())?);
         }
         column.codes.resize(self.rows.len(), 0);
+        if let Some(regex) = extract {
+            *column = extract_all(column, regex, self.memory.budget())?;
+        }
         let bytes =
             column.entries.len() + size_of_val(column.ends.as_slice()) + size_of_val(column.codes.as_slice());
         Ok(self.memory.take(bytes).map_err(EvalError::from)?)
@@ -87,6 +92,21 @@ impl Selected {
             list.truncate(kept);
         }
     }
+}
+
+/// Many values have the same match, and then share its entry.
+fn extract_all(column: &TextColumn, regex: &Regex, budget: &QueryBudget) -> Result<TextColumn, EvalError> {
+    let (mut extracted, mut known, mut codes) =
+        (TextColumn::default(), HashMap::<&str, u32>::default(), vec![0]);
+    for code in 1..=column.ends.len() as u32 {
+        // A regex can take long for a single value.
+        budget.check()?;
+        let found = column.entry(code).and_then(|value| regex.extract(value));
+        codes
+            .push(found.map_or(0, |found| *known.entry(found).or_insert_with(|| extracted.add_entry(found))));
+    }
+    extracted.codes = column.codes.iter().map(|code| codes[*code as usize]).collect();
+    Ok(extracted)
 }
 
 /// `more` has a row for each NULL of the column.

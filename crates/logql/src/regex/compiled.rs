@@ -154,6 +154,13 @@ impl Regex {
         true
     }
 
+    /// The first group of the leftmost match, or the whole match if there is no group. Needs a regex made by `with_groups`.
+    pub fn extract<'t>(&self, text: &'t str) -> Option<&'t str> {
+        let (wanted, mut found) = (usize::from(self.names.len() > 1), None);
+        self.first_match(text.as_bytes(), |group, value| found = found.or(value.filter(|_| group == wanted)));
+        str::from_utf8(found?).ok()
+    }
+
     /// The worst case of `first_match` for a text of this length, in steps of a template.
     pub(crate) fn first_match_steps(&self, bytes: usize) -> usize {
         self.matcher.as_ref().map_or(0, |matcher| matcher.group_steps(bytes))

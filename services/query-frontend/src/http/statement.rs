@@ -6,7 +6,7 @@ use std::pin::pin;
 
 use bytes::Bytes;
 use futures_util::future::{Either, select};
-use larch_api::{Bounds, SqlRequest};
+use larch_api::{ALERT_HISTORY, Bounds, SqlRequest};
 use larch_logql::Memory;
 use larch_proto::sql::{Format, MAX_SCANS, TableBatch, from_engine, to_engine};
 use tokio::sync::mpsc;
@@ -80,6 +80,10 @@ async fn serve_engine(
                     return Err(SqlError::NoStart.into());
                 }
                 scans = execution.open_scans(plan.scans, request).await?;
+                // The history quotes the lines of an alert, which would fire it again.
+                if matches!(sink, Sink::Rule(_)) && !request.statement.text.contains(ALERT_HISTORY.1) {
+                    scans.iter_mut().for_each(TableScan::hide_alert_history);
+                }
                 if let Some((params, bounds)) = execution.record.params.as_mut().zip(time_range(&scans)) {
                     params.bounds = bounds;
                 }

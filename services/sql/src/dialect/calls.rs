@@ -6,7 +6,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 use datafusion::sql::sqlparser::tokenizer::Span;
 use larch_logql::parse_any_log;
-use larch_proto::sql::SourceKind;
+use larch_proto::sql::{SourceKind, parse_number};
 
 use super::operators::{TypeClass, check_regex, classify};
 use super::scope::Scopes;
@@ -25,7 +25,7 @@ const OTHERS: &str = "cume_dist dense_rank lag lead nth_value ntile percent_rank
 
 /// Their first argument is converted.
 const OF_NUMBERS: &str =
-    "avg max median min percentile stddev stddev_pop sum var var_pop abs exp ln log10 log2 round sqrt trunc";
+    "avg max median min stddev stddev_pop sum var var_pop abs exp ln log10 log2 round sqrt trunc";
 
 pub(super) fn is_aggregate(expr: &Expr) -> bool {
     matches!(expr, Expr::Function(function) if function.over.is_none() && is_in(AGGREGATES, &name_of(function)))
@@ -62,9 +62,18 @@ pub(super) fn rewrite_call(expr: &mut Expr, scopes: &mut Scopes) -> Result<()> {
             *expr = scopes.resolve_in(kind, as_text(key).unwrap_or_default(), span)?;
         }
         ("logql" | "label" | "meta" | "field", _) => return Err(wrong("one text in single quotes")),
-        ("regexp_like" | "regexp_extract", [_, regex]) => check_regex(regex)?,
+        ("regexp_like", [_, regex]) => check_regex(regex)?,
+        ("regexp_extract", [value, regex]) => {
+            check_regex(regex)?;
+            if extract_in_scan(value, as_text(regex).unwrap_or_default(), scopes).is_some() {
+                *expr = take(value);
+            }
+        }
         ("regexp_like" | "regexp_extract", _) => return Err(wrong("a text and a regular expression")),
-        ("percentile", [] | [_] | [_, _, _, ..]) => return Err(wrong("a value and a rank from 0 to 100")),
+        ("percentile", [value, rank]) if is_rank(rank) => {
+            [value, rank].into_iter().for_each(|one| to_number(one))
+        }
+        ("percentile", _) => return Err(wrong("a value and a rank from 0 to 100")),
         ("min" | "max", [Expr::Cast { data_type, .. }]) if classify(data_type) == TypeClass::Text => {}
         ("coalesce" | "nullif", all) => unify_numbers(all),
         ("greatest" | "least" | "power", all) => all.iter_mut().for_each(|one| to_number(one)),
@@ -73,6 +82,22 @@ pub(super) fn rewrite_call(expr: &mut Expr, scopes: &mut Scopes) -> Result<()> {
         _ => {}
     }
     Ok(())
+}
+
+/// If the value is a field, makes it the column in which queriers return only the match.
+fn extract_in_scan(value: &mut Expr, regex: &str, scopes: &mut Scopes) -> Option<()> {
+    let column = match value {
+        Expr::Identifier(column) => column,
+        Expr::CompoundIdentifier(path) => path.last_mut()?,
+        _ => return None,
+    };
+    column.value = scopes.columns.add_extract(&column.value, regex)?;
+    Some(())
+}
+
+fn is_rank(expr: &Expr) -> bool {
+    let written = as_text(expr).map_or_else(|| expr.to_string(), str::to_owned);
+    parse_number(&written).is_some_and(|rank| (0.0..=100.0).contains(&rank))
 }
 
 /// `count(*)` becomes `count(1)`.

@@ -9,6 +9,7 @@
 use datafusion::error::{DataFusionError, Result};
 use datafusion::sql::sqlparser::ast::Statement;
 use datafusion::sql::sqlparser::dialect::Dialect;
+use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan, Tokenizer};
 
@@ -89,6 +90,11 @@ fn replace_tokens(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
         let last = replaced.last().map(|last| (&last.token, last.span));
         let (first, second) = match (last, &token) {
             (_, Token::Whitespace(_)) => continue,
+            // The parser would take `SELECT top` for a limit.
+            (_, Token::Word(word)) if word.keyword == Keyword::TOP => {
+                replaced.push(TokenWithSpan::new(Token::make_word(&word.value, Some('"')), span));
+                continue;
+            }
             (
                 Some((Token::Arrow | Token::LongArrow, _)),
                 Token::SingleQuotedString(key) | Token::Number(key, _),

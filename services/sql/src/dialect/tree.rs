@@ -113,6 +113,6 @@ pub(super) fn as_text(expr: &Expr) -> Option<&str> {
 pub(super) fn unify_numbers(alternatives: &mut [&mut Expr]) {
     if alternatives.iter().any(|one| is_number(one)) && alternatives.iter().all(|one| as_text(one).is_none())
     {
-        alternatives.iter_mut().for_each(|one| to_number(one));
+        alternatives.iter_mut().filter(|one| !matches!(one, Expr::Value(_))).for_each(|one| to_number(one));
     }
 }

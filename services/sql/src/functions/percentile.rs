@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, AsArray};
 use datafusion::arrow::datatypes::{DataType, Float64Type};
-use datafusion::common::{ScalarValue, exec_err};
+use datafusion::common::ScalarValue;
 use datafusion::error::Result;
 use datafusion::logical_expr::{Accumulator, AggregateUDF, Volatility, create_udaf};
 
@@ -30,24 +30,22 @@ pub(crate) fn percentile() -> AggregateUDF {
 }
 
 impl Percentile {
-    fn add(&mut self, values: &ArrayRef, ranks: &ArrayRef) -> Result<()> {
+    fn add(&mut self, values: &ArrayRef, ranks: &ArrayRef) {
         self.values.extend(values.as_primitive::<Float64Type>().iter().flatten());
-        for rank in ranks.as_primitive::<Float64Type>().iter().flatten() {
-            if !(0.0..=100.0).contains(&rank) || *self.rank.get_or_insert(rank) != rank {
-                return exec_err!("the rank of percentile must be a constant from 0 to 100");
-            }
-        }
-        Ok(())
+        // The dialect allows only a literal as the rank.
+        self.rank = self.rank.or(ranks.as_primitive::<Float64Type>().iter().flatten().next());
     }
 }
 
 impl Accumulator for Percentile {
     fn update_batch(&mut self, arguments: &[ArrayRef]) -> Result<()> {
-        self.add(&arguments[0], &arguments[1])
+        self.add(&arguments[0], &arguments[1]);
+        Ok(())
     }
 
     fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
-        states[0].as_list::<i32>().iter().flatten().try_for_each(|values| self.add(&values, &states[1]))
+        states[0].as_list::<i32>().iter().flatten().for_each(|values| self.add(&values, &states[1]));
+        Ok(())
     }
 
     fn state(&mut self) -> Result<Vec<ScalarValue>> {

@@ -126,7 +126,7 @@ impl ScalarUDFImpl for Function {
             Scalar::RegexpExtract => {
                 let regex =
                     Regex::with_groups(constant_text(&call.args[1])?, Flavor::Search).map_err(to_error)?;
-                Arc::new(texts.map(|text| extract(&regex, text?)).collect::<StringArray>())
+                Arc::new(texts.map(|text| regex.extract(text?)).collect::<StringArray>())
             }
             Scalar::Logql => {
                 return Err(to_error(
@@ -152,13 +152,6 @@ fn json_member(text: &str, key: &str) -> Option<String> {
         Value::String(text) => Some(text.clone()),
         other => Some(other.to_string()),
     }
-}
-
-/// The first group, or the whole match if there is no group.
-fn extract<'t>(regex: &Regex, text: &'t str) -> Option<&'t str> {
-    let (wanted, mut found) = (usize::from(regex.names().len() > 1), None);
-    regex.first_match(text.as_bytes(), |group, value| found = found.or(value.filter(|_| group == wanted)));
-    str::from_utf8(found?).ok()
 }
 
 fn constant_text(value: &ColumnarValue) -> Result<&str> {

@@ -3,6 +3,7 @@
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{Column, DFSchema, DFSchemaRef};
 use datafusion::error::Result;
+use datafusion::logical_expr::expr_rewriter::unnormalize_cols;
 use datafusion::logical_expr::utils::split_conjunction;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 
@@ -21,9 +22,10 @@ impl Chain {
     pub(super) fn of(plan: &LogicalPlan) -> Result<Option<Self>> {
         let schema = DFSchemaRef::clone(plan.schema());
         let input = match plan {
-            LogicalPlan::TableScan(_) => {
+            LogicalPlan::TableScan(scan) => {
+                let predicates = unnormalize_cols(scan.filters.iter().cloned());
                 let outputs = schema.fields().iter().map(|field| column(field.name())).collect();
-                return Ok(Some(Self { predicates: Vec::new(), outputs, schema }));
+                return Ok(Some(Self { predicates, outputs, schema }));
             }
             LogicalPlan::Filter(filter) => &filter.input,
             LogicalPlan::Projection(projection) => &projection.input,

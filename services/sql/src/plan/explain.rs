@@ -1,13 +1,21 @@
 //! Describes a plan: first the work of the engine, then that of queriers for each scan.
 
 use datafusion::logical_expr::LogicalPlan;
-use larch_proto::sql::{Condition, MeasureKind, NumberRange, Scan, SourceKind, TableQuestion, TimeOrder};
+use larch_proto::sql::{
+    Condition, MeasureKind, NumberRange, Scan, SourceKind, TableColumn, TableQuestion, TimeOrder,
+};
 use larch_types::{Span, Timestamp};
 
 use crate::scan::measure_name;
 
 pub(crate) fn explain(plan: &LogicalPlan, scans: &[Scan]) -> Vec<String> {
-    let mut lines: Vec<String> = plan.display_indent().to_string().lines().map(str::to_owned).collect();
+    let text = plan
+        .display_indent()
+        .to_string()
+        .replace("IntervalMonthDayNano(\"IntervalMonthDayNano ", "interval(\"");
+    // Most projections only rename columns.
+    let is_shown = |line: &&str| !line.trim_start().starts_with("Projection:");
+    let mut lines: Vec<String> = text.lines().filter(is_shown).map(str::to_owned).collect();
     for (index, scan) in scans.iter().enumerate() {
         lines.push(format!("scan_{}, by queriers:", index + 1));
         let steps = scan.question.iter().flat_map(|question| describe(scan, question));
@@ -23,8 +31,8 @@ fn describe(scan: &Scan, question: &TableQuestion) -> Vec<String> {
     };
     let mut steps = vec![format!(
         "read from {} to {}",
-        time(scan.start_ns, "the default start"),
-        time(scan.end_ns, "now")
+        time(scan.start_ns, "the start of the request's range"),
+        time(scan.end_ns, "its end")
     )];
     if !question.filter.is_empty() {
         steps.push(format!("keep rows of {}", question.filter));
@@ -66,14 +74,16 @@ fn describe(scan: &Scan, question: &TableQuestion) -> Vec<String> {
 }
 
 fn column_name(scan: &Scan, question: &TableQuestion, column: usize) -> String {
-    let source = question.columns[column].sources.first();
-    match source.map(|source| source.kind()) {
+    let TableColumn { sources, extract } = &question.columns[column];
+    let source = sources.first();
+    let name = match source.map(|source| source.kind()) {
         _ if !scan.names[column].is_empty() => scan.names[column].clone(),
         Some(SourceKind::Line) => "line".to_owned(),
         Some(SourceKind::AllLabels) => "labels".to_owned(),
         Some(SourceKind::AllMetadata) => "metadata".to_owned(),
         _ => source.map(|source| source.name.clone()).unwrap_or_default(),
-    }
+    };
+    extract.iter().fold(name, |name, regex| format!("regexp_extract({name}, '{regex}')"))
 }
 
 fn describe_condition(condition: &Condition) -> String {

@@ -11,7 +11,6 @@ use datafusion::logical_expr::utils::conjunction;
 use datafusion::logical_expr::{
     Aggregate, Expr, FetchType, Filter, LogicalPlan, LogicalPlanBuilder, Projection, SkipType, Sort, SortExpr,
 };
-use larch_logql::{Expr as LogQl, LineFilter, LineOp, LineOperand, LogExpr, Stage, check_stages};
 use larch_proto::sql::{
     Condition, Grouping, MAX_COLUMNS, MAX_SCANS, Measure, Scan, TableQuestion, TimeOrder,
 };
@@ -20,7 +19,7 @@ use super::chain::{Chain, column, column_name, name_like};
 use super::conditions::{TimeBounds, condition, time_bounds};
 use super::groups::Groups;
 use super::operands::literal_text;
-use crate::columns::{Columns, TIMESTAMP};
+use crate::columns::{Columns, TIMESTAMP, fit_together};
 use crate::connection::Connection;
 use crate::functions::Scalar;
 use crate::scan::scan_table;
@@ -219,11 +218,4 @@ impl Draft {
         });
         index as u32
     }
-}
-
-/// Whether a LogQL query could have all these regexes.
-fn fit_together<'r>(regexes: impl Iterator<Item = &'r String>) -> bool {
-    let operands = regexes.map(|regex| LineOperand::Text(regex.as_str().into())).collect();
-    let pipeline = vec![Stage::LineFilter(LineFilter { op: LineOp::Regex, operands })];
-    check_stages(&LogQl::Log(LogExpr { matchers: Vec::new(), pipeline })).is_ok()
 }
