@@ -41,6 +41,10 @@ async def check(server, mode):
         await call("patterns", {"query": QUERY}, "order <_> was paid")
         lines = await call("search", {"query": QUERY + ' |= "order 17 "'}, "order 17")
         await call("context", {"id": lines[0]["id"]}, "order 18")
+        # The engine for SQL is optional.
+        counted = (await client.call_tool("sql", {"query": "SELECT count(*) AS n FROM logs WHERE plan = 'free'"})).content[0].text
+        assert '{"n":40}' in counted or "has no SQL" in counted, f"sql: {counted}"
+        uncalled.remove("sql")
         assert not uncalled, f"not called: {uncalled}"
         print(f"ok: the Python client called every MCP tool, with protocol {client.protocol_version}")
 

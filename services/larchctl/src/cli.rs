@@ -8,9 +8,9 @@ use clap_complete::CompleteEnv;
 use crate::failure::Failure;
 use crate::import::ImportCommand;
 use crate::read::{explain, fields, format, labels, query, sizes, tail};
-use crate::{cluster, export, habits, manuals, push, storage};
+use crate::{cluster, export, habits, manuals, push, sql, storage};
 
-/// Reads, writes and moves logs, and operates Larch. Commands that read also work against a Loki.
+/// Reads, writes and moves logs, and operates Larch. Commands that read LogQL also work against a Loki.
 #[derive(Debug, Parser)]
 #[command(name = "larchctl", version, max_term_width = 110, after_help = AFTER_HELP)]
 struct Cli {
@@ -32,6 +32,8 @@ Exit codes: 0 done, 1 a difference or a failed check, 2 a mistake in the argumen
 enum Command {
     /// Print the lines or numbers that a query returns
     Query(query::QueryArgs),
+    /// Ask with SQL: run statements, or open a prompt
+    Sql(Box<sql::SqlArgs>),
     /// Print lines as they arrive
     Tail(tail::TailArgs),
     /// Write all lines of a query into a file
@@ -100,6 +102,7 @@ pub(crate) fn run() -> Result<(), Failure> {
     let settings = storage::StoreCommand::take_settings(&mut arguments);
     match parse(arguments)?.command {
         Command::Query(args) => query::run(&args),
+        Command::Sql(args) => sql::run(&args),
         Command::Tail(args) => tail::run(&args),
         Command::Export(args) => export::run(&args),
         Command::Push(args) => push::run(args),

@@ -25,6 +25,7 @@ mod record;
 mod report;
 mod rows;
 mod rules;
+mod sql;
 mod storage;
 mod syntax;
 mod terminal;

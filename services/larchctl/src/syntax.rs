@@ -61,11 +61,8 @@ pub(crate) fn format_labels(labels: &LabelSet) -> String {
 /// The error, and the line of the query with a caret under its place.
 pub(crate) fn describe(text: &str, error: &ParseError) -> String {
     let ParseError::At { line, column, .. } = error else { return error.to_string() };
-    let Some(source) = text.lines().nth(line.saturating_sub(1)) else { return error.to_string() };
-    let source = source.replace('\t', " ");
-    let before: String = source.chars().take(column.saturating_sub(1)).collect();
-    let mut description =
-        format!("{error}\n  {source}\n  {}^", " ".repeat(console::measure_text_width(&escape(&before))));
+    let Some(pointer) = point_at(text, *line, *column) else { return error.to_string() };
+    let mut description = format!("{error}\n{pointer}");
     if !text.contains('{') {
         description.push_str("\nA query begins with a selector: '{app=\"shop\"} |= \"error\"'. `larchctl labels` lists the labels.");
     } else if !text.contains(['"', '`']) {
@@ -74,4 +71,11 @@ pub(crate) fn describe(text: &str, error: &ParseError) -> String {
         );
     }
     description
+}
+
+/// A line of a text, and a caret under one of its characters. Both count from 1.
+pub(crate) fn point_at(text: &str, line: usize, column: usize) -> Option<String> {
+    let source = text.lines().nth(line.saturating_sub(1))?.replace('\t', " ");
+    let before: String = source.chars().take(column.saturating_sub(1)).collect();
+    Some(format!("  {source}\n  {}^", " ".repeat(console::measure_text_width(&escape(&before)))))
 }

@@ -49,6 +49,14 @@ impl RangeArgs {
         }
         Ok(range)
     }
+
+    /// For commands whose range has no start unless the user gives one.
+    pub(crate) fn without_default(&self) -> Result<TimeRange, Failure> {
+        if self.since.is_some() || self.from.is_some() {
+            return Ok(self.resolve()?.parameters());
+        }
+        Ok(TimeRange { start: None, end: self.to.map(format_utc) })
+    }
 }
 
 impl Range {

@@ -7,13 +7,14 @@ mod export;
 mod import;
 mod incomplete;
 mod ingest_rules;
-mod mcp;
+pub(crate) mod mcp;
 mod proxy;
 mod push;
 mod read;
 mod rules;
+mod sql;
 mod tail;
-mod terminal;
+pub(crate) mod terminal;
 
 use std::io::Write;
 use std::net::SocketAddr;
@@ -25,11 +26,11 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 /// 2026-10-01T00:00:00Z in nanoseconds. Expected texts have fixed times.
-const START: i64 = 1_790_812_800 * SECOND;
-const SECOND: i64 = 1_000_000_000;
+pub(crate) const START: i64 = 1_790_812_800 * SECOND;
+pub(crate) const SECOND: i64 = 1_000_000_000;
 
 /// The range of the day that begins at [`START`].
-const DAY: [&str; 4] = ["--from", "2026-10-01", "--to", "2026-10-02"];
+pub(crate) const DAY: [&str; 4] = ["--from", "2026-10-01", "--to", "2026-10-02"];
 
 /// A single process that accepts old lines at any rate.
 struct Larch {
@@ -39,10 +40,10 @@ struct Larch {
 
 /// The result of a command.
 #[derive(Debug)]
-struct Outcome {
-    code: Option<i32>,
-    stdout: String,
-    stderr: String,
+pub(crate) struct Outcome {
+    pub(crate) code: Option<i32>,
+    pub(crate) stdout: String,
+    pub(crate) stderr: String,
 }
 
 impl Larch {
@@ -99,13 +100,13 @@ limits_config: {{reject_old_samples: false, ingestion_rate_mb: 1000, ingestion_b
 impl Outcome {
     /// Stdout of a command that must have succeeded.
     #[track_caller]
-    fn ok(self) -> String {
+    pub(crate) fn ok(self) -> String {
         assert_eq!(self.code, Some(0), "{}", self.stderr);
         self.stdout
     }
 
     /// Everything, for expected files.
-    fn transcript(&self) -> String {
+    pub(crate) fn transcript(&self) -> String {
         let stderr = String::from_iter(self.stderr.lines().map(|line| format!("stderr: {line}\n")));
         format!("{}{stderr}exit {}\n", self.stdout, self.code.unwrap_or(-1))
     }
@@ -118,17 +119,17 @@ fn boot(command: Command) -> ServerProcess {
 }
 
 /// A command with only the address and the zone UTC in its environment.
-fn larchctl(address: SocketAddr, arguments: &[&str]) -> Command {
+pub(crate) fn larchctl(address: SocketAddr, arguments: &[&str]) -> Command {
     let mut command = binary("larchctl");
     command.env_clear().env("TZ", "UTC").env("LARCH_ADDR", address.to_string()).args(arguments);
     command
 }
 
-fn run(command: Command) -> Outcome {
+pub(crate) fn run(command: Command) -> Outcome {
     run_with_input(command, "")
 }
 
-fn run_with_input(mut command: Command, input: &str) -> Outcome {
+pub(crate) fn run_with_input(mut command: Command, input: &str) -> Outcome {
     let command = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().expect("larchctl starts");
     let mut stdin = child.stdin.take().expect("its stdin");

@@ -29,7 +29,7 @@ pub(super) struct Checkpoint {
 pub(super) struct Part {
     start: i64,
     end: i64,
-    /// The time and the place of the last row in its file.
+    /// The time and the place of the last row in its file. For Parquet, the end of the last slice.
     pub(super) reached: i64,
     pub(super) position: Option<String>,
     pub(super) rows: u64,
@@ -58,6 +58,10 @@ impl Checkpoint {
 
     pub(super) fn rows(&self) -> u64 {
         self.parts.iter().map(|part| part.rows).sum()
+    }
+
+    pub(super) fn bytes(&self) -> u64 {
+        self.parts.iter().map(|part| part.bytes).sum()
     }
 }
 
@@ -115,6 +119,18 @@ impl WorkFolder {
         self.path.join(format!("part-{index}"))
     }
 
+    /// The folder for Parquet files.
+    pub(super) fn files_path(&self) -> PathBuf {
+        self.path.join("files")
+    }
+
+    /// Removes the Parquet files of an export that is not continued.
+    pub(super) fn reset_files(&self) -> Result<(), Failure> {
+        let path = self.files_path();
+        let removed = if path.is_dir() { fs::remove_dir_all(&path) } else { Ok(()) };
+        removed.and_then(|()| fs::create_dir(&path)).map_err(|error| Failure::write(&path, error))
+    }
+
     /// Joins the parts into the file, and removes the folder. Each part is deleted at once, so that little extra space is needed.
     /// `empty` is the content of a file without lines.
     pub(super) fn join(&self, checkpoint: &mut Checkpoint, empty: &[u8], file: &Path) -> Result<(), Failure> {
@@ -164,6 +180,6 @@ pub(super) fn open_at(path: &Path, bytes: u64) -> Result<File, Failure> {
     Ok(file)
 }
 
-fn damaged(path: &Path, problem: impl std::fmt::Display) -> Failure {
+pub(super) fn damaged(path: &Path, problem: impl std::fmt::Display) -> Failure {
     Failure::Command(format!("{}: {problem}; remove its folder to start the export again", path.display()))
 }

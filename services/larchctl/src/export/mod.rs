@@ -1,11 +1,13 @@
-//! `export`: writes all lines of a query into a file, oldest first.
+//! `export`: writes all lines of a query into a file, or into a folder of Parquet files, oldest first.
 //!
 //! The range is cut into parts, which are read in parallel into a work folder and joined at the end. A checkpoint in that
 //! folder says how far each part is, so the same command continues after any interruption.
 
 mod checkpoint;
+mod parquet;
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -16,6 +18,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_client::{Client, Direction, Row};
 use larch_logql::LogExpr;
 use larch_types::{ByteSize, Span, Timestamp};
+use parquet::{PartWriter, is_parquet};
 use tokio::time::Instant;
 
 use crate::complete::selectors;
@@ -47,13 +50,14 @@ const STEPS: f64 = 1000.0;
 #[command(after_help = r#"Examples:
   larchctl export '{app="shop"}' shop.jsonl --since 1d
   larchctl export '{env="prod"}' november.jsonl.zst --from 2026-11-01 --to 2026-12-01
+  larchctl export '{app="shop"}' shop.parquet --since 7d
 
 After an interruption, run the same command again. For stdout, use `larchctl query --limit 0 -o jsonl`."#)]
 pub(crate) struct ExportArgs {
     /// LogQL, in single quotes
     #[arg(add = selectors())]
     query: String,
-    /// Gets one JSON object per line. The endings .zst and .gz compress it
+    /// Gets one JSON object per line. The endings .zst and .gz compress it, and .parquet gives a folder of Parquet files
     file: PathBuf,
     /// Number of requests at a time
     #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u8).range(1..=64))]
@@ -79,12 +83,7 @@ struct Export<'a> {
 pub(crate) fn run(args: &ExportArgs) -> Result<(), Failure> {
     let (query, range) = (parse_log_query(&args.query)?, args.range.resolve()?);
     let file = args.file.as_path();
-    if file == Path::new("-") || std::fs::metadata(file).is_ok_and(|found| !found.is_file()) {
-        return Err(Failure::input(
-            file,
-            "an export needs a regular file; for stdout, use `larchctl query --limit 0 -o jsonl`",
-        ));
-    }
+    check_target(file, &query)?;
     block_on(async {
         let client = args.connect.connect_if_reachable().await?;
         let server = args.connect.resolve(0)?;
@@ -100,20 +99,42 @@ pub(crate) fn run(args: &ExportArgs) -> Result<(), Failure> {
                 note(format_args!("Continuing after {rows} of the range {range}."));
                 checkpoint
             }
-            None if file.is_file() && !args.force => {
+            None if (file.is_file() || file.is_dir()) && !args.force => {
                 folder.remove()?;
                 return Err(Failure::input(file, "the file exists; --force replaces it"));
             }
             None => Checkpoint::new(source, &cut(&client, &query, range, args.parallel).await),
         };
         folder.save(&checkpoint)?;
+        if is_parquet(file) && checkpoint.rows() == 0 {
+            folder.reset_files()?;
+        }
         let parts = checkpoint.parts.len();
         let progress = Progress::new(parts as u64 * STEPS as u64);
         let export = Export { client, query, file, folder, checkpoint: RefCell::new(checkpoint), progress };
         let reads = stream::iter(0..parts).map(|index| export.read_part(index));
         reads.buffer_unordered(args.parallel.into()).try_collect::<()>().await?;
-        export.finish()
+        export.finish().await
     })
+}
+
+fn check_target(file: &Path, query: &LogExpr) -> Result<(), Failure> {
+    let problem = if is_parquet(file) && file.is_dir() {
+        (!parquet::is_export(file))
+            .then_some("this folder has other files than those of an export: choose another name")
+    } else if file == Path::new("-") || std::fs::metadata(file).is_ok_and(|found| !found.is_file()) {
+        Some("an export needs a regular file; for stdout, use `larchctl query --limit 0 -o jsonl`")
+    } else {
+        let is_compressed =
+            file.extension().is_some_and(|ending| ["zst", "zstd", "gz"].iter().any(|known| ending == *known));
+        (is_compressed && is_parquet(&file.with_extension("")))
+            .then_some("Parquet is compressed already: end the name with .parquet")
+    };
+    match problem {
+        Some(problem) => Err(Failure::input(file, problem)),
+        None if is_parquet(file) => parquet::check_query(query),
+        None => Ok(()),
+    }
 }
 
 /// Fails if the folder has an export that these arguments do not continue.
@@ -172,10 +193,27 @@ async fn cut(client: &Client, query: &LogExpr, range: Range, readers: u8) -> Vec
 
 impl Export<'_> {
     async fn read_part(&self, index: usize) -> Result<(), Failure> {
-        let mut part: Part = self.checkpoint.borrow().parts[index].clone();
+        let part: Part = self.checkpoint.borrow().parts[index].clone();
         if part.is_read {
-            return Ok(());
+            Ok(())
+        } else if is_parquet(self.file) {
+            self.write_parquet(index, part).await
+        } else {
+            self.write_lines(index, part).await
         }
+    }
+
+    async fn write_parquet(&self, index: usize, mut part: Part) -> Result<(), Failure> {
+        let files = self.folder.files_path();
+        let mut writer = PartWriter::new(&self.client, &self.query, &files, index);
+        while !part.is_read {
+            writer.advance(&mut part).await?;
+            self.save(index, &part, &writer.warnings)?;
+        }
+        Ok(())
+    }
+
+    async fn write_lines(&self, index: usize, mut part: Part) -> Result<(), Failure> {
         let path = self.folder.part_path(index);
         let failed = |error| Failure::write(&path, error);
         let mut file = checkpoint::open_at(&path, part.bytes)?;
@@ -202,27 +240,40 @@ impl Export<'_> {
             if part.is_read || Instant::now() >= next_save {
                 file.sync_data().map_err(failed)?;
                 part.position = reader.position().map(ToString::to_string);
-                self.save(index, &part, &reader)?;
+                self.save(index, &part, &reader.warnings)?;
                 next_save = Instant::now() + CHECKPOINT_EVERY;
             }
         }
         Ok(())
     }
 
-    fn save(&self, index: usize, part: &Part, reader: &RowReader) -> Result<(), Failure> {
+    fn save(&self, index: usize, part: &Part, warnings: &BTreeSet<String>) -> Result<(), Failure> {
         let mut checkpoint = self.checkpoint.borrow_mut();
         checkpoint.parts[index] = part.clone();
-        checkpoint.warnings.extend(reader.warnings.iter().cloned());
+        checkpoint.warnings.extend(warnings.iter().cloned());
         let steps: f64 = checkpoint.parts.iter().map(|part| part.share() * STEPS).sum();
         self.progress.set(steps as u64, summary(&checkpoint));
         // A part without lines is quickly read again.
         if part.rows > 0 { self.folder.save(&checkpoint) } else { Ok(()) }
     }
 
-    fn finish(self) -> Result<(), Failure> {
+    async fn finish(self) -> Result<(), Failure> {
         let mut checkpoint = self.checkpoint.into_inner();
-        let empty = encode(&[], self.file).map_err(|error| Failure::write(self.file, error))?;
-        self.folder.join(&mut checkpoint, &empty, self.file)?;
+        if is_parquet(self.file) {
+            let (files, mut bytes) = (self.folder.files_path(), checkpoint.bytes());
+            if checkpoint.rows() == 0 {
+                bytes = PartWriter::new(&self.client, &self.query, &files, 0)
+                    .write_empty(checkpoint.range())
+                    .await?;
+            }
+            // A later run must not read the parts without lines again.
+            self.folder.save(&checkpoint)?;
+            parquet::publish(&files, bytes, self.file)?;
+            self.folder.remove()?;
+        } else {
+            let empty = encode(&[], self.file).map_err(|error| Failure::write(self.file, error))?;
+            self.folder.join(&mut checkpoint, &empty, self.file)?;
+        }
         drop(self.progress);
         note(format_args!(
             "Exported {} {} to {}.",
@@ -240,7 +291,7 @@ impl Export<'_> {
 }
 
 fn summary(checkpoint: &Checkpoint) -> String {
-    let bytes = ByteSize::bytes(checkpoint.parts.iter().map(|part| part.bytes).sum());
+    let bytes = ByteSize::bytes(checkpoint.bytes());
     format!("{} ({})", counted(checkpoint.rows(), "line"), bytes.to_iec())
 }
 

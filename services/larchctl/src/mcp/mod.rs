@@ -7,6 +7,7 @@ mod catalog;
 mod lines;
 mod memory;
 mod session;
+mod sql;
 mod summaries;
 
 use clap::Args;
@@ -27,7 +28,7 @@ use crate::process::block_on;
 use crate::terminal::note;
 use crate::times::parse_duration;
 
-const EXAMPLES: &str = r#"The tools are services, fields, search, count, patterns and context. An agent's configuration starts this command:
+const EXAMPLES: &str = r#"The tools are services, fields, search, count, patterns, context and sql. An agent's configuration starts this command:
   {"mcpServers": {"logs": {"command": "larchctl", "args": ["mcp", "--profile", "prod"]}}}
 
 Examples:

@@ -10,6 +10,7 @@ use super::budget::{Backend, NARROWING};
 use super::catalog::{DEFAULT_LIMIT, MAX_LIMIT, Tool};
 use super::lines::{Search, SeenLine, context};
 use super::memory::Memory;
+use super::sql::sql;
 use super::summaries::{count, fields, patterns, services};
 
 /// Agents send a few calls at once. Further ones wait, until their deadline.
@@ -93,6 +94,7 @@ impl Session {
             Tool::Count => (None, count(backend, arguments).await?),
             Tool::Patterns => (None, patterns(backend, arguments).await?),
             Tool::Context => (None, context(backend, &self.lines, arguments).await?),
+            Tool::Sql => (None, sql(backend, arguments).await?),
         };
         Ok(Cursor { arguments: arguments.clone(), listing, search })
     }

@@ -11,11 +11,11 @@ use serde_json::{Value, json};
 /// All faults occur within so many requests for lines.
 pub(super) const FAULT_PERIOD: usize = 40;
 
-pub(super) struct Request {
+pub(crate) struct Request {
     method: String,
-    pub(super) target: String,
+    pub(crate) target: String,
     headers: Vec<(String, String)>,
-    body: Vec<u8>,
+    pub(crate) body: Vec<u8>,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -97,7 +97,7 @@ pub(crate) fn rewriting(
 
 /// Answers one request on each connection, until the test ends.
 #[expect(clippy::disallowed_methods, reason = "the threads end with the test")]
-pub(super) fn serve(answer: impl Fn(&Request, &TcpStream) -> String + Send + Sync + 'static) -> SocketAddr {
+pub(crate) fn serve(answer: impl Fn(&Request, &TcpStream) -> String + Send + Sync + 'static) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let (address, answer) = (listener.local_addr().expect("an address"), Arc::new(answer));
     std::thread::spawn(move || {
@@ -112,7 +112,7 @@ pub(super) fn serve(answer: impl Fn(&Request, &TcpStream) -> String + Send + Syn
     address
 }
 
-pub(super) fn response(status: u16, body: &str) -> String {
+pub(crate) fn response(status: u16, body: &str) -> String {
     format!("HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{body}", body.len())
 }
 
