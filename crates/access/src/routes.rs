@@ -110,7 +110,7 @@ const PUSH_ROUTES: &[&str] = &[
 pub(crate) const GRPC_ROUTES: [&str; 2] =
     ["/logproto.Pusher/Push", "/opentelemetry.proto.collector.logs.v1.LogsService/Export"];
 
-const READ_ROUTES: [&str; 28] = [
+const READ_ROUTES: [&str; 29] = [
     "/loki/api/v1/query_range",
     "/loki/api/v1/query",
     "/loki/api/v1/labels",

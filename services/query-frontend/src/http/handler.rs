@@ -44,7 +44,11 @@ async fn answer(
     access: ReadAccess,
     raw: RawRequest,
 ) -> Result<Response, ReadError> {
+    let accepts_parquet = raw.accepts_parquet();
     let request = ReadRequest::parse(&frontend, access, raw)?;
+    if accepts_parquet {
+        return Err(ReadError::Parquet);
+    }
     Span::current().record("tenant", request.user.as_str());
     let mut execution = Execution::begin(&frontend, &request, endpoint.name());
     let response = match dispatch(&mut execution, &endpoint).await {

@@ -80,6 +80,14 @@ impl RawRequest {
         self.body.len() + self.parts.uri.path_and_query().map_or(0, |target| target.as_str().len())
     }
 
+    pub(super) fn limits(&self) -> Option<RequestLimits> {
+        RequestLimits::read(&self.parts.headers)
+    }
+
+    pub(super) fn accepts_parquet(&self) -> bool {
+        read_header(&self.parts.headers, ACCEPT).contains("application/vnd.apache.parquet")
+    }
+
     /// Parses the parameters of the URL and the body.
     pub(super) fn form(&self) -> Result<Form, ReadError> {
         Ok(Form::parse(&self.body, self.parts.uri.query().unwrap_or_default()).map_err(ParamError::Form)?)
@@ -95,7 +103,7 @@ impl ReadRequest {
         let random = &frontend.env.random;
         let allows_limits = frontend.config.frontend.per_request_limits_enabled;
         let id = parts.extensions.get::<RequestId>().cloned();
-        let read = Self {
+        Ok(Self {
             credential_name: access.authority.credential_name(),
             access,
             user,
@@ -109,11 +117,7 @@ impl ReadRequest {
             now: frontend.env.clock.now(),
             memory,
             logged_headers: format_logged_headers(frontend, &parts.headers),
-        };
-        if read_header(&parts.headers, ACCEPT).contains("application/vnd.apache.parquet") {
-            return Err(ReadError::Parquet);
-        }
-        Ok(read)
+        })
     }
 }
 

@@ -66,7 +66,9 @@ async fn answer(
     raw: RawRequest,
     parts: mpsc::Sender<OutputPart>,
 ) -> Result<Response, ReadError> {
-    let request = ReadRequest::parse(&frontend, access, raw)?;
+    // Unlike for LogQL, a client has no other way to learn or limit what a statement reads.
+    let header_limits = raw.limits();
+    let request = ReadRequest { header_limits, ..ReadRequest::parse(&frontend, access, raw)? };
     Span::current().record("tenant", request.user.as_str());
     let params = SqlRequest::read(&request.form, request.now)?;
     let format = params.statement.format();
