@@ -27,4 +27,6 @@ mod push_conformance;
 mod push_log;
 mod roles;
 mod shutdown;
+#[cfg(feature = "sql")]
+mod sql;
 mod write_limits;

@@ -23,13 +23,14 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 /// The key of [`access_file`]. It has all roles for all tenants.
-const ADMIN: &str = "larch_00000000000000ad_0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
+pub(crate) const ADMIN: &str =
+    "larch_00000000000000ad_0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 
 const KEYS: &str = "/larch/api/v1/keys";
 const WHOAMI: &str = "/larch/api/v1/whoami";
 
 /// An access file with the key [`ADMIN`]. `more` continues its list `keys`, or has further blocks.
-fn access_file(more: &str) -> String {
+pub(crate) fn access_file(more: &str) -> String {
     format!(
         "secret: a-secret-of-at-least-32-characters
 keys:
@@ -85,12 +86,12 @@ fn start_cluster(nodes: &[Node], settings: &str, more: &str) -> Cluster {
     cluster
 }
 
-fn bearer(key: &str) -> String {
+pub(crate) fn bearer(key: &str) -> String {
     format!("Bearer {key}")
 }
 
 /// Sends a request with a key or token. An empty tenant sends no header.
-fn call(
+pub(crate) fn call(
     larch: &ServerProcess,
     key: &str,
     tenant: &str,
@@ -110,7 +111,7 @@ fn create_key(larch: &ServerProcess, grant: Value) -> String {
     create_key_from(larch, &json!({"grants": [grant]}))
 }
 
-fn create_key_from(larch: &ServerProcess, request: &Value) -> String {
+pub(crate) fn create_key_from(larch: &ServerProcess, request: &Value) -> String {
     let answer = call(larch, ADMIN, "", "POST", KEYS, &request.to_string());
     assert_eq!(answer.status, 201, "{answer:?}");
     parse(&answer)["key"].as_str().expect("a key").to_owned()

@@ -89,9 +89,10 @@ fn no_binary_answers_a_stranger() {
 }
 
 /// Each row has a call and the only role that may make it.
-const CALLS: [(&str, &str, &str); 21] = [
+const CALLS: [(&str, &str, &str); 22] = [
     ("GET", "/loki/api/v1/labels", "read"),
     ("GET", "/larch/api/v1/usage", "read"),
+    ("POST", "/larch/api/v1/sql", "read"),
     ("POST", PUSH, "write"),
     ("POST", "/otlp/v1/logs", "write"),
     ("GET", "/loki/api/v1/rules", "rules"),

@@ -25,13 +25,16 @@ const READS: [&str; 20] = [
     "/api/prom/series",
 ];
 
+/// A read that succeeds only with its engine.
+const SQL: &str = "/larch/api/v1/sql";
+
 const NOT_FOUND: Case<'_> =
     Case { status: 404, content_type: TEXT, body: Body::Is("404 page not found\n"), ..GET };
 
 #[test]
 fn tenants() {
     let server = TestServer::start(SETTINGS);
-    for path in READS {
+    for path in READS.into_iter().chain([SQL]) {
         let by = |headers: &'static [(&'static str, &'static str)], status: u16, text: &'static str| Case {
             headers,
             status,
@@ -58,7 +61,7 @@ fn tenants() {
 #[test]
 fn methods() {
     let server = TestServer::start(SETTINGS);
-    for path in READS {
+    for path in READS.into_iter().chain([SQL]) {
         for method in ["PUT", "DELETE", "HEAD"] {
             server.check(&[Case {
                 method,
@@ -87,6 +90,16 @@ fn methods() {
         Case { target: "/loki/api/v1/labels/", ..NOT_FOUND },
         Case { target: "//loki/api/v1//labels?x=1", status: 301, content_type: "", ..GET },
     ]);
+    server.larch.stop();
+}
+
+#[test]
+fn sql_without_its_engine_names_the_command_that_builds_it() {
+    // The default place is beside the server, where a developer may have built the engine.
+    let server = TestServer::start(&format!("{SETTINGS}sql: {{binary: ./missing/larch-sql}}\n"));
+    let answer = server.ask(&Case { target: &format!("{SQL}?query=SELECT 1"), ..GET });
+    assert_eq!((answer.status, answer.header("content-type")), (501, Some(TEXT)), "{answer:?}");
+    assert!(answer.body.contains("cargo build --release -p larch-sql --features engine"), "{answer:?}");
     server.larch.stop();
 }
 

@@ -10,7 +10,7 @@ use super::{SEED, Trial};
 const QUERY_RANGE: &str = "/loki/api/v1/query_range";
 
 /// All endpoints with parameters, except those that stop the process.
-const ENDPOINTS: [&str; 31] = [
+const ENDPOINTS: [&str; 32] = [
     QUERY_RANGE,
     "/loki/api/v1/query",
     "/api/prom/query",
@@ -32,6 +32,7 @@ const ENDPOINTS: [&str; 31] = [
     "/larch/api/v1/fields",
     "/larch/api/v1/rows",
     "/larch/api/v1/context",
+    "/larch/api/v1/sql",
     "/loki/api/v1/tail",
     "/api/prom/tail",
     "/loki/api/v1/format_query",
