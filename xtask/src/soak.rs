@@ -20,6 +20,9 @@ const OUTAGE_SECONDS: &str = "10";
 /// Lines to copy from one server to another, while both and `larchctl` are killed.
 const IMPORT_LINES: &str = "1000000";
 
+/// Random statements to compare with and without pushdown.
+const SQL_STATEMENTS: &str = "20000";
+
 /// Duration of the faults in network namespaces, unless the variable is set already.
 const NETWORK_SECONDS: (&str, &str) = ("LARCH_SOAK_NETWORK_SECONDS", "600");
 
@@ -47,6 +50,7 @@ fn all(root: &Path) -> Result<bool, Failure> {
         && clients(root)?
         && outage(root)?
         && import(root)?
+        && sql(root)?
         && attacks(root)?
         && cluster(root)?
         && network(root, false)?)
@@ -100,6 +104,12 @@ fn outage(root: &Path) -> Result<bool, Failure> {
 fn import(root: &Path) -> Result<bool, Failure> {
     let mut test = end_to_end(root, "--release", "larchctl::import::history");
     test.env("LARCH_SOAK_IMPORT_LINES", IMPORT_LINES);
+    passes(test)
+}
+
+fn sql(root: &Path) -> Result<bool, Failure> {
+    let mut test = end_to_end(root, "--release", "sql::random::");
+    test.args(["--features", "sql"]).env("LARCH_SOAK_SQL_STATEMENTS", SQL_STATEMENTS);
     passes(test)
 }
 
