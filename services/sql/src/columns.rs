@@ -105,6 +105,16 @@ impl Columns {
         Some(name)
     }
 
+    /// Returns a column without values that ties `logql()` to its table. DataFusion would copy a condition on a real column to
+    /// the other side of a join by that column.
+    pub(crate) fn add_anchor(&mut self) -> String {
+        self.insert("`logql()`".to_owned(), "", Vec::new())
+    }
+
+    pub(crate) fn has_name(&self, name: &str) -> bool {
+        name == "timestamp" || self.get(&format!("`{name}`")).is_some()
+    }
+
     pub(crate) fn get(&self, name: &str) -> Option<&Column> {
         self.0.iter().find(|column| column.name == name)
     }

@@ -47,3 +47,22 @@ fn selections_keep_rows_that_have_a_value_elsewhere() {
     check(&[Line], &regex, r#"{} |~ "pa+id""#);
     check(&[Field, Line], &regex, "");
 }
+
+#[test]
+fn loose_rows_share_the_labels_of_their_stream() {
+    use larch_types::{Labels, PushStamp, RowOrder, StreamId};
+    let labels = ["a", "b"].map(|app| Labels::from_pairs([("app", app)]).unwrap());
+    let loose = |number: u32| {
+        let (labels, timestamp) = (&labels[number as usize % 2], Timestamp::from_nanos(number.into()));
+        let (stream, order) = (StreamId::of(labels), RowOrder { timestamp, stamp: PushStamp(0), index: 0 });
+        let row = larch_logql::InputRow { stream, labels, order, line: b"", metadata: &[], level: None };
+        LooseRow { stream: number % 2, row, is_contested: false, is_tied: false }
+    };
+    let rows: Vec<_> = (0..4).map(loose).collect();
+    let source = Source { kind: SourceKind::AllLabels.into(), name: String::new() };
+    let column = LooseValues::new(&rows).read(&source, &[0, 1, 2, 3]).unwrap();
+    assert_eq!(
+        (column.entries.as_str(), column.codes.as_slice()),
+        (r#"{"app":"a"}{"app":"b"}"#, &[1, 2, 1, 2][..])
+    );
+}

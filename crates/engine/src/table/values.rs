@@ -159,8 +159,15 @@ impl RowValues for LooseValues<'_> {
 
     fn read(&mut self, source: &Source, rows: &[u32]) -> Result<TextColumn, EvalError> {
         let (mut column, name) = (TextColumn::default(), source.name.as_str());
+        // Labels can be a thousand times as large as a row.
+        let mut of_streams = HashMap::<u32, u32>::default();
         for row in rows {
-            let InputRow { labels, line, metadata, level, .. } = self.rows[*row as usize].row;
+            let LooseRow { stream, row: InputRow { labels, line, metadata, level, .. }, .. } =
+                self.rows[*row as usize];
+            if let Some(code) = of_streams.get(&stream) {
+                column.codes.push(*code);
+                continue;
+            }
             let mut push = |value: Option<&str>| push_value(&mut column, value.map(str::as_bytes));
             match source.kind() {
                 SourceKind::Label => push(labels.get(name)),
@@ -171,6 +178,9 @@ impl RowValues for LooseValues<'_> {
                 SourceKind::Unspecified => push(None),
                 SourceKind::Field => push_value(&mut column, find_field(line, name).as_deref()),
                 SourceKind::Line => push_value(&mut column, Some(line)),
+            }
+            if matches!(source.kind(), SourceKind::Label | SourceKind::AllLabels) {
+                of_streams.extend(column.codes.last().map(|code| (stream, *code)));
             }
         }
         Ok(column)

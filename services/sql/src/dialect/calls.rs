@@ -2,7 +2,8 @@
 
 use datafusion::error::Result;
 use datafusion::sql::sqlparser::ast::{
-    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, ObjectName, Spanned, Value,
+    BinaryOperator, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, ObjectName,
+    Spanned, Value,
 };
 use datafusion::sql::sqlparser::tokenizer::Span;
 use larch_logql::parse_any_log;
@@ -10,7 +11,7 @@ use larch_proto::sql::{SourceKind, parse_number};
 
 use super::operators::{TypeClass, check_regex, classify};
 use super::scope::Scopes;
-use super::tree::{as_text, call, take, to_condition, to_number, unify_numbers};
+use super::tree::{as_text, call, null_unless, take, to_condition, to_number, unify_numbers};
 use crate::error::{mistake, unknown};
 
 const AGGREGATES: &str = "approx_distinct avg bool_and bool_or count first_value last_value max median min percentile stddev \
@@ -24,8 +25,7 @@ const OTHERS: &str = "cume_dist dense_rank lag lead nth_value ntile percent_rank
     coalesce field greatest has json_get label least logql meta nullif";
 
 /// Their first argument is converted.
-const OF_NUMBERS: &str =
-    "avg max median min stddev stddev_pop sum var var_pop abs exp ln log10 log2 round sqrt trunc";
+const OF_NUMBERS: &str = "avg max median min stddev stddev_pop sum var var_pop abs exp round trunc";
 
 pub(super) fn is_aggregate(expr: &Expr) -> bool {
     matches!(expr, Expr::Function(function) if function.over.is_none() && is_in(AGGREGATES, &name_of(function)))
@@ -42,16 +42,17 @@ pub(super) fn rewrite_call(expr: &mut Expr, scopes: &mut Scopes) -> Result<()> {
     function.filter.iter_mut().for_each(|filter| to_condition(filter));
     let mut arguments = list_arguments(&mut function.args, &name, span)?;
     let wrong = |expected: &str| mistake(span, format!("{name} takes {expected}"));
-    let mut timestamp = || scopes.resolve(&[Ident::with_span(span, "timestamp")]);
     match (name.as_str(), arguments.as_mut_slice()) {
         ("has", [value]) => *expr = Expr::IsNotNull(Box::new(take(value))),
-        ("time", [length]) => *expr = call("date_bin", [take(length), timestamp()?]),
+        ("time", [length]) => {
+            *expr = call("date_bin", [take(length), scopes.resolve(&[Ident::with_span(span, "timestamp")])?])
+        }
         ("has" | "time", _) => return Err(wrong("one argument")),
         ("logql", [query]) if as_text(query).is_some() => {
             parse_any_log(as_text(query).unwrap_or_default())
                 .map_err(|error| mistake(query.span(), error))?;
-            // The column ties it to its table.
-            *expr = call("logql", [take(query), timestamp()?]);
+            let anchor = scopes.columns.add_anchor();
+            *expr = call("logql", [take(query), scopes.resolve_added(anchor, span)?]);
         }
         ("label" | "meta" | "field", [key]) if as_text(key).is_some() => {
             let kind = match name.as_str() {
@@ -59,7 +60,8 @@ pub(super) fn rewrite_call(expr: &mut Expr, scopes: &mut Scopes) -> Result<()> {
                 "meta" => SourceKind::Metadata,
                 _ => SourceKind::Field,
             };
-            *expr = scopes.resolve_in(kind, as_text(key).unwrap_or_default(), span)?;
+            let column = scopes.columns.add_from(kind, as_text(key).unwrap_or_default());
+            *expr = scopes.resolve_added(column, span)?;
         }
         ("logql" | "label" | "meta" | "field", _) => return Err(wrong("one text in single quotes")),
         ("regexp_like", [_, regex]) => check_regex(regex)?,
@@ -78,6 +80,9 @@ pub(super) fn rewrite_call(expr: &mut Expr, scopes: &mut Scopes) -> Result<()> {
         ("coalesce" | "nullif", all) => unify_numbers(all),
         ("greatest" | "least" | "power", all) => all.iter_mut().for_each(|one| to_number(one)),
         ("bool_and" | "bool_or", [value]) => to_condition(value),
+        // DataFusion fails outside of their domains.
+        ("sqrt", [value]) => null_unless(value, BinaryOperator::GtEq),
+        ("ln" | "log10" | "log2", [value]) => null_unless(value, BinaryOperator::Gt),
         (_, [first, ..]) if is_in(OF_NUMBERS, &name) => to_number(first),
         _ => {}
     }

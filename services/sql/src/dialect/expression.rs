@@ -13,7 +13,7 @@ use larch_proto::sql::Parameter;
 use super::calls::{is_aggregate, rewrite_call};
 use super::operators::rewrite_operator;
 use super::scope::Scopes;
-use super::tree::{call, quoted, take, text};
+use super::tree::{call, is_number, quoted, take, text};
 use crate::error::mistake;
 
 /// An item of `SELECT`, rewritten.
@@ -64,6 +64,8 @@ impl<'r, R: AsMut<Scopes>> ExprRewriter<'r, R> {
     fn resolve(&mut self, path: &[Ident]) -> Result<Expr> {
         let dotted = path.iter().map(|name| name.value.as_str()).collect::<Vec<_>>().join(".");
         match self.aliases.iter().find(|alias| self.aggregates == 0 && alias.name == dotted) {
+            // A number would be taken for a position.
+            Some(alias) if is_number(&alias.expr) => Ok(Expr::Identifier(quoted(dotted, Span::empty()))),
             Some(alias) => Ok(alias.expr.clone()),
             None => self.clauses.as_mut().resolve(path),
         }

@@ -28,9 +28,11 @@ pub(super) fn rewrite_operator(expr: &mut Expr) -> Result<()> {
         Expr::BinaryOp { left, op: Op::And | Op::Or, right } => {
             [left, right].into_iter().for_each(|side| to_condition(side))
         }
-        Expr::UnaryOp { op: UnaryOperator::Not, expr } | Expr::IsTrue(expr) | Expr::IsFalse(expr) => {
-            to_condition(expr)
-        }
+        Expr::UnaryOp { op: UnaryOperator::Not, expr }
+        | Expr::IsTrue(expr)
+        | Expr::IsFalse(expr)
+        | Expr::IsNotTrue(expr)
+        | Expr::IsNotFalse(expr) => to_condition(expr),
         Expr::UnaryOp { op: UnaryOperator::Minus, expr }
         | Expr::Ceil { expr, .. }
         | Expr::Floor { expr, .. } => to_number(expr),

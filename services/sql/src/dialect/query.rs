@@ -166,6 +166,7 @@ impl<'p> Rewriter<'p> {
         self.table(&mut table.relation)?;
         for join in &mut table.joins {
             self.table(&mut join.relation)?;
+            let is_inner = matches!(join.join_operator, Op::Join(_) | Op::Inner(_));
             let (Op::Join(constraint)
             | Op::Inner(constraint)
             | Op::Left(constraint)
@@ -179,7 +180,7 @@ impl<'p> Rewriter<'p> {
             };
             match constraint {
                 JoinConstraint::On(condition) => self.expressions(condition, &[])?,
-                JoinConstraint::Using(names) => *constraint = self.using(names)?,
+                JoinConstraint::Using(names) => *constraint = self.using(names, is_inner)?,
                 JoinConstraint::Natural => {
                     return Err(mistake(join.relation.span(), "NATURAL JOIN is not supported; use ON"));
                 }
@@ -190,7 +191,7 @@ impl<'p> Rewriter<'p> {
     }
 
     /// A field and a column of a subquery have different names inside, so they need `ON`.
-    fn using(&mut self, names: &[ObjectName]) -> Result<JoinConstraint> {
+    fn using(&mut self, names: &[ObjectName], is_inner: bool) -> Result<JoinConstraint> {
         let relations = self.scopes.stack.last().cloned().unwrap_or_default();
         let (mut common, mut conditions) = (Vec::new(), Vec::new());
         for name in names {
@@ -212,20 +213,33 @@ impl<'p> Rewriter<'p> {
             conditions.push(binary(left, BinaryOperator::Eq, right));
         }
         let all = conditions.into_iter().reduce(|all, next| binary(all, BinaryOperator::And, next));
-        Ok(all
-            .filter(|_| common.len() < names.len())
-            .map_or(JoinConstraint::Using(common), JoinConstraint::On))
+        let Some(all) = all.filter(|_| common.len() < names.len()) else {
+            return Ok(JoinConstraint::Using(common));
+        };
+        // The name would stand for the column of the subquery, also where that is NULL.
+        if !is_inner {
+            return Err(mistake(
+                names[0].span(),
+                "an outer join of a field and a column of a subquery needs ON",
+            ));
+        }
+        for relation in self.scopes.stack.last_mut().into_iter().flatten() {
+            relation
+                .joined
+                .extend(names.iter().filter_map(|name| Some(name.0.first()?.as_ident()?.value.clone())));
+        }
+        Ok(JoinConstraint::On(all))
     }
 
     fn table(&mut self, table: &mut TableFactor) -> Result<()> {
         let number = self.scopes.stack.iter().flatten().count();
         let relation = match table {
-            TableFactor::Table { name, alias, args: None, .. } => {
+            TableFactor::Table { name, alias, args: None, sample: None, .. } => {
                 let written = single_name(name)?.clone();
                 let relation = match self.named.iter().rfind(|named| named.name == written.value) {
                     Some(named) => named.clone(),
                     None if TABLES.iter().any(|table| table.eq_ignore_ascii_case(&written.value)) => {
-                        Relation { name: written.value, columns: Vec::new(), has_fields: true }
+                        Relation { name: written.value, has_fields: true, ..Relation::default() }
                     }
                     None => {
                         let known =
@@ -235,7 +249,7 @@ impl<'p> Rewriter<'p> {
                 };
                 alias.iter().fold(relation, rename)
             }
-            TableFactor::Derived { subquery, alias, .. } => {
+            TableFactor::Derived { subquery, alias, sample: None, .. } => {
                 // Without a qualifier, DataFusion would take its columns for aliases.
                 let name = Ident::new(format!("subquery {number}"));
                 let alias =

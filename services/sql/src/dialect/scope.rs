@@ -16,6 +16,8 @@ pub(super) struct Relation {
     pub(super) columns: Vec<String>,
     /// Whether it is `logs`, or passes on its `*`. It then has every field.
     pub(super) has_fields: bool,
+    /// Names that `USING` has made equal on both sides of a join.
+    pub(super) joined: Vec<String>,
 }
 
 pub(super) struct Scopes {
@@ -46,6 +48,16 @@ impl Scopes {
                 scope.iter().filter(is_meant).any(|one| one.columns.iter().any(|column| column == name))
             };
             let (column, used) = if has(&dotted) {
+                // Any alias could be a field of the other table too. It is taken for one if the statement has such a field.
+                let may_have = |one: &Relation| {
+                    one.has_fields && !one.columns.contains(&dotted) && !one.joined.contains(&dotted)
+                };
+                if qualifier.is_none() && scope.iter().any(may_have) && self.columns.has_name(&dotted) {
+                    return Err(mistake(
+                        span,
+                        format!("{dotted} is ambiguous; put the name of its table in front"),
+                    ));
+                }
                 (dotted, names.len())
             } else if has(names[0]) {
                 (names[0].to_owned(), 1)
@@ -64,15 +76,15 @@ impl Scopes {
         Err(unknown(span, "column", &dotted, known.map(String::as_str)))
     }
 
-    /// For `label()`, `meta()` and `field()`.
-    pub(super) fn resolve_in(&mut self, kind: SourceKind, name: &str, span: Span) -> Result<Expr> {
+    /// For a column that a function has added.
+    pub(super) fn resolve_added(&self, column: String, span: Span) -> Result<Expr> {
         if !self.stack.iter().flatten().any(|relation| relation.has_fields) {
             return Err(mistake(
                 span,
                 "this function needs the table logs, or a subquery that selects its *",
             ));
         }
-        Ok(Expr::Identifier(quoted(self.columns.add_from(kind, name), span)))
+        Ok(Expr::Identifier(quoted(column, span)))
     }
 }
 

@@ -3,9 +3,10 @@
 use std::ops::ControlFlow;
 
 use datafusion::error::Result;
+use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments,
-    Ident, ObjectName, Query, UnaryOperator, Value, Visit, Visitor,
+    BinaryOperator, CaseWhen, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList,
+    FunctionArguments, Ident, ObjectName, Query, UnaryOperator, Value, Visit, Visitor,
 };
 use datafusion::sql::sqlparser::tokenizer::Span;
 
@@ -83,6 +84,15 @@ pub(super) fn to_number(expr: &mut Expr) {
     if !is_number(expr) {
         *expr = call("number", [take(expr)]);
     }
+}
+
+/// Converts the value to a number, or to NULL if its comparison with 0 fails.
+pub(super) fn null_unless(expr: &mut Expr, op: BinaryOperator) {
+    to_number(expr);
+    let condition = binary(expr.clone(), op, Expr::value(Value::Number("0".to_owned(), false)));
+    let (case_token, end_token) = (AttachedToken::empty(), AttachedToken::empty());
+    let conditions = vec![CaseWhen { condition, result: take(expr) }];
+    *expr = Expr::Case { case_token, end_token, operand: None, conditions, else_result: None };
 }
 
 /// Lets a field stand for the condition that it is `true`.

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, AsArray};
 use datafusion::arrow::datatypes::{DataType, Float64Type};
-use datafusion::common::ScalarValue;
+use datafusion::common::{ScalarValue, plan_err};
 use datafusion::error::Result;
+use datafusion::logical_expr::function::AccumulatorArgs;
 use datafusion::logical_expr::{Accumulator, AggregateUDF, Volatility, create_udaf};
 
 #[derive(Debug, Default)]
@@ -16,8 +17,9 @@ struct Percentile {
 
 pub(crate) fn percentile() -> AggregateUDF {
     let state = Arc::new(vec![DataType::new_list(DataType::Float64, true), DataType::Float64]);
-    let new = Arc::new(|_: datafusion::logical_expr::function::AccumulatorArgs<'_>| {
-        Ok(Box::<Percentile>::default() as _)
+    let new = Arc::new(|call: AccumulatorArgs<'_>| match call.is_distinct {
+        true => plan_err!("percentile takes no DISTINCT; use a subquery with SELECT DISTINCT"),
+        false => Ok(Box::<Percentile>::default() as _),
     });
     create_udaf(
         "percentile",

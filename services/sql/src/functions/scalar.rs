@@ -145,13 +145,32 @@ fn sort_key(text: &str) -> Vec<u8> {
     [&[0][..], &bits.to_be_bytes(), text.as_bytes()].concat()
 }
 
+/// The member of an object, or the element of an array. Numbers keep their digits.
 fn json_member(text: &str, key: &str) -> Option<String> {
-    let whole: Value = serde_json::from_str(text).ok()?;
-    match whole.get(key).or_else(|| whole.get(key.parse::<usize>().ok()?))? {
-        Value::Null => None,
-        Value::String(text) => Some(text.clone()),
-        other => Some(other.to_string()),
+    let (open, mut rest) =
+        text.trim_start().split_at_checked(1).filter(|(open, _)| matches!(*open, "{" | "["))?;
+    for index in 0_usize.. {
+        let mut is_wanted = key.parse() == Ok(index);
+        if open == "{" {
+            is_wanted = split_value(&mut rest)?.0.as_str() == Some(key);
+            rest = rest.trim_start().strip_prefix(':')?;
+        }
+        match split_value(&mut rest)? {
+            (Value::String(text), _) if is_wanted => return Some(text),
+            (value, written) if is_wanted && !value.is_null() => return Some(written.to_owned()),
+            _ => rest = rest.trim_start().strip_prefix(',')?,
+        }
     }
+    None
+}
+
+/// Takes a JSON value from the start of a text. Also returns it as it is written.
+fn split_value<'t>(rest: &mut &'t str) -> Option<(Value, &'t str)> {
+    let mut values = serde_json::Deserializer::from_str(rest).into_iter();
+    let value = values.next()?.ok()?;
+    let (written, behind) = rest.split_at(values.byte_offset());
+    *rest = behind;
+    Some((value, written.trim_start()))
 }
 
 fn constant_text(value: &ColumnarValue) -> Result<&str> {
@@ -166,6 +185,21 @@ fn to_error(text: impl ToString) -> DataFusionError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn members_keep_their_text() {
+        let members = [
+            (r#"{"0":1, "a": 1.10}"#, "a"),
+            (r#"[null, "\n" ,12345678901234567890123]"#, "2"),
+            (r#"["\n"]"#, "0"),
+            ("[1]", "1"),
+        ];
+        let members = members.map(|(text, key)| json_member(text, key));
+        assert_eq!(
+            members.each_ref().map(Option::as_deref),
+            [Some("1.10"), Some("12345678901234567890123"), Some("\n"), None]
+        );
+    }
 
     #[test]
     fn numbers_sort_by_value_and_before_texts() {

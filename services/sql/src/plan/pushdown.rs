@@ -28,7 +28,10 @@ use crate::scan::scan_table;
 const MAX_LIMIT: usize = 100_000;
 
 /// Each piece has a copy of the conditions. Constant folding can make them larger than their statement.
-const MAX_CONDITION_BYTES: usize = 64 << 10;
+const MAX_CONDITION_BYTES: usize = 32 << 10;
+
+/// Parameters can do that to names. All scans of a statement must fit into one message.
+const MAX_QUESTION_BYTES: usize = 2 * MAX_CONDITION_BYTES;
 
 pub(crate) struct Pushdown<'a> {
     pub(crate) columns: &'a Columns,
@@ -186,6 +189,9 @@ impl Pushdown<'_> {
         }
         let columns: Vec<_> = columns.iter().filter_map(|name| self.columns.get(name)).collect();
         question.columns = columns.iter().map(|column| column.sources.clone()).collect();
+        if question.bytes() > MAX_QUESTION_BYTES {
+            return plan_err!("the names and the logql() of a scan are too long: a scan has at most 64 KB");
+        }
         let table = scan_table(self.connection, self.scans.len(), &question, outputs, order)?;
         let names = columns.iter().map(|column| column.written.clone()).collect();
         self.scans.push(Scan { question: Some(question), start_ns, end_ns, names });

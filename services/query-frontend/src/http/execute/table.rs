@@ -30,8 +30,8 @@ const SMALL_SCAN_BYTES: u64 = 32 << 20;
 /// If the engine wants more rows than the limit, it has dropped some. The next piece gets this many times as many.
 const LIMIT_GROWTH: u32 = 8;
 
-/// A larger limit would not make pieces smaller than they have to be anyway.
-const MAX_LIMIT: u32 = 100_000;
+/// How far an upper bound without a lower one reaches beyond now. The clocks of senders are rarely further ahead.
+const MAX_AHEAD: Span = Span::from_secs(3600);
 
 /// A scan that was checked against the limits.
 pub(in crate::http) struct TableScan {
@@ -128,7 +128,10 @@ impl Execution<'_> {
         match scan.start_ns.map(Timestamp::from_nanos).max(request.start) {
             Some(start) => Bounds { start: start.max(Timestamp::EPOCH).min(end), end },
             None if self.limits.length.is_zero() => Bounds { start: Timestamp::EPOCH.min(end), end },
-            None => Bounds { start: end.min(now).minus(self.limits.length), end: end.min(now) },
+            None => {
+                let end = end.min(now.plus(MAX_AHEAD.min(Span::from_nanos(self.limits.length.nanos() / 2))));
+                Bounds { start: end.minus(self.limits.length), end }
+            }
         }
     }
 
@@ -224,8 +227,7 @@ impl TableScan {
             );
             if let Some(cutoff) = cutoff {
                 self.slices.resume(*slice, Timestamp::from_nanos(cutoff), &wave[number + 1..]);
-                let limit = self.question.limit.saturating_mul(LIMIT_GROWTH);
-                self.question.limit = if limit > MAX_LIMIT { 0 } else { limit };
+                self.question.limit = self.question.limit.saturating_mul(LIMIT_GROWTH);
                 return;
             }
         }

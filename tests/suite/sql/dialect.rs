@@ -1,0 +1,64 @@
+//! Statements in which a name, a join or an odd value could silently change the answer.
+
+use larch_tests::now;
+use serde_json::{Value, json};
+
+use super::Server;
+
+/// `a` has the requests r1 and r2, of which `b` knows r1 at the same time. `c` has a line from a clock that is ahead.
+fn start() -> Server {
+    let (server, time) = (Server::start(""), now().nanos() - 1_000_000_000);
+    let stream = |app: &str, lines: &[(i64, &str)]| {
+        let values: Vec<Value> =
+            lines.iter().map(|(at, line)| json!([(time + at).to_string(), line])).collect();
+        json!({"stream": {"app": app}, "values": values})
+    };
+    let first = r#"{"id":"r1","n":-4,"ok":true,"top":1,"ids":[12345678901234567890123]}"#;
+    let streams = [
+        stream("a", &[(0, first), (1, r#"{"id":"r2","n":9}"#)]),
+        stream("b", &[(0, "id=r1 error=late")]),
+        stream("c", &[(300_000_000_000, "id=r3")]),
+    ];
+    server.push("acme", &streams);
+    server
+}
+
+#[test]
+fn answers_exactly_or_refuses() {
+    let server = start();
+    let other = "(SELECT id, timestamp AS t, error AS e FROM logs WHERE app = 'b') b";
+    for (statement, expected) in [
+        (format!("SELECT id, e FROM logs JOIN {other} USING (id) WHERE app = 'a'"), json!([["r1", "late"]])),
+        (
+            format!(r#"SELECT e FROM logs JOIN {other} ON timestamp = t WHERE logql('{{app="a"}}')"#),
+            json!([["late"]]),
+        ),
+        ("SELECT ids->0, top FROM logs WHERE ok".to_owned(), json!([["12345678901234567890123", "1"]])),
+        (
+            "SELECT sqrt(n), ln(n - 9) FROM logs WHERE has(n) ORDER BY n".to_owned(),
+            json!([[null, null], [3.0, null]]),
+        ),
+        (
+            "SELECT 2 AS k, count(*) FROM logs WHERE ok IS NOT TRUE GROUP BY k ORDER BY k".to_owned(),
+            json!([[2, 2]]),
+        ),
+        ("SELECT id FROM logs WHERE app = 'c' AND timestamp < now() + 1h".to_owned(), json!([["r3"]])),
+        (
+            "SELECT regexp_extract(id, '\\d') AS d, count(*) FROM logs GROUP BY d ORDER BY d".to_owned(),
+            json!([["1", 2], ["2", 1]]),
+        ),
+    ] {
+        assert_eq!(json!(server.table("acme", &statement).rows), expected, "{statement}");
+    }
+    let long = "x".repeat(100 << 10);
+    for (statement, expected) in [
+        (format!("SELECT id FROM logs LEFT JOIN {other} USING (id)"), "needs ON"),
+        (format!("SELECT e FROM logs JOIN {other} ON id = b.id"), "id is ambiguous"),
+        ("SELECT percentile(DISTINCT n, 50) FROM logs".to_owned(), "takes no DISTINCT"),
+        ("SELECT id FROM logs TABLESAMPLE (1 PERCENT)".to_owned(), "FROM takes only"),
+        ("SELECT label($long) FROM logs".to_owned(), "too long"),
+    ] {
+        let answer = server.ask("acme", &statement, &[("$long", &long)]);
+        assert!(answer.status == 400 && answer.body.contains(expected), "{statement}: {answer:?}");
+    }
+}
