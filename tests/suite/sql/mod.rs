@@ -6,6 +6,7 @@ mod api;
 mod attacks;
 mod command_line;
 mod compare;
+mod dialect;
 mod documented;
 mod engines;
 mod questions;
@@ -104,9 +105,10 @@ impl Table {
     }
 }
 
-/// A cluster whose query-frontends have the engine.
+/// A cluster whose query-frontends have the engine. The other roles do not know its flag.
 fn start_cluster(nodes: &[Node], settings: &str) -> Cluster {
-    Cluster::start_with(nodes, settings, &[ENGINE])
+    let engine = env!("CARGO_BIN_EXE_larch-sql-under-test");
+    Cluster::start(nodes, &format!("sql: {{binary: {engine:?}}}\n{settings}"))
 }
 
 /// Posts a statement as a form.
