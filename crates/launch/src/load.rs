@@ -22,7 +22,7 @@ use crate::targets;
 
 /// Blocks that belong to one role each. Processes of different roles may share a configuration file, so every
 /// process accepts all of them.
-const ROLE_BLOCKS: [&str; 12] = [
+const ROLE_BLOCKS: [&str; 13] = [
     "compactor",
     "distributor",
     "frontend",
@@ -35,6 +35,7 @@ const ROLE_BLOCKS: [&str; 12] = [
     "query_scheduler",
     "ruler",
     "ruler_storage",
+    "sql",
 ];
 
 /// All keys that a program with these roles accepts.

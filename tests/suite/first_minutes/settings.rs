@@ -13,7 +13,7 @@ const OWNERS: [(&str, &[&str]); 6] = [
     ("distributor", &["distributor"]),
     ("ingester", &["ingester"]),
     ("querier", &["querier", "frontend_worker"]),
-    ("query-frontend", &["frontend", "query_range", "query_scheduler"]),
+    ("query-frontend", &["frontend", "query_range", "query_scheduler", "sql"]),
     ("ruler", &["ruler", "ruler_storage"]),
 ];
 
