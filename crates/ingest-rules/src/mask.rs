@@ -68,7 +68,8 @@ impl MaskKey {
 /// One spelling for each email address and IP address.
 fn canonical(value: &[u8]) -> Cow<'_, [u8]> {
     if value.contains(&b'@') {
-        return Cow::Owned(value.to_ascii_lowercase());
+        let lower = str::from_utf8(value).map(|text| text.to_lowercase().into_bytes());
+        return Cow::Owned(lower.unwrap_or_else(|_| value.to_ascii_lowercase()));
     }
     let text = str::from_utf8(value).ok().filter(|text| text.contains(':'));
     match text.and_then(|text| text.parse::<IpAddr>().ok()) {

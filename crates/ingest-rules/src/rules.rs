@@ -4,11 +4,12 @@ use larch_limits::{IngestAction, IngestRule, LimitsSettings, MAX_INGEST_RULES};
 use larch_types::{Labels, Secret};
 
 use crate::error::InvalidRule;
-use crate::find::Finder;
+use crate::find::{Finder, Findings, MAX_DISTANCE};
 use crate::gate::Gate;
 use crate::rule_set::RuleSet;
 use crate::sample::Sampler;
 use crate::selector::Selector;
+use crate::unescape::Unescaped;
 
 /// Threads share them. A [`RuleRun`](crate::RuleRun) applies them.
 #[derive(Debug)]
@@ -82,6 +83,27 @@ impl IngestRules {
     pub fn misses_copy(&self, field: &str, copy: &str) -> bool {
         let hiding = |name: &str| self.finder.rules_for_name(name.as_bytes(), self.hiding);
         !(hiding(field) - hiding(copy)).is_empty()
+    }
+
+    /// Whether a field such as `env.value` is hidden because of `env.name` or `env.key`. `value_of` looks up a field.
+    pub fn hides_by_neighbour<'v>(&self, field: &str, value_of: impl Fn(&str) -> Option<&'v str>) -> bool {
+        let Some(object) = field.strip_suffix("value").or(field.strip_suffix("Value")) else { return false };
+        let mut names =
+            ["name", "Name", "key", "Key"].iter().filter_map(|word| value_of(&format!("{object}{word}")));
+        names.any(|name| {
+            self.misses_copy(&name[name.floor_char_boundary(name.len().saturating_sub(MAX_DISTANCE))..], "")
+        })
+    }
+
+    /// Whether a pattern or a field finds something in a value. It takes linear time.
+    pub fn finds_in(&self, value: &str) -> bool {
+        if self.hiding.is_empty() {
+            return false;
+        }
+        let Ok(text) = Unescaped::new(value.as_bytes()) else { return true };
+        let mut findings = Findings::new(&text);
+        self.finder.find_without_regexes(&mut findings, self.hiding);
+        !findings.finish().is_ok_and(|found| found.is_empty())
     }
 
     /// Returns those of the rules whose matchers select a stream.

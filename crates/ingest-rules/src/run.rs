@@ -8,6 +8,7 @@ use larch_limits::IngestRule;
 use larch_types::Labels;
 
 use crate::error::RuleError;
+use crate::find::{is_name_of, object_of_value};
 use crate::mask::{MaskKey, Place, is_mask};
 use crate::meter::Meter;
 use crate::replace::replace;
@@ -202,10 +203,11 @@ impl<'r> RuleRun<'r> {
 
     /// With `env_name=DB_PASSWORD`, the metadata `env_value` means `DB_PASSWORD`. Empty for most names.
     fn meaning_of<'m>(&mut self, name: &[u8], row: IncomingRow<'m>) -> Result<&'m [u8], RuleError> {
-        let Some(object) = name.strip_suffix(b"value") else { return Ok(b"") };
+        let Some(object) = object_of_value(name) else { return Ok(b"") };
         self.meter.spend(row.metadata.len() * name.len())?;
-        let tells = |other: &[u8]| matches!(other.strip_prefix(object), Some(b"name" | b"key"));
-        let meaning = row.metadata.iter().find(|(other, _)| tells(other)).map_or(&b""[..], |pair| pair.1);
+        // Of two pairs with one name, the last is stored.
+        let pair = row.metadata.iter().rfind(|(other, _)| is_name_of(object, other));
+        let meaning = pair.map_or(&b""[..], |pair| pair.1);
         self.meter.spend(meaning.len())?;
         Ok(meaning)
     }

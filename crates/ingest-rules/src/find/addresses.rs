@@ -35,11 +35,16 @@ pub(super) fn find_emails(findings: &mut Findings<'_, '_>, rule: usize) {
 fn local_start(text: &Unescaped<'_>, mut start: usize) -> usize {
     loop {
         start = text.run_start(start, |byte| byte.is_ascii_alphanumeric() || b"._+-".contains(&byte));
-        if start < 2 || !is_wide_letter(text, start - 2) {
+        if start < 2 || !(is_wide_letter(text, start - 2) || is_particle(text, start - 2)) {
             return text.run_end(start, |byte| byte == b'.');
         }
         start -= 2;
     }
+}
+
+/// The start of `o'neil` or `d'angelo`. Other apostrophes are quotes, as in `b'kim@…'`.
+fn is_particle(text: &Unescaped<'_>, at: usize) -> bool {
+    b"oOdD".contains(&text.byte(at)) && text.byte(at + 1) == b'\'' && !text.before(at).is_ascii_alphabetic()
 }
 
 fn domain_end(text: &Unescaped<'_>, mut end: usize) -> usize {
@@ -64,7 +69,7 @@ pub(super) fn find_ips(findings: &mut Findings<'_, '_>, rule: usize) {
         if at >= searched && text.before(at).is_ascii_digit() && text.byte(at + 1).is_ascii_digit() {
             searched = text.run_end(at, |byte| byte.is_ascii_digit() || byte == b'.');
             let end = text.run_start(searched, |byte| byte == b'.');
-            let range = text.run_start(at, |byte| byte.is_ascii_digit())..end;
+            let range = without_port(text, text.run_start(at, |byte| byte.is_ascii_digit())..end);
             if is_ipv4(&text.bytes[range.clone()]) && !is_version(text, &range) {
                 findings.add(range, rule, Shape::Text);
             }
@@ -82,6 +87,16 @@ pub(super) fn find_ips(findings: &mut Findings<'_, '_>, rule: usize) {
             findings.add(ipv6_in(text, run).unwrap_or_default(), rule, Shape::Text);
         }
     }
+}
+
+/// tcpdump prints `192.0.2.9.443 > 192.0.2.1.80`. Elsewhere, five numbers are no address.
+fn without_port(text: &Unescaped<'_>, run: Range<usize>) -> Range<usize> {
+    let is_beside_arrow =
+        text.bytes[run.end..].starts_with(b" > ") || text.bytes[..run.start].ends_with(b" > ");
+    if is_beside_arrow && memchr_iter(b'.', &text.bytes[run.clone()]).count() == 4 {
+        return run.start..text.run_start(run.end, |byte| byte != b'.') - 1;
+    }
+    run
 }
 
 /// Most colons of a line follow a name of JSON. Counting the others takes much less time than stopping at each.
@@ -108,11 +123,14 @@ fn is_version(text: &Unescaped<'_>, range: &Range<usize>) -> bool {
     match text.before(range.start) {
         b'v' | b'V' => !text.before(range.start - 1).is_ascii_alphabetic(),
         b'/' => {
-            text.before(range.start - 1).is_ascii_alphabetic() && text.bytes[..range.end].ends_with(b".0.0")
+            let product = text.run_start(range.start - 1, |byte| byte.is_ascii_alphabetic());
+            text.byte(product).is_ascii_uppercase() && text.bytes[..range.end].ends_with(b".0.0")
         }
         _ => {
             let name = &text.bytes[..text.run_start(range.start, |byte| b" :=\"'".contains(&byte))];
-            name.last_chunk::<7>().is_some_and(|end| end.eq_ignore_ascii_case(b"version"))
+            let ends_with =
+                |word: &[u8]| name[name.len().saturating_sub(word.len())..].eq_ignore_ascii_case(word);
+            ends_with(b"version") && !ends_with(b"conversion")
         }
     }
 }

@@ -23,26 +23,35 @@ enum Marker {
 }
 
 /// With three bytes or more in each, the searcher rarely stops in vain.
-const MARKERS: [(&str, Marker); 31] = [
+const MARKERS: [(&str, Marker); 40] = [
     ("AIza", Marker::Prefix),
     ("AKIA", Marker::Prefix),
     ("ASIA", Marker::Prefix),
+    ("GOCSPX-", Marker::Prefix),
     ("gho_", Marker::Prefix),
     ("ghp_", Marker::Prefix),
     ("ghr_", Marker::Prefix),
     ("ghs_", Marker::Prefix),
     ("ghu_", Marker::Prefix),
     ("github_pat_", Marker::Prefix),
+    ("glc_", Marker::Prefix),
     ("glpat-", Marker::Prefix),
+    ("glrt-", Marker::Prefix),
     ("glsa_", Marker::Prefix),
+    ("hvb.", Marker::Prefix),
     ("hvs.", Marker::Prefix),
     ("larch_", Marker::Prefix),
     ("rk_live_", Marker::Prefix),
+    ("rk_test_", Marker::Prefix),
     ("sk_live_", Marker::Prefix),
     ("sk_test_", Marker::Prefix),
     ("sk-", Marker::Prefix),
+    ("whsec_", Marker::Prefix),
+    ("xapp-", Marker::Prefix),
+    ("xoxa-", Marker::Prefix),
     ("xoxb-", Marker::Prefix),
     ("xoxp-", Marker::Prefix),
+    ("ya29.", Marker::Prefix),
     ("eyJ", Marker::Jwt),
     ("Bearer ", Marker::Bearer),
     ("bearer ", Marker::Bearer),
@@ -191,6 +200,7 @@ fn sql_string(text: &Unescaped<'_>, start: usize) -> Candidate {
     loop {
         match (text.bytes.get(end), text.byte(end + 1)) {
             (Some(b'\''), b'\'') => end += 2,
+            (Some(b'"'), next) if !(next.is_ascii_whitespace() || b"\0,:]}".contains(&next)) => end += 1,
             (Some(b'\'' | b'"'), _) if text.depth(end) == 0 => return (start..end, true),
             (Some(_), _) => end += 1,
             (None, _) => return (start..end, true),

@@ -9,6 +9,7 @@ mod found;
 mod lists;
 mod markers;
 mod names;
+mod neighbours;
 mod parents;
 mod values;
 
@@ -25,6 +26,7 @@ use crate::unescape::Unescaped;
 pub(crate) use found::{Findings, Found, Shape};
 use markers::Markers;
 pub(crate) use names::Names;
+pub(crate) use neighbours::{MAX_DISTANCE, is_name_of, object_of_value};
 
 /// The worst case of one search, as for a template. A regex of 4,000 states may search a line of 256 KB.
 const MAX_REGEX_STEPS: usize = 1_000_000;
@@ -104,27 +106,31 @@ impl Finder {
         meter: &mut Meter<'_>,
     ) -> Result<Vec<Found>, RuleError> {
         let mut findings = Findings::named(name, text);
-        self.names.find(&mut findings, rules, |naming| self.strictest(naming));
+        self.find_without_regexes(&mut findings, rules);
+        let possible = self.regex_gate.pass(rules & self.with_regex, &text.bytes);
+        for regex in self.regexes.iter().filter(|regex| possible.contains(regex.rule)) {
+            regex.find(&mut findings, meter)?;
+        }
+        findings.finish()
+    }
+
+    pub(crate) fn find_without_regexes(&self, findings: &mut Findings<'_, '_>, rules: RuleSet) {
+        self.names.find(findings, rules, |naming| self.strictest(naming));
         let (mut tokens, mut passwords) = (None, None);
         for (pattern, naming) in &self.patterns {
             let Some(rule) = self.strictest(*naming & rules) else { continue };
             match pattern {
                 BuiltInPattern::Token => tokens = Some(rule),
                 BuiltInPattern::Password => passwords = Some(rule),
-                BuiltInPattern::Email => addresses::find_emails(&mut findings, rule),
-                BuiltInPattern::Ip => addresses::find_ips(&mut findings, rule),
-                BuiltInPattern::Card => cards::find_cards(&mut findings, rule),
+                BuiltInPattern::Email => addresses::find_emails(findings, rule),
+                BuiltInPattern::Ip => addresses::find_ips(findings, rule),
+                BuiltInPattern::Card => cards::find_cards(findings, rule),
             }
         }
         if let Some(rule) = passwords {
-            lists::find_curl_passwords(&mut findings, rule);
+            lists::find_curl_passwords(findings, rule);
         }
-        self.markers.find(&mut findings, tokens, passwords);
-        let possible = self.regex_gate.pass(rules & self.with_regex, &text.bytes);
-        for regex in self.regexes.iter().filter(|regex| possible.contains(regex.rule)) {
-            regex.find(&mut findings, meter)?;
-        }
-        findings.finish()
+        self.markers.find(findings, tokens, passwords);
     }
 
     /// A mask reveals less than a pseudonym.

@@ -1,16 +1,18 @@
 //! Finds values by their names: `"password":"…"`, `api_key=…`, `'Authorization': '…'`, `--token …`.
 //!
-//! Names are compared without case, dots, dashes and underscores, so `user_id` is also `userId`. A built-in name is the end
+//! Names are compared without case and punctuation, so `user_id` is also `userId`. A built-in name is the end
 //! of a name: `token` finds `access_token`, but not `token_lifetime`.
 
 use std::ops::Range;
 use std::sync::LazyLock;
 
 use larch_limits::BuiltInPattern;
+use larch_logql::normalized_name;
 use memchr::{memchr2_iter, memmem};
 
 use super::found::Findings;
 use super::lists::{flag_at, pair_at};
+use super::neighbours::meanings;
 use super::parents::Parents;
 use super::values::{Assignment, OpenQuotes, is_name_byte, is_quote, read_value};
 use crate::rule_set::RuleSet;
@@ -39,6 +41,8 @@ static DASHES: LazyLock<memmem::Finder<'static>> = LazyLock::new(|| memmem::Find
 pub(crate) struct Names {
     /// By their last letter.
     names: [Vec<Name>; 32],
+    /// Fields with letters beyond ASCII, as the name of a label spells them: `contrase_a`.
+    normalized: Vec<(String, RuleSet)>,
     rules: RuleSet,
     /// A bit for the last two letters of each name. It rules out most names of a line at once.
     endings: [u32; 32],
@@ -76,6 +80,16 @@ impl Names {
 
     pub(crate) fn add_field(&mut self, name: &str, rule: usize) {
         self.add(name, false, rule);
+        if name.is_ascii() {
+            return;
+        }
+        // Searches ignore only the case of ASCII.
+        let (lower, upper) = (name.to_lowercase(), name.to_uppercase());
+        let capitalized: String = upper.chars().take(1).chain(lower.chars().skip(1)).collect();
+        for spelling in [lower, upper, capitalized] {
+            self.add(&spelling, false, rule);
+        }
+        self.normalized.extend(normalized_name(name).map(|name| (name.into_owned(), RuleSet::of(rule))));
     }
 
     fn add(&mut self, name: &str, is_built_in: bool, rule: usize) {
@@ -107,6 +121,9 @@ impl Names {
             path.get(*end).is_none_or(|byte| is_separator(*byte)) && !is_separator(path[end - 1])
         };
         let mut naming = RuleSet::default();
+        for (_, wanting) in self.normalized.iter().filter(|(name, _)| has_parts(path, name.as_bytes())) {
+            naming |= *wanting;
+        }
         for end in (1..=path.len()).filter(ends_part).filter(|end| self.may_end_with_name(&path[..*end])) {
             let (written, below) = path.split_at(end);
             for name in self.ending_like(written) {
@@ -185,6 +202,9 @@ impl Names {
                 continue;
             }
             let Some(rule) = choose(self.rules_in_text(text, &assignment, &mut parents)) else { continue };
+            if is_hole_with_format(text, &assignment) {
+                continue;
+            }
             if let Some((range, shape)) = read_value(text, &assignment, &mut quotes) {
                 hidden = range.end;
                 findings.add(range, rule, shape);
@@ -198,7 +218,7 @@ impl Names {
         let last = text.run_start(separator, is_blank);
         // `"user[password]":` and `form['password']=`.
         let end = text.run_start(last, |byte| is_quote(byte) || byte == b']');
-        if !self.may_end_with_name(&text.bytes[..end]) && !text.bytes[..end].ends_with(b"value") {
+        if !self.may_end_with_name(&text.bytes[..end]) && !text.bytes[..end].ends_with(b"alue") {
             return None;
         }
         let name = text.run_start(end, is_name_byte)..end;
@@ -252,20 +272,20 @@ impl Names {
             let is_named = match overlap(&name.letters, written) {
                 Overlap::Whole(_) if name.is_built_in && is_test_result(text, assignment) => false,
                 Overlap::Whole(start) => name.may_start_at(written, start),
-                Overlap::Tail(rest) if !name.is_built_in && rest < name.letters.len() => is_below(
-                    &name.letters[..rest],
-                    parents.outermost,
-                    text,
-                    parents.at(text, assignment.separator),
-                ),
+                Overlap::Tail(rest) if !name.is_built_in && rest < name.letters.len() => {
+                    let (letters, start) = (&name.letters[..rest], assignment.name.start);
+                    // `patient[name]=`.
+                    (text.before(start) == b'[' && ends_with_parts(&text.bytes[..start], letters))
+                        || is_below(letters, parents.outermost, text, parents.at(text, assignment.separator))
+                }
                 Overlap::Tail(_) | Overlap::None => false,
             };
             if is_named {
                 naming |= name.rules;
             }
         }
-        if let Some(end) = end_of_string_before_value(text, assignment.name.end) {
-            naming |= self.rules_for(&text.bytes[text.run_start(end, is_name_byte)..end], self.rules);
+        for meaning in meanings(text, assignment) {
+            naming |= self.rules_for(meaning, self.rules);
         }
         naming
     }
@@ -287,12 +307,20 @@ fn is_test_result(text: &Unescaped<'_>, assignment: &Assignment) -> bool {
     text.bytes[assignment.name.start..].starts_with(b"PASS: ") && !is_quote(text.byte(assignment.from))
 }
 
-/// In `{"name":"DB_PASSWORD","value":"x"}`, the string before the name `value` tells what the value is.
-fn end_of_string_before_value(text: &Unescaped<'_>, name_end: usize) -> Option<usize> {
-    let before = text.bytes[..name_end].strip_suffix(b"value")?;
-    let before = before.strip_suffix(b"\"").or(before.strip_suffix(b"'")).unwrap_or(before);
-    let before = before.trim_ascii_end().strip_suffix(b",")?;
-    is_quote(*before.last()?).then(|| before.len() - 1)
+/// The message templates of .NET have `{Pin:000}`, `{Pin:D4}` and `{@Token:l}`.
+fn is_hole_with_format(text: &Unescaped<'_>, assignment: &Assignment) -> bool {
+    let Assignment { name, separator, .. } = assignment;
+    let start = name.start - usize::from(b"@$".contains(&text.before(name.start)));
+    if text.before(start) != b'{' || text.byte(name.end) != b':' {
+        return false;
+    }
+    let from = separator + 1;
+    let end = if text.byte(from).is_ascii_alphabetic() {
+        from + 1 + usize::from(text.byte(from + 1).is_ascii_digit())
+    } else {
+        text.run_end(from, |byte| b"0#.,".contains(&byte))
+    };
+    text.byte(end) == b'}'
 }
 
 /// Whether the innermost names around a value spell these letters.
@@ -305,8 +333,22 @@ fn is_below(mut letters: &[u8], outermost: &[u8], text: &Unescaped<'_>, parents:
             Overlap::None => return false,
         }
     }
-    let written = end_for(letters, outermost);
+    ends_with_parts(outermost, letters)
+}
+
+/// Whether the last words of a path spell these letters.
+fn ends_with_parts(path: &[u8], letters: &[u8]) -> bool {
+    let written = end_for(letters, path);
     matches!(overlap(letters, written), Overlap::Whole(start) if starts_part(written, start))
+}
+
+/// Whether a path has these whole words, with the same underscores.
+fn has_parts(path: &[u8], parts: &[u8]) -> bool {
+    path.windows(parts.len()).enumerate().any(|(start, window)| {
+        window.eq_ignore_ascii_case(parts)
+            && (parts[0] == b'_' || starts_part(path, start))
+            && path.get(start + parts.len()).is_none_or(|byte| is_separator(*byte))
+    })
 }
 
 /// A key of dots could be as long as the line, and would be read again for each value below it.
@@ -349,8 +391,9 @@ fn is_blank(byte: u8) -> bool {
     byte == b' ' || byte == b'\t'
 }
 
+/// In the name of metadata, all of these become underscores.
 fn is_separator(byte: u8) -> bool {
-    matches!(byte, b'_' | b'-' | b'.')
+    byte.is_ascii() && !byte.is_ascii_alphanumeric()
 }
 
 /// Equal for both cases of a letter.

@@ -17,6 +17,9 @@ const NO_VALUES: [&[u8]; 9] =
 /// Words after which the credentials of an `Authorization` header follow.
 const SCHEMES: [&[u8]; 5] = [b"bearer", b"basic", b"token", b"apikey", b"negotiate"];
 
+/// These are schemes only after the name `Authorization`.
+const RARE_SCHEMES: [&[u8]; 6] = [b"key", b"api-key", b"digest", b"oauth", b"oauth2", b"aws4-hmac-sha256"];
+
 /// A name, and the place of its value.
 pub(super) struct Assignment {
     pub(super) name: Range<usize>,
@@ -52,6 +55,8 @@ struct Reader<'r, 't> {
     open: u32,
     /// Characters that are escaped more deeply than the separator belong to the value: `%26` in `pin=1%262`.
     depth: u8,
+    /// The value of `--password a&b=c` is a whole word of a command line.
+    is_option: bool,
 }
 
 /// Separators must come in ascending order.
@@ -66,7 +71,8 @@ pub(super) fn read_value(
         // The name's string is closed, even if a stray quote before it suggests otherwise.
         open &= (1 << text.depth(at)) - 1;
     }
-    let reader = Reader { text, open, depth: text.depth(*separator) };
+    let reader =
+        Reader { text, open, depth: text.depth(*separator), is_option: text.byte(name.start) == b'-' };
     let opener = reader.opening_quote(*from);
     if is_quote(text.byte(opener)) {
         return reader.opens_string(opener).then(|| (opener + 1..reader.string_end(opener), Shape::Text));
@@ -88,6 +94,20 @@ pub(super) fn read_value(
         (None, _) => (reader.words_end(*from, ends_with(b"authorization")), Shape::Loose),
     };
     (!NO_VALUES.contains(&&text.bytes[*from..end])).then_some((*from..end, shape))
+}
+
+/// A command line ends at `; `, `| `, `&& ` or with the string around it. Positions must come in ascending order.
+pub(super) fn command_end(text: &Unescaped<'_>, mut at: usize, quotes: &mut OpenQuotes) -> usize {
+    let reader = Reader { text, open: quotes.at(text, at), depth: 0, is_option: false };
+    while at < text.bytes.len() {
+        match text.bytes[at..] {
+            [b';' | b'|', b' ', ..] | [b'&', b'&', b' ', ..] => break,
+            [byte, ..] if is_quote(byte) && !reader.opens_string(at) => break,
+            [byte, ..] if is_quote(byte) => at = reader.string_end(at) + 1,
+            _ => at += 1,
+        }
+    }
+    at
 }
 
 impl Reader<'_, '_> {
@@ -160,12 +180,35 @@ impl Reader<'_, '_> {
     fn words_end(&self, from: usize, is_authorization: bool) -> usize {
         let end = self.word_end(from);
         let word = &self.text.bytes[from..end];
-        let is_capitalized =
-            self.text.byte(from).is_ascii_uppercase() && word.iter().all(u8::is_ascii_alphabetic);
-        let is_scheme = (is_authorization && is_capitalized)
-            || SCHEMES.iter().any(|scheme| scheme.eq_ignore_ascii_case(word));
+        let is_capitalized = self.text.byte(from).is_ascii_uppercase()
+            && word.iter().all(|byte| byte.is_ascii_alphabetic() || *byte == b'-');
+        let is_word = |scheme: &&[u8]| scheme.eq_ignore_ascii_case(word);
+        let is_scheme = (is_authorization && (is_capitalized || RARE_SCHEMES.iter().any(is_word)))
+            || SCHEMES.iter().any(is_word);
         let next = self.text.run_end(end, |byte| byte == b' ');
-        if is_scheme && next > end { self.word_end(next) } else { end }
+        if is_scheme && next > end { self.word_end(next).max(self.parameters_end(next)) } else { end }
+    }
+
+    /// The end of `a="b c", d=e`. The equals signs at the end of base64 start no parameter.
+    fn parameters_end(&self, from: usize) -> usize {
+        let (text, mut start, mut end) = (self.text, from, from);
+        loop {
+            let equals = text.run_end(start, is_name_byte);
+            let (value, first) = (equals + 1, text.byte(equals + 1));
+            if equals == start || text.byte(equals) != b'=' || b"\0=, ".contains(&first) {
+                return end;
+            }
+            end = if first == b'"' && !self.ends_outer_string(value) {
+                let closer = self.string_end(value);
+                closer + usize::from(closer < text.bytes.len() && !self.ends_outer_string(closer))
+            } else {
+                self.end(value, |byte, _| byte.is_ascii_whitespace() || b",'".contains(&byte))
+            };
+            if text.byte(end) != b',' {
+                return end;
+            }
+            start = text.run_end(end + 1, |byte| byte == b' ');
+        }
     }
 
     /// The end of `a=b; c=d`.
@@ -178,11 +221,11 @@ impl Reader<'_, '_> {
     /// A password may contain punctuation. So a word ends only at a blank, or before the next name: `&user=`.
     fn word_end(&self, from: usize) -> usize {
         let starts_pair = |at: usize| {
-            let end = self.text.run_end(at, is_name_byte);
+            let end = self.text.run_end(at, |byte| is_name_byte(byte) || b"[]".contains(&byte));
             end > at && b"=:".contains(&self.text.byte(end))
         };
         let end = self.end(from, |byte, at| {
-            byte.is_ascii_whitespace() || (b"&;,".contains(&byte) && starts_pair(at + 1))
+            byte.is_ascii_whitespace() || (!self.is_option && b"&;,".contains(&byte) && starts_pair(at + 1))
         });
         end - self.text.bytes[from..end].iter().rev().take_while(|byte| b",;)]}'".contains(byte)).count()
     }

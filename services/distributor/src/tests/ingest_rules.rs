@@ -155,6 +155,7 @@ fn nested_attributes_are_hidden() {
 #[test]
 fn fields_stay_hidden_as_metadata_label_or_line() {
     let user = r#"{"credentials":{"user":"S"}}"#;
+    let variable = r#"{"name":"db_pwd","value":"S"}"#;
     for (parameter, document, want) in [
         ("_message_field=m", r#"{"m":"a","patient":{"name":"S"}}"#, r#"} a patient={"name":"[redacted:]"}"#),
         ("_message_field=m", r#"{"m":"a","ward":{"name":"b"}}"#, r#"} a ward={"name":"b"}"#),
@@ -165,12 +166,41 @@ fn fields_stay_hidden_as_metadata_label_or_line() {
         ("_label_fields=x.diagnosis", r#"{"x":{"diagnosis":"S"}}"#, r#"x_diagnosis="[redacted:]"}"#),
         ("_label_fields=credentials.user", user, r#"credentials_user="[redacted:]"}"#),
         ("_label_fields=who=credentials.user", user, r#"{app="a"} "#),
+        ("_message_field=m", r#"{"m":"a","a\u002epin":"S"}"#, "} a a_pin=[redacted:]"),
+        ("_message_field=value", variable, r#""value":"[redacted:]"}"#),
+        ("_message_field=name", variable, r#""value":"[redacted:]"}"#),
+        ("_label_fields=who=value", variable, r#"{app="a"} "#),
+        ("_label_fields=who=value", r#"{"name":"port","value":"80"}"#, r#"who="80""#),
     ] {
         with_distributor(clinic(), async |distributor| {
             let path = format!("/larch/api/v1/lines?app=a&{parameter}");
             let answer = distributor.push(&path, &JSON, document).await;
             let stored = rows(&distributor).concat();
             assert!(stored.contains(want) && !stored.contains('S'), "{parameter}: {stored} {answer:?}");
+        });
+    }
+}
+
+#[test]
+fn templates_do_not_copy_hidden_values() {
+    let rules = json!([{"name": "r", "action": "redact", "patterns": ["password", "card", "ip"]}]);
+    let card = 4_111_111_111_111_111_u64;
+    for (mut event, want) in [
+        (json!({"@mt": "{N:N0}", "N": card, "@r": ["4,111,111,111,111,111"]}), "{N:N0}"),
+        (json!({"@mt": "{N:N0}", "N": 4111, "@r": ["4,111"]}), "4,111"),
+        (
+            json!({"@mt": "card{C} v{Ip} {A}{C} {C}x", "A": 1, "C": card, "Ip": "10.0.0.1"}),
+            "card{C} v{Ip} 1{C} {C}x",
+        ),
+        (json!({"@mt": "from {Ip}", "Ip": "10.0.0.1"}), "from [redacted:]"),
+        (json!({"@mt": "{Name} is {Value}", "Name": "DB_PASSWORD", "Value": "S"}), "DB_PASSWORD is {Value}"),
+        (json!({"@mt": "{Pin:000}", "Pin": 4321}), "{Pin:000}"),
+    ] {
+        with_distributor(options(json!({}), rules.clone()), async |distributor| {
+            event["@t"] = json!(distributor.now().nanos());
+            let answer = distributor.push("/api/events/raw?clef", &JSON, event.to_string()).await;
+            let stored = rows(&distributor).concat();
+            assert!(stored.contains(&format!(r#""message":"{want}""#)), "{want}: {stored} {answer:?}");
         });
     }
 }

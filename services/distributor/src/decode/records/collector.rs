@@ -139,13 +139,15 @@ impl<'c> Collector<'c> {
 
     fn write_key(&mut self, fields: &[Member<'_>], index: &str) {
         self.key.clear();
-        let mut filled_label = "";
+        let (rules, mut filled_label) = (self.context.rules, "");
         for wanted in &self.label_fields {
             // Alternatives for one label follow each other.
             if wanted.label != filled_label
                 && let Some(value) = find(fields, &wanted.field)
                 && !value.starts_with(['{', '['])
                 && value != "\"\""
+                && !rules
+                    .is_some_and(|rules| rules.hides_by_neighbour(&wanted.field, |name| find(fields, name)))
             {
                 self.key.push_str(&value[..value.floor_char_boundary(MAX_VALUE_BYTES)]);
                 filled_label = &wanted.label;

@@ -9,6 +9,7 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
+use larch_ingest_rules::IngestRules;
 use larch_logql::normalized_name;
 use larch_types::quoted;
 
@@ -67,8 +68,7 @@ fn split(
         return Ok(None);
     }
     let Some(message) = find(members, field) else { return Ok(None) };
-    let rules = collector.context.rules;
-    if rules.is_some_and(|rules| rules.misses_copy(field, "") || rules.may_name_member(field, message)) {
+    if collector.context.rules.is_some_and(|rules| needs_name(rules, members, field, message)) {
         return Ok(None);
     }
     collector.allowance.take(members.len() as u32)?;
@@ -80,9 +80,8 @@ fn split(
         if is_message || Some(member.name) == time_field || member.value == "null" || value.is_empty() {
             continue;
         }
-        let name: Cow<'_, str> = match normalized_name(member.name) {
-            Ok(name) if name != DOCUMENT_ID => name,
-            _ => return Ok(None),
+        let Some(name) = metadata_name(member.name).filter(|name| name != DOCUMENT_ID) else {
+            return Ok(None);
         };
         metadata.push(PushedPair { name: collector.share(name)?, value: collector.share(value)? });
     }
@@ -91,4 +90,22 @@ fn split(
         return Ok(None);
     }
     Ok(Some((collector.share(text_of(message))?, metadata)))
+}
+
+/// Whether rules could miss a value if the message lost its name: the message itself, or the `value` that it names.
+fn needs_name(rules: &IngestRules, members: &[Member<'_>], field: &str, message: &str) -> bool {
+    let is_name = ["name", "Name", "key", "Key"].iter().any(|word| field.ends_with(word));
+    rules.misses_copy(field, "")
+        || rules.may_name_member(field, message)
+        || rules.hides_by_neighbour(field, |name| find(members, name))
+        || (is_name && rules.misses_copy(message, ""))
+}
+
+/// Takes a name with its escapes.
+fn metadata_name(written: &str) -> Option<Cow<'_, str>> {
+    if !written.contains('\\') {
+        return normalized_name(written).ok();
+    }
+    let string = format!("\"{written}\"");
+    normalized_name(&text_of(&string)).ok().map(|name| name.into_owned().into())
 }

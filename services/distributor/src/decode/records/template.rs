@@ -28,7 +28,7 @@ enum Token<'t> {
 }
 
 /// Appends the message. `renderings` is CLEF's array of the texts for all holes with a format. A hole stays as it is if
-/// it has no property, if the message has grown too much, or if `rules` would not recognize its value without the name.
+/// it has no property, if the message has grown too much, or if `rules` would not recognize its value in the message.
 pub(super) fn render(
     template: &str,
     properties: &[Member<'_>],
@@ -46,14 +46,21 @@ pub(super) fn render(
     let mut renderings =
         renderings.and_then(|array| matching_renderings(template, array)).into_iter().flatten();
     let mut room = (FREE_BYTES + 2 * event_bytes).min(MAX_ADDED_BYTES);
-    for token in tokens(template) {
+    let mut searchable = room;
+    let mut tokens = tokens(template).peekable();
+    while let Some(token) = tokens.next() {
         match token {
             Token::Text(text) => out.push_str(text),
             Token::Hole { text, name, has_format } => {
                 let formatted = if has_format { renderings.next() } else { None };
                 let property = value_of(name);
-                let is_secret =
-                    rules.is_some_and(|rules| rules.may_name_member(name, property.unwrap_or_default()));
+                let value = property.unwrap_or_default();
+                let is_disguised = formatted.is_some() || touches_word(out, tokens.peek());
+                let is_secret = rules.is_some_and(|rules| {
+                    rules.may_name_member(name, value)
+                        || rules.hides_by_neighbour(name, value_of)
+                        || (is_disguised && may_have_secret(rules, value, &mut searchable))
+                });
                 match formatted.or(property).filter(|value| !is_secret && value.len() <= room) {
                     Some(value) => {
                         let before = out.len();
@@ -66,6 +73,23 @@ pub(super) fn render(
             }
         }
     }
+}
+
+/// Patterns find whole words, so they miss the values of `card{Number}` and `{A}{B}`.
+fn touches_word(before: &str, after: Option<&Token<'_>>) -> bool {
+    let is_in_word = |c: char| c.is_alphanumeric() || c == '_';
+    before.ends_with(is_in_word)
+        || after.is_some_and(|token| match token {
+            Token::Text(text) => text.starts_with(is_in_word),
+            Token::Hole { .. } => true,
+        })
+}
+
+/// A template can repeat a hole, so only `searchable` bytes are searched.
+fn may_have_secret(rules: &IngestRules, value: &str, searchable: &mut usize) -> bool {
+    let Some(rest) = searchable.checked_sub(value.len()) else { return true };
+    *searchable = rest;
+    rules.finds_in(value)
 }
 
 /// `None` unless there is one for each hole with a format: Python's client sends other things under this name.

@@ -1,5 +1,7 @@
 //! Tests of rules, through the public interface.
 
+mod spellings;
+
 use std::collections::HashSet;
 
 use larch_limits::LimitsSettings;
@@ -379,7 +381,8 @@ fn built_in_searches_take_linear_time() {
     ];
     let parts =
         parts.into_iter().chain(["('pin', '", "\"pin\",value:", "password '", "://a:b/", "pin=%22%5C"]);
-    let parts = parts.chain(["[\"pin\",\"", "curl -u a", "curl -u a:[", "curl -u 'a:"]);
+    let parts =
+        parts.chain(["[\"pin\",\"", "curl -u a", "curl -u a:[", "curl -u 'a:", "{value:'", "curl ' -u "]);
     for part in parts.chain(["{\"b\":", "BEGIN PRIVATE KEY-", "code ", "\"", " :", "pin=a,"]) {
         verdict(&rules, 1, &part.repeat((256 << 10) / part.len()), &[]).unwrap();
     }
